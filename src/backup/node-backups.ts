@@ -180,7 +180,7 @@ export class NodeBackups implements BackupPart {
 
   /** A restored cluster resumes its webhooks, so backups must contain their secrets. */
   #warnOfWebhookSecrets(): void {
-    if (this.#node.replica.stateMachine.acting?.recordsIfAny(webhooks)?.isEmpty !== false) return;
+    if (this.#node.replica.stateMachine.modules?.recordsIfAny(webhooks)?.isEmpty !== false) return;
     this.#warn(
       'backups are not encrypted and contain the secrets and URLs of webhooks',
       'set backup.publicKey (see quorlite backup keygen), then rotate the secrets',

@@ -1,6 +1,6 @@
 /** Runs long work, such as encoding a large write, in time slices that yield to the event loop. */
 import type { Platform } from '../platform/contract.ts';
-import { Pace, type Sliced } from '../state-machine/time-slicing.ts';
+import { type Sliced, TimeSlicer } from '../state-machine/time-slicing.ts';
 import type { Steps } from '../wire/long-result.ts';
 
 /**
@@ -12,7 +12,7 @@ export function runSliced<T>(
   work: Steps<T>,
   done: (error: unknown, value?: T) => void,
 ): void {
-  const pace = new Pace({
+  const slicer = new TimeSlicer({
     now: () => clock.monotonicMs(),
     soon: (run) => timers.soon(run),
   });
@@ -24,8 +24,8 @@ export function runSliced<T>(
         value = step.value;
         return;
       }
-      if (pace.due()) yield;
+      if (slicer.due()) yield;
     }
   }
-  pace.run(steps(), (error) => done(error, value));
+  slicer.run(steps(), (error) => done(error, value));
 }

@@ -220,7 +220,7 @@ class Service implements NodeService {
     const { replica, volatile } = this.#node;
     if (replica.stopped || this.#machine().level < GET.since) return undefined;
     if (inMemory) return volatile?.peek(cache, key, true);
-    const value = this.#machine().acting?.peek(cache, key);
+    const value = this.#machine().modules?.peek(cache, key);
     if (value) this.#cacheTouches()?.noteRead(cache, key);
     return value;
   }
@@ -229,7 +229,7 @@ class Service implements NodeService {
     if (this.#node.shuttingDown) return null;
     this.#touches ??= new CacheTouches(this.#node, {
       operation: TOUCH,
-      store: () => (this.#machine().acting?.section('cache') as DurableCaches | undefined)?.store,
+      store: () => (this.#machine().modules?.section('cache') as DurableCaches | undefined)?.store,
       write: (request, done) => this.write(request, done),
     });
     return this.#touches;

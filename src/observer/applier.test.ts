@@ -21,7 +21,7 @@ let applier: Applier;
 beforeEach(() => {
   waiting.length = 0;
   events = [];
-  machine = openTestMachine({ turns: { now: monotonicMs, soon } });
+  machine = openTestMachine({ scheduler: { now: monotonicMs, soon } });
   const host: ApplierDeps = {
     admits: () => true,
     platform: { clock: { monotonicMs }, timers: { soon } } as unknown as Platform,
@@ -67,12 +67,12 @@ it('a checkpoint waits for the current entry, or learns that the state machine c
   while (machine.applied.index < 1) turn();
   for (let i = 0; i < 4; i++) turn();
   const still: unknown[] = [];
-  machine.whenStill((open) => still.push(open, machine.applied.index));
+  machine.betweenEntries((open) => still.push(open, machine.applied.index));
   expect(still).toEqual([]);
   while (still.length === 0) turn();
   expect(still).toEqual([true, 2]);
   while (applier.isBetweenEntries) turn();
-  machine.whenStill((open) => still.push(open));
+  machine.betweenEntries((open) => still.push(open));
   machine.close();
   expect(still).toEqual([true, 2, false]);
 });

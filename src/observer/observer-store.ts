@@ -101,7 +101,7 @@ export class ObserverStore {
    * Takes a checkpoint, or joins the one in progress. Completes immediately if nothing has changed.
    */
   take(machine: StateMachine, done: Done): void {
-    machine.whenStill((open) => {
+    machine.betweenEntries((open) => {
       if (open) this.#takeNow(machine, done);
       else
         done(

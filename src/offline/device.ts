@@ -156,7 +156,7 @@ export class Device implements ObserverFollower {
     const request = { consistency: 'stale', timeoutMs, waitForLongWrites } as const;
     const leave = this.#observer.whenFresh(request, (error) => {
       if (error !== null) return run(error);
-      this.#observer.machine.whenStill(() => {
+      this.#observer.machine.betweenEntries(() => {
         if (!isWanted) return;
         this.changed();
         const hasNoData = this.#overlay.base === null;
@@ -391,7 +391,7 @@ export class Device implements ObserverFollower {
     this.#isOnline = user !== null;
     if (hasData && !this.#isWaitingForEntry && this.#isRebaseDue(machine)) {
       this.#isWaitingForEntry = true;
-      machine.whenStill((isOpen) => {
+      machine.betweenEntries((isOpen) => {
         this.#isWaitingForEntry = false;
         if (!isOpen || this.failure !== null) return;
         try {

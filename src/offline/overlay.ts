@@ -26,7 +26,7 @@ import { loneEntry } from '../state-machine/database/trial.ts';
 import { Reads } from '../state-machine/reads/reads.ts';
 import { isDeferred } from '../state-machine/sessions/deferral.ts';
 import type { ClusterSettings } from '../state-machine/settings/settings.ts';
-import { Pace, runToCompletion } from '../state-machine/time-slicing.ts';
+import { runToCompletion, TimeSlicer } from '../state-machine/time-slicing.ts';
 import { QuorliteError } from '../util/error.ts';
 import { ByteWriter } from '../wire/bytes.ts';
 import { SEED_BYTES } from '../wire/command.ts';
@@ -115,7 +115,7 @@ export class Overlay implements ReadableState {
         this.#pages,
         new TableMarks(),
         settings,
-        new Pace(null),
+        new TimeSlicer(null),
         NO_MODULES,
       );
       const trace = new RowTrace(database.context.host);

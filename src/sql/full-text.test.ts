@@ -4,7 +4,6 @@ import { SqlError } from '../../wasm/engine.ts';
 import { DEFAULT_ENGINE_LIMITS } from '../../wasm/limits.ts';
 import { loadSqliteEngine } from '../../wasm/load/node.ts';
 import { createMemoryPageStore } from '../../wasm/page-store/memory.ts';
-import { sourceAtLevel } from '../state-machine/legacy/virtual-tables.ts';
 import { contentTableOf, fullTextOption, shadowTablesOf, sourceOf } from './full-text.ts';
 import { foldCase, quotedName, quotedText } from './names.ts';
 
@@ -24,13 +23,6 @@ test.each([
 test('content_rowid is not confused with content', () => {
   const sql = 'CREATE VIRTUAL TABLE i USING fts5 (v, content=t, content_r="id")';
   expect(fullTextOption(sql, 'content_rowid')).toBe('id');
-});
-
-test('sourceOf ignores comments from feature level 3 on', () => {
-  const index = 'CREATE VIRTUAL TABLE i USING fts5 (v, /* content=a */ content=b)';
-  const vocabulary = "CREATE VIRTUAL TABLE v USING fts5vocab ('b' /* , a */, row)";
-  expect([sourceAtLevel(index, 3), sourceAtLevel(vocabulary, 3)]).toEqual(['b', 'b']);
-  expect([sourceAtLevel(index, 2), sourceAtLevel(vocabulary, 2)]).toEqual(['a', 'a */']);
 });
 
 test('generated definitions are read as SQLite reads them', () => {

@@ -84,7 +84,22 @@ export class Checkpoints {
       .map((earlier) => ({ ...earlier, hold: null }));
     const hold = this.#store.adopt === undefined ? null : this.#store.pin();
     this.#bases.push({ index: meta.index, epoch: pin.epoch, marks, hold });
-    return new Cut(meta, base, pin, frozen, sectionsOf(this.#modules, frozen, base?.marks));
+    const epoch = base?.epoch ?? 0;
+    let pages: Int32Array | undefined;
+    return {
+      meta,
+      since: base?.index ?? 0,
+      sections: sectionsOf(this.#modules, frozen, base?.marks),
+      // Computed on first use, so that cutting is O(1).
+      get pages() {
+        return (pages ??= pin.changedSince(epoch));
+      },
+      page(page) {
+        const { lo, hi } = pin.pageHash(page);
+        return { bytes: pin.page(page), hashLo: lo, hashHi: hi };
+      },
+      release: releaseOnce([pin, ...frozen]),
+    };
   }
 
   /**
@@ -94,18 +109,12 @@ export class Checkpoints {
     const pin = this.#store.pin('expirable');
     const modules = this.#modules.filter(({ section }) => names.includes(section));
     const frozen = modules.map((module) => module.freeze());
-    let released = false;
     return {
       meta,
       pageHash: (page) => pin.pageHash(page),
       page: (page) => pin.page(page),
       sections: sectionsOf(modules, frozen, undefined),
-      release() {
-        if (released) return;
-        released = true;
-        pin.release();
-        for (const module of frozen) module.release();
-      },
+      release: releaseOnce([pin, ...frozen]),
     };
   }
 
@@ -157,52 +166,15 @@ function sectionsOf(
   frozen.forEach((module, i) => {
     const since = marks?.[i] ?? null;
     const { section } = modules[i]!;
-    if (!module.isBare) sections.push({ section, entries: () => module.changes(since) });
+    if (!module.isOmitted) sections.push({ section, entries: () => module.changes(since) });
   });
   return sections;
 }
 
-class Cut implements CheckpointCut {
-  readonly meta: CheckpointMeta;
-  readonly since: LogIndex;
-  readonly sections: readonly SectionDelta[];
-  readonly #epoch: number;
-  readonly #pin: Pin;
-  readonly #frozen: readonly FrozenModule[];
-  #pages: Int32Array | null = null;
-  #released = false;
-
-  constructor(
-    meta: CheckpointMeta,
-    base: Base | undefined,
-    pin: Pin,
-    frozen: readonly FrozenModule[],
-    sections: readonly SectionDelta[],
-  ) {
-    this.meta = meta;
-    this.since = base?.index ?? 0;
-    this.#epoch = base?.epoch ?? 0;
-    this.#pin = pin;
-    this.#frozen = frozen;
-    this.sections = sections;
-  }
-
-  /** Computed on first use, so that cutting is O(1). */
-  get pages(): Int32Array {
-    return (this.#pages ??= this.#pin.changedSince(this.#epoch));
-  }
-
-  page(page: number): { bytes: Uint8Array | null; hashLo: number; hashHi: number } {
-    const { lo, hi } = this.#pin.pageHash(page);
-    return { bytes: this.#pin.page(page), hashLo: lo, hashHi: hi };
-  }
-
-  release(): void {
-    if (this.#released) return;
-    this.#released = true;
-    this.#pin.release();
-    for (const module of this.#frozen) module.release();
-  }
+function releaseOnce(held: { release(): void }[]): () => void {
+  return () => {
+    for (const one of held.splice(0)) one.release();
+  };
 }
 
 export function pagesOf(content: CheckpointContent): PageSource {

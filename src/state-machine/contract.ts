@@ -57,9 +57,9 @@ export interface StateMachineOptions extends HeldEngines {
   /** Disk storage for pages that do not fit in the cache. Without it, all pages are in memory. */
   readonly pages?: PageStorage | undefined;
   /** Lets long entries yield to the event loop. Without it, entries are applied synchronously. */
-  readonly turns?: ApplyScheduler | undefined;
+  readonly scheduler?: ApplyScheduler | undefined;
   /**
-   * Applies entries that would block the event loop; needs `turns`. The state machine closes it.
+   * Applies entries that would block the event loop; needs `scheduler`. The state machine closes it.
    */
   readonly thread?: EntryThread | undefined;
 }
@@ -163,7 +163,7 @@ export interface SchemaSource {
   /** The index of the last schema change. */
   changedAt(): LogIndex;
   /** Calls `run` as soon as no entry is being applied. During an entry, `ask` returns null. */
-  whenStill(run: () => void): void;
+  betweenEntries(run: () => void): void;
 }
 
 /** The part of a state machine that SQL reads and live queries use. */
@@ -216,7 +216,7 @@ export interface StateMachine {
    * Calls `run(true)` as soon as no entry is being applied, or `run(false)` if the state machine
    * fails or closes first.
    */
-  whenStill(run: (open: boolean) => void): void;
+  betweenEntries(run: (open: boolean) => void): void;
   /** Whether a trial would run in a thread. Otherwise it blocks the event loop for each statement. */
   readonly hasThread: boolean;
   /** Whether the entry that is being applied is a long command. */
@@ -241,7 +241,7 @@ export interface StateMachine {
     request: ReadRequest,
   ): { columns: readonly Column[]; rows: SqlValue[][]; index: LogIndex } | null;
   /** The feature modules, for the node's own use; null until one is used. */
-  readonly acting?: Pick<
+  readonly modules?: Pick<
     Modules,
     'recordsIfAny' | 'admitScope' | 'peek' | 'section' | 'nextExpiry'
   > | null;

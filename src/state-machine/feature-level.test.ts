@@ -14,8 +14,8 @@ import { SETTINGS } from './settings/settings.ts';
 
 const [, NEWEST] = FEATURE_LEVELS;
 
-function raise(machine: StateMachine, level: number, founding = false): void {
-  const payload = encodeLevelChange({ level, founding });
+function raise(machine: StateMachine, level: number, isBootstrap = false): void {
+  const payload = encodeLevelChange({ level, isBootstrap });
   const index = machine.applied.index + 1;
   applyEntry(machine, makeEntry(1, index, EntryKind.level, payload));
 }
@@ -51,7 +51,7 @@ describe('the feature level', () => {
     raise(young, NEWEST, true);
     for (const [name, spec] of Object.entries(SETTINGS)) {
       expect(old.settings()[name]).toBe(spec.default);
-      expect(young.settings()[name]).toBe(spec.founding ?? spec.default);
+      expect(young.settings()[name]).toBe(spec.atBootstrap ?? spec.default);
     }
     old.close();
     young.close();

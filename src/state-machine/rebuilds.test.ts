@@ -4,20 +4,16 @@ import { engineUnderTest } from '../../test/kit/engine.ts';
 import { applyNext, openTestMachine, raiseLevel, run } from '../../test/kit/entries.ts';
 import { eventsBehind } from '../../test/kit/feed-reader.ts';
 import { expectAlive, select, send, setting, start, trio } from '../../test/kit/poison.ts';
-import type { StateMachine } from './contract.ts';
-import {
-  encodeTranscript,
-  FLAG_SCRIPT,
-  type Recorded,
-} from './interactive/transcript.ts';
-import { View } from './interactive/view.ts';
-import type { ViewResult } from './interactive/view-contract.ts';
-import type { ClusterSettings } from './settings/settings.ts';
-import { Pace, runToCompletion } from './time-slicing.ts';
+import { tableChangeAt } from '../sql/rebuilds.ts';
 import { ByteWriter } from '../wire/bytes.ts';
 import { type Operation, writeOperation } from '../wire/operation.ts';
 import { encodeStatement } from '../wire/transaction-steps.ts';
-import { tableChangeAt } from '../sql/rebuilds.ts';
+import type { StateMachine } from './contract.ts';
+import { encodeTranscript, FLAG_SCRIPT, type Recorded } from './interactive/transcript.ts';
+import { View } from './interactive/view.ts';
+import type { ViewResult } from './interactive/view-contract.ts';
+import type { ClusterSettings } from './settings/settings.ts';
+import { runToCompletion, TimeSlicer } from './time-slicing.ts';
 
 function schema(action: string = 'ON DELETE CASCADE'): string[] {
   return [
@@ -53,7 +49,7 @@ const ACTIONS = [
  */
 function interactive(machine: StateMachine, steps: readonly string[], moves = false, scope = '') {
   const seed = new Uint8Array(32);
-  const view = new View(engineUnderTest(), new Pace(null));
+  const view = new View(engineUnderTest(), new TimeSlicer(null));
   const pages = machine.scratch();
   const past: Recorded[] = [];
   const results: ViewResult[] = [];

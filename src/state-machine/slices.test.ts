@@ -16,7 +16,7 @@ import type { StateMachine } from './contract.ts';
 /**
  * An event loop whose clock advances a second on each read, so that work yields wherever it can.
  */
-class Turns {
+class ManualScheduler {
   readonly #waiting: (() => void)[] = [];
   #now = 0;
 
@@ -37,12 +37,12 @@ class Turns {
   }
 }
 
-let turns: Turns;
+let scheduler: ManualScheduler;
 let sliced: StateMachine;
 let whole: StateMachine;
 beforeEach(() => {
-  turns = new Turns();
-  sliced = openTestMachine({ turns });
+  scheduler = new ManualScheduler();
+  sliced = openTestMachine({ scheduler });
   whole = openTestMachine();
   apply(execute('CREATE TABLE t (id INTEGER PRIMARY KEY, a UNIQUE, b DEFAULT (random()))'));
 });
@@ -73,7 +73,7 @@ function apply(
   let count = 1;
   while (ends.length === 0) {
     between();
-    expect(turns.turn()).toBe(true);
+    expect(scheduler.turn()).toBe(true);
     count++;
   }
   expect(ends).toEqual([null]);
@@ -142,7 +142,7 @@ describe('an entry in slices', () => {
   it('reads see the previous state until it completes', () => {
     run(whole, insert(0));
     sliced.apply(entryOf({ index: 2 }, [execute(insert(0))]), null, () => {});
-    while (turns.turn());
+    while (scheduler.turn());
     const seen: unknown[] = [];
     const sql = `${three}; CREATE TABLE more (x); DELETE FROM t WHERE a = 0`;
     apply({ op: 'batch', sql, atomic: true }, () => {
@@ -161,14 +161,14 @@ describe('an entry in slices', () => {
 
   it('closing the state machine abandons it', () => {
     const ends: unknown[] = [];
-    const machine = openTestMachine({ turns });
+    const machine = openTestMachine({ scheduler });
     machine.apply(
       entryOf({ index: 1 }, [{ op: 'batch', sql: 'SELECT 1; SELECT 2', atomic: true }]),
       null,
       (error) => ends.push(error),
     );
     machine.close();
-    while (turns.turn());
+    while (scheduler.turn());
     expect(ends).toEqual([]);
   });
 });

@@ -6,19 +6,13 @@
  * 3. Run the new commands in one SQLite transaction (`database/database.ts`).
  * 4. Retain the outcomes for retries, and put changed settings in force.
  *
- * The state is the database's pages plus one checkpoint section per `StateModule`.
+ * Steps 1, 2 and 4 change the `ClusterState`, and step 3 a `DatabaseState`. A checkpoint has the
+ * database's pages and one section per `StateModule` of either.
  */
 import type { Engine } from '../../wasm/engine.ts';
-import {
-  type CachedPageStoreOptions,
-  copyIntoCachedPageStore,
-  createCachedPageStore,
-  openCachedPageStore,
-} from '../../wasm/page-store/cached/store.ts';
-import { createMemoryPageStore, restoreMemoryPageStore } from '../../wasm/page-store/memory.ts';
 import { ScratchPages } from '../../wasm/page-store/scratch.ts';
 import type { PageStore, PinKind } from '../../wasm/page-store.ts';
-import type { CheckpointContent, CheckpointCut } from '../storage/contract.ts';
+import type { CheckpointCut } from '../storage/contract.ts';
 import { assert } from '../util/assert.ts';
 import { decodeEngineChange } from '../wire/engine-change.ts';
 import { type Entry, EntryKind, entryPayload, type LogIndex, type Term } from '../wire/entry.ts';
@@ -26,36 +20,31 @@ import { decodeLevelChange } from '../wire/feature-level.ts';
 import type { Membership } from '../wire/membership.ts';
 import * as Since from '../wire/since.ts';
 import type { SqlValue } from '../wire/value.ts';
-import { Checkpoints, pagesOf, restoreModules } from './checkpoint.ts';
+import { Checkpoints, restoreModules } from './checkpoint.ts';
+import { ClusterState } from './cluster-state.ts';
 import type {
   DetachedRead,
   FrozenState,
   HeldEngines,
   OutcomeListener,
-  PageStorage,
   ReadCursor,
   ReadRequest,
   SchemaSource,
   StateMachine,
   StateMachineOptions,
 } from './contract.ts';
-import { Database } from './database/database.ts';
 import { engineOf, findEngine, missingEngine, needsEngine } from './database/engines.ts';
 import type { EntryThread } from './database/offload.ts';
 import { inProcessThread } from './database/offload-worker.ts';
-import { TableMarks } from './database/table-marks.ts';
 import { Trial, type TrialEnd, type TrialRequest } from './database/trial.ts';
-import { Modules } from './modules/dispatch.ts';
+import { DatabaseState, openPageStore } from './database-state.ts';
+import type { Modules } from './modules/dispatch.ts';
 import { type DatabaseExport, exportDatabase } from './reads/export.ts';
-import { type ReadResult, Reads } from './reads/reads.ts';
+import type { ReadResult } from './reads/reads.ts';
 import { Admission, Verdict } from './sessions/admission.ts';
-import { Keys } from './sessions/idempotency-keys.ts';
-import { RetainedResults } from './sessions/result-sizes.ts';
-import { Sessions } from './sessions/sessions.ts';
 import { SkippedCommandLog } from './sessions/skipped-commands.ts';
-import { Settings } from './settings/state.ts';
 import type { StateModule } from './state-module.ts';
-import { type ApplyScheduler, Pace, type Sliced } from './time-slicing.ts';
+import { type ApplyScheduler, type Sliced, TimeSlicer } from './time-slicing.ts';
 import { validateOperation } from './validation/validate.ts';
 
 /** Opens a state machine, empty or from a checkpoint of any engine. Throws `CORRUPT` for an inconsistent checkpoint. */
@@ -74,89 +63,58 @@ class ReplicatedStateMachine implements StateMachine {
   engineName: string;
   lacksEngine = false;
   readonly #held: HeldEngines;
-  readonly #store: PageStore;
-  readonly #settings = new Settings();
-  readonly #tables = new TableMarks();
-  readonly #sessions: Sessions;
-  readonly #keys: Keys;
-  readonly #database: Database;
-  readonly #admission: Admission;
+  readonly #cluster = new ClusterState();
+  readonly #main: DatabaseState;
+  readonly #admission = new Admission(this.#cluster);
   readonly #checkpoints: Checkpoints;
-  readonly #reads: Reads;
-  /** The owners of checkpoint sections. Feature modules are appended on first use. */
-  readonly #all: StateModule[];
-  acting: Modules | null = null;
   readonly schema: SchemaSource = {
     // The writer and the readers see the same schema only between entries.
-    ask: (sql, params) => (this.#pace.busy ? null : this.#reads.askSchema(sql, params)),
-    changedAt: () => this.#tables.schemaChangedAt,
-    whenStill: (run) => this.whenStill(() => run()),
+    ask: (sql, params) => (this.#slicer.busy ? null : this.#main.reads.askSchema(sql, params)),
+    changedAt: () => this.#main.tables.schemaChangedAt,
+    betweenEntries: (run) => this.betweenEntries(() => run()),
   };
-  readonly #pace: Pace;
-  readonly #turns: ApplyScheduler | null;
+  readonly #slicer: TimeSlicer;
+  readonly #scheduler: ApplyScheduler | null;
   readonly #thread: EntryThread | undefined;
-  /** The latest trial, until an entry with SQL is applied. */
-  #trial: Trial | null = null;
   readonly skipped: SkippedCommandLog;
   /** The newest durable checkpoint. The log reaches back to the one before it. */
   #checkpointAt: LogIndex = 0;
   #index: LogIndex = 0;
   #term: Term = 0;
-  #wall = 0;
-  #elapsed = 0;
-  /** No session or key expires before this replicated time. */
-  #expiryAt = -Infinity;
   #failure: Error | null = null;
-  /** Callbacks of `whenStill`. */
+  /** Callbacks of `betweenEntries`. */
   readonly #waiters: ((open: boolean) => void)[] = [];
 
   constructor(options: StateMachineOptions, store: PageStore) {
-    const { engine, extraEngines, checkpoint, pages, turns, thread } = options;
-    this.#turns = turns ?? null;
-    this.#pace = new Pace(this.#turns);
+    const { engine, extraEngines, checkpoint, pages, scheduler, thread } = options;
+    this.#scheduler = scheduler ?? null;
+    this.#slicer = new TimeSlicer(this.#scheduler);
     this.#thread = thread;
     this.#held = { engine, extraEngines };
     this.engine = engine;
     this.engineName = engineOf(engine);
-    this.#store = store;
-    const settings = () => this.#settings.current;
-    const kept = new RetainedResults();
-    this.#sessions = new Sessions(kept, this.#settings);
-    this.#keys = new Keys(kept, this.#settings);
-    const [sessions, keys] = [this.#sessions, this.#keys];
-    const acting = (): Modules => this.#modules;
-    this.#admission = new Admission({ sessions, keys, settings: this.#settings, acting });
-    const modules = [this.#settings, sessions, keys, this.#tables];
-    this.#all = modules;
+    const cluster = this.#cluster;
+    const sections: StateModule[] = [cluster.settings, cluster.sessions, cluster.keys];
+    const applied = () => this.#index;
+    this.#main = new DatabaseState(options, store, cluster, sections, this.#slicer, applied);
     if (checkpoint !== null)
-      restoreModules(checkpoint, modules, (name) => this.#modules.section(name));
-    this.#database = new Database(
-      engine,
-      store,
-      this.#tables,
-      settings(),
-      this.#pace,
-      acting,
-      thread,
-    );
+      restoreModules(checkpoint, sections, (name) => this.#main.openModules().section(name));
     this.#useSettings(0);
-    this.#checkpoints = new Checkpoints(store, modules, pages?.images);
-    this.#reads = new Reads(options, this.#database, settings, () => this.#index);
+    this.#checkpoints = new Checkpoints(store, sections, pages?.images);
     this.skipped = new SkippedCommandLog(checkpoint?.meta.index ?? 0);
     if (checkpoint === null) return;
     const { index, term, wall, elapsed } = checkpoint.meta;
     this.setEngine(checkpoint.meta.engine);
     this.#index = index;
     this.#term = term;
-    this.#wall = wall;
-    this.#elapsed = elapsed;
-    if (this.acting !== null) this.acting.seen = elapsed;
+    this.#cluster.wall = wall;
+    this.#cluster.elapsed = elapsed;
+    if (this.modules !== null) this.modules.committedAt = elapsed;
     this.#checkpoints.restored(index);
   }
 
-  /** Created for the first module operation, or for a checkpoint with module records. */
-  get #modules(): Modules {
-    return (this.acting ??= new Modules(this.#settings, this.#all));
+  get modules(): Modules | null {
+    return this.#main.modules;
   }
 
   get applied(): { readonly index: LogIndex; readonly term: Term } {
@@ -164,33 +122,33 @@ class ReplicatedStateMachine implements StateMachine {
   }
 
   get wall(): number {
-    return this.#wall;
+    return this.#cluster.wall;
   }
 
   get elapsed(): number {
-    return this.#elapsed;
+    return this.#cluster.elapsed;
   }
 
   get failure(): Error | null {
-    return this.#failure ?? this.#store.failure ?? null;
+    return this.#failure ?? this.#main.store.failure ?? null;
   }
 
   databaseHash(): string {
-    const pages = this.#store.hash();
+    const pages = this.#main.store.hash();
     if (this.level < Since.featureLevels) return pages;
-    return pages + this.#settings.digest() + (this.acting?.digest() ?? '');
+    return pages + this.#cluster.settings.digest() + (this.modules?.digest() ?? '');
   }
 
   settings(): { readonly [name: string]: number } {
-    return this.#settings.current;
+    return this.#cluster.settings.current;
   }
 
   get level(): number {
-    return this.#settings.level;
+    return this.#cluster.settings.level;
   }
 
   apply(entry: Entry, listener: OutcomeListener | null, done: (error: Error | null) => void): void {
-    this.#pace.run(this.#applyEntry(entry), (error) => {
+    this.#slicer.run(this.#applyEntry(entry), (error) => {
       if (error === null) {
         this.#index = entry.index;
         this.#term = entry.term;
@@ -212,40 +170,24 @@ class ReplicatedStateMachine implements StateMachine {
     const admission = this.#admission;
     if (entry.kind !== EntryKind.commands || !admission.open(entry)) return;
 
-    const { wall, elapsed, seed } = admission.header;
-    this.#wall = wall;
-    this.#elapsed = Math.max(this.#elapsed, elapsed);
-    if (this.#elapsed >= this.#expiryAt) this.#expire(this.#elapsed);
+    const cluster = this.#cluster;
+    const main = this.#main;
+    cluster.advance(admission.header.wall, admission.header.elapsed);
 
-    admission.pause = this.acting?.pause ? this.acting : null;
-    admission.admitAll(this.#elapsed);
-    if (this.acting !== null || admission.calls > 0) {
-      this.#modules.begin(this.#elapsed, index, seed, wall);
-    }
+    admission.pause = main.modules?.pause ? main.modules : null;
+    admission.admitAll(cluster.elapsed);
     if (admission.skips > 0) {
       this.skipped.note(index, admission.verdicts, admission.count, Verdict.refused);
     }
 
-    const trial = this.#trial !== null && admission.runs > 0 ? this.#takeTrial(this.#trial) : null;
-    const schemaChanged = yield* this.#database.apply(admission, index, 'auto', trial);
-    if (this.acting?.pause) {
-      this.#trial?.discard();
-      yield* this.acting.restore(admission, {
-        database: this.#database,
-        reads: this.#reads,
-        checkpoints: this.#checkpoints,
-        engine: this.engine,
-        pace: this.#pace,
-        store: this.#store,
-      });
-    }
-    this.acting?.commit(wall);
+    const schemaChanged = yield* main.run(admission, index);
+    if (main.modules?.pause) yield* main.restore(admission, this.engine, this.#checkpoints);
+    main.modules?.commit(cluster.wall);
 
     admission.settle();
-    const settingsChanged = this.#settings.next !== this.#settings.current;
-    if (settingsChanged) this.#useSettings(index);
     // New readers pick up the new limits and statistics.
-    if (settingsChanged || schemaChanged) this.#reads.pool.retire();
+    if (cluster.settings.next !== cluster.settings.current) this.#useSettings(index);
+    else if (schemaChanged) main.reads.pool.retire();
   }
 
   get hasThread(): boolean {
@@ -253,37 +195,20 @@ class ReplicatedStateMachine implements StateMachine {
   }
 
   get isApplyingLong(): boolean {
-    return this.#pace.busy && this.#admission.long !== null;
+    return this.#slicer.busy && this.#admission.long !== null;
   }
 
   trial(request: TrialRequest, done: (end: TrialEnd) => void): () => void {
-    assert(!this.#pace.busy, 'a trial starts between two entries');
-    this.#trial?.discard();
-    if (this.acting?.pause) {
-      done({ error: this.acting.refusal(request.body[0]!)!, steps: 0 });
+    assert(!this.#slicer.busy, 'a trial starts between two entries');
+    this.#main.discardTrial();
+    if (this.modules?.pause) {
+      done({ error: this.modules.refusal(request.body[0]!)!, steps: 0 });
       return () => {};
     }
-    const thread = this.hasThread ? this.#thread! : inProcessThread(this.engine, this.#turns);
-    const trial = new Trial(thread, this.#store, request, done);
-    this.#trial = trial;
-    this.#database.reopen();
-    trial.start(this.#database.context, this.#index + 1);
+    const thread = this.hasThread ? this.#thread! : inProcessThread(this.engine, this.#scheduler);
+    const trial = new Trial(thread, this.#main.store, request, done);
+    this.#main.startTrial(trial, this.#index + 1);
     return () => trial.discard();
-  }
-
-  #takeTrial(trial: Trial): ReturnType<Trial['take']> {
-    this.#trial = null;
-    return trial.take(this.#admission);
-  }
-
-  #expire(now: number): void {
-    this.#sessions.expire(now);
-    this.#keys.expire(now);
-    const { sessionMs, keyMs } = this.#settings.current;
-    const ofExisting = Math.min(this.#sessions.nextExpiry(), this.#keys.nextExpiry());
-    const ofNew = now + Math.min(sessionMs, keyMs);
-    // Checking early is harmless, and the margin absorbs rounding.
-    this.#expiryAt = Math.min(ofExisting, ofNew) - 1;
   }
 
   /** Applies a `level` or `engine` entry, and refuses an entry whose engine this node lacks. */
@@ -291,7 +216,7 @@ class ReplicatedStateMachine implements StateMachine {
     if (entry.kind === EntryKind.level) this.#raiseLevel(entry);
     else if (entry.kind === EntryKind.engine) {
       const { to, schemaAt } = decodeEngineChange(entryPayload(entry));
-      if (this.#tables.schemaChangedAt <= schemaAt) this.setEngine(to);
+      if (this.#main.tables.schemaChangedAt <= schemaAt) this.setEngine(to);
     } else if (needsEngine(entry)) {
       throw missingEngine(`log entry ${entry.index}`, this.engineName, this.#held);
     }
@@ -303,30 +228,23 @@ class ReplicatedStateMachine implements StateMachine {
     this.engineName = name;
     this.lacksEngine = engine === undefined;
     this.engine = engine ?? this.engine;
-    // The leader would otherwise adopt pages that the old engine wrote.
-    this.#trial?.discard();
-    this.#database.setEngine(this.engine);
-    this.#reads.pool.setEngine(this.engine);
+    this.#main.setEngine(this.engine);
   }
 
   #raiseLevel(entry: Entry): void {
-    this.#settings.raise(decodeLevelChange(entryPayload(entry)));
+    this.#cluster.settings.raise(decodeLevelChange(entryPayload(entry)));
     this.#useSettings(entry.index);
-    this.#reads.pool.retire();
   }
 
   /** Puts pending settings in force for the entries after `index`. */
   #useSettings(index: LogIndex): void {
-    this.#trial?.discard();
-    this.#settings.commit();
-    this.#expiryAt = -Infinity;
-    const { current, level } = this.#settings;
-    const modules = current.changeMs ? this.#modules : this.acting;
-    this.#database.setSettings(current, level, modules?.capture(index));
+    this.#main.discardTrial();
+    this.#cluster.commitSettings();
+    this.#main.useSettings(index);
   }
 
-  whenStill(run: (open: boolean) => void): void {
-    if (this.#pace.busy) this.#waiters.push(run);
+  betweenEntries(run: (open: boolean) => void): void {
+    if (this.#slicer.busy) this.#waiters.push(run);
     else run(true);
   }
 
@@ -335,66 +253,62 @@ class ReplicatedStateMachine implements StateMachine {
   }
 
   validate(body: Uint8Array): void {
-    validateOperation(body, this.#settings.current, this.#settings.level);
+    validateOperation(body, this.#cluster.settings.current, this.#cluster.settings.level);
   }
 
   nextExpiry(): number {
-    const acting = this.acting?.nextExpiry() ?? Infinity;
-    return Math.min(this.#sessions.nextExpiry(), this.#keys.nextExpiry(), acting);
+    return Math.min(this.#cluster.nextExpiry(), this.modules?.nextExpiry() ?? Infinity);
   }
 
   hasSession(id: number): boolean {
-    return this.#sessions.has(id);
+    return this.#cluster.sessions.has(id);
   }
 
   readNow(request: ReadRequest): ReadResult | null {
-    return this.#reads.now(request);
+    return this.#main.reads.now(request);
   }
 
   readModule(name: string, args: unknown): ReturnType<StateMachine['readModule']> {
-    const {
-      columns = [],
-      rows = [],
-      pending,
-      scan,
-    } = this.#modules.read(name, args, this.#index, this.wall);
+    const result = this.#main.openModules().read(name, args, this.#index, this.wall);
+    const { columns = [], rows = [], pending, scan } = result;
     return { columns, rows: rows as SqlValue[][], index: this.#index, pending, scan };
   }
 
   openRead(request: ReadRequest): ReadCursor {
-    return this.#reads.open(request);
+    return this.#main.reads.open(request);
   }
 
   get isOutOfReaders(): boolean {
-    return this.#reads.pool.isExhausted;
+    return this.#main.reads.pool.isExhausted;
   }
 
   detachRead(request: ReadRequest): DetachedRead {
-    return this.#reads.detach(request);
+    return this.#main.reads.detach(request);
   }
 
   scratch(kind?: PinKind): ScratchPages {
-    return new ScratchPages(this.#store.pin(kind));
+    return new ScratchPages(this.#main.store.pin(kind));
   }
 
   expireSnapshots(maxBytes: number): void {
-    this.#store.expirePins?.(maxBytes);
+    this.#main.store.expirePins?.(maxBytes);
   }
 
   branch(): ReturnType<StateMachine['branch']> {
-    return { pin: this.#store.pin(), settings: this.#settings.current, tables: this.#tables.all() };
+    const { store, tables } = this.#main;
+    return { pin: store.pin(), settings: this.#cluster.settings.current, tables: tables.all() };
   }
 
   tableChangedAt(table: string): LogIndex {
-    return this.#tables.changedAt(table);
+    return this.#main.tables.changedAt(table);
   }
 
   callsLocalFunction(sql: string): boolean {
-    return this.#reads.functions?.areIn(sql) === true;
+    return this.#main.reads.functions?.areIn(sql) === true;
   }
 
   tablesRead(sql: string): string[] {
-    return this.#reads.tablesRead(sql);
+    return this.#main.reads.tablesRead(sql);
   }
 
   cut(since: LogIndex, membership: Membership): CheckpointCut {
@@ -404,18 +318,18 @@ class ReplicatedStateMachine implements StateMachine {
   }
 
   #assertBetweenEntries(): void {
-    assert(!this.#pace.busy, 'the state can be captured only between two entries');
+    assert(!this.#slicer.busy, 'the state can be captured only between two entries');
   }
 
   #meta(): FrozenState['meta'] {
     return {
       index: this.#index,
       term: this.#term,
-      pageCount: this.#store.pageCount,
-      pageHash: this.#store.hash(),
+      pageCount: this.#main.store.pageCount,
+      pageHash: this.#main.store.hash(),
       engine: this.engineName,
-      wall: this.#wall,
-      elapsed: this.#elapsed,
+      wall: this.#cluster.wall,
+      elapsed: this.#cluster.elapsed,
     };
   }
 
@@ -432,8 +346,8 @@ class ReplicatedStateMachine implements StateMachine {
   }
 
   openExport(): DatabaseExport {
-    const pages = this.acting?.pause?.pages || undefined;
-    return exportDatabase(this.#store, this.#index, this.#reads.pool, this.engine, pages);
+    const pages = this.modules?.pause?.pages || undefined;
+    return exportDatabase(this.#main.store, this.#index, this.#main.reads.pool, this.engine, pages);
   }
 
   dirtyBytes(): number {
@@ -442,51 +356,20 @@ class ReplicatedStateMachine implements StateMachine {
 
   stats(): { readonly [name: string]: number } {
     return {
-      ...this.#database.stats(),
-      ...this.#store.stats?.(),
-      sessions: this.#sessions.size,
-      keys: this.#keys.size,
-      ...this.acting?.stats(),
-      readerBytes: this.#reads.pool.memoryBytes(),
-      readerCrashes: this.#reads.pool.crashes,
+      ...this.#main.sql.stats(),
+      ...this.#main.store.stats?.(),
+      sessions: this.#cluster.sessions.size,
+      keys: this.#cluster.keys.size,
+      ...this.modules?.stats(),
+      readerBytes: this.#main.reads.pool.memoryBytes(),
+      readerCrashes: this.#main.reads.pool.crashes,
     };
   }
 
   close(): void {
-    this.#trial?.discard();
-    this.#pace.stop();
-    this.#reads.close();
-    this.#database.close();
-    this.#store.close();
+    this.#main.discardTrial();
+    this.#slicer.stop();
+    this.#main.close();
     this.#notifyWaiters(false);
   }
-}
-
-/** Loads the pages of the checkpoint, if any. Throws `CORRUPT`, `STORAGE_FAILED`. */
-function openPageStore(options: StateMachineOptions): PageStore {
-  const { engine, checkpoint, maxPageBytes, pages } = options;
-  if (pages !== undefined) {
-    const { cacheBytes, shared } = pages;
-    const cached = { cacheBytes, shared, backing: pages.openBacking(), hash: engine.pageHash };
-    return checkpoint === null
-      ? createCachedPageStore(cached)
-      : openOver(checkpoint, pages, cached);
-  }
-  const bounds = { maxBytes: maxPageBytes };
-  if (checkpoint === null) return createMemoryPageStore(bounds);
-  return restoreMemoryPageStore(pagesOf(checkpoint), bounds);
-}
-
-/**
- * Reads from the checkpoint's files if they allow random access, and copies its pages otherwise.
- */
-function openOver(
-  checkpoint: CheckpointContent,
-  pages: PageStorage,
-  cached: CachedPageStoreOptions,
-): PageStore {
-  const images = pages.images();
-  const { index, pageCount, pageHash } = checkpoint.meta;
-  if (images?.meta.index !== index) return copyIntoCachedPageStore(pagesOf(checkpoint), cached);
-  return openCachedPageStore({ ...images, pageCount, hash: pageHash }, cached);
 }

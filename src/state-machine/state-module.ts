@@ -1,4 +1,8 @@
-/** The interface of replicated state that owns one section of the checkpoint. */
+/** Replicated state that owns one section of the checkpoint. */
+
+import { VersionedMap } from '../storage/versioned-map.ts';
+import { QuorliteError } from '../util/error.ts';
+import { ByteWriter } from '../wire/bytes.ts';
 import type { ClusterSettings } from './settings/settings.ts';
 
 export type SectionPair = readonly [key: Uint8Array, value: Uint8Array];
@@ -13,7 +17,7 @@ export interface FrozenModule {
   /** Where the next delta starts. */
   readonly mark: ModuleMark;
   /** True if the module has always been empty. Its section is then omitted. */
-  readonly isBare?: boolean | undefined;
+  readonly isOmitted?: boolean | undefined;
   /** Pairs changed since `mark`, or all pairs for null. */
   changes(since: ModuleMark | null): Iterable<SectionChange>;
   release(): void;
@@ -50,4 +54,45 @@ export interface ModuleState extends StateModule {
   /** The replicated time of the next expiry or eviction. */
   nextExpiry(settings: ClusterSettings): number;
   stats(): { readonly [name: string]: number };
+}
+
+/** The checkpoints of a `StateModule` whose state is one map. */
+export abstract class MapSection<K extends string | number, V> {
+  protected map: VersionedMap<K, V> = new VersionedMap();
+  protected abstract write(out: ByteWriter, value: V): void;
+
+  freeze(): FrozenModule {
+    const fork = this.map.fork();
+    const out = new ByteWriter();
+    const encode = (key: K, value: V | undefined): SectionChange => {
+      if (typeof key === 'string') out.text(key);
+      else out.u53(key);
+      const name = out.take();
+      if (value === undefined) return [name, null];
+      this.write(out, value);
+      return [name, out.take()];
+    };
+    return {
+      mark: fork.mark,
+      *changes(since) {
+        if (since === null) for (const [key, value] of fork.entries()) yield encode(key, value);
+        else for (const key of fork.dirtySince(since)) yield encode(key, fork.get(key));
+      },
+      release: () => fork.release(),
+    };
+  }
+
+  dirtySince(mark: ModuleMark | null): number {
+    return mark === null ? this.map.size : this.map.dirtyCount(mark);
+  }
+
+  forget(mark: ModuleMark): void {
+    this.map.forget(mark);
+  }
+}
+
+/** Throws `CORRUPT` unless a stored record has the known format version. */
+export function requireFormat(version: number, known: number, what: string): void {
+  if (version === known) return;
+  throw new QuorliteError('CORRUPT', `${what} has the unknown format version ${version}`);
 }

@@ -23,9 +23,9 @@ const SLICE_MS = 10;
  */
 const STATEMENT_MS = 25;
 
-/** Without `turns`, work never yields. */
-export class Pace implements StatementWatch {
-  readonly #turns: ApplyScheduler | null;
+/** Without `scheduler`, work never yields. */
+export class TimeSlicer implements StatementWatch {
+  readonly #scheduler: ApplyScheduler | null;
   #until = Number.POSITIVE_INFINITY;
   /**
    * When the running statement finished its first step. Most finish earlier and never read the
@@ -38,8 +38,8 @@ export class Pace implements StatementWatch {
   #waits = false;
   #resume: () => void = () => {};
 
-  constructor(turns: ApplyScheduler | null) {
-    this.#turns = turns;
+  constructor(scheduler: ApplyScheduler | null) {
+    this.#scheduler = scheduler;
   }
 
   /** Whether work has started and not finished. */
@@ -52,7 +52,7 @@ export class Pace implements StatementWatch {
    * rows.
    */
   due(): boolean {
-    return this.#turns !== null && this.#turns.now() >= this.#until;
+    return this.#scheduler !== null && this.#scheduler.now() >= this.#until;
   }
 
   begin(): void {
@@ -60,8 +60,17 @@ export class Pace implements StatementWatch {
   }
 
   isOver(): boolean {
-    const now = this.#turns?.now() ?? 0;
+    const now = this.#scheduler?.now() ?? 0;
     return now - (this.#statementAt ??= now) >= STATEMENT_MS;
+  }
+
+  /** Runs work that has many short steps, and yields only when it is time to. */
+  *steps<T>(work: Steps<T>): Sliced<T> {
+    for (;;) {
+      const step = work.next();
+      if (this.due()) yield;
+      if (step.done) return step.value;
+    }
   }
 
   /** Suspends the work until `start` calls its callback, and returns that value. */
@@ -82,14 +91,14 @@ export class Pace implements StatementWatch {
   run(work: Sliced<void>, done: (error: unknown) => void): void {
     if (this.#stopped) return;
     this.#busy = true;
-    const turns = this.#turns;
+    const scheduler = this.#scheduler;
     this.#waits = false;
-    if (turns !== null) this.#until = turns.now() + SLICE_MS;
+    if (scheduler !== null) this.#until = scheduler.now() + SLICE_MS;
     let error: unknown = null;
     try {
       if (!work.next().done) {
         this.#resume = () => this.run(work, done);
-        if (!this.#waits) turns!.soon(this.#resume);
+        if (!this.#waits) scheduler!.soon(this.#resume);
         return;
       }
     } catch (thrown) {

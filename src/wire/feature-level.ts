@@ -31,19 +31,19 @@ export interface LevelChange {
   /** Takes effect with the next entry. */
   readonly level: number;
   /** The entry is part of the bootstrap, so the default settings for new clusters apply too. */
-  readonly founding: boolean;
+  readonly isBootstrap: boolean;
   /** All members run on Node.js, Deno or Bun, so the default settings for servers apply too. From level 3. */
   readonly onServers?: boolean | undefined;
 }
 
-const FLAG_FOUNDING = 1;
+const FLAG_BOOTSTRAP = 1;
 const FLAG_ON_SERVERS = 2;
 
-export function encodeLevelChange({ level, founding, onServers }: LevelChange): Uint8Array {
+export function encodeLevelChange({ level, isBootstrap, onServers }: LevelChange): Uint8Array {
   const out = new ByteWriter(8);
   out.uint(level);
   out.u8(
-    (founding ? FLAG_FOUNDING : 0) |
+    (isBootstrap ? FLAG_BOOTSTRAP : 0) |
       (onServers && level >= Since.largerLimits ? FLAG_ON_SERVERS : 0),
   );
   return out.take();
@@ -53,8 +53,8 @@ export function encodeLevelChange({ level, founding, onServers }: LevelChange): 
 export function decodeLevelChange(payload: Uint8Array): LevelChange {
   const input = new ByteReader(payload);
   const [level, flags] = [input.uint(), input.u8()];
-  const founding = (flags & FLAG_FOUNDING) !== 0;
-  return { level, founding, ...((flags & FLAG_ON_SERVERS) !== 0 && { onServers: true }) };
+  const isBootstrap = (flags & FLAG_BOOTSTRAP) !== 0;
+  return { level, isBootstrap, ...((flags & FLAG_ON_SERVERS) !== 0 && { onServers: true }) };
 }
 
 /** Throws `NOT_SUPPORTED` when this release cannot apply `level`. */

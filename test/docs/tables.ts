@@ -63,10 +63,12 @@ export const TABLES: { readonly [name: string]: () => readonly Row[] } = {
   settings: () => [
     ['Setting', 'Default', 'Minimum', 'Maximum', 'Description'],
     ...(Object.keys(SETTINGS) as SettingName[]).map((name) => {
-      const { default: value, founding, min, max, help } = SETTINGS[name];
+      const { default: value, atBootstrap, min, max, help } = SETTINGS[name];
       const [old, ...range] = [value, min, max].map((one) => amount(one, unitOf(name)));
       const initial =
-        founding === undefined ? old! : `${amount(founding, unitOf(name))} (${old} if upgraded)`;
+        atBootstrap === undefined
+          ? old!
+          : `${amount(atBootstrap, unitOf(name))} (${old} if upgraded)`;
       return [code(name), initial, ...range, help];
     }),
   ],

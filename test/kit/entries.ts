@@ -75,7 +75,7 @@ export function entryOf(stamp: TestStamp, commands: readonly (TestCommand | Oper
 
 /** An entry that raises the feature level, to the newest one unless given. */
 export function levelEntry(index: number, level: number = FEATURE_LEVELS[1]): Entry {
-  return makeEntry(1, index, EntryKind.level, encodeLevelChange({ level, founding: false }));
+  return makeEntry(1, index, EntryKind.level, encodeLevelChange({ level, isBootstrap: false }));
 }
 
 /** Raises a machine's feature level by its next entry. */
@@ -94,7 +94,7 @@ export interface TestMachineOptions {
   readonly extraEngines?: readonly Engine[] | undefined;
   readonly checkpoint?: CheckpointContent | null | undefined;
   readonly maxPageBytes?: number | undefined;
-  readonly turns?: ApplyScheduler | undefined;
+  readonly scheduler?: ApplyScheduler | undefined;
   readonly thread?: EntryThread | undefined;
 }
 
@@ -106,7 +106,7 @@ export function openTestMachine(options: TestMachineOptions = {}): StateMachine 
     checkpoint: options.checkpoint ?? null,
     maxPageBytes: options.maxPageBytes ?? 512 * 1024 * 1024,
     readHost: { wallMs: () => TEST_WALL, random: (out) => out.fill(7), monotonicMs: () => 0 },
-    turns: options.turns,
+    scheduler: options.scheduler,
     thread: options.thread,
   });
 }

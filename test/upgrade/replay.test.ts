@@ -170,8 +170,8 @@ test.each(CASES)(
     const compare = (entry: Entry, what: string): void =>
       expect(effectOf(current, entry), what).toEqual(effectOf(released, entry));
     if (level > 1) {
-      const founding = encodeLevelChange({ level, founding: true });
-      compare(makeEntry(1, 1, EntryKind.level, founding), 'the bootstrap');
+      const payload = encodeLevelChange({ level, isBootstrap: true });
+      compare(makeEntry(1, 1, EntryKind.level, payload), 'the bootstrap');
     }
     const reset: Operation = { op: 'batch', sql: RESET, atomic: true };
     const scripts = [...SCRIPTS, ...(level >= 3 ? LEVEL_3_SCRIPTS : [])]

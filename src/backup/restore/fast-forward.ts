@@ -21,7 +21,7 @@ const VERSIONS_PER_MS = 1000;
 
 /** Applies an entry timed `now`, which also cancels any restore in progress in the backup. */
 export function fastForward(machine: StateMachine, now: number): Promise<void> {
-  const since = machine.acting?.recordsIfAny(restore)?.get('')?.since ?? 0;
+  const since = machine.modules?.recordsIfAny(restore)?.get('')?.since ?? 0;
   const builder = new BatchBuilder();
   builder.begin(0, 0, 0);
   writeOperation(builder.writer, { op: 'call', code: CANCEL.code, params: [since] });
@@ -49,5 +49,5 @@ export function versionFloor({ wall }: StateMachine): number {
 
 /** Requires feature level 2. */
 export function recordsIn<V>(machine: StateMachine, module: RecordModule<V>): ModuleRecords<V> {
-  return must(machine.acting).section(module.section) as ModuleRecords<V>;
+  return must(machine.modules).section(module.section) as ModuleRecords<V>;
 }

@@ -58,7 +58,7 @@ function* allShifted<T extends Expiring>(records: Pairs<T>, { shiftMs }: Destina
 }
 
 function cachesOf(machine: StateMachine): Store {
-  return (must(machine.acting).section(cache.section) as DurableCaches).store;
+  return (must(machine.modules).section(cache.section) as DurableCaches).store;
 }
 
 /** In eviction order, without the reservations of `getOrSet`. */

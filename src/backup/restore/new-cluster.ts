@@ -63,16 +63,16 @@ export async function bootstrapFromReplay(
 }
 
 /** The ids of the API tokens in a state that have not expired by the wall-clock time `now`. */
-export function validTokens({ acting, elapsed, wall }: StateMachine, now: number): Set<string> {
+export function validTokens({ modules, elapsed, wall }: StateMachine, now: number): Set<string> {
   const present = elapsed + Math.max(0, now - wall);
   const ids = new Set<string>();
-  for (const [, { id, endsAt }] of acting?.recordsIfAny(tokens)?.all() ?? [])
+  for (const [, { id, endsAt }] of modules?.recordsIfAny(tokens)?.all() ?? [])
     if (endsAt > present) ids.add(id);
   return ids;
 }
 
 function dropAll<V>(machine: StateMachine, module: RecordModule<V>): void {
-  const records = machine.acting?.recordsIfAny(module);
+  const records = machine.modules?.recordsIfAny(module);
   for (const [name] of [...(records?.all() ?? [])]) records?.put(name, null);
 }
 

@@ -217,7 +217,7 @@ class Replacement {
   #freezeCurrent(): Promise<FrozenState> {
     const machine = this.#node.replica.stateMachine;
     return new Promise((resolve, reject) => {
-      machine.whenStill((isOpen) => {
+      machine.betweenEntries((isOpen) => {
         if (isOpen) resolve(machine.freeze!([]));
         else reject(new QuorliteError('NOT_READY', 'this node cannot read its state now'));
       });

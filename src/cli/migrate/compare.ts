@@ -3,7 +3,7 @@ import type { CallOptions, Client } from '../../client/contract.ts';
 import type { MigrationFile } from '../../runtime/servers/read-migrations.ts';
 import { upSectionOf } from '../../sql/migration-sections.ts';
 import { hashOfSame, isEmptyMigration } from '../../state-machine/database/migration-text.ts';
-import { Pace, runToCompletion } from '../../state-machine/time-slicing.ts';
+import { runToCompletion, TimeSlicer } from '../../state-machine/time-slicing.ts';
 
 const PROBLEMS: { readonly [S in Compared['state']]?: string } = {
   changed:
@@ -82,7 +82,7 @@ function stateOfNew(sql: string, isInOrder: boolean): Compared['state'] {
 function stateOfApplied({ sql }: MigrationFile, hash: string): 'applied' | 'changed' {
   const bare = sql.replace(/^\ufeff/, '');
   return [bare, `\ufeff${bare}`].some((text) =>
-    runToCompletion(hashOfSame(new Pace(null), hash, text)),
+    runToCompletion(hashOfSame(new TimeSlicer(null), hash, text)),
   )
     ? 'applied'
     : 'changed';

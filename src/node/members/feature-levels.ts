@@ -67,7 +67,11 @@ export class FeatureLevels {
   raise(): void {
     const level = this.#common();
     if (level === null || level <= this.coming || this.#isMembershipChanging()) return;
-    const payload = encodeLevelChange({ level, founding: false, onServers: this.#isOnServers() });
+    const payload = encodeLevelChange({
+      level,
+      isBootstrap: false,
+      onServers: this.#isOnServers(),
+    });
     const { bytes } = makeEntry(0, 0, EntryKind.level, payload);
     const entry = this.#node.replica.withRaft((core) => core.propose(bytes, EntryKind.level));
     if (typeof entry === 'string') return;

@@ -120,7 +120,7 @@ export class Joining {
     const level = commonLevel(hellos.map((hello) => (hello ? levelsOf(hello) : FIRST_LEVELS)));
     if (level >= Since.featureLevels) {
       const onServers = hellos.every((hello) => hello?.server);
-      const change = encodeLevelChange({ level, founding: true, onServers });
+      const change = encodeLevelChange({ level, isBootstrap: true, onServers });
       entries.push(makeEntry(1, 2, EntryKind.level, change));
     }
     const settings = this.#firstSettings(hellos, level, entries.length + 1);

@@ -215,7 +215,7 @@ export class FollowerReads {
 
 /** A checksum of the tokens in the applied state. */
 export function tokenDigestOf({ replica }: NodeParts): number {
-  return replica.stateMachine.acting?.recordsIfAny(tokens)?.digest ?? 0;
+  return replica.stateMachine.modules?.recordsIfAny(tokens)?.digest ?? 0;
 }
 
 function leaderLost(): QuorliteError {

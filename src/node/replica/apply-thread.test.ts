@@ -52,8 +52,8 @@ async function open(entry?: URL, now = (): number => clock.monotonicMs()): Promi
     timers,
     logger,
   });
-  const turns = { now, soon: (run: () => void) => timers.soon(run) };
-  threaded = openTestMachine({ turns, thread, extraEngines });
+  const scheduler = { now, soon: (run: () => void) => timers.soon(run) };
+  threaded = openTestMachine({ scheduler, thread, extraEngines });
   alone = openTestMachine({ extraEngines });
 }
 

@@ -27,9 +27,9 @@ export function stampForPeer({ replica: { stateMachine, proposals } }: NodeInsid
 /** Called on ticks. Has no effect except on the leader. */
 export function expireWhenDue({ replica, options, timing }: NodeInside): void {
   const { stateMachine } = replica;
-  const { elapsed, acting } = stateMachine;
+  const { elapsed, modules } = stateMachine;
   // Sessions and idempotency keys may safely live longer, and a sole voter uses its wall clock.
-  const end = onlyVoter(replica.raft.membership) ? undefined : acting?.nextExpiry();
+  const end = onlyVoter(replica.raft.membership) ? undefined : modules?.nextExpiry();
   const stale = Math.max(STALE_STAMP_MS, ((end ?? Infinity) - elapsed) * STALE_SHARE);
   const due = Math.min(stateMachine.nextExpiry(), elapsed + Math.ceil(stale));
   function propose(): void {

@@ -53,7 +53,7 @@ export function openMachine(
     readMemoryBytes: limits.maxReadMemoryBytes,
     maxPageBytes: limits.maxPageBytes,
     pages: pagePlaces(storage, limits),
-    turns: sliced
+    scheduler: sliced
       ? {
           now: platform.clock.monotonicMs.bind(platform.clock),
           soon: (run) => platform.timers.soon(run),

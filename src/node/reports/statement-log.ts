@@ -165,7 +165,7 @@ function withSchema(service: NodeService, run: (schema: SchemaSource | undefined
     run(schema);
   }
   const schema = service.schema?.();
-  schema?.whenStill(() => once(service.schema?.()));
+  schema?.betweenEntries(() => once(service.schema?.()));
   if (schema === undefined || service.hasLongWrite?.()) once(undefined);
 }
 

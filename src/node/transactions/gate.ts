@@ -220,7 +220,7 @@ export class TransactionGate implements WriteGate {
     // The node that accepted the step may not know of a revocation yet. A commit is checked when it
     // is applied.
     if (scope && action !== 'commit' && action !== 'rollback') {
-      stateMachine.acting?.admitScope(scope, stateMachine.elapsed);
+      stateMachine.modules?.admitScope(scope, stateMachine.elapsed);
     }
     if (transaction) transaction.origin = write.origin;
     if (step.flags & FLAG_KEEP_ALIVE) {
@@ -468,9 +468,9 @@ export class TransactionGate implements WriteGate {
 
   /** The error for a write whose token was revoked or has expired, or null. */
   #tokenError(scope: string | undefined): QuorliteError | null {
-    const { acting, elapsed } = this.#node.replica.stateMachine;
+    const { modules, elapsed } = this.#node.replica.stateMachine;
     try {
-      if (scope) acting?.admitScope(scope, elapsed);
+      if (scope) modules?.admitScope(scope, elapsed);
       return null;
     } catch (error) {
       return reword(asQuorliteError(error, 'not-applied'));

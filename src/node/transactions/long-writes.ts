@@ -47,9 +47,9 @@ export function longWriteSteps({ slowSteps }: ClusterSettings, pages: number): n
 
 /** The name of the stored token in a command's scope. */
 export function tokenName(node: NodeInside, scope: string): string | undefined {
-  const { acting, elapsed } = node.replica.stateMachine;
+  const { modules, elapsed } = node.replica.stateMachine;
   const id = scope.slice(0, scope.length - tablesPart(scope).length);
-  return acting?.recordsIfAny(tokens)?.committed(id, elapsed)?.name;
+  return modules?.recordsIfAny(tokens)?.committed(id, elapsed)?.name;
 }
 
 /** Describes an operation or a transaction step that starts now. */
@@ -220,7 +220,7 @@ export class LongWrites {
     if (job.status === null) this.#record(job);
     job.status ??= describeWrite(this.#node, job.command);
     const start = (): void =>
-      stateMachine.whenStill((isOpen) => {
+      stateMachine.betweenEntries((isOpen) => {
         if (isOpen && !this.#isClosed) this.#try(job, job.status!);
       });
     if (stateMachine.hasThread || errorOf(job) !== null) start();

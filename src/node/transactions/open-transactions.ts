@@ -275,7 +275,7 @@ export class OpenTransactions {
   #whenReadable(transaction: Transaction, run: () => void): void {
     const { applyWaiters, raft, stateMachine } = this.#node.replica;
     const take = (): void =>
-      stateMachine.whenStill((isOpen) => {
+      stateMachine.betweenEntries((isOpen) => {
         if (transaction.hasEnded || !isOpen) return;
         transaction.snapshot = takeSnapshot(stateMachine);
         run();

@@ -14,7 +14,7 @@ import type {
   ViewResult,
   ViewWork,
 } from '../../state-machine/interactive/view-contract.ts';
-import { Pace, type Sliced } from '../../state-machine/time-slicing.ts';
+import { type Sliced, TimeSlicer } from '../../state-machine/time-slicing.ts';
 import { must } from '../../util/assert.ts';
 import { asQuorliteError } from '../../util/error.ts';
 import { tablesPart } from '../../wire/access/scope.ts';
@@ -45,7 +45,7 @@ class Lane {
   /** The thread that hosts the view; undefined for the main thread. */
   readonly #thread: EntryThread | undefined;
   readonly #queue = new Map<Transaction, Job>();
-  #pace!: Pace;
+  #slicer!: TimeSlicer;
   #view!: View;
   #engine!: Engine;
   /** The transaction whose statements the view has run. */
@@ -60,9 +60,12 @@ class Lane {
 
   #renew(): void {
     const { clock, timers } = this.#options.platform;
-    this.#pace = new Pace({ now: () => clock.monotonicMs(), soon: (run) => timers.soon(run) });
+    this.#slicer = new TimeSlicer({
+      now: () => clock.monotonicMs(),
+      soon: (run) => timers.soon(run),
+    });
     this.#engine = this.#inForce();
-    this.#view = new View(this.#engine, this.#pace);
+    this.#view = new View(this.#engine, this.#slicer);
   }
 
   run(transaction: Transaction, job: Job): void {
@@ -72,7 +75,7 @@ class Lane {
 
   #next(): void {
     const [first] = this.#queue;
-    if (first === undefined || this.#pace.busy) return;
+    if (first === undefined || this.#slicer.busy) return;
     const [transaction, { statement, mayLeave, done }] = first;
     this.#queue.delete(transaction);
     if (transaction !== this.#current) this.#suspend();
@@ -92,7 +95,7 @@ class Lane {
     const kept = keeping(running, (it) => {
       result = it;
     });
-    this.#pace.run(kept, (error) => {
+    this.#slicer.run(kept, (error) => {
       if (error !== null) result = { type: 'ended', answer: asQuorliteError(error, 'not-applied') };
       if (result.type !== 'answered') this.#current = null;
       done(result);
@@ -159,7 +162,7 @@ class Lane {
   *#inThread(thread: EntryThread, transaction: Transaction, work: ViewWork): Sliced<ViewResult> {
     const { pages } = must(transaction.snapshot);
     const ask = (asked: ViewWork): Sliced<ThreadResult | null> =>
-      this.#pace.until((done) => thread.runInView(asked, pages, done));
+      this.#slicer.until((done) => thread.runInView(asked, pages, done));
     let result = yield* ask(work);
     if (work.opening === null)
       result ??= yield* ask({ ...work, opening: this.#opening(transaction, false) });
@@ -174,7 +177,7 @@ class Lane {
     this.#queue.delete(transaction);
     if (transaction !== this.#current) return null;
     this.#current = null;
-    if (this.#pace.busy) {
+    if (this.#slicer.busy) {
       this.close();
       this.#renew();
       this.#nextSoon();
@@ -183,7 +186,7 @@ class Lane {
   }
 
   close(): void {
-    this.#pace.stop();
+    this.#slicer.stop();
     this.#view.close();
     this.#thread?.close();
   }

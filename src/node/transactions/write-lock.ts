@@ -130,7 +130,7 @@ export class WriteLock {
     }
     const { stateMachine } = this.#replica;
     this.#whenDrained(() =>
-      stateMachine.whenStill((isOpen) => {
+      stateMachine.betweenEntries((isOpen) => {
         if (transaction.hasEnded || !isOpen) return;
         if (this.#reserved !== null) {
           // One of the drained writes was deferred, and keeps its place before this transaction.

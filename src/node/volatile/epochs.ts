@@ -9,7 +9,7 @@ import { Lane } from '../../transport/contract.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import type { NodeInside } from '../inside.ts';
 import { FrameKind, type Links } from './links.ts';
-import { FOUNDING } from './replica.ts';
+import { BOOTSTRAP } from './replica.ts';
 
 /** The status of a replica, from worst to best. */
 const Status = {
@@ -44,7 +44,7 @@ export class EpochWatch {
   get #status(): number {
     const { leader, electionElapsed, membership, lastIndex, id } = this.#own.raft;
     if (leader !== 0 && electionElapsed < this.#node.timing.electionTicks) return Status.led;
-    if (lastIndex === FOUNDING.index && !isVoter(membership, id)) return Status.empty;
+    if (lastIndex === BOOTSTRAP.index && !isVoter(membership, id)) return Status.empty;
     const result = voteResult(membership, (voter) => this.#links.reaches(voter));
     return result === 'won' ? Status.electing : Status.stranded;
   }

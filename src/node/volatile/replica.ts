@@ -38,7 +38,7 @@ const MAX_APPLY_BYTES = 128 * 1024;
  */
 const CLOCK_MS = 250;
 /** Every epoch starts after this entry, as if a snapshot had installed its initial members. */
-export const FOUNDING: { readonly index: number; readonly term: number } = { index: 1, term: 1 };
+export const BOOTSTRAP: { readonly index: number; readonly term: number } = { index: 1, term: 1 };
 
 export interface VolatileHooks {
   bounds(): Bounds;
@@ -62,7 +62,7 @@ export class VolatileReplica implements TransferReplica {
   readonly #node: NodeInside;
   readonly #links: Links;
   readonly #hooks: VolatileHooks;
-  #waiters = new ApplyWaiters(FOUNDING.index);
+  #waiters = new ApplyWaiters(BOOTSTRAP.index);
   readonly #pacer: Pacer;
   /** Wakes the leader when a cache entry expires before the next tick. */
   #alarm: TimerHandle | null = null;
@@ -128,7 +128,7 @@ export class VolatileReplica implements TransferReplica {
     this.machine.store.version = epoch[1];
     this.retention = new Retention();
     this.#pacer.drop();
-    this.#waiters = new ApplyWaiters(FOUNDING.index);
+    this.#waiters = new ApplyWaiters(BOOTSTRAP.index);
     this.#roleChanged();
     this.proposals.skipped(Infinity);
     this.reads.startOver();
@@ -140,9 +140,9 @@ export class VolatileReplica implements TransferReplica {
     const id = this.#links.self;
     return createRaft({
       id,
-      hardState: { term: FOUNDING.term, vote: 0, commit: FOUNDING.index },
-      applied: FOUNDING,
-      compacted: FOUNDING,
+      hardState: { term: BOOTSTRAP.term, vote: 0, commit: BOOTSTRAP.index },
+      applied: BOOTSTRAP,
+      compacted: BOOTSTRAP,
       membership: foundersOf(epoch),
       entries: [],
       limits: { ...this.#node.replica.start.limits, maxApplyBytes: MAX_APPLY_BYTES },

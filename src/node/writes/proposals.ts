@@ -262,9 +262,8 @@ export class Proposals {
     const bodyAt = writer.length;
     if (typeof operation === 'function') {
       operation(writer);
-      // Validating locally encoded bytes would cost a third of a write, so it is limited to three cases. Invalid module
-      // calls must stay out of the log, at feature level 1 some scripts would lose rows, and below level 3 long SQL may be
-      // too slow to compile.
+      // Validating locally encoded bytes would cost a third of a write. So it is limited to module calls, which must be
+      // valid to enter the log, and to the cases in `legacy/validation.ts`.
       const code = writer.bytes[bodyAt];
       const isScript = code === Op.batch || isStep(code);
       const isLong = writer.length - bodyAt >= NAME_WORK_MIN_LENGTH && builder.textBytes === 0;

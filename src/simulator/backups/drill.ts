@@ -97,5 +97,5 @@ export class RestoreDrill {
 }
 
 function isPaused(machine: StateMachine | undefined): boolean {
-  return machine?.acting?.recordsIfAny(restore)?.get('') !== undefined;
+  return machine?.modules?.recordsIfAny(restore)?.get('') !== undefined;
 }

@@ -125,11 +125,11 @@ export class Capture extends Items {
     }
   }
 
-  override give(keep: KeepBlock): void {
+  override drain(keep: KeepBlock): void {
     if (this.fromThread !== undefined) this.clear();
     this.fromThread?.forEach(keep);
     this.fromThread = undefined;
-    super.give(keep);
+    super.drain(keep);
   }
 
   #row(name: string, hasBefore: boolean, hasAfter: boolean): void {

@@ -119,7 +119,7 @@ export class Items {
   }
 
   /** Passes all blocks of the committed entry to `keep`, and clears the buffer. */
-  give(keep: KeepBlock): void {
+  drain(keep: KeepBlock): void {
     this.next();
     const ends = this.#ends;
     for (let from = 0, at = 0; at < this.#transactions; from = ends[at - 1]!) {

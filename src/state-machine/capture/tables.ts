@@ -6,6 +6,7 @@
 
 import type { StoredColumn } from '../../../wasm/sqlite/record.ts';
 import type { RowHook } from '../../../wasm/sqlite/row-hook.ts';
+import { quotedText } from '../../sql/names.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import { foldedName, type TableLayout } from '../../wire/modules/changes/format.ts';
 import type { SqlValue } from '../../wire/value.ts';
@@ -67,14 +68,14 @@ export function feedTable(
  */
 export function describeTable(hook: RowHook, name: string): FeedTable | null {
   if (isInternal(hook, name)) return null;
-  const all = rowsOf<ColumnRow>(hook, `PRAGMA main.table_xinfo(${literal(name)})`);
+  const all = rowsOf<ColumnRow>(hook, `PRAGMA main.table_xinfo(${quotedText(name)})`);
   const stored = all.filter(([, , , , , , hidden]) => hidden !== VIRTUAL);
   const key: number[] = [];
   stored.forEach(([, , , , , inKey], position) => {
     if (inKey > 0) key[inKey - 1] = position;
   });
   // A table WITHOUT ROWID is its own index.
-  const hasRowid = rowsOf(hook, `PRAGMA main.index_info(${literal(name)})`).length === 0;
+  const hasRowid = rowsOf(hook, `PRAGMA main.index_info(${quotedText(name)})`).length === 0;
   const table = feedTable(
     // A key that names a column twice leaves holes.
     [name, stored.map(([, column]) => column), key.flat(), hasRowid],
@@ -95,7 +96,7 @@ export function definitions(hook: RowHook, condition: string = 'true'): Definiti
 
 /** A SQL condition that matches the table `name`. */
 export function named(name: string): string {
-  return `name = ${literal(name)} COLLATE NOCASE`;
+  return `name = ${quotedText(name)} COLLATE NOCASE`;
 }
 
 function isInternal(hook: RowHook, name: string): boolean {
@@ -121,8 +122,4 @@ function rowsOf<T extends SqlValue[]>(hook: RowHook, sql: string): T[] {
 
 function hasRealAffinity(type: string): boolean {
   return /REAL|FLOA|DOUB/i.test(type) && !/INT|CHAR|CLOB|TEXT|BLOB/i.test(type);
-}
-
-function literal(text: string): string {
-  return `'${text.replaceAll("'", "''")}'`;
 }

@@ -24,7 +24,7 @@ import { withTemp } from './temp-objects.ts';
 /** `context.input` is positioned after the op code. */
 export function* runBatch(context: CommandContext): Sliced<OperationResult> {
   const flags = context.flags();
-  const sql = yield* readText(context);
+  const sql = yield* context.slicer.steps(readLongText(context.input));
   context.finish();
   if (
     flags & FLAG_ATOMIC ||
@@ -62,7 +62,7 @@ function* runEach(
     if (skipped !== undefined) results.push({ error: skipped });
     else results.push(yield* runPart(context, sql.slice(from, end), position, from));
     from = yield* beginOfNext(context, sql, end);
-    if (context.pace.due()) yield;
+    if (context.slicer.due()) yield;
   }
   return results;
 }
@@ -87,15 +87,5 @@ function* runPart(
     const failure = publicError(error, position, from);
     if (context.writer.autocommit()) throw new PartFailed(position, failure);
     return { error: failure };
-  }
-}
-
-/** Decodes the SQL string at `input` in slices, since it may be megabytes long. */
-function* readText({ input, pace }: CommandContext): Sliced<string> {
-  const reading = readLongText(input);
-  for (;;) {
-    const step = reading.next();
-    if (pace.due()) yield;
-    if (step.done) return step.value;
   }
 }

@@ -29,7 +29,7 @@ import { type AdmittedEntry, Verdict } from '../sessions/admission.ts';
 import { deferred, postponed } from '../sessions/deferral.ts';
 import { ordinaryCpuBudget } from '../settings/cpu-budget.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
-import { type Pace, runToCompletion, type Sliced } from '../time-slicing.ts';
+import { runToCompletion, type Sliced, type TimeSlicer } from '../time-slicing.ts';
 import { runBatch } from './batch.ts';
 import { EntryTransaction, type FinishedCommand } from './entry-transaction.ts';
 import { isCrash, isLimit, OffloadRequired, PartFailed, publicError } from './errors.ts';
@@ -55,9 +55,7 @@ const VACUUM_PAGES = 256;
 const ORDINARY_VACUUM_PAGES = 2048;
 /** A statement of this size is compiled and run in two slices. */
 const LONG_BYTES = 16_384;
-/**
- * Steps that one statement may take on the event loop if a thread is available: about 10 to 30 ms.
- */
+/** Steps that one statement may take on the event loop if a thread is available: about 10 to 30 ms. */
 export const LOOP_STEPS = 200;
 /**
  * Limit on the statements that are rerun because others in the batch rolled back the transaction.
@@ -109,7 +107,7 @@ export class Database {
     store: PageStore,
     tables: TableMarks,
     settings: ClusterSettings,
-    pace: Pace,
+    slicer: TimeSlicer,
     modules: () => CommandModules,
     thread?: EntryThread,
   ) {
@@ -117,7 +115,7 @@ export class Database {
     this.#hasLimits = engine.capabilities.stepLimit;
     this.store = store;
     this.tables = tables;
-    this.context = new CommandContext(this.tables, pace, modules);
+    this.context = new CommandContext(this.tables, slicer, modules);
     this.context.settings = settings;
     this.#transaction = new EntryTransaction(engine, store, this.context, settings, (past) =>
       this.#runAgain(past),
@@ -211,7 +209,7 @@ export class Database {
       if (calls > 0 && admission.hasCalls(start)) {
         outcomes[ordinal] =
           startCalls(this.context, admission, ordinal) ?? (yield* this.#runWithCalls(ordinal));
-        if (this.context.pace.due()) yield;
+        if (this.context.slicer.due()) yield;
         continue;
       }
       const isShort = ends[ordinal]! - start < LONG_BYTES;
@@ -221,7 +219,7 @@ export class Database {
         attempt !== null && 'ok' in attempt
           ? attempt
           : yield* this.#runWithRetries(ordinal, attempt);
-      if (this.context.pace.due()) yield;
+      if (this.context.slicer.due()) yield;
     }
   }
 
@@ -244,7 +242,7 @@ export class Database {
     let skip: typeof failedParts | null = null;
     let reruns = 0;
     for (let next = failed; ; next = null) {
-      if (next === null && this.context.pace.due()) yield;
+      if (next === null && this.context.slicer.due()) yield;
       const attempt = next ?? (yield* this.#attempt(ordinal, skip));
       if ('ok' in attempt) return attempt;
       const { error, canonical, before } = attempt;
@@ -262,7 +260,7 @@ export class Database {
       } else if (isLimit(error) && !canonical) {
         if (this.context.mayOffload) throw new OffloadRequired();
         transaction.stats.canonicalRuns++;
-        if (this.context.pace.due()) yield;
+        if (this.context.slicer.due()) yield;
         yield* transaction.renew();
       } else if (error instanceof PartFailed && reruns < maxReruns) {
         skip = failedParts.set(error.part, error.error);
@@ -454,7 +452,7 @@ export class Database {
     budget.prepareBytes = canonical ? PREPARE_BYTES.hard : PREPARE_BYTES.soft;
     const mayLeave = this.context.mayOffload && !canonical;
     budget.statementSteps = mayLeave ? LOOP_STEPS : Infinity;
-    budget.watch = mayLeave ? this.context.pace : this.watch;
+    budget.watch = mayLeave ? this.context.slicer : this.watch;
     const { fuel, writer } = this.#transaction;
     budget.fuel = this.context.level >= Since.fuel ? fuel.limit(writer, long) : undefined;
     budget.statementFuel = budget.statementSteps * LONG_FUEL_PER_STEP;
@@ -471,10 +469,7 @@ export class Database {
     );
   }
 
-  /**
-   * Whether a failed single statement left rows that its triggers wrote. Below feature level 2 they
-   * stay. Other commands have a savepoint.
-   */
+  /** Whether a failed single statement left rows that its triggers wrote. Other commands have a savepoint. */
   #leftTriggerRows(ordinal: number, { code }: QuorliteError): boolean {
     const { starts, input } = this.#admission!;
     const context = this.context;
@@ -514,7 +509,7 @@ export class Database {
       ? yield* applyInThread(this.#thread!, this.store, context, admission)
       : null;
     if (result === null) {
-      if (context.pace.due()) yield;
+      if (context.slicer.due()) yield;
       return yield* this.apply(admission, index, context.level >= Since.fuel ? 'fresh' : 'local');
     }
     this.#offloadedEntries++;
@@ -581,7 +576,7 @@ export class Database {
         yield* transaction.renew();
       } else if (!this.#careful) {
         this.#careful = true;
-        // Below level 2, guards see the marks of the first attempt.
+        // Guards must not see the marks of the first attempt.
         if (this.context.level >= Since.exactGuards) this.tables.revert();
         yield* transaction.restart(this.#schemaChanged);
         return false;

@@ -295,7 +295,7 @@ export class EntryTransaction {
       this.writer.endCommand();
       this.fuel.redone(this.writer);
       assert(!this.writer.autocommit(), () => `command ${past.ordinal} ended its transaction`);
-      if (this.#context.pace.due()) yield;
+      if (this.#context.slicer.due()) yield;
     }
   }
 

@@ -22,9 +22,10 @@ import * as Since from '../../wire/since.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { withWholeReals } from '../../wire/whole-reals.ts';
 import type { Capture } from '../capture/capture.ts';
+import { enforceScope } from '../scope/enforce.ts';
 import { rowBytes } from '../sessions/result-sizes.ts';
 import { type ClusterSettings, DEFAULT_SETTINGS } from '../settings/settings.ts';
-import type { Pace, Sliced } from '../time-slicing.ts';
+import type { Sliced, TimeSlicer } from '../time-slicing.ts';
 import type { Effect } from './effect.ts';
 import { ForeignKeys } from './foreign-keys.ts';
 import { bindEncoded, RETAINED_BYTES, type RefReader } from './params.ts';
@@ -45,15 +46,6 @@ export interface CommandModules {
   prepare(ordinal: number, body: Uint8Array): void;
   answersOf(ordinal: number): readonly (StatementResult | undefined)[];
   settle(ok: boolean): void;
-  enforceScope(
-    writer: Writer,
-    statement: Statement,
-    tables: string,
-    moment: number,
-    level: number,
-  ): void;
-  runImport(context: CommandContext): Sliced<OperationResult>;
-  runTranscript(context: CommandContext): Sliced<OperationResult>;
 }
 
 /** The value of `PRAGMA quorlite_counters`: the number of changed rows and the last inserted rowid. */
@@ -80,7 +72,7 @@ export class CommandContext {
   /** Null until a command needs `keys`: single statements run with the defaults. */
   foreignKeys: ForeignKeys | null = null;
   #sources: { readonly schema: number; readonly known: TableSources } | null = null;
-  readonly pace: Pace;
+  readonly slicer: TimeSlicer;
   writer!: Writer;
   /** Set while the change feed is on. */
   capture: Capture | undefined;
@@ -132,10 +124,10 @@ export class CommandContext {
   #text: SqlText | null = null;
   #textReadAt = 0;
 
-  constructor(tables: TableMarks, pace: Pace, modules: () => CommandModules) {
+  constructor(tables: TableMarks, slicer: TimeSlicer, modules: () => CommandModules) {
     this.tables = tables;
     this.modules = modules;
-    this.pace = pace;
+    this.slicer = slicer;
   }
 
   get keys(): ForeignKeys {
@@ -146,10 +138,10 @@ export class CommandContext {
    * Applies a PRAGMA that SQLite does not see, and returns the SQL to run in its place. Returns null for any other. With
    * `quorlite_counters`, a script that spans several commands restores `last_insert_rowid()` and `changes()`.
    */
-  obey(pragma: Pragma): string | null {
+  applyPragma(pragma: Pragma): string | null {
     const setsCounters = this.level >= Since.counterPragma && pragma.name === 'quorlite_counters';
     const counters = setsCounters ? COUNTERS.exec(pragma.value ?? '') : null;
-    if (counters === null) return this.keys.obey(pragma);
+    if (counters === null) return this.keys.applyPragma(pragma);
     this.writer.setCounters(BigInt(counters[2]!), Number(counters[1]));
     return noOpSql();
   }
@@ -203,15 +195,11 @@ export class CommandContext {
 
   /** Begins a command. */
   start(): void {
-    this.writer.featureLevel = this.level;
+    this.startResult(0);
     this.capture?.next();
     this.#wholeReals = null;
     this.undone = false;
     if (this.#written.length > 0) this.#written = [];
-    this.#distinct = false;
-    this.#rows = 0;
-    this.#bytes = 0;
-    this.columnBytes = 0;
   }
 
   /** Starts a new result with its own size limits, for an operation with these flags. */
@@ -247,8 +235,7 @@ export class CommandContext {
     effect: Effect = text?.effect ?? 'none',
   ): StatementResult {
     const { writer, schema } = this;
-    if (this.scope)
-      this.modules().enforceScope(writer, statement, this.scope, this.index, this.level);
+    if (this.scope) enforceScope(writer, statement, this.scope, this.index, this.level);
     this.beforeStatement?.();
     if (this.level >= Since.statementResults) writer.beginStatement();
     const written = text === null ? writtenBy(statement) : text.written(statement, schema);
@@ -377,12 +364,12 @@ export function runExecute(context: CommandContext): OperationResult {
  * compiled statement.
  */
 export function* runLongExecute(context: CommandContext): Sliced<OperationResult> {
-  const { input, pace } = context;
+  const { input, slicer } = context;
   const start = input.at;
   context.flags();
   const text = context.text();
   if (text.maintenance === null) prepareText(context, text);
-  if (pace.due()) yield;
+  if (slicer.due()) yield;
   input.at = start;
   return runExecute(context);
 }
@@ -404,7 +391,7 @@ export function prepareText(context: CommandContext, text: SqlText): Statement {
   const mayBeLong = text.sql.length > Math.min(context.settings.sqlBytes, LONG_TEXT);
   if (mayBeLong || text.hasVerticalTab) refuseOversized(context, text.sql, 0);
   if (context.level >= Since.emulatedPragmas) {
-    const answer = text.pragma === null ? null : context.obey(text.pragma);
+    const answer = text.pragma === null ? null : context.applyPragma(text.pragma);
     if (answer !== null) {
       refuseMore(text.sql);
       return writer.privileged(() => writer.prepare(answer)!);

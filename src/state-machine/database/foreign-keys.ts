@@ -14,7 +14,7 @@ import { tableChangeAt } from '../../sql/rebuilds.ts';
 import { QuorliteError } from '../../util/error.ts';
 import * as Since from '../../wire/since.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
-import type { Pace, Sliced } from '../time-slicing.ts';
+import type { Sliced, TimeSlicer } from '../time-slicing.ts';
 import { isCrash } from './errors.ts';
 import { checkKeysAfterDrop, checkKeysOf, isReferenced } from './key-check.ts';
 import { endOfNext } from './next-statement.ts';
@@ -33,7 +33,7 @@ import { firstTokens } from './sql-text.ts';
 import { allowTemp, dropTemp, withTemp } from './temp-objects.ts';
 
 interface Command extends Undoable {
-  readonly pace: Pace;
+  readonly slicer: TimeSlicer;
   readonly settings: ClusterSettings;
   readonly level: number;
 }
@@ -118,7 +118,7 @@ export class ForeignKeys {
    * Applies a foreign key PRAGMA. Returns the SQL to run in place of any PRAGMA, or null to let
    * SQLite run it. Throws `SQL_NOT_ALLOWED` for one that cannot be ignored.
    */
-  obey(pragma: Pragma): string | null {
+  applyPragma(pragma: Pragma): string | null {
     const { settings } = this.#context;
     if (!this.#shared) return emulateLonePragma(pragma, settings);
     const { name } = pragma;
@@ -237,7 +237,7 @@ export function* loosensForeignKeys(context: Command, sql: string): Sliced<boole
   for (let from = 0; from < sql.length; from = yield* endOfNext(context, sql, from)) {
     const pragma = pragmaAt(sql, from);
     if (pragma !== null && isLoosening(pragma)) return true;
-    if (context.pace.due()) yield;
+    if (context.slicer.due()) yield;
   }
   return false;
 }

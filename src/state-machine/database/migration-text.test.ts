@@ -1,14 +1,14 @@
 /** Equivalence of migration files. */
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
-import { Pace, runToCompletion } from '../time-slicing.ts';
+import { runToCompletion, TimeSlicer } from '../time-slicing.ts';
 import { hashOf, hashOfSame, statementsText } from './migration-text.ts';
 
-const pace = new Pace(null);
+const slicer = new TimeSlicer(null);
 
 function isSame(applied: string, sql: string): boolean {
-  const hash = runToCompletion(hashOf(pace, runToCompletion(statementsText(pace, applied))));
-  return runToCompletion(hashOfSame(pace, hash, sql)) !== null;
+  const hash = runToCompletion(hashOf(slicer, runToCompletion(statementsText(slicer, applied))));
+  return runToCompletion(hashOfSame(slicer, hash, sql)) !== null;
 }
 
 const TEXT = `CREATE TABLE t (a TEXT DEFAULT 'x\n\ny', b);
@@ -51,17 +51,17 @@ describe('another migration', () => {
 
 it('hashes of whole files, as feature level 1 stored them, stay valid', () => {
   const hash = createHash('sha256').update(TEXT).digest('hex');
-  const own = runToCompletion(hashOf(pace, runToCompletion(statementsText(pace, TEXT))));
+  const own = runToCompletion(hashOf(slicer, runToCompletion(statementsText(slicer, TEXT))));
   for (const sql of [TEXT, TEXT.trimEnd(), TEXT.replaceAll('\n', '\r\n'), `\ufeff\n${TEXT}`]) {
-    expect(runToCompletion(hashOfSame(pace, hash, sql))).toBe(own);
+    expect(runToCompletion(hashOfSame(slicer, hash, sql))).toBe(own);
   }
-  expect(runToCompletion(hashOfSame(pace, hash, TEXT.replace('1', '2')))).toBeNull();
+  expect(runToCompletion(hashOfSame(slicer, hash, TEXT.replace('1', '2')))).toBeNull();
 });
 
 it('a long migration is normalized correctly across slices', () => {
   const rows = Array.from({ length: 5000 }, (_, i) => `(${i}, 'a  b')`);
   const text = runToCompletion(
-    statementsText(pace, `INSERT INTO t VALUES\n  ${rows.join(',\n  ')};\n`),
+    statementsText(slicer, `INSERT INTO t VALUES\n  ${rows.join(',\n  ')};\n`),
   );
   expect(text).toBe(`INSERT INTO t VALUES${rows.join(',').replaceAll(', ', ',')}`);
 });

@@ -5,7 +5,7 @@
  */
 import { sha256 } from '@noble/hashes/sha2.js';
 import { hexOf } from '../../util/hex.ts';
-import type { Pace, Sliced } from '../time-slicing.ts';
+import type { Sliced, TimeSlicer } from '../time-slicing.ts';
 import { endOfToken, skipBlank } from './sql-text.ts';
 
 /** Characters or bytes processed between two clock checks. */
@@ -21,7 +21,7 @@ const SEPARATORS = '(),;';
  * The normal form that is hashed. White space and comments become one space, or nothing next to a
  * separator. Quoted text is unchanged, except that line endings become line feeds.
  */
-export function* statementsText(pace: Pace, sql: string): Sliced<string> {
+export function* statementsText(slicer: TimeSlicer, sql: string): Sliced<string> {
   let text = '';
   let tokens: string[] = [];
   for (let at = skipBlank(sql, 0, true); at < sql.length; ) {
@@ -37,7 +37,7 @@ export function* statementsText(pace: Pace, sql: string): Sliced<string> {
     if (tokens.length < PIECE_TOKENS) continue;
     text += tokens.join('');
     tokens = [];
-    if (pace.due()) yield;
+    if (slicer.due()) yield;
   }
   return text + tokens.join('');
 }
@@ -50,7 +50,7 @@ function isSeparator(sql: string, at: number): boolean {
  * The file as most editors save it: with line feeds, and without trailing or surrounding white
  * space.
  */
-function* savedText(pace: Pace, sql: string): Sliced<string> {
+function* savedText(slicer: TimeSlicer, sql: string): Sliced<string> {
   let text = '';
   for (let at = 0; at < sql.length; ) {
     // Pieces end at a line break, so they can be processed independently.
@@ -58,18 +58,18 @@ function* savedText(pace: Pace, sql: string): Sliced<string> {
     const lines = sql.slice(at, end).split(/\r\n|\r|\n/);
     text += lines.map((line) => line.trimEnd()).join('\n');
     at = end;
-    if (pace.due()) yield;
+    if (slicer.due()) yield;
   }
   return text.trim();
 }
 
 /** SHA-256 in lower-case hex. */
-export function* hashOf(pace: Pace, sql: string): Sliced<string> {
+export function* hashOf(slicer: TimeSlicer, sql: string): Sliced<string> {
   const bytes = new TextEncoder().encode(sql);
   const hash = sha256.create();
   for (let at = 0; at < bytes.length; at += PIECE) {
     hash.update(bytes.subarray(at, at + PIECE));
-    if (pace.due()) yield;
+    if (slicer.due()) yield;
   }
   return hexOf(hash.digest());
 }
@@ -78,19 +78,19 @@ export function* hashOf(pace: Pace, sql: string): Sliced<string> {
  * Returns the normalized hash of `sql` if it matches the recorded `hash`, otherwise null. Below
  * feature level 2, the raw file was hashed.
  */
-export function* hashOfSame(pace: Pace, hash: string, sql: string): Sliced<string | null> {
-  const own = yield* hashOf(pace, yield* statementsText(pace, sql));
-  return hash === own || (yield* isHashOfFile(pace, hash, sql)) ? own : null;
+export function* hashOfSame(slicer: TimeSlicer, hash: string, sql: string): Sliced<string | null> {
+  const own = yield* hashOf(slicer, yield* statementsText(slicer, sql));
+  return hash === own || (yield* isHashOfFile(slicer, hash, sql)) ? own : null;
 }
 
 /** Tries the raw file with either line ending, with and without a final one. */
-function* isHashOfFile(pace: Pace, hash: string, sql: string): Sliced<boolean> {
-  if (hash === (yield* hashOf(pace, sql))) return true;
-  const text = yield* savedText(pace, sql);
+function* isHashOfFile(slicer: TimeSlicer, hash: string, sql: string): Sliced<boolean> {
+  if (hash === (yield* hashOf(slicer, sql))) return true;
+  const text = yield* savedText(slicer, sql);
   for (const lineEnd of ['\n', '\r\n']) {
     const saved = lineEnd === '\n' ? text : text.replaceAll('\n', lineEnd);
-    if (hash === (yield* hashOf(pace, saved))) return true;
-    if (hash === (yield* hashOf(pace, saved + lineEnd))) return true;
+    if (hash === (yield* hashOf(slicer, saved))) return true;
+    if (hash === (yield* hashOf(slicer, saved + lineEnd))) return true;
   }
   return false;
 }

@@ -127,12 +127,12 @@ function* pendingOf(
 
 /** The hash to record for an applied migration, or null if its SQL has changed. */
 function* sameHash(
-  { level, pace }: CommandContext,
+  { level, slicer }: CommandContext,
   hash: string,
   { sql }: Migration,
 ): Sliced<string | null> {
-  if (level >= Since.normalizedMigrations) return yield* hashOfSame(pace, hash, sql);
-  return hash === (yield* hashOf(pace, sql)) ? hash : null;
+  if (level >= Since.normalizedMigrations) return yield* hashOfSame(slicer, hash, sql);
+  return hash === (yield* hashOf(slicer, sql)) ? hash : null;
 }
 
 /** Throws if a new file is empty or out of order. */
@@ -151,9 +151,12 @@ function refuseNew({ level }: CommandContext, { id, name, sql }: Migration, curr
 }
 
 /** Throws for a file with directives that are not supported. Below feature level 3 they are only comments. */
-function* withUpSection({ level, pace }: CommandContext, migration: Migration): Sliced<Migration> {
+function* withUpSection(
+  { level, slicer }: CommandContext,
+  migration: Migration,
+): Sliced<Migration> {
   if (level < Since.migrationSections || migration.isBaseline) return migration;
-  const { to, problem } = yield* findUpSection(migration.sql, () => pace.due());
+  const { to, problem } = yield* findUpSection(migration.sql, () => slicer.due());
   if (problem !== null) throw sectionError(`${migration.id} "${migration.name}"`, problem);
   return { ...migration, end: to };
 }
@@ -188,13 +191,13 @@ function* applyFile(context: CommandContext, migration: Migration, position: num
 }
 
 function* rowOf(
-  { level, wall, pace }: CommandContext,
+  { level, wall, slicer }: CommandContext,
   { id, name, sql }: Migration,
 ): Sliced<string> {
   const text = hexOf(new TextEncoder().encode(name));
   const hash = yield* hashOf(
-    pace,
-    level < Since.normalizedMigrations ? sql : yield* statementsText(pace, sql),
+    slicer,
+    level < Since.normalizedMigrations ? sql : yield* statementsText(slicer, sql),
   );
   return `INSERT INTO quorlite_migrations (id, name, hash, applied_at)
     VALUES (${id}, CAST(x'${text}' AS TEXT), '${hash}', ${Math.floor(wall)})`;

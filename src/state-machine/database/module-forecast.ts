@@ -39,7 +39,7 @@ export function* runModules(
   for (let ordinal = 0; ordinal < entry.count; ordinal++) {
     const start = entry.starts[ordinal]!;
     if (verdicts[ordinal] !== Verdict.run || !entry.hasCalls(start)) continue;
-    if (context.pace.due()) yield;
+    if (context.slicer.due()) yield;
     if (entry.input.bytes[start] === Op.txn) last = ordinal;
     const outcome = startCalls(context, entry, ordinal);
     if (outcome === null) {
@@ -63,10 +63,7 @@ function cloneable(answer: StatementResult | undefined): StatementResult | undef
 export class WrongForecast extends Error {}
 
 /** A substitute for the modules that replays the forecast in the thread. */
-export function forecastModules({
-  answers,
-  last,
-}: Forecast): Omit<CommandModules, 'runImport' | 'runTranscript' | 'enforceScope'> {
+export function forecastModules({ answers, last }: Forecast): CommandModules {
   let hasBegun = false;
   let current = -1;
   return {

@@ -3,7 +3,7 @@
  * megabytes long.
  */
 
-import type { Pace, Sliced } from '../time-slicing.ts';
+import type { Sliced, TimeSlicer } from '../time-slicing.ts';
 import { findEndOfStatement, skipBlank } from './sql-text.ts';
 
 /** Characters scanned between two clock checks. */
@@ -11,7 +11,7 @@ const SCAN_SLICE = 100_000;
 
 /** The start of the first statement at or after `from`. */
 export function* beginOfNext(
-  { pace }: { readonly pace: Pace },
+  { slicer }: { readonly slicer: TimeSlicer },
   sql: string,
   from: number,
 ): Sliced<number> {
@@ -19,13 +19,13 @@ export function* beginOfNext(
     const until = at + SCAN_SLICE;
     at = skipBlank(sql, at, true, Math.min(until, sql.length));
     if (at < until) return at;
-    if (pace.due()) yield;
+    if (slicer.due()) yield;
   }
 }
 
 /** The end of the statement at `from`. */
 export function* endOfNext(
-  { pace }: { readonly pace: Pace },
+  { slicer }: { readonly slicer: TimeSlicer },
   sql: string,
   from: number,
 ): Sliced<number> {
@@ -33,6 +33,6 @@ export function* endOfNext(
   for (;;) {
     const step = scan.next();
     if (step.done) return step.value;
-    if (pace.due()) yield;
+    if (slicer.due()) yield;
   }
 }

@@ -9,11 +9,8 @@ import { hasCalls } from '../../wire/operation.ts';
 import { type CommandOutcome, writeOutcome } from '../../wire/result.ts';
 import { Capture } from '../capture/capture.ts';
 import type { Block } from '../capture/items.ts';
-import { runTranscript } from '../interactive/replay.ts';
-import { enforceScope } from '../scope/enforce.ts';
 import { type AdmittedEntry, Verdict } from '../sessions/admission.ts';
-import { runImport } from '../staging/run-import.ts';
-import { type ApplyScheduler, Pace, runToCompletion, type Sliced } from '../time-slicing.ts';
+import { type ApplyScheduler, runToCompletion, type Sliced, TimeSlicer } from '../time-slicing.ts';
 import { Database } from './database.ts';
 import { forecastModules } from './module-forecast.ts';
 import type { EntryResult, EntryThread, EntryWork } from './offload.ts';
@@ -31,7 +28,7 @@ export function applyWork(
   work: EntryWork,
   progress?: Progress,
 ): EntryResult {
-  const database = openDatabase(engine, store, work, new Pace(null), progress);
+  const database = openDatabase(engine, store, work, new TimeSlicer(null), progress);
   try {
     return runToCompletion(runWork(database, work));
   } finally {
@@ -40,25 +37,25 @@ export function applyWork(
 }
 
 /** An `EntryThread` that runs entries on the calling thread, in time slices. It runs the trials of a leader without threads. */
-export function inProcessThread(engine: Engine, turns: ApplyScheduler | null): EntryThread {
+export function inProcessThread(engine: Engine, scheduler: ApplyScheduler | null): EntryThread {
   let stop: ((keepsPages: boolean) => void) | null = null;
   const cancel = (): void => stop?.(false);
   return {
     isUsable: true,
     run(work, store, done, progress) {
-      const pace = new Pace(turns);
-      const database = openDatabase(engine, unpublished(store), work, pace, progress);
+      const slicer = new TimeSlicer(scheduler);
+      const database = openDatabase(engine, unpublished(store), work, slicer, progress);
       let result: EntryResult | null = null;
       function* run(): Sliced<void> {
         result = yield* runWork(database, work);
       }
       stop = (keepsPages) => {
         stop = null;
-        pace.stop();
+        slicer.stop();
         database.reopen();
         if (!keepsPages) store.abort();
       };
-      pace.run(run(), (error) => {
+      slicer.run(run(), (error) => {
         stop!(error === null);
         done(result, (error as Error | null)?.message);
       });
@@ -96,14 +93,14 @@ function openDatabase(
   engine: Engine,
   store: PageStore,
   work: EntryWork,
-  pace: Pace,
+  slicer: TimeSlicer,
   progress: Progress,
 ): Database {
   const { level, settings } = work;
   const tables = new TableMarks();
   for (const [name, changedAt] of work.tables) tables.changed([name], changedAt);
-  const modules = { ...forecastModules(work.forecast), runImport, runTranscript, enforceScope };
-  const database = new Database(engine, store, tables, settings, pace, () => modules);
+  const modules = forecastModules(work.forecast);
+  const database = new Database(engine, store, tables, settings, slicer, () => modules);
   const capture = settings.changeMs > 0 ? new Capture(settings.changeBytes) : undefined;
   database.setSettings(settings, level, capture);
   if (work.long !== null && progress) database.watch = watchOf(progress);
@@ -125,7 +122,7 @@ function* runWork(database: Database, work: EntryWork): Sliced<EntryResult> {
   const entry = entryOf(work);
   const schemaChanged = yield* database.apply(entry, work.index, 'fresh');
   const blocks: Block[] = [];
-  database.context.capture?.give((block) => blocks.push({ ...block, items: block.items.slice() }));
+  database.context.capture?.drain((block) => blocks.push({ ...block, items: block.items.slice() }));
   return {
     outcomes: encode(entry),
     changedTables: database.tables.changedIn(work.index),

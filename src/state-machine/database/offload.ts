@@ -8,12 +8,12 @@ import { equalBytes } from '../../util/equal-bytes.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { readLongOutcome } from '../../wire/long-result.ts';
-import { type CommandOutcome, writeStatement } from '../../wire/result.ts';
+import { writeStatement } from '../../wire/result.ts';
 import type { Block } from '../capture/items.ts';
 import type { ThreadResult, ViewWork } from '../interactive/view-contract.ts';
 import { type AdmittedEntry, Verdict } from '../sessions/admission.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
-import type { Pace, Sliced } from '../time-slicing.ts';
+import type { Sliced, TimeSlicer } from '../time-slicing.ts';
 import type { CommandContext } from './executor.ts';
 import { type Forecast, runModules } from './module-forecast.ts';
 
@@ -85,10 +85,10 @@ export function* applyInThread(
   context: CommandContext,
   entry: AdmittedEntry,
 ): Sliced<EntryResult | null> {
-  const { pace } = context;
+  const { slicer } = context;
   const forecast = yield* runModules(context, entry, () => true);
-  const work = workOf(context, entry, forecast, yield* copied(entry.input.bytes, pace));
-  const result = yield* pace.until<EntryResult | null>((done) => thread.run(work, store, done));
+  const work = workOf(context, entry, forecast, yield* copied(entry.input.bytes, slicer));
+  const result = yield* slicer.until<EntryResult | null>((done) => thread.run(work, store, done));
   if (result !== null) yield* commit({ result, forecast }, store, context, entry);
   return result;
 }
@@ -120,12 +120,12 @@ function* commit(
   context: CommandContext,
   entry: AdmittedEntry,
 ): Sliced<void> {
-  const { pace, index, tables } = context;
+  const { slicer, index, tables } = context;
   const input = new ByteReader(result.outcomes);
   for (const [ordinal, verdict] of forecast.verdicts.entries()) {
     // A trial does not know the index of its entry.
     if (verdict === Verdict.run)
-      entry.outcomes[ordinal] = { ...(yield* readOutcome(input, pace)), index };
+      entry.outcomes[ordinal] = { ...(yield* slicer.steps(readLongOutcome(input))), index };
   }
   const succeeded = (ordinal: number): boolean => entry.outcomes[ordinal]!.ok;
   if (![...forecast.answers.keys()].every(succeeded)) yield* runModules(context, entry, succeeded);
@@ -136,11 +136,11 @@ function* commit(
 }
 
 /** Copies in slices, because first touching the new memory is slow. */
-function* copied(bytes: Uint8Array, pace: Pace): Sliced<Uint8Array> {
+function* copied(bytes: Uint8Array, slicer: TimeSlicer): Sliced<Uint8Array> {
   const copy = new Uint8Array(bytes.length);
   for (let at = 0; at < bytes.length; at += COPY_BYTES) {
     copy.set(bytes.subarray(at, at + COPY_BYTES), at);
-    if (pace.due()) yield;
+    if (slicer.due()) yield;
   }
   return copy;
 }
@@ -169,13 +169,4 @@ export function workOf(
     texts: ofCommands(texts),
     scopes: entry.scopes.slice(0, count),
   };
-}
-
-function* readOutcome(input: ByteReader, pace: Pace): Sliced<CommandOutcome> {
-  const reading = readLongOutcome(input);
-  for (;;) {
-    const step = reading.next();
-    if (pace.due()) yield;
-    if (step.done) return step.value;
-  }
 }

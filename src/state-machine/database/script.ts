@@ -44,7 +44,7 @@ function* step(context: CommandContext, sql: string, from: number): Sliced<Scrip
   if (statement === null) return { result: null, next };
   try {
     refuseParameters(statement);
-    if (next - from >= LONG && context.pace.due()) yield;
+    if (next - from >= LONG && context.slicer.due()) yield;
     return { result: context.run(statement, null, 0, effectOf(sql, from)), next };
   } finally {
     statement.finalize();
@@ -54,7 +54,7 @@ function* step(context: CommandContext, sql: string, from: number): Sliced<Scrip
 /** Runs the substitute for an emulated PRAGMA. Returns null for any other statement. */
 function runEmulated(context: CommandContext, sql: string, from: number): StatementResult | null {
   const pragma = pragmaAt(sql, from);
-  const answer = pragma === null ? null : context.obey(pragma);
+  const answer = pragma === null ? null : context.applyPragma(pragma);
   if (answer === null) return null;
   const { writer } = context;
   return context.run(
@@ -79,7 +79,7 @@ export function* rebuildsIn(context: CommandContext, sql: string): Sliced<Map<nu
     const drops = finder.add(from, change);
     if (change?.verb === 'rename') for (const drop of drops) tables.set(drop, change.to);
     from = yield* beginOfNext(context, sql, yield* endOfNext(context, sql, from));
-    if (context.pace.due()) yield;
+    if (context.slicer.due()) yield;
   }
   return tables;
 }
@@ -109,7 +109,7 @@ export function* runScript(context: CommandContext, sql: string): Sliced<Stateme
       if (isCrash(error) || isLimit(error)) throw error;
       throw publicError(error, results.length);
     }
-    if (context.pace.due()) yield;
+    if (context.slicer.due()) yield;
   }
   return results;
 }

@@ -1,21 +1,14 @@
-/**
- * The log index of each table's last change, which transaction guards are compared with. Names are
- * lower case.
- */
-import { VersionedMap } from '../../storage/versioned-map.ts';
-import { QuorliteError } from '../../util/error.ts';
-import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
+import { ByteReader, type ByteWriter } from '../../wire/bytes.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import type { FrozenModule, ModuleMark, SectionPair, StateModule } from '../state-module.ts';
+import { MapSection, requireFormat, type SectionPair, type StateModule } from '../state-module.ts';
 
 /** Version of the encoding. */
 const TABLE_VERSION = 1;
 /** Key of the last schema change, which counts as a change of every table. */
 const SCHEMA = '';
 
-export class TableMarks implements StateModule {
+export class TableMarks extends MapSection<string, LogIndex> implements StateModule {
   readonly section = 'tables';
-  readonly #map = new VersionedMap<string, LogIndex>();
   /** Undo log of the current entry. */
   #before: (readonly [name: string, index: LogIndex | undefined])[] = [];
 
@@ -27,8 +20,8 @@ export class TableMarks implements StateModule {
   /** Undoes the marks of the current entry. */
   revert(): void {
     for (const [name, index] of this.#before) {
-      if (index === undefined) this.#map.delete(name);
-      else this.#map.set(name, index);
+      if (index === undefined) this.map.delete(name);
+      else this.map.set(name, index);
     }
     this.#before = [];
   }
@@ -37,10 +30,10 @@ export class TableMarks implements StateModule {
   changed(tables: readonly string[], index: LogIndex): void {
     for (let i = 0; i < tables.length; i++) {
       const name = tables[i]!;
-      const before = this.#map.get(name);
+      const before = this.map.get(name);
       if (before === index) continue;
       this.#before.push([name, before]);
-      this.#map.set(name, index);
+      this.map.set(name, index);
     }
   }
 
@@ -51,17 +44,17 @@ export class TableMarks implements StateModule {
 
   /** Index of the last entry that changed the schema; 0 when none has. */
   get schemaChangedAt(): LogIndex {
-    return this.#map.get(SCHEMA) ?? 0;
+    return this.map.get(SCHEMA) ?? 0;
   }
 
   /** Index of the last entry that may have changed `table`; 0 when none has. */
   changedAt(table: string): LogIndex {
-    const own = this.#map.get(table.toLowerCase()) ?? 0;
+    const own = this.map.get(table.toLowerCase()) ?? 0;
     return Math.max(own, this.schemaChangedAt);
   }
 
   all(): [name: string, index: LogIndex][] {
-    return [...this.#map.entries()];
+    return [...this.map.entries()];
   }
 
   changedIn(index: LogIndex): string[] {
@@ -71,49 +64,13 @@ export class TableMarks implements StateModule {
   restore(pairs: Iterable<SectionPair>): void {
     for (const [key, value] of pairs) {
       const input = new ByteReader(value);
-      const version = input.u8();
-      if (version !== TABLE_VERSION) {
-        throw new QuorliteError(
-          'CORRUPT',
-          `a table mark has the unknown format version ${version}`,
-        );
-      }
-      this.#map.set(new ByteReader(key).wholeText(), input.uint());
+      requireFormat(input.u8(), TABLE_VERSION, 'a table mark');
+      this.map.set(new ByteReader(key).wholeText(), input.uint());
     }
   }
 
-  freeze(): FrozenModule {
-    const fork = this.#map.fork();
-    return {
-      mark: fork.mark,
-      *changes(since: ModuleMark | null) {
-        for (const name of since === null ? fork.keys() : fork.dirtySince(since)) {
-          const index = fork.get(name);
-          yield [encodeName(name), index === undefined ? null : encodeIndex(index)];
-        }
-      },
-      release: () => fork.release(),
-    };
+  protected write(out: ByteWriter, index: LogIndex): void {
+    out.u8(TABLE_VERSION);
+    out.uint(index);
   }
-
-  dirtySince(mark: ModuleMark | null): number {
-    return mark === null ? this.#map.size : this.#map.dirtyCount(mark);
-  }
-
-  forget(mark: ModuleMark): void {
-    this.#map.forget(mark);
-  }
-}
-
-function encodeName(name: string): Uint8Array {
-  const out = new ByteWriter(32);
-  out.text(name);
-  return out.take();
-}
-
-function encodeIndex(index: LogIndex): Uint8Array {
-  const out = new ByteWriter(10);
-  out.u8(TABLE_VERSION);
-  out.uint(index);
-  return out.take();
 }

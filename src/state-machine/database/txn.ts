@@ -20,6 +20,8 @@ import {
 import type { OperationResult, StatementResult } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
 import { type Ref, readParams, type SqlValue } from '../../wire/value.ts';
+import { runTranscript } from '../interactive/replay.ts';
+import { runImport } from '../staging/run-import.ts';
 import { runToCompletion, type Sliced } from '../time-slicing.ts';
 import { endOfEncoded } from '../validation/well-formed.ts';
 import { isCrash, isLimit, publicError } from './errors.ts';
@@ -36,10 +38,9 @@ const RUNS_PER_CLOCK_CHECK = 4;
 export function* runTxn(context: CommandContext): Sliced<OperationResult> {
   const { input } = context;
   const flags = context.flags();
-  if (isImport(flags) && context.level >= Since.imports)
-    return yield* context.modules().runImport(context);
+  if (isImport(flags) && context.level >= Since.imports) return yield* runImport(context);
   if (flags & FLAG_TRANSCRIPT && context.level >= Since.interactiveTransactions)
-    return yield* context.modules().runTranscript(context);
+    return yield* runTranscript(context);
   const guard = readGuard(input, flags);
   if (guard !== undefined) checkGuard(context, guard);
   const count = input.uint();
@@ -62,7 +63,7 @@ export function* runTxn(context: CommandContext): Sliced<OperationResult> {
       } catch (error) {
         throw isCrash(error) || isLimit(error) ? error : publicError(error, i);
       }
-      if (context.pace.due()) yield;
+      if (context.slicer.due()) yield;
     }
     context.finish();
   };
@@ -72,7 +73,7 @@ export function* runTxn(context: CommandContext): Sliced<OperationResult> {
 
 /** Finds the rebuilds among the `count` statements from offset `start` of the input. Positions are such offsets. */
 function* findRebuilds(
-  { input: { bytes }, end, texts, pace }: CommandContext,
+  { input: { bytes }, end, texts, slicer }: CommandContext,
   start: number,
   count: number,
 ): Sliced<RebuildFinder> {
@@ -80,7 +81,7 @@ function* findRebuilds(
   for (let at = start, left = count; left > 0; left--) {
     finder.add(at, texts.read(new ByteReader(bytes, at, end)).tableChange);
     at = endOfEncoded(bytes, at, end);
-    if (pace.due()) yield;
+    if (slicer.due()) yield;
   }
   return finder;
 }
@@ -194,7 +195,7 @@ function* runMany(
       rows ??= [];
       for (const row of last.rows) rows.push(row);
     }
-    if (left % RUNS_PER_CLOCK_CHECK === 0 && context.pace.due()) yield;
+    if (left % RUNS_PER_CLOCK_CHECK === 0 && context.slicer.due()) yield;
   }
   const { columns } = last;
   return expected({ rowsAffected, lastInsertRowid, ...(columns && { columns, rows }) }, expect);

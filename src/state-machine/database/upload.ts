@@ -110,7 +110,7 @@ function* runWrites(context: CommandContext): Sliced<Uint8Array[]> {
     outcomes.push(outcome);
     hasFailure ||= !isApplied(outcome);
     bytes += outcome.length;
-    if (context.pace.due()) yield;
+    if (context.slicer.due()) yield;
   }
   progress?.record(settled);
   return outcomes;

@@ -43,7 +43,7 @@ export class DropPlan {
       for (let from = yield* beginOfNext(context, sql, 0); from < sql.length; ) {
         this.#addStatement(statementKey(position, from), sql, from, affected);
         from = yield* beginOfNext(context, sql, yield* endOfNext(context, sql, from));
-        if (context.pace.due()) yield;
+        if (context.slicer.due()) yield;
       }
     } else this.#addStatement(statementKey(position, 0), sql, 0, affected);
     return affected.some((place) => this.#used.get(place) === !this.#keeps(place));

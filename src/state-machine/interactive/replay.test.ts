@@ -11,7 +11,7 @@ import { STEP_CODE } from '../../wire/operation.ts';
 import { decodeStep, encodeStatement, writeStep } from '../../wire/transaction-steps.ts';
 import type { StateMachine } from '../contract.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
-import { Pace, runToCompletion } from '../time-slicing.ts';
+import { runToCompletion, TimeSlicer } from '../time-slicing.ts';
 import { controlOf } from './control.ts';
 import { encodeTranscript, FLAG_SCRIPT, type Recorded } from './transcript.ts';
 import { View } from './view.ts';
@@ -88,7 +88,7 @@ test.each([1, 2])(
   (seed) => {
     const choose = seededChooser(seed);
     const trio = new Trio(seed);
-    const view = new View(engineUnderTest(), new Pace(null));
+    const view = new View(engineUnderTest(), new TimeSlicer(null));
     trio.raise();
     trio.apply(
       { op: 'batch', sql: SCHEMA, atomic: true },
@@ -117,7 +117,7 @@ test('a stale or corrupt transcript has no effect and stops no replica', () => {
   const machine = openTestMachine();
   raiseLevel(machine);
   applyNext(machine, execute('CREATE TABLE t (n)'));
-  const view = new View(engineUnderTest(), new Pace(null));
+  const view = new View(engineUnderTest(), new TimeSlicer(null));
   const good = runInView(view, machine, [
     'SAVEPOINT a;',
     'INSERT INTO t VALUES (1)',
@@ -185,7 +185,7 @@ test.each([
   "SELECT 1; /* an address */ explain SELECT * FROM json_each('[1]')",
 ])('connection history does not affect a commit: %s', (sql) => {
   const trio = new Trio();
-  const view = new View(engineUnderTest(), new Pace(null));
+  const view = new View(engineUnderTest(), new TimeSlicer(null));
   trio.raise();
   trio.apply({ op: 'batch', sql: SCHEMA, atomic: true });
   for (let round = 0; round < 4; round++) {

@@ -46,7 +46,7 @@ function* replay(
   seed: Uint8Array,
   finalIds: StatementResult[],
 ): Sliced<void> {
-  const { input, pace } = context;
+  const { input, slicer } = context;
   const entryWall = context.host.wall;
   const count = input.uint();
   const statements = new Statements(context, yield* planOf(context, notes, count));
@@ -60,12 +60,12 @@ function* replay(
       for (const id of rowIdsOf(answer)) finalIds.push({ rowsAffected: 0, lastInsertRowid: id });
       answer = withAnyIds(answer);
     }
-    if ((yield* digestOf(answer, seed, context.pace)) !== notes.uint()) {
+    if ((yield* digestOf(answer, seed, context.slicer)) !== notes.uint()) {
       const isFull = 'code' in answer && answer.code === 'TRANSACTION_TOO_LARGE';
       throw isFull ? answer : staleRead(position);
     }
     input.at = end;
-    if (pace.due()) yield;
+    if (slicer.due()) yield;
   }
   context.finish();
 }
@@ -81,7 +81,7 @@ function* planOf(context: CommandContext, notes: ByteReader, count: number): Sli
     const noted = { position, flags: ahead.u8(), wall: ahead.uint(), digest: ahead.uint() };
     yield* plan.add(context, noted, bytes.subarray(at, end));
     at = end;
-    if (context.pace.due()) yield;
+    if (context.slicer.due()) yield;
   }
   plan.finish();
   return plan;

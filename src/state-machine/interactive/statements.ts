@@ -116,7 +116,7 @@ export class Statements {
 
   /** Runs a statement whose parameters are at offset `at` of the input. */
   *#runOneAt(text: SqlText, at: number): Sliced<StatementResult> {
-    if (this.#context.pace.due()) yield;
+    if (this.#context.slicer.due()) yield;
     this.#context.input.at = at;
     return this.#runOne(text);
   }
@@ -156,7 +156,7 @@ export class Statements {
         results.push(this.#control(control));
         from = endOfStatement(sql, from);
       }
-      if (context.pace.due()) yield;
+      if (context.slicer.due()) yield;
       from = yield* beginOfNext(context, sql, from);
     }
   }

@@ -12,7 +12,7 @@ import { ByteWriter } from '../../wire/bytes.ts';
 import { FLAG_SLOW, FLAG_TRANSCRIPT, Op } from '../../wire/operation.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import type { SqlValue } from '../../wire/value.ts';
-import type { Pace, Sliced } from '../time-slicing.ts';
+import type { Sliced, TimeSlicer } from '../time-slicing.ts';
 
 /** The SQL may contain several statements. Shares a byte with `FLAG_DISTINCT`. */
 export const FLAG_SCRIPT = 1;
@@ -102,7 +102,7 @@ export function withAnyIds(answer: Answer): Answer {
  * A 53-bit digest of everything that a caller can observe in a result, keyed by the transaction's
  * seed.
  */
-export function* digestOf(answer: Answer, seed: Uint8Array, pace: Pace): Sliced<number> {
+export function* digestOf(answer: Answer, seed: Uint8Array, slicer: TimeSlicer): Sliced<number> {
   const digest = new Digest(seed);
   if ('code' in answer) {
     const { code, sqliteCode = null, statement = null, message } = answer;
@@ -116,7 +116,7 @@ export function* digestOf(answer: Answer, seed: Uint8Array, pace: Pace): Sliced<
       digest.add(row);
       if (digest.words < WORDS_PER_CLOCK_CHECK) continue;
       digest.words = 0;
-      if (pace.due()) yield;
+      if (slicer.due()) yield;
     }
   }
   return digest.value;

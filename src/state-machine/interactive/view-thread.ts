@@ -6,7 +6,7 @@ import type { Engine } from '../../../wasm/engine.ts';
 import { ScratchPages } from '../../../wasm/page-store/scratch.ts';
 import { PAGE_SIZE, type PageStore } from '../../../wasm/page-store.ts';
 import { encodeOutcome } from '../../wire/result.ts';
-import { Pace, runToCompletion } from '../time-slicing.ts';
+import { runToCompletion, TimeSlicer } from '../time-slicing.ts';
 import { View } from './view.ts';
 import type { ThreadResult, ViewWork } from './view-contract.ts';
 
@@ -15,7 +15,7 @@ import type { ThreadResult, ViewWork } from './view-contract.ts';
  * this thread never opened.
  */
 export function openThreadView(engine: Engine, store: PageStore): (work: ViewWork) => ThreadResult {
-  const view = new View(engine, new Pace(null));
+  const view = new View(engine, new TimeSlicer(null));
   let pages: ScratchPages | null = null;
   return (work) => {
     if (work.opening !== null) {

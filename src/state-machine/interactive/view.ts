@@ -28,10 +28,9 @@ import { CommandContext, type CommandModules, EntryHost } from '../database/exec
 import { longFuel } from '../database/fuel.ts';
 import { flushVirtualTables } from '../database/savepoint.ts';
 import { TableMarks } from '../database/table-marks.ts';
-import { enforceScope } from '../scope/enforce.ts';
 import { cpuBudget } from '../settings/cpu-budget.ts';
 import { engineLimits } from '../settings/state.ts';
-import type { Pace, Sliced } from '../time-slicing.ts';
+import type { Sliced, TimeSlicer } from '../time-slicing.ts';
 import { DropPlan } from './drop-plan.ts';
 import { Statements, staleRead } from './statements.ts';
 import { digestOf, type Recorded, rowIdsOf, withAnyIds } from './transcript.ts';
@@ -42,8 +41,8 @@ const REUSED_BYTES = 32 * 1024 * 1024;
 /** Thrown when a statement needs the write lock. */
 const WRITES = Symbol('writes');
 
-/** Plain SQL needs only scope enforcement. */
-const MODULES = { enforceScope } as unknown as CommandModules;
+/** A view runs only SQL. */
+const NO_MODULES = {} as CommandModules;
 
 class ViewHost extends EntryHost {
   hasReadClock = false;
@@ -94,7 +93,7 @@ export interface Left {
 
 export class View {
   readonly #engine: Engine;
-  readonly #pace: Pace;
+  readonly #slicer: TimeSlicer;
   #instance: {
     readonly context: ViewContext;
     readonly pages: SwitchedPages;
@@ -107,9 +106,9 @@ export class View {
   /** Set when a pool has evicted the instance. The next statement needs an `opening`. */
   isEvicted = false;
 
-  constructor(engine: Engine, pace: Pace) {
+  constructor(engine: Engine, slicer: TimeSlicer) {
     this.#engine = engine;
-    this.#pace = pace;
+    this.#slicer = slicer;
   }
 
   /** Never throws. `pages` must stay open until the view has left the transaction. */
@@ -160,7 +159,7 @@ export class View {
       statementSteps,
       fuel: opening.level >= Since.fuel ? longFuel(opening.steps, settings.cpuMs) : undefined,
       statementFuel: longFuel(statementSteps, settings.cpuMs),
-      watch: mayLeave ? this.#pace : undefined,
+      watch: mayLeave ? this.#slicer : undefined,
     });
     if (opening.progress) context.writer.setCounters(...opening.progress.counters);
     context.keys.begin();
@@ -168,12 +167,12 @@ export class View {
     this.#open = { opening, statements: new Statements(context, plan), plan, past: [] };
     for (const past of revised === null ? opening.past : []) {
       yield* plan.add(context, past, past.bytes);
-      if (this.#pace.due()) yield;
+      if (this.#slicer.due()) yield;
     }
     for (const past of opening.past) {
       if ((yield* this.#runStatement(past)).digest !== past.digest)
         throw revised === null ? staleRead(past.position) : dependsOnDrop(past.position);
-      if (this.#pace.due()) yield;
+      if (this.#slicer.due()) yield;
     }
   }
 
@@ -187,7 +186,7 @@ export class View {
     if (this.#instance === null) {
       const isOnDisk = opening.level >= Since.longWrites && target.openScratch !== undefined;
       const pages = new SwitchedPages(target, isOnDisk ? Infinity : settings.hardMemoryBytes);
-      const context = new ViewContext(new TableMarks(), this.#pace, () => MODULES);
+      const context = new ViewContext(new TableMarks(), this.#slicer, () => NO_MODULES);
       context.settings = settings;
       context.writer = this.#engine.openWriter(pages, context.host, engineLimits(settings, level), {
         spill,
@@ -218,10 +217,10 @@ export class View {
     context.begin(new ByteReader(statement.bytes));
     context.host.hasReadClock = false;
     const answer = yield* statements.run(statement);
-    const digest = yield* digestOf(answer, opening.seed, context.pace);
+    const digest = yield* digestOf(answer, opening.seed, context.slicer);
     const anyIdDigest =
       opening.mayWrite === 'rows' && rowIdsOf(answer).length > 0
-        ? yield* digestOf(withAnyIds(answer), opening.seed, context.pace)
+        ? yield* digestOf(withAnyIds(answer), opening.seed, context.slicer)
         : digest;
     const { writer, hasWritten, host } = context;
     if (opening.mayWrite === 'rows' && (writer.hasTemp || writer.schemaOrStatisticsChanged()))

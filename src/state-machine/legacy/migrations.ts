@@ -45,6 +45,6 @@ function* runStatements(context: CommandContext, sql: string): Sliced<void> {
     }
     position++;
     from = yield* beginOfNext(context, sql, from);
-    if (context.pace.due()) yield;
+    if (context.slicer.due()) yield;
   }
 }

@@ -5,6 +5,7 @@ import type { ByteReader } from '../../wire/bytes.ts';
 import { ADD, DELETE, GET, type Integer, LIST, SET } from '../../wire/modules/counters.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import { type BoundValue, readValue, writeValue } from '../../wire/value.ts';
+import { requireFormat } from '../state-module.ts';
 import { listIn, textIn, ttlIn } from './arguments.ts';
 import type { Operate, OperationContext, RecordModule } from './contract.ts';
 
@@ -149,9 +150,6 @@ export const counters: RecordModule<Counter> = {
 };
 
 function readCounter(input: ByteReader): Counter {
-  const version = input.u8();
-  if (version !== COUNTER_VERSION) {
-    throw new QuorliteError('CORRUPT', `a counter has the unknown format version ${version}`);
-  }
+  requireFormat(input.u8(), COUNTER_VERSION, 'a counter');
   return { value: readValue(input) as Integer, endsAt: input.f64() };
 }

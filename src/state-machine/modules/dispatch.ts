@@ -18,12 +18,9 @@ import type { StatementResult } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
 import { type BoundValue, readParams } from '../../wire/value.ts';
 import type { Capture } from '../capture/capture.ts';
+import type { ClusterState } from '../cluster-state.ts';
 import { publicError } from '../database/errors.ts';
-import { runTranscript } from '../interactive/replay.ts';
-import { enforceScope } from '../scope/enforce.ts';
 import type { AdmittedEntry } from '../sessions/admission.ts';
-import type { Settings } from '../settings/state.ts';
-import { runImport } from '../staging/run-import.ts';
 import type { ModuleState, StateModule } from '../state-module.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { callsOf } from '../validation/well-formed.ts';
@@ -43,20 +40,18 @@ import { type PendingRead, waiting } from './pending-read.ts';
 import { ModuleRecords } from './records.ts';
 import { isRestored, Staging, type StagingDeps } from './restore/staging.ts';
 import { type Pause, restore, writesPause } from './restore/state.ts';
-import { ACTING_MODULES } from './states.ts';
+import { MODULES } from './states.ts';
 import { admitScope, tokens } from './tokens.ts';
 
-export { enforceReadScope } from '../scope/enforce.ts';
-
-const ACTING_SECTIONS: readonly string[] = ACTING_MODULES.flatMap(({ section, isSecret }) =>
+const PUBLIC_SECTIONS: readonly string[] = MODULES.flatMap(({ section, isSecret }) =>
   isSecret ? [] : section,
 );
 /** The sections that observers receive. Sessions, idempotency keys and secrets are withheld. */
-export const OBSERVED_SECTIONS: readonly string[] = ['settings', 'tables', ...ACTING_SECTIONS];
+export const OBSERVED_SECTIONS: readonly string[] = ['settings', 'tables', ...PUBLIC_SECTIONS];
 
 /** Modules by the names of their operations. */
 const OWNERS = new Map(
-  ACTING_MODULES.flatMap((module) =>
+  MODULES.flatMap((module) =>
     Object.keys(module.operations).map((name) => [name, module] as const),
   ),
 );
@@ -127,9 +122,9 @@ function partError(error: unknown, called: string, position: number): QuorliteEr
 }
 
 export class Modules {
-  readonly #settings: Pick<Settings, 'current' | 'level'>;
+  readonly #cluster: ClusterState;
   /** The state machine's list of sections. A module is appended when its records are created. */
-  readonly #all: StateModule[];
+  readonly #sections: StateModule[];
   readonly #records = new Map<string, ModuleState>();
   /** Absent until the change feed is turned on. */
   #feed: FeedWriter | undefined;
@@ -137,26 +132,19 @@ export class Modules {
   #wall = 0;
   #seed = 0;
   #index: LogIndex = 0;
-  /**
-   * Imports, scopes and interactive transactions have no records, but commands reach them through
-   * this class.
-   */
-  readonly runImport: typeof runImport = runImport;
-  readonly enforceScope: typeof enforceScope = enforceScope;
-  readonly runTranscript: typeof runTranscript = runTranscript;
   /** The replicated time of the state that readers see. */
-  seen = 0;
+  committedAt = 0;
   /** Results of operations in transactions, by command ordinal and position. */
   readonly #answers = new Map<number, readonly (StatementResult | undefined)[]>();
 
-  constructor(settings: Pick<Settings, 'current' | 'level'>, all: StateModule[]) {
-    this.#settings = settings;
-    this.#all = all;
+  constructor(cluster: ClusterState, sections: StateModule[]) {
+    this.#cluster = cluster;
+    this.#sections = sections;
   }
 
   /** Undefined if no module owns the section. */
   section(name: string): StateModule | undefined {
-    const module = ACTING_MODULES.find(({ section }) => section === name);
+    const module = MODULES.find(({ section }) => section === name);
     return module && this.#recordsOf(module);
   }
 
@@ -171,16 +159,17 @@ export class Modules {
   #recordsOf(module: AnyModule): ModuleState {
     const known = this.#records.get(module.section);
     if (known !== undefined) return known;
-    const created = 'open' in module ? module.open() : new ModuleRecords(module);
+    const shared = module.section === tokens.section ? this.#cluster.tokens : null;
+    const created = shared ?? ('open' in module ? module.open() : new ModuleRecords(module));
     created.begin(this.#elapsed, this.#seed);
     this.#records.set(module.section, created);
-    this.#all.push(created);
+    this.#sections.push(created);
     return created;
   }
 
   /** The change capture for the entries after `index`; undefined while the feed is off. */
   capture(index: LogIndex): Capture | undefined {
-    const { current } = this.#settings;
+    const { current } = this.#cluster.settings;
     if (current.changeMs > 0 || this.#feed !== undefined) {
       this.#feed = new FeedWriter(this.#recordsOf(changes), current, index);
     }
@@ -191,10 +180,10 @@ export class Modules {
 
   /** The tables of a command's scope. Throws `UNAUTHENTICATED`. */
   admitScope(scope: string, elapsed: number): string {
-    return admitScope(this.recordsIfAny(tokens), scope, elapsed);
+    return admitScope(this.#cluster.tokens, scope, elapsed);
   }
 
-  begin(elapsed: number, index: LogIndex, seed: Uint8Array, wall: number = 0): void {
+  begin(elapsed: number, index: LogIndex, seed: Uint8Array, wall: number): void {
     this.#wall = wall;
     this.#seed = crc32c(seed) | 0;
     this.#elapsed = elapsed;
@@ -233,16 +222,16 @@ export class Modules {
   }
 
   #perform(called: number | string, args: unknown, strict: boolean): StatementResult {
-    const { current: settings, level } = this.#settings;
+    const { current: settings, level } = this.#cluster.settings;
     const { module, run } = resolveOperation(called, args, level);
-    const moment = {
+    const context = {
       index: this.#index,
       elapsed: this.#elapsed,
       wall: this.#wall,
       settings,
       strict,
     };
-    return run(this.#recordsOf(module), moment);
+    return run(this.#recordsOf(module), context);
   }
 
   answersOf(ordinal: number): readonly (StatementResult | undefined)[] {
@@ -265,7 +254,7 @@ export class Modules {
    */
   refusal(code: number): QuorliteError | undefined {
     const module = OWNERS.get(moduleOperation(code)?.name ?? '');
-    return runsSql(code, this.#settings.level) || isRestored(module?.section)
+    return runsSql(code, this.#cluster.settings.level) || isRestored(module?.section)
       ? writesPause()
       : undefined;
   }
@@ -278,15 +267,15 @@ export class Modules {
   }
 
   /** Commits the entry. `wall` is its timestamp in the change feed. */
-  commit(wall: number = 0): void {
+  commit(wall: number): void {
     this.#feed?.append(this.#index, wall, this.#elapsed);
     if (this.#answers.size > 0) this.#answers.clear();
-    this.seen = this.#elapsed;
-    for (const records of this.#records.values()) records.commit(this.#settings.current);
+    this.committedAt = this.#elapsed;
+    for (const records of this.#records.values()) records.commit(this.#cluster.settings.current);
   }
 
   nextExpiry(): number {
-    const { current } = this.#settings;
+    const { current } = this.#cluster.settings;
     let next = Infinity;
     for (const records of this.#records.values())
       next = Math.min(next, records.nextExpiry(current));
@@ -305,16 +294,16 @@ export class Modules {
     readonly pending?: PendingRead | undefined;
     readonly scan?: Steps<StatementResult>;
   } {
-    const { current: settings, level } = this.#settings;
+    const { current: settings, level } = this.#cluster.settings;
     if (moduleOperation(name)?.role !== 'read') throw malformed(`read ${name}`);
     const { module, run } = resolveOperation(name, args, level);
-    const moment = { index, elapsed: this.seen, wall, settings, strict: false };
-    if ('open' in module) return run(this.#recordsOf(module), moment);
+    const context = { index, elapsed: this.committedAt, wall, settings, strict: false };
+    if ('open' in module) return run(this.#recordsOf(module), context);
     const records = this.#recordsOf(module);
     let long: Steps<[string, unknown][]> | undefined;
-    const seen: Records = {
+    const view: Records = {
       size: records.committedSize,
-      get: (key: string) => records.committed(key, this.seen),
+      get: (key: string) => records.committed(key, this.committedAt),
       set: () => {},
       list(prefix, after, most, now) {
         if (records.committedSize <= KEYS_PER_STEP) return records.list(prefix, after, most, now);
@@ -322,12 +311,12 @@ export class Modules {
         return [];
       },
     };
-    const result = run(seen, moment);
+    const result = run(view, context);
     // An operation lists at most once. It runs again when the long listing is complete.
     if (long)
       return {
         ...result,
-        scan: andThen(long, (found) => run({ ...seen, list: () => found }, moment)),
+        scan: andThen(long, (found) => run({ ...view, list: () => found }, context)),
       };
     return result.waitMs === undefined ? result : waiting(module.section, records, result);
   }
@@ -335,13 +324,13 @@ export class Modules {
   /** Looks up a key of a durable cache without building rows. Null if it is absent. */
   peek(name: string, key: string): string | Uint8Array | null {
     const caches = this.#recordsOf(cache);
-    return caches.lookups.peek(caches.seenAt(this.seen), name, key);
+    return caches.lookups.peek(caches.seenAt(this.committedAt), name, key);
   }
 
   /** Checksum of all records, '' when there are none. */
   digest(): string {
     let digest = '';
-    for (const section of ACTING_SECTIONS) {
+    for (const section of PUBLIC_SECTIONS) {
       const records = this.#records.get(section);
       if (records?.isEmpty === false) digest += `+${section}:${records.digest.toString(16)}`;
     }

@@ -9,6 +9,7 @@ import { type ByteReader, repeated } from '../../wire/bytes.ts';
 import { HOLD } from '../../wire/modules/locks/fencing.ts';
 import { ACQUIRE, LIST, RELEASE, RENEW, TURN } from '../../wire/modules/locks/operations.ts';
 import type { BoundValue, SqlValue } from '../../wire/value.ts';
+import { requireFormat } from '../state-module.ts';
 import { integerIn, listIn, MAX_LEASE_MS, textIn, waitIn } from './arguments.ts';
 import type { ModuleResult, Operate, OperationContext, RecordModule } from './contract.ts';
 
@@ -313,10 +314,7 @@ export const locks: RecordModule<LockRecord> = {
 };
 
 function readRecord(input: ByteReader): LockRecord {
-  const version = input.u8();
-  if (version !== LOCK_VERSION) {
-    throw new QuorliteError('CORRUPT', `a lock has the unknown format version ${version}`);
-  }
+  requireFormat(input.u8(), LOCK_VERSION, 'a lock');
   const count = input.uint();
   if (count === 0) return input.uint();
   return repeated(count, () => ({

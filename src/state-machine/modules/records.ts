@@ -1,15 +1,14 @@
-/**
- * The record store of a module, such as counters or locks. An entry's changes are staged until the
- * whole entry commits, so readers see only whole entries and a failed command leaves nothing.
- * Records can expire at a replicated time, which is the same on all replicas.
- */
-import { VersionedMap } from '../../storage/versioned-map.ts';
 import { crc32c } from '../../util/crc32c.ts';
 import { DueHeap, type Place } from '../../util/due-heap.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
-import type { FrozenModule, ModuleMark, ModuleState, SectionPair } from '../state-module.ts';
+import {
+  type FrozenModule,
+  MapSection,
+  type ModuleState,
+  type SectionPair,
+} from '../state-module.ts';
 import { runToCompletion } from '../time-slicing.ts';
 import { firstKeys, type Page } from './key-paging.ts';
 
@@ -65,13 +64,12 @@ interface StoredRecord<V> {
   readonly end: Place<string> | null;
 }
 
-export class ModuleRecords<V> implements ModuleState {
+export class ModuleRecords<V> extends MapSection<string, StoredRecord<V>> implements ModuleState {
   readonly section: string;
   /** Sum of the checksums of all records, for comparing replicas. */
   digest = 0;
   readonly #shape: RecordShape<V>;
   #order: RecordOrder<V> | undefined;
-  #map = new VersionedMap<string, StoredRecord<V>>();
   #expiries = new DueHeap<string>();
   /** Records that had expired when the entry began, each with its successor or null. */
   readonly #expired = new Map<string, V | null>();
@@ -81,11 +79,12 @@ export class ModuleRecords<V> implements ModuleState {
   readonly #staged = new Staged<V>();
   readonly #scratch = new ByteWriter();
   /** True if there has never been a record, so that checkpoints omit the section. */
-  #isBare = true;
+  #wasNeverUsed = true;
   /** Incremented by every entry that changes records. */
   #changes = 0;
 
   constructor(shape: RecordShape<V>) {
+    super();
     this.#shape = shape;
     this.section = shape.section;
     this.#order = shape.order?.();
@@ -96,7 +95,7 @@ export class ModuleRecords<V> implements ModuleState {
   /** Includes the changes of earlier commands in this entry. */
   get size(): number {
     const growth = this.#staged.growth((key) => this.committed(key, this.#now) !== undefined);
-    return this.#map.size - this.#expiredCount + growth;
+    return this.map.size - this.#expiredCount + growth;
   }
 
   get(key: string): V | undefined {
@@ -159,11 +158,11 @@ export class ModuleRecords<V> implements ModuleState {
    * earlier cuts.
    */
   takeOver(other: ModuleRecords<V>): void {
-    this.#map = other.#map;
+    this.map = other.map;
     this.#expiries = other.#expiries;
     this.#order = other.#order;
     this.digest = other.digest;
-    this.#isBare = other.#isBare;
+    this.#wasNeverUsed = other.#wasNeverUsed;
     this.#expired.clear();
     this.#changes++;
   }
@@ -172,7 +171,7 @@ export class ModuleRecords<V> implements ModuleState {
     this.#changes++;
     for (const [key, value] of this.#expired) this.#put(key, value);
     if (this.#expired.size > 0) this.#expired.clear();
-    this.#staged.tell((key, value) => this.#put(key, value));
+    this.#staged.visit((key, value) => this.#put(key, value));
     this.#staged.clear();
   }
 
@@ -189,18 +188,18 @@ export class ModuleRecords<V> implements ModuleState {
   }
 
   #put(key: string, value: V | null): void {
-    const old = this.#map.get(key);
+    const old = this.map.get(key);
     if (old !== undefined) {
       this.digest = (this.digest - old.checksum) >>> 0;
       if (old.end !== null) this.#expiries.remove(old.end);
       this.#order?.removed(key, old.value, old.bytes);
     }
-    if (value === null) this.#map.delete(key);
+    if (value === null) this.map.delete(key);
     else this.#insert(key, value);
   }
 
   #insert(key: string, value: V): void {
-    this.#isBare = false;
+    this.#wasNeverUsed = false;
     const out = this.#scratch;
     out.length = 0;
     let checksum = this.#shape.checksum?.(value);
@@ -212,7 +211,7 @@ export class ModuleRecords<V> implements ModuleState {
     const bytes = out.length;
     const endsAt = this.#shape.endsAt(value);
     const end = endsAt === Infinity ? null : this.#expiries.add(key, endsAt);
-    this.#map.set(key, { value, bytes, checksum, end });
+    this.map.set(key, { value, bytes, checksum, end });
     this.digest = (this.digest + checksum) >>> 0;
     this.#order?.added(key, value, bytes);
   }
@@ -227,7 +226,7 @@ export class ModuleRecords<V> implements ModuleState {
 
   /** The committed record, or its successor if it has expired by `now`. */
   committed(key: string, now: number): V | undefined {
-    const held = this.#map.get(key);
+    const held = this.map.get(key);
     return held && this.#valueAt(held.value, now, key);
   }
 
@@ -236,16 +235,16 @@ export class ModuleRecords<V> implements ModuleState {
   }
 
   get isEmpty(): boolean {
-    return this.#map.size === 0;
+    return this.map.size === 0;
   }
 
   /** All committed records, including expired ones, in no particular order. */
   *all(): Generator<[string, V]> {
-    for (const [key, { value }] of this.#map.entries()) yield [key, value];
+    for (const [key, { value }] of this.map.entries()) yield [key, value];
   }
 
   get committedSize(): number {
-    return this.#map.size;
+    return this.map.size;
   }
 
   /**
@@ -258,7 +257,7 @@ export class ModuleRecords<V> implements ModuleState {
 
   /** Like `list`, in slices between which entries may be applied. */
   scan(page: Page, now: number): Steps<[string, V][]> {
-    return firstKeys(this.#map.entries(), page, ({ value }) => this.#valueAt(value, now));
+    return firstKeys(this.map.entries(), page, ({ value }) => this.#valueAt(value, now));
   }
 
   /**
@@ -266,7 +265,7 @@ export class ModuleRecords<V> implements ModuleState {
    * changed since its last call.
    */
   watch(key: string | undefined): () => boolean {
-    const current = (): unknown => (key === undefined ? this.#changes : this.#map.get(key));
+    const current = (): unknown => (key === undefined ? this.#changes : this.map.get(key));
     let changes = this.#changes;
     let seen = current();
     return () => {
@@ -288,7 +287,7 @@ export class ModuleRecords<V> implements ModuleState {
   // Checkpoints.
 
   restore(pairs: Iterable<SectionPair>): void {
-    this.#isBare = false;
+    this.#wasNeverUsed = false;
     const order = this.#order;
     const records = Array.from(pairs, ([key, value]): [string, V] => [
       new ByteReader(key).wholeText(),
@@ -298,37 +297,12 @@ export class ModuleRecords<V> implements ModuleState {
     for (const [key, value] of records) this.#insert(key, value);
   }
 
-  freeze(): FrozenModule {
-    const fork = this.#map.fork();
-    const out = new ByteWriter();
-    const encode = (
-      key: string,
-      held: StoredRecord<V> | undefined,
-    ): readonly [Uint8Array, Uint8Array | null] => {
-      out.text(key);
-      const name = out.take();
-      if (held === undefined) return [name, null];
-      out.length = 0;
-      this.#shape.write(out, held.value);
-      return [name, out.take()];
-    };
-    return {
-      mark: fork.mark,
-      isBare: this.#isBare,
-      *changes(since: ModuleMark | null) {
-        if (since === null) for (const [key, held] of fork.entries()) yield encode(key, held);
-        else for (const key of fork.dirtySince(since)) yield encode(key, fork.get(key));
-      },
-      release: () => fork.release(),
-    };
+  override freeze(): FrozenModule {
+    return { ...super.freeze(), isOmitted: this.#wasNeverUsed };
   }
 
-  dirtySince(mark: ModuleMark | null): number {
-    return mark === null ? this.#map.size : this.#map.dirtyCount(mark);
-  }
-
-  forget(mark: ModuleMark): void {
-    this.#map.forget(mark);
+  protected write(out: ByteWriter, { value }: StoredRecord<V>): void {
+    this.#shape.write(out, value);
   }
 }
 
@@ -399,7 +373,7 @@ class Staged<V> {
   }
 
   /** Visits the final value of each key, in the order of the last changes. */
-  tell(put: (key: string, value: V | null) => void): void {
+  visit(put: (key: string, value: V | null) => void): void {
     for (const { key, value, isLast } of this.#changes) if (isLast) put(key, value);
   }
 

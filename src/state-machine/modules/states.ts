@@ -12,7 +12,7 @@ import { epochs } from './volatile.ts';
 import { webhooks } from './webhooks.ts';
 
 /** The cast erases each module's record type. */
-export const ACTING_MODULES: readonly AnyModule[] = [
+export const MODULES: readonly AnyModule[] = [
   counters,
   cache,
   epochs,

@@ -8,6 +8,7 @@ import { tablesPart } from '../../wire/access/scope.ts';
 import { readJsonText } from '../../wire/json-text.ts';
 import { CREATE, LIST, REVOKE } from '../../wire/modules/tokens.ts';
 import type { BoundValue } from '../../wire/value.ts';
+import { requireFormat } from '../state-module.ts';
 import { integerIn, listIn } from './arguments.ts';
 import type { ModuleResult, Operate, RecordModule } from './contract.ts';
 import type { ModuleRecords } from './records.ts';
@@ -112,13 +113,13 @@ export function tokenEnded(): QuorliteError {
  * before the entry.
  */
 export function admitScope(
-  records: ModuleRecords<StoredToken> | undefined,
+  records: ModuleRecords<StoredToken>,
   scope: string,
   elapsed: number,
 ): string {
   const tables = tablesPart(scope);
   const id = scope.slice(0, scope.length - tables.length);
-  if (id !== '' && records?.committed(id, elapsed) === undefined) throw tokenEnded();
+  if (id !== '' && records.committed(id, elapsed) === undefined) throw tokenEnded();
   return tables;
 }
 
@@ -132,10 +133,7 @@ export const tokens: RecordModule<StoredToken> = {
     out.raw(verifier);
   },
   read(input) {
-    const version = input.u8();
-    if (version !== TOKEN_VERSION) {
-      throw new QuorliteError('CORRUPT', `a token has the unknown format version ${version}`);
-    }
+    requireFormat(input.u8(), TOKEN_VERSION, 'a token');
     const rest = readJsonText<StoredToken>(input);
     return { ...rest, endsAt: input.f64(), verifier: new Uint8Array(input.raw(VERIFIER_BYTES)) };
   },

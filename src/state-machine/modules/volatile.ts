@@ -8,6 +8,7 @@ import { readCounted } from '../../wire/bytes.ts';
 import { VOLATILE_OPERATIONS } from '../../wire/modules/cache.ts';
 import { EPOCH, RESERVE, RESERVED_VERSIONS, START_EPOCH } from '../../wire/modules/volatile.ts';
 import type { StatementResult } from '../../wire/result.ts';
+import { requireFormat } from '../state-module.ts';
 import type { Operate, RecordModule } from './contract.ts';
 
 const EPOCH_VERSION = 1;
@@ -68,9 +69,8 @@ export const epochs: RecordModule<EpochRow> = {
     for (const number of [EPOCH_VERSION, epoch.length, ...epoch]) out.uint(number);
   },
   read(input) {
-    const format = input.uint();
-    if (format === EPOCH_VERSION) return readCounted(input, () => input.uint()) as [...EpochRow];
-    throw new QuorliteError('CORRUPT', `an epoch has the unknown format version ${format}`);
+    requireFormat(input.uint(), EPOCH_VERSION, 'an epoch');
+    return readCounted(input, () => input.uint()) as [...EpochRow];
   },
   endsAt: () => Number.POSITIVE_INFINITY,
   stats: () => ({}),

@@ -6,6 +6,7 @@ import { readJsonText } from '../../wire/json-text.ts';
 import { DELETE, LIST, SET, TRIED, UPDATE } from '../../wire/modules/webhooks.ts';
 import * as Since from '../../wire/since.ts';
 import type { BoundValue } from '../../wire/value.ts';
+import { requireFormat } from '../state-module.ts';
 import { integerIn, textIn } from './arguments.ts';
 import { feedIsOff, tablesIn } from './changes/state.ts';
 import type { ModuleResult, Operate, RecordModule } from './contract.ts';
@@ -219,9 +220,8 @@ export const webhooks: RecordModule<Webhook> = {
     out.text(JSON.stringify(webhook));
   },
   read(input) {
-    const version = input.u8();
-    if (version === WEBHOOK_VERSION) return readJsonText(input);
-    throw new QuorliteError('CORRUPT', `a webhook has the unknown format version ${version}`);
+    requireFormat(input.u8(), WEBHOOK_VERSION, 'a webhook');
+    return readJsonText(input);
   },
   endsAt: () => Infinity,
   operations: {

@@ -20,7 +20,7 @@ export function valuesOf(shape: ParamShape, params: Params<BoundValue> | undefin
 }
 
 /** Copies a view, because posting it would clone its whole buffer. */
-export function ownBytes(bytes: Uint8Array): Uint8Array {
+function ownBytes(bytes: Uint8Array): Uint8Array {
   return bytes.length === bytes.buffer.byteLength ? bytes : bytes.slice();
 }
 

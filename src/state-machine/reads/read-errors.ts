@@ -28,7 +28,7 @@ export function ranTooLong(message: string): QuorliteError {
 }
 
 /** The storage error that caused an engine error, or null. After a storage error the node stops. */
-export function storageFailure(error: unknown): QuorliteError | null {
+function storageFailure(error: unknown): QuorliteError | null {
   const cause = error instanceof SqlError ? error.cause : null;
   return cause instanceof QuorliteError ? cause : null;
 }

@@ -34,7 +34,7 @@ import { prepareRead, ThreadRequired, tablesOf } from './prepare.ts';
 import { crashedTwice, readError, tooLarge } from './read-errors.ts';
 
 /** Engine time that a read may use before it yields to the event loop. */
-export const READ_SLICE_MS = 20;
+const READ_SLICE_MS = 20;
 
 /**
  * A read that exceeds its slice restarts, which wastes the slice. After two consecutive misses, a

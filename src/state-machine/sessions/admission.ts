@@ -24,10 +24,11 @@ import {
 } from '../../wire/operation.ts';
 import type { CommandOutcome, OperationResult } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
-import type { Settings } from '../settings/state.ts';
+import type { ClusterState } from '../cluster-state.ts';
+import { admitScope } from '../modules/tokens.ts';
 import { isDeferred, isPostponed, postponed } from './deferral.ts';
-import type { KeyRecord, Keys } from './idempotency-keys.ts';
-import type { Session, Sessions, Slot } from './sessions.ts';
+import type { KeyRecord } from './idempotency-keys.ts';
+import type { Session, Slot } from './sessions.ts';
 
 /** Minimum size of a command: three varints, flags and length. */
 const COMMAND_BYTES = 8;
@@ -86,14 +87,6 @@ export type OutcomeListener = (
   duplicate: boolean,
 ) => void;
 
-interface AdmissionDeps {
-  readonly sessions: Sessions;
-  readonly keys: Keys;
-  readonly settings: Settings;
-  /** Returns the modules. Needed only for commands with a scope. */
-  acting?(): { admitScope(scope: string, elapsed: number): string };
-}
-
 export class Admission implements AdmittedEntry {
   header: BatchHeader = { wall: 0, elapsed: 0, seed: new Uint8Array(0), count: 0 };
   long: LongRun | null = null;
@@ -115,13 +108,13 @@ export class Admission implements AdmittedEntry {
   readonly #sessions: (Session | null)[] = [];
   readonly #sequences: number[] = [];
   readonly #keys: (KeyRecord | null)[] = [];
-  readonly #deps: AdmissionDeps;
+  readonly #cluster: ClusterState;
   readonly #command = new CommandReader();
   #elapsed = 0;
   #index: LogIndex = 0;
 
-  constructor(deps: AdmissionDeps) {
-    this.#deps = deps;
+  constructor(cluster: ClusterState) {
+    this.#cluster = cluster;
   }
 
   /** Reads the entry's header. Returns false if it is malformed, so that nothing can be applied. */
@@ -174,7 +167,7 @@ export class Admission implements AdmittedEntry {
   }
 
   #checkExtras(resolution: Resolution | undefined): void {
-    if (this.#deps.settings.level < Since.longWrites) throw malformed('command flags');
+    if (this.#cluster.settings.level < Since.longWrites) throw malformed('command flags');
     if (resolution === undefined || 'error' in resolution) return;
     if (this.header.count !== 1) throw malformed('a long command that is not alone');
     this.long = resolution;
@@ -191,7 +184,7 @@ export class Admission implements AdmittedEntry {
     let slot: Slot;
     try {
       if (id !== 0) {
-        session = this.#deps.sessions.admit(id, sequence, acknowledged, this.#elapsed);
+        session = this.#cluster.sessions.admit(id, sequence, acknowledged, this.#elapsed);
         slot = session.at(sequence);
         if (slot !== undefined && !mayReplace(slot, resolution)) {
           this.#markRetry(ordinal, slot);
@@ -200,7 +193,7 @@ export class Admission implements AdmittedEntry {
         this.#sessions[ordinal] = session;
         this.#sequences[ordinal] = sequence;
       }
-      const record = key && this.#deps.keys.find(key);
+      const record = key && this.#cluster.keys.find(key);
       if (record !== undefined && !mayReplace(record.outcome, resolution)) {
         this.#markRetry(ordinal, record.outcome);
         return;
@@ -208,19 +201,19 @@ export class Admission implements AdmittedEntry {
       const mayWait =
         session &&
         session.unresolvedFrom < sequence &&
-        runsSql(op, this.#deps.settings.level) &&
+        runsSql(op, this.#cluster.settings.level) &&
         !resolution;
       if (mayWait && session!.hasUnresolvedBefore(sequence)) throw postponed();
-      this.scopes[ordinal] = scope && this.#deps.acting!().admitScope(scope, this.#elapsed);
+      this.scopes[ordinal] = scope && admitScope(this.#cluster.tokens, scope, this.#elapsed);
       // During a pause the key stays free for another try. The session retains the refusal, because
       // a duplicate may still be in flight.
-      if (key && !paused) this.#keys[ordinal] = this.#deps.keys.add(key, this.#elapsed, ordinal);
+      if (key && !paused) this.#keys[ordinal] = this.#cluster.keys.add(key, this.#elapsed, ordinal);
     } catch (error) {
       this.#refuse(ordinal, asOutcomeError(error));
       return;
     }
     if (session && (slot || resolution))
-      this.#deps.sessions.clear(session, sequence, resolution !== undefined);
+      this.#cluster.sessions.clear(session, sequence, resolution !== undefined);
     session?.set(sequence, ordinal);
     const error = resolution && 'error' in resolution ? resolution.error : paused;
     if (error) {
@@ -255,7 +248,7 @@ export class Admission implements AdmittedEntry {
     const { bytes } = this.input;
     const start = this.starts[ordinal]!;
     const op = bytes[start]!;
-    if (runsSql(op, this.#deps.settings.level)) {
+    if (runsSql(op, this.#cluster.settings.level)) {
       this.verdicts[ordinal] = Verdict.run;
       this.runs++;
       if (op === Op.txn && this.hasCalls(start)) this.calls++;
@@ -280,7 +273,7 @@ export class Admission implements AdmittedEntry {
    * Whether the operation at `start` is or contains a module operation. Always false below level 2.
    */
   hasCalls(start: number): boolean {
-    return this.#deps.settings.level >= Since.modules && hasCalls(this.input.bytes, start);
+    return this.#cluster.settings.level >= Since.modules && hasCalls(this.input.bytes, start);
   }
 
   /** Performs an operation on sessions or settings. New settings take effect after this entry. */
@@ -288,7 +281,7 @@ export class Admission implements AdmittedEntry {
     if (body[0]! >= FIRST_MODULE_CODE || body[0] === Op.upload)
       throw malformed(`operation ${body[0]}`);
     const operation = decodeOperation(body);
-    const { sessions, settings } = this.#deps;
+    const { sessions, settings } = this.#cluster;
     switch (operation.op) {
       case 'openSession':
         sessions.open(operation.session, this.#elapsed);
@@ -313,7 +306,7 @@ export class Admission implements AdmittedEntry {
 
   /** Retains the outcomes of new commands for retries, and fills in those of repeated ones. */
   settle(): void {
-    const { sessions, keys } = this.#deps;
+    const { sessions, keys } = this.#cluster;
     for (let ordinal = 0; ordinal < this.count; ordinal++) {
       const verdict = this.verdicts[ordinal]!;
       if (verdict === Verdict.repeated) {

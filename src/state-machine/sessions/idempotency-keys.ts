@@ -1,15 +1,10 @@
-/**
- * Idempotency keys. A repeated `Idempotency-Key` returns the first outcome, or an error if the
- * request differs. Keys are scoped per token, and retained with a hash of the body for `keyMs` of
- * replicated time. Writes without a key are deduplicated by their session.
- */
-import { VersionedMap } from '../../storage/versioned-map.ts';
+import { equalBytes } from '../../util/equal-bytes.ts';
 import { QuorliteError } from '../../util/error.ts';
-import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
+import { ByteReader, type ByteWriter } from '../../wire/bytes.ts';
 import { type IdempotencyKey, KEY_HASH_BYTES } from '../../wire/command.ts';
 import { type CommandOutcome, readOutcome, writeOutcome } from '../../wire/result.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
-import type { FrozenModule, ModuleMark, SectionPair, StateModule } from '../state-module.ts';
+import { MapSection, requireFormat, type SectionPair, type StateModule } from '../state-module.ts';
 import type { RetainedResults } from './result-sizes.ts';
 
 const KEY_VERSION = 1;
@@ -25,9 +20,8 @@ export interface KeyRecord {
   outcome: CommandOutcome | number;
 }
 
-export class Keys implements StateModule {
+export class Keys extends MapSection<string, KeyRecord> implements StateModule {
   readonly section = 'keys';
-  readonly #map = new VersionedMap<string, KeyRecord>();
   readonly #retained: RetainedResults;
   readonly #settings: { readonly current: ClusterSettings };
   readonly #perScope = new Map<string, number>();
@@ -36,12 +30,13 @@ export class Keys implements StateModule {
   #first = 0;
 
   constructor(kept: RetainedResults, settings: { readonly current: ClusterSettings }) {
+    super();
     this.#retained = kept;
     this.#settings = settings;
   }
 
   get size(): number {
-    return this.#map.size;
+    return this.map.size;
   }
 
   /**
@@ -49,16 +44,16 @@ export class Keys implements StateModule {
    * body, and `OVERLOADED` if a new key exceeds a limit.
    */
   find({ scope, key, hash }: IdempotencyKey): KeyRecord | undefined {
-    const record = this.#map.get(mapKey(scope, key));
+    const record = this.map.get(mapKey(scope, key));
     if (record !== undefined) {
-      if (sameBytes(record.hash, hash)) return record;
+      if (equalBytes(record.hash, hash)) return record;
       throw new QuorliteError(
         'IDEMPOTENCY_MISMATCH',
         'this Idempotency-Key was used for another request before',
       );
     }
     const { keys, keysPerToken } = this.#settings.current;
-    if (this.#map.size >= keys) {
+    if (this.map.size >= keys) {
       throw new QuorliteError('OVERLOADED', `all ${keys} idempotency keys are in use`);
     }
     if ((this.#perScope.get(scope) ?? 0) >= keysPerToken) {
@@ -72,7 +67,7 @@ export class Keys implements StateModule {
 
   /** Records a key for command `ordinal` of the current entry. The key of a write that has not run yet keeps its age. */
   add({ scope, key, hash }: IdempotencyKey, now: number, ordinal: number): KeyRecord {
-    const old = this.#map.get(mapKey(scope, key));
+    const old = this.map.get(mapKey(scope, key));
     const record: KeyRecord = {
       scope,
       key,
@@ -83,13 +78,13 @@ export class Keys implements StateModule {
     if (old === undefined) this.#insert(record);
     else {
       this.#retained.drop(old.outcome as CommandOutcome);
-      this.#map.set(mapKey(scope, key), record);
+      this.map.set(mapKey(scope, key), record);
     }
     return record;
   }
 
   #insert(record: KeyRecord): void {
-    this.#map.set(mapKey(record.scope, record.key), record);
+    this.map.set(mapKey(record.scope, record.key), record);
     this.#order.push(record);
     this.#perScope.set(record.scope, (this.#perScope.get(record.scope) ?? 0) + 1);
   }
@@ -115,8 +110,8 @@ export class Keys implements StateModule {
 
   #forget({ scope, key }: KeyRecord): void {
     // `add` may have replaced the record.
-    const { outcome } = this.#map.get(mapKey(scope, key))!;
-    this.#map.delete(mapKey(scope, key));
+    const { outcome } = this.map.get(mapKey(scope, key))!;
+    this.map.delete(mapKey(scope, key));
     const left = this.#perScope.get(scope)! - 1;
     if (left === 0) this.#perScope.delete(scope);
     else this.#perScope.set(scope, left);
@@ -137,30 +132,13 @@ export class Keys implements StateModule {
     }
   }
 
-  freeze(): FrozenModule {
-    const fork = this.#map.fork();
-    return {
-      mark: fork.mark,
-      *changes(since: ModuleMark | null) {
-        if (since === null) {
-          for (const [key, record] of fork.entries()) yield [sectionKey(key), encodeKey(record)];
-          return;
-        }
-        for (const key of fork.dirtySince(since)) {
-          const record = fork.get(key);
-          yield [sectionKey(key), record === undefined ? null : encodeKey(record)];
-        }
-      },
-      release: () => fork.release(),
-    };
-  }
-
-  dirtySince(mark: ModuleMark | null): number {
-    return mark === null ? this.#map.size : this.#map.dirtyCount(mark);
-  }
-
-  forget(mark: ModuleMark): void {
-    this.#map.forget(mark);
+  protected write(out: ByteWriter, { scope, key, hash, at, outcome }: KeyRecord): void {
+    out.u8(KEY_VERSION);
+    out.text(scope);
+    out.text(key);
+    out.raw(hash);
+    out.f64(at);
+    writeOutcome(out, outcome as CommandOutcome);
   }
 }
 
@@ -169,35 +147,11 @@ function mapKey(scope: string, key: string): string {
   return `${scope.length}:${scope}${key}`;
 }
 
-function sectionKey(key: string): Uint8Array {
-  const out = new ByteWriter(key.length + 8);
-  out.text(key);
-  return out.take();
-}
-
-function encodeKey({ scope, key, hash, at, outcome }: KeyRecord): Uint8Array {
-  const out = new ByteWriter(128);
-  out.u8(KEY_VERSION);
-  out.text(scope);
-  out.text(key);
-  out.raw(hash);
-  out.f64(at);
-  writeOutcome(out, outcome as CommandOutcome);
-  return out.take();
-}
-
 function decodeKey(bytes: Uint8Array): KeyRecord {
   const input = new ByteReader(bytes);
-  const version = input.u8();
-  if (version !== KEY_VERSION) {
-    throw new QuorliteError('CORRUPT', `a key has the unknown format version ${version}`);
-  }
+  requireFormat(input.u8(), KEY_VERSION, 'a key');
   const scope = input.wholeText();
   const key = input.wholeText();
   const hash = input.raw(KEY_HASH_BYTES).slice();
   return { scope, key, hash, at: input.f64(), outcome: readOutcome(input) };
-}
-
-function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && a.every((byte, i) => byte === b[i]);
 }

@@ -52,7 +52,7 @@ export function tableBytes({ columns, rows }: Partial<StatementResult>): number 
   return bytes;
 }
 
-export function outcomeBytes(outcome: CommandOutcome): number {
+function outcomeBytes(outcome: CommandOutcome): number {
   if (!outcome.ok) return errorBytes(outcome.error);
   const { result } = outcome;
   switch (result.type) {

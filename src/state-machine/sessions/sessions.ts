@@ -1,40 +1,39 @@
-/**
- * Client sessions, which make a retried write take effect once (rule C1). A session retains the
- * outcomes of its unacknowledged commands, and a retry gets the first outcome. Sessions are opened
- * and closed through the log, expire after `sessionMs` of replicated time, and are part of every
- * checkpoint.
- */
-import { VersionedMap } from '../../storage/versioned-map.ts';
 import { QuorliteError } from '../../util/error.ts';
-import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
+import { ByteReader, type ByteWriter } from '../../wire/bytes.ts';
 import { type CommandOutcome, readOutcome, writeOutcome } from '../../wire/result.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
-import type { FrozenModule, ModuleMark, SectionPair, StateModule } from '../state-module.ts';
+import {
+  type FrozenModule,
+  MapSection,
+  requireFormat,
+  type SectionPair,
+  type StateModule,
+} from '../state-module.ts';
 import { isUnresolved } from './deferral.ts';
 import { IdleQueue } from './idle-queue.ts';
 import type { RetainedResults } from './result-sizes.ts';
 
-export class Sessions implements StateModule {
+export class Sessions extends MapSection<number, Session> implements StateModule {
   readonly section = 'sessions';
-  readonly #map = new VersionedMap<number, Session>();
   readonly #retained: RetainedResults;
   readonly #settings: { readonly current: ClusterSettings };
-  readonly #idle = new IdleQueue((id) => this.#map.get(id)?.used ?? -Infinity);
+  readonly #idle = new IdleQueue((id) => this.map.get(id)?.used ?? -Infinity);
   #generation = 1;
   /** The session of the previous command. A batch often comes from one client. */
   #last: Session | undefined;
 
   constructor(kept: RetainedResults, settings: { readonly current: ClusterSettings }) {
+    super();
     this.#retained = kept;
     this.#settings = settings;
   }
 
   get size(): number {
-    return this.#map.size;
+    return this.map.size;
   }
 
   has(id: number): boolean {
-    return this.#map.get(id) !== undefined;
+    return this.map.get(id) !== undefined;
   }
 
   /** Idempotent. Throws `OVERLOADED` at the session limit. */
@@ -45,14 +44,14 @@ export class Sessions implements StateModule {
       found.used = now;
       return;
     }
-    if (this.#map.size >= this.#settings.current.sessions) {
+    if (this.map.size >= this.#settings.current.sessions) {
       throw new QuorliteError(
         'OVERLOADED',
-        `all ${this.#map.size} sessions are taken; one ends when its client closes it or is silent for long`,
+        `all ${this.map.size} sessions are taken; one ends when its client closes it or is silent for long`,
         { hint: 'raise the cluster setting `sessions`, or close clients that are not used' },
       );
     }
-    this.#map.set(id, new Session(id, now, this.#generation));
+    this.map.set(id, new Session(id, now, this.#generation));
     this.#idle.add(id, now);
   }
 
@@ -62,14 +61,14 @@ export class Sessions implements StateModule {
   }
 
   #forget(id: number): boolean {
-    const session = this.#map.get(id);
+    const session = this.map.get(id);
     if (session === undefined) return false;
     session.open = false;
     if (this.#last === session) this.#last = undefined;
     session.forEach((_, outcome) => {
       this.#retained.drop(outcome);
     });
-    this.#map.delete(id);
+    this.map.delete(id);
     return true;
   }
 
@@ -146,11 +145,11 @@ export class Sessions implements StateModule {
 
   /** Copy on write: returns the session as an object that no checkpoint shares. */
   #writable(id: number): Session | undefined {
-    let session = this.#map.get(id);
+    let session = this.map.get(id);
     if (session === undefined) return undefined;
     if (session.generation !== this.#generation) {
       session = session.clone(this.#generation);
-      this.#map.set(id, session);
+      this.map.set(id, session);
     }
     this.#last = session;
     return session;
@@ -159,7 +158,7 @@ export class Sessions implements StateModule {
   restore(pairs: Iterable<SectionPair>): void {
     for (const [key, value] of pairs) {
       const session = Session.decode(new ByteReader(key).u53(), value, this.#generation);
-      this.#map.set(session.id, session);
+      this.map.set(session.id, session);
       session.forEach((_, outcome) => {
         this.#retained.restored(outcome);
       });
@@ -167,38 +166,15 @@ export class Sessions implements StateModule {
     }
   }
 
-  freeze(): FrozenModule {
+  override freeze(): FrozenModule {
     this.#generation++;
     this.#last = undefined;
-    const fork = this.#map.fork();
-    return {
-      mark: fork.mark,
-      *changes(since: ModuleMark | null) {
-        if (since === null) {
-          for (const [id, session] of fork.entries()) yield [sessionKey(id), session.encode()];
-          return;
-        }
-        for (const id of fork.dirtySince(since)) {
-          yield [sessionKey(id), fork.get(id)?.encode() ?? null];
-        }
-      },
-      release: () => fork.release(),
-    };
+    return super.freeze();
   }
 
-  dirtySince(mark: ModuleMark | null): number {
-    return mark === null ? this.#map.size : this.#map.dirtyCount(mark);
+  protected write(out: ByteWriter, session: Session): void {
+    session.write(out);
   }
-
-  forget(mark: ModuleMark): void {
-    this.#map.forget(mark);
-  }
-}
-
-function sessionKey(id: number): Uint8Array {
-  const out = new ByteWriter(8);
-  out.u53(id);
-  return out.take();
 }
 
 const SESSION_VERSION = 1;
@@ -308,8 +284,7 @@ export class Session {
     this.#ring = ring;
   }
 
-  encode(): Uint8Array {
-    const out = new ByteWriter(64);
+  write(out: ByteWriter): void {
     out.u8(SESSION_VERSION);
     out.uint(this.base);
     out.f64(this.used);
@@ -318,16 +293,12 @@ export class Session {
       writeOutcome(out, outcome);
     });
     out.uint(0);
-    return out.take();
   }
 
   /** Throws `CORRUPT`. */
   static decode(id: number, bytes: Uint8Array, generation: number): Session {
     const input = new ByteReader(bytes);
-    const version = input.u8();
-    if (version !== SESSION_VERSION) {
-      throw new QuorliteError('CORRUPT', `a session has the unknown format version ${version}`);
-    }
+    requireFormat(input.u8(), SESSION_VERSION, 'a session');
     const base = input.uint();
     const session = new Session(id, input.f64(), generation);
     session.base = base;

@@ -13,7 +13,7 @@ export const STEP_MS = 0.1;
 /** The estimated CPU time of reading or writing a page, which may be a row in the platform's storage. */
 export const PAGE_MS = 0.05;
 /** A lower limit would leave no margin between the soft and the hard budget. */
-export const CPU_MS_MIN = 1000;
+const CPU_MS_MIN = 1000;
 
 export interface CpuBudget {
   readonly steps: number;

@@ -155,7 +155,7 @@ export const SETTINGS: { readonly [N in SettingName]: SettingSpec } = {
     default: 0,
     min: 0,
     max: 1,
-    founding: 1,
+    atBootstrap: 1,
     since: 2,
     fixed: true,
     help: 'Format in which clients store a Date: 0 for ISO 8601, 1 for the format of CURRENT_TIMESTAMP; fixed at bootstrap',
@@ -164,7 +164,7 @@ export const SETTINGS: { readonly [N in SettingName]: SettingSpec } = {
     default: 0,
     min: 0,
     max: 1,
-    founding: 1,
+    atBootstrap: 1,
     since: 3,
     help: 'How the D1 and Prisma adapters bind whole numbers: 0 as INTEGER, 1 as REAL like their originals; clients read it once',
   },
@@ -195,7 +195,7 @@ export const SERVER_VALUE_BYTES: number = 12 * MIB;
 
 export type ClusterSettings = { readonly [N in SettingName]: number };
 
-/** Changing a default would change existing clusters; use `founding` instead. */
+/** Changing a default would change existing clusters; use `atBootstrap` instead. */
 export const DEFAULT_SETTINGS: ClusterSettings = Object.fromEntries(
   Object.entries(SETTINGS).map(([name, spec]) => [name, spec.default]),
 ) as ClusterSettings;

@@ -9,7 +9,7 @@ export interface SettingSpec {
   /**
    * The initial value in clusters that are bootstrapped at level 2 or above, if not the default.
    */
-  readonly founding?: number | undefined;
+  readonly atBootstrap?: number | undefined;
   /** The required feature level. Default: 1. */
   readonly since?: number | undefined;
   /** Cannot be changed after bootstrap. */

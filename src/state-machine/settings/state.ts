@@ -62,7 +62,7 @@ export class Settings implements StateModule {
   }
 
   /** Raises the feature level; it never falls. Throws `NOT_SUPPORTED` when this release cannot apply it. */
-  raise({ level, founding, onServers }: LevelChange): void {
+  raise({ level, isBootstrap, onServers }: LevelChange): void {
     requireLevel(level, 'the cluster');
     if (level <= this.level) return;
     // A value that an operator has changed stays.
@@ -75,7 +75,7 @@ export class Settings implements StateModule {
     this.level = level;
     this.#version++;
     this.#digest = '';
-    if (founding) this.next = { ...this.next, ...foundingSettings(level) };
+    if (isBootstrap) this.next = { ...this.next, ...settingsAtBootstrap(level) };
   }
 
   /** Puts pending changes in force. */
@@ -165,11 +165,11 @@ function namesAt(level: number): SettingName[] {
 }
 
 /** The non-default settings of a cluster that is bootstrapped at `level`. */
-function foundingSettings(level: number): { readonly [name: string]: number } {
+function settingsAtBootstrap(level: number): { readonly [name: string]: number } {
   const settings: { [name: string]: number } = {};
   for (const name of namesAt(level)) {
-    const { founding } = SETTINGS[name];
-    if (founding !== undefined) settings[name] = founding;
+    const { atBootstrap } = SETTINGS[name];
+    if (atBootstrap !== undefined) settings[name] = atBootstrap;
   }
   return settings;
 }

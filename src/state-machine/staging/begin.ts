@@ -60,7 +60,7 @@ export function* begin(context: CommandContext, sql: Trusted, request: Begin): S
       text,
       keys[at]!,
     );
-    if (context.pace.due()) yield;
+    if (context.slicer.due()) yield;
   }
   for (const table of request.emptied) sql.run(`DELETE FROM ${quotedName(STAGED + table)}`);
 }
@@ -78,7 +78,7 @@ function* createAll(context: CommandContext, schema: readonly StatementStep[]): 
       failures.push(amendError(failure, { message: `${head}: ${failure.message}`, offset: line }));
       if (failures.length === FAILURES_MAX) break;
     }
-    if (context.pace.due()) yield;
+    if (context.slicer.due()) yield;
   }
   if (failures.length === 0) return;
   throw amendError(failures[0]!, { message: failures.map(({ message }) => message).join('; ') });

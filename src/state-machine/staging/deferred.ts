@@ -57,7 +57,7 @@ function* runSteps(context: CommandContext, steps: Iterable<Step>): Sliced<Map<s
       const table = foldCase(step.table);
       counts.set(table, (counts.get(table) ?? 0) + (yield* insertRows(context, into, step)));
     }
-    if (context.pace.due()) yield;
+    if (context.slicer.due()) yield;
   }
   return counts;
 }

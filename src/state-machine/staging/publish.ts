@@ -45,7 +45,7 @@ export function* publish(
   context.tables.schemaChanged(context.index);
   for (const table of tablesIn(incoming)) context.capture?.tablePublished(table);
   takeSystemRows(sql, incoming, request);
-  if (context.pace.due()) yield;
+  if (context.slicer.due()) yield;
 
   const counts = yield* runDeferred(context, sql, request);
   if (request.isScript) raiseCounters(sql);

@@ -75,7 +75,7 @@ class Rows {
   }
 
   /** Inserts groups of `size` rows until fewer remain. */
-  *insert({ pace, level }: CommandContext, into: Inserter, size: number): Sliced<void> {
+  *insert({ slicer, level }: CommandContext, into: Inserter, size: number): Sliced<void> {
     if (this.#left < size) return;
     const used = usedOf(this.#step, level);
     const statement = into.prepare(insertText(into.prefix, this.#step, used, size));
@@ -85,7 +85,7 @@ class Rows {
       this.inserted += into.run(statement);
       this.#at = input.at;
       this.#left -= size;
-      if (run % RUNS_PER_CLOCK_CHECK === 0 && pace.due()) yield;
+      if (run % RUNS_PER_CLOCK_CHECK === 0 && slicer.due()) yield;
     }
     statement.clearBindings();
   }

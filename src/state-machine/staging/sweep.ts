@@ -48,7 +48,7 @@ export function* sweep(
         statement.step();
         statement.reset();
         deleted = context.writer.changes();
-        if (context.pace.due()) yield;
+        if (context.slicer.due()) yield;
       }
     } finally {
       statement.finalize();

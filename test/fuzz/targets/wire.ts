@@ -189,7 +189,7 @@ const membershipEntry = roundTrip<MembershipEntry>('wire/membership-entry', {
 });
 
 const level = roundTrip('wire/level', {
-  make: (random) => ({ level: any.count(random), founding: random.chance(0.5) }),
+  make: (random) => ({ level: any.count(random), isBootstrap: random.chance(0.5) }),
   encode: encodeLevelChange,
   decode: decodeLevelChange,
   trials: 300,

@@ -17,7 +17,7 @@ export const TOKENS: readonly Mutant[] = [
   {
     name: 'the log takes a write whose token was revoked',
     file: 'src/state-machine/modules/tokens.ts',
-    find: "if (id !== '' && records?.committed(id, elapsed) === undefined) throw tokenEnded();",
+    find: "if (id !== '' && records.committed(id, elapsed) === undefined) throw tokenEnded();",
     put: '',
     runs: withTokens(['isolate', 'clog', 'pause', 'slow']),
   },

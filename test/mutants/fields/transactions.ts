@@ -13,7 +13,7 @@ export const TRANSACTIONS: readonly Mutant[] = [
   {
     name: 'changes of tables are not read from a checkpoint',
     file: 'src/state-machine/database/table-marks.ts',
-    find: 'this.#map.set(new ByteReader(key).wholeText(), input.uint());',
+    find: 'this.map.set(new ByteReader(key).wholeText(), input.uint());',
     put: '',
     runs: nodes({ workloads: ['guards'], faults: ['kill', 'crash'] }),
   },
@@ -41,7 +41,7 @@ export const TRANSACTIONS: readonly Mutant[] = [
   {
     name: 'an interactive one commits although its reads have changed',
     file: 'src/state-machine/interactive/replay.ts',
-    find: '(yield* digestOf(answer, seed, context.pace)) !== notes.uint()',
+    find: '(yield* digestOf(answer, seed, context.slicer)) !== notes.uint()',
     put: 'notes.uint() < 0',
     runs: nodes({ workloads: ['interactive'], faults: ['deposed', 'isolate'] }),
   },

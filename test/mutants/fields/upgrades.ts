@@ -70,8 +70,8 @@ export const UPGRADES: readonly Mutant[] = [
   {
     name: 'an engine switch does not reach the writer',
     file: 'src/state-machine/state-machine.ts',
-    find: 'this.#database.setEngine(this.engine);',
-    put: 'if (this.#index === 0) this.#database.setEngine(this.engine);',
+    find: 'this.#main.setEngine(this.engine);',
+    put: 'this.#main.discardTrial(); this.#main.reads.pool.setEngine(this.engine); if (this.#index === 0) this.#main.sql.setEngine(this.engine);',
     runs: nodes({ workloads: ['random-sql'], faults: ['engine-switch', 'kill'] }),
   },
   {

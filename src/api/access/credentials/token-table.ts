@@ -42,14 +42,14 @@ export class TokenTable {
   }
 
   get(id: string): StoredToken | undefined {
-    const { acting, elapsed } = this.#node.replica.stateMachine;
-    return acting?.recordsIfAny(tokens)?.committed(id, elapsed);
+    const { modules, elapsed } = this.#node.replica.stateMachine;
+    return modules?.recordsIfAny(tokens)?.committed(id, elapsed);
   }
 
   /** Calls `run` whenever the tokens change. Returns an unsubscribe function. */
   watch(run: () => void): () => void {
     const digest = (): unknown =>
-      this.#node.replica.stateMachine.acting?.recordsIfAny(tokens)?.digest;
+      this.#node.replica.stateMachine.modules?.recordsIfAny(tokens)?.digest;
     let seen = digest();
     return this.#node.watchers.watch(() => {
       const before = seen;

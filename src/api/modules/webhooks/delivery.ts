@@ -67,7 +67,7 @@ export function sendWebhooks(
   deliver: (name: string, revision: number) => Promise<void> = async (name, revision) =>
     new Delivery(node, name, revision).run(),
 ): void {
-  const records = node.replica.stateMachine.acting?.recordsIfAny(webhooks);
+  const records = node.replica.stateMachine.modules?.recordsIfAny(webhooks);
   if (records === undefined) return;
   const names = sending.get(node) ?? new Set();
   sending.set(node, names);
@@ -136,7 +136,7 @@ export class Delivery {
     const { stopped, raft, stateMachine } = this.#node.replica;
     if (stopped || this.#stop.signal.aborted || raft.role !== 'leader') return undefined;
     if (!stateMachine.settings()['changeMs']) return undefined;
-    const webhook = stateMachine.acting?.recordsIfAny(webhooks)?.committed(this.#name, 0);
+    const webhook = stateMachine.modules?.recordsIfAny(webhooks)?.committed(this.#name, 0);
     if (webhook === undefined || webhook.error === GONE) return undefined;
     return revisionOf(webhook) === this.#revision ? webhook : undefined;
   }
@@ -218,7 +218,7 @@ export class Delivery {
    * Whether there are changes to advance past. Otherwise reporting would write to an idle cluster.
    */
   #hasPassedOthers({ after }: Webhook): boolean {
-    const records = this.#node.replica.stateMachine.acting!.recordsIfAny(changes)!;
+    const records = this.#node.replica.stateMachine.modules!.recordsIfAny(changes)!;
     return after.includes('.') || records.committed(HEAD, 0)!.index > Number(after);
   }
 

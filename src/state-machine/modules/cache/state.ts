@@ -82,7 +82,7 @@ export class DurableCaches implements ModuleState {
   }
 
   freeze(): FrozenModule {
-    return { ...freezeSection(this.store, this.#changed), isBare: this.isEmpty, release() {} };
+    return { ...freezeSection(this.store, this.#changed), isOmitted: this.isEmpty, release() {} };
   }
 
   /** Counts only segments, because written data is already counted as log bytes. */

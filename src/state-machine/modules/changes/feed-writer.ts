@@ -53,7 +53,7 @@ export class FeedWriter {
 
   /** Appends the captured changes of the applied entry `index`. */
   append(index: LogIndex, time: number, elapsed: number): void {
-    this.capture?.give((block) => {
+    this.capture?.drain((block) => {
       const head = this.#segmentFor(block.items.length, elapsed + this.#retentionMs);
       this.#records.put(HEAD, this.#append(head, block, index, time));
     });

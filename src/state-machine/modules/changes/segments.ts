@@ -3,9 +3,9 @@
  * each segment is one record. A record per block would cost small writes more than their SQL.
  */
 
-import { QuorliteError } from '../../../util/error.ts';
 import { ByteReader, type ByteWriter } from '../../../wire/bytes.ts';
 import type { Block } from '../../capture/items.ts';
+import { requireFormat } from '../../state-module.ts';
 import { isAfter, type Position } from '../topics/reads.ts';
 
 const FEED_VERSION = 1;
@@ -117,10 +117,7 @@ export function writeSegment(out: ByteWriter, segment: Segment): void {
 }
 
 export function readSegment(input: ByteReader): Segment {
-  const version = input.u8();
-  if (version !== FEED_VERSION) {
-    throw new QuorliteError('CORRUPT', `the change feed has the unknown format version ${version}`);
-  }
+  requireFormat(input.u8(), FEED_VERSION, 'the change feed');
   const [index, part, number, floor] = [input.uint(), input.uint(), input.uint(), input.uint()];
   const before = { index: input.uint(), part: input.uint() };
   const [checksum, endsAt, bytes] = [input.uint(), input.f64(), new Uint8Array(input.blob())];

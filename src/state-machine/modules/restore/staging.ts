@@ -21,7 +21,7 @@ import type { LogIndex } from '../../../wire/entry.ts';
 import { STAGE, SWITCH } from '../../../wire/modules/restore.ts';
 import { readParams } from '../../../wire/value.ts';
 import { type AdmittedEntry, Verdict } from '../../sessions/admission.ts';
-import type { Pace, Sliced } from '../../time-slicing.ts';
+import type { Sliced, TimeSlicer } from '../../time-slicing.ts';
 import { EncodedContent } from '../cache/encoded.ts';
 import { cache, type DurableCaches } from '../cache/state.ts';
 import type { RecordModule } from '../contract.ts';
@@ -44,7 +44,7 @@ const STEP_PAGES = 4096;
 
 export interface StagingDeps {
   readonly store: PageStore;
-  readonly pace: Pace;
+  readonly slicer: TimeSlicer;
   readonly engine: Engine;
   readonly database: { readonly tables: { schemaChanged(index: LogIndex): void }; reopen(): void };
   readonly reads: { readonly pool: { retire(): void } };
@@ -132,18 +132,18 @@ export class Staging {
   }
 
   *#switch(pages: number, hash: string, floor: number): Sliced<void> {
-    const { store, pace } = this.#deps;
+    const { store, slicer } = this.#deps;
     if (pages > store.pageCount) throw malformed('a restore that lacks pages');
     const restored = new RestoredModules(this.#caches, floor);
     const pin = store.pin();
     try {
       const staged = new StagedPages(pin, Math.max(pages, this.#pause.pages));
-      const sum = yield* sumOfPages(pin, pages, pace);
+      const sum = yield* sumOfPages(pin, pages, slicer);
       for (let frame = staged.frame(); frame !== null; frame = staged.frame()) {
         const section = frame.text();
         if (section === '') this.#move(frame, staged, sum);
         else restored.fill(section, frame);
-        if (pace.due()) yield;
+        if (slicer.due()) yield;
       }
       if (sum.text !== hash) {
         throw new QuorliteError('CORRUPT', `the staged pages hash to ${sum.text}, not to ${hash}`);
@@ -175,9 +175,9 @@ export class Staging {
 
   /** Truncates the store to `pages`, and commits. */
   *#truncate(pages: number): Sliced<void> {
-    const { store, pace } = this.#deps;
+    const { store, slicer } = this.#deps;
     while (store.pendingPageCount > pages) {
-      if (pace.due()) yield;
+      if (slicer.due()) yield;
       store.truncate(Math.max(pages, store.pendingPageCount - STEP_PAGES));
     }
     store.commit();
@@ -200,11 +200,11 @@ class PageSum {
   }
 }
 
-function* sumOfPages(pin: Pin, pages: number, pace: Pace): Sliced<PageSum> {
+function* sumOfPages(pin: Pin, pages: number, slicer: TimeSlicer): Sliced<PageSum> {
   const sum = new PageSum();
   for (let page = 1; page <= pages; page++) {
     sum.toggle(pin.pageHash(page));
-    if (page % STEP_PAGES === 0 && pace.due()) yield;
+    if (page % STEP_PAGES === 0 && slicer.due()) yield;
   }
   return sum;
 }

@@ -7,6 +7,7 @@ import { badRequest, QuorliteError } from '../../../util/error.ts';
 import type { LogIndex } from '../../../wire/entry.ts';
 import { CANCEL, PAUSE, STAGE, SWITCH } from '../../../wire/modules/restore.ts';
 import type { BoundValue } from '../../../wire/value.ts';
+import { requireFormat } from '../../state-module.ts';
 import { integerIn, textIn } from '../arguments.ts';
 import type { ModuleResult, Operate, RecordModule } from '../contract.ts';
 
@@ -85,10 +86,7 @@ export const restore: RecordModule<Pause> = {
     out.f64(endsAt);
   },
   read(input) {
-    const version = input.uint();
-    if (version !== PAUSE_VERSION) {
-      throw new QuorliteError('CORRUPT', `a restore has the unknown format version ${version}`);
-    }
+    requireFormat(input.uint(), PAUSE_VERSION, 'a restore');
     return { since: input.uint(), pages: input.uint(), endsAt: input.f64() };
   },
   endsAt: ({ endsAt }) => endsAt,

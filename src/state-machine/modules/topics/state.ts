@@ -3,10 +3,11 @@
  * `groups.ts` has the consumer groups.
  */
 
-import { badRequest, QuorliteError } from '../../../util/error.ts';
+import { badRequest } from '../../../util/error.ts';
 import type { ByteReader } from '../../../wire/bytes.ts';
 import { EVENTS, LIST, PUBLISH } from '../../../wire/modules/topics/operations.ts';
 import { readValue, type SqlValue, writeValue } from '../../../wire/value.ts';
+import { requireFormat } from '../../state-module.ts';
 import { listIn, refuseLarge, waitIn } from '../arguments.ts';
 import type { ModuleResult, Operate, RecordModule } from '../contract.ts';
 import { GROUP_OPERATE, groupAt, groupEndsAt, readGroup, writeGroup } from './groups.ts';
@@ -130,10 +131,7 @@ export const topics: RecordModule<TopicRecord> = {
 };
 
 function readRecord(input: ByteReader): TopicRecord {
-  const version = input.u8();
-  if (version !== TOPIC_VERSION) {
-    throw new QuorliteError('CORRUPT', `a topic has the unknown format version ${version}`);
-  }
+  requireFormat(input.u8(), TOPIC_VERSION, 'a topic');
   const kind = input.u8();
   if (kind === Kind.number) return input.uint();
   if (kind === Kind.group) return readGroup(input);

@@ -1,0 +1,50 @@
+/**
+ * The replicated state that belongs to the cluster and not to a database: the clock, settings and feature level,
+ * sessions, idempotency keys and tokens. The membership is in the consensus core.
+ */
+import { ModuleRecords } from './modules/records.ts';
+import { type StoredToken, tokens } from './modules/tokens.ts';
+import { Keys } from './sessions/idempotency-keys.ts';
+import { RetainedResults } from './sessions/result-sizes.ts';
+import { Sessions } from './sessions/sessions.ts';
+import { Settings } from './settings/state.ts';
+
+export class ClusterState {
+  readonly #retained = new RetainedResults();
+  readonly settings: Settings = new Settings();
+  readonly sessions: Sessions = new Sessions(this.#retained, this.settings);
+  readonly keys: Keys = new Keys(this.#retained, this.settings);
+  /** Module operations change them, in order with the other commands of their entry. */
+  readonly tokens: ModuleRecords<StoredToken> = new ModuleRecords(tokens);
+  wall = 0;
+  elapsed = 0;
+  /** No session or key expires before this replicated time. */
+  #expiryAt = -Infinity;
+
+  /** Advances the clock to an entry's time, and expires sessions and idempotency keys. */
+  advance(wall: number, elapsed: number): void {
+    const now = Math.max(this.elapsed, elapsed);
+    this.wall = wall;
+    this.elapsed = now;
+    if (now >= this.#expiryAt) this.#expire(now);
+  }
+
+  #expire(now: number): void {
+    this.sessions.expire(now);
+    this.keys.expire(now);
+    const { sessionMs, keyMs } = this.settings.current;
+    const ofNew = now + Math.min(sessionMs, keyMs);
+    // Checking early is harmless, and the margin absorbs rounding.
+    this.#expiryAt = Math.min(this.nextExpiry(), ofNew) - 1;
+  }
+
+  nextExpiry(): number {
+    return Math.min(this.sessions.nextExpiry(), this.keys.nextExpiry());
+  }
+
+  /** Puts pending settings in force. */
+  commitSettings(): void {
+    this.settings.commit();
+    this.#expiryAt = -Infinity;
+  }
+}
