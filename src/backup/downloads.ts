@@ -13,80 +13,102 @@ import type { BackupStore } from './stores/contract.ts';
 const MAX_DOWNLOADS = 4;
 /** Small enough that a frame between nodes does not delay other frames. */
 const PAGE_BYTES = 192 * 1024;
+/** Result pages that a client may request concurrently: 3 MiB fill 30 Mbit/s at 800 ms. */
+const WINDOW = 16;
 const IDLE_MS = 60_000;
 
 const BLOCK_BYTES = 512;
 
 interface Download {
-  readonly pages: AsyncGenerator<Uint8Array, void>;
-  /** The cursor of the next result page; null after the last. */
-  cursor: string | null;
-  /** Repeated for a client that has lost the response. */
-  latest?: { readonly cursor: string; readonly page: Promise<ArchivePage> };
-  /** Infinite during a read. */
+  readonly id: string;
+  readonly source: AsyncGenerator<Uint8Array, void>;
+  /** The latest result pages by number, for a client that has lost the responses. */
+  readonly pages: Map<number, Promise<ArchivePage>>;
+  /** The number of result pages that were requested from `source`. */
+  count: number;
+  reading: number;
   readAt: number;
+  isFinished: boolean;
 }
 
 /** A cursor always returns the same result page, so that none is skipped unnoticed. */
 export class Downloads {
-  readonly #all = new Set<Download>();
+  readonly #all = new Map<string, Download>();
 
-  /** Returns the first result page of the backup `name`, or the one at `cursor`. */
+  /** Returns the first result page of the backup `name`, or the one at `cursor`. See `ArchivePage.window`. */
   async read(store: BackupStore, name: string, cursor: string | undefined): Promise<ArchivePage> {
     if (cursor === undefined) return this.#next(this.#begin(store, name));
-    const download = this.#find(cursor);
-    if (download === undefined) {
-      const why = 'the download was idle for a minute, or the leader changed: restart the download';
-      throw new QuorliteError('SNAPSHOT_TOO_OLD', why);
+    const [id, position, skip] = cursor.split('.');
+    const download = this.#all.get(id!);
+    const number = Number(position) + Number(skip ?? 0);
+    const window = skip === undefined ? 1 : WINDOW;
+    if (download === undefined || number >= download.count + window) throw expired();
+    download.readAt = performance.now();
+    const { pages } = download;
+    while (download.count <= number) {
+      const page = this.#next(download);
+      // Its own request may not have arrived yet.
+      page.catch(() => {});
+      pages.set(download.count - 1, page);
     }
-    download.readAt = Math.max(download.readAt, performance.now());
-    if (download.latest?.cursor !== cursor)
-      download.latest = { cursor, page: this.#next(download) };
-    return download.latest.page;
+    for (const old of pages.keys()) if (old < download.count - window) pages.delete(old);
+    return pages.get(number) ?? Promise.reject(expired());
   }
 
   #begin(store: BackupStore, name: string): Download {
-    for (const old of this.#all)
-      if (old.cursor === null && this.#all.size >= MAX_DOWNLOADS) this.#all.delete(old);
+    for (const { id, isFinished } of this.#all.values())
+      if (isFinished && this.#all.size >= MAX_DOWNLOADS) this.#all.delete(id);
     if (this.#all.size >= MAX_DOWNLOADS)
       throw new QuorliteError(
         'OVERLOADED',
         `${MAX_DOWNLOADS} backup downloads are already running`,
       );
-    const pages = inPages(archiveOf(store, name));
-    const download = { pages, cursor: crypto.randomUUID(), readAt: Infinity };
-    this.#all.add(download);
+    const download: Download = {
+      id: crypto.randomUUID(),
+      source: inPages(archiveOf(store, name)),
+      pages: new Map(),
+      count: 0,
+      reading: 0,
+      readAt: 0,
+      isFinished: false,
+    };
+    this.#all.set(download.id, download);
     return download;
   }
 
+  /** A generator serves concurrent calls in order. */
   async #next(download: Download): Promise<ArchivePage> {
-    download.readAt = Infinity;
-    const { done, value } = await download.pages.next().catch((error) => {
-      this.#all.delete(download);
+    const cursor = `${download.id}.${++download.count}`;
+    download.reading++;
+    const { done, value } = await download.source.next().catch((error) => {
+      this.#all.delete(download.id);
       throw error;
     });
+    download.reading--;
     download.readAt = performance.now();
-    download.cursor = done ? null : crypto.randomUUID();
-    return { base64: done ? '' : encodeBase64(value), cursor: download.cursor };
-  }
-
-  #find(cursor: string): Download | undefined {
-    return [...this.#all].find((one) => one.cursor === cursor || one.latest?.cursor === cursor);
+    if (!done) return { base64: encodeBase64(value), cursor, window: WINDOW };
+    // A generator is also done after an error.
+    if (!this.#all.has(download.id)) throw expired();
+    download.isFinished = true;
+    return { base64: '', cursor: null };
   }
 
   close(cursor: string): void {
-    const download = this.#find(cursor);
-    if (download !== undefined) this.#all.delete(download);
+    this.#all.delete(cursor.split('.')[0]!);
   }
 
   expire(): void {
-    for (const download of this.#all) {
-      if (performance.now() - download.readAt > IDLE_MS) this.#all.delete(download);
-    }
+    for (const { id, reading, readAt } of this.#all.values())
+      if (reading === 0 && performance.now() - readAt > IDLE_MS) this.#all.delete(id);
   }
 }
 
-async function* inPages(chunks: AsyncIterable<Uint8Array>): Download['pages'] {
+function expired(): QuorliteError {
+  const why = 'the download was idle for a minute, or the leader changed: restart the download';
+  return new QuorliteError('SNAPSHOT_TOO_OLD', why);
+}
+
+async function* inPages(chunks: AsyncIterable<Uint8Array>): Download['source'] {
   let page: Uint8Array[] = [];
   let remaining = PAGE_BYTES;
   for await (let chunk of chunks) {

@@ -257,8 +257,8 @@ function changeCluster(
   });
 }
 
-function options({ timeoutMs }: Target): CallOptions {
-  return { timeoutMs };
+function options({ timeoutMs, waitForLongWrites }: Target): CallOptions {
+  return { timeoutMs, waitForLongWrites };
 }
 
 function memberNumber(word: string | undefined): number | null {

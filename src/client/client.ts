@@ -5,11 +5,13 @@
 
 import type { BackupRequest } from '../node/backup-contract.ts';
 import type { ClusterStatus, MemberRequest } from '../node/contract.ts';
+import { repeatWhileCatchingUp } from '../util/catching-up.ts';
 import { badRequest } from '../util/error.ts';
 import {
   checkAddress,
   checkMember,
   createCallLimits,
+  type FillLimits,
   freshness,
   memberFlags,
 } from './call-options.ts';
@@ -74,7 +76,9 @@ export function createClient(transport: Driver, { integers, timeoutMs }: ClientD
     options?: MemberOptions,
   ): Promise<ClusterStatus> {
     checkMember(request.id);
-    return driver.admin({ ...request, ...memberFlags(options) }, callLimits(options));
+    const limits = callLimits(options);
+    const change = () => driver.admin({ ...request, ...memberFlags(options) }, limits);
+    return limits.waitForLongWrites ? repeatWhileCatchingUp(change) : change();
   }
   let interactive: ClientTransactions | undefined;
   const transactions = (): ClientTransactions =>
@@ -108,7 +112,7 @@ export function createClient(transport: Driver, { integers, timeoutMs }: ClientD
     changes: createChanges(calls, transport, integers),
     webhooks: createWebhooks(calls),
     tokens: createTokens(calls.write),
-    backups: createBackups(async (request, options) => driver.backup(request, callLimits(options))),
+    backups: createBackups(driver, callLimits),
     settings: {
       get: async (options) => ({ ...(await driver.settings(callLimits(options))) }),
       set: setSettings,
@@ -181,9 +185,10 @@ function slowLimits(options: CallOptions = {}): CallOptions {
   return { signal, timeoutMs: timeoutMs ?? BACKUP_TIMEOUT_MS, waitForLongWrites };
 }
 
-function createBackups(
-  send: <T>(request: BackupRequest, options?: CallOptions) => Promise<T>,
-): Backups {
+function createBackups(driver: Driver, callLimits: FillLimits): Backups {
+  async function send<T>(request: BackupRequest, options?: CallOptions): Promise<T> {
+    return driver.backup(request, callLimits(options));
+  }
   /** Sends a request that reads whole backups. Its times travel as strings. */
   async function slow<T>(
     op: BackupRequest['op'],
@@ -211,6 +216,8 @@ function createBackups(
       yield* (await import('./backup-download.ts')).download(
         (request) => send(request, options),
         name,
+        callLimits(options).timeoutMs,
+        () => driver.monotonicMs(),
       );
     },
   };

@@ -172,6 +172,11 @@ export interface ArchivePage {
   readonly base64: string;
   /** Null on the last page. */
   readonly cursor: string | null;
+  /**
+   * How many consecutive pages may be requested concurrently, by appending `.0`, `.1` and so on to `cursor`. Absent
+   * before release 0.4.
+   */
+  readonly window?: number;
 }
 
 /** The backups of one node. */

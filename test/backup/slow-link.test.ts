@@ -1,13 +1,17 @@
 /** Backups and their downloads on links that are slow or cut. */
-import { randomBytes } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
 import { type LinkProfile, SlowLink } from '../../bench/slow-link.mjs';
 import { collect } from '../../src/backup/async-helpers.ts';
+import { Downloads } from '../../src/backup/downloads.ts';
 import { S3Store } from '../../src/backup/stores/s3.ts';
 import { parseS3Address } from '../../src/backup/stores/s3-address.ts';
 import type { S3Options } from '../../src/backup/stores/s3-requests.ts';
+import { download } from '../../src/client/backup-download.ts';
+import type { BackupRequest } from '../../src/node/backup-contract.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { connect } from '../../src/runtime/servers/connect.ts';
+import { QuorliteError } from '../../src/util/error.ts';
 import { FaultyS3 } from './faulty-s3.ts';
 import { CREATE, INSERT, scratch } from './kit.ts';
 
@@ -28,8 +32,8 @@ function storeOf(s3: FaultyS3, options: Partial<S3Options>): S3Store {
   return new S3Store({ address, credentials: s3.keys, ...options });
 }
 
-/** A client of a node that has backed up 500 KB. */
-async function backedUp(toNode: SlowLink, toStore: SlowLink) {
+/** A client of a node that has backed up a value of `bytes`. */
+async function backedUp(toNode: SlowLink, toStore: SlowLink, bytes = 500_000) {
   const s3 = await s3Behind(toStore);
   const backup = { to: s3.to('p'), ...s3.keys };
   const node = await startNode({
@@ -40,12 +44,12 @@ async function backedUp(toNode: SlowLink, toStore: SlowLink) {
   });
   onTestFinished(() => node.shutdown());
   await node.client.execute(CREATE);
-  await node.client.execute(INSERT, [randomBytes(500_000)]);
+  await node.client.execute(INSERT, [randomBytes(bytes)]);
   const { name } = await node.client.backups.create();
   const db = connect(await toNode.relay(node.url), { followLeader: false });
   onTestFinished(() => db.close());
   await db.ready();
-  return { db, name };
+  return { db, name, s3 };
 }
 
 test('an S3 upload that is slower than expected gets more time', async () => {
@@ -80,4 +84,43 @@ test('a download continues after its connection is cut', async () => {
   toNode.set({});
   const resumed = Buffer.concat(await downloading);
   expect(resumed.equals(Buffer.concat(await collect(db.backups.download(name))))).toBe(true);
+});
+
+test('a backup repeats only the object whose upload was cut', async () => {
+  const { db, s3 } = await backedUp(linkOf({}), linkOf({}), 5e6);
+  await db.execute(INSERT, [randomBytes(5e6)]);
+  await db.backups.flush();
+  const parts: string[] = [];
+  s3.fault = ({ method, key, headers }) => {
+    const isPart = method === 'PUT' && Number(headers['content-length']) > 1e6;
+    return isPart && parts.push(key) === 2 ? 'cut' : undefined;
+  };
+  await db.backups.create();
+  expect(parts).toEqual([parts[0], parts[1], parts[1]]);
+  expect(parts[0]).not.toBe(parts[1]);
+});
+
+test('a download requests up to 16 result pages concurrently, in any order', async () => {
+  const { s3, name } = await backedUp(linkOf({}), linkOf({}), 8e6);
+  const [store, downloads] = [storeOf(s3, {}), new Downloads()];
+  async function run({ pageMs = 0, capacity = Infinity, isOlder = false }) {
+    let [now, running, most] = [0, 0, 0];
+    async function send(request: BackupRequest): Promise<unknown> {
+      if (running >= capacity) throw new QuorliteError('OVERLOADED', 'full');
+      most = Math.max(most, ++running);
+      // Later requests overtake earlier ones.
+      await new Promise((resolve) => setTimeout(resolve, 20 - running));
+      const page = await downloads.read(store, name, (request as { cursor?: string }).cursor);
+      running--;
+      now += pageMs;
+      return isOlder ? { ...page, window: undefined } : page;
+    }
+    const chunks = await collect(download(send, name, 10_000, () => now));
+    return { most, hash: createHash('sha256').update(Buffer.concat(chunks)).digest('hex') };
+  }
+  const all = await Promise.all(
+    [{}, { pageMs: 5000 }, { capacity: 3 }, { isOlder: true }].map(run),
+  );
+  expect(all.map(({ most }) => most)).toEqual([16, 1, 3, 1]);
+  expect(new Set(all.map(({ hash }) => hash)).size).toBe(1);
 });

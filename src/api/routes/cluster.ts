@@ -2,8 +2,10 @@
  * `/v1/cluster`: status, membership changes, leadership transfer and engine switch. A change responds once it has
  * taken effect.
  */
+
 import { parseNodeUrl } from '../../config/address.ts';
 import type { AdminRequest, ClusterStatus, MemberChangeFlags } from '../../node/contract.ts';
+import { repeatWhileCatchingUp } from '../../util/catching-up.ts';
 import {
   described,
   flag,
@@ -207,16 +209,18 @@ async function change(
   named: number | undefined,
 ): Promise<Response> {
   const timeoutMs = timeoutOf(call, named, TIMEOUT_FACTOR);
-  const status = await untilDone<ClusterStatus>(call, (resolve, reject) => {
-    call.outcome = 'unknown';
-    call.api.service.admin(request, timeoutMs, (error, value) => {
-      const isDryRun = 'dryRun' in request && request.dryRun;
-      call.outcome = error?.outcome ?? (isDryRun ? 'not-applied' : 'applied');
-      if (error === null) resolve(value!);
-      else reject(error);
+  const attempt = () =>
+    untilDone<ClusterStatus>(call, (resolve, reject) => {
+      call.outcome = 'unknown';
+      call.api.service.admin(request, timeoutMs, (error, value) => {
+        const isDryRun = 'dryRun' in request && request.dryRun;
+        call.outcome = error?.outcome ?? (isDryRun ? 'not-applied' : 'applied');
+        if (error === null) resolve(value!);
+        else reject(error);
+      });
+      return () => {};
     });
-    return () => {};
-  });
+  const status = await (named === undefined ? repeatWhileCatchingUp(attempt) : attempt());
   return jsonResponse(call.api, JSON.stringify(status));
 }
 

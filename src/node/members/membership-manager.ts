@@ -5,6 +5,7 @@
  */
 import type { Raft } from '../../raft/contract.ts';
 import { bestSuccessor } from '../../raft/successor.ts';
+import { CATCHING_UP } from '../../util/catching-up.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { ENTRY_HEADER_BYTES, EntryKind, type LogIndex, type ReplicaId } from '../../wire/entry.ts';
 import { type LevelRange, releaseOf } from '../../wire/feature-level.ts';
@@ -20,6 +21,8 @@ import { keepsMajority, majorityRefusal, type PlannedChange } from './majority.t
 
 /** A learner this close to the commit index, apart from the entries in transit, may be promoted. */
 const PROMOTION_GAP = 64;
+/** A member that has received nothing for this long is no longer catching up. */
+const STALLED_MS = 10_000;
 const BUSY = 'timed out waiting for another membership change';
 export const UNCONFIRMED = 'timed out waiting for a majority of the voters to respond';
 
@@ -57,6 +60,9 @@ interface Task {
   waiters: Waiter[];
   /** The newest change that was proposed for it. */
   proposed?: MemberChange['type'];
+  /** For a join: the member's last known index, and when it last received data that the change waits for. */
+  match?: LogIndex;
+  progressAt?: number;
 }
 
 export class MembershipManager {
@@ -223,6 +229,7 @@ export class MembershipManager {
     }
     const now = this.#node.now();
     for (const task of this.#joining.values()) {
+      this.#watchProgress(task, now);
       answer(this.#joining, task, ({ voter, isPromotion, levels, deadline, checkedSince }) => {
         if (isPromotion && !known(raft, task.member.replica)) return replaced(task.member);
         if (isMember(raft, task.member.replica, voter)) return null;
@@ -281,14 +288,26 @@ export class MembershipManager {
       : this.#node.engines.joinRefusal(member);
   }
 
+  #watchProgress(task: Task, now: number): void {
+    const { replica } = task.member;
+    const match = this.#raft.progress().find((one) => one.replica === replica)?.match ?? 0;
+    const isMoving = match > (task.match ?? match) || this.#node.timeouts.movingLink(replica);
+    // A member that lacks only a few large entries is promoted, and the joint membership waits for them.
+    const isAwaited = this.#raft.membership.outgoing.length > 0 || !caughtUp(this.#node, replica);
+    if (isMoving && isAwaited) task.progressAt = now;
+    task.match = match;
+  }
+
   #notJoined(task: Task): QuorliteError {
     const { node, replica } = task.member;
     const refused = this.#node.peering?.sender.problemOf(replica);
     const isLearner = known(this.#raft, replica);
     const slow = isLearner ? `node ${node} did not catch up in time` : BUSY;
     const why = refused ? `${slow}; it ${cannotTake(refused)}` : slow;
-    if (task.proposed !== 'learner' || !isLearner) return timedOut(task, why);
-    const what = `${why}; it was added as a learner: repeat the request to make it a voter`;
+    const isMoving = this.#node.now() - (task.progressAt ?? -Infinity) < STALLED_MS;
+    const suffix = isMoving && !refused ? CATCHING_UP : '';
+    if (task.proposed !== 'learner' || !isLearner) return timedOut(task, why, suffix);
+    const what = `${why}; it was added as a learner: repeat the request to make it a voter${suffix}`;
     return new QuorliteError('TIMEOUT', what, { outcome: 'unknown' });
   }
 
@@ -492,9 +511,9 @@ export function cannotDemote(): QuorliteError {
 }
 
 /** `why` is reported only if nothing was proposed. */
-function timedOut({ proposed }: Task, why: string): QuorliteError {
+function timedOut({ proposed }: Task, why: string, suffix = ''): QuorliteError {
   if (!proposed)
-    return new QuorliteError('TIMEOUT', `${why}; nothing was changed: retry the request`);
-  const what = 'the change was proposed but not committed in time; it may still take effect';
+    return new QuorliteError('TIMEOUT', `${why}; nothing was changed: retry the request${suffix}`);
+  const what = `the change was proposed but not committed in time; it may still take effect${suffix}`;
   return new QuorliteError('TIMEOUT', what, { outcome: 'unknown' });
 }
