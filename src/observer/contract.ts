@@ -7,6 +7,7 @@
 import type { Engine, ReadFunctions } from '../../wasm/engine.ts';
 import type { ClientRuntime } from '../client/remote/runtime.ts';
 import type { NodeLimits } from '../config/limits.ts';
+import type { LinkStatus } from '../flow/contract.ts';
 import type { NodeService } from '../node/contract.ts';
 import type { OpenThreads, ThreadPool } from '../node/reads/thread-pool.ts';
 import type { NodeStorage } from '../node/recovery/recover.ts';
@@ -120,6 +121,8 @@ export interface ObserverInside extends Pick<NodeService, 'whenFresh'> {
   readonly user: string | null;
   readonly connectionError: QuorliteError | null;
   transfer(): Pick<ObserverState, 'downloadProgress' | 'slowLink'>;
+  /** The connection that `send` uses, if there is one. */
+  readonly sendLink: LinkStatus | null;
   readonly threads: ThreadPool | undefined;
   /** Like `write`, but does not wait until the write is applied locally. */
   send: NodeService['write'];

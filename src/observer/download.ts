@@ -21,11 +21,13 @@ export interface DownloadSource {
 
 export class Download {
   /** The feeder's index in its latest position. */
-  target: LogIndex = 0;
+  #target: LogIndex = 0;
+  /** The first entry of a frame that has begun to arrive. It is still due after a lost connection. */
+  #begun: LogIndex = 0;
   readonly #platform: Platform;
   readonly #source: DownloadSource;
-  /** When the observer fell behind, its index then, and the progress of its snapshot; null while it keeps up. */
-  #start: { readonly at: number; readonly index: LogIndex; snapshot: number } | null = null;
+  /** When the observer fell behind, and its index then; null while it keeps up. */
+  #start: { readonly at: number; readonly index: LogIndex } | null = null;
   #movedAt = -Infinity;
   #progressAt = -Infinity;
   #progress: number | null = null;
@@ -37,6 +39,11 @@ export class Download {
 
   get #now(): number {
     return this.#platform.clock.monotonicMs();
+  }
+
+  set target(index: LogIndex) {
+    this.#target = index;
+    this.#begun = 0;
   }
 
   /** Data has arrived, or was applied or stored. */
@@ -52,24 +59,24 @@ export class Download {
     const isLong = this.#start !== null && this.#now - this.#start.at >= REPORT_AFTER_MS;
     this.#movedAt = Math.max(this.#movedAt, progressAt);
     if (isLong) this.#progressAt = this.#movedAt;
-    if (snapshot === null && index >= this.target && expectedBytes === 0) {
+    if (isLong && expectedBytes > 0) this.#begun = index + 1;
+    if (snapshot === null && index >= Math.max(this.#target, this.#begun) && expectedBytes === 0) {
       this.#start = this.#progress = null;
       return;
     }
-    this.#start ??= { at: this.#now, index, snapshot: 0 };
+    this.#start ??= { at: this.#now, index };
     if (!isLong) return;
     // Without a position ahead, the incoming frame may be the first of many.
     const part =
-      index < this.target || expectedBytes > MIN_CREDIT_BYTES
+      index < this.#target || expectedBytes > MIN_CREDIT_BYTES
         ? receivedBytes / (expectedBytes || 1)
         : 0;
-    const total = Math.max(this.target, index + 1) - this.#start.index;
+    const total = Math.max(this.#target, index + 1) - this.#start.index;
     const entries = (index - this.#start.index + part) / total;
-    this.#start.snapshot = snapshot ?? this.#start.snapshot;
-    this.#progress = wholePercent(snapshot ?? Math.max(this.#start.snapshot, entries));
+    this.#progress = Math.max(this.#progress ?? 0, wholePercent(snapshot ?? entries));
   }
 
-  /** From 0 to 0.99; null if there is no download. */
+  /** Rises from 0 to 0.99; null if there is no download. */
   get progress(): number | null {
     this.#update();
     return this.#progress;

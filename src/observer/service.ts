@@ -161,6 +161,7 @@ class Service implements ObserverService, ObserverDeps {
 
   get internals(): ObserverInside {
     const observer = this.#observer;
+    const client = this.#cluster;
     const { feeders, store } = observer;
     return {
       get machine() {
@@ -180,6 +181,9 @@ class Service implements ObserverService, ObserverDeps {
       },
       get connectionError() {
         return feeders.lastError;
+      },
+      get sendLink() {
+        return client.link;
       },
       boot: `${store.identity.replica}.${store.identity.boot}`,
       transfer: () => this.#transfer(),

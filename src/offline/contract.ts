@@ -40,7 +40,7 @@ export interface SyncStatus {
   readonly persistent: boolean;
   /**
    * The completed share of a first sync or catch-up, from 0 to 0.99. Null when there is none, or it has lasted less than
-   * half a second. New changes can lower it.
+   * half a second. It never decreases during a transfer.
    */
   readonly downloadProgress: number | null;
   /** Like `downloadProgress`, for the bytes of the outbox that the cluster has applied or rejected. */

@@ -132,9 +132,9 @@ export class Device implements ObserverFollower {
   }
 
   get transfer(): TransferStatus {
-    const { progress } = this.#uploader;
+    const { progress, hasBegun } = this.#uploader;
     // A write that met a dead connection has not begun an upload.
-    const isUploading = this.held === null && (this.#isOnline || progress !== 0);
+    const isUploading = this.held === null && (this.#isOnline || hasBegun);
     return { ...this.#observer.transfer(), uploadProgress: isUploading ? progress : null };
   }
 

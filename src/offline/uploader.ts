@@ -18,7 +18,10 @@ import { decode } from './protocol.ts';
 
 /** An upload is sized to take this long: several round trips, but little to lose with a connection. */
 const UPLOAD_MS = 4_000;
-const UPLOAD_BYTES = { min: 8 * 1024, first: 64 * 1024, max: 512 * 1024 } as const;
+/** The link is idle for one round trip per upload, so an upload exceeds the usual size to last this many. */
+const UPLOAD_ROUND_TRIPS = 8;
+const KIB = 1024;
+const UPLOAD_BYTES = { min: 8 * KIB, first: 64 * KIB, usual: 512 * KIB, max: 8192 * KIB } as const;
 const TIMEOUT_MS = 30_000;
 const RETRY_MS = [100, 10_000] as const;
 
@@ -36,7 +39,7 @@ const CAUSED_BY_WRITES: readonly ErrorCode[] = [
 
 export interface UploaderOptions {
   readonly outbox: Outbox;
-  readonly observer: Pick<ObserverInside, 'send'>;
+  readonly observer: Pick<ObserverInside, 'send' | 'sendLink'>;
   readonly timers: Timers;
   now(): number;
   /** A number from 0 to 1. */
@@ -57,8 +60,15 @@ export class Uploader {
   readonly #options: UploaderOptions;
   #maxWrites = MAX_UPLOAD_WRITES;
   #maxBytes: number = UPLOAD_BYTES.first;
+  /** Lowered when a large upload fails, because a limit of the cluster or the token may be the cause. */
+  #ceiling: number = UPLOAD_BYTES.max;
   /** From the first upload until the outbox is empty. */
-  #drain: { readonly startedAt: number; settledBytes: number } | null = null;
+  #drain: {
+    readonly startedAt: number;
+    settledBytes: number;
+    share: number;
+    hasBegun: boolean;
+  } | null = null;
   #failures = 0;
   #cancel: (() => void) | null = null;
   #timer: TimerHandle | null = null;
@@ -74,7 +84,18 @@ export class Uploader {
     if (this.#drain === null || outbox.pending.size === 0) return null;
     const { startedAt, settledBytes } = this.#drain;
     if (now() - startedAt < REPORT_AFTER_MS) return null;
-    return wholePercent(settledBytes / (settledBytes + outbox.pendingBytes));
+    const share = wholePercent(settledBytes / (settledBytes + outbox.pendingBytes));
+    this.#drain.share = Math.max(this.#drain.share, share);
+    return this.#drain.share;
+  }
+
+  /** Whether any part of the outbox has reached a node. */
+  get hasBegun(): boolean {
+    const drain = this.#drain;
+    if (drain === null) return false;
+    const progressAt = this.#options.observer.sendLink?.progressAt ?? -Infinity;
+    drain.hasBegun ||= drain.settledBytes > 0 || progressAt > drain.startedAt;
+    return drain.hasBegun;
   }
 
   /** Starts an upload, unless one is in flight or waits for its retry. */
@@ -83,6 +104,7 @@ export class Uploader {
       this.#drain = null;
       // The next writes may meet another link.
       this.#maxBytes = UPLOAD_BYTES.first;
+      this.#ceiling = UPLOAD_BYTES.max;
     }
     if (this.#cancel !== null || this.#timer !== null || !this.#options.maySend()) return;
     const writes = this.#nextWrites();
@@ -141,7 +163,7 @@ export class Uploader {
     });
     this.sentId = Math.max(this.sentId, writes.at(-1)!.id);
     const sentAt = now();
-    this.#drain ??= { startedAt: sentAt, settledBytes: 0 };
+    this.#drain ??= { startedAt: sentAt, settledBytes: 0, share: 0, hasBegun: false };
     let stop = (): void => {};
     const cancel = (): void => stop();
     this.#cancel = cancel;
@@ -150,6 +172,8 @@ export class Uploader {
       (outcome) => {
         if (this.#cancel !== cancel) return;
         this.#cancel = null;
+        if (!outcome.ok && out.length > UPLOAD_BYTES.usual)
+          this.#ceiling = Math.min(this.#ceiling, out.length / 2);
         this.#resize(out.length, now() - sentAt);
         this.#ended(writes, outcome, rejection !== null);
       },
@@ -157,10 +181,14 @@ export class Uploader {
   }
 
   #resize(bytes: number, elapsedMs: number): void {
-    const fitting = (bytes * UPLOAD_MS) / Math.max(elapsedMs, 1);
+    const rate = bytes / Math.max(elapsedMs, 1);
+    const rttMs = this.#options.observer.sendLink?.rttMs ?? 0;
     // A small upload that was quick says nothing against larger ones.
     const least = elapsedMs > UPLOAD_MS ? UPLOAD_BYTES.min : this.#maxBytes;
-    this.#maxBytes = Math.min(Math.max(fitting, least), UPLOAD_BYTES.max);
+    this.#maxBytes = Math.max(
+      Math.min(Math.max(rate * UPLOAD_MS, least), UPLOAD_BYTES.usual),
+      Math.min(rate * UPLOAD_ROUND_TRIPS * rttMs, this.#ceiling),
+    );
   }
 
   #ended(writes: readonly Write[], outcome: CommandOutcome, wasRejection: boolean): void {

@@ -207,6 +207,58 @@ describe('a device with data', () => {
     );
   });
 
+  test('keeps the progress of a large entry across a cut and newer entries', async () => {
+    const { server, start } = await setUp(1);
+    const { device, db, statuses, cut, reaches } = await start(POOR);
+    await db.ready();
+    await server.execute('INSERT INTO pages VALUES (2, 0, ?)', [new Uint8Array(600_000)]);
+    await reaches(0.3);
+    statuses.length = 0;
+    await reaches(0.7);
+    for (let i = 0; i < 5; i++) await server.execute(INCREMENT);
+    cut();
+    await device.until(({ downloadProgress }) => downloadProgress === null);
+    expect(await db.queryValue(COUNT)).toBe(2);
+    expectRising(statuses.map(({ downloadProgress }) => downloadProgress));
+  });
+
+  test('keeps the progress of an upload across a cut and newer writes', async () => {
+    const { pass, start } = await setUp(1);
+    const { device, db, sync } = await start(POOR);
+    const add = (id: string) => db.execute(ADD, [id, 'x'.repeat(400_000)]);
+    await add('a');
+    await add('b');
+    await pass(5000);
+    await device.disconnect();
+    expect(sync.status().uploadProgress).toBe(0);
+    device.reconnect();
+    await device.until(({ uploadProgress }) => uploadProgress === 0.5);
+    await add('c');
+    await pass(2000);
+    expect(sync.status().uploadProgress).toBe(0.5);
+  });
+
+  test('fills a link with a long round trip with its outbox, in order', async () => {
+    const { cluster, server, start } = await setUp(1);
+    const { device, db, sync } = await start(SATELLITE);
+    await db.ready();
+    await device.disconnect();
+    const body = new Uint8Array(100_000);
+    const append = 'UPDATE tally SET n = n + 1 WHERE n = ? AND length(?)';
+    await Promise.all(Array.from({ length: 400 }, (_, n) => db.execute(append, [n, body])));
+    device.reconnect();
+    async function below(count: number) {
+      await device.until(({ pending }) => pending < count);
+      return { pending: sync.status().pending, at: cluster.world.nowMs };
+    }
+    const from = await below(250);
+    const to = await below(from.pending - 100);
+    const rate = ((from.pending - to.pending) * body.length) / (to.at - from.at);
+    expect(rate).toBeGreaterThan(0.8 * SATELLITE.bytesPerMs);
+    await device.synced();
+    expect(await server.queryValue(TALLY)).toBe(400);
+  });
+
   test('reads its forwarded write locally, and a busy cluster extends no timeout', async () => {
     const { server, every, start } = await setUp(1);
     const { online } = await start(FAR);
