@@ -377,7 +377,7 @@ export type Callback<T> = (error: QuorliteError | null, value: T | null) => void
 
 /** A member's state machine, and the watchers that are notified when it changes. */
 export interface MemberState {
-  readonly replica: { readonly stateMachine: StateMachine };
+  readonly replica: { readonly stateMachine: StateMachine; readonly slowLink?: string };
   readonly watchers: Watchers;
   readonly timeouts?: { readonly quorumRttMs: number };
   /**

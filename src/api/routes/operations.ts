@@ -17,6 +17,7 @@ const SLOW_QUERY = {
     shape: TEXT,
     plan: TEXT,
     count: INTEGER,
+    linkCount: INTEGER,
     totalMs: INTEGER,
     maxMs: INTEGER,
     lastAt: INTEGER,

@@ -236,12 +236,24 @@ function log({ samples }: NodeView): Problem | null {
     : null;
 }
 
-function slowQueries({ slow, skewMs, url }: NodeView): Problem | null {
-  const worst = slow.find(({ lastAt }) => lastAt > Date.now() + (skewMs ?? 0) - SLOW_WITHIN_MS);
+export function slowQueries({
+  slow,
+  skewMs,
+  url,
+}: Pick<NodeView, 'slow' | 'skewMs' | 'url'>): Problem | null {
+  const recent = slow.filter(({ lastAt }) => lastAt > Date.now() + (skewMs ?? 0) - SLOW_WITHIN_MS);
+  const worst = recent.find(({ count, linkCount }) => count !== linkCount) ?? recent[0];
   if (!worst) return null;
+  const detail = `slow query, ${worst.count} × up to ${worst.maxMs} ms: ${worst.shape.slice(0, 200)}`;
+  if (worst.count === worst.linkCount)
+    return [
+      'warn',
+      detail,
+      `a link between nodes was slow at the time: quorlite cluster status ${url}`,
+    ];
   return [
     'warn',
-    `slow query, ${worst.count} × up to ${worst.maxMs} ms: ${worst.shape.slice(0, 200)}`,
+    detail,
     /^\s*SCAN (?!CONSTANT ROW|\d+ CONSTANT ROWS|\d+-ROW VALUES)/m.test(worst.plan)
       ? `its query plan has a SCAN, which an index may avoid: quorlite top ${url}`
       : `to see the load and the disk sync times: quorlite top ${url}`,

@@ -7,6 +7,7 @@ import type { LogFields, Logger } from '../../platform/logger.ts';
 import { shapeOf, type Unbound, unboundStatements } from '../../sql/shape.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { NodeService, WriteRequest } from '../contract.ts';
+import { REQUEST_ROUND_TRIPS } from '../peers/link-timeouts.ts';
 import { type LoggedStatement, shorten, statementOf } from './statement-text.ts';
 
 const MAX_SHAPES = 100;
@@ -24,6 +25,8 @@ const HAS_PLAN = /^(SELECT|WITH|VALUES|INSERT|REPLACE|UPDATE|DELETE)\b/i;
 export interface SlowQuery {
   readonly shape: string;
   count: number;
+  /** The runs that a slow or distant link between nodes explains. */
+  linkCount: number;
   totalMs: number;
   maxMs: number;
   /** Milliseconds since 1970. */
@@ -75,12 +78,14 @@ export class SlowQueries {
     const query = this.#byShape.get(shape) ?? {
       shape,
       count: 0,
+      linkCount: 0,
       totalMs: 0,
       maxMs: 0,
       lastAt: 0,
       plan: '',
     };
     query.count++;
+    if (this.#isDueToLink(ms)) query.linkCount++;
     query.totalMs += ms;
     query.maxMs = Math.max(query.maxMs, ms);
     query.lastAt = this.#platform.clock.wallMs();
@@ -88,6 +93,13 @@ export class SlowQueries {
     this.#byShape.set(shape, query);
     if (this.#byShape.size > MAX_SHAPES) this.#byShape.delete(this.#byShape.keys().next().value!);
     return query;
+  }
+
+  #isDueToLink(ms: number): boolean {
+    const node = this.#core.inside;
+    return (
+      !!node?.replica.slowLink || ms < REQUEST_ROUND_TRIPS * (node?.timeouts?.quorumRttMs ?? 0)
+    );
   }
 
   async #plan(texts: readonly string[]): Promise<string> {
