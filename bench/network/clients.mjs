@@ -67,8 +67,7 @@ export function bulk(name, profile, seconds, overHttp) {
     const transfers = {
       write: () => Promise.all(values.map((value) => db.execute(INSERT, [value]))),
       read,
-      // An export does not survive a cut.
-      ...(!profile.cutEveryMs && { export: () => buffer(db.export()) }),
+      export: () => buffer(db.export()),
     };
     for (const [kind, transfer] of Object.entries(transfers)) {
       const what = overHttp ? `HTTP ${kind}` : kind;

@@ -1,5 +1,6 @@
 /** Remote clients on slow links, with real sockets. The tests count bytes and connections, not time. */
 import { randomBytes } from 'node:crypto';
+import { buffer } from 'node:stream/consumers';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { SlowLink } from '../../bench/slow-link.mjs';
 import { connect, startNode } from '../../src/exports/index.ts';
@@ -24,7 +25,7 @@ const ROUTES = {
   'after a proxy': { isNodeFar: true, urlOf: (_: SlowLink, url: string) => proxyOf(url) },
 };
 
-async function open(route = ROUTES.direct, profile: object = SLOW) {
+async function open(route = ROUTES.direct, profile: object = SLOW, options = {}) {
   const [port] = await freePorts(1);
   const link = new SlowLink(profile);
   const url = `http://127.0.0.1:${port}`;
@@ -37,7 +38,7 @@ async function open(route = ROUTES.direct, profile: object = SLOW) {
     log: 'silent',
   });
   await node.client.execute('CREATE TABLE t (b)');
-  const db = connect(await route.urlOf(link, advertise), { followLeader: false });
+  const db = connect(await route.urlOf(link, advertise), { followLeader: false, ...options });
   onTestFinished(async () => {
     await db.close();
     await link.close();
@@ -66,6 +67,20 @@ describe.each(Object.entries(ROUTES))('a slow link %s', (_, route) => {
     expect(link.bytesUp + link.bytesDown).toBeLessThan(2.2 * BLOB.length);
   });
 
+  test.each([true, false])('an export resumes after a cut; WebSocket: %s', async (webSocket) => {
+    const options = webSocket ? {} : { webSocket };
+    const { db, link, node } = await open(route, { ...SLOW, bitsPerSecond: 16e6 }, options);
+    await node.client.execute(INSERT, [BLOB]);
+    const expected = await buffer(node.client.export());
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of db.export()) {
+      if (chunks.push(chunk) !== 8) continue;
+      link.cut();
+      await node.client.execute('DELETE FROM t');
+    }
+    expect(Buffer.concat(chunks).equals(expected)).toBe(true);
+  });
+
   test('a write and a read resume after a cut', async () => {
     const { db, link, isStored } = await open(route, { ...SLOW, bitsPerSecond: 8e6 });
     void eventually(() => link.bytesUp > 0.6 * BLOB.length).then(() => link.cut());
@@ -75,6 +90,20 @@ describe.each(Object.entries(ROUTES))('a slow link %s', (_, route) => {
     expect(link.cuts).toBe(2);
     expect(Math.max(link.bytesUp, link.bytesDown)).toBeLessThan(1.5 * BLOB.length);
   });
+});
+
+test('an import does not start over after a cut', async () => {
+  const { db, link } = await open(ROUTES.direct, { ...SLOW, bitsPerSecond: 16e6 });
+  const rows = Array.from(
+    { length: 3000 },
+    () => `INSERT INTO u VALUES (x'${randomBytes(1000).toString('hex')}');`,
+  );
+  const dump = Buffer.from(['CREATE TABLE u (b);', ...rows].join('\n'));
+  void eventually(() => link.bytesUp > 2e6).then(() => link.cut());
+  await db.import(dump, { format: 'sql' });
+  expect(await db.queryValue('SELECT count(*) FROM u')).toBe(3000);
+  expect(link.cuts).toBe(1);
+  expect(link.bytesUp).toBeLessThan(4.9e6);
 });
 
 test('an explicit timeout is a deadline, names the link, and stops the transfer', async () => {

@@ -13,6 +13,7 @@ import * as StreamFrame from '../../wire/stream/frames.ts';
 import type { DecodedCall } from '../../wire/stream/requests-server.ts';
 import { whoAmI } from '../access/who-am-i.ts';
 import type { OpenRequests } from './contract.ts';
+import { findExport } from './resumable-exports.ts';
 
 /** Enough to name ten thousand tables in an export. Parsed JSON can take twenty times its length. */
 const MAX_ARGUMENT_CHARS = 512 * 1024;
@@ -70,6 +71,10 @@ export function startCall(requests: OpenRequests, request: number, call: Decoded
       caller?.needs('admin', 'backup');
       askBackups(service, argument as unknown as BackupRequest, call, respond);
       if (call.waitForLongWrites) reportWaiting(requests, request);
+      return;
+    case 'closeExport':
+      findExport(requests.context, argument['id'])?.close();
+      respond(null, {});
       return;
     case 'admin':
       service.admin(readAdmin(argument), call.timeoutMs, respond);

@@ -118,6 +118,11 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     return this.#link.bufferedBytes + (this.#flow?.sender.queuedBytes ?? 0) + this.frames.length;
   }
 
+  get expectsMore(): boolean {
+    const hasCapacity = this.bufferedBytes <= this.context.limits.bufferedBytes / 2;
+    return this.frames.length > 0 || (hasCapacity && (this.running > 0 || this.#isBehind));
+  }
+
   get isDraining(): boolean {
     return this.#draining;
   }

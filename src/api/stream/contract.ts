@@ -13,6 +13,7 @@ import type { Caller, Gate } from '../access/contract.ts';
 import type { SocketClaim } from '../access/pools.ts';
 import type { StreamLimits } from './limits.ts';
 import type { PinnedSnapshots } from './pinned-snapshots.ts';
+import type { ResumableExports } from './resumable-exports.ts';
 
 export interface StreamServerStats {
   readonly connections: number;
@@ -52,6 +53,7 @@ export interface RequestContext {
   /** Observer feeds, across all connections. */
   readonly feeds: Set<RunningRequest>;
   readonly snapshots: PinnedSnapshots;
+  readonly exports: ResumableExports;
   /** Absent disables metrics and tracing. */
   readonly endpoint?: MeteredEndpoint | undefined;
 }
@@ -94,8 +96,8 @@ export interface RunningRequest {
   readonly bytes: number;
   /** The client sends it again after a lost connection. */
   readonly isResent?: boolean;
-  /** No response is sent afterwards. */
-  cancel(): void;
+  /** No response is sent afterwards. `mayResume` is true if the connection was lost. */
+  cancel(mayResume?: boolean): void;
   /** Grants flow-control credit. Only streams have this method. */
   credit?(bytes: number): void;
   /** Terminates an open-ended request at shutdown. */

@@ -9,6 +9,13 @@ import type { DecodedCall } from '../../wire/stream/requests-server.ts';
 import { freshnessShape } from '../read-consistency.ts';
 import { parseArgument } from './calls.ts';
 import type { ConnectedClient, OpenRequests, StartedRequest } from './contract.ts';
+import { exportExpired, findExport, ResumableExport } from './resumable-exports.ts';
+
+type Source = Export | ResumableExport;
+/** A new export, or the position in an interrupted one. */
+type Target =
+  | { readonly form: ExportForm; readonly isResumable: boolean }
+  | { readonly id: unknown; readonly offset: unknown };
 
 /** Sends one chunk per event-loop tick. */
 class ExportStream implements StartedRequest {
@@ -16,17 +23,17 @@ class ExportStream implements StartedRequest {
   readonly #requests: OpenRequests;
   readonly #request: number;
   readonly #options: ExportRequest;
-  readonly #form: ExportForm;
+  readonly #target: Target;
   #credit: number;
   #cancelOpening: () => void = () => {};
-  #source: Export | null = null;
+  #source: Source | null = null;
   #scheduled = false;
 
   constructor(
     requests: OpenRequests,
     request: number,
     options: ExportRequest,
-    form: ExportForm,
+    target: Target,
     bytes: number,
     credit: number,
   ) {
@@ -34,20 +41,56 @@ class ExportStream implements StartedRequest {
     this.#requests = requests;
     this.#request = request;
     this.#options = options;
-    this.#form = form;
+    this.#target = target;
     this.#credit = Math.min(credit, requests.context.limits.streamCreditBytes);
   }
 
   start(): void {
-    const { service } = this.#requests.context;
-    this.#cancelOpening = openExport(service, this.#options, this.#form, (error, source) => {
-      if (!this.#requests.isRunning(this.#request)) source?.close();
-      else if (error) this.#requests.fail(this.#request, error);
-      else {
-        this.#source = source;
-        this.#sendSoon();
-      }
-    });
+    const { context } = this.#requests;
+    const target = this.#target;
+    if ('form' in target) {
+      this.#cancelOpening = openExport(
+        context.service,
+        this.#options,
+        target.form,
+        (error, source) => {
+          if (!this.#requests.isRunning(this.#request)) source?.close();
+          else if (error) this.#requests.fail(this.#request, error);
+          else this.#begin(target.isResumable ? this.#retain(source!) : source!);
+        },
+      );
+      return;
+    }
+    // This checks the caller's right to read, and needs no quorum.
+    this.#cancelOpening = context.service.whenFresh(
+      { ...this.#options, consistency: 'stale' },
+      (error) => {
+        const found = findExport(context, target.id);
+        if (!error && found?.resume(target.offset, () => this.#evict())) this.#begin(found);
+        else this.#requests.fail(this.#request, error ?? exportExpired());
+      },
+    );
+  }
+
+  #retain(source: Export): ResumableExport {
+    const { context, frames } = this.#requests;
+    const retained = new ResumableExport(context, source, () => this.#evict());
+    frames.begin(StreamFrame.chunk, this.#request);
+    frames.out.text(retained.id);
+    frames.end();
+    this.#requests.flushSoon();
+    return retained;
+  }
+
+  #begin(source: Source): void {
+    this.#source = source;
+    this.#sendSoon();
+  }
+
+  #evict(): void {
+    if (this.#source === null) return;
+    this.#source = null;
+    this.#requests.fail(this.#request, exportExpired());
   }
 
   credit(bytes: number): void {
@@ -55,10 +98,12 @@ class ExportStream implements StartedRequest {
     this.#sendSoon();
   }
 
-  cancel(): void {
-    this.#cancelOpening();
-    this.#source?.close();
+  cancel(mayResume?: boolean): void {
+    const source = this.#source;
     this.#source = null;
+    this.#cancelOpening();
+    if (mayResume && source instanceof ResumableExport) source.detach();
+    else source?.close();
   }
 
   #sendSoon(): void {
@@ -93,7 +138,7 @@ class ExportStream implements StartedRequest {
       this.#requests.flushSoon();
       this.#sendSoon();
     } else {
-      this.cancel();
+      this.cancel(true);
       this.#requests.finish(this.#request);
     }
   }
@@ -104,7 +149,7 @@ export function createExportStream(
   requests: OpenRequests,
   request: number,
   bytes: number,
-  { argument, timeoutMs, waitForLongWrites, credit }: DecodedCall,
+  { method, argument, timeoutMs, waitForLongWrites, credit }: DecodedCall,
   client: ConnectedClient,
 ): StartedRequest {
   const {
@@ -125,5 +170,9 @@ export function createExportStream(
     waitForLongWrites,
     client,
   };
-  return new ExportStream(requests, request, options, readForm(form), bytes, credit);
+  const isResumable = method === 'resumableExport';
+  const { id, offset } = form;
+  const target =
+    isResumable && offset !== undefined ? { id, offset } : { form: readForm(form), isResumable };
+  return new ExportStream(requests, request, options, target, bytes, credit);
 }

@@ -1,9 +1,23 @@
-/** A `Link` that lasts for one HTTP request, and sends its frames in the response body. */
+/**
+ * A `Link` that lasts for one HTTP request, and sends its frames in the response body. Nothing can overtake a frame in
+ * the socket, so large responses go last.
+ */
 
+import type { TimerHandle, Timers } from '../../platform/contract.ts';
 import type { Link } from '../../platform/links.ts';
+import { framesOf } from '../../wire/stream/frame-splitter.ts';
+import * as StreamFrame from '../../wire/stream/frames.ts';
 import { SMALL_BACKLOG_BYTES } from '../access/pools.ts';
 
+const LARGE_BYTES = 16 * 1024;
+/** Large responses wait at most this long for the other calls of their request. */
+const HOLD_MS = 50;
+/** Each of these is the only frame of its call, so their order is free. */
+const RESPONSES: readonly number[] = [StreamFrame.result, StreamFrame.outcome, StreamFrame.reply];
+
 export interface HttpLinkEvents {
+  /** Whether more responses will follow, and there is capacity to wait for them. */
+  readonly expectsMore: boolean;
   /** The client has read `bytes` more bytes. */
   taken(bytes: number): void;
   closed(reason: string): void;
@@ -14,12 +28,17 @@ export class HttpLink implements Link {
   readonly body: ReadableStream<Uint8Array>;
   #events: HttpLinkEvents | null = null;
   #queue: Uint8Array[] = [];
+  #large: Uint8Array[] = [];
+  readonly #timers: Timers;
+  #hold: TimerHandle | undefined;
+  #mayHold = true;
   #bytes = 0;
   #ended = false;
   /** Resumes a pull that waits for bytes or for the end. */
   #wake: () => void = () => {};
 
-  constructor() {
+  constructor(timers: Timers) {
+    this.#timers = timers;
     this.body = new ReadableStream<Uint8Array>(
       { pull: (controller) => this.#pull(controller), cancel: () => this.#cancel() },
       { highWaterMark: 0 },
@@ -36,7 +55,14 @@ export class HttpLink implements Link {
 
   send(bytes: Uint8Array): void {
     if (this.#ended) return;
-    this.#queue.push(bytes);
+    let rest = 0;
+    for (const { type, from, end } of bytes.length > LARGE_BYTES ? framesOf(bytes) : []) {
+      if (end - from <= LARGE_BYTES || !RESPONSES.includes(type)) continue;
+      if (from > rest) this.#queue.push(bytes.subarray(rest, from));
+      this.#large.push(bytes.subarray(from, end));
+      rest = end;
+    }
+    if (rest < bytes.length) this.#queue.push(bytes.subarray(rest));
     this.#bytes += bytes.length;
     this.#wake();
   }
@@ -47,21 +73,18 @@ export class HttpLink implements Link {
    */
   close(): void {
     // Nothing accounts for a closed link, so it cannot keep a backlog.
-    if (this.#bytes > SMALL_BACKLOG_BYTES) {
-      this.#queue = [];
-      this.#bytes = 0;
-    }
+    if (this.#bytes > SMALL_BACKLOG_BYTES) this.#discard();
     this.#ended = true;
     this.#wake();
   }
 
   async #pull(controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> {
-    while (this.#queue.length === 0 && !this.#ended) {
+    while (this.#queue.length === 0 && !this.#ended && !this.#isLargeDue()) {
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
       });
     }
-    const next = this.#queue.shift();
+    const next = this.#queue.shift() ?? this.#large.shift();
     if (next === undefined) {
       controller.close();
       return;
@@ -71,9 +94,24 @@ export class HttpLink implements Link {
     this.#events?.taken(next.length);
   }
 
-  #cancel(): void {
+  #isLargeDue(): boolean {
+    if (this.#large.length === 0) return false;
+    if (!this.#mayHold || !this.#events?.expectsMore) return true;
+    this.#hold ??= this.#timers.after(HOLD_MS, () => {
+      this.#mayHold = false;
+      this.#wake();
+    });
+    return false;
+  }
+
+  #discard(): void {
     this.#queue = [];
+    this.#large = [];
     this.#bytes = 0;
+  }
+
+  #cancel(): void {
+    this.#discard();
     if (this.#ended) return;
     this.#ended = true;
     this.#events?.closed('the client disconnected');

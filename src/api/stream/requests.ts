@@ -267,7 +267,7 @@ export class Requests implements OpenRequests {
       timeoutMs: this.#timeout(decoded.timeoutMs),
       waitForLongWrites: decoded.timeoutMs >= RESTARTS,
     };
-    if (call.method === 'export') {
+    if (call.method === 'export' || call.method === 'resumableExport') {
       this.#stream(request, () => createExportStream(this, request, bytes, call, this.#connection));
       return;
     }
@@ -368,7 +368,8 @@ export class Requests implements OpenRequests {
     this.#running.clear();
     const { service, platform } = this.context;
     const resent = service.hasLongWrite?.() ? running.filter(({ isResent }) => isResent) : [];
-    for (const request of running) if (resent.length === 0 || !request.isResent) request.cancel();
+    for (const request of running)
+      if (resent.length === 0 || !request.isResent) request.cancel(true);
     if (resent.length === 0) return;
     platform.timers.after(RESEND_MS, () => {
       for (const request of resent) request.cancel();

@@ -56,6 +56,7 @@ export function createStreamServer(options: StreamServerOptions): StreamServer {
     endpoint: options.endpoint,
     feeds,
     snapshots: new PinnedSnapshots(platform, limits),
+    exports: new Map(),
     partials: new PartialMessages(flowRuntime(platform), limits.messageBytes + MESSAGE_EXTRA_BYTES),
     leaderBody: () => encodeLeader(service),
     authenticated() {
@@ -117,7 +118,7 @@ export function createStreamServer(options: StreamServerOptions): StreamServer {
       return connection;
     },
     exchange(message, remote, caller) {
-      const link = new HttpLink();
+      const link = new HttpLink(platform.timers);
       const connection = new StreamConnection(context, link, remote, caller);
       link.listen(connection);
       poll ??= platform.timers.after(limits.leaderPollMs, pollLeader);
@@ -138,6 +139,7 @@ export function createStreamServer(options: StreamServerOptions): StreamServer {
       stopped = () => {
         platform.timers.cancel(deadline);
         context.snapshots.close();
+        for (const retained of context.exports.values()) retained.close();
         context.partials.clear();
         done();
       };

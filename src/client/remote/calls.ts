@@ -86,6 +86,8 @@ export abstract class Call implements RetryState {
    * for its lock could fill.
    */
   isStep = false;
+  /** The only node that can serve it. */
+  url: string | undefined;
   stopListening: (() => void) | null = null;
 
   abstract readonly frame: FrameType;
@@ -115,6 +117,9 @@ export abstract class Call implements RetryState {
 
   /** Called when the connection is lost while a response is awaited. */
   lost(): void {}
+
+  /** Frees what the node retains for a cancelled call. */
+  release(): void {}
 
   /** A call that keeps this one's transaction from being idle during a transfer. */
   keepAlive(): Call | null {
@@ -295,7 +300,10 @@ export class JsonCall extends Call {
   }
 
   send(frames: FrameWriter, { timeoutMs }: SendContext): void {
-    writeCall(frames.out, this.#method, timeoutMs, 0, this.#argument);
+    // The node's timeout must arrive before the caller's, because it reports whether a new member is catching up.
+    const linkMs = this.#method === 'admin' ? 2 * this.connection!.link.rttMs : 0;
+    const nodeMs = Math.ceil(Math.max(timeoutMs - linkMs, timeoutMs / 2));
+    writeCall(frames.out, this.#method, nodeMs, 0, this.#argument);
   }
 
   answer(type: number, input: ByteReader): CallProgress {

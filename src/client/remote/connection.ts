@@ -200,12 +200,15 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
     return this.#state === 'open';
   }
 
+  rttMs(): number {
+    return this.#rttMs === Infinity ? 0 : this.#rttMs;
+  }
+
   get link(): LinkStatus {
-    const rttMs = this.#rttMs === Infinity ? 0 : this.#rttMs;
     const progressAt = this.#link.isUploading
       ? this.#options.runtime.monotonicMs()
       : this.#progressAt;
-    return this.#flow?.status ?? plainLinkStatus(rttMs, progressAt);
+    return this.#flow?.status ?? plainLinkStatus(this.rttMs(), progressAt);
   }
 
   /** Whether it has continued a transfer of an earlier connection. */

@@ -60,7 +60,10 @@ export interface Dispatching {
 export class Dispatcher implements Dispatching {
   readonly runtime: ClientRuntime;
   readonly limits: RemoteLimits;
+  readonly #options: DispatcherOptions;
   readonly #router: Router;
+  /** A call for one particular node has its own connection until it is abandoned, so the others can still fail over. */
+  readonly #pinned: Map<Call, Dispatcher> = new Map();
   readonly #tokens: TokenSource | null;
   readonly #sessions: SessionManager;
   readonly #deadlines: Deadlines;
@@ -85,6 +88,7 @@ export class Dispatcher implements Dispatching {
   #closed = false;
 
   constructor(options: DispatcherOptions) {
+    this.#options = options;
     this.runtime = options.runtime;
     this.limits = options.limits;
     this.#router = new Router({ ...options, events: this });
@@ -105,7 +109,14 @@ export class Dispatcher implements Dispatching {
     });
   }
 
-  submit(call: Call, { signal, timeoutMs, waitForLongWrites, trace }: CallLimits): void {
+  submit(call: Call, limits: CallLimits): void {
+    if (call.url && !this.#options.isPinned && !this.#closed) {
+      const pinned = new Dispatcher({ ...this.#options, urls: [call.url], isPinned: true });
+      this.#pinned.set(call, pinned);
+      pinned.submit(call, limits);
+      return;
+    }
+    const { signal, timeoutMs, waitForLongWrites, trace } = limits;
     call.trace = trace;
     if (waitForLongWrites) call.restartMs = timeoutMs;
     const refused = this.#refusal(call, signal);
@@ -383,6 +394,7 @@ export class Dispatcher implements Dispatching {
   #cancel(call: Call, error: QuorliteError): void {
     const { connection } = call;
     connection?.sendEmpty(StreamFrame.cancel, call.id);
+    call.release();
     this.#detach(call);
     this.#fail(call, error);
     if (connection) this.#router.settle(connection);
@@ -390,6 +402,10 @@ export class Dispatcher implements Dispatching {
   }
 
   abandon(call: Call): void {
+    const pinned = this.#pinned.get(call);
+    this.#pinned.delete(call);
+    pinned?.abandon(call);
+    void pinned?.close();
     if (call.settled) return;
     this.#cancel(call, new QuorliteError('ABORTED', 'the stream was closed by its consumer'));
   }
@@ -413,8 +429,10 @@ export class Dispatcher implements Dispatching {
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
+    for (const pinned of this.#pinned.values()) void pinned.close();
     for (const call of [...this.#calls.values()]) {
       const { outcome } = call;
+      call.release();
       this.#detach(call);
       this.#fail(call, clientClosed(outcome));
     }

@@ -11,8 +11,9 @@ import type { CallLimits, Driver, DriverQuery, DriverStream, Freshness } from '.
 import { POLL_MARGIN_MS } from '../modules/retry-wait.ts';
 import { JsonCall, type ReadBody, ReadCall, WriteCall } from './calls.ts';
 import type { Dispatching } from './dispatcher.ts';
+import { connectionLost } from './retry-policy.ts';
 import { type ClientClock, randomFraction } from './runtime.ts';
-import { ExportCall, RowsCall } from './stream-calls.ts';
+import { ExportCall, type ExportPosition, RowsCall } from './stream-calls.ts';
 
 /** Calls share buffers of this size, because allocating one per call would double its cost. */
 const SHARED_BYTES = 4096;
@@ -77,16 +78,29 @@ export function createRemoteDriver(
     limits: CallLimits,
     form: ExportForm,
   ): AsyncGenerator<Uint8Array, void, undefined> {
-    const call = new ExportCall({ ...form, ...freshness }, streamCreditBytes);
-    dispatcher.submit(call, limits);
-    try {
-      for (;;) {
-        const chunk = await call.next();
-        if (chunk === null) return;
-        yield chunk;
+    let isResumable = true;
+    let position: ExportPosition | undefined;
+    for (;;) {
+      const call = new ExportCall(
+        { ...form, ...freshness },
+        streamCreditBytes,
+        isResumable,
+        position,
+      );
+      dispatcher.submit(call, limits);
+      try {
+        for (let chunk = await call.next(); chunk; chunk = await call.next()) yield chunk;
+        return;
+      } catch (thrown) {
+        const error = thrown as QuorliteError;
+        if (!call.started && position) throw notResumed(error);
+        position = call.position;
+        // Nodes before release 0.4 do not know the method.
+        if (isResumable && !position && error.code === 'NOT_SUPPORTED') isResumable = false;
+        else if (!position || error.code !== 'LEADER_CHANGED') throw error;
+      } finally {
+        dispatcher.abandon(call);
       }
-    } finally {
-      dispatcher.abandon(call);
     }
   }
 
@@ -133,6 +147,12 @@ export function createRemoteDriver(
     random: () => randomFraction(clock.entropy),
     close: () => dispatcher.close(),
   };
+}
+
+/** An export whose node or snapshot is gone fails like any other stream that has lost its connection. */
+function notResumed(error: QuorliteError): QuorliteError {
+  const isGone = /^(NO_QUORUM|TIMEOUT|SNAPSHOT_TOO_OLD|NOT_SUPPORTED)$/.test(error.code);
+  return isGone ? connectionLost(error, 'not-applied') : error;
 }
 
 function pause(

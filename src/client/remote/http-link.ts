@@ -20,9 +20,11 @@ import {
   readUint,
 } from '../../wire/stream/frame-splitter.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
+import { FLAG_CALL } from '../../wire/stream/requests.ts';
 import { STREAM_MEDIA_TYPE } from '../../wire/stream/stream.ts';
 import { callFetch, LocalError } from '../local-error.ts';
 import { diagnoseUrl, explainResponse } from './diagnose-url.ts';
+import { LOCAL_RTT_MS } from './limits.ts';
 import type { ClientLink, ClientLinkEvents, NodeProblem } from './runtime.ts';
 
 export interface HttpLinkOptions {
@@ -52,6 +54,8 @@ const PING = Uint8Array.of(StreamFrame.ping, 0, 0, 0, 0, 0);
 interface Outgoing {
   /** It may overtake other frames. */
   readonly isUrgent: boolean;
+  /** An SQL read, whose result may be large. */
+  readonly isQuery: boolean;
   readonly request: number;
   readonly bytes: Uint8Array;
 }
@@ -113,7 +117,8 @@ class HttpLink implements ClientLink {
     for (const bounds of framesOf(message)) {
       const { type, request, from, body, end } = bounds;
       const isUrgent = laneOf(message, bounds) === URGENT_LANE;
-      const frame = { request, isUrgent, bytes: message.subarray(from, end) };
+      const isQuery = type === StreamFrame.query && message[body] !== FLAG_CALL;
+      const frame = { request, isUrgent, isQuery, bytes: message.subarray(from, end) };
       if (type === StreamFrame.credit) this.#grant(request, readUint(message, body).value);
       else if (type === StreamFrame.cancel) this.#cancel(request);
       else if (request === 0) this.#post([frame]);
@@ -139,6 +144,13 @@ class HttpLink implements ClientLink {
   #postBatch(): void {
     const frames = this.#batch;
     this.#batch = [];
+    // The node sends small responses first, but does not wait long for a commit or a long poll.
+    const isDistant = (this.#events.rttMs?.() ?? 0) > LOCAL_RTT_MS;
+    this.#postByUrgency(frames.filter(({ isQuery }) => !(isDistant && isQuery)));
+    if (isDistant) this.#postByUrgency(frames.filter(({ isQuery }) => isQuery));
+  }
+
+  #postByUrgency(frames: readonly Outgoing[]): void {
     if (lengthOf(frames.map(({ bytes }) => bytes)) <= UPLOAD_BYTES) {
       this.#postInParts(frames);
       return;
@@ -341,11 +353,11 @@ class HttpLink implements ClientLink {
 function isStream(message: Uint8Array, { type, body }: FrameBounds): boolean {
   // A query starts with its flags, and a call with the length and name of its method.
   if (type === StreamFrame.query) return (message[body]! & 1) !== 0;
-  if (type === StreamFrame.call) return startsWith(message, body, EXPORT);
+  if (type === StreamFrame.call) return EXPORTS.some((name) => startsWith(message, body, name));
   return type !== StreamFrame.write;
 }
 
-const EXPORT = '\x06export';
+const EXPORTS = ['\x06export', '\x0fresumableExport'];
 
 function startsWith(bytes: Uint8Array, at: number, text: string): boolean {
   for (let i = 0; i < text.length; i++) if (bytes[at + i] !== text.charCodeAt(i)) return false;

@@ -29,6 +29,8 @@ export interface RouterOptions extends Omit<ConnectionOptions, 'events'> {
   readonly urls: readonly string[];
   /** Whether to move to the leader. */
   readonly follow: boolean;
+  /** Ignores the addresses of other members. */
+  readonly isPinned?: boolean;
   readonly events: RouterEvents;
 }
 
@@ -191,6 +193,7 @@ export class Router implements ConnectionEvents {
 
   leader(connection: ClientConnection, hint: LeaderHint): void {
     this.#checkHistory(hint.history);
+    if (this.#options.isPinned) return;
     this.#urlsById.set(hint.node, connection.url);
     for (const { url } of hint.members) this.#learn(url.replace(/\/+$/, ''), false);
     if (connection !== this.active) return;

@@ -30,6 +30,8 @@ export interface ClientLinkEvents extends LinkEvents {
   threw?(error: unknown): void;
   /** A step before the handshake has finished, such as fetching a pinned CA or a refused WebSocket upgrade. */
   advanced?(): void;
+  /** The shortest round trip so far, or 0. */
+  rttMs?(): number;
 }
 
 export interface ClientClock {

@@ -183,12 +183,30 @@ export class RowsCall extends PartsCall<SqlValue[][]> {
   }
 }
 
+/** Where an interrupted export continues. */
+export interface ExportPosition {
+  readonly url: string;
+  readonly id: string;
+  offset: number;
+}
+
 export class ExportCall extends PartsCall<Uint8Array> {
   readonly frame: FrameType = StreamFrame.call;
   readonly #request: Freshness & ExportForm;
+  readonly #isResumable: boolean;
+  /** Known from the first response of a resumable export. */
+  position: ExportPosition | undefined;
 
-  constructor(request: Freshness & ExportForm, credit: number) {
+  constructor(
+    request: Freshness & ExportForm,
+    credit: number,
+    isResumable: boolean,
+    position?: ExportPosition,
+  ) {
     super(credit);
+    this.#isResumable = isResumable;
+    this.position = position;
+    this.url = position?.url;
     this.#request = request;
   }
 
@@ -200,17 +218,43 @@ export class ExportCall extends PartsCall<Uint8Array> {
     const { consistency, minIndex = 0, ...form } = this.#request;
     const floor = consistency === 'session' ? Math.max(minIndex, index) : minIndex;
     const request = { ...form, consistency, ...(floor > 0 && { minIndex: floor, history }) };
-    writeCall(frames.out, 'export', timeoutMs, this.credit, JSON.stringify(request));
+    const { position } = this;
+    const argument = JSON.stringify(
+      position ? { id: position.id, offset: position.offset } : request,
+    );
+    writeCall(
+      frames.out,
+      this.#isResumable ? 'resumableExport' : 'export',
+      timeoutMs,
+      this.credit,
+      argument,
+    );
+  }
+
+  /** Reuses the finished request's id, so the response is ignored. If this is lost, the export expires. */
+  override release(): void {
+    const { connection, position } = this;
+    if (!connection || !position) return;
+    connection.frames.begin(StreamFrame.call, this.id);
+    writeCall(connection.frames.out, 'closeExport', 0, 0, JSON.stringify({ id: position.id }));
+    connection.frames.end();
+    connection.flushSoon();
   }
 
   answer(type: number, input: ByteReader, end: number): CallProgress {
     if (type !== StreamFrame.chunk) throw malformed(`unexpected frame type ${type} for an export`);
     this.begun();
+    if (this.#isResumable && !this.position) {
+      this.position = { url: this.connection!.url, id: input.text(), offset: 0 };
+      return MORE;
+    }
     const chunk = input.raw(end - input.at).slice();
     if (chunk.length === 0) {
+      this.release();
       this.finished();
       return DONE;
     }
+    if (this.position) this.position.offset += chunk.length;
     this.arrived(chunk, chunk.length);
     return MORE;
   }

@@ -95,6 +95,7 @@ export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'
           events.message(bytes);
         },
         receiving: (bytes) => events.receiving?.(bytes),
+        rttMs: () => events.rttMs?.() ?? 0,
         refused: refuse,
         threw,
         closed: (problem) => fail(hasResponded ? problem : reason || problem),

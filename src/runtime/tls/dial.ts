@@ -105,6 +105,7 @@ function withHandshakeErrors(url: string, events: ClientLinkEvents): ClientLinkE
     },
     drained: () => events.drained?.(),
     advanced: () => events.advanced?.(),
+    rttMs: () => events.rttMs?.() ?? 0,
     ...(events.receiving && { receiving: (bytes) => events.receiving!(bytes) }),
     refused,
     closed(reason) {

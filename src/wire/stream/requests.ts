@@ -147,6 +147,8 @@ export const STREAM_METHODS = [
   'backup',
   'whoami',
   'statements',
+  'resumableExport',
+  'closeExport',
 ] as const;
 export type StreamMethod = (typeof STREAM_METHODS)[number];
 
