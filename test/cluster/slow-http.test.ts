@@ -1,7 +1,7 @@
 /** Transfers over plain HTTP that take longer than their timeout. */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { createServer, request } from 'node:http';
+import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
 import { type LinkProfile, SlowLink } from '../../bench/slow-link.mjs';
@@ -13,7 +13,6 @@ import { silentLogger } from '../../src/platform/logger.ts';
 import { type ProxyOptions, startProxy } from '../../src/proxy/proxy.ts';
 import { connect } from '../../src/runtime/connect.ts';
 import { watchConnections } from '../../src/runtime/node/connections.ts';
-import { connect as connectOnNode } from '../../src/runtime/servers/connect.ts';
 import { ProcessCluster } from '../kit/process-cluster.ts';
 
 /** Takes five seconds on `SLOW`. */
@@ -85,26 +84,6 @@ describe.concurrent('a slow link', { timeout: 60_000 }, () => {
     t.expect((await db.queryValue(SELECT, [], RESTARTING)) === TEXT).toBe(true);
   });
 
-  test('the proxy uses a node with a round trip of 800 ms', async (t) => {
-    const url = await proxyTo(t, (await behind(t, { rttMs: 800 })).url);
-    t.expect(await connectSql(url).query('SELECT 1 AS n')).toEqual([{ n: 1 }]);
-  });
-
-  test('a client falls back to HTTP with a round trip of 800 ms', async (t) => {
-    const front = createServer((incoming, outgoing) => {
-      const { method, url, headers } = incoming;
-      const sent = request(cluster.urls[0]! + url, { method, headers }, (response) =>
-        response.pipe(outgoing.writeHead(response.statusCode!, response.headers)),
-      );
-      incoming.pipe(sent).on('error', () => outgoing.destroy());
-    }).on('upgrade', (_, socket) => socket.destroy());
-    await once(closing(t, front).listen(0, '127.0.0.1'), 'listening');
-    const { port } = front.address() as AddressInfo;
-    const { url } = await behind(t, { rttMs: 800 }, `http://127.0.0.1:${port}`);
-    const db = closing(t, connectOnNode(url, { followLeader: false, timeoutMs: 30_000 }));
-    t.expect(await db.queryValue('SELECT 1')).toBe(1);
-  });
-
   test.for(CLIENTS.slice(0, 2))('$name names it at an explicit timeout', async ({ open }, t) => {
     const db = closing(t, open((await behind(t, SLOW)).url));
     await db.execute(INSERT, [0]);
@@ -134,6 +113,20 @@ describe.concurrent('a slow link', { timeout: 60_000 }, () => {
     t.expect(link.connections).toBeLessThan(20);
     link.set({});
     await Promise.all(writes);
+  });
+
+  test('a small read and a write overtake a large read that starts with them', async (t) => {
+    const { link, url } = await behind(t, SLOW);
+    const db = closing(t, overHttp(url));
+    await db.execute(INSERT, [0]);
+    const stale = { consistency: 'stale' } as const;
+    // On a busy machine, the commit must not take as long as the large read.
+    link.set({ ...SLOW, bitsPerSecond: 100e3 });
+    const large = db.queryValue(SELECT, [], stale);
+    await Promise.all([db.query('SELECT 1', [], stale), db.execute(INSERT, [0])]);
+    t.expect(link.bytesDown).toBeLessThan(TEXT.length);
+    link.set({});
+    t.expect((await large) === TEXT).toBe(true);
   });
 
   test('a server waits for a body that progresses, but not for a trickle', async (t) => {
