@@ -174,15 +174,16 @@ export class Uploader {
         this.#cancel = null;
         if (!outcome.ok && out.length > UPLOAD_BYTES.usual)
           this.#ceiling = Math.min(this.#ceiling, out.length / 2);
-        this.#resize(out.length, now() - sentAt);
+        this.#resize(out.length, now() - sentAt, outcome.ok);
         this.#ended(writes, outcome, rejection !== null);
       },
     );
   }
 
-  #resize(bytes: number, elapsedMs: number): void {
+  #resize(bytes: number, elapsedMs: number, isOk: boolean): void {
     const rate = bytes / Math.max(elapsedMs, 1);
-    const rttMs = this.#options.observer.sendLink?.rttMs ?? 0;
+    // A refused upload may not have crossed the link.
+    const rttMs = isOk ? (this.#options.observer.sendLink?.rttMs ?? 0) : 0;
     // A small upload that was quick says nothing against larger ones.
     const least = elapsedMs > UPLOAD_MS ? UPLOAD_BYTES.min : this.#maxBytes;
     this.#maxBytes = Math.max(
