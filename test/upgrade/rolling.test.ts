@@ -3,6 +3,7 @@
  * clients of both. One node is downgraded again before the feature level rises.
  */
 import { createHash } from 'node:crypto';
+import { buffer } from 'node:stream/consumers';
 import { afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { type Client, startNode } from '../../src/exports/index.ts';
 import { FEATURE_LEVELS } from '../../src/wire/feature-level.ts';
@@ -124,6 +125,8 @@ describe.each(RELEASES)('from %s', (release) => {
       'new, one node': patientClient(urls.slice(2)),
     };
     await prepareLoad(clients.new);
+    // These nodes have no resumable exports.
+    expect((await buffer(clients.new.export())).toString('latin1', 0, 6)).toBe('SQLite');
     const observing = { observe: urls, storage: 'memory', log: 'silent' } as const;
     const oldObserver = await (await releasedPackage(release)).startNode(observing);
     const newObserver = await startNode(observing);
