@@ -9,6 +9,9 @@ import { piecesOf } from './source.ts';
 const MEMORY_BYTES_MAX = 32 * 1024 * 1024;
 /** Keeps a small gzip file from filling the disk. Data compresses by a factor of 3 to 30, but empty pages by 1,000. */
 const EXPANSION = { factor: 200, exemptMib: 256 } as const;
+const GZIP_HINT =
+  'decompress it with gunzip, check that the result is complete, and import that; nothing was imported';
+const SCAN_BYTES = 65_536;
 
 /** Opens inputs, and releases their spool files on close. */
 export class Inputs {
@@ -26,16 +29,43 @@ export class Inputs {
     const file = await this.#fileOf(input, name);
     const [first, second] = await file.read(0, 2);
     if (first !== 0x1f || second !== 0x8b) return file;
-    const pieces = piecesOf(file);
-    const packed = new ReadableStream({
-      async pull(controller) {
-        const { done, value } = await pieces.next();
-        if (done) controller.close();
-        else controller.enqueue(value);
-      },
-    });
-    const chunks = this.#checked(packed.pipeThrough(new DecompressionStream('gzip')), name);
-    return this.#spooled(withinExpansionLimit(chunks, file), name.replace(/\.gz$/i, ''));
+    const chunks = withinExpansionLimit(
+      this.#checked(gunzip(piecesOf(file)), name, GZIP_HINT),
+      file,
+    );
+    const unpacked = await this.#spooled(chunks, name.replace(/\.gz$/i, ''));
+    await this.#refuseTrailingData(file);
+    return unpacked;
+  }
+
+  /**
+   * Node.js 20 ignores everything from a zero byte after a gzip member, and no `DecompressionStream` reports where it
+   * stopped. It has read all data exactly if it notices damage to the last byte that is not padding.
+   */
+  async #refuseTrailingData(file: ImportFile): Promise<void> {
+    let isDamageSent = false;
+    async function* damaged(): AsyncGenerator<Uint8Array> {
+      const last = await lastNonZero(file);
+      let at = 0;
+      for await (const piece of piecesOf(file)) {
+        const offset = last - at;
+        at += piece.length;
+        isDamageSent = at > last;
+        // The byte is in the trailer. In an empty member it is the block header, which this bit makes invalid.
+        yield offset in piece ? piece.with(offset, piece[offset]! ^ 4) : piece;
+      }
+    }
+    try {
+      for await (const _ of this.#checked(gunzip(damaged()), file.name, GZIP_HINT));
+    } catch (error) {
+      if (isDamageSent && !this.#signal?.aborted) return;
+      throw error;
+    }
+    throw new QuorliteError(
+      'BAD_REQUEST',
+      `${file.name} has more data after the end of its gzip stream`,
+      { hint: GZIP_HINT },
+    );
   }
 
   async close(): Promise<void> {
@@ -71,6 +101,7 @@ export class Inputs {
   async *#checked(
     stream: ReadableStream<Uint8Array> | AsyncIterable<Uint8Array>,
     name: string,
+    hint?: string,
   ): AsyncGenerator<Uint8Array> {
     try {
       for await (const chunk of 'getReader' in stream ? chunksOf(stream) : stream) {
@@ -82,10 +113,30 @@ export class Inputs {
       throw new QuorliteError(
         this.#signal?.aborted ? 'ABORTED' : 'BAD_REQUEST',
         `${name} could not be read to the end: ${why}`,
-        { cause },
+        { cause, hint: this.#signal?.aborted ? undefined : hint },
       );
     }
   }
+}
+
+function gunzip(pieces: AsyncIterator<Uint8Array>): ReadableStream<Uint8Array> {
+  const packed = new ReadableStream({
+    async pull(controller) {
+      const { done, value } = await pieces.next();
+      if (done) controller.close();
+      else controller.enqueue(value);
+    },
+  });
+  return packed.pipeThrough(new DecompressionStream('gzip'));
+}
+
+async function lastNonZero(file: ImportFile): Promise<number> {
+  for (let end = file.size; end > 0; end -= SCAN_BYTES) {
+    const start = Math.max(0, end - SCAN_BYTES);
+    const at = (await file.read(start, end - start)).findLastIndex((byte) => byte !== 0);
+    if (at >= 0) return start + at;
+  }
+  return 0;
 }
 
 async function* withinExpansionLimit(

@@ -14,6 +14,7 @@ import { MISSING_WORKERD, WorkerdProcess } from './workerd-kit.ts';
 const SQL = `PRAGMA encoding = 'UTF-16be'; ${AWKWARD}`;
 const WORKBOOK = readFileSync(new URL('../import/workbooks/xlsxwriter.xlsx', import.meta.url));
 const WINDOWS_1252 = Buffer.from('name\nM\xfcller \x80\n', 'latin1');
+const PADDED_MEMBERS = Uint8Array.of(...gzipSync('a,b\n1,2\n'), 0, 0, ...gzipSync('3,4\n'));
 
 async function importsOverHttp(url: string): Promise<void> {
   const file = fileWith(SQL);
@@ -31,6 +32,14 @@ async function importsOverHttp(url: string): Promise<void> {
     await fetch(`${url}/v1/import?table=${table}`, { method: 'POST', body: new Uint8Array(body) });
     expect(await db.queryValue(`SELECT name FROM ${table} LIMIT 1`)).toMatch(/^Müller [&€]/);
   }
+  const padded = await fetch(`${url}/v1/import?table=padded`, {
+    method: 'POST',
+    body: PADDED_MEMBERS,
+  });
+  expect(await padded.json()).toMatchObject({
+    code: 'BAD_REQUEST',
+    hint: expect.stringContaining('gunzip'),
+  });
 }
 
 describe.skipIf(NO_SQLITE)('import', { timeout: 120_000 }, () => {
@@ -75,5 +84,9 @@ describe.skipIf(NO_SQLITE)('import', { timeout: 120_000 }, () => {
       .page()
       .evaluate(`node.client.import(new File([Uint8Array.of(${[...WORKBOOK]})], 'book.xlsx'))`);
     expect(await node.connect().queryValue('SELECT count(*) FROM book')).toBe(3);
+    const padded = `node.client.import(Uint8Array.of(${PADDED_MEMBERS}), { table: 'padded' })`;
+    expect(await node.page().evaluate(`${padded}.catch((error) => error.hint)`)).toContain(
+      'gunzip',
+    );
   });
 });
