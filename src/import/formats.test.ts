@@ -469,7 +469,9 @@ describe('Excel workbooks', () => {
         ],
         [3, null, real(1e21), ...Array(7).fill(null)],
       ],
-      notes: expect.stringMatching(/^only the sheet .* for "(Report|Hidden)",[^\n]*$/),
+      notes: expect.stringMatching(
+        /^only the sheet .* for "(Report|Hidden)",.*\nempty rows are skipped; the first is line 4$/,
+      ),
     });
   });
 

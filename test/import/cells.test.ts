@@ -47,14 +47,14 @@ async function load(
   }
 }
 
-/** Imports a table from each format, and returns the outcome that they must share. */
-async function loadEach(
+/** Imports a table from CSV, JSON and Excel. */
+async function loadAll(
   db: Client,
   names: string[],
   rows: Value[][],
   options?: ImportOptions,
   existing?: string,
-): Promise<Outcome> {
+): Promise<[Outcome, Outcome, Outcome]> {
   const csvOf = (value: Value): string =>
     typeof value === 'string' ? quotedField(value) : (value?.[0] ?? '');
   const memberOf = (value: Value, at: number): string =>
@@ -62,10 +62,23 @@ async function loadEach(
   const csv = [names, ...rows.map((row) => row.map(csvOf))].join('\n');
   const json = `[\n${rows.map((row) => `{${row.map(memberOf)}}`).join(',\n')}]`;
   const xlsx = await zipped(workbookParts([names, ...rows]));
-  const outcome = await load(db, csv, options, existing);
-  expect(await load(db, json, options, existing), csv).toEqual(outcome);
-  expect(await load(db, xlsx, options, existing), csv).toEqual(outcome);
-  return outcome;
+  return [
+    await load(db, csv, options, existing),
+    await load(db, json, options, existing),
+    await load(db, xlsx, options, existing),
+  ];
+}
+
+/** Returns the outcome that the formats must share. */
+async function loadEach(...args: Parameters<typeof loadAll>): Promise<Outcome> {
+  const [csv, json, xlsx] = await loadAll(...args);
+  const table = JSON.stringify(args.slice(1));
+  // For JSON, a value that does not fit `types` is a note.
+  const invalid = /\d+: .* is not a valid \w+$/.exec(csv.error ?? '');
+  if (invalid) expect(json.notes, table).toContain(invalid[0]);
+  else expect(json, table).toEqual(csv);
+  expect(xlsx, table).toEqual(csv);
+  return csv;
 }
 
 function numbers(list: string): Value[] {
@@ -148,6 +161,9 @@ describe('values', () => {
     [['9.9999999999999999999'], undefined, /^10\.0$/, /rounds/],
     [['7.0'], undefined, /^7$/, /^$/, { types: 'INTEGER' }],
     ['007', 'v INTEGER', /^7$/, /converts "007"/],
+    [['12e3'], 'v INTEGER', /^12000$/, /^$/],
+    [['1E5'], undefined, /^100000\.0$/, /^$/, { types: 'REAL' }],
+    ['12e3', 'v INTEGER', /^12000$/, /converts/],
     ['007', undefined, "'007'", /^$/],
     ['$12.5', undefined, "'$12.5'", /remove its formatting/],
     ['12.5', undefined, "'12.5'", /`types`/],
@@ -179,6 +195,70 @@ describe('values', () => {
     const { db } = await nodeWith();
     const { notes } = await loadEach(db, ['v'], [['x'], ['007']], {}, 'v INTEGER');
     expect(notes).toMatch(/converts "007".*\n.*has the text "x"/);
+  });
+});
+
+describe('the differences that the guide lists', () => {
+  function stored(rows: string[], notes: RegExp = /^$/): Outcome {
+    return { rows, notes: expect.stringMatching(notes) };
+  }
+  const invalid = { error: expect.stringContaining('not a valid INTEGER') };
+  const asText = stored(["'1'", "'x'"], /has the text "x"/);
+  const withNull = stored(['1', 'NULL', '2'], /also imported.* line 3/);
+
+  test.each<[string, Value[], ImportOptions, Outcome[]]>([
+    ['mixed types', [['1'], 'x'], {}, [asText, stored(['1', "'x'"], /has the text "x"/), asText]],
+    [
+      'an empty string',
+      ['x', ''],
+      {},
+      [stored(["'x'", "''"]), stored(["'x'", "''"]), stored(["'x'"], /^empty strings.* line 3$/)],
+    ],
+    [
+      'an empty row',
+      [['1'], null, ['2']],
+      {},
+      [withNull, withNull, stored(['1', '2'], /^empty rows are skipped.* line 3$/)],
+    ],
+    [
+      'a quoted marker',
+      ['NA'],
+      { null: 'NA' },
+      [stored(["'NA'"], /^.*without quotes$/), stored(['NULL']), stored(['NULL'])],
+    ],
+    [
+      'an exponent',
+      [['12e3']],
+      {},
+      [stored(["'12e3'"], /`types`/), stored(['12000.0']), stored(['12000'])],
+    ],
+    [
+      'values that do not fit `types`',
+      [['1.5'], 'x', '7'],
+      { types: 'INTEGER' },
+      [invalid, stored(['1.5', "'x'", '7'], /line 2: "1.5" .* unchanged/), invalid],
+    ],
+  ])('%s', async (_, column, options, expected) => {
+    const { db } = await nodeWith();
+    const rows = column.map((value) => [value]);
+    expect(await loadAll(db, ['v'], rows, options)).toMatchObject(expected);
+  });
+
+  test('empty and numeric names, and columns of NULLs, differ only in a new table', async () => {
+    const { db } = await nodeWith();
+    const rows = [[...numbers('1 2'), null]];
+    for (const { columns } of await loadAll(db, ['a', '', 'b'], rows)) {
+      expect(['a INTEGER,c2 INTEGER,b TEXT', 'a INTEGER, INTEGER,b ']).toContain(columns);
+    }
+    for (const [name, column] of [
+      ['', 'c2'],
+      ['', '""'],
+      ['2020', '"2020"'],
+    ] as const)
+      expect(await loadEach(db, ['a', name, 'b'], rows, {}, `a, ${column}, b`)).toMatchObject(
+        stored(['1,2,NULL']),
+      );
+    expect((await load(db, '{"": 1, "c1": 2}', {}, 'c1')).error).toContain('no column ""');
   });
 });
 
@@ -227,7 +307,11 @@ describe('rows', () => {
       expect((await load(db, input)).error).toContain('does not look like a column name');
       expect((await load(db, input, { header: false })).rows).toHaveLength(2);
     }
-    for (const input of ['"town","2024"\n"Bonn","3.5"', 'Ada,ada@example.com\nBob,bob@example.com'])
+    for (const input of [
+      '"town","2024"\n"Bonn","3.5"',
+      '"town","2024"\n"Bonn","3500"',
+      'Ada,ada@example.com\nBob,bob@example.com',
+    ])
       expect((await load(db, input)).notes).toContain('`header: false`');
     expect(await load(db, 'a,"1"\nx,"2"', {}, 'a, "1"')).toMatchObject({
       rows: ["'x','2'"],

@@ -89,7 +89,8 @@ export class JsonGrid implements Grid {
         const what = `the string in ${JSON.stringify(name)} has half a surrogate pair`;
         throw errorAt(this.fileName, line, what, 'remove its \\uD800 to \\uDFFF escape');
       }
-      fields[at] = isQuoted(field) && field.quoted === this.#options.null ? NULL_FIELD : field;
+      // JSON cannot write the marker without quotes.
+      fields[at] = isQuoted(field) && field.quoted === this.#options.null ? field.quoted : field;
     }
     return { fields, line };
   }

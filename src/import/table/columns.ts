@@ -72,7 +72,7 @@ export function mapColumns(
       fields,
       seen,
     };
-    if (existing === null && given !== undefined) checkGivenType(grid, column);
+    if (existing === null && given !== undefined) checkGivenType(grid, column, notes);
     return column;
   });
 }
@@ -128,7 +128,15 @@ function namedFields(
     if (titles !== null && name === null && Object.keys(seen).length === 0) return [];
     const untrimmed = titles?.[field]?.untrimmed;
     if (untrimmed && existing.has(foldCase(untrimmed))) return { name: untrimmed, line, field };
-    return { name: name ?? `c${field + 1}`, line, field };
+    if (name) return { name, line, field };
+    // A new table calls the column "" for an empty JSON key, and c1, c2, … otherwise. Every format can append to both.
+    const numbered = `c${field + 1}`;
+    const [own, other] = name === null ? [numbered, ''] : ['', numbered];
+    const usesOther =
+      !existing.has(own) &&
+      existing.has(other) &&
+      !titles?.some((title, at) => at !== field && foldCase(title.name ?? '') === other);
+    return { name: usesOther ? other : own, line, field };
   });
 }
 
@@ -149,10 +157,19 @@ function preservingType(seen: KindExamples): string {
   return count === 2 && (integer || large) && real && !whole ? 'NUMERIC' : '';
 }
 
-function checkGivenType({ fileName }: Grid, { name, type, seen }: MappedColumn): void {
+/** A JSON value has a type of its own, and keeps it if the column cannot convert it. */
+function checkGivenType(
+  { fileName, keys }: Grid,
+  { name, type, seen }: MappedColumn,
+  notes: string[],
+): void {
   const wrong = earliest(...TYPES.get(type)!.map((kind) => seen[kind]));
   if (wrong === undefined) return;
   const what = `${wrong.shown} in column ${JSON.stringify(name)} is not a valid ${type}`;
+  if (keys) {
+    notes.push(`line ${wrong.line}: ${what}, and is imported unchanged`);
+    return;
+  }
   const hint =
     'correct the value, set `null` or `decimal`, or use the type NUMERIC, which also accepts text';
   throw errorAt(fileName, wrong.line, what, hint);

@@ -9,6 +9,7 @@ const CANDIDATES = 5;
 const COMMON_NAME =
   /^(?:\w+_id|id|nr|no|(?:first|last|full|user)?[ _]?name|title|description|city|country|address|zip|e-?mail|phone|date|year|price|amount|quantity|status|category|product|customer)$/i;
 const NUMBER = /^ *-?\d[\d.,/: -]*$/;
+const YEAR = /^(?:19|20)\d\d$/;
 /** Timestamps, times, booleans, UUIDs and email addresses. */
 const VALUE =
   /^(?:\d{4}-\d\d-\d\d[T ]\d\d:.*|[\d./ -]+:[\d:]+ ?[AP]M|true|false|[\da-f]{8}-[\da-f-]{27}|[\w.+-]+@[\w-]+\.[\w.-]+)$/i;
@@ -33,9 +34,10 @@ export function checkHeader(
     const hint = `set \`skipLines: ${header.line - 1}\` if line ${header.line} holds the column names, or ${single}`;
     throw errorAt(fileName, line, 'this line looks like a title, not like column names', hint);
   }
-  // A string such as "2024" can be a name, unless the values below it have the same form.
+  // A string such as "12" can be a name, unless the values below it have the same form. A year can be one even then.
   const data = fields.find(
-    (field, at) => isNumber(field) || (isValue(field) && matchesColumn(sample, at)),
+    (field, at) =>
+      isNumber(field) || (isValue(field) && !YEAR.test(textOf(field)) && matchesColumn(sample, at)),
   );
   const doubt = (field: Field): string =>
     `${textOf(field).slice(0, 40)} does not look like a column name`;

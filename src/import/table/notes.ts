@@ -16,7 +16,7 @@ export function columnNotes(column: MappedColumn, { decimal }: Notation): string
     );
   }
   const converts = affinity === 'number';
-  const converted = converts && earliest(seen.numeral, seen.code);
+  const converted = converts && seen.converted;
   if (converted) notes.push(`${subject} converts ${placed(converted)} to a number`);
   const rounded = earliest(
     affinity === 'text' ? undefined : seen.rounded,
@@ -33,7 +33,11 @@ export function columnNotes(column: MappedColumn, { decimal }: Notation): string
     notes.push(`${subject}: ${placed(seen.long)} ${why}, and is imported as text`);
   }
   const text = unexpectedText(column);
-  if (text)
+  if (seen.quotedNull)
+    notes.push(
+      `${subject}: ${placed(seen.quotedNull)} is not NULL, because \`null\` applies only to fields without quotes`,
+    );
+  if (text && text.line !== seen.quotedNull?.line)
     notes.push(`${subject} has the text ${placed(text)}${adviceFor(text, column, decimal)}`);
   return notes;
 }

@@ -41,6 +41,10 @@ export type Kind =
 export type KindExamples = { [K in Kind]?: Example } & {
   /** Set if the column is read with a decimal comma that was detected. */
   decimalComma?: Example;
+  /** The first string that a numeric column turns into a number. */
+  converted?: Example;
+  /** The first string that equals the option `null`, and is kept because of its quotes. */
+  quotedNull?: Example;
   /** The first values that lose digits: unless stored as text, in a numeric column, and in a REAL column. */
   rounded?: Example;
   roundedAsNumber?: Example;
@@ -134,6 +138,7 @@ function record(seen: KindExamples, field: Field, line: number, notation: Notati
   const value = fieldValue(field, 'number', notation);
   if (value === null) return null;
   const text = textOf(field);
+  if (value === notation.null && text !== '') seen.quotedNull ??= exampleOf(text, line);
   let kind: Kind;
   if (typeof value === 'number') kind = 'integer';
   else if (value instanceof Uint8Array) kind = 'blob';
@@ -157,6 +162,9 @@ function record(seen: KindExamples, field: Field, line: number, notation: Notati
       seen.roundedAsReal ??= exampleOf(text, line);
     const isString = isQuoted(field) && !notation.quotesAll;
     kind = /^\s*(?:\+|-?0\d)/.test(text) ? 'code' : isRounded && !isString ? 'long' : 'numeral';
+    // Without quotes, 12e3 may be a product code in a new column, but is an ordinary number in a numeric one.
+    if (kind === 'code' || (kind === 'numeral' && (isString || !/e/i.test(text))))
+      seen.converted ??= exampleOf(text, line);
   } else kind = !seen.text && isFormattedNumber(text) ? 'formatted' : 'text';
   seen[kind] ??= exampleOf(text, line);
   return kind;

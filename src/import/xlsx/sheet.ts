@@ -17,25 +17,32 @@ const EXPANSION = { factor: 1000, exemptCharacters: 64 * MIB } as const;
 interface StoredRow {
   readonly line: number;
   readonly cells: (Field | number | undefined)[];
+  /** Whether a cell has an empty string that becomes NULL. */
+  hasEmptyString?: boolean;
 }
 
-/** The first row of a sheet with a formula, and the first with a formula that has no stored result. */
-export interface Formulas {
-  first?: number;
-  withoutResult?: number;
+/** The first row with each thing that needs a note. */
+export interface Findings {
+  formula?: number;
+  formulaWithoutResult?: number;
+  emptyString?: number;
+  /** Counts only between rows with values, because a sheet has no last row. */
+  emptyRow?: number;
 }
 
-/** The rows that have a value, in batches. `line` is the row number. Throws `BAD_REQUEST`. */
+/** The rows after row `after` that have a value, in batches. `line` is the row number. Throws `BAD_REQUEST`. */
 export async function* recordsOf(
   workbook: Workbook,
   sheet: Sheet,
-  nullText: string | undefined,
-  formulas: Formulas = {},
+  after: number = 0,
+  nullText?: string,
+  findings: Findings = {},
 ): AsyncGenerator<Row[]> {
   const { file } = workbook.archive;
-  const handler = new RowHandler(workbook, formulas);
+  const handler = new RowHandler(workbook, findings);
   const totalMax = EXPANSION.exemptCharacters + EXPANSION.factor * file.size;
   let total = 0;
+  let previous = after;
   function fieldOf(cell: StoredRow['cells'][number], rowStart: number): Field {
     if (cell === undefined) return NULL_FIELD;
     if (typeof cell !== 'number' && !isQuoted(cell)) return cell;
@@ -48,11 +55,16 @@ export async function* recordsOf(
   for await (const _ of workbook.archive.stream(sheet.path, handler)) {
     let batch: Row[] = [];
     let batchStart = total;
-    for (const { cells, line } of handler.rows.splice(0)) {
+    for (const { cells, line, hasEmptyString } of handler.rows.splice(0)) {
+      if (line <= after) continue;
       const rowStart = total;
       const fields = Array.from(cells, (cell) => fieldOf(cell, rowStart));
-      if (fields.some((field) => field !== '' && field !== NULL_FIELD))
+      if (nullText !== '' && (hasEmptyString || fields.includes(''))) findings.emptyString ??= line;
+      if (fields.some((field) => field !== '' && field !== NULL_FIELD)) {
+        if (previous > 0 && line > previous + 1) findings.emptyRow ??= previous + 1;
+        previous = line;
         batch.push({ fields, line });
+      }
       if (total - batchStart < BATCH_CHARACTERS) continue;
       yield batch;
       [batch, batchStart] = [[], total];
@@ -65,7 +77,7 @@ class RowHandler implements XmlHandler {
   /** The complete rows that the caller has not removed yet. */
   readonly rows: StoredRow[] = [];
   readonly #workbook: Workbook;
-  readonly #formulas: Formulas;
+  readonly #findings: Findings;
   readonly #text: CellText;
   #row: StoredRow = { line: 0, cells: [] };
   #characters = 0;
@@ -74,9 +86,9 @@ class RowHandler implements XmlHandler {
   #hasFormula = false;
   #isInData = false;
 
-  constructor(workbook: Workbook, formulas: Formulas) {
+  constructor(workbook: Workbook, findings: Findings) {
     this.#workbook = workbook;
-    this.#formulas = formulas;
+    this.#findings = findings;
     this.#text = new CellText(workbook.archive.file);
   }
 
@@ -109,7 +121,8 @@ class RowHandler implements XmlHandler {
     if (!this.#isInData) return;
     this.#text.close(element);
     if (element === 'c') this.#endCell(this.#text.take());
-    if (element === 'row' && this.#row.cells.length > 0) this.rows.push(this.#row);
+    if (element === 'row' && (this.#row.cells.length > 0 || this.#row.hasEmptyString))
+      this.rows.push(this.#row);
   }
 
   #endCell(text: string): void {
@@ -117,10 +130,13 @@ class RowHandler implements XmlHandler {
     const { cells, line } = this.#row;
     const { t: type = 'n', s: style = '0' } = this.#cell;
     if (this.#hasFormula) {
-      this.#formulas.first ??= line;
-      if (text === '' && type !== 'str') this.#formulas.withoutResult ??= line;
+      this.#findings.formula ??= line;
+      if (text === '' && type !== 'str') this.#findings.formulaWithoutResult ??= line;
     }
-    if (text === '') return;
+    if (text === '') {
+      this.#row.hasEmptyString ||= type === 'str' || type === 'inlineStr';
+      return;
+    }
     if (this.#column >= COLUMNS_MAX) {
       const what = `this row has a value beyond column ${COLUMNS_MAX}, the limit for a table`;
       throw errorAt(archive.file.name, line, what, 'remove columns from the sheet');

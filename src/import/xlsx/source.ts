@@ -3,10 +3,10 @@
 import type { ImportFile, ImportOptions } from '../../client/import-contract.ts';
 import { badRequest } from '../../util/error.ts';
 import type { Source, Target } from '../source.ts';
-import { type Grid, type Row, sampleOf, textOf } from '../table/grid.ts';
+import { type Grid, sampleOf, textOf } from '../table/grid.ts';
 import { destinationOf, openGrid } from '../table/source.ts';
 import { Archive } from './archive.ts';
-import { type Formulas, recordsOf } from './sheet.ts';
+import { type Findings, recordsOf } from './sheet.ts';
 import { openWorkbook, type Sheet, type Workbook } from './workbook.ts';
 
 /** Reads the whole sheet, and maps its cells to columns. Throws `BAD_REQUEST`. */
@@ -20,13 +20,9 @@ export async function openXlsx(
   const destination = await destinationOf(file, options, target);
   const notes: string[] = [];
   const sheet = await chooseSheet(workbook, options.sheet, notes);
-  const formulas: Formulas = {};
-  async function* rowsAfter(line: number, nullText?: string): AsyncGenerator<Row[]> {
-    for await (const batch of recordsOf(workbook, sheet, nullText, formulas))
-      yield batch.filter((record) => record.line > line);
-  }
+  const findings: Findings = {};
   const { skipLines = 0 } = options;
-  const sample = await sampleOf(rowsAfter(skipLines));
+  const sample = await sampleOf(recordsOf(workbook, sheet, skipLines));
   const [first] = sample;
   if (first === undefined)
     throw badRequest(`the sheet ${JSON.stringify(sheet.name)} of ${file.name} has no rows`);
@@ -40,9 +36,9 @@ export async function openXlsx(
         untrimmed: textOf(field),
         line: header.line,
       })) ?? null,
-    rows: () => rowsAfter(header?.line ?? skipLines, options.null),
+    rows: () => recordsOf(workbook, sheet, header?.line ?? skipLines, options.null, findings),
     get notes() {
-      return formulaNotes(workbook, formulas);
+      return [...formulaNotes(workbook, findings), ...emptyNotes(findings)];
     },
   };
   return openGrid(grid, destination, options, notes);
@@ -71,7 +67,7 @@ async function chooseSheet(
   for (const sheet of sheets) {
     if (sheet.isHidden || visited.has(sheet.path)) continue;
     visited.add(sheet.path);
-    for await (const _ of recordsOf(workbook, sheet, undefined)) {
+    for await (const _ of recordsOf(workbook, sheet)) {
       const others = sheets.filter(({ path }) => !visited.has(path));
       if (others.length > 0) {
         notes.push(
@@ -86,11 +82,19 @@ async function chooseSheet(
 
 function formulaNotes(
   { needsCalculation }: Workbook,
-  { first, withoutResult }: Formulas,
+  { formula: first, formulaWithoutResult: withoutResult }: Findings,
 ): string[] {
   const advice = 'to calculate the formulas, open the file in a spreadsheet program and save it';
   if (withoutResult !== undefined)
     return [`a formula in line ${withoutResult} has no stored result, and becomes NULL; ${advice}`];
   if (first === undefined || !needsCalculation) return [];
   return [`the stored results of formulas, as in line ${first}, may be out of date; ${advice}`];
+}
+
+function emptyNotes({ emptyString, emptyRow }: Findings): string[] {
+  const notes: string[] = [];
+  if (emptyString !== undefined)
+    notes.push(`empty strings are read as empty cells (NULL); the first is in line ${emptyString}`);
+  if (emptyRow !== undefined) notes.push(`empty rows are skipped; the first is line ${emptyRow}`);
+  return notes;
 }
