@@ -6,6 +6,7 @@ import {
   QuorliteNode,
   type WorkerHandler,
 } from '../../src/exports/worker.ts';
+import type { ObjectNode } from '../../src/runtime/workerd/object-server.ts';
 
 /**
  * `/nodes/1/alarm` returns the object's alarm time without starting its node. A POST to it makes a
@@ -31,6 +32,37 @@ export class BackedUp extends QuorliteNode {
       await this.ctx.storage.setAlarm(Date.now());
     }
     return Response.json(alarm);
+  }
+}
+
+/** Has an alarm of its own. A PUT to `/nodes/1/alarm` sets it to the time in the body, and calls the handler. */
+export class Scheduled extends BackedUp {
+  #stopped: Promise<void> | undefined;
+
+  override async alarm(): Promise<void> {
+    await super.alarm();
+  }
+
+  protected override openNode(id: number): ObjectNode {
+    const node = super.openNode(id);
+    const shutdown = node.shutdown.bind(node);
+    this.#stopped = new Promise((resolve) => {
+      node.shutdown = () => shutdown().finally(resolve);
+    });
+    return node;
+  }
+
+  /** `/nodes/1/hibernated` responds when the node has stopped. */
+  override async fetch(request: Request): Promise<Response> {
+    if (request.url.endsWith('/hibernated')) {
+      await this.#stopped;
+      return new Response();
+    }
+    if (request.method === 'PUT') {
+      await this.ctx.storage.setAlarm(Number(await request.text()));
+      await this.alarm();
+    }
+    return super.fetch(request);
   }
 }
 

@@ -8,10 +8,10 @@ import { expectStore } from '../backup/store-contract.ts';
 import { eventually, patientClient } from '../kit/process-cluster.ts';
 import { MISSING_MINIFLARE, MiniflareWorker } from './miniflare-kit.ts';
 
-async function started(options: object, sleepMs = 200) {
+async function started(options: object, sleepMs = 200, className = 'BackedUp') {
   const worker = await MiniflareWorker.create({
     entry: 'test/runtimes/backup-worker.ts',
-    className: 'BackedUp',
+    className,
     buckets: ['BACKUPS'],
     variables: () => ({ OPTIONS: JSON.stringify(options), SLEEP_MS: String(sleepMs) }),
   });
@@ -76,6 +76,18 @@ describe.skipIf(MISSING_MINIFLARE !== '')('backups to R2', () => {
     const store = await storeAt('shop');
     await eventually(async () => (await listChains(store))[0]!.end.index >= index);
   }, 90_000);
+
+  test('keep the alarm of a subclass with its own handler', async () => {
+    const { worker, db, alarm } = await started({ cron: 'off' }, 200, 'Scheduled');
+    await db.backups.flush();
+    await db.close();
+    await fetch(`${worker.url}/nodes/1/hibernated`);
+    const own = Date.now() + 86_400_000;
+    expect(await alarm({ method: 'PUT', body: String(own) })).toBe(own);
+    await fetch(`${worker.url}/nodes/1/v1/status`);
+    await fetch(`${worker.url}/nodes/1/hibernated`);
+    expect(await alarm()).toBe(own);
+  }, 60_000);
 
   test('leave no alarm once everything is backed up', async () => {
     const { db, alarm } = await started({ cron: 'off' });

@@ -325,7 +325,10 @@ export function strictObject(Base: Loose): unknown {
   for (const name of ['fetch', 'alarm', 'webSocketMessage']) {
     const handler = Base.prototype[name];
     if (handler === undefined) continue;
-    Strict.prototype[name] = function (this: object, ...args: unknown[]) {
+    // `QuorliteNode` leaves the alarm to a subclass that overrides its handler, so the profile must not add an override.
+    let owner = Strict.prototype;
+    while (name === 'alarm' && !Object.hasOwn(owner, name)) owner = Object.getPrototypeOf(owner);
+    owner[name] = function (this: object, ...args: unknown[]) {
       (name === 'alarm' && !settings.alarmsRenew ? resume : receive)(lifeOf.get(this)!);
       return handler.apply(this, args);
     };

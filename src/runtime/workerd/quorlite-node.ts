@@ -140,7 +140,7 @@ export class QuorliteNode {
     } finally {
       // Also after a failed start, because the platform retries an alarm only six times.
       const node = this.#node;
-      if (node === null || !this.#maySleep(node) || this.#writesBackups(node))
+      if (node === null ? !this.#sharesAlarm : !this.#maySleep(node) || this.#watchesBackups(node))
         await this.#armWatchdog();
     }
   }
@@ -194,7 +194,7 @@ export class QuorliteNode {
     this.#startedAt = Date.now();
     const isVoter = node.configuredMembers > 1 && !node.mayHibernate;
     // The platform may stop the object without notice, so the alarm must precede the first write.
-    if (isVoter || this.#writesBackups(node)) void this.#armWatchdog();
+    if (isVoter || this.#watchesBackups(node)) void this.#armWatchdog();
     if (!isVoter) this.#sleepLater(node);
     if (id === STANDALONE && !node.mayHibernate && this.migrations.length > 0) this.#migrate(node);
     // After a failure, which may have happened already, the next request restarts the node.
@@ -228,6 +228,15 @@ export class QuorliteNode {
 
   #writesBackups(node: ObjectNode): boolean {
     return this.#hasAutomaticBackups && !node.mayHibernate;
+  }
+
+  /** An object has one alarm. The watchdog would replace that of a subclass, and call its handler at the wrong time. */
+  get #sharesAlarm(): boolean {
+    return this.alarm !== QuorliteNode.prototype.alarm;
+  }
+
+  #watchesBackups(node: ObjectNode): boolean {
+    return this.#writesBackups(node) && !this.#sharesAlarm;
   }
 
   #armWatchdog(): Promise<void> {
@@ -271,11 +280,12 @@ export class QuorliteNode {
     const backup = service.backups?.status();
     if (backup === undefined || !this.#writesBackups(node)) return;
     // The schedule is unknown until the newest backup has been found in the store.
-    const isDue = backup.continuous || backup.problem !== '' || backup.name === null;
+    const isUnknown = backup.name === null && !this.#sharesAlarm;
+    const isDue = backup.continuous || backup.problem !== '' || isUnknown;
     const dueAt = isDue ? 0 : Date.parse(backup.nextCopyAt ?? '');
     if (backup.index < service.status().index && dueAt >= 0) {
       await this.ctx.storage.setAlarm(Math.max(dueAt, Date.now() + WATCHDOG_MS));
-    } else await this.ctx.storage.deleteAlarm();
+    } else if (!this.#sharesAlarm) await this.ctx.storage.deleteAlarm();
   }
 
   /** Stops the node, then runs `next`. A new node can start only after both. */
