@@ -24,6 +24,15 @@ function blockWith(part: string): string {
   return found[0]!.code;
 }
 
+/** A script that makes each timer of a page take at least `ms`. */
+function throttle(ms: number): string {
+  return `{
+    const after = setTimeout;
+    globalThis.setTimeout = (run, ms) => after(run, Math.max(ms, ${ms}));
+    undefined;
+  }`;
+}
+
 describe.skipIf(NO_CHROMIUM !== null)(`without a network in Chromium ${NO_CHROMIUM ?? ''}`, () => {
   let browser: RunningBrowser;
   let profile: BrowserProfile;
@@ -49,10 +58,11 @@ describe.skipIf(NO_CHROMIUM !== null)(`without a network in Chromium ${NO_CHROMI
 
   afterAll(() => browser?.close());
 
-  /** Opens a tab with a node. */
-  async function openTab(): Promise<BrowserPage> {
+  /** Opens a tab, runs `setUp` in it, and starts a node. */
+  async function openTab(setUp = '0'): Promise<BrowserPage> {
     const page = await profile.newPage();
     await page.goto(`${files.url}/index.html`);
+    await page.evaluate(setUp);
     await page.evaluate(`import('/quorlite.js').then(async ({ startNode, opfs }) => {
       globalThis.node = await startNode({ storage: opfs('a'), log: 'warn' });
     })`);
@@ -70,6 +80,38 @@ describe.skipIf(NO_CHROMIUM !== null)(`without a network in Chromium ${NO_CHROMI
     expect(await second.evaluate(found)).toEqual([{ text: 'here' }]);
     expect(await second.evaluate('node.runsHere')).toBe(true);
   }
+
+  test('a write survives a takeover by a tab whose timers are throttled', async () => {
+    cpSync(BROWSER_FOLDER, folder, { recursive: true });
+    const first = await openTab();
+    // The takeover comes before the page learns that the other tab is gone.
+    const second = await openTab(`{
+      const request = navigator.locks.request.bind(navigator.locks);
+      navigator.locks.request = (...args) =>
+        args[1].mode === 'shared' ? new Promise(() => {}) : request(...args);
+      undefined;
+    }`);
+    await second.evaluate("node.client.execute('CREATE TABLE t (x)')");
+    // A background tab runs timers once per second. That and the default timeout are tripled, for slow machines.
+    await second.evaluate(throttle(3000));
+    await first.close();
+    await second.evaluate(
+      "node.client.execute('INSERT INTO t VALUES (1)', [], { timeoutMs: 29000 })",
+    );
+    expect(await second.evaluate("node.client.query('SELECT x FROM t')")).toEqual([{ x: 1 }]);
+  }, 90_000);
+
+  test('a throttled tab that was idle during its takeover reconnects at its next call', async () => {
+    cpSync(BROWSER_FOLDER, folder, { recursive: true });
+    const first = await openTab();
+    const second = await openTab(throttle(60_000));
+    await second.evaluate("node.client.execute('CREATE TABLE t (x)')");
+    await first.close();
+    await eventually(() => second.evaluate('node.runsHere'));
+    // The backoff passes, while the timer for hedging the first connection is still pending.
+    await sleep(100);
+    expect(await second.evaluate("node.client.query('SELECT x FROM t')")).toEqual([]);
+  }, 55_000);
 
   test('a standby tab takes over while the server is down', async () => {
     cpSync(BROWSER_FOLDER, folder, { recursive: true });

@@ -11,11 +11,16 @@ import type { TimerHandle, Timers } from '../../platform/contract.ts';
 const STEPS = 10;
 
 /** Calls `expired` after `ms`, or later in a busy process. Returns a cancel function. */
-export function setLenientTimeout(timers: Timers, ms: number, expired: () => void): () => void {
+export function setLenientTimeout(
+  timers: Timers,
+  ms: number,
+  expired: () => void,
+  steps: number = STEPS,
+): () => void {
   let timer: TimerHandle;
   function step(left: number): void {
-    timer = timers.after(ms / STEPS, left > 1 ? () => step(left - 1) : expired);
+    timer = timers.after(ms / steps, left > 1 ? () => step(left - 1) : expired);
   }
-  step(STEPS);
+  step(steps);
   return () => timers.cancel(timer);
 }

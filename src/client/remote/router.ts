@@ -125,25 +125,27 @@ export class Router implements ConnectionEvents {
     const next = free[0];
     if (!next) return;
     if (next.blockedUntil > now) {
-      this.#connectAfter(next.blockedUntil - now);
+      // One timer, because a background tab delays each by up to a second.
+      this.#connectAfter(next.blockedUntil - now, 1);
       return;
     }
     this.#connectAfter(this.#options.limits.hedgeMs);
     if (![...this.#dialling].some(({ isProving }) => isProving)) this.#dial(next.url);
   }
 
-  #connectAfter(ms: number): void {
-    this.#redial = setLenientTimeout(this.#options.runtime.timers, ms, () => {
+  #connectAfter(ms: number, steps?: number): void {
+    const expired = (): void => {
       this.#redial = null;
       if (this.#options.events.isWanted()) this.connect();
-    });
+    };
+    this.#redial = setLenientTimeout(this.#options.runtime.timers, ms, expired, steps);
   }
 
   /** After a definite failure, the next node is tried without the hedging delay. */
-  #connectNow(): void {
+  #connectNow(isWanted: boolean = this.#options.events.isWanted()): void {
     this.#redial?.();
     this.#redial = null;
-    this.connect();
+    if (isWanted) this.connect();
   }
 
   #isDialling(url: string): boolean {
@@ -254,7 +256,7 @@ export class Router implements ConnectionEvents {
     this.#drain(connection);
     if (connection !== this.active) return;
     this.active = null;
-    if (this.#options.events.isWanted()) this.#connectNow();
+    this.#connectNow();
   }
 
   /** Moves new calls away from a node that cannot serve now, if there is another node. */
@@ -266,7 +268,7 @@ export class Router implements ConnectionEvents {
     this.#block(connection.url);
     this.active = null;
     this.#drain(connection);
-    this.#connectNow();
+    this.#connectNow(true);
   }
 
   #drain(connection: ClientConnection): void {
@@ -305,7 +307,7 @@ export class Router implements ConnectionEvents {
     if (wasOpen) this.#options.events.lost(connection, error);
     // A failed attempt to follow the leader affects no call.
     if (connection.failedLocally && (wasOpen || !this.active)) this.#options.events.refused(error);
-    if (this.#options.events.isWanted()) this.#connectNow();
+    this.#connectNow();
   }
 
   #dialFailed(connection: ClientConnection, error: QuorliteError): void {
