@@ -1,0 +1,45 @@
+/**
+ * Builds the manual and the demo as a static site in `scripts/site/dist/html`. `--base /PATH/` builds it for a
+ * sub-path of a host. With `QUORLITE_SOURCE_URL`, links to source files lead to that URL instead of copies.
+ */
+import { execFileSync } from 'node:child_process';
+import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { build } from 'vitepress';
+import { PAGES, ROOT } from './pages.mjs';
+
+const { values } = parseArgs({ options: { base: { type: 'string', default: '/' } } });
+const here = import.meta.dirname;
+const dist = join(here, 'dist');
+const out = join(dist, 'html');
+const DEMO_PAGE = `---
+title: Demo
+layout: page
+sidebar: false
+---
+
+<iframe class="demo" src="./demo-app/index.html" title="A Quorlite cluster in this browser"></iframe>
+`;
+
+rmSync(dist, { recursive: true, force: true });
+// Pages are compiled to modules, which must find this package's Vue and not that of the root package.
+for (const [path, page] of PAGES) cpSync(join(ROOT, path), join(dist, 'pages', page));
+writeFileSync(join(dist, 'pages', 'demo.md'), DEMO_PAGE);
+await build(here, { base: `/${values.base}/`.replace(/\/+/g, '/'), outDir: out });
+buildDemo(join(out, 'demo-app'));
+writeFileSync(join(out, '.nojekyll'), '');
+process.stdout.write(
+  `Copy ${out} to any static host, or run: npm run preview --prefix scripts/site\n`,
+);
+
+/** The demo's links to its own plain copy of the manual are redirected to the site. */
+function buildDemo(folder) {
+  execFileSync(process.execPath, [join(ROOT, 'browser-demo', 'build.mjs'), '--out', folder]);
+  rmSync(join(folder, 'docs'), { recursive: true });
+  mkdirSync(join(folder, 'docs'));
+  for (const page of ['index.html', 'installation.html']) {
+    const redirect = `<!doctype html><meta http-equiv="refresh" content="0; url=../../${page}">\n`;
+    writeFileSync(join(folder, 'docs', page), redirect);
+  }
+}
