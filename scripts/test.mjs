@@ -65,7 +65,7 @@ const TIERS = {
   },
   platforms: { packages: ['test/platforms'] },
   campaigns: {
-    packages: ['test/runtimes', 'test/frameworks'],
+    packages: ['test/runtimes', 'test/frameworks', 'scripts/site'],
     campaigns: {
       simulator: ['dist/node/quorlite.js', 'sim', '--minutes', campaignMinutes()],
       'more seeds': ['scripts/more-seeds.mjs'],
