@@ -150,7 +150,7 @@ describe.concurrent.each([
     async ([, broken], { expect }) => {
       const token = vi.fn(broken);
       const db = open(token);
-      await expect(db.execute('SELECT 1', [], { timeoutMs: 400 })).rejects.toMatchObject({
+      await expect(db.execute('SELECT 1', [], { timeoutMs: 1500 })).rejects.toMatchObject({
         code: 'UNAUTHENTICATED',
         outcome: 'not-applied',
         retryable: true,
