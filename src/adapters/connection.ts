@@ -12,6 +12,7 @@ import { createRun } from '../client/run.ts';
 import type { Consistency } from '../node/contract.ts';
 import { mayRead } from '../sql/may-read.ts';
 import { amendError, badRequest, QuorliteError } from '../util/error.ts';
+import type { Statement } from '../wire/operation.ts';
 import { MODES, type TransactionMode } from '../wire/transaction-steps.ts';
 import type { SqlInput, SqlValue } from '../wire/value.ts';
 import { lacksRowid, sendLimited, withoutLimit } from './limited-writes.ts';
@@ -49,6 +50,19 @@ export interface AdapterOptions extends StatementDefaults {
 }
 
 export type ArrayResult = ExecuteResult<SqlValue[]>;
+
+export const NO_RESULT: ArrayResult = {
+  rowsAffected: 0,
+  lastInsertRowid: 0,
+  index: 0,
+  columns: [],
+  rows: [],
+};
+
+/** The result of a PRAGMA that reads a flag of the connection. */
+export function flagResult(name: string, on: boolean): ArrayResult {
+  return { ...NO_RESULT, columns: [{ name, decltype: null }], rows: [[Number(on)]] };
+}
 
 /** The client validates the parameters. */
 export interface OrmStatement {
@@ -150,6 +164,14 @@ export class Connection implements Runner {
       const given = list.map(({ params }, at) => ({ sql: statements[at]!.sql, params }));
       return this.client.txn(given, this.#asArrays);
     });
+  }
+
+  /** Sends statements unchanged, as one atomic write. */
+  writeAll(
+    statements: readonly Statement[],
+    signal?: AbortSignal,
+  ): Promise<ArrayResult[]> {
+    return this.client.txn(statements, { ...this.#asArrays, signal });
   }
 
   /** Runs a script atomically, and returns the number of its statements. */

@@ -1,6 +1,6 @@
 /** `quorlite sql`: runs the interactive shell or a script. */
 import { existsSync } from 'node:fs';
-import { ConnectionState } from '../client/connection-state.ts';
+import { ConnectionState } from '../client/connection/state.ts';
 import type { Command, Invocation } from './command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from './connection.ts';
 import type { Output } from './output.ts';

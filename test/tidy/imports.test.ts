@@ -69,6 +69,12 @@ test('the remote client, the adapters and the bindings load no node', () => {
   expect([...loadedBy('adapters'), ...loadedBy('bindings')]).not.toContain('node');
 });
 
+test('the adapters import nothing from the API', () => {
+  const imports = files.filter((path) => layerOf(path) === 'adapters').flatMap(importedBy);
+  expect(imports.filter(({ file }) => layerOf(file) === 'api')).toEqual([]);
+  expect(loadedBy('adapters')).not.toContain('api');
+});
+
 test('relative imports end in .ts or name an asset', () => {
   const wrong = listFiles(['src', 'wasm', 'test', 'bench', 'examples']).flatMap((path) =>
     importedBy(path)

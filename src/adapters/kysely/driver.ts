@@ -9,7 +9,7 @@ import {
   type QueryResult,
   type TransactionSettings,
 } from 'kysely';
-import { ConnectionState } from '../../client/connection-state.ts';
+import { ConnectionState } from '../../client/connection/state.ts';
 import { type RawRows, TAKE_LIVE_ROWS } from '../../client/live/orm-query.ts';
 import type { Lock } from '../../client/modules/locks/client.ts';
 import { lastWins } from '../../client/rows.ts';
@@ -24,6 +24,8 @@ import {
   type ArrayResult,
   type ClientSource,
   Connection,
+  flagResult,
+  NO_RESULT,
   type OpenTransaction,
   openSource,
   type Runner,
@@ -218,21 +220,11 @@ export class KyselyConnection implements DatabaseConnection {
     if (local !== null) return local;
     if (this.#open) await state.prepare(sql, true, (pragma) => runner.run(pragma, [], signal));
     else if (state.readsCounters(sql) || (state.keysOff && !ignoresKeys(sql))) {
-      const { client, options } = this.#connection;
-      const { timeoutMs, waitForLongWrites, slow } = options;
-      const [result] = await sendLimited(sql, (text) => {
-        const statement = { sql: text, params: params as SqlInput[] };
-        return state.run([statement], (pragmas) => {
-          const statements = [...pragmas.map((pragma) => ({ sql: pragma })), statement];
-          return client.txn(statements, {
-            timeoutMs,
-            waitForLongWrites,
-            slow,
-            signal,
-            format: 'arrays',
-          });
-        });
-      });
+      const [result] = await sendLimited(sql, (text) =>
+        state.run([{ sql: text, params: params as SqlInput[] }], (all) =>
+          this.#connection.writeAll(all, signal),
+        ),
+      );
       return result!;
     }
     const running = runner.run(sql, params, signal);
@@ -240,18 +232,13 @@ export class KyselyConnection implements DatabaseConnection {
     return this.concurrent ? running : state.track(sql, running);
   }
 
-  /** Handles `PRAGMA foreign_keys` outside a transaction. As in SQLite, a transaction cannot turn them on again. */
+  /** Handles `PRAGMA foreign_keys`. Null for a statement that the cluster must run. */
   #handleForeignKeys(sql: string): ArrayResult | null {
     const match = mayRead(sql) ? FOREIGN_KEYS.exec(firstTokens(sql, 0, 8).join(' ')) : null;
-    if (match === null || (this.#open && !this.#state.keysOff)) return null;
-    const [, off, on] = match;
-    const result = { rowsAffected: 0, lastInsertRowid: 0, index: 0, columns: [], rows: [] };
-    if (off === undefined && on === undefined) {
-      const columns = [{ name: 'foreign_keys', decltype: null }];
-      return { ...result, columns, rows: [[Number(!this.#state.keysOff)]] };
-    }
-    if (!this.#open) this.#state.keysOff = off !== undefined;
-    return result;
+    if (match === null) return null;
+    const on = match[1] ? false : match[2] ? true : null;
+    if (!this.#state.switchKeys(on)) return null;
+    return on === null ? flagResult('foreign_keys', !this.#state.keysOff) : NO_RESULT;
   }
 
   #runner(): Runner {

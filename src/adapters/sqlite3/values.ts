@@ -1,5 +1,5 @@
 /** Binds parameters and converts rows as the `sqlite3` package does. */
-import { type Bound, bind, parametersOf } from '../../api/hrana/sql/arguments.ts';
+import { type Bound, bind, parametersOf } from '../../client/connection/parameters.ts';
 import type { Row } from '../../client/contract.ts';
 import { asBuffer } from '../../runtime/buffers.ts';
 import { bytesOf } from '../../wire/parameter-input.ts';
@@ -68,7 +68,7 @@ export function bindTo(sql: string, bindings: Bindings): Bound {
     }
     args[number - 1] = value;
   }
-  return bind({ sql, args, named: [], wantRows: true });
+  return bind({ sql, args, named: [] });
 }
 
 /** Converts a row in place: every integer becomes a number, and every blob a `Buffer`. */

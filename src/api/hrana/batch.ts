@@ -6,6 +6,14 @@
  * round trips and survives a failover. If it only reads, it runs on this node. The steps of a table
  * rebuild, from DROP TABLE to the rename, are also one command. Any other step runs on its own.
  */
+
+import { type Bound, bind } from '../../client/connection/parameters.ts';
+import {
+  isControl,
+  type Kind,
+  kindOf,
+  switchesKeysOff,
+} from '../../client/connection/statement-kind.ts';
 import { RebuildFinder, tableChangeAt } from '../../sql/rebuilds.ts';
 import { maintenanceOf } from '../../state-machine/database/sql-text.ts';
 import { amendError, QuorliteError } from '../../util/error.ts';
@@ -13,8 +21,6 @@ import type { StatementResult } from '../../wire/result.ts';
 import type { Executor } from './executor.ts';
 import type { Condition, Step, Stmt } from './requests.ts';
 import { NO_RESULT, type StepOutcome } from './results.ts';
-import { type Bound, bind } from './sql/arguments.ts';
-import { isControl, type Kind, kindOf, switchesKeysOff } from './sql/kind.ts';
 import type { Stream } from './stream.ts';
 
 /** A transaction that is entirely contained in the batch. */
@@ -104,7 +110,7 @@ export class Batch {
     try {
       const results = isOneCommand
         ? await this.#write({ stmts, kinds, mayWrite: true })
-        : [await this.#stream.dropForRebuild(this.#executor, bind(stmts[0]!))];
+        : [await this.#stream.dropForRebuild(bind(stmts[0]!), this.#executor)];
       for (const result of results) this.outcomes.push(result);
     } catch (thrown) {
       const error = this.#executor.explain(thrown);
@@ -138,7 +144,7 @@ export class Batch {
     const { outcomes } = this;
     const { stmts, kinds, mayWrite } = whole;
     const writes = mayWrite && kinds.some(needsWriter);
-    if (!writes && stmts.some(({ sql }) => this.#stream.readsCounters(sql))) return false;
+    if (!writes && stmts.some(({ sql }) => this.#stream.state.readsCounters(sql))) return false;
     try {
       const results = await (writes ? this.#write(whole) : this.#executor.readAll(stmts));
       if (results === null) return false;
@@ -168,7 +174,7 @@ export class Batch {
       }
       if (executor.slice.isOver) await executor.slice.next();
     }
-    const results = await this.#stream.atomically(executor, bound, executor.changesSchema);
+    const results = await this.#stream.atomically(bound, executor.changesSchema, executor);
     return results.map((result, i) => executor.countResult(result, stmts[i]!.wantRows));
   }
 }

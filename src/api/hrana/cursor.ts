@@ -2,6 +2,9 @@
  * Hrana 3 cursors. Each step runs when its entries are fetched. A read outside a transaction is
  * streamed, so its size is not limited by memory.
  */
+
+import { bind } from '../../client/connection/parameters.ts';
+import { kindOf } from '../../client/connection/statement-kind.ts';
 import type { QueryStream } from '../../node/contract.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { Column, StatementResult } from '../../wire/result.ts';
@@ -12,8 +15,6 @@ import type { Executor } from './executor.ts';
 import { decodable } from './infinity.ts';
 import type { Step, Stmt } from './requests.ts';
 import { changesJson, columnsJson, NO_RESULT, rowJson, type StepOutcome } from './results.ts';
-import { bind } from './sql/arguments.ts';
-import { kindOf } from './sql/kind.ts';
 import type { Stream } from './stream.ts';
 
 const ROWS_PER_FETCH = 256;
@@ -62,7 +63,7 @@ export class Cursor {
     try {
       for (let stmt = batch.next(); stmt !== null; stmt = batch.next()) {
         const first = outcomes.length;
-        const isRead = kindOf(stmt.sql).verb === 'read' && !stream.readsCounters(stmt.sql);
+        const isRead = kindOf(stmt.sql).verb === 'read' && !stream.state.readsCounters(stmt.sql);
         if (stream.isAutocommit && stmt.wantRows && isRead) {
           this.needsStream = first + 1 < steps.length;
           outcomes.push(yield* streamed(executor, stmt, first));

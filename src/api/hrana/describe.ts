@@ -1,5 +1,7 @@
 /** The `describe` request: a statement's parameters and columns, and whether it writes. */
 
+import { bind, parametersOf } from '../../client/connection/parameters.ts';
+import { kindOf } from '../../client/connection/statement-kind.ts';
 import { tokensOf } from '../../sql/tokenizer.ts';
 import { pragmaAt } from '../../state-machine/database/pragmas.ts';
 import { firstTokens } from '../../state-machine/database/sql-text.ts';
@@ -8,8 +10,6 @@ import type { Column } from '../../wire/result.ts';
 import type { Executor } from './executor.ts';
 import { plainStmt, type Stmt } from './requests.ts';
 import { columnsJson } from './results.ts';
-import { bind, parametersOf } from './sql/arguments.ts';
-import { kindOf } from './sql/kind.ts';
 import type { Stream } from './stream.ts';
 
 /** Returns a `DescribeResult` as JSON. Throws if the statement does not compile. */

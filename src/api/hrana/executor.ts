@@ -3,6 +3,7 @@
  * to `maxReadBytes`.
  */
 
+import { type Bound, bind } from '../../client/connection/parameters.ts';
 import type { CallLimits } from '../../client/driver.ts';
 import type { Consistency, QueryRequest, QueryStream } from '../../node/contract.ts';
 import { refuseLongStatement } from '../../state-machine/database/sql-text.ts';
@@ -19,7 +20,6 @@ import { TimeSlice } from '../time-slice.ts';
 import { write } from '../write.ts';
 import type { Stmt } from './requests.ts';
 import { HRANA_ENCODING, HRANA_ROWS, type StepOutcome } from './results.ts';
-import { type Bound, bind } from './sql/arguments.ts';
 
 /** Timeout multiplier for schema changes. */
 const SLOW_FACTOR = 6;

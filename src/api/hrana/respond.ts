@@ -1,4 +1,6 @@
 /** Executes a stream request and encodes its response, for both HTTP and WebSocket. */
+
+import { kindOf, switchesKeysOff } from '../../client/connection/statement-kind.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { type JsonText, joined } from '../json/streaming.ts';
 import { Batch } from './batch.ts';
@@ -9,7 +11,6 @@ import { decodable } from './infinity.ts';
 import type { StreamRequest } from './requests.ts';
 import { batchJson, resultJson } from './results.ts';
 import { runSequence } from './sequence.ts';
-import { kindOf, switchesKeysOff } from './sql/kind.ts';
 import type { Stream } from './stream.ts';
 
 /** `mayBeLast` is true unless another statement is known to follow on this stream. */

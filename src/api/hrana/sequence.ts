@@ -4,6 +4,7 @@
  * keys must hold at every commit. So does one that creates a TEMP object, which a commit drops.
  */
 
+import { isControl, kindOf } from '../../client/connection/statement-kind.ts';
 import { findEndOfStatement } from '../../sql/statements.ts';
 import { tempCreatedBy } from '../../sql/temp-statements.ts';
 import { skipBlank } from '../../sql/tokenizer.ts';
@@ -15,7 +16,6 @@ import { Batch } from './batch.ts';
 import type { Executor } from './executor.ts';
 import { MAX_STEPS } from './limits.ts';
 import { type Condition, plainStmt, type Step, tooManySteps } from './requests.ts';
-import { isControl, kindOf } from './sql/kind.ts';
 import type { Stream } from './stream.ts';
 
 const CHARS_PER_YIELD = 64 * 1024;

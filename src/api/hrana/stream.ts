@@ -1,53 +1,37 @@
-/**
- * A Hrana stream emulates a SQLite connection: an open transaction and a `ConnectionState`. An
- * aborted transaction stays attached until the client closes it, so that its remaining statements
- * cannot run in autocommit mode.
- */
+/** A Hrana stream: a SQLite connection whose statements run on this node, within the limits of their request. */
 
-import { ConnectionState } from '../../client/connection-state.ts';
-import { handleOver, type TransactionHandle } from '../../client/interactive/handle.ts';
+import { SqliteConnection } from '../../client/connection/connection.ts';
+import { type Bound, bind } from '../../client/connection/parameters.ts';
+import { plain } from '../../client/connection/state.ts';
+import { type Kind, kindOf } from '../../client/connection/statement-kind.ts';
+import { handleOver } from '../../client/interactive/handle.ts';
 import type { NodeService } from '../../node/contract.ts';
-import { foldCase } from '../../sql/names.ts';
-import { tableChangeAt } from '../../sql/rebuilds.ts';
 import { pragmaAt, refuseMore, switchOf } from '../../state-machine/database/pragmas.ts';
-import { maintenanceOf } from '../../state-machine/database/sql-text.ts';
 import type { QuorliteError } from '../../util/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import type { TransactionMode } from '../../wire/transaction-steps.ts';
 import { holdRows } from '../held-response.ts';
-import { isStepOfRebuild } from '../rebuild-detection.ts';
+import { alterColumn } from './alter-column.ts';
 import { hranaError } from './errors.ts';
 import type { Executor } from './executor.ts';
 import type { Stmt } from './requests.ts';
 import { NO_RESULT } from './results.ts';
-import { alterColumn } from './sql/alter-column.ts';
-import { type Bound, bind } from './sql/arguments.ts';
-import { type Kind, kindOf } from './sql/kind.ts';
 
 const KEYS_ARE_OFF: Bound = { sql: 'SELECT 0 AS foreign_keys', params: [] };
 const NO_OP: Bound = { sql: 'PRAGMA shrink_memory', params: [] };
 
 /** The owner must not make concurrent calls. */
-export class Stream {
-  readonly state: ConnectionState = new ConnectionState();
+export class Stream extends SqliteConnection<StatementResult, Executor> {
+  protected readonly noResult: StatementResult = NO_RESULT;
   /** Protocol version. From 3, clients can ask whether a transaction is open. */
   readonly #version: number;
-  #transaction: TransactionHandle | null = null;
-  /**
-   * The savepoints of a transaction begun by SAVEPOINT, which commits when the first is released.
-   * Otherwise null.
-   */
-  #savepoints: string[] | null = null;
   /** The service of the latest request. A token may be renewed during a transaction. */
   #service: NodeService | null = null;
   #isClosed = false;
 
   constructor(version: number) {
+    super();
     this.#version = version;
-  }
-
-  get isAutocommit(): boolean {
-    return this.#transaction === null;
   }
 
   /** Whether a new stream with the same counters would behave the same. */
@@ -59,46 +43,18 @@ export class Stream {
     return this.#isClosed;
   }
 
-  /**
-   * Whether `sql` calls `last_insert_rowid()` or `changes()` in a way that a plain read cannot
-   * serve.
-   */
-  readsCounters(sql: string): boolean {
-    return this.state.readsCounters(sql);
-  }
-
   async execute(executor: Executor, stmt: Stmt): Promise<StatementResult> {
     this.requireOpen();
     this.#service = executor.call.api.service;
     executor.admit(stmt.sql);
     const kind = kindOf(stmt.sql);
-    const running = this.isAutocommit
-      ? this.#runAutocommit(executor, kind, bind(stmt))
-      : this.#runInTransaction(executor, kind, stmt);
-    return executor.countResult(await running, stmt.wantRows);
+    const bound = this.isAutocommit ? bind(stmt) : this.bindWithin(kind, stmt);
+    return executor.countResult(await this.run(kind, bound, executor), stmt.wantRows);
   }
 
-  /**
-   * Runs statements from `bindWithin` as one transaction. An error has the position of the failed
-   * statement.
-   */
-  async atomically(
-    executor: Executor,
-    statements: readonly Bound[],
-    slow: boolean,
-  ): Promise<StatementResult[]> {
-    this.requireOpen();
-    return this.state.run(statements, (pragmas) =>
-      executor.writeAll([...pragmas.map(plain), ...statements], slow),
-    );
-  }
-
-  /** Runs the DROP TABLE of a rebuild without its rename. It fails rather than change child rows. */
-  async dropForRebuild(executor: Executor, bound: Bound): Promise<StatementResult> {
+  override async dropForRebuild(bound: Bound, executor: Executor): Promise<StatementResult> {
     try {
-      return (
-        await this.atomically(executor, [plain('PRAGMA foreign_keys = OFF'), bound], true)
-      )[1]!;
+      return await super.dropForRebuild(bound, executor);
     } catch (error) {
       const { code, message } = error as QuorliteError;
       if (code !== 'SQL_CONSTRAINT') throw error;
@@ -115,55 +71,66 @@ export class Stream {
    * stay off: drizzle-kit migrations switch them on after the first of several table rebuilds.
    */
   bindWithin(kind: Kind, stmt: Stmt): Bound {
+    if (kind.verb === 'begin' || this.endsTransaction(kind)) return plain(stmt.sql);
     if (kind.verb !== 'foreignKeys' || !this.state.keysOff) return bind(stmt);
     return kind.on === null ? KEYS_ARE_OFF : NO_OP;
   }
 
   close(): void {
     this.#isClosed = true;
-    void this.#detachTransaction()?.rollback();
+    void this.rollback();
   }
 
   requireOpen(): void {
     if (this.#isClosed) throw hranaError('STREAM_CLOSED', 'the stream is closed');
   }
 
-  #runAutocommit(
+  protected override run(kind: Kind, bound: Bound, executor: Executor): Promise<StatementResult> {
+    this.requireOpen();
+    return super.run(kind, bound, executor);
+  }
+
+  protected sqliteError(message: string): QuorliteError {
+    return hranaError('SQLITE_ERROR', message);
+  }
+
+  protected needsKeys({ verb }: Kind): boolean {
+    return verb === 'write' || verb === 'schema';
+  }
+
+  protected read(bound: Bound, executor: Executor): Promise<StatementResult> {
+    return executor.read(bound);
+  }
+
+  protected write(bound: Bound, slow: boolean, executor: Executor): Promise<StatementResult> {
+    return executor.write(bound, slow);
+  }
+
+  protected writeAll(
+    statements: readonly Bound[],
+    slow: boolean,
     executor: Executor,
-    kind: Kind,
-    bound: Bound,
-  ): Promise<StatementResult> | StatementResult {
-    switch (kind.verb) {
-      case 'read':
-        return this.readsCounters(bound.sql)
-          ? this.#write(executor, bound, false)
-          : executor.read(bound);
-      case 'write':
-        return this.#write(executor, bound, false);
-      case 'schema':
-        return this.#changeSchema(executor, bound);
-      case 'other':
-        if (this.#setsDeferral(executor, bound.sql)) return NO_RESULT;
-        return executor.read(bound).catch((error: QuorliteError) => {
-          if (error.code !== 'SQL_READ_ONLY') throw error;
-          return executor.write(bound, false);
-        });
-      case 'foreignKeys':
-        if (kind.on === null) return executor.read(this.state.keysOff ? KEYS_ARE_OFF : bound);
-        this.state.keysOff = !kind.on;
-        return NO_RESULT;
-      case 'begin':
-        return this.#begin(executor, kind.mode);
-      case 'savepoint':
-      case 'alterColumn':
-        return this.#beginFor(executor, kind, bound);
-      case 'commit':
-      case 'rollback':
-        throw hranaError('SQLITE_ERROR', `cannot ${kind.verb} - no transaction is active`);
-      case 'release':
-      case 'rollbackTo':
-        throw hranaError('SQLITE_ERROR', `no such savepoint: ${kind.name}`);
+  ): Promise<StatementResult[]> {
+    this.requireOpen();
+    return executor.writeAll(statements, slow);
+  }
+
+  protected async runOther(kind: Kind, bound: Bound, executor: Executor): Promise<StatementResult> {
+    if (kind.verb === 'alterColumn') {
+      executor.changesSchema = true;
+      await this.beginFor('immediate', kind, bound, executor);
+      return this.run({ verb: 'commit' }, plain('COMMIT'), executor);
     }
+    if (kind.verb === 'foreignKeys') {
+      if (kind.on === null) return executor.read(this.state.keysOff ? KEYS_ARE_OFF : bound);
+      this.state.switchKeys(kind.on);
+      return NO_RESULT;
+    }
+    if (this.#setsDeferral(executor, bound.sql)) return NO_RESULT;
+    return executor.read(bound).catch((error: QuorliteError) => {
+      if (error.code !== 'SQL_READ_ONLY') throw error;
+      return executor.write(bound, false);
+    });
   }
 
   /** Applies `PRAGMA defer_foreign_keys = …` to the stream's next transaction. False for any other statement. */
@@ -176,115 +143,40 @@ export class Stream {
     return true;
   }
 
-  async #changeSchema(executor: Executor, bound: Bound): Promise<StatementResult> {
-    const change = tableChangeAt(bound.sql);
-    if (change?.verb !== 'drop' || !executor.protectsRebuilds)
-      return this.#write(executor, bound, true);
-    const read = async (sql: string) => (await executor.read(plain(sql))).rows!;
-    const keepsChildren = this.state.loosensKeys || (await isStepOfRebuild(change.table, read));
-    return keepsChildren
-      ? this.dropForRebuild(executor, bound)
-      : this.#write(executor, bound, true);
+  protected override async isRebuilding(table: string, executor: Executor): Promise<boolean> {
+    if (!executor.protectsRebuilds) return false;
+    return this.state.loosensKeys || super.isRebuilding(table, executor);
   }
 
-  #write(executor: Executor, bound: Bound, slow: boolean): Promise<StatementResult> {
-    const { state } = this;
-    const needsState = state.loosensKeys || state.readsCounters(bound.sql);
-    if (!needsState || maintenanceOf(bound.sql) !== null)
-      return state.track(bound.sql, executor.write(bound, slow));
-    return this.atomically(executor, [bound], slow).then(([result]) => result!);
-  }
-
-  async #begin(executor: Executor, mode: TransactionMode | undefined): Promise<StatementResult> {
-    const transaction = handleOver({ write: (step, done) => this.#service!.write(step, done) });
+  protected async begin(mode: TransactionMode | undefined, executor: Executor): Promise<void> {
+    const handle = handleOver({ write: (step, done) => this.#service!.write(step, done) });
     const slow = executor.changesSchema && executor.mayBeSlow;
-    await transaction.begin({ mode, slow }, executor.limits());
-    this.#transaction = transaction;
-    this.state.enterTransaction();
+    await handle.begin({ mode, slow }, executor.limits());
+    this.attach({
+      async run(bound, current) {
+        const result = (await handle.run(bound, current.limits()))[0]!;
+        holdRows(current.call, result.rows, 'not-applied');
+        return result;
+      },
+      commit: (current) => handle.commit(current.limits()),
+      rollback: () => handle.rollback(),
+      // Only Hrana 3 clients can detect the return to autocommit.
+      isRolledBack: () => this.#version >= 3 && !handle.isOpen,
+    });
     if (this.#isClosed) this.close();
     this.requireOpen();
+  }
+
+  protected override async step(
+    kind: Kind,
+    bound: Bound,
+    send: (bound: Bound) => Promise<StatementResult>,
+  ): Promise<StatementResult> {
+    if (kind.verb !== 'alterColumn') return super.step(kind, bound, send);
+    await alterColumn(
+      bound.sql,
+      async (sql, ...params) => (await send({ sql, params })).rows ?? [],
+    );
     return NO_RESULT;
   }
-
-  /** Begins a transaction for a statement that requires one. */
-  async #beginFor(executor: Executor, kind: Kind, bound: Bound): Promise<StatementResult> {
-    const staysOpen = kind.verb === 'savepoint';
-    executor.changesSchema ||= !staysOpen;
-    await this.#begin(executor, staysOpen ? 'deferred' : 'immediate');
-    try {
-      await this.#run(executor, kind, bound);
-    } catch (error) {
-      void this.#detachTransaction()?.rollback();
-      throw error;
-    }
-    if (staysOpen) this.#savepoints = [foldCase(kind.name)];
-    else await this.#commit(executor);
-    return NO_RESULT;
-  }
-
-  async #runInTransaction(executor: Executor, kind: Kind, stmt: Stmt): Promise<StatementResult> {
-    if (kind.verb === 'begin') {
-      throw hranaError('SQLITE_ERROR', 'cannot start a transaction within a transaction');
-    }
-    if (kind.verb === 'rollback') {
-      await this.#detachTransaction()!.rollback();
-      return NO_RESULT;
-    }
-    const savepoints = this.#savepoints;
-    const at = 'name' in kind ? (savepoints?.lastIndexOf(foldCase(kind.name)) ?? -1) : -1;
-    if (kind.verb === 'commit' || (kind.verb === 'release' && at === 0))
-      return this.#commit(executor);
-    const result = await this.#run(executor, kind, this.bindWithin(kind, stmt));
-    if (kind.verb === 'savepoint') savepoints?.push(foldCase(kind.name));
-    else if (at >= 0) savepoints!.length = kind.verb === 'release' ? at : at + 1;
-    return result;
-  }
-
-  async #run(executor: Executor, kind: Kind, bound: Bound): Promise<StatementResult> {
-    this.requireOpen();
-    const transaction = this.#transaction!;
-    async function run(one: Bound): Promise<StatementResult> {
-      const result = (await transaction.run(one, executor.limits()))[0]!;
-      holdRows(executor.call, result.rows, 'not-applied');
-      return result;
-    }
-    try {
-      const writes = kind.verb === 'write' || kind.verb === 'schema';
-      await this.state.prepare(bound.sql, writes, (pragma) => run(plain(pragma)));
-      if (kind.verb !== 'alterColumn') return await this.state.track(bound.sql, run(bound));
-      await alterColumn(
-        bound.sql,
-        async (sql, ...params) => (await run({ sql, params })).rows ?? [],
-      );
-      return NO_RESULT;
-    } catch (error) {
-      // `OR ROLLBACK` aborts the transaction, as in SQLite. Only Hrana 3 clients can detect the
-      // return to autocommit.
-      if (
-        this.#version >= 3 &&
-        !transaction.isOpen &&
-        (error as QuorliteError).code === 'SQL_CONSTRAINT'
-      )
-        this.#detachTransaction();
-      throw error;
-    }
-  }
-
-  async #commit(executor: Executor): Promise<StatementResult> {
-    this.requireOpen();
-    await this.#detachTransaction()!.commit(executor.limits());
-    return NO_RESULT;
-  }
-
-  #detachTransaction(): TransactionHandle | null {
-    const transaction = this.#transaction;
-    this.#transaction = null;
-    this.#savepoints = null;
-    this.state.leaveTransaction();
-    return transaction;
-  }
-}
-
-function plain(sql: string): Bound {
-  return { sql, params: [] };
 }

@@ -2,7 +2,7 @@
  * Runs the writes of an rqlite request. Many groups are sent as one transaction. If one group
  * fails, nothing was applied: the groups before it are sent again, then those after it.
  */
-import { ConnectionState } from '../../client/connection-state.ts';
+import { ConnectionState } from '../../client/connection/state.ts';
 import { mayRead } from '../../sql/may-read.ts';
 import { effectOf } from '../../state-machine/database/effect.ts';
 import { refuseLongStatement } from '../../state-machine/database/sql-text.ts';
@@ -74,9 +74,7 @@ export class Writes {
     const sqlBytes = this.#call.api.service.settings()['sqlBytes']!;
     for (let i = 0; i < statements.length; i++)
       refuseLongStatement(statements[i]!.sql, 0, sqlBytes, i);
-    return this.#state.run(statements, (pragmas) =>
-      this.#write([...pragmas.map((sql) => ({ sql, params: [] })), ...statements]),
-    );
+    return this.#state.run(statements, (all) => this.#write(all));
   }
 
   async #write(statements: readonly Omit<Part, 'item'>[]): Promise<StatementResult[]> {

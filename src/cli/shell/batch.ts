@@ -54,7 +54,10 @@ async function runBatch(
     format: 'arrays',
   } as const;
   let index = 0;
-  async function send(pragmas: readonly string[]): Promise<ExecuteResult<SqlValue[]>[]> {
+  async function send(
+    _: unknown,
+    pragmas: readonly string[],
+  ): Promise<ExecuteResult<SqlValue[]>[]> {
     const prefix = pragmas.map((pragma) => `${pragma};`).join('');
     const response = await sendBatch(client, prefix + text, options).catch((error: unknown) => {
       if (!(error instanceof QuorliteError) || error.offset === undefined) throw error;

@@ -1,6 +1,6 @@
 /** The interactive SQL shell: prompts, multi-line statements, and Ctrl-C and Ctrl-D handling. */
 import { createInterface, type Interface } from 'node:readline';
-import { isStepOfRebuild } from '../../api/rebuild-detection.ts';
+import { isStepOfRebuild } from '../../client/connection/rebuild-detection.ts';
 import { tableChangeAt } from '../../sql/rebuilds.ts';
 import { controlOf } from '../../state-machine/interactive/control.ts';
 import { Fifo } from '../../util/fifo.ts';

@@ -1,7 +1,7 @@
 /** Runs one statement in the shell, as a read or a write, and prints its result. */
 
-import type { Read } from '../../api/rebuild-detection.ts';
-import type { ConnectionState } from '../../client/connection-state.ts';
+import type { Read } from '../../client/connection/rebuild-detection.ts';
+import type { ConnectionState } from '../../client/connection/state.ts';
 import type { Client, ExecuteResult } from '../../client/contract.ts';
 import type { Consistency } from '../../node/contract.ts';
 import { mayRead } from '../../sql/may-read.ts';
@@ -105,12 +105,7 @@ async function write(
     slow: settings.slow,
   } as const;
   if (!state.readsCounters(sql)) return state.track(sql, client.execute(sql, [], options));
-  const [result] = await state.run([{ sql }], (pragmas) =>
-    client.txn(
-      [...pragmas, sql].map((one) => ({ sql: one })),
-      options,
-    ),
-  );
+  const [result] = await state.run([{ sql }], (all) => client.txn(all, options));
   return result!;
 }
 

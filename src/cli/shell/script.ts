@@ -1,6 +1,6 @@
 /** Runs a script from a file, a pipe or `-c`, and stops at the first error. */
 import { resolve } from 'node:path';
-import { childrenOf } from '../../api/rebuild-detection.ts';
+import { childrenOf } from '../../client/connection/rebuild-detection.ts';
 import { TempTracker } from '../../sql/temp-statements.ts';
 import { ExitCode } from '../command.ts';
 import { exitCodeOf } from '../errors.ts';

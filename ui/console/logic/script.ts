@@ -1,5 +1,5 @@
 /** Divides a script of the SQL view into the calls that run it. */
-import { callsCounter } from '../../../src/client/connection-state.ts';
+import { callsCounter } from '../../../src/client/connection/state.ts';
 import { mayRead } from '../../../src/sql/may-read.ts';
 import { RebuildFinder, tableChangeAt } from '../../../src/sql/rebuilds.ts';
 import { firstTokens } from '../../../src/sql/tokenizer.ts';

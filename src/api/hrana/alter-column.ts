@@ -4,12 +4,12 @@
  * AUTOINCREMENT counter.
  */
 
-import { foldCase, quotedName } from '../../../sql/names.ts';
-import { type Token, tokensOf, unquoted } from '../../../sql/tokenizer.ts';
-import { refuseMore } from '../../../state-machine/database/pragmas.ts';
-import type { SqlValue } from '../../../wire/value.ts';
-import { MAIN } from '../../database-name.ts';
-import { hranaError } from '../errors.ts';
+import { foldCase, quotedName } from '../../sql/names.ts';
+import { type Token, tokensOf, unquoted } from '../../sql/tokenizer.ts';
+import { refuseMore } from '../../state-machine/database/pragmas.ts';
+import type { SqlValue } from '../../wire/value.ts';
+import { MAIN } from '../database-name.ts';
+import { hranaError } from './errors.ts';
 
 /** Runs a statement in the open transaction. */
 export type Run = (sql: string, ...params: SqlValue[]) => Promise<readonly (readonly SqlValue[])[]>;

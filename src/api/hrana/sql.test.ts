@@ -1,13 +1,13 @@
 /** Compares Hrana's analysis of statements with SQLite's. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { all, CommandHost, limits } from '../../../../test/conformance/engine-support.ts';
-import { engineUnderTest } from '../../../../test/kit/engine.ts';
-import { createMemoryPageStore } from '../../../../wasm/page-store/memory.ts';
-import { bindValues, shapeOf } from '../../../state-machine/database/params.ts';
-import { plainStmt } from '../requests.ts';
-import { bind, parametersOf } from './arguments.ts';
-import { kindOf } from './kind.ts';
+import { all, CommandHost, limits } from '../../../test/conformance/engine-support.ts';
+import { engineUnderTest } from '../../../test/kit/engine.ts';
+import { createMemoryPageStore } from '../../../wasm/page-store/memory.ts';
+import { bind, parametersOf } from '../../client/connection/parameters.ts';
+import { kindOf } from '../../client/connection/statement-kind.ts';
+import { bindValues, shapeOf } from '../../state-machine/database/params.ts';
+import { plainStmt } from './requests.ts';
 
 const writer = engineUnderTest().openWriter(
   createMemoryPageStore({ maxBytes: 1024 * 1024 }),

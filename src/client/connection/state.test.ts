@@ -1,21 +1,17 @@
 /** Counters restored by `ConnectionState`, at each feature level. */
 import { expect, onTestFinished, test } from 'vitest';
-import { applyNext, openTestMachine, raiseLevel } from '../../test/kit/entries.ts';
-import type { StatementResult } from '../wire/result.ts';
-import { ConnectionState } from './connection-state.ts';
+import { applyNext, openTestMachine, raiseLevel } from '../../../test/kit/entries.ts';
+import type { StatementResult } from '../../wire/result.ts';
+import { ConnectionState, plain } from './state.ts';
 
 function connectionAt(level: number): (...texts: string[]) => Promise<StatementResult[]> {
   const machine = openTestMachine();
   onTestFinished(() => machine.close());
   if (level > 1) raiseLevel(machine, level);
   const state = new ConnectionState();
-  const statementsOf = (texts: readonly string[]) => texts.map((sql) => ({ sql }));
   return (...texts) =>
-    state.run(statementsOf(texts), async (pragmas) => {
-      const [outcome] = applyNext(machine, {
-        op: 'txn',
-        statements: statementsOf([...pragmas, ...texts]),
-      });
+    state.run(texts.map(plain), async (statements) => {
+      const [outcome] = applyNext(machine, { op: 'txn', statements });
       if (!outcome!.ok) throw outcome!.error;
       return (outcome!.result as { results: unknown }).results as StatementResult[];
     });

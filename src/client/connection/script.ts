@@ -1,11 +1,12 @@
-/** Splits the script of `exec`, and finds the statements in it that only work as one transaction. */
-import { isControl, kindOf } from '../../api/hrana/sql/kind.ts';
+/** Splits a script, and finds the statements in it that only work as one transaction. */
+
 import { RebuildFinder, tableChangeAt } from '../../sql/rebuilds.ts';
 import { splitStatements } from '../../sql/statements.ts';
 import { TempTracker } from '../../sql/temp-statements.ts';
 import { skipBlank } from '../../sql/tokenizer.ts';
 import { pragmaAt } from '../../state-machine/database/pragmas.ts';
 import { maintenanceOf } from '../../state-machine/database/sql-text.ts';
+import { isControl, kindOf } from './statement-kind.ts';
 
 export class Script {
   readonly statements: readonly string[];
@@ -29,7 +30,7 @@ export class Script {
       const sql = statements[at]!;
       const kind = kindOf(sql);
       if (isControl(kind) || maintenanceOf(sql) === 'vacuum') break;
-      // The session handles a PRAGMA at either end of a group.
+      // The connection handles a PRAGMA at either end of a group.
       if (pragmaAt(sql) === null) last = at;
       else if (at === from) break;
       if (kind.verb === 'foreignKeys' && kind.on !== null) isOff = !kind.on;

@@ -1,9 +1,9 @@
 /** Classifies a statement as a read, a write, or a change of connection state. */
 
-import { endOfStatement } from '../../../sql/statements.ts';
-import { firstTokens, skipBlank, tokensOf } from '../../../sql/tokenizer.ts';
-import { pragmaAt, switchOf } from '../../../state-machine/database/pragmas.ts';
-import { type Control, controlOf } from '../../../state-machine/interactive/control.ts';
+import { endOfStatement } from '../../sql/statements.ts';
+import { firstTokens, skipBlank, tokensOf } from '../../sql/tokenizer.ts';
+import { pragmaAt, switchOf } from '../../state-machine/database/pragmas.ts';
+import { type Control, controlOf } from '../../state-machine/interactive/control.ts';
 
 /**
  * `schema` is a write that may be slow. `other` is a PRAGMA or invalid SQL; SQLite decides whether

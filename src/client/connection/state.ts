@@ -3,8 +3,8 @@
  * nothing between commands, so each command that needs this state starts with PRAGMAs that restore it.
  */
 
-import { firstTokens } from '../sql/tokenizer.ts';
-import { amendError, QuorliteError } from '../util/error.ts';
+import { firstTokens } from '../../sql/tokenizer.ts';
+import { amendError, QuorliteError } from '../../util/error.ts';
 
 /** Matches every call of the two functions. A false match only costs a PRAGMA. */
 const CALLS_COUNTER = /\b(?:last_insert_rowid|changes)["'`\]]?\s*(?:\(\s*(?:\)|\/\*|--)|\/\*|--)/i;
@@ -20,6 +20,15 @@ interface Counted {
 
 interface Statement {
   readonly sql: string;
+}
+
+/** A statement without parameters. */
+export interface Plain extends Statement {
+  readonly params: readonly never[];
+}
+
+export function plain(sql: string): Plain {
+  return { sql, params: [] };
 }
 
 /** Whether `sql` may call `last_insert_rowid()` or `changes()`. */
@@ -67,17 +76,27 @@ export class ConnectionState {
   }
 
   /**
-   * Runs statements as one atomic command. `send` must put the given PRAGMAs before them and return all results. The results
+   * Applies `PRAGMA foreign_keys`, which only reads the setting if `on` is null. Returns false if the open transaction must
+   * run it instead. As in SQLite, keys that were off at BEGIN stay off.
+   */
+  switchKeys(on: boolean | null): boolean {
+    if (this.#pending !== null) return this.keysOff;
+    if (on !== null) this.keysOff = !on;
+    return true;
+  }
+
+  /**
+   * Runs statements as one atomic command. `send` gets them with `pragmas` in front, and returns all results. The results
    * and error positions that the caller gets do not count the PRAGMAs.
    */
-  async run<R extends Counted>(
-    statements: readonly Statement[],
-    send: (pragmas: readonly string[]) => Promise<readonly R[]>,
+  async run<S extends Statement, R extends Counted>(
+    statements: readonly S[],
+    send: (all: readonly (S | Plain)[], pragmas: readonly string[]) => Promise<readonly R[]>,
   ): Promise<R[]> {
     const keys = this.#keyPragmas;
     this.defersKeys = false;
     const attempt = (pragmas: readonly string[]): Promise<R[]> =>
-      send(pragmas).then(
+      send([...pragmas.map(plain), ...statements], pragmas).then(
         (results) => results.slice(pragmas.length),
         (error) => Promise.reject(withoutPragmas(error, pragmas.length)),
       );

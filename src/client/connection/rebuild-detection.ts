@@ -3,10 +3,10 @@
  * known when the DROP TABLE arrives, but the schema shows whether a copy of the table is waiting for it.
  */
 
-import { foldCase, quotedName, quotedText } from '../sql/names.ts';
-import { referencesQuery, replacementNames } from '../sql/rebuilds.ts';
-import { QuorliteError } from '../util/error.ts';
-import type { SqlValue } from '../wire/value.ts';
+import { foldCase, quotedName, quotedText } from '../../sql/names.ts';
+import { referencesQuery, replacementNames } from '../../sql/rebuilds.ts';
+import { QuorliteError } from '../../util/error.ts';
+import type { SqlValue } from '../../wire/value.ts';
 
 /** How many of the newest tables, and how many rows of each, are compared with the dropped table. */
 const CANDIDATES_MAX = 8;

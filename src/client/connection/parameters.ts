@@ -1,13 +1,18 @@
 /**
- * Binds Hrana arguments. Hrana uses SQLite's parameter numbers and allows any mix of styles. A node
- * accepts either an array for `?` or an object for names, so the arguments are converted to one of
- * those.
+ * Binds arguments as SQLite does, by parameter number or name and in any mix of styles. A node accepts either an array
+ * for `?` or an object for names, so the arguments are converted to one of those.
  */
-import { Tokens } from '../../../sql/tokenizer.ts';
-import { MAX_PARAMS } from '../../../wire/json/values.ts';
-import type { BoundValue, Params } from '../../../wire/value.ts';
-import { hranaError } from '../errors.ts';
-import type { Stmt } from '../requests.ts';
+import { Tokens } from '../../sql/tokenizer.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { MAX_PARAMS } from '../../wire/json/values.ts';
+import type { BoundValue, Params } from '../../wire/value.ts';
+
+/** A statement with its arguments by position and by name. */
+interface Unbound {
+  readonly sql: string;
+  readonly args: readonly BoundValue[];
+  readonly named: readonly (readonly [name: string, value: BoundValue])[];
+}
 
 /** A statement in the form that a node accepts. */
 export interface Bound {
@@ -45,7 +50,7 @@ export function parametersOf(sql: string): Parameters {
 }
 
 /** Throws `ARGS_INVALID` if arguments and parameters do not match. */
-export function bind({ sql, args, named }: Stmt): Bound {
+export function bind({ sql, args, named }: Unbound): Bound {
   if (named.length === 0 && (args.length === 0 || !MAY_HAVE_NAMES.test(sql))) {
     return { sql, params: args };
   }
@@ -75,8 +80,8 @@ export function bind({ sql, args, named }: Stmt): Bound {
  */
 function valuesFor(
   names: Parameters['names'],
-  args: Stmt['args'],
-  named: Stmt['named'],
+  args: Unbound['args'],
+  named: Unbound['named'],
 ): BoundValue[] {
   if (args.length > names.length) {
     throw invalid(`the statement has ${names.length} parameters, ${args.length} given`);
@@ -92,5 +97,5 @@ function valuesFor(
 }
 
 function invalid(message: string): Error {
-  return hranaError('ARGS_INVALID', message.slice(0, 200));
+  return new QuorliteError('BAD_REQUEST', message.slice(0, 200), { sqliteCode: 'ARGS_INVALID' });
 }
