@@ -28,13 +28,6 @@ export const HOST_FUEL = {
 export const CHARGE_BYTES = 4096;
 
 /**
- * Bytes of large values (64 KiB and more) that SQLite may create or read per step, as charged in
- * the trampolines. Instruction counts alone do not bound time: `randomblob(2000000)` is one
- * instruction.
- */
-export const CHARGE_LARGE_BYTES = 16_384;
-
-/**
  * Steps by which two runs of one command on equal data may differ. Page caches make no difference,
  * but recompiled statements and those that FTS5 and R-Tree cache carry up to one step each.
  * Measured: 1 (margin.test.ts, docs/decisions/0002-two-limit-rule.md).

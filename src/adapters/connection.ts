@@ -167,10 +167,7 @@ export class Connection implements Runner {
   }
 
   /** Sends statements unchanged, as one atomic write. */
-  writeAll(
-    statements: readonly Statement[],
-    signal?: AbortSignal,
-  ): Promise<ArrayResult[]> {
+  writeAll(statements: readonly Statement[], signal?: AbortSignal): Promise<ArrayResult[]> {
     return this.client.txn(statements, { ...this.#asArrays, signal });
   }
 

@@ -138,3 +138,8 @@ function titleOf(code: ErrorCode): string {
   const words = code.toLowerCase().replaceAll('_', ' ').replace('sql', 'SQL');
   return words.charAt(0).toUpperCase() + words.slice(1);
 }
+
+/** Appends the hint to the message, for protocols that have no field for it. */
+export function withHint({ message, hint }: QuorliteError): string {
+  return hint === undefined ? message : `${message}; ${hint}`;
+}

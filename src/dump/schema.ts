@@ -2,7 +2,7 @@
 
 import { COLUMNS_MAX } from '../../wasm/limits.ts';
 import { hasImplicitRowid, usesRowidsOf } from '../sql/implicit-rowids.ts';
-import { foldCase, quotedName } from '../sql/names.ts';
+import { foldCase, quotedName, quotedText } from '../sql/names.ts';
 import { definitionIn, isVectorIndex, placeholderOf } from '../sql/vector-index.ts';
 import { withoutColumnOption } from '../sql/vector-index-syntax.ts';
 import { rowidName } from '../state-machine/staging/rowid-name.ts';
@@ -10,7 +10,6 @@ import { didYouMean } from '../util/did-you-mean.ts';
 import { QuorliteError } from '../util/error.ts';
 import { UPLOADS_TABLE } from '../wire/upload.ts';
 import type { Snapshot } from './snapshot.ts';
-import { quotedText } from './text/literals.ts';
 
 /** A row of `sqlite_schema`. A virtual table stores its data in shadow tables. */
 export interface SchemaObject {

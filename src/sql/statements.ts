@@ -130,6 +130,17 @@ export function endOfStatement(
   return scan.toEnd(sql, until) ? scan.at : until;
 }
 
+/** The statements of a script, each from its first token. The last needs no semicolon. */
+export function statementsOf(text: string): { readonly sql: string }[] {
+  const statements = [];
+  for (let from = skipBlank(text, 0, true); from < text.length; ) {
+    const end = endOfStatement(text, from);
+    statements.push({ sql: text.slice(from, end) });
+    from = skipBlank(text, end, true);
+  }
+  return statements;
+}
+
 /** Like `endOfStatement`, but yields after about every `slice` characters. */
 export function* findEndOfStatement(
   sql: string,

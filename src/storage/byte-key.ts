@@ -13,9 +13,3 @@ export function keyOfBytes(bytes: Uint8Array): string {
   }
   return key;
 }
-
-export function bytesOfKey(key: string): Uint8Array {
-  const bytes = new Uint8Array(key.length);
-  for (let i = 0; i < key.length; i++) bytes[i] = key.charCodeAt(i);
-  return bytes;
-}

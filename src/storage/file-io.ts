@@ -74,6 +74,16 @@ function remedyFor({ kind, message }: FileError): string {
   return `${remedy}, then start the node again`;
 }
 
+/** Runs `work`, and converts its `FileError` to `STORAGE_FAILED`. */
+export function guardFiles<T>(label: string, work: () => T): T {
+  try {
+    return work();
+  } catch (error) {
+    if (error instanceof FileError) throw storageFailed(label, error, 'unknown');
+    throw error;
+  }
+}
+
 /** Runs `commit` unless `error` is set. Converts an error from either into the one to report. */
 export function settle(label: string, error: unknown, commit: () => void): QuorliteError | null {
   try {

@@ -5,13 +5,13 @@
  * Format, little-endian: u32 magic `QLID`, u32 format version, u32 payload length, u32 CRC-32C of
  * the payload, payload.
  */
-import { FileError, type FileFolder } from '../platform/files.ts';
+import type { FileFolder } from '../platform/files.ts';
 import { assert } from '../util/assert.ts';
 import { crc32c } from '../util/crc32c.ts';
 import { QuorliteError } from '../util/error.ts';
 import { ByteReader, ByteWriter, readCounted } from '../wire/bytes.ts';
 import type { Identity, IdentityStore } from './contract.ts';
-import { corruptFile, readWhole, replaceFile, storageFailed } from './file-io.ts';
+import { corruptFile, guardFiles, readWhole, replaceFile } from './file-io.ts';
 import { IDENTITY_BYTES_MAX } from './limits.ts';
 
 const MAGIC = 0x44494c51;
@@ -24,9 +24,9 @@ const HEADER_BYTES = 16;
  */
 export function createIdentityStore(folder: FileFolder, name: string = 'identity'): IdentityStore {
   return {
-    load: () => guard(folder, () => loadIdentity(folder, name)),
+    load: () => guardFiles(folder.label, () => loadIdentity(folder, name)),
     save: (identity) =>
-      guard(folder, () => {
+      guardFiles(folder.label, () => {
         const bytes = encodeIdentity(identity);
         assert(bytes.length <= IDENTITY_BYTES_MAX, 'an identity is small');
         replaceFile(folder, name, bytes);
@@ -42,15 +42,6 @@ export function createMemoryIdentityStore(): IdentityStore {
       saved = encodeIdentity(identity);
     },
   };
-}
-
-function guard<T>(folder: FileFolder, work: () => T): T {
-  try {
-    return work();
-  } catch (error) {
-    if (error instanceof FileError) throw storageFailed(folder.label, error, 'unknown');
-    throw error;
-  }
 }
 
 function loadIdentity(folder: FileFolder, name: string): Identity | null {

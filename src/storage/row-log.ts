@@ -10,6 +10,7 @@ import type { StorageWrite } from '../raft/contract.ts';
 import { assert } from '../util/assert.ts';
 import { type Outcome, QuorliteError } from '../util/error.ts';
 import { type Entry, type LogIndex, readEntry, type Term } from '../wire/entry.ts';
+import { concatBytes } from '../wire/stream/frame-splitter.ts';
 import type { LogStore, RecoveredLog } from './contract.ts';
 import { ROW_PART_BYTES, ROW_PARTS_MAX } from './limits.ts';
 import type { RowStorage } from './page-backing/rows.ts';
@@ -287,14 +288,8 @@ function partId(index: LogIndex, part: number): number {
 }
 
 function joined(parts: readonly Uint8Array[]): Uint8Array {
-  if (parts.length === 1) return parts[0]!;
-  const whole = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
-  let at = 0;
-  for (const part of parts) {
-    whole.set(part, at);
-    at += part.length;
-  }
-  return whole;
+  const length = parts.reduce((sum, part) => sum + part.length, 0);
+  return concatBytes(parts, length);
 }
 
 function corrupt(what: string): QuorliteError {

@@ -4,18 +4,14 @@
  *
  * A statement may have 100 variables and a value 2 MB. Numbers are doubles.
  */
-import type { RowParam, RowStorage } from './page-backing/rows.ts';
+import type { RowStorage } from './page-backing/rows.ts';
 
 export interface FoundRow {
   readonly [column: string]: unknown;
 }
 
-export function firstRow(
-  storage: RowStorage,
-  sql: string,
-  ...params: RowParam[]
-): FoundRow | undefined {
-  return [...storage.exec(sql, ...params)][0];
+export function firstRow(storage: RowStorage, sql: string): FoundRow | undefined {
+  return [...storage.exec(sql)][0];
 }
 
 /** Returns null if the value is not a BLOB. */

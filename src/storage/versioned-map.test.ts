@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { bytesOfKey, keyOfBytes } from './byte-key.ts';
+import { keyOfBytes } from './byte-key.ts';
 import { type Fork, VersionedMap } from './versioned-map.ts';
 
 /** A naive model: every fork is a copy, and every change is in a list. */
@@ -155,6 +155,7 @@ describe('VersionedMap', () => {
   });
 
   it('byte keys round-trip', () => {
+    const bytesOfKey = (key: string) => Uint8Array.from(key, (char) => char.charCodeAt(0));
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 20 }), (bytes) => {
         expect(bytesOfKey(keyOfBytes(bytes))).toEqual(bytes);

@@ -123,10 +123,6 @@ export class VersionedMap<K extends string | number, V> {
     for (const [key] of this.entries()) yield key;
   }
 
-  *values(): IterableIterator<V> {
-    for (const [, value] of this.entries()) yield value;
-  }
-
   /** Closes an epoch without a fork, so that changes can be counted from here. */
   mark(): Mark {
     const mark = this.#epoch++;

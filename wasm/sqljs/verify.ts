@@ -221,9 +221,7 @@ class Verifier {
   /** The first column, an integer. */
   #column(statement: Pointer): bigint {
     const { x } = this.#instance;
-    return (
-      x as unknown as { sqlite3_column_int64(s: Pointer, i: number): bigint }
-    ).sqlite3_column_int64(statement, 0);
+    return x.sqlite3_column_int64(statement, 0);
   }
 
   #execCode(sql: string): number {

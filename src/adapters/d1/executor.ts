@@ -2,7 +2,8 @@
  * Executes D1 statements: splits multi-statement SQL, rewrites double-quoted strings, tracks the
  * session's log index and builds `meta`.
  */
-import { quotedText } from '../../dump/text/literals.ts';
+
+import { quotedText } from '../../sql/names.ts';
 import { endOfStatement } from '../../sql/statements.ts';
 import { endOfToken, firstTokens, skipBlank } from '../../sql/tokenizer.ts';
 import {

@@ -2,8 +2,8 @@
  * Applies Wrangler migrations, and maintains `d1_migrations` as `wrangler d1 migrations apply`
  * does.
  */
-import { quotedText } from '../../dump/text/literals.ts';
 import { listFolder, readText } from '../../runtime/local-files.ts';
+import { quotedText } from '../../sql/names.ts';
 import { badRequest } from '../../util/error.ts';
 import type { AnyClient } from '../connection.ts';
 import {

@@ -2,8 +2,7 @@
  * The migrations of drizzle-kit 1.0. They have no journal: a name begins with the creation time, and a migration is
  * pending until a row has its name. Rows that were written before 1.0 have only a time and a hash.
  */
-import { quotedText } from '../../dump/text/literals.ts';
-import { quotedName } from '../../sql/names.ts';
+import { quotedName, quotedText } from '../../sql/names.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { Ledger, MigrationFile } from '../migrations.ts';

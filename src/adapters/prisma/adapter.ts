@@ -7,6 +7,7 @@ import {
   type ClientSource,
   type Connection,
   checkAdapterOptions,
+  NO_RESULT,
   type OpenTransaction,
   openSource,
   type Runner,
@@ -24,13 +25,6 @@ import { adapterError, throwAsPrisma, throwWithCode } from './errors.ts';
 import { type TimestampFormat, toParameter, toPrismaRows } from './values.ts';
 
 const NAME = 'quorlite/prisma';
-const NO_RESULT: ArrayResult = {
-  rowsAffected: 0,
-  lastInsertRowid: 0,
-  index: 0,
-  columns: [],
-  rows: [],
-};
 
 /** Options of `PrismaQuorlite`. */
 export interface PrismaOptions extends AdapterOptions {

@@ -1,6 +1,6 @@
 /** Replaces `prisma migrate deploy`, which can open SQLite only as a file. */
-import { quotedText } from '../../dump/text/literals.ts';
 import { listFolder, readText } from '../../runtime/local-files.ts';
+import { quotedText } from '../../sql/names.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import type { AnyClient } from '../connection.ts';
 import {

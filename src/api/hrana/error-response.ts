@@ -3,12 +3,7 @@
  * body.
  */
 import type { QuorliteError } from '../../util/error.ts';
-import { problemHeaders } from '../problem.ts';
-
-/** Appends the hint to the message, because Hrana has no field for it. */
-export function withHint({ message, hint }: QuorliteError): string {
-  return hint === undefined ? message : `${message}; ${hint}`;
-}
+import { problemHeaders, withHint } from '../problem.ts';
 
 export function hranaRefusal(error: QuorliteError): Response {
   const message = withHint(error);

@@ -1,6 +1,6 @@
 /** Maps errors to the codes and messages of libSQL's server, where an equivalent exists. */
 import { type ErrorCode, QuorliteError } from '../../util/error.ts';
-import { withHint } from './error-response.ts';
+import { withHint } from '../problem.ts';
 
 const CODES: { readonly [code in ErrorCode]?: string } = {
   CONFLICT: 'SQLITE_BUSY',

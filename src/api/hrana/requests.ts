@@ -54,8 +54,8 @@ const ID = integer('', -(2 ** 31), 2 ** 32 - 1);
 const TEXT = text('');
 const FLAG = flag('');
 
-export function plainStmt(sql: string, wantRows: boolean = false): Stmt {
-  return { sql, args: NONE, named: NONE, wantRows };
+export function plainStmt(sql: string): Stmt {
+  return { sql, args: NONE, named: NONE, wantRows: false };
 }
 
 /** This and the following readers throw `BAD_REQUEST`. */

@@ -2,9 +2,10 @@
 import { QuorliteError } from '../../util/error.ts';
 import type { Call } from '../context.ts';
 import { MAIN, requireMain } from '../database-name.ts';
+import { withHint } from '../problem.ts';
 import { type AnyRoute, type Route, route } from '../route.ts';
 import type { Method } from '../route-description.ts';
-import { hranaRefusal, withHint } from './error-response.ts';
+import { hranaRefusal } from './error-response.ts';
 import { cursor } from './http/cursor.ts';
 import { pipeline } from './http/pipeline.ts';
 

@@ -4,6 +4,7 @@
  * reported that no such column exists.
  */
 
+import { quotedText } from '../../sql/names.ts';
 import { endOfToken, skipBlank, unquoted } from '../../sql/tokenizer.ts';
 import type { QuorliteError } from '../../util/error.ts';
 import type { Steps } from '../../wire/long-result.ts';
@@ -33,7 +34,7 @@ export function* requoteValues(sql: string): Steps<string> {
     else if (depth === 0 && token !== ',') isInRows = token.toUpperCase() === 'VALUES';
     const isAlone = (before === '(' || before === ',') && (sql[next] === ',' || sql[next] === ')');
     if (isInRows && depth === 1 && isAlone && token[0] === '"' && token.length <= MAX_TEXT) {
-      result += sql.slice(copied, at) + literal(unquoted(token));
+      result += sql.slice(copied, at) + quotedText(unquoted(token));
       copied = end;
     }
     before = token;
@@ -53,9 +54,5 @@ export function requoteRefused(sql: string, { message, offset }: QuorliteError):
   const expected = `${NO_COLUMN}${content}" - `;
   if (!message.startsWith(expected) && !expected.startsWith(message.slice(0, -1))) return null;
   // The spaces stop the literal from merging with a preceding x or a following string.
-  return `${sql.slice(0, offset)} ${literal(content)} ${sql.slice(end)}`;
-}
-
-function literal(text: string): string {
-  return `'${text.replaceAll("'", "''")}'`;
+  return `${sql.slice(0, offset)} ${quotedText(content)} ${sql.slice(end)}`;
 }

@@ -4,7 +4,7 @@
  */
 import type { ErrorCode, QuorliteError } from '../../util/error.ts';
 import { codeNumber } from '../../util/sqlite-codes.ts';
-import { problemHeaders } from '../problem.ts';
+import { problemHeaders, withHint } from '../problem.ts';
 import type { Result } from './results.ts';
 
 /** rqlite's message for a write sent as a query. */
@@ -42,11 +42,7 @@ function statementText(error: QuorliteError, operation: 'execute' | 'query'): st
   const control = /^(BEGIN|COMMIT|END|ROLLBACK|SAVEPOINT|RELEASE) is not allowed/.exec(message);
   if (control)
     return `${control[0]} here: send a whole transaction in one request, with ?transaction`;
-  return code === 'SQL_ERROR' || code === 'SQL_CONSTRAINT' ? message : failureText(error);
-}
-
-export function failureText({ message, hint }: QuorliteError): string {
-  return hint === undefined ? message : `${message}; ${hint}`;
+  return code === 'SQL_ERROR' || code === 'SQL_CONSTRAINT' ? message : withHint(error);
 }
 
 /** The response to a request that failed as a whole. rqlite also uses 401 for missing rights. */
@@ -61,6 +57,6 @@ export function refusal(error: QuorliteError): Response {
 function refusalText(error: QuorliteError): string {
   if (error.code === 'UNAUTHENTICATED')
     return `${error.message}; with Basic auth the token is the password`;
-  if (error.outcome !== 'not-applied') return `${failureText(error)} (outcome: ${error.outcome})`;
-  return error.code === 'NO_QUORUM' ? 'leader not found' : failureText(error);
+  if (error.outcome !== 'not-applied') return `${withHint(error)} (outcome: ${error.outcome})`;
+  return error.code === 'NO_QUORUM' ? 'leader not found' : withHint(error);
 }

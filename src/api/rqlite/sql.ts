@@ -6,9 +6,10 @@ import type { Steps } from '../../wire/long-result.ts';
 import type { Call } from '../context.ts';
 import type { ApiResponse } from '../http-types.ts';
 import { hasColumns, ResponseBudget } from '../json/response-budget.ts';
+import { withHint } from '../problem.ts';
 import { type Clock, runInSlices, TimeSlice } from '../time-slice.ts';
 import { listNow, readList } from './body.ts';
-import { failureText, NOT_A_QUERY } from './errors.ts';
+import { NOT_A_QUERY } from './errors.ts';
 import { type Group, groupsOf } from './groups.ts';
 import type { Options } from './options.ts';
 import { consistencyOf, runReads } from './reads.ts';
@@ -123,7 +124,7 @@ function respond(
   return budget.measure(report.results, encoding, outcome).then((excess) => {
     if (excess === null) return send(report);
     // Not an error status, after which clients would repeat the writes.
-    const error = failureText(excess.error) + (report.index ? ' (outcome: applied)' : '');
+    const error = withHint(excess.error) + (report.index ? ' (outcome: applied)' : '');
     const results = report.results.map((one, at) =>
       at >= excess.at && hasColumns(one) ? { error } : one,
     );

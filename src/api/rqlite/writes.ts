@@ -10,10 +10,11 @@ import { tableBytes } from '../../state-machine/sessions/result-sizes.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import type { Call } from '../context.ts';
+import { withHint } from '../problem.ts';
 import { TimeSlice } from '../time-slice.ts';
 import { write } from '../write.ts';
 import { requoteRefused } from './double-quotes.ts';
-import { failedResult, failureText, isStatementError } from './errors.ts';
+import { failedResult, isStatementError } from './errors.ts';
 import type { Group } from './groups.ts';
 import { type Options, waitOf } from './options.ts';
 import { requoteByCompiling, resultsTooLarge } from './reads.ts';
@@ -163,7 +164,7 @@ export class Writes {
   /** Reports an interruption in the results too, because some clients read nothing else. */
   #interrupted(sent: readonly Group[], failure: QuorliteError): Report {
     if (this.#index === 0 && failure.outcome === 'not-applied') throw failure;
-    const error = `${failureText(failure)} (outcome: ${failure.outcome})`;
+    const error = `${withHint(failure)} (outcome: ${failure.outcome})`;
     this.#fill(sent.at(-1)!.lastItem, { error });
     this.#fill(this.#groups.at(-1)!.lastItem, {
       error: 'not applied: the request was interrupted',

@@ -1,5 +1,6 @@
 /** Maps import options to command-line flags, including option names in messages. */
 import type { ImportOptions } from '../../client/import-contract.ts';
+import { flagName } from '../../config/key-syntax.ts';
 import { OPTION_SPECS, type OptionSpec, parseOptions } from '../../import/option-specs.ts';
 import type { FlagSpec, FlagSpecs, Flags } from '../command.ts';
 import { UsageError } from '../usage.ts';
@@ -8,7 +9,7 @@ const SHAPES = { text: 'TEXT', names: 'NAME,…', count: 'N' } as const;
 
 export const IMPORT_FLAGS: FlagSpecs = {
   ...Object.fromEntries(
-    Object.entries(OPTION_SPECS).map(([name, option]) => [flagOf(name), specOf(option)]),
+    Object.entries(OPTION_SPECS).map(([name, option]) => [flagName(name), specOf(option)]),
   ),
   'no-header': { type: 'boolean', help: 'CSV: treat the first row as data' },
   'no-quotes': { type: 'boolean', help: 'CSV: treat quotes as ordinary characters' },
@@ -17,7 +18,7 @@ export const IMPORT_FLAGS: FlagSpecs = {
 
 export function optionsOfFlags(flags: Flags): ImportOptions {
   return parseOptions((name) => {
-    const flag = flagOf(name);
+    const flag = flagName(name);
     if (OPTION_SPECS[name]!.kind !== 'switch') return flags.text(flag);
     const isOff = `no-${flag}` in IMPORT_FLAGS && flags.on(`no-${flag}`);
     if (isOff && flags.on(flag))
@@ -30,13 +31,9 @@ export function optionsOfFlags(flags: Flags): ImportOptions {
 export function withFlags(message: string): string {
   return message.replace(/`(\w+)(?:: '?([\w.,]+)'?)?`/g, (whole, name: string, value = 'true') => {
     if (!Object.hasOwn(OPTION_SPECS, name)) return whole;
-    if (value === 'false') return `--no-${flagOf(name)}`;
-    return value === 'true' ? `--${flagOf(name)}` : `--${flagOf(name)} ${value}`;
+    if (value === 'false') return `--no-${flagName(name)}`;
+    return value === 'true' ? `--${flagName(name)}` : `--${flagName(name)} ${value}`;
   });
-}
-
-function flagOf(option: string): string {
-  return option.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
 }
 
 function specOf({ kind, help }: OptionSpec): FlagSpec {

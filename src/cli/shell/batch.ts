@@ -6,8 +6,7 @@ import type {
   ExecuteResult,
   WriteOptions,
 } from '../../client/contract.ts';
-import { endOfStatement } from '../../sql/statements.ts';
-import { skipBlank } from '../../sql/tokenizer.ts';
+import { statementsOf } from '../../sql/statements.ts';
 import { amendError, QuorliteError } from '../../util/error.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { UsageError } from '../usage.ts';
@@ -84,16 +83,6 @@ async function runBatch(
   }
   if (shell.tally !== null || !isHumanFormat(settings)) return;
   output.note(output.paintNote('dim', `${tally}, log index ${index}`));
-}
-
-function statementsOf(text: string): { readonly sql: string }[] {
-  const statements = [];
-  for (let from = skipBlank(text, 0, true); from < text.length; ) {
-    const end = endOfStatement(text, from);
-    statements.push({ sql: text.slice(from, end) });
-    from = skipBlank(text, end, true);
-  }
-  return statements;
 }
 
 async function sendBatch(

@@ -8,7 +8,7 @@ import type { StatementResult } from '../../wire/result.ts';
 import type { BoundValue, Ref, SqlValue } from '../../wire/value.ts';
 
 /** One execution of a statement. */
-export type Sent = Pick<DecodedStatement, 'sql' | 'params'>;
+export type Sent = { readonly sql: string; readonly params?: DecodedStatement['params'] };
 
 /** `digits` holds a number that `JSON.parse` might round. */
 type Cell = null | boolean | number | string | number[] | { readonly digits: string };

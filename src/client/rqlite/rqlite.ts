@@ -1,7 +1,6 @@
 /** Translates reads and writes to rqlite's requests and consistency levels. */
 
-import { endOfStatement } from '../../sql/statements.ts';
-import { skipBlank } from '../../sql/tokenizer.ts';
+import { statementsOf } from '../../sql/statements.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import { type DecodedStatement, decodeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome, StatementResult } from '../../wire/result.ts';
@@ -136,16 +135,6 @@ export class Rqlite {
   close(): void {
     this.#exchange.close();
   }
-}
-
-function statementsOf(script: string): Sent[] {
-  const statements: Sent[] = [];
-  for (let from = skipBlank(script, 0, true); from < script.length; ) {
-    const end = endOfStatement(script, from);
-    statements.push({ sql: script.slice(from, end), params: undefined });
-    from = skipBlank(script, end, true);
-  }
-  return statements;
 }
 
 /** Given several statements in one string, rqlite would commit those before a failure. */

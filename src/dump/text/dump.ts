@@ -2,7 +2,7 @@
  * Exports SQL in the layout of `sqlite3`'s `.dump`. The dump is one transaction, so a truncated one
  * has no COMMIT and loads nothing.
  */
-import { quotedName } from '../../sql/names.ts';
+import { quotedName, quotedText } from '../../sql/names.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import {
   type Columns,
@@ -12,7 +12,7 @@ import {
   type SchemaObject,
 } from '../schema.ts';
 import type { Snapshot } from '../snapshot.ts';
-import { dumpLiteral, quotedText, rawTextLiteral } from './literals.ts';
+import { dumpLiteral, rawTextLiteral } from './literals.ts';
 import { type LineFormat, lineOf, selectFrom } from './rows.ts';
 
 /** The rows of the tables in `withoutRows` are omitted. */

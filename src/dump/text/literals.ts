@@ -1,13 +1,11 @@
 /** Formats values as SQL literals that read back with the same type and bits. */
+
+import { quotedText } from '../../sql/names.ts';
 import type { SqlValue } from '../../wire/value.ts';
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 const DIGITS = encoder.encode('0123456789abcdef');
-
-export function quotedText(text: string): string {
-  return `'${text.replaceAll("'", "''")}'`;
-}
 
 /** `isWholeReal` marks a REAL with an integer value. */
 export function sqlLiteral(value: SqlValue, isWholeReal: boolean): string {

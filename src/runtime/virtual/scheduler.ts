@@ -102,10 +102,6 @@ class EventQueue<E extends QueuedEvent> {
   readonly #heap: E[] = [];
   #order = 0;
 
-  get size(): number {
-    return this.#heap.length;
-  }
-
   peek(): E | undefined {
     return this.#heap[0];
   }

@@ -3,12 +3,12 @@
  * transfer resumes after a lost connection or a restart (rule S8). The partial files become a
  * checkpoint in one atomic switch (rule S4).
  */
-import { FileError, type FileHandle } from '../../platform/files.ts';
+import type { FileHandle } from '../../platform/files.ts';
 import { assert } from '../../util/assert.ts';
 import { crc32c } from '../../util/crc32c.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { BAD_BLOCK, type CheckpointMeta, type SnapshotReceiver } from '../contract.ts';
-import { readFully, storageFailed, writeFully } from '../file-io.ts';
+import { guardFiles, readFully, writeFully } from '../file-io.ts';
 import { CHECKPOINT_BLOCK_BYTES } from '../limits.ts';
 import type { CheckpointFiles } from './checkpoint-files.ts';
 import { openContent } from './content.ts';
@@ -157,12 +157,7 @@ export class Receiver implements SnapshotReceiver {
   }
 
   #add(part: Part, bytes: Uint8Array): void {
-    try {
-      writeFully(part.handle, bytes, part.filled);
-    } catch (error) {
-      if (error instanceof FileError) throw storageFailed(this.#files.label, error, 'unknown');
-      throw error;
-    }
+    guardFiles(this.#files.label, () => writeFully(part.handle, bytes, part.filled));
     const block = Math.floor(part.filled / CHECKPOINT_BLOCK_BYTES);
     part.sum = crc32c(bytes, 0, bytes.length, part.sum);
     part.filled += bytes.length;

@@ -16,7 +16,7 @@ import type {
   SnapshotReceiver,
   SnapshotStore,
 } from '../contract.ts';
-import { readFully, settle, storageFailed } from '../file-io.ts';
+import { guardFiles, readFully, settle, storageFailed } from '../file-io.ts';
 import { CHECKPOINT_LEVEL_BYTES, RECLAIM_MIN_BYTES } from '../limits.ts';
 import { BlockReader } from './block-file.ts';
 import { CheckpointFiles } from './checkpoint-files.ts';
@@ -118,12 +118,7 @@ class FileSnapshotStore implements SnapshotStore {
   }
 
   open(): ReturnType<SnapshotStore['open']> {
-    try {
-      return this.#retained.open();
-    } catch (error) {
-      if (error instanceof FileError) throw storageFailed(this.#files.label, error, 'unknown');
-      throw error;
-    }
+    return guardFiles(this.#files.label, () => this.#retained.open());
   }
 
   write(
@@ -245,7 +240,7 @@ class FileSnapshotStore implements SnapshotStore {
     if (manifest.meta.index < (this.newest?.index ?? 0)) return null;
     if (this.#receiver?.takes(bytes)) return this.#receiver;
     this.#receiver?.leave();
-    try {
+    return guardFiles(this.#files.label, () => {
       const receiver = new Receiver(this.#files, bytes, manifest, (whole, done) => {
         this.#exclusively(() => this.#install(whole, done));
       });
@@ -253,10 +248,7 @@ class FileSnapshotStore implements SnapshotStore {
       this.#files.removeParts((part) => receiver.owns(part));
       receiver.requireFreeSpace();
       return receiver;
-    } catch (error) {
-      if (error instanceof FileError) throw storageFailed(this.#files.label, error, 'unknown');
-      throw error;
-    }
+    });
   }
 
   /**

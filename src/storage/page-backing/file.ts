@@ -4,7 +4,7 @@
  */
 import { PAGE_SIZE, type PageBacking } from '../../../wasm/page-store.ts';
 import { FileError, type FileFolder, type FileHandle } from '../../platform/files.ts';
-import { readFully, storageFailed, writeFully } from '../file-io.ts';
+import { guardFiles, readFully, writeFully } from '../file-io.ts';
 import { GATHER_PAGES, SCRATCH_FILE } from '../limits.ts';
 
 /**
@@ -14,7 +14,7 @@ import { GATHER_PAGES, SCRATCH_FILE } from '../limits.ts';
  * const backing = openFileBacking(folder);
  */
 export function openFileBacking(folder: FileFolder, name: string = SCRATCH_FILE): PageBacking {
-  return guarded(`${folder.label}/${name}`, () => {
+  return guardFiles(`${folder.label}/${name}`, () => {
     const handle = folder.open(name, { create: true });
     handle.truncate(0);
     return new FileBacking(folder, name, handle);
@@ -46,14 +46,14 @@ class FileBacking implements PageBacking {
   }
 
   read(place: number, out: Uint8Array): void {
-    guarded(this.#label, () => {
+    guardFiles(this.#label, () => {
       const count = readFully(this.#handle, out, place * PAGE_SIZE);
       if (count < out.length) throw new FileError('io', `there is no page in slot ${place}`);
     });
   }
 
   write(places: Int32Array, pages: readonly Uint8Array[], count: number): void {
-    guarded(this.#label, () => {
+    guardFiles(this.#label, () => {
       for (let from = 0; from < count; ) {
         const length = runLength(places, from, count);
         writeFully(this.#handle, this.#joined(pages, from, length), places[from]! * PAGE_SIZE);
@@ -63,7 +63,7 @@ class FileBacking implements PageBacking {
   }
 
   truncate(places: number): void {
-    guarded(this.#label, () => this.#handle.truncate(places * PAGE_SIZE));
+    guardFiles(this.#label, () => this.#handle.truncate(places * PAGE_SIZE));
   }
 
   close(): void {
@@ -90,13 +90,4 @@ function runLength(places: Int32Array, from: number, count: number): number {
   let length = 1;
   while (length < most && places[from + length] === places[from]! + length) length++;
   return length;
-}
-
-function guarded<T>(label: string, work: () => T): T {
-  try {
-    return work();
-  } catch (error) {
-    if (error instanceof FileError) throw storageFailed(label, error, 'unknown');
-    throw error;
-  }
 }
