@@ -4,8 +4,7 @@
  */
 
 import { ByteReader } from '../wire/bytes.ts';
-import { RENEW } from '../wire/modules/locks/operations.ts';
-import { DEFER } from '../wire/modules/topics/group-operations.ts';
+import { isRenewal } from '../wire/modules/renewals.ts';
 import { isStep } from '../wire/operation.ts';
 import { type FrameBounds, framesOf } from '../wire/stream/frame-splitter.ts';
 import * as StreamFrame from '../wire/stream/frames.ts';
@@ -118,8 +117,7 @@ function laneOfWrite(input: ByteReader): number {
     input.blob();
     code = input.u8();
   }
-  // These two renew leases.
-  if (code === RENEW.code || code === DEFER.code) return URGENT_LANE;
+  if (isRenewal(code)) return URGENT_LANE;
   if (!isStep(code)) return BULK_LANE;
   const { flags } = decodeStep(input.bytes.subarray(input.at - 1, input.end));
   return flags & FLAG_KEEP_ALIVE ? URGENT_LANE : SERIES_LANE;

@@ -24,8 +24,7 @@ import {
   type ReplicaId,
   type Term,
 } from '../../wire/entry.ts';
-import { RENEW } from '../../wire/modules/locks/operations.ts';
-import { DEFER } from '../../wire/modules/topics/group-operations.ts';
+import { isRenewal } from '../../wire/modules/renewals.ts';
 import {
   COMMIT_CODE,
   hasCalls,
@@ -219,7 +218,7 @@ export class Proposals {
       const write = this.#addPending(done, deadline, own, header.sequence, bytes);
       if (own) own.sequence++;
       if (request.waitForLongWrites) write.restartMs = request.timeoutMs;
-      write.isRenewal = code === RENEW.code || code === DEFER.code;
+      write.isRenewal = isRenewal(code);
       write.builder = builder;
       write.start = start;
       write.end = builder.bytes;
