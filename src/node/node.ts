@@ -24,6 +24,7 @@ import { LostMajority } from './members/lost-majority.ts';
 import { MembershipManager } from './members/membership-manager.ts';
 import type { NodeOptions } from './node-options.ts';
 import type { NodeParts } from './parts.ts';
+import { EntryPreloads } from './peers/entry-preloads.ts';
 import { type LeaderReads, tokenDigestOf } from './peers/forwarded-reads.ts';
 import { ownHello, refusalOf } from './peers/hello.ts';
 import { LagMeter } from './peers/lag.ts';
@@ -76,6 +77,7 @@ export class Node implements NodeParts {
   readonly lag: LagMeter = new LagMeter();
   readonly timeouts: LinkTimeouts;
   readonly transfers: TransferWatch = new TransferWatch(this);
+  readonly #preloads = new EntryPreloads(this, () => this.replica.wake());
   readonly #priority = new LeaderPriority(this);
   readonly arrival: CatchUp = new CatchUp();
   readonly checkpointer: Checkpointer;
@@ -335,6 +337,7 @@ export class Node implements NodeParts {
         this.peering?.traffic.forward(leader, writes, areRenewals) === true,
       slowLink: () => this.transfers.slowLink || (this.volatile?.slowLink ?? ''),
       isBehind: () => this.transfers.isBehind,
+      preloads: this.#preloads,
       openGate: () => new TransactionGate(this),
       leaderReads: () => {
         const { leader } = this.replica.raft;
@@ -365,6 +368,7 @@ export class Node implements NodeParts {
     if (state.role === 'candidate') this.elections++;
     this.lag.reset();
     this.#priority.reset();
+    this.#preloads.discard();
     this.#leader = logRole(this, state, this.#leader);
     if (state.role !== 'leader') {
       this.peering?.sender.stop();
@@ -467,7 +471,8 @@ export class Node implements NodeParts {
     this.disk.step();
     if (this.peering) {
       this.timeouts.tick();
-      this.transfers.tick(this.replica.raft);
+      const { raft, proposals } = this.replica;
+      this.transfers.tick(raft, proposals.isPreloading ? this.#preloads.missing : null);
     }
     this.replica.tick(count);
     this.volatile?.tick(count);

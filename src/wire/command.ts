@@ -260,6 +260,11 @@ export class BatchBuilder implements SqlDeduplicator {
     return out.view();
   }
 
+  /** A view of the part of the record that `finish` leaves unchanged. */
+  commands(): Uint8Array {
+    return this.writer.bytes.subarray(FIRST_COMMAND, this.writer.length);
+  }
+
   /** The record, ready to be stamped as an entry. The builder must not be used afterwards. */
   finish(wall: number, elapsed: number, seed: Uint8Array): Uint8Array {
     const { bytes, length } = this.writer;

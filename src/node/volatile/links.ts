@@ -3,7 +3,7 @@
  * so each boot is a new replica. Its id is the random boot id from the node's hello. Every frame
  * carries the epoch.
  */
-import type { Lane } from '../../transport/contract.ts';
+import { Lane } from '../../transport/contract.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import type { NodeInside } from '../inside.ts';
@@ -84,6 +84,7 @@ export class Links {
   ): boolean {
     const main = this.mainOf(to);
     const { transport } = this.#node.options;
-    return main !== 0 && transport.send(main, lane, [this.#head.view(), ...rest], !hasChecksums);
+    const own = lane === Lane.bulk ? Lane.volatile : lane;
+    return main !== 0 && transport.send(main, own, [this.#head.view(), ...rest], !hasChecksums);
   }
 }
