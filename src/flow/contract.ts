@@ -40,6 +40,8 @@ export interface FlowEvents {
 export interface Ticket {
   /** Once it is true, the rest of the message is not sent. */
   isCancelled(): boolean;
+  /** While it is true, the message and its lane wait for a message on another lane. */
+  isBlocked?(): boolean;
   /** The message has left the queue. */
   done(): void;
 }

@@ -167,7 +167,7 @@ export class FlowSender {
   #step(lane: number): number | null {
     const queue = this.#lanes[lane]!;
     const message = (queue.current ??= queue.waiting.shift());
-    if (message === undefined || message.isDeflating) return null;
+    if (message === undefined || message.isDeflating || message.ticket?.isBlocked?.()) return null;
     let sent = 0;
     if (message.ticket?.isCancelled()) {
       this.#link.send(encodeFlowMessage(FlowMessage.abort, [lane]));

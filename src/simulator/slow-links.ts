@@ -1,7 +1,7 @@
 /**
  * Runs a cluster on links that stay slow, between its nodes and to its clients. A value that takes
  * longer than the default timeout to cross one link must be written and read, without an election
- * and without being sent twice, while small calls continue (rules R15, T7, T8).
+ * and without being sent twice, while small calls continue and a lock stays held (rules R15, R16, T7, T8).
  */
 import type { Client } from '../client/contract.ts';
 import type { PathOptions } from '../runtime/virtual/contract.ts';
@@ -78,8 +78,11 @@ export class SlowLinkDrill {
     const { run } = this.#cluster;
     const value = new Uint8Array(TRANSFER_MS * this.#bytesPerMs);
     this.#random.fill(value);
+    // A renewal has two thirds of the lease.
+    const ttlMs = 1.5 * (QUEUED_MS + 10 * this.#rttMs);
     const client = this.#connect(machine);
     await this.#succeed('a small write', 2 * TRANSFER_MS, client.execute('CREATE TABLE slow (v)'));
+    const lock = await this.#succeed('a lock', 2 * TRANSFER_MS, client.lock('slow', { ttlMs }));
     let isWritten = false;
     const write = client.execute('INSERT INTO slow VALUES (?)', [value]);
     const written = this.#succeed('a large write', 1.5 * HOPS * TRANSFER_MS, write).then(() => {
@@ -89,6 +92,7 @@ export class SlowLinkDrill {
       await this.#succeed('a small read', QUEUED_MS + 10 * this.#rttMs, client.query('SELECT 1'));
       await Promise.race([written, run.sleep(2000)]);
     }
+    if (lock.signal.aborted) throw new LivenessFailure('a large write on slow links cost a lock');
     const read = client.query<{ v: Uint8Array }>('SELECT v FROM slow');
     const rows = await this.#succeed('a large read', 2 * TRANSFER_MS, read);
     demand(rows.length === 1 && equalBytes(rows[0]!.v, value), () => 'a large value has changed');

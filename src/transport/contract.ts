@@ -15,6 +15,8 @@ export const Lane = {
   control: 0,
   bulk: 1,
   snapshot: 2,
+  /** Bulk frames that must not delay the main log. They arrive on the bulk lane, and count towards its `buffered`. */
+  volatile: 3,
 } as const;
 export type Lane = (typeof Lane)[keyof typeof Lane];
 
@@ -137,6 +139,20 @@ export interface TransportStats {
   readonly framesDropped: number;
 }
 
+/** Sends bytes to one peer before the bulk frame that will contain them. They need a checksum of their own. */
+export interface Preloader {
+  /** Whether the bulk lane can take `bytes` more without delaying later frames for long. */
+  fits(bytes: number): boolean;
+  /**
+   * Replaces the previous preload, unless a queued frame needs that. `bytes` must not change afterwards. `progressed` is
+   * called when they have been sent, and again when their frame has.
+   */
+  start(bytes: Uint8Array, progressed: () => void): void;
+  hasSent(bytes: Uint8Array): boolean;
+  /** Frees a preload whose frame will not be sent. */
+  discard(): void;
+}
+
 /** Connections to the peers of one node. */
 export interface Transport {
   start(handler: TransportHandler): void;
@@ -158,6 +174,8 @@ export interface Transport {
   buffered(to: ReplicaId, lane: Lane): number;
   /** Null without a connection. */
   link(to: ReplicaId): LinkStatus | null;
+  /** Null without a connection, or without the flow layer. */
+  preloader?(to: ReplicaId): Preloader | null;
   peers(): readonly Peer[];
   /**
    * Sends the current `handler.hello()` to all peers. Peers of a different cluster are disconnected

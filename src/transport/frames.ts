@@ -50,6 +50,10 @@ export const FrameKind = {
    * `messageBytes`.
    */
   part: 21,
+  /** Bytes of a future frame (`preloads.ts`). Sent only with the flow layer. */
+  preload: 22,
+  /** A uint offset, and a frame that lacks the latest preload at that offset. */
+  splice: 23,
   start: 32,
   challenge: 33,
   proof: 34,

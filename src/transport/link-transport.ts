@@ -21,6 +21,7 @@ import {
   type Hello,
   type Lane,
   type Peer,
+  type Preloader,
   REPLACED,
   type Transport,
   type TransportHandler,
@@ -141,6 +142,10 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
 
   link(to: ReplicaId): LinkStatus | null {
     return this.#peers.get(to)?.status ?? null;
+  }
+
+  preloader(to: ReplicaId): Preloader | null {
+    return this.#peers.get(to)?.preloads ?? null;
   }
 
   peers(): readonly Peer[] {

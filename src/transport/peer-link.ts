@@ -9,7 +9,7 @@ import type { Platform } from '../platform/contract.ts';
 import type { Link } from '../platform/links.ts';
 import { assert } from '../util/assert.ts';
 import { asQuorliteError, QuorliteError } from '../util/error.ts';
-import { type Hello, type Lane, SILENT, type TransportStats } from './contract.ts';
+import { type Hello, Lane, SILENT, type TransportStats } from './contract.ts';
 import {
   clustersAgree,
   FRAME_HEADER_BYTES,
@@ -29,6 +29,7 @@ import { decodeHello, encodeHello } from './hello.ts';
 import type { TransportLimits } from './limits.ts';
 import { Outbox } from './outbox.ts';
 import { cutFrame, PartCollector } from './parts.ts';
+import { Preloads } from './preloads.ts';
 import { decodeRefusal, encodeRefusal, type Refusal } from './refusal.ts';
 
 const NOTHING: readonly Uint8Array[] = [];
@@ -78,6 +79,7 @@ export interface ConnectedPeer {
 export class PeerLink {
   readonly peer: ConnectedPeer;
   readonly origin: Origin;
+  readonly preloads: Preloads | null;
   readonly #owner: PeerLinkOwner;
   readonly #link: Link;
   /** Null for a peer of a release before 0.4, which is served by `#outbox` and `#parts`. */
@@ -108,6 +110,8 @@ export class PeerLink {
     this.peer = { hello, connection };
     this.#template = this.#newTemplate(self.cluster);
     this.#flow = self.flow && hello.flow ? this.#startFlow() : null;
+    this.preloads =
+      this.#flow && new Preloads(this.#flow.sender, () => this.#template, owner.stats);
     if (this.#flow && hello.messageBytes)
       this.#flow.sender.window.messageBytes = hello.messageBytes;
   }
@@ -154,7 +158,8 @@ export class PeerLink {
   /** Bytes waiting on a lane, in the queue and in the link. */
   buffered(lane: Lane): number {
     const queued = this.#flow?.sender.queuedOn(lane) ?? this.#outbox.waitingBytes(lane);
-    return queued + this.#link.bufferedBytes;
+    const volatile = lane === Lane.bulk ? (this.#flow?.sender.queuedOn(Lane.volatile) ?? 0) : 0;
+    return queued + volatile + this.#link.bufferedBytes;
   }
 
   /** Sends a frame; false when its lane is full. `all`: see `Transport.send`. */
@@ -165,14 +170,15 @@ export class PeerLink {
       bytes <= this.#owner.limits.frameBytes,
       () => `a frame of ${bytes} bytes exceeds the limit of ${this.#owner.limits.frameBytes}`,
     );
-    if (!this.#open || !this.#admits(lane, bytes)) return false;
+    const kind = kindOf(lane);
+    if (!this.#open || !this.#admits(this.#flow ? lane : kind, bytes)) return false;
     const { messageBytes = Number.POSITIVE_INFINITY } = this.peer.hello;
     if (this.#flow !== null) {
       this.#sendInFlow(this.#flow, lane, parts, all);
     } else if (bytes <= messageBytes) {
-      this.#outbox.send(lane, joinFrame(this.#template, lane, parts, all));
+      this.#outbox.send(kind, joinFrame(this.#template, kind, parts, all));
     } else {
-      this.#outbox.sendParts(lane, cutFrame(this.#template, lane, parts, messageBytes, all));
+      this.#outbox.sendParts(kind, cutFrame(this.#template, kind, parts, messageBytes, all));
     }
     const { stats } = this.#owner;
     stats.framesSent++;
@@ -188,17 +194,21 @@ export class PeerLink {
     const { bulkQueueBytes, snapshotQueueBytes } = this.#owner.limits;
     return (
       queued === 0 ||
-      queued + bytes <= (lane === FrameKind.bulk ? bulkQueueBytes : snapshotQueueBytes)
+      queued + bytes <= (lane === Lane.snapshot ? snapshotQueueBytes : bulkQueueBytes)
     );
   }
 
   /** A large last part, such as an entry, is shared by the queues of all peers. */
   #sendInFlow({ sender }: Flow, lane: Lane, parts: readonly Uint8Array[], all: boolean): void {
+    if (!all && lane === FrameKind.bulk && this.preloads!.trySplice(parts)) return;
     if (!all && parts.length > 1 && parts.at(-1)!.length >= RETAINED_BYTES) {
-      sender.send(lane, [joinFrame(this.#template, lane, parts.slice(0, -1)), parts.at(-1)!]);
+      sender.send(lane, [
+        joinFrame(this.#template, kindOf(lane), parts.slice(0, -1)),
+        parts.at(-1)!,
+      ]);
       return;
     }
-    const frame = joinFrame(this.#template, lane, parts, all);
+    const frame = joinFrame(this.#template, kindOf(lane), parts, all);
     if (lane === FrameKind.control || !sender.trySend(frame)) sender.send(lane, [frame]);
   }
 
@@ -326,7 +336,14 @@ export class PeerLink {
         this.#end('the peer is leaving', true);
         break;
       case FrameKind.part:
-        this.#collect(payload);
+        this.#parts ??= new PartCollector(this.#owner.limits.frameBytes);
+        this.#assemble(() => this.#parts!.add(payload));
+        break;
+      case FrameKind.preload:
+        this.preloads?.receive(payload);
+        break;
+      case FrameKind.splice:
+        this.#assemble(() => this.preloads?.complete(payload) ?? null);
         break;
       case FrameKind.refuse:
         this.#refused(decodeRefusal(payload));
@@ -339,11 +356,10 @@ export class PeerLink {
     }
   }
 
-  #collect(payload: Uint8Array): void {
+  #assemble(join: () => Uint8Array | null): void {
     let frame: Uint8Array | null;
     try {
-      this.#parts ??= new PartCollector(this.#owner.limits.frameBytes);
-      frame = this.#parts.add(payload);
+      frame = join();
     } catch (error) {
       this.refuse({ duplicate: false, reason: asQuorliteError(error).message });
       return;
@@ -389,4 +405,8 @@ export class PeerLink {
     this.#link.close(reason);
     this.#owner.ended(this, reason, clean);
   }
+}
+
+function kindOf(lane: Lane): Lane & FrameKind {
+  return lane === Lane.volatile ? Lane.bulk : lane;
 }

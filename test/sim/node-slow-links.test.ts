@@ -1,4 +1,4 @@
-/** Tests clusters on slow and distant links (rules R15, T7, T8, T9). All durations are virtual. */
+/** Tests clusters on slow and distant links (rules R15, R16, T7, T8, T9). All durations are virtual. */
 import { describe, expect, test } from 'vitest';
 import { checkLinks } from '../../src/cli/doctor/links.ts';
 import type { WriteRequest } from '../../src/node/contract.ts';
@@ -143,6 +143,96 @@ describe('large writes', { timeout: 120_000 }, () => {
     });
     finish(cluster, ...writes);
     expect(Math.max(...writes.map(({ at }, i) => at - from - 4 * (i + 1)))).toBeLessThan(96);
+  });
+});
+
+describe('leases beside large writes', { timeout: 120_000 }, () => {
+  /** 1 MB takes 5 s. `renew` fails unless it is confirmed within 1 s. */
+  function holding(options: VirtualClusterOptions = {}) {
+    const started = distant(40, 200, options);
+    const { cluster, leader } = started;
+    const call = (id: number, code: number, ...params: (string | number)[]) =>
+      rowOf(cluster.write(id, { op: 'call', code, params }, 1000));
+    const [token] = call(leader, ACQUIRE.code, 'lock', 3000);
+    function renew(id: number, isOver: () => boolean): void {
+      for (let i = 0; i < 100 && !isOver(); i++) {
+        call(id, RENEW.code, 'lock', token!);
+        cluster.world.run(500);
+      }
+    }
+    return { ...started, renew };
+  }
+
+  test.each(['leader', 'follower'] as const)('only renewals at the %s overtake them', (role) => {
+    const { cluster, leader, renew, sentMb, [role]: at } = holding();
+    const small = () => startWrite(cluster, cluster.member(leader).service, SMALL);
+    const writes = [startLarge(cluster, leader), small(), startLarge(cluster, leader)];
+    renew(at, () => writes[2]!.answers > 0);
+    finish(cluster, ...writes);
+    expect(cluster.rows(at, 'SELECT length(v) FROM t')).toEqual([[MB], [1], [MB]]);
+    expect(sentMb(leader)).toBeLessThan(4.3);
+  });
+
+  test('renewals overtake a burst of medium writes', () => {
+    const { cluster, leader, renew } = holding();
+    const writes = Array.from({ length: 40 }, () => {
+      cluster.world.run(1);
+      const sql = `INSERT INTO t (v) VALUES ('${'x'.repeat(25_000)}')`;
+      return startWrite(cluster, cluster.member(leader).service, sql);
+    });
+    renew(leader, () => writes.at(-1)!.answers > 0);
+    finish(cluster, ...writes);
+  });
+
+  test('renewals overtake a large value of a volatile cache', () => {
+    const { cluster, leader, renew } = holding();
+    change(cluster, leader, { key: 'k', set: 1 });
+    const request = changeRequest({ key: 'k', set: 'x'.repeat(MB) }, 10_000);
+    const write = startLarge(cluster, leader, request);
+    renew(leader, () => write.answers > 0);
+    finish(cluster, write);
+  });
+
+  test('of five voters, a fast, a slower and a dead one do not set the pace', () => {
+    const { cluster, leader, renew, sentMb } = holding({ size: 5 });
+    const [fast, slower, dead] = others(cluster, leader);
+    setLinks(cluster, fast!, 40);
+    setLinks(cluster, slower!, 40, 100);
+    cluster.member(dead!).process.kill();
+    const write = startLarge(cluster, leader, { timeoutMs: 2000 });
+    renew(leader, () => write.answers > 0);
+    finish(cluster, write);
+    expect(cluster.status(slower!).index).toBeLessThan(write.outcome!.index);
+    poll(cluster, () => cluster.status(slower!).index >= write.outcome!.index);
+    expect(sentMb(leader)).toBeLessThan(3.3);
+  });
+
+  test.each(['cut', 'transfer'])('the lock and the write survive a %s in mid-preload', (fault) => {
+    const { cluster, leader, follower, renew } = holding();
+    const write = startLarge(cluster, leader);
+    const faultAt = cluster.world.nowMs + 3500;
+    renew(leader, () => cluster.world.nowMs > faultAt);
+    if (fault === 'cut') cluster.world.network.reset(`n${leader}`, `n${follower}`);
+    else expect(administer(cluster, leader, { op: 'transfer', to: follower })).toBeNull();
+    renew(leader, () => write.answers > 0);
+    finish(cluster, write);
+    expect(cluster.rows(follower, 'SELECT length(v) FROM t')).toEqual([[MB]]);
+  });
+
+  test('a lock and an event that are requested during one are still held after it', async () => {
+    const cluster = new ServedCluster(1);
+    const { world } = cluster;
+    const leader = cluster.elect().id;
+    cluster.execute(leader, 'CREATE TABLE t (v)');
+    const db = cluster.embedded(leader);
+    await drive(world, db.notify('jobs', 1));
+    setLinks(cluster, leader, 40, 200);
+    startLarge(cluster, leader);
+    const options = { ttlMs: 2000 };
+    const leases = [db.lock('lock', options), db.consume('jobs', 'all', options).next()] as const;
+    const [lock, event] = await drive(world, Promise.all(leases));
+    await drive(world, db.execute('INSERT INTO t VALUES (?)', [new Uint8Array(MB / 2)]));
+    expect([lock.signal.aborted, event.value!.signal.aborted]).toEqual([false, false]);
   });
 });
 

@@ -26,6 +26,25 @@ export function isLoss(error: unknown): boolean {
   return (error as QuorliteError).code === 'LOCK_LOST';
 }
 
+/**
+ * A client counts a lease from its request, which may have waited for a large write. If little of the lease is left by that
+ * count, this renews it before the holder gets it. Returns the start of the lease.
+ */
+export async function renewIfOld(
+  { calls, clock }: Leasing,
+  renewal: ModuleCall,
+  ttlMs: number,
+  leasedAt: number,
+  signal: AbortSignal | undefined,
+): Promise<number> {
+  const now = clock.monotonicMs();
+  if (now - leasedAt < ttlMs / 2) return leasedAt;
+  return calls.write(renewal, { signal, timeoutMs: ttlMs }).then(
+    () => now,
+    () => leasedAt,
+  );
+}
+
 /** Resolves when the lease is lost or the client is closed. Rejects when `signal` aborts. */
 export async function renewUntilLost(
   { calls, clock }: Leasing,

@@ -40,6 +40,7 @@ export class TransferWatch {
   #leaderCommit: LogIndex = 0;
   /** When the link to the leader last had no unfinished message. */
   #idleAt = 0;
+  #noPreloadAt = 0;
   #slowLink = '';
   #slowUntil = 0;
 
@@ -67,21 +68,29 @@ export class TransferWatch {
     return this.#commits.findLast(({ at }) => at < before)?.index ?? raft.commit;
   }
 
-  tick(raft: Raft): void {
+  /** `preloading` names the followers that a leader's next batch is waiting for. */
+  tick(raft: Raft, preloading: readonly ReplicaId[] | null = null): void {
     const now = this.#node.now();
     if (now >= this.#slowUntil) this.#slowLink = '';
     this.isBehind = false;
+    if (preloading === null) this.#noPreloadAt = now;
+    else if (now - this.#noPreloadAt >= SLOW_MS) this.#reportQuorum(raft, preloading);
     if (raft.role === 'leader') this.#watchQuorum(raft, now);
     else this.#watchLeader(raft, now);
   }
 
   #watchQuorum(raft: Raft, now: number): void {
-    const { commit, lastIndex, membership } = raft;
+    const { commit, lastIndex } = raft;
     this.#commits.push({ at: now, index: commit });
     while (this.#commits[0]!.at < now - HISTORY_MS) this.#commits.shift();
     if (this.#backlog.ageMs(commit, lastIndex, now) < SLOW_MS) return;
     const missing = raft.progress().filter(({ match, learner }) => match <= commit && !learner);
     const ids = missing.map(({ replica }) => replica);
+    this.#reportQuorum(raft, ids);
+  }
+
+  /** Reports a slow link if data is moving to enough of the followers `ids` to complete a quorum. */
+  #reportQuorum({ membership }: Raft, ids: readonly ReplicaId[]): void {
     const receiving = ids.filter((id) => this.#node.timeouts.movingLink(this.#mainOf(id)));
     const result = voteResult(membership, (id) => !ids.includes(id) || receiving.includes(id));
     if (result === 'won' && receiving.length > 0) this.#reportLink(this.#mainOf(receiving[0]!));

@@ -61,7 +61,8 @@ export interface ReplicaOptions {
 }
 
 /** Callbacks from the replica to its node. */
-export interface ReplicaHooks extends Required<Pick<ProposalsOptions, 'forward' | 'openGate'>> {
+export interface ReplicaHooks
+  extends Required<Pick<ProposalsOptions, 'forward' | 'openGate' | 'preloads'>> {
   send(message: Message): void;
   lagMs(): number | null;
   /** See `TransferWatch`. */
@@ -151,6 +152,7 @@ export class Replica {
       },
       wake,
       openGate: hooks.openGate,
+      preloads: hooks.preloads,
       needsOwnEntry,
       validate: (body) => this.stateMachine.validate(body),
       level: () => this.stateMachine.level,

@@ -25,8 +25,12 @@ export interface Batch {
    */
   leftOut: number;
   slow: boolean;
-  /** It holds a command that needs its own entry, so no write may be added. */
+  /** No write may be added, for example because it holds a command that needs its own entry. */
   sealed: boolean;
+  /** The number of its writes that renew leases. */
+  renewals: number;
+  /** Its commands, once they are being sent to the followers. The batch can then no longer change. */
+  preload: Uint8Array | null;
 }
 
 /** Batches that are not proposed yet, in order; only the last one is open. */
@@ -61,7 +65,15 @@ export class Batches {
   #add(): Batch {
     const builder = this.#spare ?? new BatchBuilder(this.#lastBytes, this.#slabs);
     this.#spare = null;
-    const batch: Batch = { builder, writes: [], leftOut: 0, slow: false, sealed: false };
+    const batch: Batch = {
+      builder,
+      writes: [],
+      leftOut: 0,
+      slow: false,
+      sealed: false,
+      renewals: 0,
+      preload: null,
+    };
     this.queue.push(batch);
     return batch;
   }
@@ -78,6 +90,7 @@ export class Batches {
       return;
     }
     batch.writes.push(write);
+    if (write.isRenewal) batch.renewals++;
     batch.leftOut += batch.builder.textBytes;
     batch.slow ||= slow;
     batch.sealed ||= alone;
@@ -98,6 +111,7 @@ export class Batches {
     target.builder.append(command, body);
     target.leftOut += target.builder.textBytes;
     target.writes.push(write);
+    if (write.isRenewal) target.renewals++;
     target.slow ||= slow;
     target.sealed ||= alone;
   }
@@ -124,13 +138,27 @@ export class Batches {
   #dropWithdrawn(): void {
     this.#withdrawn = false;
     for (const [at, batch] of this.queue.entries()) {
-      if (batch.writes.every(({ done }) => done !== null)) continue;
+      if (batch.preload || batch.writes.every(({ done }) => done !== null)) continue;
       const live = batch.writes.filter(({ done }) => done !== null);
-      const builder = new BatchBuilder(batch.builder.bytes);
-      for (const write of live) builder.append(commandBytes(write));
-      this.queue[at] = { ...batch, builder, writes: live, leftOut: 0 };
+      this.queue[at] = rebuild(batch, live);
     }
     this.queue = this.queue.filter(({ writes }) => writes.length > 0);
+  }
+
+  /** Moves the lease renewals to the front, into batches of their own. Returns false if there are none. */
+  promoteRenewals(): boolean {
+    if (!this.queue.some(({ renewals }) => renewals > 0)) return false;
+    this.queue = [true, false].flatMap((areRenewals) =>
+      this.queue.flatMap((batch) => {
+        const count = areRenewals ? batch.renewals : batch.writes.length - batch.renewals;
+        if (count === 0) return [];
+        if (count === batch.writes.length) return batch;
+        const writes = batch.writes.filter(({ isRenewal }) => isRenewal === areRenewals);
+        // Sealed, so that later renewals do not cause another copy.
+        return { ...rebuild(batch, writes), sealed: true, slow: batch.slow && !areRenewals };
+      }),
+    );
+    return true;
   }
 
   /** Removes the batch that `next` returned. `bytes` is the size of its record. */
@@ -148,4 +176,12 @@ export class Batches {
     this.#withdrawn = false;
     return writes;
   }
+}
+
+/** A copy of `batch` with only some of its writes. */
+function rebuild(batch: Batch, writes: PendingWrite[]): Batch {
+  const builder = new BatchBuilder(writes.reduce((sum, { bytes }) => sum + bytes, FIRST_BYTES));
+  for (const write of writes) builder.append(commandBytes(write));
+  const renewals = writes.filter(({ isRenewal }) => isRenewal).length;
+  return { ...batch, builder, writes, renewals, leftOut: 0 };
 }

@@ -22,7 +22,7 @@ export interface PendingWrite {
   isApplying: boolean;
   /** The timeout that restarts while a long write runs, or 0. */
   restartMs: number;
-  /** It extends a lease, and may overtake other writes on its way to the leader. */
+  /** It extends a lease, and may overtake other writes on its way to the log. */
   isRenewal: boolean;
   /** The follower that forwarded it, or 0. */
   origin: ReplicaId;

@@ -76,6 +76,8 @@ export interface ProposalsOptions extends ForwardingOptions {
   seed(): Uint8Array;
   /** Creates the gate for interactive transactions. Absent if the group has none. */
   openGate?(): WriteGate;
+  /** See `EntryPreloads`. Absent if the group has no leases. */
+  readonly preloads?: { isNeeded(bytes: number): boolean; send(commands: Uint8Array): boolean };
   /** Schedules an iteration of the replica's loop. */
   wake(): void;
   needsOwnEntry(bytes: Uint8Array, start: number, end: number): boolean;
@@ -136,6 +138,8 @@ export class Proposals {
   #gate: WriteGate | null = null;
   /** Raft rejected a batch. It is retried in the next iteration, but does not schedule one. */
   #wasRejected = false;
+  /** The same for a batch whose preload is incomplete. */
+  #awaitsPreload = false;
   #stamper: Stamper | null = null;
   #closed: QuorliteError | null = null;
 
@@ -148,7 +152,12 @@ export class Proposals {
   /** Whether `flush` would now propose a batch. */
   get canPropose(): boolean {
     const hasBatch = this.#isLeader && !this.#wasRejected && this.#batches.queue.length > 0;
-    return hasBatch && this.#inFlight < this.#maxInFlight;
+    return hasBatch && !this.#awaitsPreload && this.#inFlight < this.#maxInFlight;
+  }
+
+  /** Whether the next batch is being sent to the followers before it is proposed. */
+  get isPreloading(): boolean {
+    return this.#batches.queue.some(({ preload }) => preload !== null);
   }
 
   get #maxInFlight(): number {
@@ -371,6 +380,7 @@ export class Proposals {
     const write = this.#addPending(done, Number.POSITIVE_INFINITY, null, sequence, command.length);
     write.command = command;
     write.origin = origin;
+    write.isRenewal = isRenewal(body[0]!);
     this.route(write, body);
   }
 
@@ -415,12 +425,17 @@ export class Proposals {
   flush(raft: Raft): void {
     if (this.#isLeader) {
       this.#wasRejected = false;
+      this.#awaitsPreload = false;
       if (this.#unsent.length > 0) for (const write of this.#takeUnsent()) this.route(write);
+      let bytes = 0;
       while (!this.#wasRejected && this.#inFlight < this.#maxInFlight) {
-        const batch = this.#batches.next();
+        const batch = this.#nextBatch(bytes);
         if (!batch) break;
+        bytes += batch.builder.bytes;
         this.#wasRejected = !this.#propose(raft, batch);
       }
+      // A preload starts only after Raft has sent the earlier entries.
+      if (this.#awaitsPreload && bytes > 0) this.#options.wake();
     } else {
       if (this.#batches.queue.length > 0) this.#unsent.push(...this.#batches.drain());
       if (raft.leader !== 0 && this.#unsent.length > 0) {
@@ -437,13 +452,32 @@ export class Proposals {
     return writes;
   }
 
-  #propose(raft: Raft, { builder, writes, slow }: Batch): boolean {
+  /** The batch to propose after `unsentBytes` of new entries. Only renewals overtake one that needs a preload (rule R16). */
+  #nextBatch(unsentBytes: number): Batch | undefined {
+    const { preloads } = this.#options;
+    const batches = this.#batches;
+    const batch = batches.next();
+    if (!batch || !preloads || batch.renewals === batch.writes.length) return batch;
+    if (batch.preload === null) {
+      if (!preloads.isNeeded(unsentBytes + batch.builder.bytes)) return batch;
+      if (batches.promoteRenewals()) return batches.next();
+      batch.sealed = true;
+      batch.preload = batch.builder.commands();
+      // It is proposed even if its callers leave, so that a retry does not restart the transfer.
+      for (const write of batch.writes) write.attempts++;
+    }
+    if (preloads.send(batch.preload)) return batch;
+    this.#awaitsPreload = !batches.promoteRenewals();
+    return this.#awaitsPreload ? undefined : batches.next();
+  }
+
+  #propose(raft: Raft, { builder, writes, slow, preload }: Batch): boolean {
     const { wall, elapsed } = this.#stamper!.next();
     const record = builder.finish(wall, elapsed, this.#options.seed());
     const entry = raft.propose(record, EntryKind.commands, slow ? ENTRY_SLOW : 0);
     if (typeof entry === 'string') return false;
     this.#batches.proposed(record.length);
-    for (const write of writes) write.attempts++;
+    if (preload === null) for (const write of writes) write.attempts++;
     this.#proposed.set(entry.index, { term: entry.term, writes, requeued: false });
     this.#inFlight++;
     return true;

@@ -50,4 +50,18 @@ export const LINKS: readonly Mutant[] = [
     put: 'false &&',
     runs: SLOW,
   },
+  {
+    name: 'a large entry enters the log without a preload',
+    file: 'src/node/writes/proposals.ts',
+    find: 'if (preloads.send(batch.preload))',
+    put: 'if (true)',
+    runs: SLOW,
+  },
+  {
+    name: 'a forwarded renewal waits for a preload',
+    file: 'src/node/writes/proposals.ts',
+    find: 'write.isRenewal = isRenewal(body[0]!);',
+    put: '',
+    runs: SLOW,
+  },
 ];

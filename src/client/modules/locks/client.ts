@@ -13,7 +13,7 @@ import { checkOptions } from '../../call-options.ts';
 import type { Driver } from '../../driver.ts';
 import type { ModuleCalls } from '../../module-calls.ts';
 import type { CallOptions, ReadOptions } from '../../statements.ts';
-import { DEFAULT_TTL_MS, isLoss, type Lease, renewUntilLost } from '../lease.ts';
+import { DEFAULT_TTL_MS, isLoss, type Lease, renewIfOld, renewUntilLost } from '../lease.ts';
 import { waitToRetry } from '../retry-wait.ts';
 import { isHeld, LEAVE_TIMEOUT_MS, waitInQueue } from './wait-in-queue.ts';
 
@@ -150,7 +150,7 @@ async function acquire(
   const { calls, clock } = context;
   const until = clock.monotonicMs() + waitMs;
   for (;;) {
-    const askedAt = clock.monotonicMs();
+    const sentAt = clock.monotonicMs();
     const request =
       token === undefined
         ? { operation: ACQUIRE, params: [key, ttlMs, waitMs > 0, owner ?? null, permits] }
@@ -161,6 +161,8 @@ async function acquire(
       void release(context, key, Number(onOrphan.rows[0]![0]));
     });
     const given = Number(rows[0]![0]);
+    const renewal = { operation: RENEW, params: [key, given] };
+    const askedAt = await renewIfOld(context, renewal, ttlMs, sentAt, signal);
     const place = { key, token: given, ttlMs, holds: isHeld(rows), index, askedAt };
     try {
       const now = (): number => clock.monotonicMs();

@@ -14,7 +14,7 @@ import {
 import { ACK, type TopicReceipt } from '../../../wire/modules/topics/operations.ts';
 import type { ModuleCalls } from '../../module-calls.ts';
 import type { CallOptions, ReadOptions } from '../../statements.ts';
-import { DEFAULT_TTL_MS, isLoss, type Leasing, renewUntilLost } from '../lease.ts';
+import { DEFAULT_TTL_MS, isLoss, type Leasing, renewIfOld, renewUntilLost } from '../lease.ts';
 import { POLL_MARGIN_MS, waitToRetry } from '../retry-wait.ts';
 import type { TopicEvent } from './listen.ts';
 
@@ -134,7 +134,10 @@ async function take(
       const { rows, index: minIndex } = await calls.write(taking, { signal });
       const row = rows[0] as readonly unknown[] as Row | undefined;
       if (row?.[0] === null) throw new QuorliteError('INDEX_GONE', gapMessage(topic, group));
-      if (row !== undefined) return [row, sentAt];
+      if (row !== undefined) {
+        const renewal = { operation: DEFER, params: [topic, group, row[3], ttlMs] };
+        return [row, await renewIfOld({ calls, clock }, renewal, ttlMs, sentAt, signal)];
+      }
       await calls.read(waiting, {
         consistency: 'session',
         minIndex,
