@@ -55,6 +55,8 @@ const FLAG_NO_MODE = 32;
  * one result for each that is not 0. An older leader ignores it.
  */
 export const FLAG_UNREAD_IDS = 64;
+/** Flag of a begin: its client needs seconds to reconnect. An older leader ignores it. */
+export const FLAG_DISTANT = 64;
 /** Flag of a statement that only restarts the idle timeout. See `keepAliveFor`. */
 export const FLAG_KEEP_ALIVE = 128;
 /** The number of steps of one transaction that may be in flight. */
@@ -85,6 +87,18 @@ export function beginOf(
   if (mode === undefined) return { action: 'deferred', flags: flags | FLAG_NO_MODE };
   if (mode !== 'concurrent') return { action: mode, flags };
   return { action: 'deferred', flags: flags | FLAG_CONCURRENT };
+}
+
+/** Sets `FLAG_DISTANT` in an encoded step, if it is a begin. */
+export function markDistant(bytes: Uint8Array): void {
+  const { action, statement, flags } = decodeStep(bytes);
+  if (!statement && action !== 'commit' && action !== 'rollback')
+    bytes[bytes.length - 1] = flags | FLAG_DISTANT;
+}
+
+/** How long the transaction of a begin with these flags may be idle. */
+export function idleLimitMs(flags: number, transactionIdleMs: number): number {
+  return flags & FLAG_DISTANT ? 2 * transactionIdleMs : transactionIdleMs;
 }
 
 /** The state of a transaction after a step. */

@@ -20,7 +20,7 @@ import {
   writeWriteHeader,
 } from '../../wire/stream/requests.ts';
 import type { FrameType, FrameWriter } from '../../wire/stream/stream.ts';
-import { keepAliveFor } from '../../wire/transaction-steps.ts';
+import { keepAliveFor, markDistant } from '../../wire/transaction-steps.ts';
 import type { DriverResult } from '../driver.ts';
 import type { ClientConnection } from './connection.ts';
 import { type RetryState, withSqliteDetails } from './retry-policy.ts';
@@ -163,6 +163,7 @@ export class WriteCall extends Call {
 
   override lost(): void {
     this.inDoubt = true;
+    this.#checks++;
   }
 
   override keepAlive(): Call | null {
@@ -173,6 +174,7 @@ export class WriteCall extends Call {
 
   send({ out }: FrameWriter, { timeoutMs, trace }: SendContext): void {
     const { session } = this;
+    if (this.isStep && this.connection?.isDistant) markDistant(this.#operation);
     writeWriteHeader(
       out,
       session?.id ?? 0,

@@ -29,7 +29,7 @@ import { asClientError } from '../local-error.ts';
 import { type Credentials, fixedCredentials } from './credentials.ts';
 import { ClientHandshake } from './handshake.ts';
 import { setLenientTimeout } from './lenient-timeout.ts';
-import { LOCAL_RTT_MS, type RemoteLimits } from './limits.ts';
+import { DISTANT_RTT_MS, LOCAL_RTT_MS, type RemoteLimits } from './limits.ts';
 import type { ClientLink, ClientLinkEvents, ClientRuntime, NodeProblem } from './runtime.ts';
 import { type IssuedToken, TokenSource } from './token-source.ts';
 
@@ -126,6 +126,8 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
   /** Null over HTTP, and with a node of a release before 0.4. */
   #flow: StreamFlow | null = null;
   #isFlowOffered = false;
+  /** The link between a proxy and the node, as of its latest progress. */
+  #farLink: LinkStatus | null = null;
   /** The shortest round trip to the node, through any proxy. */
   #rttMs = Infinity;
   /** When the latest hello, proof or ping was sent. */
@@ -208,7 +210,12 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
     const progressAt = this.#link.isUploading
       ? this.#options.runtime.monotonicMs()
       : this.#progressAt;
-    return this.#flow?.status ?? plainLinkStatus(this.rttMs(), progressAt);
+    const near = this.#flow?.status ?? plainLinkStatus(this.rttMs(), progressAt);
+    return this.#farLink && this.#farLink.progressAt > near.progressAt ? this.#farLink : near;
+  }
+
+  get isDistant(): boolean {
+    return this.#rttMs >= DISTANT_RTT_MS && this.#rttMs < Infinity;
   }
 
   /** Whether it has continued a transfer of an earlier connection. */
@@ -325,6 +332,7 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
         events.leader(this, readLeader(input, end));
         return;
       case StreamFrame.ping:
+        this.advanced();
         this.sendEmpty(StreamFrame.pong, 0);
         return;
       case StreamFrame.pong:
@@ -332,6 +340,10 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
         this.#measureRtt();
         return;
       case StreamFrame.waiting:
+        if (input.at < end) {
+          const link = plainLinkStatus(input.uint(), this.#lastReceivedAt);
+          this.#farLink = { ...link, bytesPerSecond: input.uint() || null };
+        }
         events.waiting?.();
         return;
       case StreamFrame.goodbye:

@@ -330,11 +330,13 @@ export class Dispatcher implements Dispatching {
     return backoff(this.limits.retryMs, call.attempts, randomFraction(this.runtime.entropy));
   }
 
-  available({ link }: ClientConnection, welcome: StreamWelcome): void {
+  available({ link, isDistant }: ClientConnection, welcome: StreamWelcome): void {
     const now = this.runtime.monotonicMs();
     for (const call of this.#calls.values()) restartAtHandshake(call, link, now);
     this.#sessions.window = welcome.sessionWindow;
     this.#pump();
+    // Reconnecting has used up much of the idle limit of open transactions.
+    if (isDistant) this.transferring();
   }
 
   /** Requeues the connection's pending calls before newer ones. Its writes are now in doubt. */

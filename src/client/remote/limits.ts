@@ -5,6 +5,8 @@ const MIB = 1024 * KIB;
 
 /** Timeouts and windows grow on links with a longer round trip. */
 export const LOCAL_RTT_MS = 20;
+/** From this round trip on, a handshake takes a good part of a default timeout. */
+export const DISTANT_RTT_MS = 200;
 
 /** The queue sizes, buffer sizes and timeouts of a remote client. Times are in milliseconds. */
 export interface RemoteLimits {

@@ -3,7 +3,7 @@ import { describeLink, type LinkStatus } from '../../flow/contract.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { Call } from './calls.ts';
 import type { ClientConnection } from './connection.ts';
-import { LOCAL_RTT_MS } from './limits.ts';
+import { DISTANT_RTT_MS, LOCAL_RTT_MS } from './limits.ts';
 
 /** A call with more bytes in its request and response counts as a transfer. */
 export const LARGE_BYTES = 512;
@@ -13,7 +13,6 @@ const MAX_SETBACKS = 3;
 const MAX_REFUSALS = 1;
 /** A transfer counts as running for this long after its last progress, plus two round trips. */
 const RUNNING_MS = 250;
-const SLOW_HANDSHAKE_RTT_MS = 200;
 
 /** A call is part of its connection's transfer, or waits for it. Otherwise the node's own timeout ends the call. */
 export function restartAtProgress(call: Call, { progressAt }: LinkStatus): void {
@@ -27,7 +26,7 @@ export function restartAtProgress(call: Call, { progressAt }: LinkStatus): void 
 
 /** A handshake takes up to seven round trips. It counts as progress once, so that reconnecting cannot last forever. */
 export function restartAtHandshake(call: Call, link: LinkStatus, now: number): void {
-  if (link.rttMs < SLOW_HANDSHAKE_RTT_MS || call.hasConnected || call.refusals > 0) return;
+  if (link.rttMs < DISTANT_RTT_MS || call.hasConnected || call.refusals > 0) return;
   call.hasConnected = true;
   restartAtProgress(call, { ...link, progressAt: now });
 }

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { DEFAULT_LIMITS } from '../../../config/limits.ts';
 import { badRequest } from '../../../util/error.ts';
 import {
+  FLAG_DISTANT,
   FLAG_PIPELINED,
   State,
   type Step,
@@ -15,7 +16,7 @@ import { Quotas, type SharedNode } from './quotas.ts';
 const TICKET = 7;
 const OPEN = stepOutcome({ state: State.reading, ticket: TICKET, results: [] });
 
-function open() {
+function open(flags = FLAG_PIPELINED) {
   const time = { now: 0 };
   const clock = { monotonicMs: () => time.now, wallMs: () => time.now };
   const quotas = new Quotas({ platform: { clock }, limits: DEFAULT_LIMITS } as SharedNode, {
@@ -23,7 +24,7 @@ function open() {
   });
   function send(action: Step['action'], ticket = 0, id = 'first') {
     const statement = action === 'statement' ? new Uint8Array(0) : undefined;
-    const step = { action, id, ticket, number: 1, flags: FLAG_PIPELINED, statement };
+    const step = { action, id, ticket, number: 1, flags, statement };
     return quotas.step(step, { expiresAt: null } as Holder) ?? (() => {});
   }
   return { time, send, another: () => send('deferred', 0, 'second') };
@@ -55,6 +56,15 @@ test.each(['statement', 'commit'] as const)(
     expect(another).toThrow(FULL);
   },
 );
+
+test('the transaction of a distant client keeps the slot for its longer idle limit', () => {
+  const { time, send, another } = open(FLAG_DISTANT);
+  send('deferred')(OPEN);
+  time.now += 2 * DEFAULT_LIMITS.transactionIdleMs;
+  expect(another).toThrow(FULL);
+  time.now++;
+  expect(another).not.toThrow();
+});
 
 test('a commit that the leader rejects as malformed does not free the slot', () => {
   const { send, another } = open();

@@ -15,6 +15,7 @@ import { STEP_CODE } from '../../../wire/operation.ts';
 import type { CommandOutcome } from '../../../wire/result.ts';
 import {
   FLAG_PIPELINED,
+  idleLimitMs,
   MODES,
   State,
   type Step,
@@ -38,6 +39,7 @@ interface OpenTransaction {
   /** Number of steps in flight. */
   running: number;
   completedAt: number;
+  maxIdleMs: number;
   /** Rolls it back when the token of its last step expires. */
   expiry?: TimerHandle | undefined;
 }
@@ -102,6 +104,11 @@ export class Quotas {
     const hasTicket = ticket !== 0 && ticket === transaction?.ticket;
     if (!transaction || !(isBegin || action === 'rollback' || hasTicket || isEarly))
       return undefined;
+    if (isBegin) {
+      // The leader may have taken any attempt of the begin.
+      const ms = idleLimitMs(flags, this.#context.limits.transactionIdleMs);
+      transaction.maxIdleMs = Math.max(transaction.maxIdleMs, ms);
+    }
     transaction.running++;
     if (transaction.expiry !== undefined) timers.cancel(transaction.expiry);
     transaction.expiry = undefined;
@@ -120,7 +127,7 @@ export class Quotas {
   #watchExpiry(id: string, transaction: OpenTransaction, expiresAt: number | null): void {
     const { service, platform, limits } = this.#context;
     const leftMs = (expiresAt ?? Infinity) - platform.clock.wallMs();
-    if (leftMs >= limits.transactionIdleMs) return;
+    if (leftMs >= transaction.maxIdleMs) return;
     transaction.expiry = platform.timers.after(Math.max(0, leftMs), () => {
       this.#transactions.delete(id);
       const out = new ByteWriter();
@@ -134,10 +141,10 @@ export class Quotas {
     const now = platform.clock.monotonicMs();
     // Half of a node's transactions are for readers, and one token must not take all of those.
     const max = this.#limits.transactions ?? Math.max(1, Math.ceil(limits.maxTransactions / 4));
-    const isIdle = (_: string, { running, completedAt }: OpenTransaction) =>
-      running === 0 && now - completedAt > limits.transactionIdleMs;
+    const isIdle = (_: string, { running, completedAt, maxIdleMs }: OpenTransaction) =>
+      running === 0 && now - completedAt > maxIdleMs;
     if (!hasCapacity(this.#transactions, max, isIdle)) throw quotaExceeded('transactions', max);
-    const transaction = { ticket: 0, running: 0, completedAt: now };
+    const transaction = { ticket: 0, running: 0, completedAt: now, maxIdleMs: 0 };
     this.#transactions.set(id, transaction);
     return transaction;
   }
