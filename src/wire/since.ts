@@ -89,3 +89,5 @@ export const vacuumKeepsRowids = 4;
 export const ticketRealms = 4;
 /** An observer resumes an interrupted snapshot. */
 export const resumedSnapshots = 4;
+/** A client accepts a ping before the challenge. */
+export const loginPing = 4;

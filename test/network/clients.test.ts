@@ -49,7 +49,7 @@ async function open(route = ROUTES.direct, profile: object = SLOW, options = {})
     const { b } = await db.queryOne<{ b: Uint8Array }>('SELECT b FROM t', [], options);
     return BLOB.equals(b);
   };
-  return { db, link, node, isStored };
+  return { db, link, node, advertise, isStored };
 }
 
 describe.each(Object.entries(ROUTES))('a slow link %s', (_, route) => {
@@ -104,6 +104,32 @@ test('an import does not start over after a cut', async () => {
   expect(await db.queryValue('SELECT count(*) FROM u')).toBe(3000);
   expect(link.cuts).toBe(1);
   expect(link.bytesUp).toBeLessThan(4.9e6);
+});
+
+describe('a proxy far from its node', () => {
+  test('a timeout names the link between them', async () => {
+    const { db } = await open(ROUTES['after a proxy'], { bitsPerSecond: 1e6, rttMs: 600 });
+    await expect(db.execute(INSERT, [BLOB], { timeoutMs: 4000 })).rejects.toMatchObject({
+      code: 'TIMEOUT',
+      message: expect.stringMatching(/slow link \(.*\d{3} ms per round trip/),
+    });
+  });
+
+  test('a login may exceed connectMs, and a cut does not take the node out of use', async () => {
+    const { advertise, link } = await open(ROUTES.direct, {});
+    link.set({ rttMs: 800 });
+    const proxy = await startProxy([advertise]);
+    // The challenge takes three round trips.
+    const db = connect(proxy.url, { limits: { connectMs: 2350 }, timeoutMs: 30_000 });
+    onTestFinished(() => db.close());
+    await db.query('SELECT 1');
+    const { bytesUp } = link;
+    // A probe has reached the node, and its response is in flight.
+    await eventually(() => link.bytesUp > bytesUp + 50);
+    link.cut();
+    await db.query('SELECT 1');
+    expect(proxy.output()).not.toContain('node down');
+  });
 });
 
 test('an explicit timeout is a deadline, names the link, and stops the transfer', async () => {

@@ -27,6 +27,7 @@ import {
   FLAG_KEEP_ALIVE,
   FLAG_PIPELINED,
   FLAG_UNREAD_IDS,
+  idleLimitMs,
   PIPELINE_MAX,
   type Step,
   type TransactionMode,
@@ -315,6 +316,7 @@ export class TransactionGate implements WriteGate {
       arrivedAt: this.#usedAt,
       begunAt: Infinity,
       idleSince: Infinity,
+      maxIdleMs: idleLimitMs(flags, limits.transactionIdleMs),
       origin: write.origin,
     };
     this.#byId.set(id, transaction);
@@ -478,13 +480,14 @@ export class TransactionGate implements WriteGate {
   }
 
   #overdue(
-    { idleSince, begunAt, running, waiting }: Transaction,
+    { idleSince, maxIdleMs, begunAt, running, waiting }: Transaction,
     now: number,
   ): QuorliteError | null {
     const { transactionIdleMs, transactionMs } = this.#node.options.limits;
-    if (now - idleSince > transactionIdleMs) {
+    if (now - idleSince > maxIdleMs) {
+      const note = maxIdleMs > transactionIdleMs ? ', doubled for a distant client' : '';
       return transactionEnded(
-        `it was idle for ${transactionIdleMs} ms (limit transactionIdleMs)`,
+        `it was idle for ${maxIdleMs} ms (limit transactionIdleMs${note})`,
         'do not await other work while a transaction is open; a write outside it blocks until the transaction finishes',
       );
     }

@@ -100,6 +100,7 @@ export interface Transaction {
    */
   begunAt: number;
   idleSince: number;
+  readonly maxIdleMs: number;
   /** The follower that forwarded its latest step, or 0. */
   origin: number;
 }

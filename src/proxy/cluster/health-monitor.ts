@@ -9,7 +9,7 @@ import type { LeaderHint } from '../../wire/stream/handshake.ts';
 import { MEMBERS_MS, PROBE_MS, PROBE_TIMEOUT_MS } from '../limits.ts';
 import type { Health, Upstream } from '../upstream/upstream.ts';
 import type { Pool } from './pool.ts';
-import { type Prober, ProbeTimeout } from './probe.ts';
+import { type Prober, ProbeTimeout, type Readiness } from './probe.ts';
 
 type AskStatus = (url: string) => Promise<Pick<LeaderHint, 'members'>>;
 
@@ -126,8 +126,8 @@ export class HealthMonitor {
   }
 
   async #probe(node: Upstream): Promise<void> {
-    const { pool, prober, isExposed } = this.#options;
-    const { ok, reasons, id, leader, history } = await prober.readiness(node);
+    const { pool, isExposed } = this.#options;
+    const { ok, reasons, id, leader, history } = await this.#readiness(node);
     if (isExposed && (await this.#lacksAuthentication(node))) {
       throw new Error(
         'the node does not require a token, and other machines can reach this proxy: set secretApi on the nodes, or listen on 127.0.0.1',
@@ -142,6 +142,20 @@ export class HealthMonitor {
     node.id = id;
     this.heard(node, leader);
     this.#setHealth(node, ok ? 'ready' : 'unready', ok ? '' : reasons.join('; '));
+  }
+
+  /**
+   * A cut also breaks the probe that is in flight to a distant node, so only a second failure counts. Otherwise clients
+   * could not start to reconnect until the next probe had succeeded.
+   */
+  async #readiness(node: Upstream): Promise<Readiness> {
+    const { prober } = this.#options;
+    try {
+      return await prober.readiness(node);
+    } catch (error) {
+      if (error instanceof ProbeTimeout || node.health !== 'ready' || this.#isClosed) throw error;
+      return prober.readiness(node);
+    }
   }
 
   /** A node in use that is too busy for another login stays in use, and is checked again later. */

@@ -6,8 +6,9 @@
 import { json } from 'node:stream/consumers';
 import { WebSocket } from 'ws';
 import type { Problem } from '../../api/problem.ts';
+import { LOCAL_RTT_MS } from '../../client/remote/limits.ts';
 import { webClock } from '../../client/remote/web-clock.ts';
-import type { FlowRuntime } from '../../flow/contract.ts';
+import type { FlowRuntime, LinkStatus } from '../../flow/contract.ts';
 import type { FlowOptions } from '../../flow/flow.ts';
 import { FlowMessage, MAX_RESPONSE_BYTES, MAX_WINDOW_BYTES } from '../../flow/messages.ts';
 import { offersFlow, StreamFlow } from '../../flow/stream-flow.ts';
@@ -29,7 +30,9 @@ export interface PeerEvents {
   /** Reserves memory for incomplete messages. May throw, which closes the socket. */
   reserve?(bytes: number): void;
   /** A large message to or from this peer has progressed on a slow link. */
-  progressed?(): void;
+  progressed?(link: LinkStatus): void;
+  /** The socket to a node has opened. */
+  opened?(): void;
   /** May throw, which closes the socket. */
   message(bytes: Uint8Array): void;
   /** The last event. */
@@ -62,9 +65,14 @@ export class Peer {
     socket.on('message', (data: Buffer) => this.#guarded(() => this.#receive(data)));
   }
 
-  /** Restarts a client's default timeouts, because it cannot see a transfer between the proxy and a node. */
-  reportProgress(): void {
-    this.#flow?.send(frameOf(StreamFrame.waiting));
+  /** Describes a transfer between the proxy and a node, which a client cannot see, for its timeouts and errors. */
+  reportProgress({ rttMs, bytesPerSecond }: LinkStatus): void {
+    this.#flow?.send(
+      frameOf(StreamFrame.waiting, 0, (out) => {
+        out.uint(Math.round(rttMs));
+        out.uint(bytesPerSecond ?? 0);
+      }),
+    );
   }
 
   allowFlow(limits: FlowLimits): void {
@@ -112,10 +120,12 @@ export class Peer {
     // Acknowledgements pile up for a peer that sends but does not read.
     if (this.#socket.bufferedAmount > 2 * MAX_WINDOW_BYTES) this.#hold(this);
     this.#release();
-    const { progressAt, bytesPerSecond } = this.#flow!.status;
-    if (bytesPerSecond === null || progressAt <= this.#progressAt + PROGRESS_MS) return;
+    const link = this.#flow!.status;
+    const { progressAt, bytesPerSecond, rttMs } = link;
+    const isFast = bytesPerSecond === null && rttMs <= LOCAL_RTT_MS;
+    if (isFast || progressAt <= this.#progressAt + PROGRESS_MS) return;
     this.#progressAt = progressAt;
-    this.#events?.progressed?.();
+    this.#events?.progressed?.(link);
   }
 
   #guarded(run: () => void): void {
@@ -135,7 +145,10 @@ export class Peer {
     const cut = (): void => peer.#end();
     node.inFlight.add(cut);
     socket.once('close', () => node.inFlight.delete(cut));
-    socket.once('open', () => socket.send(hello));
+    socket.once('open', () => {
+      socket.send(hello);
+      events.opened?.();
+    });
     socket.once('unexpected-response', async (_, response) => {
       const problem = (await json(response).catch(() => null)) as Problem | null;
       if (problem?.code !== 'FORBIDDEN') peer.#end();

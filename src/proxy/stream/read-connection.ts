@@ -6,6 +6,7 @@
 
 import { ClientHandshake } from '../../client/remote/handshake.ts';
 import { TRANSIENT_ERRORS } from '../../client/remote/retry-policy.ts';
+import type { LinkStatus } from '../../flow/contract.ts';
 import { type ErrorCode, QuorliteError } from '../../util/error.ts';
 import { readError } from '../../wire/result.ts';
 import type { FrameBounds } from '../../wire/stream/frame-splitter.ts';
@@ -97,8 +98,8 @@ export class ReadConnection implements PeerEvents {
     if (passed !== null) this.#options.client.send(passed, this.#peer);
   }
 
-  progressed(): void {
-    this.#options.client.reportProgress();
+  progressed(link: LinkStatus): void {
+    this.#options.client.reportProgress(link);
   }
 
   /** Returns whether to forward the frame to the client. */

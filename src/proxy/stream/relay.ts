@@ -7,6 +7,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { WebSocket } from 'ws';
 import { MESSAGE_EXTRA_BYTES } from '../../api/stream/limits.ts';
+import { DISTANT_RTT_MS } from '../../client/remote/limits.ts';
 import { Claim } from '../../node/pools.ts';
 import { watchIncomplete } from '../../runtime/node/links.ts';
 import { QuorliteError } from '../../util/error.ts';
@@ -127,7 +128,12 @@ export class Relay implements PeerEvents {
     const peer: Peer = Peer.dial(node, this.#headers, hello, {
       message: (message) => this.#onNodeMessage(hideMembers(message, onHint), peer),
       partials: this.#context.partials,
-      progressed: () => this.#client.reportProgress(),
+      progressed: (link) => this.#client.reportProgress(link),
+      opened: () => {
+        // A distant node's challenge takes up to four round trips, and a ping restarts the client's `connectMs`.
+        if (level >= Since.loginPing && node.rttMs >= DISTANT_RTT_MS)
+          this.#client.send(frameOf(StreamFrame.ping));
+      },
       ended: (error) => this.ended(error),
     });
     this.#excluded.add(node);
