@@ -207,7 +207,7 @@ describe('bad input', () => {
   const piece = fragment(1, 1e6, 0, Coding.deflated, noise(40_000));
 
   test.each([
-    [/lane 4/, [fragment(4, 10, 0, 0, noise(5))]],
+    [/lane 5/, [fragment(5, 10, 0, 0, noise(5))]],
     [/limit of 67108864/, [fragment(1, 2 ** 40, 0, 0, noise(5))]],
     [/missing fragment/, [fragment(1, 10, 5, 0, noise(5))]],
     [/oversized fragment/, [fragment(1, 4, 0, 0, noise(5))]],

@@ -61,7 +61,11 @@ export interface NodeRunOptions {
 
 export function swarmOf(seed: number, options: Omit<NodeRunOptions, 'engine'>): Swarm {
   const { workloads = WORKLOADS, faults = FAULTS } = options;
-  return { ...drawSwarm(createRandom(seed).split('swarm'), workloads, faults), ...options.swarm };
+  const drawn = drawSwarm(createRandom(seed).split('swarm'), workloads, faults);
+  const swarm = { ...drawn, ...options.swarm };
+  // These runs have checks that a leadership transfer would fail.
+  const needsOneLeader = swarm.faults.length === 0 || swarm.slowLinks || swarm.backups;
+  return needsOneLeader ? { ...swarm, leaderPriorities: [] } : swarm;
 }
 
 export async function simulateNodes(seed: number, options: NodeRunOptions): Promise<RunResult> {

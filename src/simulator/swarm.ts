@@ -39,6 +39,8 @@ export interface Swarm {
   readonly slowLinks: boolean;
   /** The nodes that have an apply thread. With `some`, those with odd ids. */
   readonly threads: 'all' | 'some' | 'none';
+  /** The `leaderPriority` of nodes 1, 2 and so on. Further nodes have 0. */
+  readonly leaderPriorities: readonly number[];
   readonly electionMs: number;
   readonly latencyMs: Range;
   readonly syncMs: Range;
@@ -101,6 +103,7 @@ export function drawSwarm(
     observer: random.split('observer').chance(0.25),
     slowLinks: random.split('slow links').chance(0.1),
     threads: random.split('threads').pick(['all', 'all', 'some', 'none']),
+    leaderPriorities: drawPriorities(random.split('priorities')),
     electionMs,
     latencyMs: [0.1, random.pick([0.5, 2, 10, electionMs / 20])],
     syncMs: [0.05, random.pick([0.2, 2, 10, 30])],
@@ -117,4 +120,9 @@ export function drawSwarm(
     ]),
     limits: Object.fromEntries(limits),
   };
+}
+
+/** A quarter of the runs have priorities, often with ties. */
+function drawPriorities(random: Random): number[] {
+  return random.chance(0.25) ? Array.from({ length: 7 }, () => random.between(0, 3)) : [];
 }

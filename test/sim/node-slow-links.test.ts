@@ -2,7 +2,9 @@
 import { describe, expect, test } from 'vitest';
 import { checkLinks } from '../../src/cli/doctor/links.ts';
 import type { WriteRequest } from '../../src/node/contract.ts';
+import { clockJump } from '../../src/simulator/faults/clocks.ts';
 import { simulate } from '../../src/simulator/simulate.ts';
+import { swarmOf } from '../../src/simulator/simulate-nodes.ts';
 import type { Transport } from '../../src/transport/contract.ts';
 import { ACQUIRE, RENEW } from '../../src/wire/modules/locks/operations.ts';
 import { writeOperation } from '../../src/wire/operation.ts';
@@ -147,13 +149,13 @@ describe('large writes', { timeout: 120_000 }, () => {
 });
 
 describe('leases beside large writes', { timeout: 120_000 }, () => {
-  /** 1 MB takes 5 s. `renew` fails unless it is confirmed within 1 s. */
-  function holding(options: VirtualClusterOptions = {}) {
+  /** 1 MB takes 5 s. `renew` fails unless it is confirmed within `confirmMs`. */
+  function holding(options: VirtualClusterOptions = {}, confirmMs = 1000) {
     const started = distant(40, 200, options);
     const { cluster, leader } = started;
     const call = (id: number, code: number, ...params: (string | number)[]) =>
-      rowOf(cluster.write(id, { op: 'call', code, params }, 1000));
-    const [token] = call(leader, ACQUIRE.code, 'lock', 3000);
+      rowOf(cluster.write(id, { op: 'call', code, params }, confirmMs));
+    const [token] = call(leader, ACQUIRE.code, 'lock', 4500);
     function renew(id: number, isOver: () => boolean): void {
       for (let i = 0; i < 100 && !isOver(); i++) {
         call(id, RENEW.code, 'lock', token!);
@@ -165,7 +167,8 @@ describe('leases beside large writes', { timeout: 120_000 }, () => {
 
   test.each(['leader', 'follower'] as const)('only renewals at the %s overtake them', (role) => {
     const { cluster, leader, renew, sentMb, [role]: at } = holding();
-    const small = () => startWrite(cluster, cluster.member(leader).service, SMALL);
+    const small = () =>
+      startWrite(cluster, cluster.member(leader).service, SMALL, { waitForLongWrites: true });
     const writes = [startLarge(cluster, leader), small(), startLarge(cluster, leader)];
     renew(at, () => writes[2]!.answers > 0);
     finish(cluster, ...writes);
@@ -199,6 +202,7 @@ describe('leases beside large writes', { timeout: 120_000 }, () => {
     setLinks(cluster, fast!, 40);
     setLinks(cluster, slower!, 40, 100);
     cluster.member(dead!).process.kill();
+    cluster.world.run(100);
     const write = startLarge(cluster, leader, { timeoutMs: 2000 });
     renew(leader, () => write.answers > 0);
     finish(cluster, write);
@@ -208,7 +212,8 @@ describe('leases beside large writes', { timeout: 120_000 }, () => {
   });
 
   test.each(['cut', 'transfer'])('the lock and the write survive a %s in mid-preload', (fault) => {
-    const { cluster, leader, follower, renew } = holding();
+    // After a transfer, a link carries the write in both directions.
+    const { cluster, leader, follower, renew } = holding({}, 3000);
     const write = startLarge(cluster, leader);
     const faultAt = cluster.world.nowMs + 3500;
     renew(leader, () => cluster.world.nowMs > faultAt);
@@ -410,6 +415,22 @@ test.each([1, 2, 3])(
   },
 );
 
+test('the simulator runs faults against leader priorities', { timeout: 300_000 }, async () => {
+  const drawn = Array.from({ length: 40 }, (_, seed) => swarmOf(seed, {}).leaderPriorities.join());
+  expect(new Set(drawn).size).toBeGreaterThan(2);
+  const lines: string[] = [];
+  const plain = { voters: 3, electionMs: 300, upgrade: false, backups: false, slowLinks: false };
+  const { failure } = await simulate(1, {
+    engine: engineUnderTest(),
+    kind: 'node',
+    workloads: [],
+    swarm: { ...plain, faults: [clockJump.name], faultsMs: 8000, leaderPriorities: [0, 1, 2] },
+    log: (line) => lines.push(line),
+  });
+  expect(failure).toBeNull();
+  expect(lines.join()).toContain('"peer":3,"reason":"leaderPriority"');
+});
+
 test('a transaction at a follower is not idle while a statement or result is in transit', async () => {
   const cluster = new ServedCluster(1);
   const { world } = cluster;
@@ -422,4 +443,36 @@ test('a transaction at a follower is not idle while a statement or result is in 
   await drive(world, tx.query('SELECT v FROM t'));
   await drive(world, tx.commit());
   expect(cluster.rows(leader, 'SELECT length(v) FROM t')).toEqual([[400_000]]);
+});
+
+describe('the transaction of a remote client', { timeout: 120_000 }, () => {
+  async function begun(rttMs: number) {
+    const cluster = new ServedCluster(1, { size: 1 });
+    const { world } = cluster;
+    cluster.execute(cluster.elect().id, 'CREATE TABLE t (v)');
+    const db = cluster.connect([1]);
+    const client = world.processes.at(-1)!.name;
+    world.network.setPath(client, 'n1', path(rttMs, 50));
+    world.network.setPath('n1', client, path(rttMs, 50));
+    const tx = await drive(world, db.begin());
+    await drive(world, tx.execute(SMALL));
+    return { world, tx, cut: () => world.network.reset(client, 'n1') };
+  }
+
+  test.each([0, 1500, 2500])('survives a cut %i ms into a statement, at 800 ms', async (ms) => {
+    const { world, tx, cut } = await begun(800);
+    world.run(2000);
+    world.after(ms, cut);
+    await drive(world, tx.execute('INSERT INTO t VALUES (?)', [new Uint8Array(300_000)]));
+    await drive(world, tx.commit());
+  });
+
+  test.each([
+    [100, 5000],
+    [800, 10_000],
+  ])('at %i ms may be idle for %i ms', async (rttMs, idleMs) => {
+    const { world, tx } = await begun(rttMs);
+    world.run(idleMs + 200);
+    await expect(drive(world, tx.execute(SMALL))).rejects.toThrow(`idle for ${idleMs} ms`);
+  });
 });

@@ -136,6 +136,7 @@ export class Cluster implements MachineDeps {
         role: wanted === 'learner' ? 'learner' : 'voter',
         heartbeatMs: electionMs / HEARTBEATS,
         electionMs,
+        leaderPriority: this.swarm.leaderPriorities[id - 1],
         checkpoint,
         extraEngines: this.engines.slice(1),
         sendWebhooks: this.receivers.sendWebhooks,
