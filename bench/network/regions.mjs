@@ -1,6 +1,8 @@
 /** A cluster across three regions, with its leader and its client in the first. */
 import { randomBytes } from 'node:crypto';
 import { appendFileSync, openAsBlob } from 'node:fs';
+import { once } from 'node:events';
+import { createConnection, createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '../../dist/node/index.js';
@@ -65,16 +67,34 @@ async function withCluster(work) {
   }
 }
 
+/** The median round trip of a plain TCP echo. The relay's timers make it longer than the nominal one. */
+async function echoMs(profile) {
+  const server = createServer({ noDelay: true }, (peer) => peer.on('error', () => {}).pipe(peer));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const link = new SlowLink(profile);
+  const { port } = new URL(await link.relay(urlOf(server.address().port)));
+  const socket = createConnection({ host: '127.0.0.1', port, noDelay: true });
+  const times = [];
+  while (times.length < 30) {
+    times.push(await timed(() => socket.write('.') && once(socket, 'data')));
+  }
+  socket.destroy();
+  server.close();
+  await link.close();
+  return percentile(times, 0.5);
+}
+
 export function regionalWrites(scale) {
   return withCluster(async ({ db, clients, reportElections }) => {
+    const rttMs = await echoMs(NEAREST);
     for (const [at, client] of clients.entries()) {
       const times = [];
       while (times.length < 30) times.push(await timed(() => client.execute(INSERT, [1])));
       const ms = percentile(times, 0.5);
-      const detail = `median ${ms.toFixed(1)} ms`;
+      const detail = `median ${ms.toFixed(1)} ms, TCP echo ${rttMs.toFixed(1)} ms`;
       if (at > 0) report('regions', `write in region ${at + 1}, median ms`, Math.round(ms));
       else
-        report('regions', 'write at the leader / round trip', ms / NEAREST.rttMs, {
+        report('regions', 'write at the leader / round trip', ms / rttMs, {
           max: 1.2,
           detail,
         });
