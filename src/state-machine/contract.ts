@@ -219,6 +219,8 @@ export interface StateMachine {
   betweenEntries(run: (open: boolean) => void): void;
   /** Whether a trial would run in a thread. Otherwise it blocks the event loop for each statement. */
   readonly hasThread: boolean;
+  /** Starts the apply thread if a coming entry of this size will need it, because reads wait for that entry. */
+  expectEntry(bytes: number): void;
   /** Whether the entry that is being applied is a long command. */
   readonly isApplyingLong: boolean;
   /**

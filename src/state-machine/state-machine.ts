@@ -33,6 +33,7 @@ import type {
   StateMachine,
   StateMachineOptions,
 } from './contract.ts';
+import { LONG_ENTRY_BYTES } from './database/database.ts';
 import { engineOf, findEngine, missingEngine, needsEngine } from './database/engines.ts';
 import type { EntryThread } from './database/offload.ts';
 import { inProcessThread } from './database/offload-worker.ts';
@@ -188,6 +189,10 @@ class ReplicatedStateMachine implements StateMachine {
     // New readers pick up the new limits and statistics.
     if (cluster.settings.next !== cluster.settings.current) this.#useSettings(index);
     else if (schemaChanged) main.reads.pool.retire();
+  }
+
+  expectEntry(bytes: number): void {
+    if (bytes >= LONG_ENTRY_BYTES && this.hasThread) this.#thread!.prepare?.();
   }
 
   get hasThread(): boolean {

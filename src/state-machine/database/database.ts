@@ -47,7 +47,7 @@ import { runUpload } from './upload.ts';
 import { vacuum } from './vacuum.ts';
 
 /** An entry of this size goes straight to a thread, if there is one. */
-const LONG_ENTRY_BYTES = 4 * 1024 * 1024;
+export const LONG_ENTRY_BYTES: number = 4 * 1024 * 1024;
 /** A database with more pages is vacuumed and optimized in a thread, if there is one. */
 const VACUUM_PAGES = 256;
 

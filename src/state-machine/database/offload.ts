@@ -48,6 +48,8 @@ export interface EntryResult {
 export interface EntryThread {
   /** False once it is known that no thread can be used. */
   readonly isUsable: boolean;
+  /** Starts the thread ahead of its task. */
+  prepare?(): void;
   /**
    * Applies an entry to `store`, which has no other writer meanwhile. Calls `done` when all written pages are in the
    * store's open transaction. The result is null if the thread failed; the store is then unchanged. `progress` receives
