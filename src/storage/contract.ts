@@ -100,7 +100,7 @@ export interface LogStore {
   /** Syncs and closes the log. */
   close(done: (error: Error | null) => void): void;
   /**
-   * Age of the oldest unfinished append in milliseconds, or 0. It detects a stalled disk (rule P7).
+   * Milliseconds for which the oldest unfinished append has made no progress, or 0. It detects a stalled disk (rule P7).
    */
   stalledMs(): number;
   readonly bytes: number;

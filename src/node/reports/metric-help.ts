@@ -36,7 +36,7 @@ const HELP: { readonly [name: string]: string } = {
     '1 while the data directory contains damaged files that were replaced from peers',
   disk_full: '1 while the disk has less free space than minFreeBytes',
   log_bytes: 'Size of the Raft log',
-  log_stalled_ms: 'Age of the oldest unfinished log write',
+  log_stalled_ms: 'Time for which a log write has made no progress',
   checkpoint_bytes: 'Size of the stored checkpoints',
   checkpoint_index: 'Log index of the newest checkpoint',
   snapshot_sent_bytes_total: 'Snapshot bytes sent',

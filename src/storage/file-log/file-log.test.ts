@@ -112,6 +112,17 @@ describe('file log', () => {
     expect(bench.calls).not.toContain('syncAsync');
   });
 
+  it('does not take a large append on a busy event loop for a stalled disk', () => {
+    const bench = new Bench({ mode: 'durable' });
+    bench.time.soon = (callback) => void bench.time.after(100, callback);
+    bench.append(4_000_000);
+    for (let i = 0; i < 50; i++) {
+      bench.time.advance(50);
+      expect(bench.store.stalledMs()).toBeLessThanOrEqual(100);
+    }
+    expect(bench.answers).toEqual([1]);
+  });
+
   it('batches the appends that arrive during a sync, and reports their wait in stalledMs', () => {
     const bench = new Bench({ mode: 'durable' });
     bench.syncMs = 100;

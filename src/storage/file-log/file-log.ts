@@ -104,6 +104,11 @@ class FileLog implements LogStore {
   #next: SegmentFile | null = null;
   #busy = false;
   #syncsInFlight = 0;
+  /** When a slice was last written. Between slices, a batch waits for the event loop and not for the disk. */
+  #slicedAt = -Infinity;
+  readonly #sliced = (): void => {
+    this.#slicedAt = this.#clock.monotonicMs();
+  };
   /** Fast syncs still needed after a slow one before syncs may block the event loop again (rule P7). */
   #fastSyncsNeeded = 0;
   #timer: TimerHandle | null = null;
@@ -204,7 +209,8 @@ class FileLog implements LogStore {
 
   stalledMs(): number {
     const oldest = this.#batch[0] ?? this.#waiting[0];
-    return oldest === undefined ? 0 : this.#clock.monotonicMs() - oldest.queuedAt;
+    if (oldest === undefined) return 0;
+    return this.#clock.monotonicMs() - Math.max(oldest.queuedAt, this.#slicedAt);
   }
 
   get bytes(): number {
@@ -287,6 +293,7 @@ class FileLog implements LogStore {
     }
     if (this.#stage === 'write') {
       if (!tail.flush()) {
+        this.#sliced();
         this.#timers.soon(() => this.#run(tail));
         return false;
       }
@@ -311,11 +318,12 @@ class FileLog implements LogStore {
 
   /** Returns a segment of at least `bytes`, or null if one must be prepared first. */
   #provide(tail: LogTail, bytes: number): SegmentFile | null {
-    return this.#pool.provide(bytes, (error, file) => {
+    const provided = (error: FileError | null, file: SegmentFile | null): void => {
       this.#next = file;
       if (error !== null) this.#fail(error);
       else this.#run(tail);
-    });
+    };
+    return this.#pool.provide(bytes, provided, this.#sliced);
   }
 
   /** Syncs the active segment. Returns false if the sync continues on a thread. */

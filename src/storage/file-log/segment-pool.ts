@@ -51,6 +51,8 @@ export class SegmentPool {
   #oversized: Preparation | null = null;
   #timer: TimerHandle | null = null;
   #closed = false;
+  /** Called after each slice of a file that a batch is waiting for. */
+  #progressed = (): void => {};
 
   /** Files of up to `sliceBytes` are filled synchronously. */
   constructor(
@@ -87,7 +89,7 @@ export class SegmentPool {
    * Otherwise returns null and passes the file to `provided` later. Throws `FileError` (`no-space`)
    * without leaving a file.
    */
-  provide(bytes: number, provided: Provided): SegmentFile | null {
+  provide(bytes: number, provided: Provided, progressed: () => void): SegmentFile | null {
     const isStandardSize = bytes <= this.#segmentBytes;
     const spare = isStandardSize ? this.#spares.pop() : undefined;
     if (spare !== undefined) return spare;
@@ -95,6 +97,7 @@ export class SegmentPool {
     const preparation = begun ?? this.#start(Math.max(bytes, this.#segmentBytes));
     if (preparation.file.bytes <= this.#sliceBytes) return this.#finishNow(preparation);
     preparation.provided = provided;
+    this.#progressed = progressed;
     if (isStandardSize) this.#preparation = preparation;
     else this.#oversized = preparation;
     if (begun === null) this.#timers.soon(() => this.#slice(preparation));
@@ -180,6 +183,7 @@ export class SegmentPool {
     try {
       if (preparation.filled < preparation.file.bytes) {
         this.#fill(preparation);
+        if (preparation.provided !== null) this.#progressed();
         this.#timers.soon(() => this.#slice(preparation));
         return;
       }
