@@ -5,16 +5,16 @@
  */
 import { voteResult } from '../../raft/quorum.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
-import type { LinkedNode } from './link-timeouts.ts';
+import type { NodeInside } from '../inside.ts';
 
 export class EntryPreloads {
   /** The followers that the latest `send` still waited for. */
   missing: readonly ReplicaId[] = [];
-  readonly #node: LinkedNode;
+  readonly #node: NodeInside;
   readonly #wake: () => void;
 
   /** `wake` is called when `send` may get further. */
-  constructor(node: LinkedNode, wake: () => void) {
+  constructor(node: NodeInside, wake: () => void) {
     this.#node = node;
     this.#wake = wake;
   }
@@ -33,7 +33,8 @@ export class EntryPreloads {
   /** Starts or continues sending the commands of a batch. Returns true when the batch should be proposed. */
   send(commands: Uint8Array): boolean {
     const { replica, options } = this.#node;
-    const { raft } = replica;
+    const { raft, stateMachine } = replica;
+    stateMachine.expectEntry(commands.length);
     const missing: ReplicaId[] = [];
     for (const { replica: id, state, next } of raft.progress()) {
       const preloader = options.transport.preloader?.(id);

@@ -117,6 +117,18 @@ test('a long entry runs in the thread, and later entries see its result', async 
   expect(threads.started).toBe(1);
 });
 
+test.each([0, 1000])('a thread that starts %i ms ahead of a large entry applies it', async (ms) => {
+  await open();
+  await apply([execute(CREATE)]);
+  threaded.expectEntry(100_000);
+  expect(threads.started).toBe(0);
+  threaded.expectEntry(10_000_000);
+  expect(threads.started).toBe(1);
+  await sleep(ms);
+  await apply([execute(FILL)]);
+  expect([left(), threads.started, events]).toEqual([1, 1, []]);
+});
+
 test('the thread is replaced after an engine switch', async () => {
   extraEngines = [loadSqliteEngine(), loadSqljsEngine()];
   await open();

@@ -79,6 +79,10 @@ class ApplyThread implements EntryThread {
     this.#take({ work, store, done, progress });
   }
 
+  prepare(): void {
+    if (this.#running === null) this.#start();
+  }
+
   cancel(): void {
     this.#task?.store.abort();
     this.close();
@@ -90,12 +94,11 @@ class ApplyThread implements EntryThread {
 
   #take(task: Task): void {
     this.#task = task;
-    this.#stopTimer();
     // A transaction's view stays on its engine until the next opening.
     const continuesView = 'statement' in task.work && task.work.opening === null;
     if (this.#running?.engine !== this.#options.engine && !continuesView) this.#end();
     if (this.#running === null) this.#start();
-    else this.#begin(this.#running);
+    else if (this.#running.isReady) this.#begin(this.#running);
   }
 
   #start(): void {
@@ -121,6 +124,7 @@ class ApplyThread implements EntryThread {
   }
 
   #begin(running: Running): void {
+    this.#stopTimer();
     const { work, store } = this.#task!;
     if ('statement' in work) {
       const { epoch, pageCount } = store;
@@ -143,8 +147,8 @@ class ApplyThread implements EntryThread {
     if (running === null) return;
     if (message.op === 'ready') {
       running.isReady = true;
-      this.#stopTimer();
-      this.#begin(running);
+      if (this.#task === null) this.#idle();
+      else this.#begin(running);
       return;
     }
     try {
@@ -217,9 +221,14 @@ class ApplyThread implements EntryThread {
 
   #finish({ store, done }: Task, result: EntryResult | ThreadResult | null, reason?: string): void {
     this.#task = null;
-    this.#timer = this.#options.timers.after(IDLE_MS, () => this.#end());
+    this.#idle();
     if (result === null) store.abort();
     done(result, reason);
+  }
+
+  #idle(): void {
+    this.#stopTimer();
+    this.#timer = this.#options.timers.after(IDLE_MS, () => this.#end());
   }
 
   /** The thread has exited or must be terminated. */
