@@ -1,7 +1,7 @@
 /** A cluster across three regions, with its leader and its client in the first. */
 import { randomBytes } from 'node:crypto';
-import { appendFileSync, openAsBlob } from 'node:fs';
 import { once } from 'node:events';
+import { appendFileSync, openAsBlob } from 'node:fs';
 import { createConnection, createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
