@@ -33,6 +33,12 @@ export interface Batch {
   preload: Uint8Array | null;
 }
 
+/** See `EntryPreloads`. */
+export interface BatchPreloads {
+  isNeeded(bytes: number): boolean;
+  send(commands: Uint8Array): boolean;
+}
+
 /** Batches that are not proposed yet, in order; only the last one is open. */
 export class Batches {
   queue: Batch[] = [];
@@ -124,13 +130,28 @@ export class Batches {
     else this.#lastBytes = FIRST_BYTES;
   }
 
-  /** Notes that a write was abandoned, so that `next` leaves it out. */
+  /** Notes that a write was abandoned, so that `nextToPropose` leaves it out. */
   withdrawn(): void {
     this.#withdrawn = true;
   }
 
-  /** The next batch to propose. */
-  next(): Batch | undefined {
+  /** The batch to propose after `unsentBytes` of new entries. Only renewals overtake one that needs a preload (rule R16). */
+  nextToPropose(preloads: BatchPreloads | undefined, unsentBytes: number): Batch | undefined {
+    const batch = this.#next();
+    if (!batch || !preloads || batch.renewals === batch.writes.length) return batch;
+    if (batch.preload === null) {
+      if (!preloads.isNeeded(unsentBytes + batch.builder.bytes)) return batch;
+      if (this.#promoteRenewals()) return this.#next();
+      batch.sealed = true;
+      batch.preload = batch.builder.commands();
+      // It is proposed even if its callers leave, so that a retry does not restart the transfer.
+      for (const write of batch.writes) write.attempts++;
+    }
+    if (preloads.send(batch.preload)) return batch;
+    return this.#promoteRenewals() ? this.#next() : undefined;
+  }
+
+  #next(): Batch | undefined {
     if (this.#withdrawn) this.#dropWithdrawn();
     return this.queue[0];
   }
@@ -146,7 +167,7 @@ export class Batches {
   }
 
   /** Moves the lease renewals to the front, into batches of their own. Returns false if there are none. */
-  promoteRenewals(): boolean {
+  #promoteRenewals(): boolean {
     if (!this.queue.some(({ renewals }) => renewals > 0)) return false;
     this.queue = [true, false].flatMap((areRenewals) =>
       this.queue.flatMap((batch) => {
@@ -161,7 +182,7 @@ export class Batches {
     return true;
   }
 
-  /** Removes the batch that `next` returned. `bytes` is the size of its record. */
+  /** Removes the batch that `nextToPropose` returned. `bytes` is the size of its record. */
   proposed(bytes: number): void {
     this.queue.shift();
     this.#lastBytes = bytes + (bytes >> 2);

@@ -9,7 +9,6 @@
  * resent, and still takes effect once (rules C1 to C3).
  */
 
-import type { NodeLimits } from '../../config/limits.ts';
 import type { Raft } from '../../raft/contract.ts';
 import { NAME_WORK_MIN_LENGTH } from '../../sql/cost.ts';
 import { isDeferred, isPostponed } from '../../state-machine/sessions/deferral.ts';
@@ -41,7 +40,7 @@ import type { WriteRequest } from '../contract.ts';
 import { overloaded } from '../overloaded.ts';
 import { type Batch, Batches } from './batches.ts';
 import { codeOf, encodeCommand, NO_SESSION, operationBytes } from './encode-command.ts';
-import { Forwarding, type ForwardingOptions } from './forwarding.ts';
+import { Forwarding } from './forwarding.ts';
 import {
   bodyOf,
   commandBytes,
@@ -52,6 +51,7 @@ import {
   type WriteGate,
   type WriteName,
 } from './pending-write.ts';
+import type { ProposalsOptions } from './proposals-options.ts';
 import { SqlOrder } from './sql-order.ts';
 import type { Stamper } from './timestamps.ts';
 import {
@@ -68,37 +68,6 @@ const MAX_BATCHES_IN_FLIGHT = 4;
 const EXTRA_BATCHES = { ms: 2, max: 124 };
 
 type Done = (outcome: CommandOutcome) => void;
-
-/** Supplied by the replica of the main group, or of the volatile group. */
-export interface ProposalsOptions extends ForwardingOptions {
-  readonly limits: NodeLimits;
-  /** Returns the random seed of a new entry. */
-  seed(): Uint8Array;
-  /** Creates the gate for interactive transactions. Absent if the group has none. */
-  openGate?(): WriteGate;
-  /** See `EntryPreloads`. Absent if the group has no leases. */
-  readonly preloads?: { isNeeded(bytes: number): boolean; send(commands: Uint8Array): boolean };
-  /** Schedules an iteration of the replica's loop. */
-  wake(): void;
-  needsOwnEntry(bytes: Uint8Array, start: number, end: number): boolean;
-  /** Throws if an operation is invalid. Absent if it is cheap enough to detect that when the entry is applied. */
-  validate?(body: Uint8Array): void;
-  /** The cluster's feature level. */
-  level(): number;
-  maxEntryBytes(): number;
-  whenApplied(index: LogIndex, run: () => void): void;
-  /** Absent if the group has no long writes. */
-  readonly long?: {
-    /** Whether there is fresh evidence that a long write runs, or is being applied here. */
-    isRunning(): boolean;
-    /** Whether this node is held up by the entry that it is applying or receiving. */
-    isStalled(): boolean;
-    /** A caller gets an outcome before this node has applied its entry. */
-    answeredEarly(index: LogIndex): void;
-    /** Reports forwarded writes whose callers have stopped waiting to the leader. */
-    abandoned(writes: readonly WriteName[]): void;
-  };
-}
 
 /** An entry that this node proposed and has not applied yet. */
 interface Proposed {
@@ -429,7 +398,8 @@ export class Proposals {
       if (this.#unsent.length > 0) for (const write of this.#takeUnsent()) this.route(write);
       let bytes = 0;
       while (!this.#wasRejected && this.#inFlight < this.#maxInFlight) {
-        const batch = this.#nextBatch(bytes);
+        const batch = this.#batches.nextToPropose(this.#options.preloads, bytes);
+        this.#awaitsPreload = !batch && this.hasQueuedWrites;
         if (!batch) break;
         bytes += batch.builder.bytes;
         this.#wasRejected = !this.#propose(raft, batch);
@@ -450,25 +420,6 @@ export class Proposals {
     const writes = this.#unsent.filter(({ done }) => done !== null);
     this.#unsent = [];
     return writes;
-  }
-
-  /** The batch to propose after `unsentBytes` of new entries. Only renewals overtake one that needs a preload (rule R16). */
-  #nextBatch(unsentBytes: number): Batch | undefined {
-    const { preloads } = this.#options;
-    const batches = this.#batches;
-    const batch = batches.next();
-    if (!batch || !preloads || batch.renewals === batch.writes.length) return batch;
-    if (batch.preload === null) {
-      if (!preloads.isNeeded(unsentBytes + batch.builder.bytes)) return batch;
-      if (batches.promoteRenewals()) return batches.next();
-      batch.sealed = true;
-      batch.preload = batch.builder.commands();
-      // It is proposed even if its callers leave, so that a retry does not restart the transfer.
-      for (const write of batch.writes) write.attempts++;
-    }
-    if (preloads.send(batch.preload)) return batch;
-    this.#awaitsPreload = !batches.promoteRenewals();
-    return this.#awaitsPreload ? undefined : batches.next();
   }
 
   #propose(raft: Raft, { builder, writes, slow, preload }: Batch): boolean {

@@ -52,7 +52,7 @@ export const LINKS: readonly Mutant[] = [
   },
   {
     name: 'a large entry enters the log without a preload',
-    file: 'src/node/writes/proposals.ts',
+    file: 'src/node/writes/batches.ts',
     find: 'if (preloads.send(batch.preload))',
     put: 'if (true)',
     runs: SLOW,

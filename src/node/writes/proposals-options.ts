@@ -1,0 +1,37 @@
+/** What the write path needs from its replica. */
+import type { NodeLimits } from '../../config/limits.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import type { BatchPreloads } from './batches.ts';
+import type { ForwardingOptions } from './forwarding.ts';
+import type { WriteGate, WriteName } from './pending-write.ts';
+
+/** Supplied by the replica of the main group, or of the volatile group. */
+export interface ProposalsOptions extends ForwardingOptions {
+  readonly limits: NodeLimits;
+  /** Returns the random seed of a new entry. */
+  seed(): Uint8Array;
+  /** Creates the gate for interactive transactions. Absent if the group has none. */
+  openGate?(): WriteGate;
+  /** Absent if the group has no leases. */
+  readonly preloads?: BatchPreloads;
+  /** Schedules an iteration of the replica's loop. */
+  wake(): void;
+  needsOwnEntry(bytes: Uint8Array, start: number, end: number): boolean;
+  /** Throws if an operation is invalid. Absent if it is cheap enough to detect that when the entry is applied. */
+  validate?(body: Uint8Array): void;
+  /** The cluster's feature level. */
+  level(): number;
+  maxEntryBytes(): number;
+  whenApplied(index: LogIndex, run: () => void): void;
+  /** Absent if the group has no long writes. */
+  readonly long?: {
+    /** Whether there is fresh evidence that a long write runs, or is being applied here. */
+    isRunning(): boolean;
+    /** Whether this node is held up by the entry that it is applying or receiving. */
+    isStalled(): boolean;
+    /** A caller gets an outcome before this node has applied its entry. */
+    answeredEarly(index: LogIndex): void;
+    /** Reports forwarded writes whose callers have stopped waiting to the leader. */
+    abandoned(writes: readonly WriteName[]): void;
+  };
+}
