@@ -212,7 +212,6 @@ describe('leases beside large writes', { timeout: 120_000 }, () => {
   });
 
   test.each(['cut', 'transfer'])('the lock and the write survive a %s in mid-preload', (fault) => {
-    // After a transfer, a link carries the write in both directions.
     const { cluster, leader, follower, renew } = holding({}, 3000);
     const write = startLarge(cluster, leader);
     const faultAt = cluster.world.nowMs + 3500;
@@ -222,6 +221,16 @@ describe('leases beside large writes', { timeout: 120_000 }, () => {
     renew(leader, () => write.answers > 0);
     finish(cluster, write);
     expect(cluster.rows(follower, 'SELECT length(v) FROM t')).toEqual([[MB]]);
+  });
+
+  test('a write that waits for an election is forwarded once', () => {
+    const { cluster, leader, follower, sentMb } = distant(40, 200);
+    const write = startLarge(cluster, leader);
+    cluster.world.run(100);
+    expect(administer(cluster, leader, { op: 'transfer', to: follower })).toBeNull();
+    finish(cluster, write);
+    // Two abandoned preloads, and the forwarded write.
+    expect(sentMb(leader)).toBeCloseTo(3, 0);
   });
 
   test('a lock and an event that are requested during one are still held after it', async () => {

@@ -328,6 +328,8 @@ export class Replica {
     try {
       if (this.#inbox.length > 0) this.#deliverMessages();
       if (this.#ticks > 0) this.#deliverTicks();
+      // A leader change resends all forwarded writes, so it is handled before more are forwarded.
+      if (this.raft.leader !== this.#leader) this.#drain();
       if (!proposals.isIdle) proposals.flush(this.raft);
       if (reads.nextRound.length > 0) reads.flush(this.raft);
       this.#drain();
