@@ -1,3 +1,7 @@
+/**
+ * The log index of each table's last change, which transaction guards are compared with. Names are
+ * lower case.
+ */
 import { ByteReader, type ByteWriter } from '../../wire/bytes.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { MapSection, requireFormat, type SectionPair, type StateModule } from '../state-module.ts';

@@ -1,3 +1,8 @@
+/**
+ * The record store of a module, such as counters or locks. An entry's changes are staged until the
+ * whole entry commits, so readers see only whole entries and a failed command leaves nothing.
+ * Records can expire at a replicated time, which is the same on all replicas.
+ */
 import { crc32c } from '../../util/crc32c.ts';
 import { DueHeap, type Place } from '../../util/due-heap.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';

@@ -1,3 +1,8 @@
+/**
+ * Idempotency keys. A repeated `Idempotency-Key` returns the first outcome, or an error if the
+ * request differs. Keys are scoped per token, and retained with a hash of the body for `keyMs` of
+ * replicated time. Writes without a key are deduplicated by their session.
+ */
 import { equalBytes } from '../../util/equal-bytes.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { ByteReader, type ByteWriter } from '../../wire/bytes.ts';

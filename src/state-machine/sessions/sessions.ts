@@ -1,3 +1,9 @@
+/**
+ * Client sessions, which make a retried write take effect once (rule C1). A session retains the
+ * outcomes of its unacknowledged commands, and a retry gets the first outcome. Sessions are opened
+ * and closed through the log, expire after `sessionMs` of replicated time, and are part of every
+ * checkpoint.
+ */
 import { QuorliteError } from '../../util/error.ts';
 import { ByteReader, type ByteWriter } from '../../wire/bytes.ts';
 import { type CommandOutcome, readOutcome, writeOutcome } from '../../wire/result.ts';
