@@ -72,6 +72,7 @@ export default defineConfig({
         include,
         exclude: ['**/node_modules/**', ...Object.values(TIERS).slice(0, at).flat()],
         pool: 'forks',
+        setupFiles: ['test/support/property-seed.ts'],
         // Files share their worker's loaded modules, so a test must restore any global that it changes.
         isolate: false,
         testTimeout: 30_000,
