@@ -164,6 +164,8 @@ export interface SchemaSource {
   changedAt(): LogIndex;
   /** Calls `run` as soon as no entry is being applied. During an entry, `ask` returns null. */
   betweenEntries(run: () => void): void;
+  /** @deprecated Use `betweenEntries`. */
+  whenStill(run: () => void): void;
 }
 
 /** The part of a state machine that SQL reads and live queries use. */

@@ -73,6 +73,7 @@ class ReplicatedStateMachine implements StateMachine {
     ask: (sql, params) => (this.#slicer.busy ? null : this.#main.reads.askSchema(sql, params)),
     changedAt: () => this.#main.tables.schemaChangedAt,
     betweenEntries: (run) => this.betweenEntries(() => run()),
+    whenStill: (run) => this.schema.betweenEntries(run),
   };
   readonly #slicer: TimeSlicer;
   readonly #scheduler: ApplyScheduler | null;
