@@ -84,6 +84,8 @@ export class Admin {
       else this.#after(POLL_MS, () => inForce(polls - 1));
     };
     const cancel = this.#after(timeoutMs, () => {
+      // A timer may fire early, so the leader's more specific error may still be due.
+      if (this.#raft.role === 'leader') this.#node.membership.step();
       const what =
         'the change timed out; steps that the leader has already proposed may still take effect';
       finish(new QuorliteError('TIMEOUT', what, { outcome: 'unknown' }));

@@ -290,10 +290,14 @@ export class MembershipManager {
 
   #watchProgress(task: Task, now: number): void {
     const { replica } = task.member;
-    const match = this.#raft.progress().find((one) => one.replica === replica)?.match ?? 0;
+    const progress = this.#raft.progress().find((one) => one.replica === replica);
+    const match = progress?.match ?? 0;
     const isMoving = match > (task.match ?? match) || this.#node.timeouts.movingLink(replica);
     // A member that lacks only a few large entries is promoted, and the joint membership waits for them.
-    const isAwaited = this.#raft.membership.outgoing.length > 0 || !caughtUp(this.#node, replica);
+    const isAwaited =
+      progress?.state === 'snapshot' ||
+      this.#raft.membership.outgoing.length > 0 ||
+      !caughtUp(this.#node, replica);
     if (isMoving && isAwaited) task.progressAt = now;
     task.match = match;
   }
