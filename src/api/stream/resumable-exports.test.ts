@@ -41,6 +41,18 @@ test('it resumes only at one of its latest chunks, and stops the previous reader
   expect([1, 2, 3].map(() => retained.read(10)![0])).toEqual([8, 9, 10]);
 });
 
+test('an export that was sent completely makes way for any token', () => {
+  const { exports, as, open } = setUp();
+  for (const caller of 'abcd') {
+    const source = { index: 1, read: () => null, close() {} };
+    const sent = new ResumableExport(as(caller), source, () => {});
+    sent.read(10);
+    sent.detach();
+  }
+  expect(exports.has(open('e').retained.id)).toBe(true);
+  expect(exports.size).toBe(4);
+});
+
 test('a node retains four exports, and a token displaces only its own', () => {
   const { exports, open } = setUp();
   const all = [...'abbbbc'].map((caller) => {

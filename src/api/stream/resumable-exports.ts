@@ -69,9 +69,11 @@ export class ResumableExport {
     this.#context = context;
     this.#source = source;
     this.#evict = evict;
-    for (const old of exports.values())
-      if (exports.size >= MAX_EXPORTS && old.#evict === null && old.owner === this.owner)
-        old.close();
+    for (const old of exports.values()) {
+      // A client may exit before it confirms an export that was sent completely.
+      const isExpendable = old.owner === this.owner || old.#source === null;
+      if (exports.size >= MAX_EXPORTS && old.#evict === null && isExpendable) old.close();
+    }
     if (exports.size < MAX_EXPORTS) exports.set(this.id, this);
   }
 
