@@ -190,6 +190,12 @@ test('a node that starts between the upgrade and the first request gets a WebSoc
   expect(proxy.seen).toEqual({ upgrades: 1, posts: 1 });
 });
 
+test('webSocket: undefined is the default', async () => {
+  const { proxy, db } = await behind('pass', { webSocket: undefined });
+  await db.query('SELECT 1');
+  expect(proxy.seen).toEqual({ upgrades: 1, posts: 0 });
+});
+
 test('webSocket: false sends no upgrades', async () => {
   const { proxy, db } = await behind('pass', { webSocket: false });
   await uses(db, 'over_none');

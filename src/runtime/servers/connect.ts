@@ -31,7 +31,7 @@ import { openWithSharedLogins } from './shared-logins.ts';
 export function connect(urls: string | readonly string[], options: ConnectOptions = {}): Client {
   if (isRqlite(urls)) return connectRqlite(urls, rqliteOptions([urls].flat(), options));
   provideFileImporter();
-  const { tls, ...given } = { webSocket: findWebSocket(), ...options };
+  const { tls, ...given } = { ...options, webSocket: options?.webSocket ?? findWebSocket() };
   const trust = tls === undefined ? null : checkTls([urls].flat(), options);
   const client = remoteClient(urls, given, (reached) => {
     if (trust === null) return openWithSharedLogins(reached);
