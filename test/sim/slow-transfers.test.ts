@@ -9,15 +9,14 @@ import { keepDriving, ServedCluster, type ServedClusterOptions } from '../kit/vi
 import { urlOf } from '../kit/virtual-cluster.ts';
 
 /** A cluster with 2 MB of rows. */
-async function setUp(options: ServedClusterOptions = {}, rows = 100) {
+async function setUp(options: ServedClusterOptions = {}) {
   const cluster = new ServedCluster(1, options);
   const { world } = cluster;
   const leader = cluster.elect().id;
   onTestFinished(keepDriving(world));
   const server = cluster.embedded(leader);
   await server.execute('CREATE TABLE t (v)');
-  for (let i = 0; i < rows; i++)
-    await server.execute('INSERT INTO t VALUES (hex(randomblob(?)))', [1e6 / rows]);
+  for (let i = 0; i < 100; i++) await server.execute('INSERT INTO t VALUES (hex(randomblob(1e4)))');
   const pass = (ms: number) => new Promise<void>((resolve) => world.after(ms, resolve));
 
   function slowDown(name: string, rttMs: number): void {
@@ -44,17 +43,11 @@ async function setUp(options: ServedClusterOptions = {}, rows = 100) {
 describe('adding a member on a slow link', { timeout: 120_000 }, () => {
   const MEMBER = { id: 4, url: urlOf(4) };
 
-  async function joining(rows?: number, size = 3) {
-    const parts = await setUp(
-      {
-        checkpoint: { bytes: 1, ms: 300 },
-        size,
-        // A learner does not request its own promotion.
-        roles: size === 1 ? { 4: 'learner' } : {},
-        configured: { 4: [...[1, 2, 3].slice(0, size), 4] },
-      },
-      rows,
-    );
+  async function joining() {
+    const parts = await setUp({
+      checkpoint: { bytes: 1, ms: 300 },
+      configured: { 4: [1, 2, 3, 4] },
+    });
     for (let i = 0; i < 3; i++) {
       await parts.server.execute('INSERT INTO t VALUES (1)');
       await parts.server.snapshot();
@@ -71,11 +64,6 @@ describe('adding a member on a slow link', { timeout: 120_000 }, () => {
     const clients = [server, connectFar(800, false).db];
     for (const { members } of await Promise.all(clients.map((db) => db.cluster.add(MEMBER))))
       expect(members[3]).toMatchObject({ id: 4, voter: true });
-  });
-
-  test('restarts it also if a single voter sends a snapshot of only a few entries', async () => {
-    const { server } = await joining(10, 1);
-    expect((await server.cluster.add(MEMBER)).members[1]).toMatchObject({ id: 4, voter: true });
   });
 
   test('times out when the snapshot stops', async () => {

@@ -107,8 +107,8 @@ describe('a column change keeps the child rows', { timeout: INSTALL_MS }, () => 
     const prisma = [...NODE_24, join(MODULES, 'prisma/build/index.js')];
     return expectChildrenKept({
       project: 'prisma',
-      // Turns off its telemetry, its update check, and the download of an engine that it does not use.
-      env: { CHECKPOINT_DISABLE: '1', PRISMA_SCHEMA_ENGINE_BINARY: process.execPath },
+      // Turns off its telemetry and update check.
+      env: { CHECKPOINT_DISABLE: '1' },
       commands: () => [[...prisma, 'db', 'push', '--skip-generate']],
     });
   });
