@@ -1,0 +1,51 @@
+/** A database of the cluster as a connection uses it: pages to read, a write lock, and commits. Errors are `QuorliteError`. */
+import type { LogIndex } from '../wire/entry.ts';
+import type { Task } from './task.ts';
+
+/** One version of the database. The same object is returned for as long as the pages are unchanged. */
+export interface Snapshot {
+  /** The newest log index at which the database is known to have these pages. */
+  readonly index: LogIndex;
+  /** The cluster's clock at that index. */
+  readonly wallMs: number;
+  readonly pageCount: number;
+  /**
+   * Null for a page of zeros. The view is valid until the next call. It may block on the local replica, but not on the
+   * network. Throws `SNAPSHOT_TOO_OLD`.
+   */
+  page(page: number): Uint8Array | null;
+  /** Without it, a snapshot is readable only until its file returns a newer one. Both are cheap. */
+  retain(): void;
+  release(): void;
+}
+
+/** The database's write lock. It only prevents conflicts, so losing it in a failover is not an error. */
+export interface WriteLock {
+  /** Includes every write that precedes the lock. */
+  readonly snapshot: Snapshot;
+  /** Does not wait. It does nothing after a commit. */
+  release(): void;
+}
+
+/** Shared by the connections of one thread to one database. Tasks wait through a failover, up to the driver's timeout. */
+export interface ClusterFile {
+  /** The name of the database in the cluster. */
+  readonly name: string;
+  /** The newest snapshot that this thread has. It may be stale. */
+  readonly latest: Snapshot;
+  /** Whether `latest` includes every acknowledged write, as a read lease shows without a message. */
+  isCurrent(): boolean;
+  /** A snapshot that includes every acknowledged write. */
+  refresh(): Task<Snapshot>;
+  /** Waits for the write lock for the driver's timeout, or for `waitMs` if that is longer. */
+  lock(waitMs: number): Task<WriteLock>;
+  /**
+   * Applies an encoded `ConnectionLog` exactly once, and releases `lock` in any case. Returns a snapshot that includes the
+   * commit. Throws `CONFLICT` if the database changed after the log's base index.
+   */
+  commit(operation: Uint8Array, lock: WriteLock | null): Task<Snapshot>;
+  /** Runs a statement that must be sent alone, such as VACUUM. */
+  maintain(sql: string): Task<Snapshot>;
+  /** Called once for each time that the file was opened. */
+  close(): void;
+}
