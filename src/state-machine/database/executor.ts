@@ -5,11 +5,9 @@
  * `CommandContext` is the environment of the running command: its input, the writer, the replicated
  * clock and randomness, and the result limits. There is one per database, reset for every command.
  */
-import { sha256 } from '@noble/hashes/sha2.js';
 import { type EngineHost, SqlError, type Statement, type Writer } from '../../../wasm/engine.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
-import { SEED_BYTES } from '../../wire/command.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { FLAG_DISTINCT } from '../../wire/operation.ts';
 import {
@@ -27,6 +25,7 @@ import { rowBytes } from '../sessions/result-sizes.ts';
 import { type ClusterSettings, DEFAULT_SETTINGS } from '../settings/settings.ts';
 import type { Sliced, TimeSlicer } from '../time-slicing.ts';
 import type { Effect } from './effect.ts';
+import { CommandEntropy } from './entropy.ts';
 import { ForeignKeys } from './foreign-keys.ts';
 import { bindEncoded, RETAINED_BYTES, type RefReader } from './params.ts';
 import { NO_OP_SQL, type Pragma, refuseMore } from './pragmas.ts';
@@ -495,35 +494,5 @@ export class EntryHost implements EngineHost {
    */
   monotonicMs(): number {
     return 0;
-  }
-}
-
-const ENTROPY_BLOCK_BYTES = 32;
-
-/**
- * The bytes behind `random()` in a write: SHA-256 in counter mode over (entry seed, command
- * ordinal, block number). They are the same on every replica and in every attempt, and are computed
- * only on demand.
- */
-export class CommandEntropy {
-  readonly #input = new Uint8Array(SEED_BYTES + 8);
-  readonly #view = new DataView(this.#input.buffer);
-  #block = 0;
-
-  seed(seed: Uint8Array): void {
-    this.#input.set(seed);
-  }
-
-  /** Restarts the stream for command `ordinal`. */
-  start(ordinal: number): void {
-    this.#view.setUint32(SEED_BYTES, ordinal, true);
-    this.#block = 0;
-  }
-
-  fill(out: Uint8Array): void {
-    for (let at = 0; at < out.length; at += ENTROPY_BLOCK_BYTES) {
-      this.#view.setUint32(SEED_BYTES + 4, this.#block++, true);
-      out.set(sha256(this.#input).subarray(0, out.length - at), at);
-    }
   }
 }

@@ -35,8 +35,9 @@ import {
 } from '../../wire/upload.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { runBatch } from './batch.ts';
+import { CommandEntropy } from './entropy.ts';
 import { isCrash, isLimit, PartFailed, publicError } from './errors.ts';
-import { type CommandContext, CommandEntropy, runExecute } from './executor.ts';
+import { type CommandContext, runExecute } from './executor.ts';
 import { slicedSavepoint } from './savepoint.ts';
 import { runTxn } from './txn.ts';
 
