@@ -30,10 +30,10 @@ const SLOW_UNIT_TESTS = `
 
 /** A file belongs to the first tier that matches it, so the last tier takes all that remain. */
 const TIERS = {
-  campaigns: tests('test/{frameworks,site,soak}/'),
+  campaigns: tests('test/{applications,frameworks,site,soak}/'),
   platforms: tests('test/platforms/'),
   compat: tests(
-    'test/{bindings,deploy,orms,package,protocols,sqlite3,tools,upgrade,vector-stores}/',
+    'test/{bindings,deploy,drivers,orms,package,protocols,sqlite3,tools,upgrade,vector-stores}/',
   ),
   runtimes: tests('test/runtimes/'),
   integration: tests(`

@@ -3,7 +3,7 @@
  * modules one by one would take a third of a node's startup time. All entry points are built
  * together so that they share classes, and `instanceof` works across them.
  */
-import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { dirname, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -29,9 +29,14 @@ const ENTRIES = {
   prisma: 'src/exports/prisma.ts',
   d1: 'src/exports/d1.ts',
   sqlite3: 'src/exports/sqlite3.ts',
+  'better-sqlite3': 'src/exports/better-sqlite3.ts',
+  'node-sqlite': 'src/exports/node-sqlite.ts',
+  'bun-sqlite': 'src/exports/bun-sqlite.ts',
+  register: 'src/exports/register.ts',
   sqljs: 'src/exports/sqljs.ts',
   tracing: 'src/exports/tracing.ts',
   'reader-thread': THREAD,
+  'driver-thread': 'src/drivers/thread/worker.ts',
   quorlite: 'src/cli/main.ts',
 };
 
@@ -48,6 +53,7 @@ const REPLACEMENTS = {
     "'./reader-thread.js'",
     "'../../../node/reader-thread.js'",
   ],
+  'src/drivers/thread/start.js': ["'./worker.js'", "'../../../node/driver-thread.js'"],
 };
 
 /**
@@ -132,7 +138,9 @@ export async function bundleForNode(folder) {
   const { outputFiles } = await build({
     absWorkingDir: root,
     write: false,
-    entryPoints: ENTRIES,
+    entryPoints: Object.fromEntries(
+      Object.entries(ENTRIES).filter(([, path]) => existsSync(join(root, path))),
+    ),
     outdir: folder,
     chunkNames: 'part-[hash]',
     bundle: true,

@@ -50,6 +50,7 @@ const TIERS = {
       'test/protocols',
       'test/tools',
       'test/sqlite3',
+      'test/drivers',
       'test/bindings',
       'test/bindings/oldest',
       'test/vector-stores',

@@ -19,6 +19,7 @@ const ROWS = [
   ['tracing', 'import', 'observer'],
   ['offline', 'backup', 'api'],
   ['runtime', 'bindings'],
+  ['drivers'],
   ['adapters', 'proxy', 'simulator'],
   ['cli', 'exports'],
 ];
