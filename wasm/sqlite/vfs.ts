@@ -41,6 +41,8 @@ export class PageFiles {
   pagesLeft: number = Infinity;
   /** The steps that were left when the page budget ran out. */
   forfeitedSteps = 0;
+  /** SQLite's own VFSs, which are no longer registered. */
+  readonly unregistered: Pointer[] = [];
   #writerFile = 0;
   #nextId = 1;
 
@@ -193,6 +195,7 @@ export class PageFiles {
     });
     for (let other = x.sqlite3_vfs_find(0); other !== 0; other = x.sqlite3_vfs_find(0)) {
       x.sqlite3_vfs_unregister(other);
+      this.unregistered.push(other);
     }
     assert(x.sqlite3_vfs_register(vfs, 1) === 0, 'the VFS was not registered');
   }

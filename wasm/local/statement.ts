@@ -1,0 +1,186 @@
+/** A compiled statement of a local connection. */
+import type { BoundValue, SqlValue } from '../../src/wire/value.ts';
+import { SQLITE, TRANSIENT, VALUE_TYPE } from '../sqlite/codes.ts';
+import type { Pointer } from '../sqlite/exports.ts';
+import type { Instance } from '../sqlite/instance.ts';
+import { decodeText, encodeText } from '../sqlite/text.ts';
+import type { LocalDatabase } from './database.ts';
+
+/** Null where a column is an expression. */
+export interface ColumnOrigin {
+  readonly name: string;
+  readonly column: string | null;
+  readonly table: string | null;
+  readonly database: string | null;
+  /** The declared type. */
+  readonly type: string | null;
+}
+
+/** The cells of the `row` trampoline. */
+const CELL_BYTES = 16;
+const BIG_INTEGER = 6;
+const STMTSTATUS_REPREPARE = 5;
+
+export class LocalStatement {
+  readonly readonly: boolean;
+  readonly isExplain: boolean;
+  readonly parameterCount: number;
+  columnCount: number;
+  /** The `sqlite3_stmt*`, or 0 after `finalize`. */
+  pointer: Pointer;
+  readonly #database: LocalDatabase;
+  readonly #instance: Instance;
+  #isRunning = false;
+  #compilations = 0;
+  #names: string[] | null = null;
+
+  constructor(database: LocalDatabase, pointer: Pointer) {
+    const { x } = database;
+    this.#database = database;
+    this.#instance = database.instance;
+    this.pointer = pointer;
+    this.readonly = x.sqlite3_stmt_readonly(pointer) !== 0;
+    this.isExplain = x.sqlite3_stmt_isexplain(pointer) !== 0;
+    this.parameterCount = x.sqlite3_bind_parameter_count(pointer);
+    this.columnCount = x.sqlite3_column_count(pointer);
+    database.garbage.register(this, pointer, this);
+  }
+
+  parameterName(index: number): string | null {
+    return this.#instance.text(this.#instance.x.sqlite3_bind_parameter_name(this.pointer, index));
+  }
+
+  columnNames(): readonly string[] {
+    return (this.#names ??= Array.from(
+      { length: this.columnCount },
+      (_, at) => this.#columnText('name', at) ?? '',
+    ));
+  }
+
+  columns(): ColumnOrigin[] {
+    return this.columnNames().map((name, at) => ({
+      name,
+      column: this.#columnText('origin_name', at),
+      table: this.#columnText('table_name', at),
+      database: this.#columnText('database_name', at),
+      type: this.#columnText('decltype', at),
+    }));
+  }
+
+  #columnText(what: string, column: number): string | null {
+    return this.#instance.text(this.#database.x[`sqlite3_column_${what}`]!(this.pointer, column));
+  }
+
+  /** The SQL with the bound values. */
+  expandedSql(): string {
+    const { x } = this.#database;
+    const pointer = x['sqlite3_expanded_sql']!(this.pointer);
+    const sql = this.#instance.text(pointer) ?? '';
+    x.sqlite3_free(pointer);
+    return sql;
+  }
+
+  /** Binds every parameter. Those without a value are NULL. */
+  bind(values: readonly BoundValue[]): void {
+    for (let at = 0; at < this.parameterCount; at++) {
+      const rc = this.#bindOne(at + 1, values[at] ?? null);
+      if (rc !== SQLITE.OK) throw this.#database.errorOf(rc);
+    }
+  }
+
+  #bindOne(index: number, value: BoundValue): number {
+    const instance = this.#instance;
+    const { x } = instance;
+    const { pointer } = this;
+    if (typeof value === 'number') {
+      return Number.isSafeInteger(value) && !Object.is(value, -0)
+        ? instance.t.bindInteger(pointer, index, value)
+        : x.sqlite3_bind_double(pointer, index, value);
+    }
+    if (typeof value === 'string') {
+      const fits = 3 * value.length <= instance.scratchBytes;
+      const at = fits ? instance.scratch : instance.allocate(3 * value.length);
+      const bytes = encodeText(instance.u8, at, value);
+      const rc = x.sqlite3_bind_text(pointer, index, at, bytes, TRANSIENT);
+      if (!fits) x.free(at);
+      return rc;
+    }
+    if (value === null) return x.sqlite3_bind_null(pointer, index);
+    if (typeof value === 'bigint') return x.sqlite3_bind_int64(pointer, index, value);
+    if ('$real' in value) return x.sqlite3_bind_double(pointer, index, value.$real);
+    return instance.withCopy(value, (at) =>
+      x.sqlite3_bind_blob(pointer, index, at, value.length, TRANSIENT),
+    );
+  }
+
+  /** Returns whether there is a row. The statement is reset at its end and after an error. */
+  step(): boolean {
+    const database = this.#database;
+    const { x } = this.#instance;
+    let rc: number;
+    database.depth++;
+    try {
+      rc = x.sqlite3_step(this.pointer);
+    } catch (error) {
+      throw database.crash(error);
+    } finally {
+      database.depth--;
+    }
+    if (!this.#isRunning) this.#noteStart();
+    const isRead = database.pages.failure === null;
+    if (rc === SQLITE.ROW && isRead) return true;
+    if (rc === SQLITE.DONE && isRead) {
+      this.reset();
+      return false;
+    }
+    const error = database.errorOf(rc);
+    this.reset();
+    throw error;
+  }
+
+  /** The first step recompiles the statement if the schema has changed. */
+  #noteStart(): void {
+    const { x } = this.#instance;
+    this.#isRunning = true;
+    const compilations = x.sqlite3_stmt_status(this.pointer, STMTSTATUS_REPREPARE, 0);
+    if (compilations === this.#compilations) return;
+    this.#compilations = compilations;
+    this.columnCount = x.sqlite3_column_count(this.pointer);
+    this.#names = null;
+  }
+
+  /** With `bigints`, every INTEGER is a `bigint`. */
+  row(bigints: boolean): SqlValue[] {
+    const instance = this.#instance;
+    const count = this.columnCount;
+    // 2,000 columns fit.
+    instance.t.row(this.pointer, count, instance.scratch);
+    const { u8, i32, f64 } = instance;
+    const values = new Array<SqlValue>(count);
+    for (let column = 0, cell = instance.scratch; column < count; column++, cell += CELL_BYTES) {
+      const at = cell >> 2;
+      const type = i32[at];
+      if (type === VALUE_TYPE.TEXT) values[column] = decodeText(u8, i32[at + 2]!, i32[at + 1]!);
+      else if (type === VALUE_TYPE.INTEGER && bigints) values[column] = BigInt(f64[at / 2 + 1]!);
+      else if (type === VALUE_TYPE.INTEGER || type === VALUE_TYPE.REAL)
+        values[column] = f64[(at >> 1) + 1]!;
+      else if (type === VALUE_TYPE.BLOB)
+        values[column] = u8.slice(i32[at + 2]!, i32[at + 2]! + i32[at + 1]!);
+      else values[column] = type === BIG_INTEGER ? instance.int64(cell + 8) : null;
+    }
+    return values;
+  }
+
+  reset(): void {
+    if (!this.#isRunning) return;
+    this.#isRunning = false;
+    if (!this.#instance.dead) this.#instance.x.sqlite3_reset(this.pointer);
+  }
+
+  finalize(): void {
+    this.#database.garbage.unregister(this);
+    if (!this.#instance.dead) this.#instance.x.sqlite3_finalize(this.pointer);
+    this.pointer = 0;
+    this.#isRunning = false;
+  }
+}
