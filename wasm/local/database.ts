@@ -162,8 +162,8 @@ export class LocalDatabase {
     return { statement, length };
   }
 
-  /** Runs the driver's own SQL, which no authorizer sees. Every INTEGER is a `bigint`. */
-  rows(sql: string): SqlValue[][] {
+  /** Runs the driver's own SQL, which no authorizer sees. With `bigints`, every INTEGER is a `bigint`. */
+  rows(sql: string, bigints: boolean = true): SqlValue[][] {
     const wasInternal = this.#isInternal;
     this.#isInternal = true;
     let statement: LocalStatement | null | undefined = this.#internal.get(sql);
@@ -171,12 +171,28 @@ export class LocalDatabase {
       statement ??= this.compile(sql).statement;
       if (/^(BEGIN|COMMIT|ROLLBACK)$/.test(sql)) this.#internal.set(sql, statement!);
       const rows: SqlValue[][] = [];
-      while (statement?.step()) rows.push(statement.row(true));
+      while (statement?.step()) rows.push(statement.row(bigints));
       return rows;
     } finally {
       this.#isInternal = wasInternal;
       if (!this.#internal.has(sql)) statement?.finalize();
     }
+  }
+
+  /** A copy of a database as a SQLite file. */
+  serialize(schema: string): Uint8Array {
+    const { x, instance } = this;
+    const name = instance.allocateText(schema).pointer;
+    const size = instance.allocate(8);
+    const at: Pointer = x['sqlite3_serialize']!(this.db, name, size, 0);
+    const bytes = Number(instance.int64(size));
+    const copy = instance.u8.slice(at, at === 0 ? 0 : at + bytes);
+    x.sqlite3_free(at);
+    x.free(size);
+    x.free(name);
+    if (bytes < 0) throw new SqliteFailure(SQLITE.ERROR, `unknown database ${schema}`);
+    this.check(copy.length < bytes ? SQLITE.NOMEM : SQLITE.OK);
+    return copy;
   }
 
   /** Sets or reads a boolean option of `sqlite3_db_config`. */

@@ -36,15 +36,16 @@ export class LocalPages implements WriterStore {
     this.#isReadOnly = isReadOnly;
   }
 
-  /** Discards the written pages. The connection must have no open transaction or cursor. */
-  use(base: BasePages): void {
-    if (base === this.#base && this.#written.size === 0 && this.failure === null) return;
+  /** Discards the written pages, and returns whether anything changed. The connection must have no open transaction or cursor. */
+  use(base: BasePages): boolean {
+    if (base === this.#base && this.#written.size === 0 && this.failure === null) return false;
     this.#base = base;
     this.#written.clear();
     this.#header = this.failure = null;
     this.pendingPageCount = base.pageCount;
     this.#version = (this.#version % 0x7fffffff) + 1;
     if (this.#version === 1) this.#version++;
+    return true;
   }
 
   /** Changes with the schema. */

@@ -29,6 +29,11 @@ export interface Source {
   readonly maxLength: number;
 }
 
+interface SchemaReader {
+  readonly hasTemp: boolean;
+  rowsOf(sql: string): readonly (readonly unknown[])[];
+}
+
 /** A part of the source, from the start of a token to the end of one. */
 interface Span {
   readonly from: number;
@@ -92,6 +97,18 @@ export function compileLimitedWrite(
       : at(error, text.offsetOf(error.offset)),
   );
   return { statement, next: write.next };
+}
+
+/** Only rewrites the statement, for a connection that compiles it itself. Null if it is no such UPDATE or DELETE. */
+export function rewriteLimitedWrite(
+  connection: SchemaReader,
+  sql: string,
+): Pick<LimitedWrite, 'next' | 'names'> & { readonly sql: string } | null {
+  const write = parse({ sql, from: 0, maxLength: Infinity });
+  if (write?.limit === undefined) return null;
+  const text = new RewrittenText(sql, write.numbers);
+  text.add(...rewrite(write, targetOf(connection, sql, write)));
+  return { sql: text.sql, next: write.next, names: write.names };
 }
 
 function isSyntaxError(error: unknown): boolean {
@@ -171,7 +188,7 @@ class Parameters {
 }
 
 /** Reads the schema. The statement has compiled without its limit, so the table exists. */
-function targetOf(connection: Compiler, sql: string, { target, head }: LimitedWrite): Target {
+function targetOf(connection: SchemaReader, sql: string, { target, head }: LimitedWrite): Target {
   const tokens = new Tokens(sql, target);
   const first = tokens.name();
   const isQualified = tokens.take('.');

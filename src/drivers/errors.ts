@@ -1,0 +1,50 @@
+/** Converts the cluster's errors to SQLite's, and words the refusals of what cannot be replicated. */
+import { SqliteFailure } from '../../wasm/local/errors.ts';
+import type { ErrorCode, QuorliteError } from '../util/error.ts';
+
+type CodeName = `SQLITE_${string}`;
+
+/** SQLite's nearest equivalents of the errors that do not come from SQLite. */
+const EQUIVALENTS: { readonly [code in ErrorCode]?: CodeName } = {
+  CONFLICT: 'SQLITE_BUSY_SNAPSHOT',
+  SNAPSHOT_TOO_OLD: 'SQLITE_ABORT',
+  SQL_NOT_ALLOWED: 'SQLITE_AUTH',
+  SQL_READ_ONLY: 'SQLITE_READONLY',
+  FORBIDDEN: 'SQLITE_AUTH',
+  UNAUTHENTICATED: 'SQLITE_AUTH',
+  SQL_TIMEOUT: 'SQLITE_INTERRUPT',
+  ENTRY_TOO_LARGE: 'SQLITE_TOOBIG',
+  RESULT_TOO_LARGE: 'SQLITE_TOOBIG',
+  TRANSACTION_TOO_LARGE: 'SQLITE_FULL',
+  NOT_FOUND: 'SQLITE_CANTOPEN',
+  CONFIG_INVALID: 'SQLITE_CANTOPEN',
+};
+
+export function isClusterError(error: unknown): error is QuorliteError {
+  return (error as Error | null)?.name === 'QuorliteError';
+}
+
+/** Other errors are returned unchanged. */
+export function asFailure(error: unknown): unknown {
+  if (!isClusterError(error)) return error;
+  const { code, sqliteCode, outcome, retryable, message, hint } = error;
+  const details = { outcome, cause: error };
+  // Libraries repeat a statement after SQLITE_BUSY, so a write that may have been applied must never get it.
+  if (outcome !== 'not-applied') {
+    const state = outcome === 'applied' ? 'was applied' : 'may or may not have been applied';
+    return new SqliteFailure('SQLITE_IOERR', `${message}; the write ${state}`, details);
+  }
+  const name = (sqliteCode as CodeName | undefined) ?? EQUIVALENTS[code];
+  const text = `${message}; nothing was applied${hint ? ` (${hint})` : ''}`;
+  return new SqliteFailure(name ?? (retryable ? 'SQLITE_BUSY' : 'SQLITE_IOERR'), text, details);
+}
+
+export function notReplicable(what: string, alternative: string): SqliteFailure {
+  const message = `${what} cannot be replicated, so nothing was applied: ${alternative}`;
+  return new SqliteFailure('SQLITE_AUTH', message, { outcome: 'not-applied' });
+}
+
+/** SQLite's own error for a writer that has to give way. */
+export function databaseLocked(code: CodeName = 'SQLITE_BUSY'): SqliteFailure {
+  return new SqliteFailure(code, 'database is locked', { outcome: 'not-applied' });
+}

@@ -1,0 +1,98 @@
+/**
+ * Writes that use objects which exist only on the driver's connection. TEMP tables and views are copied to the replicas for
+ * the duration of the commit. Functions, virtual tables and TEMP triggers of the application are refused.
+ */
+import type { LocalDatabase } from '../../wasm/local/database.ts';
+import { foldCase, quotedName, quotedText } from '../sql/names.ts';
+import { tokensOf, unquoted } from '../sql/tokenizer.ts';
+import type { BoundValue } from '../wire/value.ts';
+import type { Compiled } from './compiler.ts';
+import { notReplicable } from './errors.ts';
+
+export interface CopyStatement {
+  readonly sql: string;
+  readonly values: readonly BoundValue[];
+}
+
+interface TempObject {
+  readonly type: string;
+  readonly name: string;
+  readonly table: string;
+  readonly sql: string;
+}
+
+/** Throws if replicas could not run this write. */
+export function refuseLocalObjects(local: LocalDatabase, { facts }: Compiled): void {
+  const isInSchema = (schema: string, condition: string, name: string): boolean =>
+    local.rows(
+      `SELECT 1 FROM ${schema}.sqlite_schema WHERE ${condition} AND name = ${quotedText(name)} COLLATE NOCASE`,
+    ).length > 0;
+  for (const name of local.applicationNames) {
+    if (facts.functions.has(name) || (facts.sources.has(name) && !isInSchema('main', '1', name))) {
+      throw notReplicable(
+        `a write that uses ${name}, which the application defines,`,
+        'compute the values with a SELECT or in JavaScript, and pass them as parameters',
+      );
+    }
+  }
+  for (const name of facts.programs) {
+    if (isInSchema('temp', "type = 'trigger'", name))
+      throw notReplicable(`a write that fires the TEMP trigger ${name}`, 'use an ordinary trigger');
+  }
+  for (const name of facts.databases) {
+    if (name !== 'main' && name !== 'temp')
+      throw notReplicable(`a write that uses the attached database ${name}`, 'use a TEMP table');
+  }
+}
+
+/** The TEMP objects that the replicas have at some point of a log, as the statements that drop them. */
+export type TempCopies = ReadonlyMap<string, string>;
+
+/** The statements that create the TEMP objects that `sql` may use, apart from the `copied` ones. */
+export function copyTempObjects(
+  local: LocalDatabase,
+  sql: string,
+  copied: TempCopies,
+): { statements: CopyStatement[]; copies: TempCopies } {
+  const objects = local
+    .rows('SELECT type, name, tbl_name, sql FROM temp.sqlite_schema WHERE sql NOT NULL')
+    .map(([type, name, table, sql]) => ({ type, name, table, sql }) as TempObject);
+  const statements: CopyStatement[] = [];
+  const copies = new Map(copied);
+  // The authorizer does not report every table, so any name in the SQL counts.
+  const texts = objects.length === 0 ? [] : [sql];
+  for (const text of texts) {
+    for (const { from, to } of tokensOf(text)) {
+      const token = foldCase(unquoted(text.slice(from, to)));
+      if (copies.has(token)) continue;
+      for (const object of objects) {
+        const { type, name, table } = object;
+        if (foldCase(table) !== token || type === 'trigger') continue;
+        if (type !== 'index') copies.set(token, `DROP ${type} IF EXISTS temp.${quotedName(name)}`);
+        if (type === 'view') texts.push(object.sql);
+        copyObject(local, object, statements);
+      }
+    }
+  }
+  return { statements, copies };
+}
+
+function copyObject(local: LocalDatabase, object: TempObject, into: CopyStatement[]): void {
+  const { type, name, sql } = object;
+  if (sql.startsWith('CREATE VIRTUAL'))
+    throw notReplicable(`a write that uses the TEMP virtual table ${name}`, 'use an ordinary one');
+  // SQLite stores the definition without TEMP. An index follows its table by itself.
+  into.push({ sql: type === 'index' ? sql : sql.replace('CREATE ', 'CREATE TEMP '), values: [] });
+  if (type !== 'table') return;
+  const table = `temp.${quotedName(name)}`;
+  const names = local
+    .rows(`SELECT name FROM pragma_table_xinfo(${quotedText(name)}, 'temp') WHERE hidden = 0`)
+    .map(([column]) => quotedName(column as string));
+  const hasRowid = `SELECT 1 FROM pragma_table_list(${quotedText(name)}) WHERE schema = 'temp' AND NOT wr`;
+  const columns = local.rows(hasRowid).length > 0 ? ['_rowid_', ...names] : names;
+  const insert = `INSERT INTO ${table} (${columns}) VALUES (${columns.map(() => '?')})`;
+  for (const row of local.rows(`SELECT ${columns} FROM ${table}`)) {
+    const values = row.map((value) => (typeof value === 'number' ? { $real: value } : value));
+    into.push({ sql: insert, values });
+  }
+}

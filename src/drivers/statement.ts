@@ -1,0 +1,214 @@
+/** A prepared statement of a driver's connection. */
+import { SqliteFailure } from '../../wasm/local/errors.ts';
+import type { ColumnOrigin } from '../../wasm/local/statement.ts';
+import { SQLITE } from '../../wasm/sqlite/codes.ts';
+import type { BoundValue, SqlValue } from '../wire/value.ts';
+import { attachRefusal, type Compiled, type Compiler } from './compiler.ts';
+import type { Statement } from './contract.ts';
+import { asFailure } from './errors.ts';
+import type { Cursor, Replicator } from './replicator.ts';
+import { runAsync, runBlocking, type Task } from './task.ts';
+import { allRows, narrowRow, type Step } from './transaction.ts';
+
+export interface StatementOwner {
+  readonly compiler: Compiler;
+  /** Null for a memory database. */
+  readonly replicator: Replicator | null;
+  /** Runs `VACUUM INTO`. */
+  copyTo(path: SqlValue): Task<void>;
+}
+
+const NO_VALUES: readonly BoundValue[] = [];
+
+export class DriverStatement implements Statement, Cursor {
+  readonly sql: string;
+  readonly readonly: boolean;
+  readonly parameterCount: number;
+  readonly #owner: StatementOwner;
+  #compiled: Compiled;
+  #hasRun = false;
+  #values = NO_VALUES;
+  /** Whether SQLite's statement is running, and whether it is on a row that was not returned yet. */
+  #state: 'closed' | 'onRow' | 'afterRow' = 'closed';
+  /** The rows of a write or a drained read, last first, and the error that follows them. */
+  #buffered: SqlValue[][] | null = null;
+  #failure: { readonly error: unknown } | null = null;
+  /** The record of the running read, and the changes of its transaction when it began. */
+  #step: Step | null = null;
+  #changesBefore = 0;
+  #rowsRead = 0;
+
+  constructor(owner: StatementOwner, compiled: Compiled) {
+    this.#owner = owner;
+    this.#compiled = compiled;
+    this.sql = compiled.sql;
+    this.readonly = compiled.statement.readonly && compiled.kind !== 'vacuumInto';
+    this.parameterCount = compiled.statement.parameterCount;
+  }
+
+  parameterName(index: number): string | null {
+    const { names, statement } = this.#compiled;
+    return names === null ? statement.parameterName(index) : (names[index - 1] ?? null);
+  }
+
+  get columnCount(): number {
+    return this.#compiled.kind === 'vacuumInto' ? 0 : this.#compiled.statement.columnCount;
+  }
+
+  columnNames(): readonly string[] {
+    return this.#compiled.statement.columnNames();
+  }
+
+  columns(): ColumnOrigin[] {
+    return this.#compiled.statement.columns();
+  }
+
+  expandedSql(values: readonly BoundValue[] = this.#values): string {
+    const { statement, epoch, names } = this.#compiled;
+    if (epoch < 0 || names !== null) return this.sql;
+    if (this.#state === 'closed') statement.bind(values);
+    return statement.expandedSql();
+  }
+
+  start(values: readonly BoundValue[]): void {
+    try {
+      if (!this.#tryStart(values)) runBlocking(this.#start(values));
+    } catch (error) {
+      throw this.#failed(error);
+    }
+  }
+
+  async startAsync(values: readonly BoundValue[]): Promise<void> {
+    try {
+      if (!this.#tryStart(values)) await runAsync(this.#start(values));
+    } catch (error) {
+      throw this.#failed(error);
+    }
+  }
+
+  #failed(error: unknown): unknown {
+    const isMissing = error instanceof SqliteFailure && error.code === SQLITE.CANTOPEN;
+    return isMissing && this.#compiled.facts.isAttach ? attachRefusal() : asFailure(error);
+  }
+
+  /** Starts the statement if that needs no waiting. */
+  #tryStart(values: readonly BoundValue[]): boolean {
+    const { replicator } = this.#owner;
+    const { kind } = this.#compiled;
+    this.reset();
+    this.#values = values;
+    if (kind === 'read') {
+      if (replicator?.tryRead() === false) return false;
+      this.#open(values);
+      return true;
+    }
+    if (kind === 'vacuumInto') return false;
+    if (replicator === null) return this.#buffer(allRows(this.#compiled, values));
+    return kind === 'write' && this.#buffer(replicator.tryWrite(this.#current, values));
+  }
+
+  *#start(values: readonly BoundValue[]): Task<void> {
+    const { replicator } = this.#owner;
+    const { kind } = this.#compiled;
+    if (kind === 'vacuumInto') yield* this.#owner.copyTo(allRows(this.#compiled, values)[0]![0]!);
+    else if (kind !== 'read') this.#buffer(yield* replicator!.run(this.#current, values));
+    else {
+      yield* replicator!.read();
+      this.#open(values);
+    }
+  }
+
+  #buffer(rows: SqlValue[][] | null): boolean {
+    this.#buffered = rows?.reverse() ?? null;
+    return rows !== null;
+  }
+
+  /** SQLite recompiles a statement by itself, but the driver must know what a write does before it runs. */
+  readonly #current = (): Compiled => {
+    const { epoch, facts, statement } = this.#compiled;
+    const { compiler, replicator } = this.#owner;
+    if (epoch === compiler.epoch || facts.control !== null) return this.#compiled;
+    replicator?.beforeCompile();
+    this.#compiled = compiler.compile(this.sql).compiled!;
+    statement.finalize();
+    return this.#compiled;
+  };
+
+  #open(values: readonly BoundValue[]): void {
+    const { replicator } = this.#owner;
+    this.#state = 'onRow';
+    this.#rowsRead = 0;
+    try {
+      const isOutdated = this.#compiled.epoch < 0 && this.#hasRun;
+      const compiled = isOutdated ? this.#current() : this.#compiled;
+      this.#hasRun = true;
+      if (replicator !== null) {
+        this.#step = replicator.open(this, compiled, values);
+        this.#changesBefore = replicator.transaction?.changes ?? 0;
+      }
+      compiled.statement.bind(values);
+      if (!compiled.statement.step()) this.#close();
+    } catch (error) {
+      this.#close();
+      throw error;
+    }
+  }
+
+  next(bigints: boolean): SqlValue[] | undefined {
+    if (this.#state === 'closed') return this.#nextBuffered(bigints);
+    const { statement } = this.#compiled;
+    try {
+      if (this.#state === 'afterRow' && !statement.step()) {
+        this.#close();
+        return undefined;
+      }
+    } catch (error) {
+      this.#close();
+      throw asFailure(error);
+    }
+    this.#state = 'afterRow';
+    this.#rowsRead++;
+    return statement.row(bigints);
+  }
+
+  #nextBuffered(bigints: boolean): SqlValue[] | undefined {
+    const row = this.#buffered?.pop();
+    if (row !== undefined) return bigints ? row : narrowRow(row);
+    const failure = this.#failure;
+    this.reset();
+    if (failure !== null) throw failure.error;
+    return undefined;
+  }
+
+  drain(): void {
+    const rows: SqlValue[][] = [];
+    try {
+      for (let row = this.next(true); row !== undefined; row = this.next(true)) rows.push(row);
+    } catch (error) {
+      this.#failure = { error };
+    }
+    this.#buffer(rows);
+  }
+
+  reset(): void {
+    this.#buffered = this.#failure = null;
+    if (this.#state === 'closed') return;
+    // A cursor can see the writes that follow its start, so a replay then compares all its rows.
+    const { transaction } = this.#owner.replicator ?? {};
+    if (this.#step !== null && transaction?.changes === this.#changesBefore)
+      this.#step.rows = Math.max(1, this.#rowsRead);
+    this.#close();
+  }
+
+  #close(): void {
+    this.#state = 'closed';
+    this.#step = null;
+    this.#compiled.statement.reset();
+    this.#owner.replicator?.close(this);
+  }
+
+  finalize(): void {
+    this.reset();
+    this.#compiled.statement.finalize();
+  }
+}

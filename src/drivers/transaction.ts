@@ -1,0 +1,287 @@
+/** The local side of one transaction on a cluster's database: runs its statements, and records them for a commit or a replay. */
+import { createHash, type Hash, randomFillSync } from 'node:crypto';
+import type { LocalDatabase } from '../../wasm/local/database.ts';
+import { SqliteFailure } from '../../wasm/local/errors.ts';
+import { SQLITE } from '../../wasm/sqlite/codes.ts';
+import { CommandEntropy } from '../state-machine/database/entropy.ts';
+import { SEED_BYTES } from '../wire/command.ts';
+import type { ConnectionCounters, LoggedStatement } from '../wire/connection-log.ts';
+import { type BoundValue, narrow, type SqlValue } from '../wire/value.ts';
+import type { Compiled, Compiler } from './compiler.ts';
+import { copyTempObjects, refuseLocalObjects, type TempCopies } from './local-objects.ts';
+import { changeSettings, readSettings } from './pragmas.ts';
+
+/** A transaction with more reads is not replayed. They would take unbounded memory. */
+const READS_MAX = 1_000_000;
+const CONSTRAINT = 19;
+const COUNTER_FUNCTIONS = ['last_insert_rowid', 'changes', 'total_changes'];
+const NO_COPIES: TempCopies = new Map();
+/** The writes that `refuseLocalObjects` has accepted, with the number of application names at that time. */
+const accepted = new WeakMap<Compiled, number>();
+
+/** One statement as the application ran it. */
+export interface Step {
+  readonly sql: string;
+  readonly values: readonly BoundValue[];
+  readonly position: number;
+  readonly wallMs: number;
+  readonly settings: number;
+  /** The number of rows that the application has read. */
+  rows: number;
+}
+
+interface Savepoint {
+  readonly name: string;
+  readonly logLength: number;
+  readonly copies: TempCopies;
+  readonly areCopiesStale: boolean;
+}
+
+export class Transaction {
+  readonly seed: Uint8Array = randomFillSync(new Uint8Array(SEED_BYTES));
+  readonly entropy: CommandEntropy = new CommandEntropy();
+  /** The time of the running statement. */
+  wallMs = 0;
+  /** The writes that a commit sends. Those that were rolled back to a savepoint are gone. */
+  log: LoggedStatement[] = [];
+  /** Whether it has run anything but row changes and reads, so that the connection's schema may differ from the cluster's. */
+  hasChangedSchema = false;
+  /** The number of statements that were not reads. */
+  changes = 0;
+  /** Whether the application has received a result that depends on the snapshot. */
+  hasResults = false;
+  readonly #local: LocalDatabase;
+  readonly #compiler: Compiler;
+  readonly #counters: ConnectionCounters;
+  /** Null if there were too many reads. */
+  #steps: Step[] | null = [];
+  #position = 0;
+  #isOpenedByBegin = true;
+  #savepoints: Savepoint[] = [];
+  #copies = NO_COPIES;
+  #areCopiesStale = false;
+
+  constructor(local: LocalDatabase, compiler: Compiler) {
+    this.#local = local;
+    this.#compiler = compiler;
+    this.#counters = countersOf(local);
+    this.entropy.seed(this.seed);
+  }
+
+  get canReplay(): boolean {
+    return this.#steps !== null;
+  }
+
+  /** Whether the statement would commit this transaction. */
+  isEndedBy({ kind, facts }: Compiled): boolean {
+    if (kind !== 'release') return kind === 'commit';
+    return !this.#isOpenedByBegin && this.#depthOf(facts.savepoint) === 0;
+  }
+
+  #depthOf(savepoint: string): number {
+    return this.#savepoints.findLastIndex(({ name }) => name === savepoint);
+  }
+
+  /** Records a statement that is about to run, and fixes its time and random numbers. */
+  add(compiled: Compiled, given: readonly BoundValue[], wallMs: number, settings: number): Step {
+    const values = given.some(isBlob) ? given.map(copyValue) : given;
+    const { sql, kind, facts } = compiled;
+    const step = { sql, values, position: this.#position++, wallMs, settings, rows: Infinity };
+    if (kind !== 'read') this.changes++;
+    else if (this.#position - this.changes > READS_MAX) this.#steps = null;
+    this.#steps?.push(step);
+    this.hasResults ||= facts.control === null;
+    this.#enter(step);
+    return step;
+  }
+
+  #enter({ position, wallMs }: Step): void {
+    const { linked, instance } = this.#local;
+    this.wallMs = wallMs;
+    this.entropy.start(position);
+    linked.command++;
+    linked.position = position;
+    instance.forgetRandomness();
+  }
+
+  /** Runs a recorded statement other than a read to its end. Every INTEGER of its rows is a `bigint`. */
+  run(compiled: Compiled, step: Step): SqlValue[][] {
+    const { kind, facts } = compiled;
+    if (kind === 'write') return this.#write(compiled, step);
+    const wasOpen = !this.#local.isAutocommit;
+    const rows = allRows(compiled, step.values);
+    if (kind === 'local') this.#areCopiesStale = true;
+    else if (kind === 'savepoint') {
+      this.#isOpenedByBegin &&= wasOpen;
+      this.#savepoints.push({
+        name: facts.savepoint,
+        logLength: this.log.length,
+        copies: this.#copies,
+        areCopiesStale: this.#areCopiesStale,
+      });
+    } else if (kind === 'release') this.#savepoints.length = this.#depthOf(facts.savepoint);
+    else if (kind === 'rollbackTo') {
+      this.#savepoints.length = this.#depthOf(facts.savepoint) + 1;
+      const { logLength, copies, areCopiesStale } = this.#savepoints.at(-1)!;
+      this.log.length = logLength;
+      this.#copies = copies;
+      this.#areCopiesStale = areCopiesStale;
+      if (this.hasChangedSchema) this.#compiler.epoch++;
+    }
+    if (kind === 'local' && !compiled.changesRows) this.#compiler.epoch++;
+    return rows;
+  }
+
+  #write(compiled: Compiled, step: Step): SqlValue[][] {
+    const local = this.#local;
+    const { changesRows, facts } = compiled;
+    if (accepted.get(compiled) !== local.applicationNames.size) {
+      refuseLocalObjects(local, compiled);
+      accepted.set(compiled, local.applicationNames.size);
+    }
+    if (this.#compiler.hasLocalSchemas) this.#copyTempObjects(step);
+    const { functions } = facts;
+    const usesCounters = functions.size > 0 && COUNTER_FUNCTIONS.some((one) => functions.has(one));
+    const counters = usesCounters ? countersOf(local) : null;
+    const before = local.totalChanges;
+    let rows: SqlValue[][];
+    try {
+      rows = allRows(compiled, step.values);
+    } catch (error) {
+      if (changesRows && mayKeepChanges(error))
+        this.#log(step, counters, { errorCode: error.code, changes: null, rows: [] });
+      throw error;
+    }
+    if (!changesRows) {
+      this.hasChangedSchema = true;
+      this.#compiler.epoch++;
+    }
+    // An INSERT that is ignored can still advance AUTOINCREMENT.
+    const isIdle = changesRows && !facts.inserts && local.totalChanges === before;
+    if (isIdle || !(changesRows || local.isWriting)) return rows;
+    const returned = rows.length === 0 ? rows : rows.map(narrowRow);
+    this.#log(step, counters, {
+      errorCode: 0,
+      changes: changesRows ? local.changes : null,
+      rows: returned,
+    });
+    return rows;
+  }
+
+  #log(
+    { sql, values, position, wallMs, settings }: Omit<Step, 'rows'>,
+    counters: LoggedStatement['counters'],
+    outcome: LoggedStatement['outcome'],
+  ): void {
+    this.log.push({ sql, values, position, wallMs, settings, counters, outcome });
+  }
+
+  #copyTempObjects(step: Step): void {
+    if (this.#areCopiesStale) {
+      for (const sql of this.#copies.values()) this.#log({ ...step, sql, values: [] }, null, null);
+      this.#copies = NO_COPIES;
+      this.#areCopiesStale = false;
+    }
+    const { statements, copies } = copyTempObjects(this.#local, step.sql, this.#copies);
+    for (const statement of statements) this.#log({ ...step, ...statement }, null, null);
+    this.#copies = copies;
+    this.#enter(step);
+  }
+
+  /** Forgets the statements and their effects on the counters. The caller has rolled them back. */
+  restart(): void {
+    this.#local.setCounters(this.#counters);
+    this.log = [];
+    this.#savepoints = [];
+    this.#copies = NO_COPIES;
+    this.#areCopiesStale = false;
+  }
+
+  /**
+   * Runs all statements again after a rollback, up to one that ends the transaction. Returns a digest of what the
+   * application would have seen.
+   */
+  replay(finalSettings: number): string {
+    const local = this.#local;
+    const digest = createHash('sha256');
+    let settings = readSettings(local);
+    let compiled: Compiled | null = null;
+    this.restart();
+    for (const step of this.#steps!) {
+      changeSettings(local, settings, step.settings);
+      try {
+        const isValid = compiled?.sql === step.sql && compiled.epoch === this.#compiler.epoch;
+        if (!isValid || settings !== step.settings) {
+          compiled?.statement.finalize();
+          compiled = null;
+          compiled = this.#compiler.compile(step.sql).compiled;
+        }
+        this.#enter(step);
+        this.#digest(compiled!, step, digest);
+      } catch (error) {
+        if (local.pages.failure !== null) throw error;
+        digest.update(`error ${(error as Error | null)?.message}`);
+      }
+      settings = compiled?.facts.pragma ? readSettings(local) : step.settings;
+      if (local.isAutocommit) break;
+    }
+    compiled?.statement.finalize();
+    changeSettings(local, settings, finalSettings);
+    return digest.digest('hex');
+  }
+
+  #digest(compiled: Compiled, step: Step, digest: Hash): void {
+    const { statement, kind, changesRows } = compiled;
+    if (kind === 'read') {
+      statement.bind(step.values);
+      for (let left = step.rows; left > 0 && statement.step(); left--)
+        digestRow(digest, statement.row(true));
+      statement.reset();
+    } else {
+      for (const row of this.run(compiled, step)) digestRow(digest, row);
+      if (changesRows) digest.update(`${this.#local.changes} ${this.#local.lastInsertRowid}`);
+    }
+    digest.update(`end ${JSON.stringify(statement.columnNames())}`);
+  }
+}
+
+export function allRows({ statement }: Compiled, values: readonly BoundValue[]): SqlValue[][] {
+  const rows: SqlValue[][] = [];
+  statement.bind(values);
+  while (statement.step()) rows.push(statement.row(true));
+  return rows;
+}
+
+/** Converts the safe integers of a row to numbers. */
+export function narrowRow(row: readonly SqlValue[]): SqlValue[] {
+  return row.map((value) => (typeof value === 'bigint' ? narrow(value) : value));
+}
+
+/** Besides `OR FAIL`, SQLite keeps the earlier rows after some errors for which it opens no statement journal. */
+function mayKeepChanges(error: unknown): error is SqliteFailure {
+  const code = error instanceof SqliteFailure ? error.code & 0xff : 0;
+  return code === CONSTRAINT || code === SQLITE.MISMATCH || code === SQLITE.ERROR;
+}
+
+export function isConstraintError(error: unknown): boolean {
+  return error instanceof SqliteFailure && (error.code & 0xff) === CONSTRAINT;
+}
+
+function countersOf({ lastInsertRowid, changes, totalChanges }: LocalDatabase): ConnectionCounters {
+  return { lastInsertRowid, changes, totalChanges };
+}
+
+function isBlob(value: BoundValue): value is Uint8Array {
+  return value instanceof Uint8Array;
+}
+
+function copyValue(value: BoundValue): BoundValue {
+  return isBlob(value) ? new Uint8Array(value) : value;
+}
+
+function digestRow(digest: Hash, row: readonly SqlValue[]): void {
+  for (const value of row) {
+    const content = isBlob(value) ? value : String(value);
+    digest.update(`${value === null ? 'null' : typeof value} ${content.length} `).update(content);
+  }
+}
