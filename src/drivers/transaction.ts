@@ -205,7 +205,7 @@ export class Transaction {
     const local = this.#local;
     const digest = createHash('sha256');
     let settings = readSettings(local);
-    let compiled: Compiled | null = null;
+    let compiled = null as Compiled | null;
     this.restart();
     for (const step of this.#steps!) {
       changeSettings(local, settings, step.settings);

@@ -77,7 +77,9 @@ export class LocalPages implements WriterStore {
 
   readonly #page = (page: number): Uint8Array | null => {
     try {
-      return this.#written.get(page) ?? (page > this.#base.pageCount ? null : this.#base.page(page));
+      return (
+        this.#written.get(page) ?? (page > this.#base.pageCount ? null : this.#base.page(page))
+      );
     } catch (error) {
       // An exception would end the instance.
       this.failure ??= error;

@@ -103,7 +103,7 @@ export function compileLimitedWrite(
 export function rewriteLimitedWrite(
   connection: SchemaReader,
   sql: string,
-): Pick<LimitedWrite, 'next' | 'names'> & { readonly sql: string } | null {
+): (Pick<LimitedWrite, 'next' | 'names'> & { readonly sql: string }) | null {
   const write = parse({ sql, from: 0, maxLength: Infinity });
   if (write?.limit === undefined) return null;
   const text = new RewrittenText(sql, write.numbers);
