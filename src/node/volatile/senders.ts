@@ -2,30 +2,41 @@
  * Write deduplication for volatile caches: retains the outcomes of each sender, within bounds, so
  * that a resent write takes effect once. A session starts implicitly with its first write. An
  * idempotency key is a session of one write.
+ *
+ * A sender belongs to one database, so a session is a separate sender in each database that it writes to. The limits
+ * apply to each database, and all databases together may hold twice as much. One database therefore cannot fill the
+ * store. If several do, eviction takes from the one that holds most.
+ *
+ * No rule depends on an entry's feature level. Only commands of level 4 name a database, and with `main` alone these
+ * are the rules of levels 2 and 3. A leader may also stamp an older level on the first attempt than on the retry.
  */
 
 import { QuorliteError } from '../../util/error.ts';
-import type { ByteReader, ByteWriter } from '../../wire/bytes.ts';
+import { type ByteReader, type ByteWriter, malformed } from '../../wire/bytes.ts';
 import type { CommandHeader } from '../../wire/command.ts';
-import type { DatabaseId } from '../../wire/databases.ts';
+import { type DatabaseId, MAIN_ID } from '../../wire/databases.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { readValue, writeValue } from '../../wire/value.ts';
 import { type Answer, RetainedOutcomes } from './retained-outcomes.ts';
+import { bytesOf, type Measure, type SenderName, type Share, Shares } from './sender-shares.ts';
 
 /** An inactive sender expires after this many replicated milliseconds. */
 const SENDER_MS = 600_000;
-/** Beyond this, the least recently active senders are evicted. */
+/** Beyond this, the least recently active senders of a database are evicted. */
 const MAX_SENDERS = 100_000;
-/** The same limit for the total number of outcomes. */
+/** The same limit for the outcomes of a database. */
 const MAX_OUTCOMES = 400_000;
-/** Total size of the retained values that `swap` and `take` returned. */
+/** Size of the retained values that `swap` and `take` returned in a database. */
 const MAX_VALUE_BYTES = 32 * 1024 * 1024;
+/** All databases together may hold this multiple of each limit. */
+const TOTAL_FACTOR = 2;
 /** Resolution of `Sender.used`. */
 const GRAIN_MS = 1000;
 
-/** A session or an idempotency key. */
+/** A session or an idempotency key, in one database. */
 export interface Sender {
-  readonly name: number | string;
+  readonly name: SenderName;
+  readonly share: Share;
   /** The request hash of an idempotency key; '' for a session. */
   readonly hash: string;
   readonly answers: RetainedOutcomes;
@@ -40,13 +51,14 @@ export interface Sender {
 
 export class Senders {
   /** Least recently active first. */
-  readonly #all = new Map<number | string, Sender>();
+  readonly #all = new Map<SenderName, Sender>();
+  readonly #shares = new Shares();
   #generation = 0;
-  #outcomes = 0;
-  #valueBytes = 0;
   #now = 0;
   /** Consecutive commands usually have the same sender. */
   #last: Sender | undefined;
+  /** The session of `#last`, which saves building its name. Undefined for an idempotency key. */
+  #lastSession: number | undefined;
 
   /** Advances the clock at the start of an entry, and evicts senders. */
   begin(elapsed: number): void {
@@ -54,68 +66,99 @@ export class Senders {
     if (now === this.#now) return;
     this.#now = now;
     this.#last = undefined;
-    for (const { name, used, answers } of this.#all.values()) {
-      const isFull = this.#all.size > MAX_SENDERS || this.#outcomes > MAX_OUTCOMES;
-      if (used + SENDER_MS >= now && !isFull) return;
-      for (const [, outcome] of answers.entries()) this.drop(outcome);
-      this.#all.delete(name);
+    for (const sender of this.#all.values()) {
+      if (sender.used + SENDER_MS >= now) break;
+      this.#remove(sender);
+    }
+    this.#evict('senders', MAX_SENDERS);
+    this.#evict('outcomes', MAX_OUTCOMES);
+  }
+
+  #evict(by: Measure, limit: number): void {
+    const shares = this.#shares;
+    // A new iterator for each sender would scan the slots of all those deleted before it.
+    const cursors = new Map<Share, Iterator<SenderName>>();
+    for (let share = shares.largest(by); share !== undefined; share = shares.largest(by)) {
+      if (share[by] <= limit && shares.total[by] <= TOTAL_FACTOR * limit) return;
+      const cursor = cursors.get(share) ?? share.names.values();
+      cursors.set(share, cursor);
+      this.#remove(this.#all.get(cursor.next().value)!);
     }
   }
 
+  #remove({ name, share, answers }: Sender): void {
+    for (const [, outcome] of answers.entries()) share.drop(outcome);
+    share.removeSender(name);
+    this.#shares.changed(share);
+    this.#all.delete(name);
+  }
+
   /** Returns the retained outcome of a duplicate command, and otherwise the result of `run`. */
-  once(command: CommandHeader, index: number, run: () => Answer, database?: DatabaseId): Answer {
+  once(
+    command: CommandHeader,
+    index: number,
+    run: () => Answer,
+    database: DatabaseId = MAIN_ID,
+  ): Answer {
     const { key, acknowledged } = command;
     const hash = key ? key.hash.join() : '';
-    // No key is empty or starts with a line break.
-    const prefix = database ? `\n${database} ` : '';
-    const sender = this.#find(key ? `${prefix}${key.key}\n${key.scope}` : command.session, hash);
-    const { answers } = sender;
+    const sender = this.#find(command, database, hash);
+    const { answers, share } = sender;
     const sequence = key ? 1 : command.sequence;
     if (sender.hash !== hash) {
       const message = 'this idempotency key was used for another request';
       return { ok: false, index, error: new QuorliteError('IDEMPOTENCY_MISMATCH', message) };
     }
-    if (acknowledged > answers.base) answers.acknowledge(acknowledged, this);
+    if (acknowledged > answers.base) answers.acknowledge(acknowledged, share);
     if (sequence < answers.base) return notKept(index, 'unknown');
     const known = answers.get(sequence);
     if (known !== undefined) return known;
     const outcome = run();
-    const kept =
-      this.#valueBytes + bytesOf(outcome) > MAX_VALUE_BYTES ? notKept(index, 'applied') : outcome;
+    const kept = this.#fits(share, bytesOf(outcome)) ? outcome : notKept(index, 'applied');
     answers.add(sequence, kept);
-    this.#keep(kept);
+    share.keep(kept);
     return outcome;
   }
 
-  #find(name: number | string, hash: string): Sender {
-    if (this.#last?.name === name) return this.#last;
+  /** A database may use half of what the others leave of the total, so it cannot use that up. */
+  #fits({ valueBytes }: Share, bytes: number): boolean {
+    if (bytes === 0) return true;
+    const others = this.#shares.total.valueBytes - valueBytes;
+    return valueBytes + bytes <= MAX_VALUE_BYTES - others / TOTAL_FACTOR;
+  }
+
+  #find(command: CommandHeader, database: DatabaseId, hash: string): Sender {
+    const session = command.key ? undefined : command.session;
+    const last = this.#last;
+    if (session !== undefined && session === this.#lastSession && last?.share.database === database)
+      return last;
+    const name = nameOf(command, database);
     const generation = this.#generation;
     const used = this.#now;
-    let sender = this.#all.get(name) ?? {
-      name,
-      hash,
-      answers: new RetainedOutcomes(),
-      generation,
-      used,
-    };
+    let sender = this.#all.get(name) ?? this.#add(name, hash, used, new RetainedOutcomes());
+    const { share } = sender;
     if (sender.generation !== generation) {
       sender = { ...sender, answers: new RetainedOutcomes(sender.answers), generation };
     }
-    if (sender.used !== used) this.#all.delete(name);
+    if (sender.used !== used) {
+      this.#all.delete(name);
+      share.names.delete(name);
+      share.names.add(name);
+    }
     sender.used = used;
     this.#all.set(name, sender);
+    this.#shares.changed(share);
     this.#last = sender;
+    this.#lastSession = session;
     return sender;
   }
 
-  #keep(outcome: Answer): void {
-    this.#outcomes++;
-    this.#valueBytes += bytesOf(outcome);
-  }
-
-  drop(outcome: Answer): void {
-    this.#outcomes--;
-    this.#valueBytes -= bytesOf(outcome);
+  #add(name: SenderName, hash: string, used: number, answers: RetainedOutcomes): Sender {
+    const share = this.#shares.of(databaseOf(name));
+    const sender = { name, share, hash, answers, generation: this.#generation, used };
+    share.addSender(name);
+    this.#all.set(name, sender);
+    return sender;
   }
 
   /** Returns a copy-on-write snapshot of all senders. */
@@ -127,13 +170,26 @@ export class Senders {
 
   /** Loads the output of `writeSender`. */
   restore(input: ByteReader): void {
-    const name = readValue(input) as number | string;
+    const name = readValue(input) as SenderName;
     const hash = input.text();
     const used = input.uint();
     const answers = RetainedOutcomes.read(input);
-    for (const [, outcome] of answers.entries()) this.#keep(outcome);
-    this.#all.set(name, { name, hash, answers, generation: this.#generation, used });
+    if (this.#all.has(name)) throw malformed('a sender occurs twice');
+    const { share } = this.#add(name, hash, used, answers);
+    for (const [, outcome] of answers.entries()) share.keep(outcome);
+    this.#shares.changed(share);
   }
+}
+
+/** No key is empty or starts with a line break, so the prefix of a database is unambiguous. */
+function nameOf({ key, session }: CommandHeader, database: DatabaseId): SenderName {
+  const name = key ? `${key.key}\n${key.scope}` : session;
+  return database === MAIN_ID ? name : `\n${database} ${name}`;
+}
+
+function databaseOf(name: SenderName): DatabaseId {
+  if (typeof name !== 'string' || name[0] !== '\n') return MAIN_ID;
+  return Number.parseInt(name, 10) || MAIN_ID;
 }
 
 /** Appends a sender to a snapshot. */
@@ -142,11 +198,6 @@ export function writeSender(out: ByteWriter, { name, hash, used, answers }: Send
   out.text(hash);
   out.uint(used);
   answers.write(out);
-}
-
-function bytesOf(outcome: Answer): number {
-  if (typeof outcome === 'number' || !outcome.ok || outcome.result.type !== 'statement') return 0;
-  return (outcome.result.result.rows?.[0]?.[0] as string | Uint8Array | null)?.length ?? 0;
 }
 
 function notKept(index: number, outcome: 'applied' | 'unknown'): CommandOutcome {

@@ -1,0 +1,111 @@
+/**
+ * What each database holds in the deduplication store of the volatile caches. It is derived from the senders, so
+ * replicas agree on it without a part in the snapshot.
+ */
+
+import { DueHeap, type Place } from '../../util/due-heap.ts';
+import type { DatabaseId } from '../../wire/databases.ts';
+import type { Answer, Dropping } from './retained-outcomes.ts';
+
+export type SenderName = number | string;
+export type Measure = 'senders' | 'outcomes';
+
+/** The counts of one database, or of all. */
+export class Counts {
+  senders = 0;
+  outcomes = 0;
+  valueBytes = 0;
+}
+
+export class Share extends Counts implements Dropping {
+  readonly database: DatabaseId;
+  /** Its senders, least recently active first. */
+  readonly names: Set<SenderName> = new Set();
+  ranks: Record<Measure, Place<DatabaseId>> | undefined;
+  readonly #total: Counts;
+
+  constructor(database: DatabaseId, total: Counts) {
+    super();
+    this.database = database;
+    this.#total = total;
+  }
+
+  addSender(name: SenderName): void {
+    this.names.add(name);
+    this.senders++;
+    this.#total.senders++;
+  }
+
+  removeSender(name: SenderName): void {
+    this.names.delete(name);
+    this.senders--;
+    this.#total.senders--;
+  }
+
+  keep(outcome: Answer): void {
+    this.#count(1, bytesOf(outcome));
+  }
+
+  drop(outcome: Answer): void {
+    this.#count(-1, -bytesOf(outcome));
+  }
+
+  #count(outcomes: number, bytes: number): void {
+    this.outcomes += outcomes;
+    this.valueBytes += bytes;
+    this.#total.outcomes += outcomes;
+    this.#total.valueBytes += bytes;
+  }
+}
+
+export class Shares {
+  readonly total: Counts = new Counts();
+  readonly #byDatabase = new Map<DatabaseId, Share>();
+  readonly #rankings = { senders: new DueHeap<DatabaseId>(), outcomes: new DueHeap<DatabaseId>() };
+  /** Ranked on demand, so that a write does not pay for it. */
+  readonly #changed = new Set<Share>();
+
+  of(database: DatabaseId): Share {
+    let share = this.#byDatabase.get(database);
+    if (share === undefined) {
+      share = new Share(database, this.total);
+      this.#byDatabase.set(database, share);
+    }
+    return share;
+  }
+
+  /** Must be called for every share that changes between two calls of `largest`. */
+  changed(share: Share): void {
+    this.#changed.add(share);
+  }
+
+  /** Of equal shares, the one with the lowest database id. Also forgets the shares without senders. */
+  largest(by: Measure): Share | undefined {
+    for (const share of this.#changed) this.#rank(share);
+    this.#changed.clear();
+    const { first } = this.#rankings[by];
+    return first && this.#byDatabase.get(first.key);
+  }
+
+  #rank(share: Share): void {
+    const { senders, outcomes } = this.#rankings;
+    const { database, ranks } = share;
+    if (ranks !== undefined) {
+      senders.remove(ranks.senders);
+      outcomes.remove(ranks.outcomes);
+    }
+    if (share.senders === 0) this.#byDatabase.delete(database);
+    else {
+      share.ranks = {
+        senders: senders.add(database, -share.senders),
+        outcomes: outcomes.add(database, -share.outcomes),
+      };
+    }
+  }
+}
+
+/** The size of the value that a `swap` or `take` returned. */
+export function bytesOf(outcome: Answer): number {
+  if (typeof outcome === 'number' || !outcome.ok || outcome.result.type !== 'statement') return 0;
+  return (outcome.result.result.rows?.[0]?.[0] as string | Uint8Array | null)?.length ?? 0;
+}
