@@ -19,7 +19,7 @@ import {
 import type { Backups, CallOptions, Client, IntegerMode, MemberOptions } from './contract.ts';
 import { databaseDriver } from './database-driver.ts';
 import { Dates } from './dates.ts';
-import type { Driver } from './driver.ts';
+import { DRIVER, type Driver } from './driver.ts';
 import { importer } from './importer.ts';
 import { ClientTransactions } from './interactive/begin.ts';
 import type { BeginOptions } from './interactive/contract.ts';
@@ -125,7 +125,8 @@ function assemble(transport: Driver, shared: Shared, root?: Root): Client {
       root?.transactions(),
     ));
   const buffered = createTransactions(driver, txn, integers, callLimits);
-  const client: Client = {
+  const client: Client & { readonly [DRIVER]: Driver } = {
+    [DRIVER]: driver,
     execute,
     ...reads,
     run: createRun(reads.queryRaw, execute, integers),

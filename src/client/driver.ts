@@ -123,3 +123,6 @@ export interface Driver extends Pick<NodeService, 'peek'> {
   /** Present on the driver of a database handle, which closes before the shared query cache does. */
   isClosed?(): boolean;
 }
+
+/** The key under which a client exposes its driver to Quorlite's own code. It survives a spread of the client. */
+export const DRIVER: unique symbol = /* @__PURE__ */ Symbol.for('quorlite.driver');

@@ -2,8 +2,12 @@
  * The writes of a transaction that a drop-in driver has run on its own connection. Replicas run them again with that
  * connection's settings, provided that the database is unchanged since the driver's snapshot. Feature level 4.
  */
+import { ByteWriter, SQL_TEXT } from './bytes.ts';
+import { Digest } from './digest.ts';
 import type { LogIndex } from './entry.ts';
-import type { BoundValue, SqlValue } from './value.ts';
+import { Field } from './logged-statements.ts';
+import { Op } from './operation.ts';
+import { type BoundValue, narrow, type SqlValue, writeParams } from './value.ts';
 
 /** The settings of a connection that affect writes, as bits. */
 export const Setting = {
@@ -55,4 +59,58 @@ export interface ConnectionLog {
   /** `SEED_BYTES` for `CommandEntropy`. */
   readonly seed: Uint8Array;
   readonly statements: readonly LoggedStatement[];
+}
+
+/** Encodes a whole operation, as `logged-statements.ts` describes it. Throws `BAD_REQUEST` for values that SQL cannot hold. */
+export function encodeConnectionLog({ base, seed, statements }: ConnectionLog): Uint8Array {
+  const out = new ByteWriter(256 + 32 * statements.length);
+  out.u8(Op.connection);
+  out.uint(base);
+  out.blob(seed);
+  out.uint(statements.length);
+  const texts = new Map<string, number>();
+  let previous: LoggedStatement | undefined;
+  for (const statement of statements) {
+    const { sql, values, position, wallMs, settings, counters, outcome } = statement;
+    let fields = 0;
+    if (sql !== previous?.sql) fields |= texts.has(sql) ? Field.earlierText : Field.text;
+    if (position !== (previous?.position ?? -1) + 1) fields |= Field.position;
+    if (wallMs !== previous?.wallMs) fields |= Field.wall;
+    if (settings !== previous?.settings) fields |= Field.settings;
+    if (counters !== null) fields |= Field.counters;
+    if (outcome !== null) fields |= Field.changes;
+    if (outcome !== null && (outcome.errorCode !== 0 || outcome.rows.length > 0))
+      fields |= Field.result;
+    out.u8(fields);
+    if (fields & Field.text) {
+      out.text(sql, SQL_TEXT);
+      texts.set(sql, texts.size);
+    }
+    if (fields & Field.earlierText) out.uint(texts.get(sql)!);
+    if (fields & Field.position) out.uint(position);
+    if (fields & Field.wall) out.uint(Math.floor(wallMs));
+    if (fields & Field.settings) out.uint(settings);
+    if (counters !== null) {
+      out.int64(BigInt(counters.lastInsertRowid));
+      out.uint(counters.changes);
+      out.uint(counters.totalChanges);
+    }
+    if (outcome !== null) out.uint((outcome.changes ?? -1) + 1);
+    if (outcome !== null && fields & Field.result) {
+      out.uint(outcome.errorCode);
+      out.uint(digestOfRows(outcome.rows, seed));
+    }
+    writeParams(out, values);
+    previous = statement;
+  }
+  return out.view();
+}
+
+/** 0 without rows. A driver may have read small integers as bigints. */
+function digestOfRows(rows: LoggedOutcome['rows'], seed: Uint8Array): number {
+  if (rows.length === 0) return 0;
+  const digest = new Digest(seed);
+  for (const row of rows)
+    digest.add(row.map((value) => (typeof value === 'bigint' ? narrow(value) : value)));
+  return digest.value;
 }

@@ -8,6 +8,7 @@ import { badRequest } from '../util/error.ts';
 import { ByteReader, type ByteWriter, malformed, readCounted, SQL_TEXT } from './bytes.ts';
 import { EXPECTATION, type Expectation } from './expectation.ts';
 import { BLOB, flagged, type Layout, list, NAMED_NUMBERS, record, TEXT, UINT } from './layout.ts';
+import { readLoggedStatements } from './logged-statements.ts';
 import { errorAtStatement } from './parameter-input.ts';
 import * as Since from './since.ts';
 import {
@@ -34,6 +35,8 @@ export const Op = {
   migrate: 4,
   /** Writes from the outbox of a device (`upload.ts`). It requires feature level 3. */
   upload: 5,
+  /** The commit of a drop-in driver (`connection-log.ts`). It requires feature level 4, and decodes as a `txn`. */
+  connection: 6,
   openSession: 16,
   closeSession: 17,
   /**
@@ -61,8 +64,9 @@ export function isStep(code: number | undefined): boolean {
   return code === STEP_CODE || code === COMMIT_CODE;
 }
 
-/** Whether the database runs the operation. Below feature level 3, `upload` is an unknown code. */
-export function runsSql(code: number, level: number = Since.offlineWrites): boolean {
+/** Whether the database runs the operation. Below their feature levels, `upload` and `connection` are unknown codes. */
+export function runsSql(code: number, level: number = Since.connectionLogs): boolean {
+  if (code === Op.connection) return level >= Since.connectionLogs;
   return code <= Op.migrate || (code === Op.upload && level >= Since.offlineWrites);
 }
 
@@ -387,6 +391,8 @@ function readBody(input: ByteReader, code: number, previousSql: string | null): 
     }
     case 'txn':
       return readTransaction(input);
+    case 'connection':
+      return { op: 'txn', slow: false, guard: undefined, statements: readLoggedStatements(input) };
     case 'upload':
       return { op, statements: readUpload(input) };
     case 'batch': {

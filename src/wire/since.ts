@@ -96,3 +96,5 @@ export const loginPing = 4;
 export const databases = 4;
 /** The setting `readLeaseMs`, and with it the `leaseMs` of Raft messages. */
 export const readLeases = 4;
+/** The commits of drop-in drivers (`connection-log.ts`). Every change of a database's SQL data leaves a table mark. */
+export const connectionLogs = 4;

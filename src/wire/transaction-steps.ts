@@ -6,7 +6,7 @@
 
 import { QuorliteError } from '../util/error.ts';
 import { ByteReader, ByteWriter, malformed, SQL_TEXT } from './bytes.ts';
-import { COMMIT_CODE, STEP_CODE } from './operation.ts';
+import { COMMIT_CODE, Op, STEP_CODE } from './operation.ts';
 import type { CommandOutcome, StatementFailure, StatementResult } from './result.ts';
 import { type Params, writeParams } from './value.ts';
 
@@ -44,6 +44,11 @@ export const FLAG_BRIEF = 2;
  */
 export const FLAG_CONCURRENT = 4;
 /**
+ * Flag of an immediate begin: a drop-in driver wants only the write lock, and its commit carries a `connection` operation.
+ * The response has an index that covers all earlier writes, and the idle limit in milliseconds as `rowsAffected`.
+ */
+export const FLAG_LOCK_ONLY = 4;
+/**
  * Flag of a statement or commit: it runs after the step with the previous number, and a statement may lack the ticket. In a
  * begin it asks whether every node supports that, which the leader confirms with one empty result.
  */
@@ -79,6 +84,8 @@ export interface Step {
   readonly flags: number;
   /** From `encodeStatement`. */
   readonly statement?: Uint8Array | undefined;
+  /** In the commit of `FLAG_LOCK_ONLY`: the `connection` operation that is logged instead of a transcript. */
+  readonly operation?: Uint8Array | undefined;
 }
 
 /** The action and flags that begin a transaction in `mode`, or in the default mode of the caller's token. */
@@ -96,6 +103,15 @@ export function markDistant(bytes: Uint8Array): void {
   const { action, statement, flags } = decodeStep(bytes);
   if (!statement && action !== 'commit' && action !== 'rollback')
     bytes[bytes.length - 1] = flags | FLAG_DISTANT;
+}
+
+export function isLockOnly(action: Step['action'] | TransactionMode, flags: number): boolean {
+  return action === 'immediate' && (flags & FLAG_LOCK_ONLY) !== 0;
+}
+
+/** The `connection` operation that a commit carries, or else `bytes` themselves. Throws `BAD_REQUEST`. */
+export function carriedOperation(bytes: Uint8Array): Uint8Array {
+  return (bytes[0] === COMMIT_CODE && decodeStep(bytes).operation) || bytes;
 }
 
 /** How long the transaction of a begin with these flags may be idle. */
@@ -128,9 +144,10 @@ export function writeStep(out: ByteWriter, code: number, step: Step): void {
   out.uint(step.number);
   out.u8(step.flags);
   if (step.statement) out.raw(step.statement);
+  else if (step.operation) out.raw(step.operation);
 }
 
-/** The returned statement is an unvalidated view. Throws `BAD_REQUEST`. */
+/** The returned statement or operation is an unvalidated view. Throws `BAD_REQUEST`. */
 export function decodeStep(bytes: Uint8Array): Step {
   const input = new ByteReader(bytes, 1);
   const action = ACTIONS[input.u8()];
@@ -143,6 +160,8 @@ export function decodeStep(bytes: Uint8Array): Step {
   const flags = input.u8();
   const hasSql = action === 'statement' || action === 'script';
   const statement = hasSql ? input.raw(input.remaining) : undefined;
+  if (bytes[0] === COMMIT_CODE && bytes[input.at] === Op.connection)
+    return { action, id, ticket, number, flags, operation: input.raw(input.remaining) };
   input.finish();
   return { action, id, ticket, number, flags, statement };
 }

@@ -220,6 +220,9 @@ export function refuse(
   const tempRefusal = allowsTemp ? null : refuseTemp(database);
   switch (action) {
     case ACTION.PRAGMA:
+      // With `trusted_schema`, a trigger can read it as a table. FTS5 always names the database.
+      if (featureLevel >= Since.connectionLogs && first === 'data_version' && database === '')
+        return pragmaRefusal(first);
       return (
         refusePragma(first) ??
         (featureLevel >= Since.tempObjects ? refuseTempHeader(first, database) : null)

@@ -182,6 +182,7 @@ export class HostedEngine implements Engine {
     const linked = new LinkedInstance(this.#modules, store, host, writable, options, used);
     installWrapped(linked.instance, this.#probed.wrapped);
     installRowidFunction(linked.instance, this.#probed.rowid);
+    linked.likeCalls = this.#probed.wrapped[0]!.calls.slice(0, 2);
     return linked;
   }
 }

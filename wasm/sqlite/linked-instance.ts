@@ -65,6 +65,8 @@ export class LinkedInstance {
   registerLocal: ((db: Pointer) => void) | undefined;
   readonly #connections = new Map<number, Authorized>();
   #nextConnection = 1;
+  /** Addresses of the function pointers in the two definitions of `like()`. */
+  likeCalls: readonly Pointer[] = [];
   /** Charged bytes that do not yet amount to a whole step. */
   chargedBytes = 0;
   /**

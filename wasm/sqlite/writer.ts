@@ -243,6 +243,12 @@ export class WriterConnection extends Connection implements Writer {
     return isPositive(words, deferred) || isPositive(words, deferredImmediate);
   }
 
+  /** Fixing a violation that was never counted makes a counter negative, which would hide that of a later command. */
+  resetDeferredCounters(): void {
+    const { deferred, deferredImmediate } = this.#counters;
+    for (const at of [deferred, deferredImmediate]) this.instance.i32.fill(0, at, at + 2);
+  }
+
   /**
    * Resets the state that earlier statements left, which differs between replicas. No cursor may be
    * open.

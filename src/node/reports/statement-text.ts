@@ -21,7 +21,10 @@ const MAX_BYTES = 64 * 1024;
 
 /** Names of the operations that contain SQL, by code. */
 const NAMES: ReadonlyMap<number, string> = new Map(
-  (['execute', 'txn', 'batch', 'migrate', 'upload'] as const).map((name) => [Op[name], name]),
+  (['execute', 'txn', 'batch', 'migrate', 'upload', 'connection'] as const).map((name) => [
+    Op[name],
+    name,
+  ]),
 );
 
 export interface LoggedStatement {
@@ -93,7 +96,8 @@ function encodePrefix(write: (out: ByteWriter) => void, maxBytes: number): Uint8
 function stepWithText(bytes: Uint8Array): LoggedStatement | null {
   const op = 'transaction';
   try {
-    const { action, statement } = decodeStep(bytes);
+    const { action, statement, operation } = decodeStep(bytes);
+    if (operation !== undefined) return withTexts('connection', operation);
     if (statement !== undefined) return withTexts(op, statement, (texts) => texts.text(SQL_TEXT));
     const isEnd = action === 'commit' || action === 'rollback';
     const sql = (isEnd ? action : `begin ${action}`).toUpperCase();

@@ -5,7 +5,7 @@ import { ByteReader } from '../../wire/bytes.ts';
 import { CREATE, FORK } from '../../wire/modules/databases.ts';
 import { moduleOperation } from '../../wire/modules/operations.ts';
 import { decodeOperation, isStep } from '../../wire/operation.ts';
-import { decodeStep } from '../../wire/transaction-steps.ts';
+import { carriedOperation, decodeStep } from '../../wire/transaction-steps.ts';
 
 /** `none` is administration and coordination, which need only a few bytes of log. */
 export type SizeEffect = 'none' | 'frees' | 'grows';
@@ -20,7 +20,7 @@ const NEUTRAL_CALL = /^locks\.|\.(?:delete|clear|ack)$/;
 /** A malformed operation counts as `none`, so that it gets its usual error. */
 export function effectOnSize(operation: Uint8Array): SizeEffect {
   try {
-    return effectOfOperation(operation);
+    return effectOfOperation(carriedOperation(operation));
   } catch {
     return 'none';
   }

@@ -31,6 +31,7 @@ import {
   FLAG_PIPELINED,
   FLAG_UNREAD_IDS,
   idleLimitMs,
+  isLockOnly,
   PIPELINE_MAX,
   type Step,
   type TransactionMode,
@@ -64,6 +65,8 @@ const MAX_FINISHED = 1024;
  * event loop.
  */
 const SLICE_MS = 5;
+/** The holder of a bare lock sends keep-alives, so silence means that its process has died. */
+const LOCK_IDLE_MS = 2000;
 const TICKET_BYTES = 6;
 const LISTED_SQL_BYTES = 8192;
 /** The leader logs a write that makes others wait for this long. */
@@ -273,6 +276,11 @@ export class TransactionGate implements WriteGate {
       proposals.answer(write, outcomeOf(transaction, []));
       return;
     }
+    if (step.operation) {
+      write.command = encodeCommand(command, step.operation, command.scope, command);
+      this.#commitOperation(write, transaction);
+      return;
+    }
     const isOrdered = isPipelined && (action === 'commit' || step.statement !== undefined);
     if (transaction && isOrdered && this.#queues(write, step, transaction)) return;
     switch (action) {
@@ -298,6 +306,22 @@ export class TransactionGate implements WriteGate {
         else if (this.#ends.has(id)) throw this.#ends.get(id)!.why ?? gone();
         else this.#begin(write, step, action, scope, maxSteps);
     }
+  }
+
+  /** Proposes a `connection` operation. It checks its own base, so without the lock it is an ordinary write. */
+  #commitOperation(write: PendingWrite, transaction: Transaction | undefined): void {
+    const { proposals } = this.#node.replica;
+    if (!transaction?.isLockOnly || transaction.answer === null) {
+      proposals.route(write);
+      return;
+    }
+    proposals.enqueue(write);
+    transaction.answer = null;
+    transaction.idleSince = Infinity;
+    // If the operation is deferred, a write that had been let through would overtake it and make it conflict.
+    this.#open
+      .stateOf(transaction.machine)
+      .lock.whenDrained(() => this.#open.end(transaction, null));
   }
 
   /** Queues a pipelined step unless its predecessor has finished. */
@@ -330,6 +354,8 @@ export class TransactionGate implements WriteGate {
       (flags & FLAG_PIPELINED) !== 0 &&
       this.#node.replica.stateMachine.level >= Since.pipelinedTransactions;
     const owner = ownerOf(id);
+    const lockOnly = isLockOnly(action, flags);
+    const idleMs = Math.min(limits.transactionIdleMs, lockOnly ? LOCK_IDLE_MS : Infinity);
     // Read-only transactions may use only half of the slots, and tokens leave a reserve.
     const part = (mode === 'readonly' ? 1 / 2 : 1) * (owner === ADMIN ? 1 : 7 / 8);
     if (this.#byId.size >= limits.maxTransactions * part)
@@ -345,6 +371,7 @@ export class TransactionGate implements WriteGate {
       machine,
       ticket: random.slice(SEED_BYTES).reduce((ticket, byte) => ticket * 256 + byte, 1),
       mode,
+      isLockOnly: lockOnly,
       hasReadClock: false,
       draft: mode === 'concurrent' ? newDraft() : null,
       scope,
@@ -372,7 +399,7 @@ export class TransactionGate implements WriteGate {
       arrivedAt: this.#usedAt,
       begunAt: Infinity,
       idleSince: Infinity,
-      maxIdleMs: idleLimitMs(flags, limits.transactionIdleMs),
+      maxIdleMs: idleLimitMs(flags, idleMs),
       origin: write.origin,
     };
     this.#byId.set(id, transaction);

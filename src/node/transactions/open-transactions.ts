@@ -442,7 +442,8 @@ function snapshotTooOld(when: string): QuorliteError {
   );
 }
 
-function beginResults({ recent }: Transaction): Answer {
+function beginResults({ recent, isLockOnly, maxIdleMs }: Transaction): Answer {
+  if (isLockOnly) return [{ rowsAffected: maxIdleMs, lastInsertRowid: 0 }];
   return recent === null ? [] : PIPELINES;
 }
 

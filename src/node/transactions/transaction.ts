@@ -55,6 +55,8 @@ export interface Transaction {
   readonly machine: StateMachine;
   readonly ticket: number;
   readonly mode: TransactionMode;
+  /** See `FLAG_LOCK_ONLY`. Its writes are not in its snapshot, so it neither inherits one nor passes it on. */
+  readonly isLockOnly: boolean;
   /** Whether one of its statements has read the time. */
   hasReadClock: boolean;
   /** Null unless it is concurrent, and once it asks for the lock. */

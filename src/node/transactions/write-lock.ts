@@ -48,12 +48,11 @@ export class WriteLock {
 
   /** Whether the next waiter can inherit the holder's snapshot. */
   get hasSuccessor(): boolean {
-    const [next] = this.#queue.values();
+    const [next] = this.#queue.keys();
+    if (!next || !('ticket' in next) || next.isLockOnly || this.#holder?.isLockOnly) return false;
     const pages = this.#holder?.snapshot?.pages;
     const bytes = pages === undefined || pages.isExpired ? Infinity : pages.bytesHeld;
-    return (
-      Boolean(next) && this.#reserved === null && this.#chain < CHAIN_MAX && bytes < CHAIN_BYTES
-    );
+    return this.#reserved === null && this.#chain < CHAIN_MAX && bytes < CHAIN_BYTES;
   }
 
   get waiters(): Transaction[] {
@@ -82,7 +81,7 @@ export class WriteLock {
    */
   reserve(granted: () => void): void {
     this.#reserved = granted;
-    if (this.#holder === null) this.#whenDrained(granted);
+    if (this.#holder === null) this.whenDrained(granted);
   }
 
   unreserve(): void {
@@ -107,7 +106,7 @@ export class WriteLock {
   #pass(inherited: Snapshot | null): void {
     this.#holder = null;
     if (this.#reserved !== null) {
-      this.#whenDrained(this.#reserved);
+      this.whenDrained(this.#reserved);
       return;
     }
     for (const [next, granted] of this.#queue) {
@@ -132,7 +131,7 @@ export class WriteLock {
       return;
     }
     const { machine } = transaction;
-    this.#whenDrained(() =>
+    this.whenDrained(() =>
       machine.betweenEntries((isOpen) => {
         // The gate ends the transactions of a deleted database.
         if (transaction.hasEnded || !isOpen || machine.isDeleted) return;
@@ -150,7 +149,7 @@ export class WriteLock {
   }
 
   /** Calls `run` when all writes that passed the lock are applied. */
-  #whenDrained(run: () => void): void {
+  whenDrained(run: () => void): void {
     const { proposals, applyWaiters, raft } = this.#replica;
     const later = (): void => this.#soon(run);
     if (!proposals.queues.of(this.#database).isEmpty) proposals.tick(later, this.#database);

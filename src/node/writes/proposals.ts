@@ -254,7 +254,8 @@ export class Proposals {
       if (
         hasCalls(writer.bytes, bodyAt) ||
         (isScript && options.level() < Since.emulatedPragmas) ||
-        (isLong && options.level() < Since.nameLimits)
+        (isLong && options.level() < Since.nameLimits) ||
+        ((code === Op.connection || code === COMMIT_CODE) && options.level() < Since.connectionLogs)
       ) {
         options.validate?.(writer.bytes.subarray(bodyAt, writer.length), database);
       }

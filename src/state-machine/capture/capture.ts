@@ -116,10 +116,29 @@ export class Capture extends Items {
    */
   forget(error: unknown): boolean {
     if (this.count === this.begun) return true;
-    if (!(error instanceof SqlError) || !UNDONE.test(error.codeName)) return false;
-    if (FAIL.test(this.#sql) || this.#hasRows(SCHEMA_HAS_FAIL)) return false;
+    if (!this.#wasUndone(error)) return false;
     this.undo(this.begun);
     return true;
+  }
+
+  /**
+   * Called instead of `after` when a statement has failed and its transaction continues. `start` is the item count
+   * before it. If SQLite does not show whether it kept the rows, their tables are reset.
+   */
+  afterFailure(error: SqlError, start: number, written: readonly string[], changes: number): void {
+    this.#isCapturing = false;
+    // SQLite reports no changes for a statement that it has undone.
+    if (changes > 0 && this.#hook.reportsRows) return;
+    if (this.count === start && this.#hook.reportsRows) return;
+    this.undo(start);
+    if (this.#wasUndone(error)) return;
+    for (const { name } of definitions(this.#hook))
+      if (written.includes(name.toLowerCase())) this.reset(name);
+  }
+
+  #wasUndone(error: unknown): boolean {
+    if (!(error instanceof SqlError) || !UNDONE.test(error.codeName)) return false;
+    return !FAIL.test(this.#sql) && !this.#hasRows(SCHEMA_HAS_FAIL);
   }
 
   /** Records that an import is about to replace a table. */

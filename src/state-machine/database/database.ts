@@ -25,6 +25,7 @@ import { Op, operationIsSlow } from '../../wire/operation.ts';
 import type { CommandOutcome, OperationResult } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
 import type { Capture } from '../capture/capture.ts';
+import { runConnectionLog } from '../connection/run-log.ts';
 import { type AdmittedEntry, Verdict } from '../sessions/admission.ts';
 import { deferred, postponed } from '../sessions/deferral.ts';
 import { ordinaryCpuBudget } from '../settings/cpu-budget.ts';
@@ -312,7 +313,7 @@ export class Database {
         if (!isCrash(error)) this.#endAttempt();
         throw error;
       }
-      return this.#succeeded(ordinal, skip, result);
+      return this.#succeeded(ordinal, skip, result, before);
     } catch (error) {
       return { error, canonical, before };
     }
@@ -336,7 +337,7 @@ export class Database {
         if (!isCrash(error)) this.#endAttempt();
         throw error;
       }
-      return this.#succeeded(ordinal, null, result);
+      return this.#succeeded(ordinal, null, result, before);
     } catch (error) {
       return { error, canonical, before };
     }
@@ -360,8 +361,11 @@ export class Database {
     ordinal: number,
     skip: ReadonlyMap<number, QuorliteError> | null,
     result: OperationResult,
+    changesBefore: number,
   ): CommandOutcome {
     this.#endAttempt();
+    // Imports, uploads and migrations also write Quorlite's own tables.
+    if (this.#transaction.writer.totalChanges() !== changesBefore) this.context.recordWrites([]);
     this.context.settle();
     this.#transaction.keep(ordinal, skip, true);
     return { ok: true, index: this.context.index, result };
@@ -420,6 +424,8 @@ export class Database {
         return yield* runMigrate(this.context);
       case Op.upload:
         return yield* runUpload(this.context);
+      case Op.connection:
+        return yield* runConnectionLog(this.context);
       case Op.openSession:
       case Op.closeSession:
       case Op.tick:

@@ -112,6 +112,8 @@ export class CommandContext {
   schema = 0;
   /** Tables written by the statements of this command. */
   #written: (readonly string[])[] = [];
+  /** Whether a statement of this command may have written, even if to no table. */
+  #hasWritten = false;
   /** Rows and bytes that this command has returned. */
   #rows = 0;
   #bytes = 0;
@@ -198,6 +200,7 @@ export class CommandContext {
     this.capture?.next();
     this.#wholeReals = null;
     this.undone = false;
+    this.#hasWritten = false;
     if (this.#written.length > 0) this.#written = [];
   }
 
@@ -255,7 +258,7 @@ export class CommandContext {
     const rowsAffected = counts ? writer.changes() : 0;
     const lastInsertRowid = all || effect === 'inserts' ? writer.lastInsertRowid() : 0;
     const columns = statement.columnCount === 0 ? undefined : this.#columns(statement, text);
-    if (written.length > 0) this.#recordWrites(written);
+    if (!statement.readonly) this.recordWrites(written);
     // SQLite does not report a write to the schema for a rename or a dropped column.
     if (!all && effect === 'none' && !statement.readonly) this.schema++;
     if (columns === undefined) return { rowsAffected, lastInsertRowid };
@@ -282,7 +285,10 @@ export class CommandContext {
     rows.push(row);
   }
 
-  #recordWrites(written: readonly string[]): void {
+  /** Called after a statement that is not read-only. */
+  recordWrites(written: readonly string[]): void {
+    this.#hasWritten = true;
+    if (written.length === 0) return;
     // A long command tends to write the same few tables.
     if (!this.#written.includes(written)) this.#written.push(written);
     if (this.#written.length === MANY_WRITES) this.#written = [[...new Set(this.#written.flat())]];
@@ -298,6 +304,8 @@ export class CommandContext {
     }
     // There is usually one element, and `pop` is cheaper than setting `length`.
     while (written.length > 0) written.pop();
+    if (this.#hasWritten && this.level >= Since.connectionLogs)
+      this.tables.somethingChanged(this.index);
   }
 
   #columns(statement: Statement, text: SqlText | null): readonly Column[] | undefined {
@@ -400,16 +408,18 @@ export function prepareText(context: CommandContext, text: SqlText): Statement {
   }
   const statement = writer.prepare(text.sql);
   if (statement === null) throw badRequest('the text holds no statement');
-  if (context.level >= Since.nameLimits && text.shape(statement).hasDelimiter) {
-    throw new QuorliteError(
-      'SQL_NOT_ALLOWED',
-      'a parameter name must not contain a semicolon, quote or comment',
-      {
-        hint: 'rename the parameter',
-      },
-    );
-  }
+  if (context.level >= Since.nameLimits) refuseHidingNames(text, statement);
   return statement;
+}
+
+/** See `ParamShape.hasDelimiter`. */
+export function refuseHidingNames(text: SqlText, statement: Statement): void {
+  if (!text.shape(statement).hasDelimiter) return;
+  throw new QuorliteError(
+    'SQL_NOT_ALLOWED',
+    'a parameter name must not contain a semicolon, quote or comment',
+    { hint: 'rename the parameter' },
+  );
 }
 
 /**

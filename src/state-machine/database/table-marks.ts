@@ -10,11 +10,16 @@ import { MapSection, requireFormat, type SectionPair, type StateModule } from '.
 const TABLE_VERSION = 1;
 /** Key of the last schema change, which counts as a change of every table. */
 const SCHEMA = '';
+/** From feature level 4: key of the last change that marked no table, such as one of `user_version`. */
+const OTHER = 'quorlite_other';
 
 export class TableMarks extends MapSection<string, LogIndex> implements StateModule {
   readonly section = 'tables';
   /** Undo log of the current entry. */
   #before: (readonly [name: string, index: LogIndex | undefined])[] = [];
+
+  /** The largest mark, or -1 if it must be computed. */
+  #latest: LogIndex = -1;
 
   constructor() {
     super(true);
@@ -32,6 +37,7 @@ export class TableMarks extends MapSection<string, LogIndex> implements StateMod
       else this.map.set(name, index);
     }
     this.#before = [];
+    this.#latest = -1;
   }
 
   /** `tables` are lower-case names. */
@@ -42,7 +48,19 @@ export class TableMarks extends MapSection<string, LogIndex> implements StateMod
       if (before === index) continue;
       this.#before.push([name, before]);
       this.map.set(name, index);
+      if (this.#latest >= 0) this.#latest = Math.max(this.#latest, index);
     }
+  }
+
+  /** Ensures that `lastChangedAt` covers a change at `index`. */
+  somethingChanged(index: LogIndex): void {
+    if (this.lastChangedAt < index) this.changed([OTHER], index);
+  }
+
+  /** From feature level 4: index of the last entry that may have changed any SQL data. */
+  get lastChangedAt(): LogIndex {
+    if (this.#latest < 0) this.#latest = this.all().reduce((most, [, at]) => Math.max(most, at), 0);
+    return this.#latest;
   }
 
   /** Marks a change of the schema or the statistics. */
@@ -70,6 +88,7 @@ export class TableMarks extends MapSection<string, LogIndex> implements StateMod
   }
 
   restore(pairs: Iterable<SectionPair>): void {
+    this.#latest = -1;
     for (const [key, value] of pairs) {
       const input = new ByteReader(value);
       requireFormat(input.u8(), TABLE_VERSION, 'a table mark');

@@ -304,7 +304,7 @@ export class Admission implements AdmittedEntry {
 
   /** Performs an operation on sessions or settings. New settings take effect after this entry. */
   #perform(body: Uint8Array): OperationResult {
-    if (body[0]! >= FIRST_MODULE_CODE || body[0] === Op.upload)
+    if (body[0]! >= FIRST_MODULE_CODE || body[0] === Op.upload || body[0] === Op.connection)
       throw malformed(`operation ${body[0]}`);
     const operation = decodeOperation(body);
     const { sessions, settings } = this.#cluster;

@@ -19,8 +19,8 @@ const decoder = new TextDecoder();
 export function needsOwnEntry(bytes: Uint8Array, start: number, end: number): boolean {
   const op = bytes[start];
   if (op === Op.migrate || changesCatalog(op!)) return true;
-  // A large upload should not share the memory allowance of its entry.
-  if (op === Op.upload) return end - start > LARGE_UPLOAD_BYTES;
+  // A large one should not share the memory allowance of its entry.
+  if (op === Op.upload || op === Op.connection) return end - start > LARGE_UPLOAD_BYTES;
   if (op !== Op.execute && op !== Op.txn && op !== Op.batch) return false;
   if (operationIsSlow(bytes, start)) return true;
   // SQL that refers to an earlier command has already been allowed into a batch.

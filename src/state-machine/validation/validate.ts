@@ -10,6 +10,7 @@ import { releaseOf } from '../../wire/feature-level.ts';
 import { SET } from '../../wire/modules/cache.ts';
 import { decodeOperation, hasCalls, isStep, Op } from '../../wire/operation.ts';
 import * as Since from '../../wire/since.ts';
+import { carriedOperation } from '../../wire/transaction-steps.ts';
 import { refuseLoosened, refuseManyNames } from '../legacy/validation.ts';
 import { type EncodedContent, readArguments } from '../modules/cache/encoded.ts';
 import { maxValueBytes, refuseLargeValue } from '../modules/cache/rules.ts';
@@ -24,10 +25,11 @@ import { refuseMalformed } from './well-formed.ts';
  * if it needs a higher level.
  */
 export function validateOperation(
-  body: Uint8Array,
+  given: Uint8Array,
   settings: ClusterSettings,
   level: number,
 ): void {
+  const body = carriedOperation(given);
   if (body.length > settings.entryBytes) {
     throw new QuorliteError(
       'ENTRY_TOO_LARGE',
@@ -39,6 +41,12 @@ export function validateOperation(
     throw new QuorliteError(
       'NOT_SUPPORTED',
       `offline writes need ${releaseOf(Since.offlineWrites)} on all nodes`,
+    );
+  if (body[0] === Op.connection && level < Since.connectionLogs)
+    throw new QuorliteError(
+      'NOT_SUPPORTED',
+      `a write of a drop-in driver needs ${releaseOf(Since.connectionLogs)} on all nodes`,
+      { hint: 'finish the upgrade, so that the cluster reaches feature level 4' },
     );
   if (isStep(body[0])) {
     if (level < Since.interactiveTransactions)

@@ -3,6 +3,7 @@
  * hundred thousand.
  */
 import { ByteReader, refuseInvalidUtf8, SQL_TEXT } from '../../wire/bytes.ts';
+import { readLoggedStatements } from '../../wire/logged-statements.ts';
 import {
   type DecodedStatement,
   isStep,
@@ -20,7 +21,11 @@ const LONG_TEXT = 1024;
 /** Throws `BAD_REQUEST` where `decodeOperation` would. */
 export function refuseMalformed(body: Uint8Array): void {
   if (body[0] === Op.txn) callsOf(body);
-  else readOperation(new ValidatingReader(body));
+  else if (body[0] === Op.connection) {
+    const reader = new ValidatingReader(body, 1);
+    readLoggedStatements(reader, () => void readParams(reader));
+    reader.finish();
+  } else readOperation(new ValidatingReader(body));
 }
 
 /**

@@ -22,7 +22,12 @@ import {
   readOperation,
   readStatement,
 } from '../../../wire/operation.ts';
-import { decodeStep, FLAG_CONCURRENT, type Step } from '../../../wire/transaction-steps.ts';
+import {
+  carriedOperation,
+  decodeStep,
+  FLAG_CONCURRENT,
+  type Step,
+} from '../../../wire/transaction-steps.ts';
 import { readParams } from '../../../wire/value.ts';
 import type { Holder } from '../contract.ts';
 import { RateLimiter } from '../rate-limiter.ts';
@@ -127,7 +132,7 @@ function failedStatements(errors: readonly (QuorliteError | null)[]): string {
 
 function fieldsOf(action: AuditAction, detail: Detail): LogFields {
   try {
-    if (action instanceof Uint8Array) return writeFields(action, detail);
+    if (action instanceof Uint8Array) return writeFields(carriedOperation(action), detail);
     return 'op' in action
       ? { op: action.op, on: action.on && shorten(action.on) }
       : readFields(action, detail);

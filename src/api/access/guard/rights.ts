@@ -40,6 +40,7 @@ const EDIT_OPS: readonly number[] = [
   Op.txn,
   Op.batch,
   Op.upload,
+  Op.connection,
   Op.openSession,
   Op.closeSession,
 ];

@@ -11,6 +11,7 @@ import { editsOnly, hasRight } from '../../../wire/access/grant.ts';
 import { ByteReader, ByteWriter } from '../../../wire/bytes.ts';
 import type { DatabaseId } from '../../../wire/databases.ts';
 import { releaseOf } from '../../../wire/feature-level.ts';
+import { readLoggedStatements } from '../../../wire/logged-statements.ts';
 import {
   MAX_OVERHEAD_PER_BYTE,
   MeteredReader,
@@ -29,7 +30,7 @@ import {
 } from '../../../wire/operation.ts';
 import { type CommandOutcome, failureOf, type OperationResult } from '../../../wire/result.ts';
 import * as Since from '../../../wire/since.ts';
-import { decodeStep, ownedStep } from '../../../wire/transaction-steps.ts';
+import { decodeStep, isLockOnly, ownedStep } from '../../../wire/transaction-steps.ts';
 import { MAX_LARGE_UPLOAD_WRITES, readUploadedWrite, UPLOAD_HEAD } from '../../../wire/upload.ts';
 import { readParams } from '../../../wire/value.ts';
 import type { ResultTable } from '../../json/response-budget.ts';
@@ -148,7 +149,7 @@ function acquireQuota(
   return session === undefined ? undefined : quotas.openSession(session);
 }
 
-/** Steps bypass the token's queue, so they have a pool. A commit or rollback only frees resources. */
+/** Steps bypass the token's queue, so they have a pool. A plain commit or rollback only frees resources. */
 function acquireStep(
   guard: Guard,
   quotas: Quotas,
@@ -160,7 +161,8 @@ function acquireStep(
   // The minimum bounds their number, and the maximum lets a step of any size run alone.
   const least = limits.maxPendingBytes / Math.max(limits.maxPendingWrites, MIN_PENDING_STEPS);
   const size = Math.floor(Math.min(Math.max(operation.length, least), limits.maxPendingBytes / 4));
-  const bytes = step.action === 'commit' || step.action === 'rollback' ? 0 : size;
+  const isFree = (step.action === 'commit' && !step.operation) || step.action === 'rollback';
+  const bytes = isFree ? 0 : size;
   if (bytes > 0) pools.steps.checkFits(guard.poolOwner, bytes);
   const updateQuota = quotas.step(step, guard.holder, database);
   const release = guard.hold(pools.steps, bytes);
@@ -196,7 +198,9 @@ function admitWrite(guard: Guard, operation: Uint8Array): void {
  * read-only.
  */
 function admitStep(guard: Guard, step: Uint8Array): Uint8Array {
-  const { action, flags, statement } = decodeStep(step);
+  const { action, flags, statement, operation } = decodeStep(step);
+  if (operation) admitWrite(guard, operation);
+  if (isLockOnly(action, flags)) guard.needs('edit');
   const mayWrite = hasRight(guard.grant, 'edit');
   // A rollback releases the lock even if the token is no longer valid.
   if (action !== 'rollback') guard.needs('read');
@@ -219,13 +223,15 @@ function checkDecodedSize(
 
 /** The parameter lists of `many` are decoded one at a time, so they do not add up. */
 function decodeForSize(input: MeteredReader): unknown {
-  if (input.bytes[0] !== Op.txn) return readOperation(input);
+  const [code] = input.bytes;
+  if (code !== Op.txn && code !== Op.connection) return readOperation(input);
   input.skip(1);
   function readList(): undefined {
     const { overhead } = input;
     readParams(input);
     input.overhead = overhead + LIST_BYTES;
   }
+  if (code === Op.connection) return readLoggedStatements(input, readList);
   return readTransaction(input, () => readStatement(input, readList));
 }
 

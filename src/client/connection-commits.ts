@@ -1,0 +1,189 @@
+/** The write lock and the commit of a drop-in driver. They are not part of the public client. */
+import { must } from '../util/assert.ts';
+import { amendError, type ErrorCode, type QuorliteError } from '../util/error.ts';
+import type { LogIndex } from '../wire/entry.ts';
+import { COMMIT_CODE, Op, STEP_CODE } from '../wire/operation.ts';
+import type { CommandOutcome } from '../wire/result.ts';
+import {
+  encodeStatement,
+  FLAG_KEEP_ALIVE,
+  FLAG_LOCK_ONLY,
+  State,
+  type Step,
+  stepResponseOf,
+  writeStep,
+} from '../wire/transaction-steps.ts';
+import type { Client } from './contract.ts';
+import { type CallLimits, DRIVER, type Driver } from './driver.ts';
+import { statementsOf } from './results.ts';
+
+/** The leader frees an abandoned lock by itself. */
+const RELEASE: CallLimits = { signal: undefined, timeoutMs: 1000 };
+/** Keep-alives per idle limit. */
+const KEEP_ALIVES = 4;
+const RETRY_MS = { first: 10, most: 500 } as const;
+/** Refusals that pass. The programs that use a drop-in driver have no retry loop of their own. */
+const PASSING: readonly ErrorCode[] = [
+  'TRANSACTION_ENDED',
+  'LEADER_CHANGED',
+  'NOT_LEADER',
+  'NOT_READY',
+  'OVERLOADED',
+  'RATE_LIMITED',
+  'SESSION_EXPIRED',
+];
+
+export interface CommitOptions {
+  readonly timeoutMs: number;
+  /** Restarts the timeout while a long write runs. Default: false. */
+  readonly waitForLongWrites?: boolean | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** A database's write lock. It is kept alive until it is released or lost. */
+export interface HeldLock {
+  /** Covers every write that precedes the lock. The local replica may not have applied it yet. */
+  readonly index: LogIndex;
+  /** Does not wait. It does nothing after a commit. */
+  release(): void;
+}
+
+/** Waits in the queue of the write lock, also through a leader change. Its errors have the outcome `not-applied`. */
+export function lockWrites(client: Client, options: CommitOptions): Promise<HeldLock> {
+  const driver = driverOf(client);
+  return withRetries(driver, options, (limits) => new Lock(driver).acquire(limits));
+}
+
+/**
+ * Applies an encoded `ConnectionLog` exactly once, and releases `lock` in any case. With the lock, it goes ahead of the
+ * waiting writers. If the lock is null or was lost, it is an ordinary write.
+ */
+export function commitConnection(
+  client: Client,
+  operation: Uint8Array,
+  lock: HeldLock | null,
+  options: CommitOptions,
+): Promise<{ readonly index: LogIndex }> {
+  const driver = driverOf(client);
+  return withRetries(driver, options, async (limits) => {
+    const outcome = await (lock instanceof Lock && lock.isHeld
+      ? lock.commit(operation, limits)
+      : new Promise<CommandOutcome>((done) =>
+          driver.write((out) => out.raw(operation), limits, done, Op.connection),
+        ));
+    if (!outcome.ok) throw outcome.error;
+    return { index: outcome.index };
+  });
+}
+
+function driverOf(client: Client): Driver {
+  return must((client as Client & { readonly [DRIVER]?: Driver })[DRIVER]);
+}
+
+/** Repeats an attempt only if it has had no effect and never will. */
+async function withRetries<T>(
+  driver: Driver,
+  { timeoutMs, waitForLongWrites, signal }: CommitOptions,
+  attempt: (limits: CallLimits) => Promise<T>,
+): Promise<T> {
+  const deadline = driver.monotonicMs() + timeoutMs;
+  for (let pauseMs: number = RETRY_MS.first; ; pauseMs = Math.min(2 * pauseMs, RETRY_MS.most)) {
+    try {
+      const leftMs = Math.max(1, Math.ceil(deadline - driver.monotonicMs()));
+      return await attempt({ timeoutMs: leftMs, waitForLongWrites, signal });
+    } catch (error) {
+      const { code, outcome } = error as QuorliteError;
+      const hasTime = driver.monotonicMs() + pauseMs < deadline;
+      if (!PASSING.includes(code) || outcome !== 'not-applied' || !hasTime) throw error;
+    }
+    await driver.pause(pauseMs, signal);
+  }
+}
+
+/** An immediate transaction without statements. */
+class Lock implements HeldLock {
+  index: LogIndex = 0;
+  /** False once it is released, committed or known to be lost. */
+  isHeld = true;
+  readonly #driver: Driver;
+  readonly #id: string;
+  #ticket = 0;
+  #keepAlives: AbortController | undefined;
+
+  constructor(driver: Driver) {
+    this.#driver = driver;
+    this.#id = [0, 1, 2].map(() => driver.random().toString(36).slice(2, 8)).join('');
+  }
+
+  async acquire(limits: CallLimits): Promise<this> {
+    const outcome = await this.#send(STEP_CODE, 'immediate', limits, { flags: FLAG_LOCK_ONLY });
+    if (!outcome.ok) {
+      // The request may still be in the queue.
+      this.release();
+      throw amendError(outcome.error, { outcome: 'not-applied' });
+    }
+    const { ticket, results } = stepResponseOf(statementsOf(outcome.result));
+    if ('code' in results) throw results;
+    this.#ticket = ticket;
+    this.index = outcome.index;
+    // An older leader returns no limit, and refuses the commit anyway.
+    const idleMs = results[0]?.rowsAffected;
+    if (idleMs) this.#keepAlive(Math.ceil(idleMs / KEEP_ALIVES)).catch(() => {});
+    return this;
+  }
+
+  /** Rejects when the lock is given up, or the client closes. */
+  async #keepAlive(intervalMs: number): Promise<void> {
+    const { signal } = (this.#keepAlives = new AbortController());
+    for (;;) {
+      await this.#driver.pause(intervalMs, signal);
+      const fields = { flags: FLAG_KEEP_ALIVE, statement: encodeStatement('SELECT 1', undefined) };
+      const limits = { signal, timeoutMs: intervalMs * KEEP_ALIVES };
+      // On a slow link, the next one is due before this one has its response.
+      void this.#send(STEP_CODE, 'statement', limits, fields).then((outcome) => {
+        if (outcome.ok && stepResponseOf(statementsOf(outcome.result)).state === State.ended)
+          this.#giveUp();
+      });
+    }
+  }
+
+  #giveUp(): void {
+    this.isHeld = false;
+    this.#keepAlives?.abort();
+  }
+
+  release(): void {
+    if (!this.isHeld) return;
+    this.#giveUp();
+    void this.#send(STEP_CODE, 'rollback', RELEASE);
+  }
+
+  async commit(operation: Uint8Array, limits: CallLimits): Promise<CommandOutcome> {
+    // Keep-alives continue while a large operation is in transit.
+    this.isHeld = false;
+    const outcome = await this.#send(COMMIT_CODE, 'commit', limits, { operation });
+    this.#giveUp();
+    // The commit may not have reached the leader.
+    if (!outcome.ok) void this.#send(STEP_CODE, 'rollback', RELEASE);
+    return outcome;
+  }
+
+  #send(
+    code: number,
+    action: Step['action'],
+    limits: CallLimits,
+    fields?: Partial<Step>,
+  ): Promise<CommandOutcome> {
+    const step: Step = {
+      action,
+      id: this.#id,
+      ticket: this.#ticket,
+      number: 1,
+      flags: 0,
+      ...fields,
+    };
+    return new Promise((done) =>
+      this.#driver.write((out) => writeStep(out, code, step), limits, done, code),
+    );
+  }
+}
