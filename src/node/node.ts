@@ -75,7 +75,7 @@ export class Node implements NodeParts {
   service!: NodeService;
   readonly session: NodeSession = new NodeSession(this);
   readonly peers: PeerDirectory;
-  readonly lag: LagMeter = new LagMeter();
+  readonly lag: LagMeter = new LagMeter(() => this.options.platform.clock);
   readonly timeouts: LinkTimeouts;
   readonly transfers: TransferWatch = new TransferWatch(this);
   readonly #preloads = new EntryPreloads(this, () => this.replica.wake());

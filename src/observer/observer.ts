@@ -60,7 +60,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
   readonly waiters: ApplyWaiters;
   /** Waiters for an index to be in a checkpoint. */
   readonly stored: ApplyWaiters;
-  readonly lag: LagMeter = new LagMeter();
+  readonly lag: LagMeter = new LagMeter(() => this.#options.platform.clock);
   readonly store: ObserverStore;
   readonly feeders: Feeders;
   readonly download: Download;

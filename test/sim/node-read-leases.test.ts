@@ -88,7 +88,7 @@ describe('who holds a lease', () => {
       keepReading(cluster, [1, 2, 3], 2000);
       cluster.world.run(LEASE_MS);
       const before = metric(cluster, 1, 'peer_frames_sent_total');
-      cluster.world.run(15_000);
+      cluster.world.run(5000);
       expect(cluster.status(1).index).toBe(index);
       return metric(cluster, 1, 'peer_frames_sent_total') - before;
     });
@@ -255,6 +255,24 @@ describe('a holder serves no stale read', () => {
     keepReading(cluster, [id], 500);
     expect(localRead(cluster, id)).toEqual([[0]]);
     expect(readAfterWrite(cluster, id, () => cluster.member(id).process[fault]())).toBeNull();
+  });
+
+  test.each([
+    ['follower', 3],
+    ['leader', 1],
+  ])('nor does maxLagMs trust a suspended %s', (_, id) => {
+    const cluster = open({}, 0);
+    const bounded = { ...READ, consistency: { maxLagMs: 1000 } };
+    expect(localRead(cluster, id, bounded)).toEqual([[0]]);
+    cluster.world.network.isolate(`n${id}`);
+    cluster.member(id).process.suspend();
+    writeMs(cluster, others(cluster, id)[0]!);
+    cluster.world.run(2000);
+    cluster.member(id).process.resume();
+    expect(localRead(cluster, id, bounded)).toBeNull();
+    cluster.world.network.healAll();
+    cluster.world.run(5000);
+    expect(localRead(cluster, id, bounded)).toEqual([[1]]);
   });
 
   test('after its wall clock is set back', () => {

@@ -3,11 +3,14 @@
  * lag is the age of the newest local message that the leader echoed together with a commit index
  * that is applied here. A leader uses the echoes of a quorum.
  */
+import type { Clock } from '../../platform/contract.ts';
 import type { Raft } from '../../raft/contract.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
 
 /** Maximum echoes that wait for their commit index. Dropping one only overestimates the lag. */
 const MAX_PENDING = 64;
+/** The wall clock may gain this much on the monotonic one between two readings, because both are rounded. */
+const CLOCK_NOISE_MS = 100;
 
 interface Echo {
   readonly sentAt: number;
@@ -21,6 +24,29 @@ export class LagMeter {
   #freshAt = -1;
   /** On a leader: the newest send time that each peer echoed. */
   readonly #echoed = new Map<ReplicaId, number>();
+  readonly #clock: () => Clock;
+  /** The wall clock minus the monotonic one, at the last reading. */
+  #offset = Infinity;
+  /** Evidence from before `at` is older by `ms` than the monotonic clock shows. */
+  #suspension = { at: -1, ms: 0 };
+
+  constructor(clock: () => Clock) {
+    this.#clock = clock;
+  }
+
+  /** The monotonic clock stops while the machine is suspended. A wall clock that is set forward only overestimates the lag. */
+  #detectSuspension(): void {
+    const clock = this.#clock();
+    const now = clock.monotonicMs();
+    const offset = clock.wallMs() - (clock.measuredMs?.() ?? now);
+    const gainedMs = offset - this.#offset;
+    this.#offset = offset;
+    if (gainedMs > CLOCK_NOISE_MS) this.#suspension = { at: now, ms: this.#suspendedMs + gainedMs };
+  }
+
+  get #suspendedMs(): number {
+    return this.#freshAt <= this.#suspension.at ? this.#suspension.ms : 0;
+  }
 
   /**
    * Records that every write acknowledged before `sentAt` is at or below `commit`. The evidence is
@@ -29,6 +55,7 @@ export class LagMeter {
    */
   known(sentAt: number, commit: LogIndex, applied: LogIndex): void {
     if (sentAt <= 0) return;
+    this.#detectSuspension();
     if (commit <= applied) {
       this.#freshAt = Math.max(this.#freshAt, sentAt);
       return;
@@ -63,7 +90,8 @@ export class LagMeter {
 
   /** Upper bound of the local state's age; null if unknown. */
   lagMs(now: number): number | null {
-    return this.#freshAt < 0 ? null : Math.max(0, now - this.#freshAt);
+    this.#detectSuspension();
+    return this.#freshAt < 0 ? null : Math.max(0, now - this.#freshAt) + this.#suspendedMs;
   }
 
   /**
