@@ -85,7 +85,7 @@ export class Compiler {
     const facts = new Facts();
     let { statement, length, names } = this.#compileWith(facts, text);
     if (statement === null) return { compiled: null, length };
-    const sql = text.slice(0, length);
+    const sql = text.slice(0, length).toWellFormed();
     const [verb = ''] = firstTokens(sql.replace(/^[\s;]+/, ''), 0, 1);
     let kind = kindOf(statement, facts, verb);
     let substitute: string | null = null;

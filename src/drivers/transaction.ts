@@ -84,8 +84,9 @@ export class Transaction {
 
   /** Records a statement that is about to run, and fixes its time and random numbers. */
   add(compiled: Compiled, given: readonly BoundValue[], wallMs: number, settings: number): Step {
-    const values = given.some(isBlob) ? given.map(copyValue) : given;
-    const { sql, kind, facts } = compiled;
+    const { sql, kind, facts, statement } = compiled;
+    const isPlain = given.length <= statement.parameterCount && given.every(isPlainValue);
+    const values = isPlain ? given : given.slice(0, statement.parameterCount).map(asBound);
     const step = { sql, values, position: this.#position++, wallMs, settings, rows: Infinity };
     if (kind !== 'read') this.changes++;
     else if (this.#position - this.changes > READS_MAX) this.#steps = null;
@@ -275,8 +276,17 @@ function isBlob(value: BoundValue): value is Uint8Array {
   return value instanceof Uint8Array;
 }
 
-function copyValue(value: BoundValue): BoundValue {
-  return isBlob(value) ? new Uint8Array(value) : value;
+function isPlainValue(value: BoundValue): boolean {
+  if (typeof value === 'string') return value.isWellFormed();
+  if (typeof value !== 'object') return value !== undefined && !Number.isNaN(value);
+  return value === null || ('$real' in value && !Number.isNaN(value.$real));
+}
+
+/** A value as SQLite stores it, which the application can no longer change. */
+function asBound(value: BoundValue): BoundValue {
+  if (isBlob(value)) return new Uint8Array(value);
+  if (typeof value === 'string') return value.toWellFormed();
+  return isPlainValue(value) ? value : null;
 }
 
 function digestRow(digest: Hash, row: readonly SqlValue[]): void {

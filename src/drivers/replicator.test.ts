@@ -1,0 +1,276 @@
+/** Tests the transactions of the drivers' core against a node, beside other writers. */
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { openTestConnection, TestFile } from '../../test/kit/driver-files.ts';
+import { seeds } from '../../test/support/campaign.ts';
+import { startNode } from '../runtime/node/start-node.ts';
+import type { RunningNode } from '../runtime/servers/running-node.ts';
+import { createVirtualWorld } from '../runtime/virtual/world.ts';
+
+const SCHEMA = `
+  CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT, v UNIQUE);
+  CREATE TABLE other (v)`;
+
+let node: RunningNode;
+let file: TestFile;
+let db: ReturnType<typeof openTestConnection>;
+
+beforeEach(async () => {
+  node = await startNode({ storage: 'memory', listen: false, log: 'error' });
+  await node.client.batch(SCHEMA);
+  file = new TestFile(node);
+  db = openTestConnection(file);
+});
+
+afterEach(async () => {
+  expect(file.retained).toBe(0);
+  db.connection.close();
+  await node.shutdown();
+});
+
+function stored(sql = 'SELECT v FROM t ORDER BY id') {
+  return node.client.queryColumn(sql);
+}
+
+describe('a transaction', () => {
+  test('sends its writes as one commit, without those that it rolled back', async () => {
+    await db.exec(`
+      BEGIN; INSERT INTO t (v) VALUES (1);
+      SAVEPOINT a; INSERT INTO t (v) VALUES (2); ROLLBACK TO a;
+      INSERT INTO t (v) VALUES (3)`);
+    expect(await db.all('SELECT v FROM t')).toEqual([[1], [3]]);
+    expect(await stored()).toEqual([]);
+    await db.exec('COMMIT');
+    expect([await stored(), file.commits]).toEqual([[1, 3], 1]);
+  });
+
+  test('that only reads takes no lock, and keeps its snapshot', async () => {
+    await db.exec('BEGIN; SELECT * FROM t');
+    await node.client.execute('INSERT INTO t (v) VALUES (1)');
+    expect(await db.all('SELECT v FROM t')).toEqual([]);
+    await db.exec('COMMIT');
+    expect([file.locks, file.commits]).toEqual([0, 0]);
+    expect(await db.all('SELECT v FROM t')).toEqual([[1]]);
+  });
+
+  test('stores the random numbers and times that it has returned', async () => {
+    await db.exec('BEGIN');
+    await db.all("INSERT INTO t (v) VALUES (random()), (hex(randomblob(9))), (unixepoch('subsec'))");
+    await db.all('INSERT INTO t (v) VALUES (uuid4()), (uuid7())');
+    const seen = (await db.all('SELECT v FROM t ORDER BY id')).flat();
+    await db.exec('COMMIT');
+    expect(await stored()).toEqual(seen);
+  });
+
+  test('continues after it has lost the lock, if its results are unchanged', async () => {
+    await db.exec('BEGIN IMMEDIATE; SELECT * FROM t');
+    const seen = await db.all('INSERT INTO t (v) VALUES (random()) RETURNING v');
+    file.loseLock();
+    await node.client.execute('INSERT INTO other VALUES (1)');
+    await db.exec('INSERT INTO other VALUES (2); COMMIT').catch((error) => {
+      // That INSERT has returned another row id.
+      expect(error.codeName).toBe('SQLITE_BUSY_SNAPSHOT');
+    });
+    expect([db.connection.inTransaction, await stored()]).toEqual([false, []]);
+    await db.exec('BEGIN IMMEDIATE; SELECT * FROM t');
+    const kept = await db.all('INSERT INTO t (v) VALUES (random()) RETURNING v');
+    const { totalChanges } = db.connection.local;
+    file.loseLock();
+    await node.client.execute('INSERT INTO other VALUES (3)');
+    await db.exec('COMMIT');
+    expect(kept).not.toEqual(seen);
+    expect(await stored()).toEqual(kept.flat());
+    expect(db.connection.local.totalChanges).toBe(totalChanges);
+  });
+
+  test('becomes a writer unless a row that it has read has changed', async () => {
+    await node.client.execute('INSERT INTO t (v) VALUES (1), (2)');
+    const readFirst = async () => (await db.start('SELECT v FROM t ORDER BY id')).reset();
+    await db.exec('BEGIN');
+    await readFirst();
+    await node.client.execute('UPDATE t SET v = 20 WHERE id = 2');
+    await db.exec('INSERT INTO other VALUES (1); COMMIT; BEGIN');
+    await readFirst();
+    await node.client.execute('UPDATE t SET v = 10 WHERE id = 1');
+    await expect(db.exec('INSERT INTO other VALUES (2)')).rejects.toMatchObject({
+      codeName: 'SQLITE_BUSY_SNAPSHOT',
+    });
+    // As in SQLite, it is still a reader of its snapshot. It does not hold the lock.
+    await node.client.execute('INSERT INTO other VALUES (3)');
+    expect(await db.all('SELECT v FROM t ORDER BY id')).toEqual([[1], [20]]);
+    await db.exec('ROLLBACK');
+    expect(await stored('SELECT v FROM other')).toEqual([1, 3]);
+  });
+
+  test('is replayed with the settings that each statement had', async () => {
+    await db.exec(`
+      BEGIN IMMEDIATE; INSERT INTO t (v) VALUES ('a'), ('A');
+      PRAGMA case_sensitive_like = ON; DELETE FROM t WHERE v LIKE 'a'; PRAGMA case_sensitive_like = OFF`);
+    file.loseLock();
+    await node.client.execute('INSERT INTO other VALUES (1)');
+    await db.exec('COMMIT');
+    expect(await stored()).toEqual(['A']);
+    expect(await db.all("SELECT 'a' LIKE 'A'")).toEqual([[1]]);
+  });
+
+  test('stays open if a deferred foreign key fails its commit', async () => {
+    await db.exec('CREATE TABLE child (id REFERENCES t DEFERRABLE INITIALLY DEFERRED)');
+    const violation = { codeName: 'SQLITE_CONSTRAINT_FOREIGNKEY' };
+    await expect(db.exec('INSERT INTO child VALUES (1)')).rejects.toMatchObject(violation);
+    expect(db.connection.inTransaction).toBe(false);
+    await db.exec('SAVEPOINT a; INSERT INTO child VALUES (1)');
+    await expect(db.exec('RELEASE a')).rejects.toMatchObject(violation);
+    await db.exec('INSERT INTO t VALUES (1, 1); RELEASE a');
+    expect(await stored('SELECT id FROM child')).toEqual([1]);
+  });
+
+  test('is rolled back if its snapshot expires, and the connection recovers', async () => {
+    await node.client.execute('INSERT INTO other VALUES (zeroblob(100000))');
+    await db.exec('BEGIN; INSERT INTO t (v) VALUES (1)');
+    file.expire();
+    await expect(db.all('SELECT * FROM other')).rejects.toMatchObject({
+      codeName: 'SQLITE_ABORT',
+      outcome: 'not-applied',
+    });
+    expect(db.connection.inTransaction).toBe(false);
+    await db.exec('INSERT INTO t (v) SELECT length(v) FROM other');
+    expect(await stored()).toEqual([100_000]);
+  });
+
+  test('with QUORLITE_BEGIN=immediate takes the lock before it reads', async () => {
+    const locking = openTestConnection(file, { locksReads: true });
+    await locking.exec('BEGIN; SELECT * FROM t');
+    const competing = node.client.execute('INSERT INTO t (v) VALUES (2)');
+    await locking.exec('INSERT INTO t (v) VALUES (1); COMMIT');
+    await competing;
+    expect(await stored()).toEqual([1, 2]);
+  });
+});
+
+describe('a single write', () => {
+  test('runs again after a conflict, and returns its final result', async () => {
+    const others = [0, 1, 2].map(() => openTestConnection(new TestFile(node)));
+    const ids = await Promise.all(
+      others.map(async (other, at) => {
+        const own = [];
+        for (let v = 10 * at; v < 10 * at + 10; v++)
+          own.push(...(await other.all('INSERT INTO t (v) VALUES (?) RETURNING id', v)));
+        expect(other.connection.local.totalChanges).toBe(10);
+        return own.flat();
+      }),
+    );
+    expect(await stored('SELECT id FROM t ORDER BY v')).toEqual(ids.flat());
+  });
+
+  test('is not sent if it changes nothing', async () => {
+    await db.exec('DELETE FROM t; UPDATE t SET v = 1; CREATE TABLE IF NOT EXISTS t (v)');
+    expect(file.commits).toBe(0);
+  });
+
+  test('lets an open cursor finish', async () => {
+    await db.exec('INSERT INTO t (v) VALUES (1), (2), (3)');
+    const cursor = await db.start('SELECT v FROM t');
+    for (let row = cursor.next(false); row; row = cursor.next(false))
+      await db.all('INSERT INTO other VALUES (?)', row[0]);
+    expect(await stored('SELECT v FROM other')).toEqual([1, 2, 3]);
+  });
+
+  test('sees a table that another client has just created', async () => {
+    await db.all('SELECT * FROM t');
+    await node.client.execute('CREATE TABLE recent (v)');
+    await db.exec('BEGIN; INSERT INTO recent VALUES (1); COMMIT');
+    expect(await stored('SELECT v FROM recent')).toEqual([1]);
+  });
+
+  test('binds what SQLite binds for NaN, a lone surrogate and a blob that changes later', async () => {
+    const blob = Uint8Array.of(1);
+    await db.exec('BEGIN');
+    await db.all('INSERT INTO t (v) VALUES (?), (?), (?)', Number.NaN, 'a\ud800', blob);
+    blob[0] = 2;
+    await db.exec('COMMIT');
+    expect(await stored()).toEqual([null, 'a\ufffd', Uint8Array.of(1)]);
+  });
+
+  test('waits for another connection of its thread, up to its busy timeout', async () => {
+    const [patient, hasty] = [5000, 20].map((busyTimeoutMs) =>
+      openTestConnection(file, { busyTimeoutMs }),
+    );
+    await db.exec('BEGIN; INSERT INTO t (v) VALUES (1)');
+    const waiting = patient!.exec('INSERT INTO t (v) VALUES (2)');
+    const busy = { codeName: 'SQLITE_BUSY' };
+    await expect(hasty!.exec('INSERT INTO t (v) VALUES (3)')).rejects.toMatchObject(busy);
+    expect(() => hasty!.connection.exec('BEGIN IMMEDIATE')).toThrow(expect.objectContaining(busy));
+    await db.exec('COMMIT');
+    await waiting;
+    expect(await stored()).toEqual([1, 2]);
+  });
+
+  test('fails on a read-only connection', async () => {
+    const reader = openTestConnection(file, { readOnly: true });
+    await reader.exec('CREATE TABLE IF NOT EXISTS t (v); CREATE TEMP TABLE own AS SELECT 1');
+    for (const sql of ['DELETE FROM t', 'PRAGMA user_version = 1', 'VACUUM', 'CREATE TABLE u (v)'])
+      await expect(reader.exec(sql)).rejects.toMatchObject({ codeName: 'SQLITE_READONLY' });
+    expect(file.commits).toBe(0);
+  });
+
+  test.each([
+    ['CREATE TEMP TRIGGER copy AFTER INSERT ON t BEGIN SELECT 1; END', 'INSERT INTO t (v) VALUES (1)'],
+    ["ATTACH ':memory:' AS m; CREATE TABLE m.u (v)", 'INSERT INTO t (v) SELECT v FROM u'],
+    ['', "ATTACH 'other.db' AS o"],
+    ['', "ATTACH 'other' || '.db' AS o"],
+  ])('is refused if replicas could not run it: %s %s', async (setup, sql) => {
+    await db.exec(setup);
+    await expect(db.exec(sql)).rejects.toThrow('cannot be replicated');
+    expect(file.commits).toBe(0);
+  });
+});
+
+const STATEMENTS = `
+  BEGIN|BEGIN IMMEDIATE|COMMIT|COMMIT|COMMIT|ROLLBACK|SAVEPOINT a|SAVEPOINT b|RELEASE a|RELEASE b|ROLLBACK TO a|ROLLBACK TO b
+  INSERT INTO t (v) VALUES (#) RETURNING id|INSERT OR IGNORE INTO t (v) VALUES (#)|REPLACE INTO t (v) VALUES (#)
+  INSERT OR FAIL INTO t (v) VALUES (#), (#), (#)|INSERT OR ROLLBACK INTO t (v) VALUES (#)|INSERT INTO t VALUES (NULL, #), ('x', #)
+  UPDATE t SET v = v + 1 WHERE v > #|UPDATE OR FAIL t SET v = v + 1|DELETE FROM t WHERE v = #|DELETE FROM t ORDER BY v LIMIT 1
+  INSERT INTO child VALUES (#)|INSERT INTO child SELECT max(id) FROM t|DELETE FROM child|INSERT INTO other VALUES (last_insert_rowid() + changes())
+  INSERT INTO other VALUES (total_changes())|INSERT INTO other VALUES (# + 0.0), (json('{' || #))
+  CREATE TEMP TABLE copy AS SELECT v * 1.0 AS v FROM t|DROP TABLE temp.copy|INSERT INTO copy VALUES (#)|INSERT INTO other SELECT * FROM copy
+  CREATE TEMP VIEW few AS SELECT v FROM copy WHERE v < #|INSERT INTO other SELECT count(*) FROM few|DROP VIEW few
+  CREATE TEMP TABLE other (v)|DROP TABLE temp.other|INSERT INTO main.other SELECT count(*) FROM other
+  CREATE TABLE IF NOT EXISTS extra AS SELECT * FROM t|DROP TABLE IF EXISTS extra|ALTER TABLE extra ADD COLUMN c#|CREATE INDEX i ON extra (v)
+  CREATE TRIGGER counted AFTER DELETE ON t BEGIN INSERT INTO other VALUES (old.v); END|DROP TRIGGER counted
+  INSERT INTO words VALUES ('w#')|SELECT count(*) FROM words('w#')|DELETE FROM words WHERE rowid = #
+  PRAGMA foreign_keys = OFF|PRAGMA foreign_keys = ON|PRAGMA defer_foreign_keys = ON|PRAGMA recursive_triggers = ON|PRAGMA user_version = #
+  SELECT * FROM t|SELECT * FROM extra|PRAGMA table_info(extra)|ANALYZE|VACUUM`
+  .split(/[|\n]/)
+  .map((sql) => sql.trim())
+  .filter(Boolean);
+
+test.each(seeds(6))(
+  'random statements have the effects of plain SQLite while locks are lost, seed %i',
+  async (seed) => {
+    const { random } = createVirtualWorld(`drivers ${seed}`);
+    const plain = openTestConnection(null);
+    const more = `
+      CREATE TABLE child (id REFERENCES t ON DELETE CASCADE); CREATE TABLE noise (v);
+      CREATE VIRTUAL TABLE words USING fts5 (text)`;
+    await plain.exec(`${SCHEMA}; ${more}`);
+    await db.exec(more);
+    async function outcome({ all, connection }: typeof db, sql: string) {
+      const result = await all(sql).catch((error) => `${error.codeName} ${error.message}`);
+      return [sql, result, connection.inTransaction];
+    }
+    for (let count = 0; count < 400; count++) {
+      const template = STATEMENTS[random.below(STATEMENTS.length)]!;
+      // FTS5 counts its own writes, which depend on when it flushes.
+      if (seed % 2 ? template.includes('words') : /changes|rowid\(/.test(template)) continue;
+      const sql = template.replaceAll('#', () => `${random.below(12)}`);
+      expect(await outcome(db, sql)).toEqual(await outcome(plain, sql));
+      if (random.below(5) > 0) continue;
+      file.loseLock();
+      await node.client.execute('INSERT INTO noise VALUES (1)');
+    }
+    expect(await outcome(db, 'ROLLBACK')).toEqual(await outcome(plain, 'ROLLBACK'));
+    for (const table of ['t', 'child', 'other', 'words', 'sqlite_sequence', 'pragma_user_version']) {
+      const sql = `SELECT * FROM main.${table}`;
+      expect((await node.client.queryRaw(sql)).rows).toEqual(await plain.all(sql));
+    }
+  },
+);
