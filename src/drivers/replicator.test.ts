@@ -54,7 +54,9 @@ describe('a transaction', () => {
 
   test('stores the random numbers and times that it has returned', async () => {
     await db.exec('BEGIN');
-    await db.all("INSERT INTO t (v) VALUES (random()), (hex(randomblob(9))), (unixepoch('subsec'))");
+    await db.all(
+      "INSERT INTO t (v) VALUES (random()), (hex(randomblob(9))), (unixepoch('subsec'))",
+    );
     await db.all('INSERT INTO t (v) VALUES (uuid4()), (uuid7())');
     const seen = (await db.all('SELECT v FROM t ORDER BY id')).flat();
     await db.exec('COMMIT');
@@ -66,10 +68,9 @@ describe('a transaction', () => {
     const seen = await db.all('INSERT INTO t (v) VALUES (random()) RETURNING v');
     file.loseLock();
     await node.client.execute('INSERT INTO other VALUES (1)');
-    await db.exec('INSERT INTO other VALUES (2); COMMIT').catch((error) => {
-      // That INSERT has returned another row id.
-      expect(error.codeName).toBe('SQLITE_BUSY_SNAPSHOT');
-    });
+    // This INSERT returns a row id that is no longer free.
+    await db.exec('INSERT INTO other VALUES (2)');
+    await expect(db.exec('COMMIT')).rejects.toMatchObject({ codeName: 'SQLITE_BUSY_SNAPSHOT' });
     expect([db.connection.inTransaction, await stored()]).toEqual([false, []]);
     await db.exec('BEGIN IMMEDIATE; SELECT * FROM t');
     const kept = await db.all('INSERT INTO t (v) VALUES (random()) RETURNING v');
@@ -213,7 +214,10 @@ describe('a single write', () => {
   });
 
   test.each([
-    ['CREATE TEMP TRIGGER copy AFTER INSERT ON t BEGIN SELECT 1; END', 'INSERT INTO t (v) VALUES (1)'],
+    [
+      'CREATE TEMP TRIGGER copy AFTER INSERT ON t BEGIN SELECT 1; END',
+      'INSERT INTO t (v) VALUES (1)',
+    ],
     ["ATTACH ':memory:' AS m; CREATE TABLE m.u (v)", 'INSERT INTO t (v) SELECT v FROM u'],
     ['', "ATTACH 'other.db' AS o"],
     ['', "ATTACH 'other' || '.db' AS o"],
@@ -268,7 +272,14 @@ test.each(seeds(6))(
       await node.client.execute('INSERT INTO noise VALUES (1)');
     }
     expect(await outcome(db, 'ROLLBACK')).toEqual(await outcome(plain, 'ROLLBACK'));
-    for (const table of ['t', 'child', 'other', 'words', 'sqlite_sequence', 'pragma_user_version']) {
+    for (const table of [
+      't',
+      'child',
+      'other',
+      'words',
+      'sqlite_sequence',
+      'pragma_user_version',
+    ]) {
       const sql = `SELECT * FROM main.${table}`;
       expect((await node.client.queryRaw(sql)).rows).toEqual(await plain.all(sql));
     }

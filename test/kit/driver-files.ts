@@ -1,5 +1,5 @@
 /** Connections of the drop-in drivers' core to a node in this thread. Only their asynchronous methods work. */
-import { lockWrites, commitConnection } from '../../src/client/connection-commits.ts';
+import { commitConnection, lockWrites } from '../../src/client/connection-commits.ts';
 import { DriverConnection } from '../../src/drivers/connection.ts';
 import { waitFor } from '../../src/drivers/task.ts';
 import type { RunningNode } from '../../src/runtime/servers/running-node.ts';
