@@ -23,13 +23,17 @@ export interface ConfigLayer {
   readonly members?: Origins;
 }
 
-/** Environment variables that the CLI reads besides the node's keys. */
+/** Environment variables that the CLI and the drop-in drivers read besides the node's keys. */
 export const OTHER_VARIABLES: readonly string[] = [
   'QUORLITE_CONFIG',
   'QUORLITE_URL',
   'QUORLITE_TOKEN',
   'QUORLITE_DATABASE',
   'QUORLITE_HISTORY',
+  'QUORLITE_ROOT',
+  'QUORLITE_DATABASE_PREFIX',
+  'QUORLITE_FILES',
+  'QUORLITE_TIMEOUT_MS',
 ];
 
 /** Matches the variables that Kubernetes injects for a service named quorlite. */

@@ -23,7 +23,10 @@ import type { LogIndex } from '../wire/entry.ts';
  * An observer stores its identity and checkpoints. It has no log, and fetches the entries after its
  * checkpoint again.
  */
-export type ObserverStorage = Pick<NodeStorage, 'identity' | 'snapshots' | 'openPages' | 'folder'>;
+export type ObserverStorage = Pick<
+  NodeStorage,
+  'identity' | 'snapshots' | 'openPages' | 'pageCache' | 'folder'
+>;
 
 export interface ObserverOptions {
   /** Initial nodes of the cluster, each with `/databases/NAME` unless it follows `main`. Others are discovered through them. */

@@ -334,6 +334,10 @@ export interface StateMachine {
   detachRead?(request: ReadRequest): DetachedRead;
   /** A disposable, writable copy of the current pages, in O(1). The caller closes it. */
   scratch(kind?: PinKind): ScratchPages;
+  /** An expirable snapshot of the current pages, in O(1). The caller releases it. */
+  pinPages(): Pin;
+  /** Reports each page that an entry writes, before the entry commits or fails. Returns a function that stops it. */
+  onPageWrite(listener: (page: number) => void): () => void;
   /** Expires the oldest snapshots of clients until the others retain at most `maxBytes` of old pages. */
   expireSnapshots(maxBytes: number): void;
   /** What an overlay needs to continue from the state at `applied`. The caller releases the pin. */

@@ -2,7 +2,7 @@
 
 import type { Engine } from '../../wasm/engine.ts';
 import { ScratchPages } from '../../wasm/page-store/scratch.ts';
-import { PAGE_SIZE, type PageStore, type PinKind } from '../../wasm/page-store.ts';
+import { PAGE_SIZE, type PageStore, type Pin, type PinKind } from '../../wasm/page-store.ts';
 import type { CheckpointCut } from '../storage/contract.ts';
 import { assert } from '../util/assert.ts';
 import {
@@ -287,6 +287,14 @@ class DatabaseView implements StateMachine {
 
   scratch(kind?: PinKind): ScratchPages {
     return new ScratchPages(this.#existing.store.pin(kind));
+  }
+
+  pinPages(): Pin {
+    return this.#existing.store.pin('expirable');
+  }
+
+  onPageWrite(listener: (page: number) => void): () => void {
+    return this.#state.store.onWrite(listener);
   }
 
   branch(): ReturnType<StateMachine['branch']> {

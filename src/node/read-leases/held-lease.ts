@@ -37,6 +37,11 @@ export class HeldLease {
   durationMs = 0;
   /** The number of reads that the lease has admitted. */
   reads = 0;
+  /**
+   * For another thread that reads under this lease. It is called when the lease is given up, and before the replica
+   * sends or applies anything, so that the thread can be stopped first.
+   */
+  guard: (() => void) | null = null;
   readonly #options: HeldLeaseOptions;
   #lease: Lease | null = null;
   /** The request that awaits its response. */
@@ -79,6 +84,13 @@ export class HeldLease {
     return passedMs >= usableMs;
   }
 
+  /** When the lease expires, on each clock. Null if there is none. */
+  get expiry(): { readonly monotonicMs: number; readonly wallMs: number } | null {
+    if (this.#lease === null) return null;
+    const { from, usableMs } = this.#lease;
+    return { monotonicMs: from.monotonicMs + usableMs, wallMs: from.wallMs + usableMs };
+  }
+
   /** Whether a leader may be waiting for this replica's acknowledgements. */
   get isHeld(): boolean {
     return this.#lease !== null;
@@ -111,5 +123,6 @@ export class HeldLease {
     this.#lease = null;
     this.#request = null;
     this.#askedAt = -Infinity;
+    this.guard?.();
   }
 }

@@ -412,6 +412,7 @@ export class Replica {
   #execute(effects: Effects): void {
     const { hooks } = this.#options;
     if (effects.softState) this.#roleChanged(effects.softState);
+    this.leases.held.guard?.();
     for (const message of effects.messages)
       (this.#pacer ?? hooks).send(this.leases.grants.stamp(message));
     for (const write of effects.writes) this.#append(write);

@@ -64,6 +64,7 @@ export class Volume implements PageStore, PageTable {
   readonly #pins = new Set<VolumePin>();
   #beforeCommit: readonly (() => void)[] = [];
   #onCommit: readonly (() => void)[] = [];
+  #onWrite: readonly ((page: PageNumber) => void)[] = [];
 
   /** It covers the whole store until `load` or `buildTable` has finished. */
   constructor(shared: SharedPages, onChunk: ChunkListener) {
@@ -187,6 +188,15 @@ export class Volume implements PageStore, PageTable {
     else if ((lo | hi) === 0 && isZeroPage(bytes)) this.#clear(page);
     else this.#stage(page, bytes, lo, hi);
     if (page > this.pendingPageCount) this.pendingPageCount = page;
+    for (const listener of this.#onWrite) listener(page);
+  }
+
+  /** Reports each written page, also if its transaction later aborts. Truncations are not reported. */
+  onWrite(listener: (page: PageNumber) => void): () => void {
+    this.#onWrite = [...this.#onWrite, listener];
+    return () => {
+      this.#onWrite = this.#onWrite.filter((other) => other !== listener);
+    };
   }
 
   #stage(page: PageNumber, bytes: Uint8Array, lo: number, hi: number): void {

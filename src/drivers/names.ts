@@ -1,0 +1,151 @@
+/**
+ * Maps the name of a SQLite file to the name of a database, one to one.
+ *
+ * The real path is taken relative to the root or the home directory, whichever is closer, and otherwise as it is. `@`
+ * replaces the separator, and `@@XX` a byte that a database name cannot have. A leading `_` is always the rule's own.
+ */
+import { createHash } from 'node:crypto';
+import { readlinkSync, realpathSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
+import { QuorliteError } from '../util/error.ts';
+import { isDatabaseName, MAIN } from '../wire/databases.ts';
+
+const MAX_LENGTH = 128;
+const MAX_PREFIX_LENGTH = 48;
+const HASH_DIGITS = 32;
+/** Precedes the hash in a shortened name. No other name has four in a row. */
+const SHORTENED = '@@@@';
+const MAX_LINKS = 40;
+
+export type Environment = { readonly [name: string]: string | undefined };
+
+export class DatabaseNames {
+  /** `QUORLITE_ROOT`, or the working directory. */
+  readonly root: string;
+  readonly #home: string | null;
+  readonly #prefix: string;
+  /** The databases that `QUORLITE_FILES` assigns, by real path. */
+  readonly #assigned = new Map<string, string>();
+
+  /** Throws `CONFIG_INVALID`. */
+  constructor(env: Environment, home: string | null = homeDirectory()) {
+    this.root = realPath(env['QUORLITE_ROOT'] || '.');
+    this.#home = home === null ? null : realPath(home);
+    this.#prefix = env['QUORLITE_DATABASE_PREFIX'] ?? '';
+    if (this.#prefix.length > MAX_PREFIX_LENGTH || !isDatabaseName(`${this.#prefix}x`)) {
+      throw new QuorliteError(
+        'CONFIG_INVALID',
+        `QUORLITE_DATABASE_PREFIX must have at most ${MAX_PREFIX_LENGTH} of A-Z a-z 0-9 _ . @ -, and start with a letter, digit or _`,
+      );
+    }
+    for (const pair of (env['QUORLITE_FILES'] ?? '').split(','))
+      if (pair.trim() !== '') this.#assign(pair.trim());
+  }
+
+  #assign(pair: string): void {
+    const [, file, name] = /^(.+)=([^=]+)$/.exec(pair) ?? [];
+    if (file === undefined || !isDatabaseName(name)) {
+      throw new QuorliteError(
+        'CONFIG_INVALID',
+        `QUORLITE_FILES has ${JSON.stringify(pair)}, which is not FILE=DATABASE`,
+        { hint: 'for example: QUORLITE_FILES=data/app.db=main' },
+      );
+    }
+    const path = realPath(resolve(this.root, file));
+    this.#refuseShared(path, name);
+    this.#assigned.set(path, name);
+  }
+
+  #refuseShared(path: string, name: string): void {
+    for (const [other, assigned] of this.#assigned) {
+      if (assigned !== name || other === path) continue;
+      throw new QuorliteError(
+        'CONFIG_INVALID',
+        `${other} and ${path} would share the database ${JSON.stringify(name)}`,
+        { hint: 'assign another database in QUORLITE_FILES' },
+      );
+    }
+  }
+
+  /** `path` is a result of `realPath`. Throws `CONFIG_INVALID`. */
+  nameOf(path: string): string {
+    const name = this.#assigned.get(path) ?? shortened(this.#prefix + this.#spell(path));
+    this.#refuseShared(path, name);
+    return name;
+  }
+
+  #spell(path: string): string {
+    const inRoot = within(this.root, path);
+    const inHome = within(this.#home, path);
+    // A program that keeps its files in the home directory finds them from any directory above it too.
+    if (inHome !== null && (inRoot === null || inHome.length <= inRoot.length))
+      return `_home@${escaped(inHome)}`;
+    if (inRoot === null) return `_abs@${escaped(path)}`;
+    const name = escaped(inRoot);
+    const whole = this.#prefix + name;
+    const isPlain = /^[A-Za-z0-9]/.test(name) && whole !== MAIN && isDatabaseName(shortened(whole));
+    return isPlain ? name : `_@${name}`;
+  }
+}
+
+/** Starts the names of the databases that are being imported for `name`. No file maps to such a name. */
+export function stagingPrefix(name: string): string {
+  return `_import@${hashOf(name)}@`;
+}
+
+/** The absolute path without symbolic links. The file and its directories need not exist. */
+export function realPath(path: string, links: number = 0): string {
+  try {
+    return realpathSync.native(path);
+  } catch {
+    const parent = dirname(path);
+    if (parent === path) return resolve(path);
+    const real = join(realPath(parent, links), basename(path));
+    const target = links < MAX_LINKS ? linkTarget(real) : null;
+    return target === null ? real : realPath(resolve(dirname(real), target), links + 1);
+  }
+}
+
+function linkTarget(path: string): string | null {
+  try {
+    return readlinkSync(path);
+  } catch {
+    return null;
+  }
+}
+
+/** A user may have none, and Deno may lack the permission. */
+function homeDirectory(): string | null {
+  try {
+    return homedir() || null;
+  } catch {
+    return null;
+  }
+}
+
+/** Null if `path` is outside `directory`, or if that is the root of the file system. */
+function within(directory: string | null, path: string): string | null {
+  if (directory === null || dirname(directory) === directory) return null;
+  const rest = relative(directory, path);
+  return rest.split(sep)[0] === '..' || isAbsolute(rest) ? null : rest;
+}
+
+function escaped(path: string): string {
+  const escapeBytes = (text: string): string =>
+    Buffer.from(text).toString('hex').toUpperCase().replace(/../g, '@@$&');
+  return path
+    .split(sep)
+    .filter((part) => part !== '')
+    .map((part) => part.replace(/[^\w.-]+/g, escapeBytes))
+    .join('@');
+}
+
+function shortened(name: string): string {
+  if (name.length <= MAX_LENGTH) return name;
+  return name.slice(0, MAX_LENGTH - SHORTENED.length - HASH_DIGITS) + SHORTENED + hashOf(name);
+}
+
+function hashOf(text: string): string {
+  return createHash('sha256').update(text).digest('hex').slice(0, HASH_DIGITS);
+}

@@ -1,0 +1,123 @@
+/** Opens the databases of the cluster by file name. The first call reads the environment and starts the thread's worker. */
+import { closeSync, openSync, type Stats, statSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { setInterval } from 'node:timers';
+import { QuorliteError } from '../../util/error.ts';
+import type { ClusterFile } from '../cluster-file.ts';
+import { DatabaseNames, realPath } from '../names.ts';
+import { type Task, waitFor } from '../task.ts';
+import { Link } from './link.ts';
+import { PageCache } from './page-cache.ts';
+import type { Settings } from './protocol.ts';
+import { readSettings } from './settings.ts';
+import { ThreadFile } from './thread-file.ts';
+
+const CACHE_BYTES = 64 * 1024 * 1024;
+/** How often idle files give up their old snapshots. */
+const RELEASE_MS = 1000;
+
+export interface OpenFileOptions {
+  /** Whether a missing database is created. */
+  readonly create: boolean;
+  readonly readOnly: boolean;
+}
+
+class ThreadFiles {
+  readonly #names: DatabaseNames;
+  readonly #settings: Settings;
+  readonly #cache = new PageCache(CACHE_BYTES);
+  readonly #files = new Map<string, ThreadFile>();
+  #link: Link | null = null;
+
+  constructor() {
+    const env = { ...process.env };
+    this.#names = new DatabaseNames(env);
+    this.#settings = readSettings(env, this.#names.root);
+    setInterval(() => this.#releaseOldPages(), RELEASE_MS).unref();
+  }
+
+  /** Replaces a worker that has stopped. Its files stay unusable. */
+  #connect(): Link {
+    if (this.#link?.failure === null) return this.#link;
+    this.#files.clear();
+    this.#link = new Link(this.#settings);
+    return this.#link;
+  }
+
+  *open(path: string, create: boolean): Task<ClusterFile> {
+    const name = this.#names.nameOf(path);
+    const link = this.#connect();
+    const known = this.#share(name);
+    if (known !== null) return known;
+    const file = new ThreadFile(link, this.#cache, name);
+    yield* file.open({ name, path, create });
+    // Another call may have opened it meanwhile.
+    const other = this.#share(name);
+    if (other === null) this.#files.set(name, file);
+    else file.close();
+    return other ?? file;
+  }
+
+  #share(name: string): ThreadFile | null {
+    const file = this.#files.get(name);
+    if (file === undefined || file.users === 0) return null;
+    file.users++;
+    return file;
+  }
+
+  exists(path: string): Task<boolean> {
+    const name = this.#names.nameOf(path);
+    return waitFor(this.#connect().call({ op: 'exists', name }, (exists: boolean) => exists));
+  }
+
+  #releaseOldPages(): void {
+    for (const [name, file] of this.#files) {
+      if (file.users === 0) this.#files.delete(name);
+      else file.releaseOldPages();
+    }
+  }
+}
+
+let files: ThreadFiles | undefined;
+
+/**
+ * Opens the database of a file name, after importing the local file if the cluster lacks it. Throws `NOT_FOUND` where
+ * SQLite could not open the file, and an error with `sqliteErrno` 26 if the file is not a database.
+ */
+export function* openClusterFile(path: string, options: OpenFileOptions): Task<ClusterFile> {
+  const real = realPath(path);
+  const found = statOf(real);
+  if (found?.isDirectory()) throw new QuorliteError('NOT_FOUND', `${path} is a directory`);
+  if (!statOf(dirname(real))?.isDirectory())
+    throw new QuorliteError('NOT_FOUND', `the directory of ${path} does not exist`);
+  // An empty file is an empty database, which needs no permission to be created.
+  const create = found !== null || (options.create && !options.readOnly);
+  const file = yield* (files ??= new ThreadFiles()).open(real, create);
+  if (found === null && !options.readOnly) createPlaceholder(real);
+  return file;
+}
+
+/** Whether the file's database can be opened without creating one: the cluster has it, or a local file has data. */
+export function* databaseExists(path: string): Task<boolean> {
+  const real = realPath(path);
+  const found = statOf(real);
+  if (found?.isFile() && found.size > 0) return true;
+  return yield* (files ??= new ThreadFiles()).exists(real);
+}
+
+function statOf(path: string): Stats | null {
+  try {
+    return statSync(path);
+  } catch {
+    return null;
+  }
+}
+
+/** For programs that test whether their file exists. */
+function createPlaceholder(path: string): void {
+  try {
+    closeSync(openSync(path, 'wx', 0o644));
+  } catch {
+    // The disk may be read-only, which the database is not.
+  }
+}

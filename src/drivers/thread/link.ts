@@ -1,0 +1,186 @@
+/**
+ * The calling thread's link to its worker. Responses arrive in order on a port that is only polled, so a blocked call
+ * also receives those of pending asynchronous calls. The worker enforces the timeouts; the link only watches that it runs.
+ */
+import { clearInterval, setInterval } from 'node:timers';
+import {
+  MessageChannel,
+  type MessagePort,
+  receiveMessageOnPort,
+  type Worker,
+} from 'node:worker_threads';
+import { amendError, QuorliteError } from '../../util/error.ts';
+import type { Pending } from '../task.ts';
+import {
+  type Envelope,
+  HEARTBEAT_MS,
+  LINK,
+  type Request,
+  type Response,
+  type Settings,
+} from './protocol.ts';
+import { startWorker } from './start.ts';
+
+/** How long the exit of the process waits for a graceful shutdown. */
+const SHUTDOWN_MS = 5000;
+/** A short timeout must not declare a worker dead that is only starting or busy. */
+const MIN_SILENCE_MS = 10_000;
+
+/** Bound now, because a test framework may replace the clocks later. */
+export const monotonicMs: () => number = performance.now.bind(performance);
+
+interface Call {
+  readonly request: Request;
+  settle(error: QuorliteError | null, value: unknown): void;
+}
+
+export class Link {
+  /** Set when the worker has stopped. Every later call fails with it. */
+  failure: QuorliteError | null = null;
+  readonly #worker: Worker;
+  readonly #port: MessagePort;
+  readonly #words: Int32Array;
+  readonly #maxSilenceMs: number;
+  readonly #calls = new Map<number, Call>();
+  #lastId = 0;
+  #promises = 0;
+  #watchdog: NodeJS.Timeout | undefined;
+  #heartbeats = 0;
+  #silenceMs = 0;
+
+  constructor(settings: Settings) {
+    const { port1, port2 } = new MessageChannel();
+    const shared = new SharedArrayBuffer(LINK.bytes);
+    this.#port = port1;
+    this.#words = new Int32Array(shared);
+    this.#maxSilenceMs = Math.max(settings.timeoutMs, MIN_SILENCE_MS);
+    this.#worker = startWorker({ settings, shared, port: port2 });
+    this.#worker.on('message', () => this.#receive());
+    this.#worker.on('error', (error: Error) => this.#stopped(error.message));
+    this.#worker.on('exit', (code) => this.#stopped(`it exited with code ${code}`));
+    this.#worker.unref();
+    process.on('exit', this.#shutDown);
+    process.on('newListener', this.#onListener);
+  }
+
+  /** `read` converts the response as it arrives, before any later one. */
+  call<T>(request: Request, read: (value: never) => T): Pending<T> {
+    return {
+      block: () => this.#block(request, read, Infinity),
+      promise: () => this.#promise(request, read),
+    };
+  }
+
+  /** Sends a request that has no response. */
+  notify(request: Request): void {
+    if (this.failure === null) this.#post(0, false, request);
+  }
+
+  #post(id: number, isAsync: boolean, request: Request): void {
+    this.#worker.postMessage({ id, isAsync, sentAt: monotonicMs(), request } satisfies Envelope);
+  }
+
+  #send(request: Request, isAsync: boolean, settle: Call['settle']): void {
+    if (Atomics.load(this.#words, LINK.hasStopped) !== 0) this.#receive();
+    if (this.failure !== null) throw this.failure;
+    this.#post(++this.#lastId, isAsync, request);
+    this.#calls.set(this.#lastId, { request, settle });
+  }
+
+  #block<T>(request: Request, read: (value: never) => T, maxMs: number): T {
+    let result: (() => T) | undefined;
+    this.#send(request, false, (error, value) => {
+      const converted = error ?? read(value as never);
+      result = () => {
+        if (error) throw error;
+        return converted as T;
+      };
+    });
+    for (let waitedMs = 0; waitedMs < maxMs; ) {
+      const seen = Atomics.load(this.#words, LINK.responses);
+      this.#receive();
+      if (result !== undefined) return result();
+      if (Atomics.wait(this.#words, LINK.responses, seen, HEARTBEAT_MS) !== 'timed-out') continue;
+      waitedMs += HEARTBEAT_MS;
+      this.#checkHeartbeat();
+    }
+    throw new QuorliteError('TIMEOUT', 'the worker thread did not respond in time');
+  }
+
+  #promise<T>(request: Request, read: (value: never) => T): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.#send(request, true, (error, value) => {
+        if (--this.#promises === 0) {
+          this.#worker.unref();
+          clearInterval(this.#watchdog);
+        }
+        if (error) reject(error);
+        else resolve(read(value as never));
+      });
+      if (this.#promises++ > 0) return;
+      this.#worker.ref();
+      this.#watchdog = setInterval(() => this.#checkHeartbeat(), HEARTBEAT_MS);
+    });
+  }
+
+  #receive(): void {
+    for (
+      let next = receiveMessageOnPort(this.#port);
+      next;
+      next = receiveMessageOnPort(this.#port)
+    ) {
+      const { id, error, value } = next.message as Response;
+      const failure = error ? new QuorliteError(error.code, error.message, error) : null;
+      if (id === 0) this.#fail(failure!);
+      const call = this.#calls.get(id);
+      this.#calls.delete(id);
+      call?.settle(failure, value);
+    }
+  }
+
+  /** Counts intervals instead of reading a clock, so that a pause of the whole process is not silence. */
+  #checkHeartbeat(): void {
+    const heartbeats = Atomics.load(this.#words, LINK.heartbeats);
+    this.#silenceMs = heartbeats === this.#heartbeats ? this.#silenceMs + HEARTBEAT_MS : 0;
+    this.#heartbeats = heartbeats;
+    if (this.#silenceMs >= this.#maxSilenceMs)
+      this.#stopped(`it has not responded for ${this.#maxSilenceMs} ms`);
+  }
+
+  #stopped(reason: string): void {
+    this.#receive();
+    this.#fail(new QuorliteError('STORAGE_FAILED', `the worker thread has stopped: ${reason}`));
+  }
+
+  #fail(error: QuorliteError): void {
+    if (this.failure !== null) return;
+    this.failure = amendError(error, {
+      outcome: 'not-applied',
+      hint: error.hint ?? 'open the database again, or restart the process',
+    });
+    process.off('exit', this.#shutDown);
+    process.off('newListener', this.#onListener);
+    void this.#worker.terminate();
+    const unknown = amendError(this.failure, { outcome: 'unknown' });
+    for (const { request, settle } of this.#calls.values())
+      settle(request.op === 'commit' || request.op === 'maintain' ? unknown : this.failure, null);
+    this.#calls.clear();
+  }
+
+  readonly #shutDown = (): void => {
+    try {
+      this.#block({ op: 'shutdown' }, () => {}, SHUTDOWN_MS);
+    } catch {
+      // Every acknowledged write is durable, so an abrupt exit loses nothing.
+    }
+  };
+
+  /** Keeps the shutdown after the application's `exit` listeners, which may use a database. */
+  readonly #onListener = (event: string | symbol, listener: { readonly name: string }): void => {
+    // Another copy of this module would do the same, and both would never finish.
+    if (event !== 'exit' || listener.name === this.#shutDown.name) return;
+    void Promise.resolve().then(() => {
+      if (this.failure === null) process.off('exit', this.#shutDown).on('exit', this.#shutDown);
+    });
+  };
+}

@@ -1,0 +1,83 @@
+/** The calling thread's cache of pages, shared by its files. It evicts by the CLOCK algorithm. */
+import { PAGE_SIZE } from '../../../wasm/page-store.ts';
+
+/** Memory is allocated in steps of this many pages. */
+const SLAB_PAGES = 64;
+
+export interface Frame {
+  readonly bytes: Uint8Array;
+  owner: CachedPages | null;
+  page: number;
+  /** The oldest version that is known to have this content. It is valid from there to the file's newest version. */
+  since: number;
+  wasUsed: boolean;
+}
+
+/** The frames of one file, by page. */
+export type CachedPages = Map<number, Frame>;
+
+export class PageCache {
+  readonly #capacity: number;
+  readonly #frames: Frame[] = [];
+  readonly #free: Frame[] = [];
+  #hand = 0;
+
+  constructor(bytes: number) {
+    this.#capacity = bytes / PAGE_SIZE;
+  }
+
+  /** Whether a new page evicts another. */
+  get isFull(): boolean {
+    return this.#free.length === 0 && this.#frames.length >= this.#capacity;
+  }
+
+  /** Copies a page, unless it is cached already. */
+  put(owner: CachedPages, page: number, since: number, bytes: Uint8Array): void {
+    if (owner.has(page)) return;
+    const frame = this.#take();
+    frame.bytes.set(bytes);
+    frame.owner = owner;
+    frame.page = page;
+    frame.since = since;
+    frame.wasUsed = false;
+    owner.set(page, frame);
+  }
+
+  drop(owner: CachedPages, pages: Iterable<number> = owner.keys()): void {
+    for (const page of pages) {
+      const frame = owner.get(page);
+      if (frame === undefined) continue;
+      owner.delete(page);
+      frame.owner = null;
+      this.#free.push(frame);
+    }
+  }
+
+  #take(): Frame {
+    if (this.isFull) return this.#evict();
+    if (this.#free.length === 0) this.#grow();
+    return this.#free.pop()!;
+  }
+
+  #grow(): void {
+    const slab = new ArrayBuffer(SLAB_PAGES * PAGE_SIZE);
+    for (let at = 0; at < slab.byteLength; at += PAGE_SIZE) {
+      const bytes = new Uint8Array(slab, at, PAGE_SIZE);
+      const frame = { bytes, owner: null, page: 0, since: 0, wasUsed: false };
+      this.#frames.push(frame);
+      this.#free.push(frame);
+    }
+  }
+
+  #evict(): Frame {
+    for (;;) {
+      const frame = this.#frames[this.#hand]!;
+      this.#hand = (this.#hand + 1) % this.#frames.length;
+      if (!frame.wasUsed) {
+        frame.owner!.delete(frame.page);
+        return frame;
+      }
+      frame.wasUsed = false;
+    }
+  }
+}

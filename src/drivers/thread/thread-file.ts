@@ -1,0 +1,188 @@
+/** `ClusterFile` on the calling thread: the snapshots that it has received, and whether the newest is current. */
+import { PAGE_SIZE } from '../../../wasm/page-store.ts';
+import type { ClusterFile, Snapshot, WriteLock } from '../cluster-file.ts';
+import { type Pending, type Task, waitFor } from '../task.ts';
+import { type Link, monotonicMs } from './link.ts';
+import type { CachedPages, PageCache } from './page-cache.ts';
+import {
+  FILE,
+  Latest,
+  type OpenRequest,
+  type PageRange,
+  type SnapshotRequest,
+  type SnapshotUpdate,
+} from './protocol.ts';
+import { type PageSource, ThreadSnapshot } from './snapshot.ts';
+
+/** How often steady reading asks the worker to renew the lease. */
+const RENEW_MS = 50;
+
+const wallMs = Date.now;
+
+let lastId = 0;
+
+export class ThreadFile implements ClusterFile, PageSource {
+  readonly name: string;
+  readonly cache: PageCache;
+  readonly cached: CachedPages = new Map();
+  version = 0;
+  /** The number of times that it was opened and not closed. */
+  users = 1;
+  readonly #id = ++lastId;
+  readonly #link: Link;
+  readonly #shared = new SharedArrayBuffer(FILE.bytes);
+  readonly #words = new Int32Array(this.#shared);
+  readonly #times = new BigInt64Array(this.#shared);
+  readonly #locks = new WeakMap<WriteLock, number>();
+  #latest!: ThreadSnapshot;
+  /** The older snapshots whose pages the worker still pins. */
+  readonly #older = new Set<ThreadSnapshot>();
+  #stamp = -1;
+  #renewAt = 0;
+  #untilMonotonicMs = 0;
+  #untilWallMs = 0;
+  #isUpdating = false;
+
+  constructor(link: Link, cache: PageCache, name: string) {
+    this.#link = link;
+    this.cache = cache;
+    this.name = name;
+  }
+
+  open(request: OpenRequest): Task<Snapshot> {
+    const file = this.#id;
+    return waitFor(
+      this.#link.call({ op: 'open', file, shared: this.#shared, ...request }, this.#adopt),
+    );
+  }
+
+  get latest(): Snapshot {
+    if (Atomics.load(this.#words, FILE.latest) === Latest.unreadable)
+      this.#update({ op: 'latest' }).block();
+    return this.#latest;
+  }
+
+  /** The clocks are read first: if the stamp is still there afterwards, it was there while the lease was valid. */
+  isCurrent(): boolean {
+    const now = monotonicMs();
+    if (now >= this.#renewAt) this.#renew(now);
+    return (
+      now < this.#untilMonotonicMs &&
+      wallMs() < this.#untilWallMs &&
+      Atomics.load(this.#words, FILE.current) === this.#stamp
+    );
+  }
+
+  #renew(now: number): void {
+    this.#readExpiry(now);
+    if (Atomics.load(this.#words, FILE.current) === this.#stamp)
+      this.#link.notify({ op: 'renew', file: this.#id });
+  }
+
+  #readExpiry(now: number): void {
+    this.#renewAt = now + RENEW_MS;
+    this.#untilMonotonicMs = Number(Atomics.load(this.#times, FILE.untilMonotonicMs));
+    this.#untilWallMs = Number(Atomics.load(this.#times, FILE.untilWallMs));
+  }
+
+  refresh(): Task<Snapshot> {
+    return this.#newest({ op: 'refresh' });
+  }
+
+  *lock(waitMs: number): Task<WriteLock> {
+    const id = ++lastId;
+    const lock: WriteLock = {
+      snapshot: yield* this.#newest({ op: 'lock', lock: id, waitMs }),
+      release: () => {
+        if (this.#locks.delete(lock)) this.#link.notify({ op: 'unlock', lock: id });
+      },
+    };
+    this.#locks.set(lock, id);
+    return lock;
+  }
+
+  commit(operation: Uint8Array, lock: WriteLock | null): Task<Snapshot> {
+    const id = (lock && this.#locks.get(lock)) ?? null;
+    if (lock !== null) this.#locks.delete(lock);
+    // A message copies the whole buffer of a view.
+    const isWhole = operation.length === operation.buffer.byteLength;
+    const bytes = isWhole ? operation : new Uint8Array(operation);
+    return this.#newest({ op: 'commit', lock: id, operation: bytes });
+  }
+
+  maintain(sql: string): Task<Snapshot> {
+    return this.#newest({ op: 'maintain', sql });
+  }
+
+  /** Another response may have arrived before an asynchronous task resumes. */
+  *#newest(request: SnapshotRequest): Task<Snapshot> {
+    yield* waitFor(this.#update(request));
+    return this.#latest;
+  }
+
+  #update(request: SnapshotRequest): Pending<Snapshot> {
+    return this.#link.call(
+      { ...request, file: this.#id, released: this.#takeUnused() },
+      this.#adopt,
+    );
+  }
+
+  #takeUnused(): number[] {
+    const versions: number[] = [];
+    for (const snapshot of this.#older) {
+      if (snapshot.references > 0) continue;
+      this.#older.delete(snapshot);
+      versions.push(snapshot.version);
+    }
+    return versions;
+  }
+
+  readonly #adopt = (update: SnapshotUpdate): Snapshot => {
+    if (update.version !== this.version) {
+      if (this.version !== 0) this.#older.add(this.#latest);
+      this.version = update.version;
+      this.#latest = new ThreadSnapshot(this, update);
+      this.#replacePages(update);
+    }
+    this.#latest.index = update.index;
+    this.#latest.wallMs = update.wallMs;
+    this.#stamp = update.stamp;
+    this.#readExpiry(monotonicMs());
+    return this.#latest;
+  };
+
+  #replacePages({ changed, bytes, version }: SnapshotUpdate): void {
+    this.cache.drop(this.cached, changed ?? undefined);
+    if (changed === null || bytes === null || this.users === 0) return;
+    for (let at = 0; at < bytes.length; at += PAGE_SIZE)
+      this.cache.put(
+        this.cached,
+        changed[at / PAGE_SIZE]!,
+        version,
+        bytes.subarray(at, at + PAGE_SIZE),
+      );
+  }
+
+  fetch(version: number, range: PageRange): Uint8Array {
+    const request = { op: 'pages', file: this.#id, version, ...range } as const;
+    return this.#link.call(request, (bytes: Uint8Array) => bytes).block();
+  }
+
+  /** Lets the worker free old page versions. The event loop calls it, so no statement is reading an unretained snapshot. */
+  releaseOldPages(): void {
+    const released = this.#takeUnused();
+    if (released.length > 0) this.#link.notify({ op: 'release', file: this.#id, released });
+    if (this.#isUpdating || Atomics.load(this.#words, FILE.latest) === Latest.unchanged) return;
+    this.#isUpdating = true;
+    const done = (): void => {
+      this.#isUpdating = false;
+    };
+    this.#update({ op: 'latest' }).promise().then(done, done);
+  }
+
+  close(): void {
+    if (--this.users > 0) return;
+    this.cache.drop(this.cached);
+    this.#link.notify({ op: 'close', file: this.#id });
+  }
+}

@@ -1,0 +1,138 @@
+/**
+ * Shares a data directory between processes and threads. The first one to lock it runs the node, and writes its address
+ * there. The others are its clients. A later owner keeps the port and the secret, so their retries reach it.
+ */
+import { randomBytes } from 'node:crypto';
+import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { connect, type Socket } from 'node:net';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { NodeConfig } from '../../../config/node-config.ts';
+import { FileError } from '../../../platform/files.ts';
+import { resolveNodeConfig } from '../../../runtime/servers/config.ts';
+import type { RunningNode } from '../../../runtime/servers/running-node.ts';
+import { startMember } from './member.ts';
+
+const ADDRESS_FILE = 'driver.json';
+const LOOPBACK = '127.0.0.1';
+const RETRY_MS = 100;
+const CONNECT_MS = 1000;
+
+/** How to reach the node that has the directory. */
+export interface OwnerAddress {
+  readonly id: number;
+  readonly host: string;
+  readonly port: number;
+  /** Its own URL is first. */
+  readonly urls: readonly string[];
+  /** The API secret, if it was generated. */
+  readonly secret?: string | undefined;
+}
+
+export type DirectoryAccess =
+  | { readonly node: RunningNode }
+  /** The socket is idle. It closes when the owner stops, but also after a while. */
+  | { readonly node: null; readonly address: OwnerAddress; readonly socket: Socket };
+
+export type DirectoryConfig = NodeConfig & { readonly dataDir: string };
+
+/** Starts the node, or finds the one that runs. Throws `CONFIG_INVALID` if another kind of node has the directory. */
+export async function enterDirectory(
+  config: DirectoryConfig,
+  timeoutMs: number,
+): Promise<DirectoryAccess> {
+  if (config.storage === 'memory') return { node: await startMember(config) };
+  const { id } = resolveNodeConfig(config);
+  const deadline = performance.now() + timeoutMs;
+  for (;;) {
+    try {
+      return { node: await startOwner(config) };
+    } catch (error) {
+      if (!isLocked(error)) throw error;
+      const address = readAddress(config.dataDir);
+      // Two members that were given the same directory are a mistake.
+      if (address !== null && config.nodes !== undefined && address.id !== id) throw error;
+      const socket = address && (await dial(address));
+      if (address && socket) return { node: null, address, socket };
+      if (performance.now() >= deadline) throw error;
+    }
+    await sleep(RETRY_MS);
+  }
+}
+
+function isLocked(error: unknown): boolean {
+  const { cause } = error as Error;
+  return cause instanceof FileError && cause.kind === 'locked';
+}
+
+async function startOwner(config: DirectoryConfig): Promise<RunningNode> {
+  if (config.nodes !== undefined || config.listen !== undefined)
+    return announce(await startMember(config), config);
+  const known = readAddress(config.dataDir);
+  const secret = config.secretApi === undefined ? (known?.secret ?? newSecret()) : undefined;
+  const start = (port: number): Promise<RunningNode> =>
+    startMember({
+      secretRaft: newSecret(),
+      secretApi: secret,
+      ...config,
+      listen: `${LOOPBACK}:${port}`,
+    });
+  const node = await start(known?.port ?? 0).catch((error) => {
+    if (known === null || isLocked(error)) throw error;
+    // Another program may have the port now.
+    return start(0);
+  });
+  return announce(node, { ...config, listen: new URL(node.url).host }, secret);
+}
+
+function newSecret(): string {
+  return randomBytes(24).toString('hex');
+}
+
+async function announce(
+  node: RunningNode,
+  config: DirectoryConfig,
+  secret?: string,
+): Promise<RunningNode> {
+  const { id, listen, nodes } = resolveNodeConfig(config);
+  if (listen === null) return node;
+  const isWildcard = listen.host === '0.0.0.0' || listen.host === '::';
+  const address: OwnerAddress = {
+    id,
+    host: isWildcard ? LOOPBACK : listen.host,
+    port: listen.port || Number(new URL(node.url).port),
+    urls: [node.url, ...nodes.filter((other) => other.id !== id).map(({ url }) => url)],
+    secret,
+  };
+  const path = join(config.dataDir, ADDRESS_FILE);
+  try {
+    writeFileSync(`${path}.new`, JSON.stringify(address), { mode: 0o600 });
+    renameSync(`${path}.new`, path);
+  } catch {
+    // The node must also start on a full disk. Other processes then report that the directory is in use.
+  }
+  return node;
+}
+
+function readAddress(dataDir: string): OwnerAddress | null {
+  try {
+    const address = JSON.parse(readFileSync(join(dataDir, ADDRESS_FILE), 'utf8')) as OwnerAddress;
+    return Number.isInteger(address.port) && Array.isArray(address.urls) ? address : null;
+  } catch {
+    return null;
+  }
+}
+
+/** Null if nothing accepts the connection. */
+export function dial({ host, port }: OwnerAddress): Promise<Socket | null> {
+  return new Promise((resolve) => {
+    const socket = connect({ host, port });
+    const timer = setTimeout(() => socket.destroy(), CONNECT_MS);
+    function settle(result: Socket | null): void {
+      clearTimeout(timer);
+      resolve(result);
+    }
+    socket.on('connect', () => settle(socket)).on('close', () => settle(null));
+    socket.on('error', () => {}).resume();
+  });
+}

@@ -1,0 +1,41 @@
+/** Reads the node's configuration from the environment, as `quorlite serve` does. */
+import { environmentLayer, mergeLayers, tomlLayer } from '../../../config/layers.ts';
+import type { NodeConfig } from '../../../config/node-config.ts';
+import type { TlsConfig } from '../../../config/tls-config.ts';
+import { readSecret, resolveNodeConfig } from '../../../runtime/servers/config.ts';
+import { readTextFile } from '../../../runtime/servers/text-file.ts';
+import { QuorliteError } from '../../../util/error.ts';
+import type { Environment } from '../../names.ts';
+
+export interface Credentials {
+  readonly token: string | undefined;
+  readonly tls: TlsConfig | undefined;
+}
+
+/** Throws `CONFIG_INVALID`. */
+export function readConfig(env: Environment): NodeConfig {
+  const file = env['QUORLITE_CONFIG'];
+  const layers = [environmentLayer(env)];
+  if (file) layers.push(tomlLayer(readTextFile(file, 'CONFIG_INVALID'), file));
+  const { config, origins } = mergeLayers(layers);
+  if (env['QUORLITE_URL']) return config;
+  if (config.observe !== undefined) {
+    throw new QuorliteError('CONFIG_INVALID', 'a drop-in driver does not support observe', {
+      hint: 'set QUORLITE_URL instead, which runs an observer of each open database',
+    });
+  }
+  // Only here do the errors name the variable that is wrong.
+  resolveNodeConfig(config, { origins });
+  return config;
+}
+
+/** What a client in this environment presents, as in the CLI. */
+export function credentialsOf({ token, secretApi, secretRaft, tls }: NodeConfig): Credentials {
+  const reference = (token as string | undefined) ?? secretApi;
+  const given = tls as TlsConfig | undefined;
+  const secret = given?.auto ? (given.secret ?? secretRaft) : undefined;
+  return {
+    token: reference && readSecret(reference, 'token'),
+    tls: secret ? { ...given, secret: readSecret(secret, 'tls.secret') } : given,
+  };
+}

@@ -1,0 +1,115 @@
+/** A host that is a member of the cluster. */
+import type { Client } from '../../../client/contract.ts';
+import type { NodeConfig } from '../../../config/node-config.ts';
+import type { NodeInside } from '../../../node/inside.ts';
+import type { Logger } from '../../../platform/logger.ts';
+import type { RunningNode } from '../../../runtime/servers/running-node.ts';
+import { amendError, QuorliteError } from '../../../util/error.ts';
+import { databaseDeleted } from '../../../wire/databases.ts';
+import type { Host, LocalReplica } from './host.ts';
+import { SharedLease } from './shared-lease.ts';
+
+/** The setting `readLeaseMs` of a cluster that the drivers bootstrap. */
+const READ_LEASE_MS = 1000;
+/** A first start waits for the other members for this many timeouts. */
+const FIRST_START_TIMEOUTS = 10;
+const POLL_MS = 50;
+const NOTICE_MS = 5000;
+
+export async function startMember(config: NodeConfig): Promise<RunningNode> {
+  const { startNode } =
+    'Deno' in globalThis
+      ? await import('../../../runtime/deno/start-node.ts')
+      : 'Bun' in globalThis
+        ? await import('../../../runtime/bun/start-node.ts')
+        : await import('../../../runtime/node/start-node.ts');
+  return startNode(config);
+}
+
+export class Member implements Host {
+  readonly client: Client;
+  readonly isShared: boolean;
+  readonly exportArguments: readonly string[];
+  readonly #node: RunningNode;
+  readonly #inside: NodeInside;
+  readonly #lease: SharedLease;
+  #isClosed = false;
+
+  constructor(node: RunningNode, exportArguments: readonly string[]) {
+    this.#node = node;
+    this.#inside = node.service.inside as NodeInside;
+    this.#lease = new SharedLease(this.#inside.replica);
+    this.client = node.client;
+    this.isShared = this.#inside.options.nodes.size > 1;
+    this.exportArguments = exportArguments;
+  }
+
+  /** Waits until the node has caught up. The timeout restarts while it applies entries. */
+  async ready(timeoutMs: number, logger: Logger): Promise<void> {
+    const { replica, options } = this.#inside;
+    const isFirstStart = replica.start.applied.index === 0 && replica.start.entries.length <= 1;
+    let applied = 0;
+    let progressAt = performance.now();
+    let noticeAt = progressAt + NOTICE_MS;
+    for (;;) {
+      const error = await new Promise<QuorliteError | null>((resolve) => {
+        this.#node.service.ready(POLL_MS, resolve);
+      });
+      if (error === null) break;
+      const now = performance.now();
+      const { index } = replica.stateMachine.applied;
+      if (index > applied || replica.awaitsLongWrite) progressAt = now;
+      applied = index;
+      const reason = this.#inside.waiting() || error.message;
+      const limitMs = timeoutMs * (this.#inside.pristine ? FIRST_START_TIMEOUTS : 1);
+      if (error.code !== 'NO_QUORUM' || now - progressAt >= limitMs || this.#isClosed)
+        throw amendError(error, { outcome: 'not-applied' });
+      if (now < noticeAt) continue;
+      noticeAt = now + NOTICE_MS;
+      logger.warn('waiting', { reason });
+    }
+    if (isFirstStart && options.readLeases !== false) await this.#enableLeases(timeoutMs);
+  }
+
+  /** A node that joins a cluster with data leaves its settings alone. */
+  async #enableLeases(timeoutMs: number): Promise<void> {
+    const { stateMachine } = this.#inside.replica;
+    const { databases } = stateMachine;
+    const isEmpty = !databases.hasPageTables && stateMachine.schema?.changedAt() === 0;
+    if (isEmpty && stateMachine.settings()['readLeaseMs'] === 0)
+      await this.client.settings.set({ readLeaseMs: READ_LEASE_MS }, { timeoutMs });
+  }
+
+  async openReplica(name: string): Promise<LocalReplica> {
+    const { replica } = this.#inside;
+    const client = this.client.database(name);
+    const isClosed = (): boolean => this.#isClosed;
+    return {
+      client,
+      lease: this.#lease,
+      get store() {
+        return isClosed() ? null : replica.stateMachine;
+      },
+      machine() {
+        if (isClosed()) throw new QuorliteError('SHUTTING_DOWN', 'this node is shutting down');
+        const machine = replica.stateMachine.databases.find(name);
+        if (machine === undefined) throw databaseDeleted();
+        return machine;
+      },
+      whenFresh: (index, timeoutMs) =>
+        new Promise((resolve, reject) => {
+          const wanted = index === null ? 'linearizable' : 'session';
+          this.#node.service.whenFresh(
+            { consistency: wanted, minIndex: index ?? 0, timeoutMs, waitForLongWrites: true },
+            (error) => (error ? reject(error) : resolve()),
+          );
+        }),
+      release: () => void client.close(),
+    };
+  }
+
+  close(): Promise<void> {
+    this.#isClosed = true;
+    return this.#node.shutdown();
+  }
+}

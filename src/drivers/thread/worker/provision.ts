@@ -1,0 +1,242 @@
+/**
+ * Makes sure that a file's database exists before it is opened: imports the local file, or creates an empty database.
+ *
+ * A lock in the cluster admits one instance at a time. A file is imported into a staging database, which is then forked to
+ * the real name in one step. A staging database outlives a crash, and stops instances without the file from creating an
+ * empty database. A database that exists but was never written is imported into directly, which is atomic too.
+ */
+import { randomBytes } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Client } from '../../../client/contract.ts';
+import type { Lock } from '../../../client/modules/locks/client.ts';
+import { amendError, asQuorliteError, QuorliteError } from '../../../util/error.ts';
+import { JOURNAL } from '../../../wire/import-steps.ts';
+import { stagingPrefix } from '../../names.ts';
+import type { OpenRequest } from '../protocol.ts';
+import type { Host } from './host.ts';
+import { type LocalFile, openLocalFile, sizeOf } from './local-file.ts';
+import { notice } from './log.ts';
+import { hasCode, withRetries } from './retry.ts';
+
+/** After its start, an instance without the file gives those with one this long to begin their import. */
+const HEAD_START_MS = 1000;
+const LOCK_TTL_MS = 5000;
+const POLL_MS = 100;
+
+/** `unused`: it exists, but has never had a table. `importing`: a direct import is unfinished. */
+type State = 'missing' | 'unused' | 'importing' | 'used';
+
+const OBJECTS = `SELECT count(*) FILTER (WHERE name = '${JOURNAL}'),
+  count(*) FILTER (WHERE tbl_name NOT GLOB '${JOURNAL}*' AND tbl_name NOT GLOB 'sqlite_*') FROM sqlite_schema`;
+
+export class Provisioner {
+  readonly #host: Host;
+  readonly #client: Client;
+  readonly #limits: { readonly timeoutMs: number; readonly waitForLongWrites: true };
+  /** When the cluster first responded. */
+  #startedAt: number | undefined;
+  readonly #reported = new Set<string>();
+
+  constructor(host: Host, timeoutMs: number) {
+    this.#host = host;
+    this.#client = host.client;
+    this.#limits = { timeoutMs, waitForLongWrites: true };
+  }
+
+  async exists(name: string): Promise<boolean> {
+    return (await this.#stateOf(name)) !== 'missing' || (await this.#stagingOf(name)).length > 0;
+  }
+
+  async provide(request: OpenRequest): Promise<void> {
+    const { name, path } = request;
+    const state = await this.#stateOf(name);
+    const hasData = (sizeOf(path) ?? 0) > 1;
+    let wasImported = false;
+    if (state !== 'used' && (state !== 'unused' || hasData)) {
+      const local = await openLocalFile(path);
+      try {
+        wasImported = await this.#prepare(request, state, local);
+      } catch (error) {
+        throw explained(asQuorliteError(error, 'not-applied'), request, state, local !== null);
+      } finally {
+        await local?.close();
+      }
+    } else if (hasData) await this.#dropStaging(name).catch(() => {});
+    if (hasData) this.#reportShadowed(request, wasImported);
+  }
+
+  async #stateOf(name: string): Promise<State> {
+    const database = this.#client.database(name);
+    const row = (sql: string): Promise<readonly unknown[]> =>
+      withRetries(this.#limits.timeoutMs, async (timeoutMs) => {
+        const options = { ...this.#limits, timeoutMs, consistency: 'linearizable' } as const;
+        return (await database.queryRaw(sql, [], options)).rows[0]!;
+      });
+    try {
+      // In this order, an import that begins between the two reads is not taken for a finished one.
+      const [version] = await row('PRAGMA schema_version');
+      if (version === 0) return 'unused';
+      const [journals, others] = await row(OBJECTS);
+      return journals === 1 && others === 0 ? 'importing' : 'used';
+    } catch (error) {
+      if (hasCode(error, 'NOT_FOUND')) return 'missing';
+      if (!hasCode(error, 'UNAUTHENTICATED')) throw error;
+      throw amendError(error, {
+        hint: 'set QUORLITE_TOKEN to a token or the API secret of this cluster',
+      });
+    } finally {
+      this.#startedAt ??= performance.now();
+      void database.close();
+    }
+  }
+
+  async #stagingOf(name: string): Promise<string[]> {
+    const options = {
+      ...this.#limits,
+      prefix: stagingPrefix(name),
+      consistency: 'linearizable',
+    } as const;
+    return (await this.#client.databases.list(options)).map((database) => database.name);
+  }
+
+  async #dropStaging(name: string, except?: string): Promise<void> {
+    for (const staging of await this.#stagingOf(name))
+      if (staging !== except) await this.#client.databases.delete(staging, this.#limits);
+  }
+
+  /** Returns whether this call has imported the file. */
+  async #prepare(request: OpenRequest, first: State, local: LocalFile | null): Promise<boolean> {
+    const { name, create } = request;
+    if (local === null && create && this.#host.isShared)
+      await sleep(Math.max(0, this.#startedAt! + HEAD_START_MS - performance.now()));
+    let deadline = performance.now() + this.#limits.timeoutMs;
+    for (let state = first; ; state = await this.#stateOf(name)) {
+      if (state === 'used' || (state === 'unused' && local === null)) return false;
+      if (state === 'missing' && !create && (await this.#stagingOf(name)).length === 0) {
+        // An import may have finished between the two reads.
+        if ((await this.#stateOf(name)) !== 'missing') continue;
+        throw new QuorliteError(
+          'NOT_FOUND',
+          `there is no file ${request.path} and no database ${name}`,
+        );
+      }
+      const lock = await this.#tryLock(name, state);
+      // The holder renews its lock for as long as it works.
+      if (lock === null) deadline = performance.now() + this.#limits.timeoutMs;
+      else {
+        try {
+          if ((await this.#stateOf(name)) !== state) continue;
+          if (local !== null) return await this.#import(name, state, local);
+          if (state === 'missing' && (await this.#createEmpty(request))) return false;
+        } catch (error) {
+          // Another instance has taken over, or the database was created by other means.
+          const isOvertaken = lock.signal.aborted || hasCode(error, 'CONFLICT');
+          if (!isOvertaken || performance.now() >= deadline) throw error;
+        } finally {
+          await lock.release();
+        }
+        if (local === null && performance.now() >= deadline) throw await this.#abandoned(request);
+      }
+      await sleep(POLL_MS);
+    }
+  }
+
+  /** A token that cannot create databases may have no access to `main`, so an existing database has its own lock. */
+  async #tryLock(name: string, state: State): Promise<Lock | null> {
+    const client = state === 'missing' ? this.#client : this.#client.database(name);
+    try {
+      return await client.lock(stagingPrefix(name), {
+        ...this.#limits,
+        ttlMs: LOCK_TTL_MS,
+        waitMs: 0,
+      });
+    } catch (error) {
+      if (hasCode(error, 'LOCK_HELD')) return null;
+      throw error;
+    }
+  }
+
+  /** False if an import is unfinished. */
+  async #createEmpty({ name, path, create }: OpenRequest): Promise<boolean> {
+    if (!create || (await this.#stagingOf(name)).length > 0) return false;
+    const hadFile = sizeOf(path) !== null;
+    await this.#client.databases.create(name, this.#limits);
+    if (hadFile) {
+      notice(
+        `${path} is empty, so its database ${name} is new. If it should have data, check QUORLITE_ROOT, QUORLITE_DATA_DIR and the working directory`,
+      );
+    }
+    return true;
+  }
+
+  async #import(name: string, state: State, { file, wal }: LocalFile): Promise<true> {
+    const { databases } = this.#client;
+    // Each attempt has its own, so that one that has lost the lock cannot disturb the next.
+    const target =
+      state === 'missing' ? stagingPrefix(name) + randomBytes(6).toString('hex') : name;
+    if (target !== name) {
+      await databases.create(target, this.#limits);
+      await this.#dropStaging(name, target);
+    }
+    const options = {
+      format: 'sqlite',
+      wal,
+      allowDangling: true,
+      raiseLimits: true,
+      restart: true,
+    } as const;
+    await this.#client.database(target).import(file, options);
+    if (target !== name) {
+      await databases.fork(target, name, this.#limits);
+      await this.#dropStaging(name).catch(() => {});
+    }
+    return true;
+  }
+
+  async #abandoned({ name, path }: OpenRequest): Promise<QuorliteError> {
+    const [staging] = await this.#stagingOf(name);
+    const command = staging ? `databases delete ${staging}` : `import --discard --database ${name}`;
+    return new QuorliteError('NOT_READY', `another instance has not finished importing ${path}`, {
+      hint: `start an instance that has the file, or to begin with an empty database, run: quorlite ${command}`,
+    });
+  }
+
+  #reportShadowed({ name, path }: OpenRequest, wasImported: boolean): void {
+    if (this.#reported.has(name)) return;
+    this.#reported.add(name);
+    const words = [
+      'export',
+      `${path}.export.db`,
+      ...this.#host.exportArguments,
+      '--database',
+      name,
+    ];
+    const where = wasImported ? 'It was imported into' : 'The application uses';
+    notice(
+      `${path} is no longer updated. ${where} the database ${name}. To write the data to a file, run: npx quorlite ${words.map(quoted).join(' ')}`,
+    );
+  }
+}
+
+function explained(
+  error: QuorliteError,
+  { name, path }: OpenRequest,
+  state: State,
+  hasFile: boolean,
+): QuorliteError {
+  if (error.code === 'FORBIDDEN' && state === 'missing') {
+    return amendError(error, {
+      message: `the database ${name} does not exist or this token cannot open it, and creating it needs the admin right`,
+      hint: `run: quorlite databases create ${name}; the token needs the rights observe and write on it`,
+    });
+  }
+  if (!hasFile) return amendError(error, { outcome: 'not-applied' });
+  const message = `${path} cannot be imported: ${error.message}`;
+  const hint = `the file is unchanged; for more options, run: quorlite import ${quoted(path)} --database ${name}`;
+  return amendError(error, { message, hint: error.retryable ? error.hint : hint });
+}
+
+function quoted(word: string): string {
+  if (/^[\w@.,:/=-]+$/.test(word)) return word;
+  return process.platform === 'win32' ? `"${word}"` : `'${word.replaceAll("'", "'\\''")}'`;
+}

@@ -1,0 +1,90 @@
+/** The worker's side of an open file: its replica, its versions, and the memory that it shares with the calling thread. */
+import { FILE, Latest, type SnapshotUpdate } from '../protocol.ts';
+import type { Host, LocalReplica } from './host.ts';
+import type { Expiry, LeaseReader } from './shared-lease.ts';
+import { Versions } from './versions.ts';
+
+/** The calling thread's monotonic clock minus this thread's, or less. */
+export interface ClockOffset {
+  readonly ms: number;
+}
+
+export class ServedFile implements LeaseReader {
+  readonly versions: Versions;
+  readonly #name: string;
+  readonly #words: Int32Array;
+  readonly #times: BigInt64Array;
+  readonly #offset: ClockOffset;
+  #host: Host | null = null;
+  #replica: LocalReplica | null = null;
+  #stamp = 0;
+  #isClosed = false;
+
+  constructor(name: string, shared: SharedArrayBuffer, offset: ClockOffset) {
+    this.#name = name;
+    this.#words = new Int32Array(shared);
+    this.#times = new BigInt64Array(shared);
+    this.#offset = offset;
+    this.versions = new Versions(() => Atomics.store(this.#words, FILE.latest, Latest.outdated));
+  }
+
+  /** Moves the file to `host` if it is on another. */
+  async replicaOn(host: Host): Promise<LocalReplica> {
+    if (host === this.#host) return this.#replica!;
+    const replica = await host.openReplica(this.#name);
+    this.#leaveReplica();
+    this.#host = host;
+    this.#replica = replica;
+    if (this.#isClosed) this.#leaveReplica();
+    return replica;
+  }
+
+  #leaveReplica(): void {
+    this.withdraw();
+    this.#replica?.lease?.leave(this);
+    this.#replica?.release();
+    this.#host = this.#replica = null;
+  }
+
+  /** The replica's current state. The result must be sent before any later one. */
+  update(replica: LocalReplica): SnapshotUpdate {
+    const machine = replica.machine();
+    const version = this.versions.advance(replica, machine);
+    this.#stamp = (this.#stamp % 0x7fffffff) + 1;
+    this.withdraw();
+    Atomics.store(this.#words, FILE.latest, Latest.unchanged);
+    const expiry = replica.lease?.admit(this, machine.database.id);
+    if (expiry) {
+      this.#publish(expiry);
+      Atomics.store(this.#words, FILE.current, this.#stamp);
+    }
+    if (this.#isClosed) this.close();
+    return { ...version, stamp: this.#stamp, index: machine.applied.index, wallMs: machine.wall };
+  }
+
+  renew(): void {
+    const expiry = this.#replica?.lease?.renew(this);
+    if (expiry) this.#publish(expiry);
+  }
+
+  #publish({ monotonicMs, wallMs }: Expiry): void {
+    const until = Math.floor(monotonicMs + this.#offset.ms);
+    Atomics.store(this.#times, FILE.untilMonotonicMs, BigInt(until));
+    Atomics.store(this.#times, FILE.untilWallMs, BigInt(Math.floor(wallMs)));
+  }
+
+  withdraw(): void {
+    Atomics.store(this.#words, FILE.current, 0);
+  }
+
+  /** Tells an idle calling thread that it needs a new snapshot before it reads any page. */
+  checkReadable(): void {
+    if (!this.versions.isNewestReadable) Atomics.store(this.#words, FILE.latest, Latest.unreadable);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.versions.close();
+    this.#leaveReplica();
+  }
+}

@@ -1,0 +1,122 @@
+/**
+ * The versions of one database that the calling thread may read, as pins of the local replica.
+ *
+ * The pages that differ between two versions are collected from the writes, so their cost does not depend on the size of the
+ * database. The list is verified against the hash of all pages, which also covers truncations and a replaced replica.
+ */
+import { hashText, pinExpired } from '../../../../wasm/page-store/pin.ts';
+import { PAGE_SIZE, type Pin } from '../../../../wasm/page-store.ts';
+import type { StateMachine } from '../../../state-machine/contract.ts';
+import type { SnapshotUpdate } from '../protocol.ts';
+import type { LocalReplica } from './host.ts';
+
+/** With more written pages, the calling thread drops all its cached pages of the database. */
+const MAX_CHANGED = 16_384;
+/** The content of this many changed pages is sent along, which saves the round trips for them. */
+const MAX_SENT = 32;
+
+interface Version {
+  readonly pin: Pin;
+  readonly replica: LocalReplica;
+  readonly store: object | null;
+}
+
+export type VersionUpdate = Pick<SnapshotUpdate, 'version' | 'pageCount' | 'changed' | 'bytes'>;
+
+export class Versions {
+  readonly #onWrite: () => void;
+  readonly #all = new Map<number, Version>();
+  #newest = 0;
+  #watched: StateMachine | null = null;
+  #unwatch = (): void => {};
+  readonly #written = new Set<number>();
+
+  constructor(onWrite: () => void) {
+    this.#onWrite = onWrite;
+  }
+
+  get isNewestReadable(): boolean {
+    const newest = this.#all.get(this.#newest);
+    return newest !== undefined && isReadable(newest);
+  }
+
+  /** Pins the current pages. They are a new version unless they equal the newest. */
+  advance(replica: LocalReplica, machine: StateMachine): VersionUpdate {
+    const pin = machine.pinPages();
+    const { pageCount } = pin;
+    const previous = this.#all.get(this.#newest);
+    const isSame = previous?.pin.hash === pin.hash && previous.pin.pageCount === pageCount;
+    const changed = isSame ? [] : previous ? this.#changes(previous, pin) : null;
+    const bytes = changed?.length ? read(pin, changed.slice(0, MAX_SENT)) : null;
+    if (isSame) previous.pin.release();
+    else {
+      this.#newest++;
+      this.#written.clear();
+    }
+    this.#all.set(this.#newest, { pin, replica, store: replica.store });
+    if (machine !== this.#watched) this.#watch(machine);
+    return { version: this.#newest, pageCount, changed, bytes };
+  }
+
+  #watch(machine: StateMachine): void {
+    this.#unwatch();
+    this.#watched = machine;
+    this.#unwatch = machine.onPageWrite((page) => {
+      if (this.#written.size < MAX_CHANGED) this.#written.add(page);
+      this.#onWrite();
+    });
+  }
+
+  #changes(previous: Version, pin: Pin): number[] | null {
+    if (!isReadable(previous) || pin.pageCount < previous.pin.pageCount) return null;
+    const changed: number[] = [];
+    let hi = Number.parseInt(previous.pin.hash.slice(0, 8), 16);
+    let lo = Number.parseInt(previous.pin.hash.slice(8), 16);
+    for (const page of this.#written) {
+      const before = previous.pin.pageHash(page);
+      const after = pin.pageHash(page);
+      if (before.lo === after.lo && before.hi === after.hi) continue;
+      changed.push(page);
+      lo ^= before.lo ^ after.lo;
+      hi ^= before.hi ^ after.hi;
+    }
+    return hashText(lo, hi) === pin.hash ? changed : null;
+  }
+
+  /** Throws `SNAPSHOT_TOO_OLD`. */
+  read(version: number, first: number, count: number): Uint8Array {
+    const found = this.#all.get(version);
+    if (found === undefined || !isReadable(found)) throw pinExpired();
+    return read(
+      found.pin,
+      Array.from({ length: count }, (_, offset) => first + offset),
+    );
+  }
+
+  release(versions: Iterable<number>): void {
+    for (const version of versions) {
+      const found = this.#all.get(version);
+      this.#all.delete(version);
+      if (found !== undefined && found.store === found.replica.store) found.pin.release();
+    }
+  }
+
+  close(): void {
+    this.#unwatch();
+    this.release(this.#all.keys());
+  }
+}
+
+function isReadable({ pin, replica, store }: Version): boolean {
+  return store === replica.store && !pin.isExpired;
+}
+
+function read(pin: Pin, pages: readonly number[]): Uint8Array {
+  const bytes = new Uint8Array(pages.length * PAGE_SIZE);
+  for (const [at, page] of pages.entries()) {
+    // The pages of a scan would only evict others from the replica's cache.
+    const content = pin.page(page, pages.length === 1);
+    if (content !== null) bytes.set(content, at * PAGE_SIZE);
+  }
+  return bytes;
+}
