@@ -1,5 +1,8 @@
 /** Connections of the drop-in drivers' core to a node in this thread. Only their asynchronous methods work. */
 import { commitConnection, lockWrites } from '../../src/client/connection-commits.ts';
+import type { HeldLock } from '../../src/client/connection-commits.ts';
+import type { Snapshot, WriteLock } from '../../src/drivers/cluster-file.ts';
+import type { BoundValue } from '../../src/wire/value.ts';
 import { DriverConnection } from '../../src/drivers/connection.ts';
 import { waitFor } from '../../src/drivers/task.ts';
 import type { RunningNode } from '../../src/runtime/servers/running-node.ts';
@@ -18,8 +21,8 @@ const OPTIONS = {
   busyTimeoutMs: 5000,
 };
 
-function task(promise: () => Promise<any>) {
-  return waitFor<any>({
+function task<T>(promise: () => Promise<T>) {
+  return waitFor<T>({
     block() {
       throw new Error('the node runs on this thread');
     },
@@ -30,7 +33,7 @@ function task(promise: () => Promise<any>) {
 /** Each instance acts as the file of another process. */
 export class TestFile {
   name = 'main';
-  latest: any;
+  latest!: Snapshot & { epoch: number; isExpired: boolean };
   /** The snapshots that connections retain. */
   retained = 0;
   commits = 0;
@@ -95,7 +98,7 @@ export class TestFile {
     });
   }
 
-  commit(operation: Uint8Array, lock: any) {
+  commit(operation: Uint8Array, lock: (WriteLock & { held?: HeldLock }) | null) {
     this.commits++;
     return task(async () => {
       await commitConnection(this.#node.client, operation, lock?.held ?? null, LIMITS);
@@ -114,12 +117,12 @@ export class TestFile {
 export function openTestConnection(file: TestFile | null, options = {}) {
   const opened = file && { file, path: '/test.db', locksReads: false, ...options };
   const connection = new DriverConnection(modules, opened, { ...OPTIONS, ...options });
-  async function start(sql: string, ...values: any[]) {
+  async function start(sql: string, ...values: BoundValue[]) {
     const statement = (await connection.prepareAsync(sql)).statement!;
     await statement.startAsync(values);
     return statement;
   }
-  async function all(sql: string, ...values: any[]) {
+  async function all(sql: string, ...values: BoundValue[]) {
     const statement = await start(sql, ...values);
     const rows = [];
     for (let row = statement.next(false); row; row = statement.next(false)) rows.push(row);
