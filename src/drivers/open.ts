@@ -1,12 +1,13 @@
 /** Opens a connection by SQLite's rules for file names and URIs. */
 import { resolve } from 'node:path';
-import { readSqliteModules } from '../../wasm/load/node.ts';
+
 import { SqliteFailure } from '../../wasm/local/errors.ts';
 import { SQLITE } from '../../wasm/sqlite/codes.ts';
 import type { EngineModules } from '../../wasm/sqlite/instance.ts';
 import { DriverConnection } from './connection.ts';
 import type { Connection, OpenOptions } from './contract.ts';
 import { asFailure, isClusterError } from './errors.ts';
+import { compileSqlite } from './package-files.ts';
 import { runAsync, runBlocking, type Task } from './task.ts';
 import { openClusterFile } from './thread/files.ts';
 
@@ -23,7 +24,7 @@ export function openConnectionAsync(fileName: string, options: OpenOptions): Pro
 function* open(fileName: string, given: OpenOptions): Task<Connection> {
   const isUri = given.uri && fileName.startsWith('file:');
   const { path, ...options } = isUri ? parseUri(fileName, given) : { ...given, path: fileName };
-  modules ??= readSqliteModules();
+  modules ??= compileSqlite();
   if (path === '' || path === ':memory:') return new DriverConnection(modules, null, options);
   const locksReads = readsTransactionMode();
   const { readOnly } = options;

@@ -1,11 +1,12 @@
 /** Connections of the drop-in drivers' core to a node in this thread. Only their asynchronous methods work. */
-import { commitConnection, lockWrites } from '../../src/client/connection-commits.ts';
+
 import type { HeldLock } from '../../src/client/connection-commits.ts';
+import { commitConnection, lockWrites } from '../../src/client/connection-commits.ts';
 import type { Snapshot, WriteLock } from '../../src/drivers/cluster-file.ts';
-import type { BoundValue } from '../../src/wire/value.ts';
 import { DriverConnection } from '../../src/drivers/connection.ts';
 import { waitFor } from '../../src/drivers/task.ts';
 import type { RunningNode } from '../../src/runtime/servers/running-node.ts';
+import type { BoundValue } from '../../src/wire/value.ts';
 import { readSqliteModules } from '../../wasm/load/node.ts';
 import { pinExpired } from '../../wasm/page-store/pin.ts';
 
