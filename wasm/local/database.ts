@@ -116,6 +116,11 @@ export class LocalDatabase {
     this.#thrown ??= { error };
   }
 
+  /** Whether a callback of the running statement has thrown. */
+  get hasFailed(): boolean {
+    return this.#thrown !== null;
+  }
+
   /** What to throw after a call has returned `rc`. */
   errorOf(rc: number): unknown {
     const thrown = this.#thrown;

@@ -1,0 +1,119 @@
+/** Copies a connection's database to a buffer or to a local SQLite file. */
+import { randomUUID } from 'node:crypto';
+import { closeSync, fsyncSync, openSync, statSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { SqliteFailure } from '../../../wasm/local/errors.ts';
+import {
+  removeEntry,
+  renameEntry,
+  syncDirectory,
+} from '../../runtime/servers/directory-entries.ts';
+import type { Connection } from '../contract.ts';
+
+export function serialize(connection: Connection, schema: string): Uint8Array<ArrayBuffer> {
+  const { bytes, chunks } = connection.serialize(schema);
+  const file = new Uint8Array(bytes);
+  let at = 0;
+  for (const chunk of chunks) {
+    file.set(chunk, at);
+    at += chunk.length;
+  }
+  return file;
+}
+
+/** The progress of a backup. */
+export interface BackupProgress {
+  /** The size of the database in pages. */
+  totalPages: number;
+  /** The number of pages that are not yet copied. */
+  remainingPages: number;
+}
+
+const PAGE_SIZE_OFFSET = 16;
+
+/** Writes one snapshot to a temporary file in steps. The last step renames it to the destination. */
+export class FileBackup {
+  readonly #path: string;
+  readonly #temporary: string;
+  readonly #chunks: Generator<Uint8Array>;
+  readonly #bytes: number;
+  readonly #pageSize: number;
+  #descriptor: number | null = null;
+  /** The unwritten part of the current chunk. */
+  #pending: Uint8Array;
+  #written = 0;
+
+  constructor(connection: Connection, schema: string, path: string) {
+    this.#path = path;
+    this.#temporary = `${path}.${randomUUID()}.tmp`;
+    ({ bytes: this.#bytes, chunks: this.#chunks } = connection.serialize(schema));
+    const header = (this.#pending = this.#nextChunk());
+    // Big-endian, with 1 for 65,536.
+    this.#pageSize = (header[PAGE_SIZE_OFFSET]! << 8) | (header[PAGE_SIZE_OFFSET + 1]! << 16) || 1;
+    try {
+      const existing = statSync(path, { throwIfNoEntry: false });
+      if (existing?.isDirectory()) throw new Error(`${path} is a directory`);
+      this.#descriptor = openSync(this.#temporary, 'wx', existing?.mode ?? 0o644);
+    } catch (cause) {
+      this.#chunks.return(undefined);
+      throw new SqliteFailure('SQLITE_CANTOPEN', 'unable to open database file', { cause });
+    }
+  }
+
+  /** Copies up to `pages` pages. */
+  copy(pages: number): BackupProgress {
+    const end = Math.min(this.#bytes, this.#written + pages * this.#pageSize);
+    while (this.#written < end) {
+      if (this.#pending.length === 0) this.#pending = this.#nextChunk();
+      const part = this.#pending.subarray(0, end - this.#written);
+      this.#io(() => writeFileSync(this.#descriptor!, part));
+      this.#pending = this.#pending.subarray(part.length);
+      this.#written += part.length;
+    }
+    if (end === this.#bytes) this.#io(() => this.#publish());
+    return {
+      totalPages: this.#bytes / this.#pageSize,
+      remainingPages: (this.#bytes - end) / this.#pageSize,
+    };
+  }
+
+  /** Releases the snapshot, and removes an unfinished copy. */
+  close(): void {
+    this.#closeFile();
+    removeEntry(this.#temporary);
+    this.#chunks.return(undefined);
+  }
+
+  /** A copy, because the connection is used between steps. */
+  #nextChunk(): Uint8Array {
+    return new Uint8Array(this.#chunks.next().value ?? []);
+  }
+
+  #publish(): void {
+    fsyncSync(this.#descriptor!);
+    this.#closeFile();
+    // SQLite would apply the replaced file's journal to the new one.
+    for (const suffix of ['-journal', '-wal', '-shm']) removeEntry(this.#path + suffix);
+    renameEntry(this.#temporary, this.#path);
+    syncDirectory(dirname(this.#path));
+  }
+
+  #closeFile(): void {
+    const descriptor = this.#descriptor;
+    this.#descriptor = null;
+    if (descriptor !== null) closeSync(descriptor);
+  }
+
+  #io(run: () => void): void {
+    try {
+      run();
+    } catch (cause) {
+      const { code, message } = cause as NodeJS.ErrnoException;
+      throw new SqliteFailure(
+        code === 'ENOSPC' ? 'SQLITE_FULL' : 'SQLITE_IOERR',
+        `Cannot write the backup ${this.#path}: ${message}`,
+        { cause },
+      );
+    }
+  }
+}

@@ -1,0 +1,33 @@
+/** Errors that several drivers share. */
+import { SqliteFailure } from '../../../wasm/local/errors.ts';
+import type { Outcome } from '../../util/error.ts';
+
+/** What an error from the cluster has in addition to the original driver's fields. */
+export interface ClusterDetails {
+  /** Whether the write was applied. Only an error from the cluster has it, and then `cause` is the `QuorliteError`. */
+  outcome?: Outcome;
+}
+
+/** Copies the `outcome` and `cause` of a failure to the driver's error. */
+export function withDetails<E extends Error & ClusterDetails>(error: E, failure: SqliteFailure): E {
+  if (failure.outcome !== undefined) error.outcome = failure.outcome;
+  if (failure.cause !== undefined)
+    Object.defineProperty(error, 'cause', {
+      value: failure.cause,
+      writable: true,
+      configurable: true,
+    });
+  return error;
+}
+
+export function extensionFailure(): SqliteFailure {
+  return new SqliteFailure(
+    'SQLITE_ERROR',
+    'Native extensions cannot be loaded, because Quorlite runs SQLite in WebAssembly. FTS5, R*Tree and JSON are built in, and database files also have vector search. Define other functions in JavaScript with function() or aggregate()',
+  );
+}
+
+/** better-sqlite3 and bun:sqlite throw it when a callback uses its own connection. */
+export function busyError(): TypeError {
+  return new TypeError('This database connection is busy executing a query');
+}

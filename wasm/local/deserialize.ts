@@ -1,0 +1,32 @@
+/** Loads a SQLite file into a memory database. */
+import { SQLITE } from '../sqlite/codes.ts';
+import type { LocalDatabase } from './database.ts';
+import { withText } from './values.ts';
+
+const FREE_ON_CLOSE = 1;
+const RESIZABLE = 2;
+const READ_ONLY = 4;
+/** The offset of the header's write and read versions, which are 2 in WAL mode. */
+const FILE_VERSIONS = 18;
+
+/** Replaces the database `schema` with a copy of `file`. A malformed file fails on its first use. */
+export function deserialize(
+  local: LocalDatabase,
+  file: Uint8Array,
+  { schema = 'main', readOnly = false }: { schema?: string; readOnly?: boolean },
+): void {
+  const { instance, x, db } = local;
+  const copy = x.sqlite3_malloc(file.length);
+  if (copy === 0 && file.length > 0) throw local.errorOf(SQLITE.NOMEM);
+  instance.u8.set(file, copy);
+  // A memory database has no WAL.
+  if (file[FILE_VERSIONS + 1] === 2)
+    instance.u8.fill(1, copy + FILE_VERSIONS, copy + FILE_VERSIONS + 2);
+  const flags = FREE_ON_CLOSE | RESIZABLE | (readOnly ? READ_ONLY : 0);
+  const bytes = BigInt(file.length);
+  local.check(
+    withText(instance, schema, (name) =>
+      x['sqlite3_deserialize']!(db, name, copy, bytes, bytes, flags),
+    ),
+  );
+}
