@@ -1,8 +1,4 @@
-/**
- * `quorlite/better-sqlite3`: the API of better-sqlite3 on a replicated database.
- *
- * @module
- */
+/** `quorlite/better-sqlite3`: the API of better-sqlite3 on a replicated database. */
 import { Database } from '../drivers/better-sqlite3/constructor.ts';
 
 export type { DatabaseOptions as Options } from '../drivers/better-sqlite3/database.ts';

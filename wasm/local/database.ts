@@ -69,6 +69,7 @@ export class LocalDatabase {
   #isInternal = false;
   readonly #internal = new Map<string, LocalStatement>();
   readonly #mainName: Pointer;
+  readonly #authorizerPointer: number;
 
   /** Without `pages`, it opens a memory database. */
   constructor(modules: EngineModules, host: EngineHost, pages: LocalPages | null) {
@@ -85,7 +86,8 @@ export class LocalDatabase {
     this.db = instance.i32[instance.scratch >> 2]!;
     this.check(rc);
     x.sqlite3_extended_result_codes(this.db, 1);
-    x.sqlite3_set_authorizer(this.db, pointerTo(instance, 6, 'int', this.#authorize), 0);
+    this.#authorizerPointer = pointerTo(instance, 6, 'int', this.#authorize);
+    this.setApplicationAuthorizer(null);
     if (pages === null) return;
     // The cluster's schema may use Quorlite's functions, and its writer has these settings.
     this.linked.register({ db: this.db } as Authorized);
@@ -110,6 +112,12 @@ export class LocalDatabase {
       return DENY;
     }
   };
+
+  /** Also makes SQLite authorize every compiled statement again. */
+  setApplicationAuthorizer(authorizer: Authorizer | null): void {
+    this.applicationAuthorizer = authorizer;
+    this.x.sqlite3_set_authorizer(this.db, this.#authorizerPointer, 0);
+  }
 
   /** Stores an exception of a callback, which must then report an error to SQLite. The statement throws the exception. */
   fail(error: unknown): void {

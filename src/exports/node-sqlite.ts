@@ -1,0 +1,33 @@
+/** `quorlite/node-sqlite`: the API of `node:sqlite` on a replicated database. */
+import { backup } from '../drivers/node-sqlite/backup.ts';
+import { constants } from '../drivers/node-sqlite/constants.ts';
+import { DatabaseSync } from '../drivers/node-sqlite/database.ts';
+import { Session } from '../drivers/node-sqlite/session.ts';
+import { StatementSync } from '../drivers/node-sqlite/statement.ts';
+
+export type { ColumnOrigin as StatementColumnMetadata } from '../../wasm/local/statement.ts';
+export type { BackupProgress as BackupProgressInfo } from '../drivers/common/database-file.ts';
+export type { BackupOptions } from '../drivers/node-sqlite/backup.ts';
+export type {
+  ApplyChangesetOptions,
+  DatabaseSyncOptions,
+} from '../drivers/node-sqlite/database.ts';
+export type { AggregateOptions, FunctionOptions } from '../drivers/node-sqlite/functions.ts';
+export type { DatabaseLimits } from '../drivers/node-sqlite/limits.ts';
+export type {
+  PrepareOptions,
+  StatementResultingChanges,
+} from '../drivers/node-sqlite/statement.ts';
+export type { SQLTagStore } from '../drivers/node-sqlite/tag-store.ts';
+export type { SQLInputValue, SQLOutputValue } from '../drivers/node-sqlite/values.ts';
+
+/** The default export, which has the same members as the module. */
+const sqlite: {
+  DatabaseSync: typeof DatabaseSync;
+  StatementSync: typeof StatementSync;
+  Session: typeof Session;
+  constants: typeof constants;
+  backup: typeof backup;
+} = { DatabaseSync, StatementSync, Session, constants, backup };
+
+export { backup, constants, DatabaseSync, Session, StatementSync, sqlite as default };
