@@ -15,6 +15,7 @@ import { lineMap } from './line-map.mjs';
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 
 const THREAD = 'src/runtime/servers/reader-thread.ts';
+const DRIVER_THREAD = 'src/drivers/thread/worker.ts';
 
 const ENTRIES = {
   index: 'src/exports/index.ts',
@@ -28,7 +29,7 @@ const ENTRIES = {
   kysely: 'src/exports/kysely.ts',
   prisma: 'src/exports/prisma.ts',
   d1: 'src/exports/d1.ts',
-  sqlite3: 'src/exports/sqlite3.ts',
+  sqlite3: 'src/exports/sqlite3-node.ts',
   'better-sqlite3': 'src/exports/better-sqlite3.ts',
   'node-sqlite': 'src/exports/node-sqlite.ts',
   'bun-sqlite': 'src/exports/bun-sqlite.ts',
@@ -36,7 +37,8 @@ const ENTRIES = {
   sqljs: 'src/exports/sqljs.ts',
   tracing: 'src/exports/tracing.ts',
   'reader-thread': THREAD,
-  'driver-thread': 'src/drivers/thread/worker.ts',
+  placeholders: 'src/drivers/register/placeholders.ts',
+  'driver-thread': DRIVER_THREAD,
   quorlite: 'src/cli/main.ts',
 };
 
@@ -52,6 +54,10 @@ const REPLACEMENTS = {
   'src/runtime/servers/reader-threads.js': [
     "'./reader-thread.js'",
     "'../../../node/reader-thread.js'",
+  ],
+  'src/drivers/register/file-checks.js': [
+    ")('./placeholders.ts')",
+    ")('../../../node/placeholders.js')",
   ],
   'src/drivers/thread/start.js': ["'./worker.js'", "'../../../node/driver-thread.js'"],
 };
@@ -78,42 +84,60 @@ const MODULE_URLS = {
   },
 };
 
+/** Replaces the text `empty` of a module with the result of `fill`. */
+function filling(filter, empty, fill) {
+  return {
+    name: 'filling',
+    setup({ onLoad, onEnd }) {
+      let isFilled = false;
+      onEnd(() => {
+        if (!isFilled) throw new Error(`no module matches ${filter}`);
+      });
+      onLoad({ filter }, async ({ path }) => {
+        const text = await readFile(path, 'utf8');
+        if (!text.includes(empty)) throw new Error(`${path} has no place for the files`);
+        const filled = await fill();
+        isFilled = true;
+        return { contents: text.replace(empty, () => filled), loader: 'ts' };
+      });
+    },
+  };
+}
+
+function packed(content) {
+  return gzipSync(content, { level: 9 }).toString('base64');
+}
+
 /**
- * Embeds the engine and the thread script as base64, in a module that single-file bundles load when
+ * Embeds the engine and the threads' scripts as base64, in modules that single-file bundles use when
  * those files are missing.
  */
-const EMBEDDED = {
-  name: 'embedded',
-  setup({ onLoad, onEnd }) {
-    let isFilled = false;
-    onEnd(() => {
-      if (!isFilled) throw new Error('no module has a place for the files of the package');
-    });
-    onLoad({ filter: /[\\/]servers[\\/]embedded-files\.ts$/ }, async ({ path }) => {
-      const text = await readFile(path, 'utf8');
-      const empty = '} = {};';
-      if (!text.includes(empty)) throw new Error(`${path} has no place for the files`);
-      const sqlite = join(root, 'dist', 'wasm', 'sqlite');
-      const files = {
-        'sqlite3.wasm': await readFile(join(sqlite, 'sqlite3.wasm')),
-        'trampolines.wasm': await readFile(join(sqlite, 'trampolines.wasm')),
-        'reader-thread.js': await bundleThread(),
-      };
-      const texts = Object.entries(files).map(([name, content]) => [
-        name,
-        gzipSync(content, { level: 9 }).toString('base64'),
-      ]);
-      isFilled = true;
-      const filled = `} = ${JSON.stringify(Object.fromEntries(texts))};`;
-      return { contents: text.replace(empty, () => filled), loader: 'ts' };
-    });
-  },
-};
+async function embedding() {
+  const sqlite = join(root, 'dist', 'wasm', 'sqlite');
+  const files = JSON.stringify({
+    'sqlite3.wasm': packed(await readFile(join(sqlite, 'sqlite3.wasm'))),
+    'trampolines.wasm': packed(await readFile(join(sqlite, 'trampolines.wasm'))),
+    'reader-thread.js': packed(await bundleThread(THREAD)),
+  });
+  const engine = filling(/[\\/]servers[\\/]embedded-files\.ts$/, '} = {};', () => `} = ${files};`);
+  const worker = await bundleThread(DRIVER_THREAD, {
+    plugins: [engine],
+    // The script runs from a data: URL, which has no neighbours, and which every stack frame would quote.
+    define: { 'import.meta.url': '"file:///nowhere/driver-thread.js"' },
+    footer: { js: '//# sourceURL=quorlite-driver-thread.js' },
+    banner: {
+      js: "const require = process.getBuiltinModule('module').createRequire(process.execPath);",
+    },
+    external: ['@aws-sdk/credential-providers'],
+  });
+  const script = () => `= '${packed(worker)}';`;
+  return [engine, filling(/[\\/]drivers[\\/]embedded-worker\.ts$/, "= '';", script)];
+}
 
-async function bundleThread() {
+async function bundleThread(entry, options = {}) {
   const { outputFiles } = await build({
     absWorkingDir: root,
-    entryPoints: [THREAD],
+    entryPoints: [entry],
     write: false,
     bundle: true,
     minify: true,
@@ -121,6 +145,7 @@ async function bundleThread() {
     platform: 'node',
     target: 'node20',
     logLevel: 'error',
+    ...options,
   });
   return outputFiles[0].contents;
 }
@@ -153,7 +178,7 @@ export async function bundleForNode(folder) {
     packages: 'external',
     alias: { 'drizzle-orm-1': 'drizzle-orm' },
     logLevel: 'error',
-    plugins: [EMBEDDED, MODULE_URLS],
+    plugins: [...(await embedding()), MODULE_URLS],
   });
   mkdirSync(folder, { recursive: true });
   for (const { path, text } of outputFiles) {

@@ -97,7 +97,8 @@ export const PAGES = [
   {
     name: 'sqlite3',
     title: 'sqlite3 driver API',
-    summary: 'The API of the `sqlite3` package over a client, for knex, Sequelize and TypeORM.',
+    summary:
+      'The API of the `sqlite3` package for a file name or a client, for knex, Sequelize and TypeORM.',
     entries: ['./sqlite3'],
   },
   {
@@ -114,9 +115,14 @@ export const PAGES = [
   },
 ];
 
-/** Entry points that have no TypeScript source, with their text in the index. */
+/** Entry points that have no TypeScript source or no API of their own, with their text in the index. */
 export const OTHER_ENTRIES = {
   './console': '`consoleFiles`, the value of the `console` option for nodes without a file system',
+  './better-sqlite3':
+    'A [drop-in driver](../../guides/drop-in.md) with the API of `better-sqlite3`',
+  './node-sqlite': 'A [drop-in driver](../../guides/drop-in.md) with the API of `node:sqlite`',
+  './bun-sqlite': 'A [drop-in driver](../../guides/drop-in.md) with the API of `bun:sqlite`',
+  './register': 'No exports. When it is preloaded, the drop-in drivers replace their originals',
   './package.json': 'The package manifest',
 };
 

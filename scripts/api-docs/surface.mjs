@@ -50,7 +50,7 @@ function entryFiles(root) {
     if (!PAGES.some(({ entries }) => entries.includes(entry))) {
       throw new Error(`entry point ${entry} has no page: add it to scripts/api-docs/pages.mjs`);
     }
-    const types = target.types ?? target.default.types;
+    const types = target.types ?? (target.node ?? target.default).types;
     files.set(entry, join(root, types.replace('./dist/', '').replace(/\.d\.ts$/, '.ts')));
   }
   return files;
@@ -74,7 +74,8 @@ class Surface {
 
   exportsOf(file) {
     const module = this.#checker.getSymbolAtLocation(this.#program.getSourceFile(file));
-    return this.#checker.getExportsOfModule(module).flatMap((symbol) => this.#item(symbol) ?? []);
+    const symbols = this.#checker.getExportsOfModule(module);
+    return [...new Set(symbols.flatMap((symbol) => this.#item(symbol) ?? []))];
   }
 
   reachableFrom(items) {

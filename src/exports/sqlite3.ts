@@ -1,7 +1,11 @@
 /** `quorlite/sqlite3`: a driver in the shape of the `sqlite3` package, for knex, Sequelize, TypeORM and programs that use it. */
 
 export * from '../adapters/sqlite3/constants.ts';
-export { Database, type DriverOptions, type OpenArgs } from '../adapters/sqlite3/database.ts';
+export {
+  BaseDatabase as Database,
+  type DriverOptions,
+  type OpenArgs,
+} from '../adapters/sqlite3/database.ts';
 export {
   type Cached,
   cached,

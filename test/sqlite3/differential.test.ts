@@ -1,15 +1,17 @@
 /** Runs programs on the real `sqlite3` package and on `quorlite/sqlite3`, and compares what their callbacks receive. */
-import { mkdtempSync, rmSync } from 'node:fs';
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import fc from 'fast-check';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { AnyClient } from '../../src/adapters/connection.ts';
 import { connectSql } from '../../src/client/remote/sql-client.ts';
 import { createDriver } from '../../src/exports/sqlite3.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { connect } from '../../src/runtime/servers/connect.ts';
 import type { RunningNode } from '../../src/runtime/servers/running-node.ts';
+import { ensureBuilt } from '../support/build.ts';
 import { load, NO_ADDON, realSqlite3 } from './native.ts';
 
 // biome-ignore lint/suspicious/noExplicitAny: either package
@@ -227,6 +229,21 @@ const WITHOUT_TRANSACTIONS: Programs = {
     );
     log.push(Object.fromEntries(constants.map((key) => [key, sqlite3[key]])));
   },
+  async 'callbacks run in the context of their call'({ db, log }) {
+    const storage = new AsyncLocalStorage<string>();
+    const contextOf = (method: string, ...args: unknown[]): Promise<unknown> =>
+      storage.run(
+        method,
+        () => new Promise((done) => db[method](...args, () => done(storage.getStore()))),
+      );
+    const calls = [
+      contextOf('get', 'SELECT 1'),
+      contextOf('exec', 'SELECT 2'),
+      contextOf('all', 'SELECT 3'),
+    ];
+    const contexts = await Promise.all(calls);
+    log.push(contexts[0], contexts[2]);
+  },
   async 'a callback overtakes exec and close'(run) {
     const { db } = run;
     const other = new run.sqlite3.Database(run.name);
@@ -328,12 +345,141 @@ const WITH_TRANSACTIONS: Programs = {
   },
 };
 
+/** What a connection over a client does differently, or not at all. */
+const WITH_FILE_NAMES: Programs = {
+  async defaults(run) {
+    const db = new run.sqlite3.Database(run.name);
+    for (const sql of [
+      'PRAGMA foreign_keys',
+      'PRAGMA busy_timeout',
+      'PRAGMA recursive_triggers',
+      'INSERT OR REPLACE INTO t (id, a) VALUES (1, "replaced")',
+      'INSERT INTO child VALUES (99)',
+      'CREATE TABLE u (a CHECK (a <> "bad"))',
+      'SELECT name FROM sqlite_master WHERE sql LIKE "%CHECK%"',
+    ])
+      await run.on(db, 'all', sql);
+    await run.on(db, 'get', 'SELECT ? AS object, ? AS array', [{ a: 1 }, [1]]);
+    await run.on(db, 'close');
+  },
+  'state of the connection': (run) =>
+    run.lines(`CREATE TEMP TABLE kept AS SELECT 7 AS n
+      INSERT INTO t (id) SELECT n FROM kept
+      SELECT * FROM kept
+      BEGIN
+      VACUUM
+      ROLLBACK
+      PRAGMA writable_schema = ON
+      UPDATE sqlite_master SET sql = replace(sql, 'NOT NULL', '') WHERE name = 'child'
+      PRAGMA writable_schema = RESET
+      INSERT INTO child VALUES (NULL)`),
+  async 'modes and URIs'(run) {
+    const { sqlite3, name } = run;
+    const {
+      OPEN_READONLY: read,
+      OPEN_READWRITE: write,
+      OPEN_CREATE: create,
+      OPEN_URI: uri,
+    } = sqlite3;
+    for (const [file, mode] of [
+      [`${name}.missing`, read],
+      [`${name}.missing`, write],
+      [`${name}.missing/file`, write | create],
+      [name, create],
+      [name, read | write],
+      [`file:${name}?mode=ro`, write | create | uri],
+      [`file:${name}?mode=rwc`, read | uri],
+      [`file:${name}?mode=other`, write | uri],
+      [`file:${name}?mode=memory`, write | create | uri],
+      ['file:scratch?vfs=memdb', write | create | uri],
+      [':memory:', write | create],
+      ['', write | create],
+      [`${name}.other`, write | create],
+      [`file:${name}`, write | uri],
+    ]) {
+      let db: Any;
+      await new Promise<void>(
+        (done) => (db = new sqlite3.Database(file, mode, run.note(mode, done))),
+      );
+      if (!db.open) continue;
+      await run.on(db, 'run', 'DELETE FROM child');
+      await run.on(db, 'close');
+    }
+  },
+  async 'configure, trace and cached'(run) {
+    const { db, sqlite3, name, log } = run;
+    db.configure('busyTimeout', 1234);
+    db.configure('limit', sqlite3.LIMIT_VARIABLE_NUMBER, 2);
+    await run.lines('PRAGMA busy_timeout\nSELECT ?, ?, ?');
+    const traced = new Promise((done) => db.once('trace', done));
+    await run.call('wait');
+    await run.call('get', 'SELECT ?, ?', 1, "it's");
+    log.push(await traced);
+    const { cached } = sqlite3;
+    const shared = new cached.Database(`${name}/../${basename(name)}`);
+    const memories = [new cached.Database(':memory:'), new cached.Database(':memory:')];
+    log.push(shared === cached.objects[name], memories[0] === memories[1]);
+    for (const one of [shared, ...memories]) await run.on(one, 'close');
+    log.push(
+      Object.entries(sqlite3)
+        .filter(([key]) => key.startsWith('LIMIT_'))
+        .sort(),
+    );
+    const sql = 'SELECT sqlite_version() = ? AS version, sqlite_source_id() = ? AS source';
+    const memory = new sqlite3.Database(':memory:');
+    await run.on(memory, 'get', sql, sqlite3.VERSION, sqlite3.SOURCE_ID);
+    await run.on(memory, 'close');
+    const parts: number[] = sqlite3.VERSION.split('.').map(Number);
+    log.push(parts.reduce((sum, part) => sum * 1000 + part) === sqlite3.VERSION_NUMBER);
+  },
+  async backup(run) {
+    const { db, name, log } = run;
+    const backup = db.backup(`${name}.copy`, run.note('begun'));
+    const state = (): unknown => [backup.completed, backup.failed, backup.remaining > 0];
+    log.push(backup.remaining, backup.pageCount, backup.retryErrors);
+    await run.on(backup, 'step', 1);
+    log.push(state(), backup.pageCount - backup.remaining);
+    await run.lines('BEGIN\nDELETE FROM t WHERE id = 3');
+    await run.on(backup, 'step', -1);
+    await run.lines('COMMIT');
+    await run.on(backup, 'step', -1);
+    log.push(state());
+    await run.on(backup, 'finish');
+    await run.on(backup, 'step', 1);
+    const copy = new (realSqlite3().Database)(`${name}.copy`);
+    for (const sql of [STATE, 'PRAGMA integrity_check']) await run.on(copy, 'all', sql);
+    await run.on(copy, 'close');
+    const error = await new Promise<Any>((done) => db.backup(`${name}.missing/copy`, done));
+    log.push(error.code);
+  },
+  async 'a chain of calls lets timers run'({ db, log }) {
+    const memory = new db.constructor(':memory:');
+    await new Promise((done) => memory.wait(done));
+    let hasFired = false;
+    setTimeout(() => (hasFired = true));
+    let calls = 0;
+    while (!hasFired && calls++ < 100_000)
+      await new Promise((done) => memory.get('SELECT 1', done));
+    log.push(hasFired);
+    memory.close();
+  },
+  async 'interrupt ends a query between rows'(run) {
+    const endless = 'WITH w(n) AS (SELECT 1 UNION ALL SELECT n FROM w) SELECT * FROM w';
+    const timer = setInterval(() => run.db.interrupt(), 20);
+    await run.call('all', endless);
+    clearInterval(timer);
+  },
+};
+
+const PROGRAMS: Programs = { ...WITHOUT_TRANSACTIONS, ...WITH_TRANSACTIONS, ...WITH_FILE_NAMES };
+
 describe.skipIf(NO_ADDON)(`the sqlite3 package ${NO_ADDON}`, () => {
   const clients: Record<string, AnyClient> = {};
   const expected = new Map<string, unknown[]>();
   let node: RunningNode;
   let folder: string;
   let real: Any;
+  let built: Any;
 
   beforeAll(async () => {
     real = realSqlite3();
@@ -343,17 +489,24 @@ describe.skipIf(NO_ADDON)(`the sqlite3 package ${NO_ADDON}`, () => {
     clients['remote'] = connect(node.url);
     clients['HTTP'] = connect(node.url, { webSocket: false });
     clients['connectSql'] = connectSql(node.url);
+    // Node.js 20 cannot start the worker thread from its source.
+    ensureBuilt();
+    built = load('../../dist/node/sqlite3.js');
+    vi.stubEnv('QUORLITE_URL', node.url);
+    vi.stubEnv('QUORLITE_ROOT', folder);
+    mkdirSync(join(folder, 'cluster'));
   });
   afterAll(async () => {
+    vi.unstubAllEnvs();
     await Promise.all(Object.values(clients).map((client) => client.close()));
     await node?.shutdown();
     rmSync(folder, { recursive: true, force: true });
   });
 
-  async function logOf(sqlite3: Any, name: string): Promise<unknown[]> {
-    const run = new Run(sqlite3, join(folder, name));
+  async function logOf(sqlite3: Any, name: string, directory = '.'): Promise<unknown[]> {
+    const run = new Run(sqlite3, join(folder, directory, name));
     await run.call('exec', SETUP);
-    await (WITHOUT_TRANSACTIONS[name] ?? WITH_TRANSACTIONS[name]!)(run);
+    await PROGRAMS[name]!(run);
     await run.call('all', STATE);
     const log = [...run.log];
     await run.call('close');
@@ -371,5 +524,10 @@ describe.skipIf(NO_ADDON)(`the sqlite3 package ${NO_ADDON}`, () => {
     await clients['remote']!.batch(`DROP VIEW IF EXISTS v; ${drops.join('')}`);
     if (!expected.has(name)) expected.set(name, await logOf(real, name));
     expect(await logOf(createDriver(clients[kind]!), name)).toEqual(expected.get(name));
+  });
+
+  test.each(Object.keys(PROGRAMS))('file name: %s', async (name) => {
+    if (!expected.has(name)) expected.set(name, await logOf(real, name));
+    expect(await logOf(built, name, 'cluster')).toEqual(expected.get(name));
   });
 });

@@ -66,7 +66,7 @@ function sources(folders: readonly string[]): Source[] {
 
 /** The only places that know Node. */
 function knowsNode(path: string): boolean {
-  return /^(src\/(cli|drivers|proxy)\/|src\/runtime\/(node|tls|servers)\/|wasm\/load\/(sqljs-)?node\.ts)/.test(
+  return /^(src\/(adapters\/sqlite3\/files|cli|drivers|proxy)\/|src\/runtime\/(node|tls|servers)\/|wasm\/load\/(sqljs-)?node\.ts)/.test(
     path,
   );
 }

@@ -70,7 +70,16 @@ export class Calls {
     const origin = this.isVerbose ? new Error('called from') : null;
     const closed = this.session ? 'Database handle is closed' : 'Database is closed';
     const { isExclusive = false, overlaps = false, overtakes = false } = request;
-    return { isExclusive, overlaps, overtakes, run: () => this.#run(request, origin, closed) };
+    // A continuation runs in the asynchronous context in which it was attached: here, the caller's.
+    let start: () => void;
+    const finished = new Promise<void>((resolve) => (start = resolve)).then(() =>
+      this.#run(request, origin, closed),
+    );
+    function run(): Promise<void> {
+      start();
+      return finished;
+    }
+    return { isExclusive, overlaps, overtakes, run };
   }
 
   async #run(request: Request, origin: Error | null, closed: string): Promise<void> {
@@ -78,7 +87,8 @@ export class Calls {
     const startedAt = performance.now();
     try {
       if (this.session === null) throw driverError('SQLITE_MISUSE', closed);
-      if (sql !== undefined) this.notify(null, () => this.database.emit('trace', sql));
+      if (sql !== undefined && !this.session.traces)
+        this.notify(null, () => this.database.emit('trace', sql));
       const args = await request.work(this.session);
       if (sql !== undefined)
         this.notify(null, () => this.database.emit('profile', sql, performance.now() - startedAt));

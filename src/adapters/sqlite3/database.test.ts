@@ -1,13 +1,17 @@
 /** What the driver does where a cluster differs from a file. test/sqlite3 compares the rest with the real package. */
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { EventEmitter } from 'node:events';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import type { Client } from '../../client/contract.ts';
 import { startNode } from '../../runtime/node/start-node.ts';
 import type { RunningNode } from '../../runtime/servers/running-node.ts';
-import { QuorliteError } from '../../util/error.ts';
+import { ERROR_CODES, ERROR_STATUS, QuorliteError } from '../../util/error.ts';
 import type { AnyClient } from '../connection.ts';
-import { Database, type DriverOptions } from './database.ts';
+import { BaseDatabase as Database, type DriverOptions } from './database.ts';
 import { createDriver } from './driver.ts';
+import { Emitter } from './emitter.ts';
+import { Sqlite3Error } from './errors.ts';
 
 let node: RunningNode;
 let client: Client;
@@ -86,6 +90,60 @@ test('a write that may have been applied never gets a code that ORMs retry', asy
   const lost = new QuorliteError('TIMEOUT', 'no response', { outcome: 'unknown' });
   const { all } = open({}, { execute: () => Promise.reject(lost) });
   await expect(all(INSERT)).rejects.toMatchObject({ code: 'SQLITE_IOERR', outcome: 'unknown' });
+});
+
+test('a refusal never gets the code of a lost response', async () => {
+  const { codes } = open();
+  expect(await codes('BEGIN', 'VACUUM', 'ROLLBACK')).toEqual(['OK', 'SQLITE_ERROR', 'OK']);
+  const refusals = ERROR_CODES.filter((code) => ERROR_STATUS[code] < 500);
+  const converted = refusals.map((code) => new Sqlite3Error(new QuorliteError(code, 'refused')));
+  expect(converted.filter(({ code }) => code === 'SQLITE_IOERR')).toEqual([]);
+});
+
+test('every callback runs in the asynchronous context of its call', async () => {
+  const { db } = open();
+  const storage = new AsyncLocalStorage<number>();
+  const statement = db.prepare('SELECT 1');
+  const calls: ((done: () => void) => unknown)[] = [
+    (done) => db.get('SELECT 1', done),
+    (done) => db.exec(INSERT, done),
+    (done) => db.all('SELEC', done),
+    (done) => db.serialize(() => db.each('SELECT 1', done)),
+    (done) => statement.run(done),
+    (done) => db.wait(done),
+    (done) => db.close(done),
+    (done) => db.run(INSERT, done),
+  ];
+  const contexts = calls.map((call, at) =>
+    storage.run(at, () => new Promise((done) => call(() => done(storage.getStore())))),
+  );
+  expect(await Promise.all(contexts)).toEqual([...calls.keys()]);
+});
+
+test('databases and statements are event emitters, also where the runtime has no such class', () => {
+  const { db } = open();
+  expect(db).toBeInstanceOf(EventEmitter);
+  expect(db.prepare('SELECT 1')).toBeInstanceOf(EventEmitter);
+  const methods = Object.keys(EventEmitter.prototype).filter((name) => !name.startsWith('_'));
+  expect(methods.filter((name) => !(name in Emitter.prototype))).toEqual([]);
+
+  function exercise(emitter: Emitter): unknown[] {
+    const log: unknown[] = [];
+    const [a, b, c] = ['a', 'b', 'c'].map(
+      (name) => (value: unknown) => void log.push([name, value]),
+    );
+    emitter.on('removeListener', (event) => log.push(['removed', event]));
+    emitter.on('newListener', (event) => log.push(['added', event]));
+    emitter.on('x', a!).once('x', b!).prependListener('x', c!).prependOnceListener('x', a!);
+    log.push(
+      emitter.listeners('x').map((one) => [a, b, c].indexOf(one as never)),
+      emitter.eventNames().sort(),
+    );
+    log.push(emitter.emit('x', 1), emitter.off('x', c!).emit('x', 2), emitter.listenerCount('x'));
+    log.push(emitter.removeAllListeners('x').emit('x', 3), emitter.getMaxListeners());
+    return [...log, emitter.setMaxListeners(3).getMaxListeners()];
+  }
+  expect(exercise(new Emitter())).toEqual(exercise(new EventEmitter() as never));
 });
 
 test('a bigint keeps its value, and an object is rejected', async () => {

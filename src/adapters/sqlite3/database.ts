@@ -1,4 +1,4 @@
-/** `Database` of the `sqlite3` package: one emulated connection over a client. */
+/** `Database` of the `sqlite3` package: one connection, with the order of its calls. */
 import type { Row } from '../../client/contract.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import {
@@ -7,11 +7,12 @@ import {
   Connection,
   checkAdapterOptions,
 } from '../connection.ts';
-import { Calls, splitCallback } from './calls.ts';
+import { Calls, type Request, splitCallback } from './calls.ts';
+import { ClientSession } from './client-session.ts';
 import { OPEN_CREATE, OPEN_FULLMUTEX, OPEN_READONLY, OPEN_READWRITE } from './constants.ts';
-import { Emitter, type Listener } from './emitter.ts';
+import { type EventName, type Listener, RuntimeEmitter } from './emitter.ts';
 import { asSqlite3Error, driverError } from './errors.ts';
-import { Session } from './session.ts';
+import type { Session } from './session.ts';
 import {
   type Args,
   type Callback,
@@ -32,14 +33,16 @@ export interface DriverOptions extends AdapterOptions {
 
 /** The arguments of `new Database` after the first: the open flags, a callback, or both. */
 export type OpenArgs =
-  | [callback?: Callback<Database> | undefined]
-  | [mode: number | undefined, callback?: Callback<Database> | undefined];
+  | [callback?: Callback<BaseDatabase> | undefined]
+  | [mode: number | undefined, callback?: Callback<BaseDatabase> | undefined];
 
 /** What the databases of one driver share. */
 export interface DriverState {
   readonly connection: Connection | null;
   readonly parallel: boolean;
   isVerbose: boolean;
+  /** Set where the runtime can open file names. */
+  readonly openFile?: (filename: string, mode: number, calls: Calls) => Session;
 }
 
 /** The static property of a `Database` class that holds its driver's state. */
@@ -57,13 +60,13 @@ export function stateFor(client: AnyClient, options: DriverOptions): DriverState
 
 /**
  * A connection, with its own transaction and PRAGMAs. It is cheap: all connections of a client share its sockets.
- * It emits `open`, `close`, `error`, `trace` and `profile`.
+ * It emits `open`, `close`, `error`, `trace` and `profile`. Browsers and Workers import this class as `Database`.
  *
  * @example
  * const db = new Database(connect('http://127.0.0.1:4001'));
  * db.get('SELECT * FROM users WHERE id = ?', 7, (error, user) => console.log(error ?? user));
  */
-export class Database extends Emitter {
+export class BaseDatabase extends RuntimeEmitter {
   /** The name that it was opened with, or `quorlite`. */
   readonly filename: string;
   /** The open flags. */
@@ -72,7 +75,11 @@ export class Database extends Emitter {
   readonly #driver: DriverState;
   #isOpen = false;
 
-  /** Opens a connection over a client. The `Database` of `createDriver` takes any file name instead, and ignores it. */
+  static {
+    Object.defineProperty(BaseDatabase, 'name', { value: 'Database' });
+  }
+
+  /** Opens a connection over a client, or to a file name on Node.js, Deno and Bun. The `Database` of `createDriver` ignores the name. */
   constructor(source: AnyClient | string, ...args: OpenArgs) {
     super();
     const [[mode], callback] = splitCallback(args.filter((arg) => arg !== undefined));
@@ -83,18 +90,28 @@ export class Database extends Emitter {
     this.mode = typeof mode === 'number' ? mode : OPEN_READWRITE | OPEN_CREATE | OPEN_FULLMUTEX;
     this.#driver = driver;
     const calls = this.#calls;
-    const problem = problemOf(this.filename, connection);
+    const file = isName ? driver.openFile?.(source, this.mode, calls) : undefined;
+    const problem = file ? null : problemOf(this.filename, connection);
     if (problem !== null) {
       const error = asSqlite3Error(driverError('SQLITE_CANTOPEN', problem));
       queueMicrotask(() => (callback ? callback.call(this, error) : this.emit('error', error)));
       return;
     }
-    calls.session = new Session(connection!, (this.mode & OPEN_READONLY) !== 0);
-    calls.add({
+    calls.session = file ?? new ClientSession(connection!, (this.mode & OPEN_READONLY) !== 0);
+    const opening: Request = {
       target: this,
-      callback: () => this.#changeTo(true, callback),
-      work: () => [],
-    });
+      callback,
+      work: async (session) => {
+        await session.open();
+        calls.notify(opening, () => this.#changeTo(true, callback));
+        return null;
+      },
+    };
+    calls.add(opening);
+  }
+
+  protected static callsOf(database: BaseDatabase): Calls {
+    return database.#ready();
   }
 
   /** Whether the database has been opened and not closed. */
@@ -143,7 +160,7 @@ export class Database extends Emitter {
   }
 
   /** Runs a script without parameters, up to its first error. */
-  exec(sql: string, callback?: Callback<Database>): this {
+  exec(sql: string, callback?: Callback<BaseDatabase>): this {
     if (typeof sql !== 'string') throw new TypeError('Argument 0 must be a string');
     const work = (session: Session) => session.script(sql).then(() => [null]);
     this.#ready().add({ target: this, callback, sql, isExclusive: true, work });
@@ -151,23 +168,23 @@ export class Database extends Emitter {
   }
 
   /** Calls the callback when all earlier calls have finished. */
-  wait(callback?: Callback<Database>): this {
+  wait(callback?: Callback<BaseDatabase>): this {
     this.#ready().add({ target: this, callback, isExclusive: true, work: () => [null] });
     return this;
   }
 
   /** Until the callback returns, or else until `parallelize`, no call overtakes an earlier one. */
-  serialize(callback?: (this: Database) => void): this {
+  serialize(callback?: (this: BaseDatabase) => void): this {
     return this.#serialized(true, callback);
   }
 
   /** Until the callback returns, or else until `serialize`, a call made by a callback may overtake serialized ones. */
-  parallelize(callback?: (this: Database) => void): this {
+  parallelize(callback?: (this: BaseDatabase) => void): this {
     return this.#serialized(false, callback);
   }
 
   /** Waits for all calls, rolls back an open transaction, and closes the connection. The client stays open. */
-  close(callback?: Callback<Database>): this {
+  close(callback?: Callback<BaseDatabase>): this {
     const calls = this.#ready();
     calls.isClosing = true;
     calls.addLast({
@@ -203,9 +220,20 @@ export class Database extends Emitter {
   }
 
   /** Adds a listener. Throws for the event `change`, which is not supported. */
-  override on(event: string, listener: Listener): this {
+  override on(event: EventName, listener: Listener): this {
     if (event === 'change') this.configure(event, true);
     return super.on(event, listener);
+  }
+
+  /** The same as `on`. */
+  override addListener(event: EventName, listener: Listener): this {
+    return this.on(event, listener);
+  }
+
+  /** Adds a listener for the next event only. */
+  override once(event: EventName, listener: Listener): this {
+    if (event === 'change') this.configure(event, true);
+    return super.once(event, listener);
   }
 
   /** Not supported: it always throws. */
@@ -213,8 +241,8 @@ export class Database extends Emitter {
     throw unsupported('loadExtension()', 'all nodes must run an identical engine');
   }
 
-  /** Not supported: it always throws. */
-  backup(..._: unknown[]): never {
+  /** Not supported over a client: it throws. */
+  backup(..._: unknown[]): unknown {
     throw unsupported('backup()', 'use client.export()');
   }
 
@@ -249,13 +277,13 @@ export class Database extends Emitter {
 /** Why a database cannot be opened, or null. */
 function problemOf(filename: string, connection: Connection | null): string | null {
   if (connection === null)
-    return 'quorlite/sqlite3 opens no files; pass a client, or use the Database of createDriver(client)';
+    return 'quorlite/sqlite3 opens file names only on Node.js, Deno and Bun; pass a client, or use the Database of createDriver(client)';
   // A program that expects a throwaway database must not get the cluster. Sequelize would also share one connection.
   if (/^$|^(?:file:)?:memory:|[?&]mode=memory\b/.test(filename))
     return "a cluster is not a temporary database; use a name such as 'quorlite' (in Sequelize, as the option storage)";
   return null;
 }
 
-function unsupported(what: string, hint: string): Error {
+export function unsupported(what: string, hint: string): Error {
   return asSqlite3Error(new QuorliteError('NOT_SUPPORTED', `${what} is not supported`, { hint }));
 }

@@ -3,7 +3,7 @@ import type { AnyClient } from '../connection.ts';
 import { splitCallback } from './calls.ts';
 import * as constants from './constants.ts';
 import {
-  Database,
+  BaseDatabase,
   type DriverOptions,
   type DriverState,
   type OpenArgs,
@@ -17,15 +17,15 @@ import { Statement } from './statement.ts';
 export interface Cached {
   /** Returns the open `Database` for this client or name, or opens one. It may be called with `new`. */
   readonly Database: {
-    (source: AnyClient | string, ...args: OpenArgs): Database;
-    new (source: AnyClient | string, ...args: OpenArgs): Database;
+    (source: AnyClient | string, ...args: OpenArgs): BaseDatabase;
+    new (source: AnyClient | string, ...args: OpenArgs): BaseDatabase;
   };
 }
 
 /** An object with the exports of the `sqlite3` package, including its constants. */
 export type Driver = typeof constants & {
   /** Opens a connection. */
-  readonly Database: typeof Database;
+  readonly Database: typeof BaseDatabase;
   /** The class of prepared statements. */
   readonly Statement: typeof Statement;
   /** Shares connections. */
@@ -43,13 +43,21 @@ export type Driver = typeof constants & {
  * const sequelize = new Sequelize({ dialect: 'sqlite', dialectModule, storage: 'quorlite' });
  */
 export function createDriver(client: AnyClient, options: DriverOptions = {}): Driver {
-  const state = stateFor(client, options);
-  return driverOf(Object.assign(class extends Database {}, { [STATE]: state }), state);
+  return driverFor(BaseDatabase, client, options);
 }
 
-function driverOf(Opened: typeof Database, state: DriverState): Driver {
-  const shared = new Map<AnyClient | string, Database>();
-  function open(source: AnyClient | string, ...args: OpenArgs): Database {
+export function driverFor(
+  Base: typeof BaseDatabase,
+  client: AnyClient,
+  options: DriverOptions,
+): Driver {
+  const state = stateFor(client, options);
+  return driverOf(Object.assign(class extends Base {}, { [STATE]: state }), state);
+}
+
+export function driverOf(Opened: typeof BaseDatabase, state: DriverState): Driver {
+  const shared = new Map<AnyClient | string, BaseDatabase>();
+  function open(source: AnyClient | string, ...args: OpenArgs): BaseDatabase {
     const known = shared.get(source);
     if (known !== undefined) return known.wait(splitCallback(args)[1]);
     const database = new Opened(source, ...args);
@@ -69,7 +77,7 @@ function driverOf(Opened: typeof Database, state: DriverState): Driver {
   return driver;
 }
 
-const unbound = /* @__PURE__ */ driverOf(Database, UNBOUND);
+const unbound = /* @__PURE__ */ driverOf(BaseDatabase, UNBOUND);
 
 /** Shares one connection for each client. */
 export const cached: Cached = unbound.cached;

@@ -1,6 +1,6 @@
 /** Errors in the shape of the `sqlite3` package, whose `code` and message ORMs parse. */
 import type { Constraint } from '../../util/constraint.ts';
-import { type ErrorCode, type Outcome, QuorliteError } from '../../util/error.ts';
+import { ERROR_STATUS, type ErrorCode, type Outcome, QuorliteError } from '../../util/error.ts';
 import { codeName, codeNumber } from '../../util/sqlite-codes.ts';
 import { isClientError, messageWithDetails } from '../sqlite-error.ts';
 
@@ -10,6 +10,9 @@ const EQUIVALENTS: { readonly [code in ErrorCode]?: string } = {
   // Not SQLITE_BUSY, after which ORMs repeat the statement instead of the transaction.
   TRANSACTION_ENDED: 'SQLITE_ABORT',
   SNAPSHOT_TOO_OLD: 'SQLITE_ABORT',
+  SQL_CONSTRAINT: 'SQLITE_CONSTRAINT',
+  NOT_FOUND: 'SQLITE_CANTOPEN',
+  CORRUPT: 'SQLITE_CORRUPT',
   SQL_READ_ONLY: 'SQLITE_READONLY',
   FORBIDDEN: 'SQLITE_AUTH',
   UNAUTHENTICATED: 'SQLITE_AUTH',
@@ -38,11 +41,14 @@ export class Sqlite3Error extends Error {
   /** The original error, with Quorlite's own `code` and a `hint`. */
   declare readonly cause: QuorliteError;
 
-  /** Converts an error of the client. */
-  constructor(cause: QuorliteError) {
-    const extendedCode = extendedCodeOf(cause);
+  /** Converts an error of the client. By default, the code and message are derived from it. */
+  constructor(
+    cause: QuorliteError,
+    extendedCode: string = extendedCodeOf(cause),
+    message: string = messageOf(cause),
+  ) {
     const errno = (codeNumber(extendedCode) ?? 1) & 0xff;
-    super(`${codeName(errno)}: ${messageOf(cause)}`, { cause });
+    super(`${codeName(errno)}: ${message}`, { cause });
     this.errno = errno;
     this.code = codeName(errno);
     this.extendedCode = extendedCode;
@@ -55,7 +61,9 @@ function extendedCodeOf({ code, sqliteCode, outcome, retryable }: QuorliteError)
   // ORMs repeat a statement after SQLITE_BUSY, so a write that may have been applied must never get it.
   if (outcome !== 'not-applied') return 'SQLITE_IOERR';
   if (code === 'CONFLICT') return EQUIVALENTS[code]!;
-  return sqliteCode ?? EQUIVALENTS[code] ?? (retryable ? 'SQLITE_BUSY' : 'SQLITE_IOERR');
+  // SQLITE_IOERR means a lost response or a failed node, so a refusal must not get it.
+  const otherwise = ERROR_STATUS[code] < 500 ? 'SQLITE_ERROR' : 'SQLITE_IOERR';
+  return sqliteCode ?? EQUIVALENTS[code] ?? (retryable ? 'SQLITE_BUSY' : otherwise);
 }
 
 /** SQLite's own messages stay as they are: Sequelize reads column names up to the end of the message. */

@@ -2,11 +2,12 @@
 import type { Row } from '../../client/contract.ts';
 import { endOfStatement } from '../../sql/statements.ts';
 import { type Calls, type Request, splitCallback } from './calls.ts';
-import { Emitter, type Listener } from './emitter.ts';
+import { isIndependent } from './client-session.ts';
+import { type Emitter, type Listener, RuntimeEmitter } from './emitter.ts';
 import { driverError, type Sqlite3Error } from './errors.ts';
 import type { Call } from './scheduler.ts';
-import { isIndependent, type Session } from './session.ts';
-import { type Bindings, bindingsOf, bindTo } from './values.ts';
+import type { Session } from './session.ts';
+import { type Bindings, bindingsOf } from './values.ts';
 
 /** A callback. After an error, it gets no result. */
 export type Callback<This, Result extends unknown[] = []> = (
@@ -45,7 +46,7 @@ export type EachArgs<T> = [
 export type Use = 'prepared' | 'once' | 'parallel';
 
 /** A prepared statement, returned by `Database.prepare`. Its calls run in order. */
-export class Statement<Owner extends Emitter = Emitter> extends Emitter {
+export class Statement<Owner extends Emitter = Emitter> extends RuntimeEmitter {
   /** The SQL of the statement. */
   readonly sql: string;
   /** After `run`, the last rowid that the connection inserted. */
@@ -88,7 +89,7 @@ export class Statement<Owner extends Emitter = Emitter> extends Emitter {
           this.#state = 'invalid';
           throw error;
         });
-        bindTo(this.#first, this.#bindings);
+        session.checkBindings(this.#first, this.#bindings);
         return [null];
       },
     });
@@ -96,8 +97,8 @@ export class Statement<Owner extends Emitter = Emitter> extends Emitter {
 
   /** Replaces all bindings, and resets the cursor. */
   bind(...args: Args): this {
-    return this.#add(args, false, () => {
-      bindTo(this.#first, this.#bindings);
+    return this.#add(args, false, (session) => {
+      session.checkBindings(this.#first, this.#bindings);
       return [null];
     });
   }

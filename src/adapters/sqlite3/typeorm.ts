@@ -9,8 +9,8 @@ import {
   Connection,
   checkAdapterOptions,
 } from '../connection.ts';
+import { ClientSession } from './client-session.ts';
 import { asSqlite3Error } from './errors.ts';
-import { Session } from './session.ts';
 import { bindingsOf } from './values.ts';
 
 /** The options of TypeORM's `DataSource` without those that select a database, and the adapter's options as `quorlite`. */
@@ -65,7 +65,7 @@ export function createDataSource<Options, Source extends { readonly driver: unkn
 
 /** The part of Expo's `SQLiteDatabase` that TypeORM calls. */
 function expoDatabase(connection: Connection) {
-  const session = new Session(connection, false);
+  const session = new ClientSession(connection, false);
   let last: Promise<unknown> = Promise.resolve();
   function inOrder<T>(call: () => Promise<T>): Promise<T> {
     const result = last.then(call).catch((error) => Promise.reject(asSqlite3Error(error)));

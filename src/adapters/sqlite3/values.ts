@@ -51,9 +51,19 @@ function real(value: number): BoundValue {
   return Number.isNaN(value) ? null : { $real: value };
 }
 
-/** A parameter without a value is NULL. Throws `SQLITE_RANGE` for a value without a parameter. */
 export function bindTo(sql: string, bindings: Bindings): Bound {
-  const { names } = parametersOf(sql);
+  return bind({ sql, args: valuesFor(parametersOf(sql).names, bindings), named: [] });
+}
+
+/**
+ * The value of each parameter, which is NULL if it has none. Throws `SQLITE_RANGE` for a value without a parameter. An
+ * object or array is bound as `objectText`, or else rejected.
+ */
+export function valuesFor(
+  names: readonly (string | null)[],
+  bindings: Bindings,
+  objectText?: string,
+): BoundValue[] {
   const args: BoundValue[] = names.map(() => null);
   let numbers: Map<string | null, number> | undefined;
   for (const [key, value] of bindings) {
@@ -62,13 +72,13 @@ export function bindTo(sql: string, bindings: Bindings): Bound {
     const number = typeof key === 'string' ? (numbers!.get(key) ?? 0) : key;
     if (number < 1 || number > args.length)
       throw driverError('SQLITE_RANGE', 'column index out of range');
-    if (value === UNSUPPORTED) {
+    if (value === UNSUPPORTED && objectText === undefined) {
       const message = `parameter ${key} has a type that cannot be bound; pass objects and arrays as JSON strings`;
       throw driverError('SQLITE_MISMATCH', message);
     }
-    args[number - 1] = value;
+    args[number - 1] = value === UNSUPPORTED ? objectText! : value;
   }
-  return bind({ sql, args, named: [] });
+  return args;
 }
 
 /** Converts a row in place: every integer becomes a number, and every blob a `Buffer`. */
