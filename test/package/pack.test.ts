@@ -20,12 +20,13 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { fencedBlocks } from '../docs/blocks.ts';
 import { isBuiltWithTypes } from '../support/build.ts';
 import { ROOT } from '../tidy/source.ts';
+import { testOverrides } from './overrides.ts';
 import { testSingleFiles } from './single-file.ts';
 import { testWorkerTypes } from './worker-types.ts';
 
 /** The inputs of the package build, besides its dependencies. */
 const SOURCES =
-  /^(src|wasm|worker|ui|scripts|docs|package\.json|tsconfig.*\.json|README\.md|LICENSE|CHANGELOG\.md)$/;
+  /^(src|wasm|worker|ui|overrides|scripts|docs|package\.json|tsconfig.*\.json|README\.md|LICENSE|CHANGELOG\.md)$/;
 
 let scratch = '';
 /** The copy in which the package is built, and the user's folder in which it is installed. */
@@ -110,6 +111,7 @@ describe('installed by npm in another folder', () => {
   });
 
   testSingleFiles(() => user, must);
+  testOverrides(() => user, must);
   testWorkerTypes(() => user, must);
 
   test('the command runs', async () => {

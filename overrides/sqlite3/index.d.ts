@@ -1,0 +1,2 @@
+export * from 'quorlite/sqlite3';
+export { default } from 'quorlite/sqlite3';

@@ -1,0 +1,4 @@
+// A bundler returns the module's namespace, and a runtime returns its default export.
+const driver = require('quorlite/sqlite3');
+
+module.exports = driver.default ?? driver;
