@@ -65,7 +65,14 @@ const TIERS = {
   },
   platforms: { packages: ['test/platforms'] },
   campaigns: {
-    packages: ['test/runtimes', 'test/engines', 'test/frameworks', 'scripts/site'],
+    packages: [
+      'test/runtimes',
+      'test/engines',
+      'test/frameworks',
+      'test/sqlite3',
+      'test/drivers',
+      'scripts/site',
+    ],
     campaigns: {
       simulator: ['dist/node/quorlite.js', 'sim', '--minutes', campaignMinutes()],
       'more seeds': ['scripts/more-seeds.mjs'],

@@ -1,0 +1,13 @@
+/** Preloaded into each application, so that a check for updates or a telemetry call cannot leave this machine. */
+import { Socket } from 'node:net';
+
+const LOOPBACK = ['localhost', '127.0.0.1', '::1'];
+const { connect } = Socket.prototype;
+
+Socket.prototype.connect = function (...args) {
+  const [first, second] = Array.isArray(args[0]) ? args[0] : args;
+  const host = typeof first === 'object' ? first.host : second;
+  if (typeof host !== 'string' || LOOPBACK.includes(host)) return connect.apply(this, args);
+  process.nextTick(() => this.destroy(new Error(`the test allows no connection to ${host}`)));
+  return this;
+};
