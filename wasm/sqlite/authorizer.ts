@@ -194,6 +194,8 @@ export interface Permissions {
   allowsTemp: boolean;
   /** Set from the compilation of the first statement that creates a TEMP object until all are dropped. */
   hasTemp: boolean;
+  /** Set while a driver's statement edits `sqlite_schema`. */
+  editsSchema: boolean;
 }
 
 /**
@@ -238,6 +240,7 @@ export function refuse(
     case ACTION.UPDATE:
     case ACTION.DELETE:
       if (featureLevel >= Since.sequenceWrites && first === 'sqlite_sequence') return null;
+      if (connection.editsSchema && first === 'sqlite_master') return null;
       return refuseWrite(rights, first, tempRefusal);
     case ACTION.CREATE_VTABLE:
       if (allowsTemp && database === 'temp')

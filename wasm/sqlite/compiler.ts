@@ -47,6 +47,7 @@ export abstract class Compiler implements Authorized, StatementOwner {
   featureLevel = 1;
   allowsTemp = false;
   hasTemp = false;
+  editsSchema = false;
   isCompiling = false;
   wroteOptions = false;
   /** Incremented by everything that may change the schema. */

@@ -89,6 +89,7 @@ function kindOf(
   }
   if (primary === SQLITE.FULL) return instance.hasPageBudget ? 'memory' : 'full';
   if (code === SQLITE.CORRUPT_VTAB || code === SQLITE.CORRUPT_SEQUENCE) return 'sql';
+  if (primary === SQLITE.CORRUPT && instance.doubtsSchema) return 'sql';
   return FATAL.has(primary) ? 'crash' : 'sql';
 }
 

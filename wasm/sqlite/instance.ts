@@ -83,6 +83,8 @@ export class Instance {
   readonly staticBytes: number;
   /** Whether `SQLITE_FULL` means that the budget of `Writer.limitPages` is used up. */
   hasPageBudget = false;
+  /** Set while an uncommitted schema may not match the pages. `SQLITE_CORRUPT` then fails only the command. */
+  doubtsSchema = false;
   /** Called once when the instance crashes. */
   onDeath: () => void = () => {};
   #memory: WebAssembly.Memory;

@@ -63,6 +63,33 @@ export class Trusted {
     writer.reloadSchema();
   }
 
+  /** Like `editSchema`, for a statement of a user. The caller must check what it has written. */
+  editSchemaAsUser(edit: () => void): void {
+    this.#writer.editsSchema = true;
+    try {
+      this.editSchema(edit);
+    } finally {
+      this.#writer.editsSchema = false;
+    }
+  }
+
+  /** Loads the schema again with the current settings. Throws if SQLite cannot parse it. */
+  checkSchema(): void {
+    this.#refuseMalformed();
+    this.#writer.reloadSchema();
+  }
+
+  /** A definition of the schema, with its double-quoted strings in single quotes. Throws if it cannot be resolved. */
+  withSingleQuotes(sql: string): string {
+    const query = "SELECT sqlite_rename_quotefix('main', ?)";
+    return this.#writer.withInternalFunctions(() => this.run<[string]>(query, sql))[0]![0];
+  }
+
+  /** Until it is reset, `SQLITE_CORRUPT` is an ordinary error. The caller must roll back after one. */
+  doubtSchema(isInDoubt: boolean): void {
+    this.#writer.instance.doubtsSchema = isInDoubt;
+  }
+
   /**
    * Elsewhere a malformed schema crashes the instance and then stops the node. Here it fails the
    * command, which undoes the edit.

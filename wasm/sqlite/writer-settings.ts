@@ -48,9 +48,9 @@ export class WriterSettings {
   set(settings: number): void {
     const writer = this.#writer;
     const changed = (settings ^ this.#current) & ~Setting.writableSchema;
-    if (changed === 0) return;
     if (changed & Setting.caseSensitiveLike) this.#switchLike();
     this.#current = settings;
+    if (changed === 0) return;
     // No cached statement is used again.
     writer.schemaGeneration++;
     for (const [setting, option] of OPTIONS) {

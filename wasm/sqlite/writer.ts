@@ -20,6 +20,8 @@ import { closeTempDatabase, dropTempObjects } from './temp-database.ts';
 const DB_FLAGS_WORD = 6;
 /** `DBFLAG_VacuumInto`, whose only effect is that rows are copied with their rowids. */
 const VACUUM_INTO = 0x8;
+/** `DBFLAG_InternalFunc`. */
+const INTERNAL_FUNCTIONS = 0x20;
 
 const DBCONFIG_ENABLE_FKEY = 1002;
 const STMTSTATUS_VM_STEP = 4;
@@ -403,14 +405,23 @@ export class WriterConnection extends Connection implements Writer {
   }
 
   keepingRowids<T>(run: () => T): T {
+    return this.#withFlag(VACUUM_INTO, run);
+  }
+
+  /** Lets the statements that `run` compiles call the functions with which SQLite implements ALTER TABLE. */
+  withInternalFunctions<T>(run: () => T): T {
+    return this.#withFlag(INTERNAL_FUNCTIONS, run);
+  }
+
+  #withFlag<T>(flag: number, run: () => T): T {
     const { instance } = this;
     const at = (this.db >> 2) + DB_FLAGS_WORD;
     assert(instance.i32[at - 1] === 2, 'the connection has an unknown layout');
-    instance.i32[at]! |= VACUUM_INTO;
+    instance.i32[at]! |= flag;
     try {
       return run();
     } finally {
-      instance.i32[at]! &= ~VACUUM_INTO;
+      instance.i32[at]! &= ~flag;
     }
   }
 

@@ -6,15 +6,16 @@
  */
 import { SqlError, type Statement } from '../../../wasm/engine.ts';
 import { HOST_FUEL } from '../../../wasm/limits.ts';
-import { forgetHistory } from '../../../wasm/sqlite/trusted.ts';
-import { WriterSettings } from '../../../wasm/sqlite/writer-settings.ts';
+import { forgetHistory, Trusted } from '../../../wasm/sqlite/trusted.ts';
+import { ORDINARY_SETTINGS, WriterSettings } from '../../../wasm/sqlite/writer-settings.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import { malformed } from '../../wire/bytes.ts';
+import { Setting } from '../../wire/connection-log.ts';
 import { Digest } from '../../wire/digest.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { LoggedStatements } from '../../wire/logged-statements.ts';
 import type { OperationResult } from '../../wire/result.ts';
-import { PARAMS_POSITIONAL } from '../../wire/value.ts';
+import { PARAMS_POSITIONAL, readParams } from '../../wire/value.ts';
 import { CommandEntropy } from '../database/entropy.ts';
 import { isCrash, isLimit, publicError } from '../database/errors.ts';
 import {
@@ -24,16 +25,24 @@ import {
   refuseUnlessAlone,
 } from '../database/executor.ts';
 import { bindOne, RETAINED_BYTES } from '../database/params.ts';
+import { refuseMore } from '../database/pragmas.ts';
+import { firstTokens } from '../database/sql-text.ts';
 import { refuseDanglingKeys } from '../database/savepoint.ts';
 import type { SqlText } from '../database/statement-facts.ts';
 import { allowTemp, dropTemp } from '../database/temp-objects.ts';
 import { enforceScope } from '../scope/enforce.ts';
 import { rowBytes } from '../sessions/result-sizes.ts';
 import type { Sliced } from '../time-slicing.ts';
+import { refuseIndexedLike } from './indexed-like.ts';
+import { QuotedStrings } from './quoted-strings.ts';
 import { refuseBeyondScope } from './rights.ts';
+import { editSchema, isRefusedSchemaEdit } from './schema-edits.ts';
 
 /** Statements between two clock checks. One may take only a microsecond. */
 const RUNS_PER_CLOCK_CHECK = 4;
+const SQLITE_CORRUPT = 11;
+/** Fuel for a change of settings, which compiles a few PRAGMAs. */
+const SETTINGS_FUEL = 50_000;
 
 /** `context.input` is positioned after the op code. */
 export function* runConnectionLog(context: CommandContext): Sliced<OperationResult> {
@@ -75,13 +84,19 @@ class LogRun {
   readonly #context: CommandContext;
   readonly #log: LoggedStatements<SqlText>;
   readonly #settings: WriterSettings;
+  readonly #trusted: Trusted;
   /** The previous statement, while it can be run again without being prepared. */
   #last: { readonly text: SqlText; readonly statement: Statement } | null = null;
+  /** The schema cookie before the first statement that may add or change a definition. */
+  #cookie: number | null = null;
+  /** Set by the first such statement that allows double-quoted strings. */
+  #quoted: QuotedStrings | null = null;
 
   constructor(context: CommandContext, log: LoggedStatements<SqlText>) {
     this.#context = context;
     this.#log = log;
     this.#settings = new WriterSettings(context.writer);
+    this.#trusted = new Trusted(context.writer);
   }
 
   *all(): Sliced<void> {
@@ -97,17 +112,28 @@ class LogRun {
     }
     context.finish();
     refuseDanglingKeys(context);
+    const hasDefined = this.#cookie !== null && this.#cookie !== context.writer.schemaVersion();
+    if (hasDefined && this.#quoted !== null) {
+      this.#use(ORDINARY_SETTINGS | Setting.doubleQuotedStrings | Setting.trustedSchema);
+      // A TEMP table could hide the one that a view means.
+      dropTemp(context);
+      this.#quoted.rewrite('all');
+    }
     this.#restore();
+    // Every other connection must be able to load it.
+    if (hasDefined) this.#trusted.checkSchema();
   }
 
   abandon(): void {
     const { writer } = this.#context;
     if (!writer.autocommit()) writer.exec('ROLLBACK');
+    if (this.#cookie !== null) writer.reloadSchema();
     this.#restore();
   }
 
   #restore(): void {
     this.#settings.restore();
+    this.#trusted.doubtSchema(false);
     this.#context.schema++;
     dropTemp(this.#context);
   }
@@ -116,18 +142,79 @@ class LogRun {
     const context = this.#context;
     const log = this.#log;
     log.next();
-    const { text } = log;
+    const { text, settings } = log;
     if (context.scope) refuseBeyondScope(context, log, this.#settings.current);
-    if (log.settings !== this.#settings.current) this.#use(log.settings);
-    if (this.#last?.text === text) this.#run(this.#last.statement);
-    else if (text.maintenance === null) this.#run(this.#prepare(text));
-    else {
+    if (text.effect === 'none') {
+      this.#runOther(text, settings);
+      return;
+    }
+    this.#use(settings);
+    let statement: Statement;
+    try {
+      statement = this.#last?.text === text ? this.#last.statement : this.#prepare(text);
+    } catch (error) {
+      if (!(settings & Setting.writableSchema) || !isRefusedSchemaEdit(error)) throw error;
+      this.#edit(() => {
+        const edit = this.#prepare(text);
+        if (edit.tables().written.some((table) => table !== 'sqlite_master')) throw error;
+        this.#run(edit);
+      });
+      return;
+    }
+    if (this.#last?.text !== text) this.#last = { text, statement };
+    this.#run(statement);
+  }
+
+  /** Runs a statement other than INSERT, UPDATE and DELETE. */
+  #runOther(text: SqlText, settings: number): void {
+    const context = this.#context;
+    const [verb] = firstTokens(text.sql, 0, 1);
+    this.#last = null;
+    // The statements with which SQLite implements ALTER TABLE need the usual LIKE.
+    this.#use(verb === 'ALTER' ? settings & ~Setting.caseSensitiveLike : settings);
+    if (text.maintenance !== null) {
       refuseUnlessAlone(context, text.maintenance);
       context.writer.privileged(() => this.#run(this.#prepare(text)));
-    }
+    } else if (text.pragma?.name === 'schema_version' && settings & Setting.writableSchema) {
+      // The cookie only ever advances by one. An earlier value would make a connection keep a stale schema.
+      refuseMore(text.sql);
+      readParams(context.input);
+      this.#edit(() => context.recordWrites([]));
+    } else if (verb === 'CREATE' || verb === 'ALTER') {
+      // A new column could take the name of a string in an index.
+      if (verb === 'ALTER') this.#rewriteStored();
+      this.#define(() => this.#run(this.#prepare(text)));
+    } else this.#run(this.#prepare(text));
+  }
+
+  #edit(run: () => void): void {
+    this.#last = null;
+    this.#rewriteStored();
+    this.#define(() => editSchema(this.#context, run));
+  }
+
+  #define(run: () => void): void {
+    const { settings } = this.#log;
+    if (settings & Setting.doubleQuotedStrings) this.#quoted ??= new QuotedStrings(this.#context);
+    this.#cookie ??= this.#context.writer.schemaVersion();
+    this.#trusted.doubtSchema(true);
+    run();
+    if (settings & Setting.caseSensitiveLike) refuseIndexedLike(this.#context);
+  }
+
+  #rewriteStored(): void {
+    if (this.#quoted === null) return;
+    const { current } = this.#settings;
+    this.#use(current | Setting.doubleQuotedStrings);
+    this.#quoted.rewrite('stored');
+    this.#use(current);
   }
 
   #use(settings: number): void {
+    const { current } = this.#settings;
+    if (settings === current) return;
+    if (settings & ~current & Setting.caseSensitiveLike) refuseIndexedLike(this.#context);
+    this.#context.writer.useFuel(SETTINGS_FUEL);
     this.#settings.set(settings);
     this.#last = null;
     // Settings change which tables a statement writes.
@@ -142,7 +229,6 @@ class LogRun {
     refuseHidingNames(text, statement);
     if (statement.explain || (statement.readonly && statement.columnCount > 0))
       throw badRequest('a connection log must not contain reads');
-    this.#last = text.effect === 'none' ? null : { text, statement };
     return statement;
   }
 
@@ -172,6 +258,7 @@ class LogRun {
       }
     } catch (error) {
       if (!(error instanceof SqlError) || error.kind !== 'sql' || !log.hasOutcome) throw error;
+      if ((error.code & 0xff) === SQLITE_CORRUPT) throw error;
       failure = error;
     } finally {
       statement.reset();
