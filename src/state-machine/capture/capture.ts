@@ -154,6 +154,15 @@ export class Capture extends Items {
     }
   }
 
+  /** Records an edit of a table's definition, which no ALTER TABLE may be able to express. */
+  tableRedefined(table: string): void {
+    for (const { name, sql } of definitions(this.#hook, named(table))) {
+      this.#note(Item.drop, name);
+      this.#note(Item.create, name, sql);
+      this.reset(name, true);
+    }
+  }
+
   override drain(keep: KeepBlock): void {
     if (this.fromThread !== undefined) this.clear();
     this.fromThread?.forEach(keep);

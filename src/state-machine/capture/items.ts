@@ -72,9 +72,9 @@ export class Items {
     return fits;
   }
 
-  /** Records that a table changed, without listing the rows. */
-  reset(name: string): void {
-    if (this.#reset.has(name)) return;
+  /** Records that a table changed, without listing the rows. A transaction has one such item per table, unless `isRepeated`. */
+  reset(name: string, isRepeated: boolean = false): void {
+    if (this.#reset.has(name) && !isRepeated) return;
     this.#reset.add(name);
     this.#push(Item.reset, feedTable([name]));
   }

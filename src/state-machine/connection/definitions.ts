@@ -1,7 +1,8 @@
 /** The rows of `sqlite_schema`, and their tokens. */
+
+import type { Writer } from '../../../wasm/engine.ts';
 import { HOST_FUEL } from '../../../wasm/limits.ts';
 import { Trusted } from '../../../wasm/sqlite/trusted.ts';
-import type { Writer } from '../../../wasm/engine.ts';
 import { endOfToken, skipBlank } from '../database/sql-text.ts';
 
 /** After an edit, a field may have any type. */

@@ -26,8 +26,8 @@ import {
 } from '../database/executor.ts';
 import { bindOne, RETAINED_BYTES } from '../database/params.ts';
 import { refuseMore } from '../database/pragmas.ts';
-import { firstTokens } from '../database/sql-text.ts';
 import { refuseDanglingKeys } from '../database/savepoint.ts';
+import { firstTokens } from '../database/sql-text.ts';
 import type { SqlText } from '../database/statement-facts.ts';
 import { allowTemp, dropTemp } from '../database/temp-objects.ts';
 import { enforceScope } from '../scope/enforce.ts';

@@ -49,10 +49,7 @@ export function editSchema(context: CommandContext, edit: () => void): void {
     for (const table of new Set(stored.map(({ table }) => foldCase(table))))
       checkTable(writer, before, shapes.get(table)!, now.get(table)!);
   });
-  for (const { name } of changed.filter(({ type }) => type === 'table')) {
-    capture?.tableReplaced(name);
-    capture?.tablePublished(name);
-  }
+  for (const { type, name } of changed) if (type === 'table') capture?.tableRedefined(name);
 }
 
 /** By folded name. */
@@ -121,7 +118,10 @@ function compileDefinition(context: CommandContext, { type, name, sql }: Definit
   // A CHECK constraint may qualify a column with the name of its table.
   const isQualifier = (at: number): boolean =>
     type === 'table' && isName(at) && tokens[at + 1]?.text === '.';
-  let trial = `CREATE ${tokens.slice(1, kindAt + 1).map(({ text }) => text).join(' ')} `;
+  let trial = `CREATE ${tokens
+    .slice(1, kindAt + 1)
+    .map(({ text }) => text)
+    .join(' ')} `;
   for (let i = nameAt; i < tokens.length; i++) {
     const isRenamed = i === nameAt || isQualifier(i);
     trial += isRenamed ? `${TRIAL_NAME} ` : sql!.slice(tokens[i]!.at, tokens[i + 1]?.at);
@@ -147,7 +147,10 @@ function checkTable(
     throw refusal(`the stored rows of ${name} have another layout`);
   const hasRow = (object: string): boolean => rows.some((one) => one.name === object);
   const [table] = readDefinitions(writer, `type = 'table' AND name = ${quotedText(name)}`);
-  if (tokensIn(table!.sql!).some(({ word }) => word === 'AUTOINCREMENT') && !hasRow('sqlite_sequence'))
+  if (
+    tokensIn(table!.sql!).some(({ word }) => word === 'AUTOINCREMENT') &&
+    !hasRow('sqlite_sequence')
+  )
     throw refusal('AUTOINCREMENT needs the table sqlite_sequence');
   const indexes = trusted.run<[number, string, number, string, number]>(
     `PRAGMA main.index_list(${quotedText(name)})`,

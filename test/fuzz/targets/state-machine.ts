@@ -16,6 +16,7 @@ import type { Operation } from '../../../src/wire/operation.ts';
 import { encodeStatement } from '../../../src/wire/transaction-steps.ts';
 import { NO_POSITION, resultNotKept, WRITE_SEED_BYTES } from '../../../src/wire/upload.ts';
 import type { SqlValue } from '../../../src/wire/value.ts';
+import { connectionLog, type TestStatement } from '../../kit/connection-logs.ts';
 import {
   applyEntry,
   applyNext,
@@ -102,7 +103,29 @@ function anyCatalogOperation(random: Random): Uint8Array {
   return operationBytes(callOf(call));
 }
 
-function anyOperation(random: Random): Uint8Array {
+function anyConnectionLog(random: Random, base: number): Uint8Array {
+  const statement = (): TestStatement => ({
+    ...random.pick([
+      { sql: INSERT, values: [any.value(random)] },
+      {
+        sql: 'INSERT OR FAIL INTO t (id) VALUES (500), (1)',
+        outcome: { errorCode: 1555, changes: null, rows: [] },
+      },
+      {
+        sql: 'DELETE FROM t WHERE id > changes()',
+        counters: { lastInsertRowid: 1, changes: 9, totalChanges: 9 },
+      },
+      { sql: `CREATE INDEX IF NOT EXISTS i ON t ("name", "text") WHERE name LIKE 'a'` },
+      { sql: "UPDATE sqlite_master SET sql = replace(sql, 'name', 'name NOT NULL')" },
+      { sql: 'CREATE TEMP TABLE s AS SELECT * FROM t' },
+    ]),
+    settings: random.below(1024),
+  });
+  return connectionLog(base, any.some(random, 4, statement, 1));
+}
+
+/** `index` is that of the last applied entry. */
+function anyOperation(random: Random, index: number): Uint8Array {
   const [call, value] = [random.pick(CALLS), any.value(random)];
   const recorded = {
     position: 0,
@@ -111,6 +134,7 @@ function anyOperation(random: Random): Uint8Array {
     digest: 5,
     bytes: encodeStatement(INSERT, [value]),
   };
+  if (random.chance(0.15)) return anyConnectionLog(random, index);
   if (random.chance(0.1)) return encodeTranscript(new Uint8Array(32), [recorded], false);
   return operationBytes(
     random.pick<Operation>([
@@ -163,7 +187,7 @@ function anyUpload(random: Random): Uint8Array {
 /** Two commands, mutated within an operation or anywhere. */
 function anyEntry(trial: Trial, machine: StateMachine, draw: typeof anyOperation): Entry {
   const stamp = { index: machine.applied.index + 1 };
-  const [operation, behind] = [draw(trial.random), execute(INSERT, [1])];
+  const [operation, behind] = [draw(trial.random, machine.applied.index), execute(INSERT, [1])];
   if (trial.random.chance(0.7)) {
     const mutated = trial.input(operation);
     outcomeOf(() => machine.validate(mutated));
@@ -180,7 +204,7 @@ function anyDatabaseEntry(trial: Trial, machine: StateMachine): Entry {
   const stamp = { index: machine.applied.index + 1 };
   const ids = [2, 2 ** 40, ...machine.databases.all().map(({ database }) => database.id)];
   const isCatalog = random.chance(0.5);
-  const operation = (isCatalog ? anyCatalogOperation : anyOperation)(random);
+  const operation = (isCatalog ? anyCatalogOperation : anyOperation)(random, machine.applied.index);
   const extras = { database: isCatalog && random.chance(0.9) ? MAIN_ID : random.pick(ids) };
   if (random.chance(0.6)) return entryOf(stamp, [{ operation: trial.input(operation), extras }]);
   const other = {
