@@ -28,7 +28,9 @@ describe('with tenants', () => {
   const tenants = new Tenants();
 
   async function clientOf(more?: Partial<TokenOptions>): Promise<Client> {
-    const client = connect(tenants.node.url!, { token: await tenants.token(['acme'], more) });
+    const client = connect(tenants.node.url!, {
+      token: await tenants.token(['acme'], { rights: ['write'], ...more }),
+    });
     onTestFinished(() => client.close());
     return client;
   }
@@ -41,10 +43,14 @@ describe('with tenants', () => {
       settings: 1023 & ~Setting.foreignKeys,
     });
     expect(tenants.audited.at(-1)).toMatchObject({ op: 'connection', database: 'acme' });
-    for (const other of [client, client.database('globex')]) {
-      await expect(lockWrites(other, WAIT)).rejects.toMatchObject(FORBIDDEN);
+    const globex = client.database('globex');
+    for (const [other, code] of [
+      [client, 'FORBIDDEN'],
+      [globex, 'NOT_FOUND'],
+    ] as const) {
+      await expect(lockWrites(other, WAIT)).rejects.toMatchObject({ code });
       const log = connectionLog(1, [INSERT]);
-      await expect(commitConnection(other, log, null, WAIT)).rejects.toMatchObject(FORBIDDEN);
+      await expect(commitConnection(other, log, null, WAIT)).rejects.toMatchObject({ code });
     }
   });
 
@@ -87,9 +93,9 @@ describe('with tenants', () => {
     const { index } = await commit(client, ['CREATE TABLE watched (v)']);
     const live = client.live('SELECT v FROM watched')[Symbol.asyncIterator]();
     const feed = client.changes({ after: index })[Symbol.asyncIterator]();
-    expect((await live.next()).value).toMatchObject({ rows: [] });
+    expect((await live.next()).value).toEqual([]);
     await commit(client, ['INSERT INTO watched VALUES (1)', 'INSERT INTO watched VALUES (2)']);
-    expect((await live.next()).value).toMatchObject({ rows: [{ v: 1 }, { v: 2 }] });
+    expect((await live.next()).value).toEqual([{ v: 1 }, { v: 2 }]);
     expect(await nextEvents(feed, 1)).toMatchObject([
       { changes: [{ after: { v: 1 } }, { after: { v: 2 } }] },
     ]);
@@ -134,7 +140,7 @@ test('violated keys and double-quoted strings survive exports and a point-in-tim
   }
   const last = await commit(db, ['DELETE FROM c']);
   await db.backups.flush();
-  expect(JSON.stringify(await db.backups.searchLog({ text: 'DELETE FROM c' }))).toContain(
+  expect(JSON.stringify(await db.backups.searchLog({ contains: 'DELETE FROM c' }))).toContain(
     `"index":${last.index}`,
   );
   await db.backups.restore({ database: 'main', index });
