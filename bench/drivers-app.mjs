@@ -56,7 +56,9 @@ const LOADS = {
     const Dialect = load('knex/lib/dialects/better-sqlite3/index.js');
     const knex = load('knex')({
       client: class extends Dialect {
-        _driver = () => Database;
+        _driver() {
+          return Database;
+        }
       },
       connection: { filename: 'bench.db' },
       useNullAsDefault: true,
