@@ -18,6 +18,7 @@ const SLOW_UNIT_TESTS = `
   src/node/replica/apply-thread
   src/runtime/servers/thread-scratch
   src/state-machine/{history,observed,rebuilds,workload}
+  src/state-machine/connection/*
   src/state-machine/database/{foreign-keys,fuel,poison,poison-limits,temp-objects}
   src/state-machine/{interactive/replay,modules/changes/rebuild,sessions/deferral}
   src/storage/**/*.{faults,corruption}

@@ -5,7 +5,7 @@
 import { ByteWriter, SQL_TEXT } from './bytes.ts';
 import { Digest } from './digest.ts';
 import type { LogIndex } from './entry.ts';
-import { Field } from './logged-statements.ts';
+import { type ConnectionCounters, Field } from './logged-statements.ts';
 import { Op } from './operation.ts';
 import { type BoundValue, narrow, type SqlValue, writeParams } from './value.ts';
 
@@ -23,12 +23,7 @@ export const Setting = {
   trustedSchema: 512,
 } as const;
 
-/** The results of `last_insert_rowid()`, `changes()` and `total_changes()`. */
-export interface ConnectionCounters {
-  readonly lastInsertRowid: number | bigint;
-  readonly changes: number;
-  readonly totalChanges: number;
-}
+export type { ConnectionCounters };
 
 export interface LoggedStatement {
   readonly sql: string;

@@ -6,9 +6,7 @@
  * Without its field, a statement has the SQL, time and settings of the previous one, and the next position.
  */
 import { type ByteReader, malformed, SQL_TEXT } from './bytes.ts';
-import type { ConnectionCounters } from './connection-log.ts';
 import type { LogIndex } from './entry.ts';
-import type { DecodedStatement } from './operation.ts';
 import { readParams } from './value.ts';
 
 /** In the order of the encoding. */
@@ -36,6 +34,24 @@ const SETTINGS_MAX = 1023;
 const INT32_MAX = 0x7fffffff;
 /** The end of the year 9999, where SQLite's date functions end. */
 const WALL_MAX = 253_402_300_799_999;
+
+/** The results of `last_insert_rowid()`, `changes()` and `total_changes()`. */
+export interface ConnectionCounters {
+  readonly lastInsertRowid: number | bigint;
+  readonly changes: number;
+  readonly totalChanges: number;
+}
+
+type DecodedParams = ReturnType<typeof readParams>;
+
+/** The form of a statement of a decoded `txn`. */
+interface ListedStatement {
+  readonly sql: string;
+  readonly params: DecodedParams;
+  readonly many: readonly DecodedParams[] | undefined;
+  readonly expect: undefined;
+  readonly call: undefined;
+}
 
 /** A cursor over the statements. It reuses its fields, because a log may have a million of them. */
 export class LoggedStatements<Text> {
@@ -111,10 +127,10 @@ export class LoggedStatements<Text> {
 export function readLoggedStatements(
   input: ByteReader,
   readList: typeof readParams = readParams,
-): DecodedStatement[] {
+): ListedStatement[] {
   const log = new LoggedStatements(input, () => ({
     sql: input.text(SQL_TEXT),
-    lists: [] as ReturnType<typeof readParams>[],
+    lists: [] as DecodedParams[],
   }));
   for (let left = log.count; left > 0; left--) {
     log.next();

@@ -17,9 +17,11 @@ await suitesOn('sqljs', loadSqljsEngine, [
   'src/state-machine/workload.test.ts',
   'src/state-machine/checkpoint.test.ts',
   'src/state-machine/reads/reads.test.ts',
+  'src/state-machine/connection/run-log.test.ts',
   ...ciOrCampaign(
     [],
     [
+      'src/state-machine/connection/schema-edits.test.ts',
       'src/state-machine/database/foreign-keys.test.ts',
       'src/state-machine/database/temp-objects.test.ts',
       'src/state-machine/sessions/sessions.test.ts',

@@ -7,10 +7,9 @@ import type { WriterConnection } from './writer.ts';
 /** The settings of every other command. */
 export const ORDINARY_SETTINGS: number = Setting.foreignKeys;
 
-/** Options of `sqlite3_db_config`. */
+/** Options of `sqlite3_db_config`. The sql.js engine supports only those of `FLAG_OF_OPTION`. */
 const OPTIONS: readonly (readonly [setting: number, option: number])[] = [
   [Setting.foreignKeys, 1002],
-  [Setting.legacyAlterTable, 1012],
   [Setting.doubleQuotedStrings, 1013],
   [Setting.doubleQuotedStrings, 1014],
   [Setting.trustedSchema, 1017],
@@ -19,6 +18,7 @@ const OPTIONS: readonly (readonly [setting: number, option: number])[] = [
 const PRAGMAS: readonly (readonly [setting: number, name: string])[] = [
   [Setting.deferForeignKeys, 'defer_foreign_keys'],
   [Setting.recursiveTriggers, 'recursive_triggers'],
+  [Setting.legacyAlterTable, 'legacy_alter_table'],
   [Setting.ignoreCheckConstraints, 'ignore_check_constraints'],
   [Setting.reverseUnorderedSelects, 'reverse_unordered_selects'],
 ];

@@ -2,6 +2,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { connectionLog, type TestStatement } from '../../../test/kit/connection-logs.ts';
 import { Oracle, type Write } from '../../../test/kit/connection-oracle.ts';
+import { engineUnderTest } from '../../../test/kit/engine.ts';
 import { execute, failure, rowsOf, TEST_WALL } from '../../../test/kit/entries.ts';
 import { eventsBehind } from '../../../test/kit/feed-reader.ts';
 import {
@@ -19,6 +20,8 @@ import { decodeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 
 const { foreignKeys, doubleQuotedStrings, trustedSchema } = Setting;
+const { fts5 } = engineUnderTest().capabilities;
+const FULL_TEXT = fts5 ? ['CREATE VIRTUAL TABLE f USING fts5(v)'] : [];
 const FAMILY = [
   'CREATE TABLE p (id INTEGER PRIMARY KEY)',
   'CREATE TABLE c (p REFERENCES p ON DELETE CASCADE)',
@@ -95,7 +98,7 @@ describe('runs as on a plain connection', () => {
       Setting.caseSensitiveLike,
       [
         ...LOGGED,
-        'CREATE VIRTUAL TABLE f USING fts5(x)',
+        ...FULL_TEXT,
         'ALTER TABLE log RENAME COLUMN v TO w',
         "DELETE FROM t WHERE v LIKE 'a%'",
       ],
@@ -287,7 +290,7 @@ describe('leaves a database that other clients can use', () => {
     expect(select('PRAGMA integrity_check')).toEqual([['ok']]);
   });
 
-  it('with full-text search in its triggers and views', () => {
+  it.runIf(fts5)('with full-text search in its triggers and views', () => {
     start('CREATE TABLE t (v)', 'CREATE VIRTUAL TABLE f USING fts5(v)');
     mustCommit(
       [
@@ -411,7 +414,7 @@ describe('refuses', () => {
     expect(select('SELECT * FROM t')).toEqual([]);
   });
 
-  it('what no client may do, with any settings', () => {
+  it.runIf(fts5)('what no client may do, with any settings', () => {
     start('CREATE VIRTUAL TABLE f USING fts5(v)');
     trio.apply({ op: 'migrate', migrations: [{ id: 1, name: 'one', sql: 'SELECT 1' }] });
     const before = trio.live.databaseHash();
@@ -491,7 +494,8 @@ it('has each SQL string once, in its encoding and in listings', () => {
   expect(select('SELECT * FROM t')).toEqual([[98]]);
 });
 
-it('reports in the change feed what failed statements have kept', () => {
+// An engine without FTS5 also lacks the hook that reports rows.
+it.runIf(fts5)('reports in the change feed what failed statements have kept', () => {
   start('SELECT 1');
   setting({ changeMs: 600_000 });
   const oracle = new Oracle();

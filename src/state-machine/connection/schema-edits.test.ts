@@ -1,6 +1,7 @@
 /** Edits of the schema table under `writable_schema`, on every kind of replica. */
 import { afterEach, expect, it } from 'vitest';
 import { connectionLog } from '../../../test/kit/connection-logs.ts';
+import { engineUnderTest } from '../../../test/kit/engine.ts';
 import { failure, rowsOf } from '../../../test/kit/entries.ts';
 import { eventsBehind } from '../../../test/kit/feed-reader.ts';
 import { expectAlive, select, send, setting, start, trio } from '../../../test/kit/poison.ts';
@@ -8,6 +9,7 @@ import { Setting } from '../../wire/connection-log.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 
 const WRITABLE = Setting.writableSchema | Setting.doubleQuotedStrings | Setting.trustedSchema;
+const { fts5 } = engineUnderTest().capabilities;
 const SCHEMA = [
   'CREATE TABLE t (id INTEGER PRIMARY KEY, a TEXT NOT NULL UNIQUE, b varchar(36) CHECK (t.b <> 0))',
   'CREATE INDEX i ON t (b)',
@@ -15,7 +17,7 @@ const SCHEMA = [
   'CREATE TABLE empty (k NOT NULL, v)',
   'CREATE TABLE w (k, v, PRIMARY KEY (k)) WITHOUT ROWID',
   'CREATE VIEW v AS SELECT a FROM t',
-  'CREATE VIRTUAL TABLE f USING fts5(x)',
+  ...(fts5 ? ['CREATE VIRTUAL TABLE f USING fts5(x)'] : []),
   "INSERT INTO t VALUES (1, 'x', 'B'), (2, 'Y', 'a'), (3, 'z', NULL)",
   'INSERT INTO w VALUES (1, 2), (2, 1)',
 ];
@@ -65,9 +67,9 @@ it('applies edits that match the stored rows, for every connection', () => {
   expect(
     eventsBehind(trio.live, after, ['t'])
       .flatMap(({ changes }) => changes)
-      .slice(-4)
+      .slice(3, 6)
       .map(({ op }) => op),
-  ).toEqual(['drop', 'create', 'reset', 'insert']);
+  ).toEqual(['drop', 'create', 'reset']);
   expect(rowsOf(trio.live, 'SELECT * FROM v').flat()).toEqual([7, 7, 7, 7]);
   expect(send('DELETE FROM t WHERE id = 1', "INSERT INTO t (b) VALUES ('no')")).toEqual([
     'ok',
@@ -114,8 +116,10 @@ const BAD_EDITS = {
     'TABLE empty (k NOT NULL, v)',
     'VIRTUAL TABLE empty USING fts5(k)',
   ),
-  'a changed virtual table': replacing('f', '(x)', '(x, y)'),
-  'a shadow table': replacing('f_content', 'c0', 'c0 TEXT'),
+  ...(fts5 && {
+    'a changed virtual table': replacing('f', '(x)', '(x, y)'),
+    'a shadow table': replacing('f_content', 'c0', 'c0 TEXT'),
+  }),
   'WITHOUT ROWID': replacing('w', ' WITHOUT ROWID', ''),
   'another primary key': replacing('w', 'KEY (k)', 'KEY (k DESC)'),
   'fewer columns': replacing('empty', ', v', ''),

@@ -39,7 +39,7 @@ import { LONG_FUEL_PER_STEP } from './fuel.ts';
 import { runMigrate } from './migrations.ts';
 import { startCalls } from './module-calls.ts';
 import { adopt, applyInThread, type EntryThread, type Prepared } from './offload.ts';
-import { PartialFailures } from './partial-failure.ts';
+import { PartialFailures, tooManyRollbacks } from './partial-failure.ts';
 import { flushVirtualTables, slicedSavepoint } from './savepoint.ts';
 import type { Maintenance } from './sql-text.ts';
 import type { TableMarks } from './table-marks.ts';
@@ -693,12 +693,4 @@ export class Database {
   close(): void {
     this.#transaction.close();
   }
-}
-
-function tooManyRollbacks(count: number): QuorliteError {
-  return new QuorliteError(
-    'TRANSACTION_TOO_LARGE',
-    `${count} statements of this batch failed with ROLLBACK, and each made those before it run again`,
-    { hint: 'send fewer at once, or use ABORT, which undoes a failed statement as well' },
-  );
 }

@@ -5,6 +5,7 @@
  */
 
 import { SqlError } from '../../../wasm/engine.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { CommandContext } from './executor.ts';
 
 const FAIL = /\bFAIL\b/i;
@@ -40,4 +41,12 @@ export class PartialFailures {
     }
     this.#schema = schema;
   }
+}
+
+export function tooManyRollbacks(count: number): QuorliteError {
+  return new QuorliteError(
+    'TRANSACTION_TOO_LARGE',
+    `${count} statements of this batch failed with ROLLBACK, and each made those before it run again`,
+    { hint: 'send fewer at once, or use ABORT, which undoes a failed statement as well' },
+  );
 }
