@@ -24,9 +24,12 @@ export function deserialize(
     instance.u8.fill(1, copy + FILE_VERSIONS, copy + FILE_VERSIONS + 2);
   const flags = FREE_ON_CLOSE | RESIZABLE | (readOnly ? READ_ONLY : 0);
   const bytes = BigInt(file.length);
-  local.check(
-    withText(instance, schema, (name) =>
-      x['sqlite3_deserialize']!(db, name, copy, bytes, bytes, flags),
-    ),
+  // SQLite runs an ATTACH for it, which the driver would take for one of a file.
+  const { authorizer } = local;
+  local.authorizer = null;
+  const rc: number = withText(instance, schema, (name) =>
+    x['sqlite3_deserialize']!(db, name, copy, bytes, bytes, flags),
   );
+  local.authorizer = authorizer;
+  local.check(rc);
 }

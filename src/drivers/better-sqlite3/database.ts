@@ -283,7 +283,8 @@ function open(source: unknown, given: unknown): State {
   const mustExist = booleanOption(options, 'fileMustExist');
   if (readonly && memory && !file)
     throw new TypeError('In-memory/temporary databases cannot be readonly');
-  const { timeout = 5000, nativeBinding = null } = options;
+  const timeout = 'timeout' in options ? options['timeout'] : 5000;
+  const { nativeBinding = null } = options;
   if (typeof timeout !== 'number' || !Number.isInteger(timeout) || timeout < 0)
     throw new TypeError('Expected the "timeout" option to be a positive integer');
   if (timeout > MAX_TIMEOUT_MS)

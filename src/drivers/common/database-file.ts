@@ -1,6 +1,14 @@
 /** Copies a connection's database to a buffer or to a local SQLite file. */
 import { randomUUID } from 'node:crypto';
-import { closeSync, fsyncSync, openSync, statSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  fsyncSync,
+  openSync,
+  readSync,
+  type Stats,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname } from 'node:path';
 import { SqliteFailure } from '../../../wasm/local/errors.ts';
 import {
@@ -29,6 +37,7 @@ export interface BackupProgress {
   remainingPages: number;
 }
 
+const MAGIC = 'SQLite format 3\0';
 const PAGE_SIZE_OFFSET = 16;
 
 /** Writes one snapshot to a temporary file in steps. The last step renames it to the destination. */
@@ -52,10 +61,11 @@ export class FileBackup {
     this.#pageSize = (header[PAGE_SIZE_OFFSET]! << 8) | (header[PAGE_SIZE_OFFSET + 1]! << 16) || 1;
     try {
       const existing = statSync(path, { throwIfNoEntry: false });
-      if (existing?.isDirectory()) throw new Error(`${path} is a directory`);
+      if (existing !== undefined) expectDatabase(path, existing);
       this.#descriptor = openSync(this.#temporary, 'wx', existing?.mode ?? 0o644);
     } catch (cause) {
       this.#chunks.return(undefined);
+      if (cause instanceof SqliteFailure) throw cause;
       throw new SqliteFailure('SQLITE_CANTOPEN', 'unable to open database file', { cause });
     }
   }
@@ -116,4 +126,19 @@ export class FileBackup {
       );
     }
   }
+}
+
+/** A backup replaces only an empty file or a database. */
+function expectDatabase(path: string, stats: Stats): void {
+  if (!stats.isFile()) throw new Error(`${path} is not a regular file`);
+  if (stats.size === 0) return;
+  const start = Buffer.alloc(MAGIC.length);
+  const descriptor = openSync(path, 'r');
+  try {
+    readSync(descriptor, start);
+  } finally {
+    closeSync(descriptor);
+  }
+  if (start.toString() !== MAGIC)
+    throw new SqliteFailure('SQLITE_NOTADB', 'file is not a database');
 }

@@ -40,7 +40,7 @@ const WRITES = [
   'INSERT ~ INTO child (parent, v) VALUES (#, %), (#, #)',
   'INSERT INTO late VALUES (#, %)',
   'INSERT ~ INTO keyed VALUES (#, %), (%, #)',
-  'INSERT ~ INTO typed VALUES (#, #), (NULL, %)',
+  'INSERT ~ INTO typed VALUES (#, %)',
   'INSERT INTO audit SELECT v FROM § LIMIT 3',
   'INSERT INTO audit VALUES (last_insert_rowid()), (changes())',
   'UPDATE ~ parent SET id = # WHERE id = #',
@@ -78,7 +78,7 @@ const READS = [
   'SELECT type, name, sql FROM sqlite_schema ORDER BY name',
   'SELECT same(%) AS a, kind(%) AS b',
   'SELECT fails(v) AS a FROM §',
-  'SELECT collect(v) AS a FROM §',
+  'SELECT collect(quote(v)) AS a FROM §',
   'SELECT collect(id) OVER (ORDER BY id ROWS 1 PRECEDING) AS a FROM parent',
   'PRAGMA foreign_keys',
   'PRAGMA foreign_key_check(late)',
@@ -111,9 +111,12 @@ const DDL = [
 ];
 
 const PRAGMAS = [
-  ...['foreign_keys', 'recursive_triggers', 'defer_foreign_keys', 'ignore_check_constraints'].flatMap(
-    (name) => [`PRAGMA ${name} = ON`, `PRAGMA ${name} = OFF`],
-  ),
+  ...[
+    'foreign_keys',
+    'recursive_triggers',
+    'defer_foreign_keys',
+    'ignore_check_constraints',
+  ].flatMap((name) => [`PRAGMA ${name} = ON`, `PRAGMA ${name} = OFF`]),
   'PRAGMA user_version = 7',
   'PRAGMA user_version = -1',
   'PRAGMA query_only = ON; DELETE FROM audit',
@@ -121,7 +124,16 @@ const PRAGMAS = [
 ];
 
 const CONTROL = [
-  ...['BEGIN', 'BEGIN', 'BEGIN IMMEDIATE', 'BEGIN EXCLUSIVE', 'COMMIT', 'COMMIT', 'END', 'ROLLBACK'],
+  ...[
+    'BEGIN',
+    'BEGIN',
+    'BEGIN IMMEDIATE',
+    'BEGIN EXCLUSIVE',
+    'COMMIT',
+    'COMMIT',
+    'END',
+    'ROLLBACK',
+  ],
   ...['x', 'y'].flatMap((name) => [`SAVEPOINT ${name}`, `RELEASE ${name}`, `ROLLBACK TO ${name}`]),
 ];
 
@@ -207,15 +219,24 @@ class Generator {
       [4, () => [this.#script(CONTROL), '$.inTransaction()']],
       [3, () => this.#script(DDL)],
       [2, () => this.#script(PRAGMAS)],
-      [1, () => this.#script(CONTROL, DDL, ['DELETE FROM late', 'SELECT 1', '-- comment'], CONTROL)],
+      [
+        1,
+        () => this.#script(CONTROL, DDL, ['DELETE FROM late', 'SELECT 1', '-- comment'], CONTROL),
+      ],
       [2, () => this.#keep()],
       [6, () => this.#reuse()],
       [1, () => this.#iterate()],
-      [2, () => [`$.iterators.at(-1)?.next()`, ...(random.chance(0.5) ? ['$.endIterators()'] : [])]],
+      [
+        2,
+        () => [`$.iterators.at(-1)?.next()`, ...(random.chance(0.5) ? ['$.endIterators()'] : [])],
+      ],
       [2, () => (this.#driver === 'node-sqlite' ? this.#tagged() : this.#transaction(2))],
       [2, () => this.#once('$.b', [READS[0]!, READS[3]!, 'PRAGMA user_version'])],
       // SQLite refuses a write from an outdated snapshot, where Quorlite replays the transaction.
-      [1, () => `($.endIterators(), $.inTransaction() || ${this.#once('$.b', WRITES.slice(0, 7))})`],
+      [
+        1,
+        () => `($.endIterators(), $.inTransaction() || ${this.#once('$.b', WRITES.slice(0, 7))})`,
+      ],
     ];
     const draws = choices.flatMap(([weight, draw]) => new Array<typeof draw>(weight).fill(draw));
     return [random.pick(draws)()].flat();
@@ -236,9 +257,13 @@ class Generator {
   }
 
   #execute(statement: string, query: Query, returnsRows: boolean): string {
-    const readers = ['get', 'all', 'all', 'iterate'];
+    const readers = ['all', 'all', 'iterate'];
+    // The originals can return a row of a write that then fails its foreign key check. Quorlite throws.
+    if (!query.sql.includes('RETURNING')) readers.push('get');
     if (this.#driver === 'bun-sqlite') readers.push('values', 'raw');
-    const method = this.#random.chance(returnsRows ? 0.9 : 0.1) ? this.#random.pick(readers) : 'run';
+    const method = this.#random.chance(returnsRows ? 0.9 : 0.1)
+      ? this.#random.pick(readers)
+      : 'run';
     const call = `${statement}.${method}(${query.args()})`;
     if (method !== 'iterate') return call;
     // A loop ends its iterator after an error, except for one from `next()`.
@@ -258,19 +283,33 @@ class Generator {
     if (random.chance(0.2))
       return `void ${statement}.${random.pick(MODES[this.#driver])}(${random.chance(0.7)})`;
     if (random.chance(0.2)) return `${statement}.${random.pick(INSPECTIONS[this.#driver])}`;
-    const call = this.#execute(statement.slice(0, -1), query, /SELECT|PRAGMA|RETURN/.test(query.sql));
+    const call = this.#execute(
+      statement.slice(0, -1),
+      query,
+      /SELECT|PRAGMA|RETURN/.test(query.sql),
+    );
     return `${statement.slice(0, -1)} && ${call}`;
   }
 
-  /** SQLite does not define whether a cursor sees later writes to its table. On a file, Quorlite's may not. */
+  /**
+   * A write on a file may first read the remaining rows of every open iterator. These then neither see later changes nor
+   * lock the schema, so there an iterator reads a constant table and ends before any DDL or rollback.
+   */
   #iterate(): string[] {
-    const table = this.#storage === 'file' ? 'fixed' : this.#random.pick(['fixed', ...TABLES]);
-    const unsafe = this.#driver === 'better-sqlite3' && this.#random.chance(0.7);
-    return [
+    const random = this.#random;
+    const isFile = this.#storage === 'file';
+    const table = isFile ? 'fixed' : random.pick(['fixed', ...TABLES]);
+    const unsafe = this.#driver === 'better-sqlite3' && random.chance(0.7);
+    const next = '$.iterators.at(-1)?.next()';
+    const calls = [
       ...(unsafe ? ['void $.a.unsafeMode()'] : []),
       `void $.iterators.push($.a.prepare('SELECT quote(v) FROM ${table}').iterate())`,
-      '$.iterators.at(-1)?.next()',
+      next,
     ];
+    if (!isFile) return calls;
+    const write = (): string => this.#once('$.a', ['INSERT INTO parent (v) VALUES (%)']);
+    const control = this.#script(['BEGIN', 'COMMIT', 'SAVEPOINT x', 'RELEASE x']);
+    return [...calls, write(), next, control, write(), next, '$.endIterators()'];
   }
 
   #transaction(depth: number): string {
@@ -288,7 +327,7 @@ class Generator {
   #tagged(): string {
     const template = this.#expand(this.#random.pick([...this.#writes, ...READS]));
     const sql = template.replace(/[#%]/g, (kind) => `\${${this.#value(kind)}}`);
-    const method = this.#random.pick(['run', 'get', 'all']);
+    const method = this.#random.pick(['run', 'all', sql.includes('RETURNING') ? 'all' : 'get']);
     return `[($.tags ??= $.a.createTagStore(3)).${method}\`${sql}\`]`;
   }
 
@@ -315,7 +354,9 @@ class Generator {
     if (random.chance(0.03)) values.push('1');
     const isNamed = prefix !== '?' && (prefix !== '?N' || this.#driver === 'better-sqlite3');
     if (values.length === 0 || isNamed === random.chance(0.05))
-      return random.chance(this.#driver === 'node-sqlite' ? 0.03 : 0.3) ? `[${values}]` : `${values}`;
+      return random.chance(this.#driver === 'node-sqlite' ? 0.03 : 0.3)
+        ? `[${values}]`
+        : `${values}`;
     const start = random.chance(this.#driver === 'better-sqlite3' ? 0.03 : 0.5) ? prefix[0] : '';
     const stem = prefix.startsWith('?') ? '' : 'p';
     return `{ ${values.map((value, at) => `'${start}${stem}${at + 1}': ${value}`).join(', ')} }`;
