@@ -5,6 +5,7 @@ import type { Client } from '../client/contract.ts';
 import { readForm } from '../dump/options.ts';
 import { foldCase } from '../sql/names.ts';
 import { isVectorIndex, VECTOR_INDEXES } from '../sql/vector-index.ts';
+import { MAIN } from '../wire/databases.ts';
 import {
   EXPORT_FORMATS,
   type ExportForm,
@@ -54,6 +55,11 @@ export const exportCommand: Definition = {
       help: 'Read consistency level; stale works without a quorum',
       fallback: 'linearizable',
     },
+    'data-dir': {
+      type: 'text',
+      shape: 'DIR',
+      help: "Data directory of a drop-in driver's node, instead of URLs; the application may be running or stopped",
+    },
     ...DATABASE_FLAGS,
   },
   details: `Exports a consistent snapshot without blocking writes. The output gets its final name only when it is complete.
@@ -83,7 +89,10 @@ async function runExport(invocation: Invocation): Promise<void> {
   const consistency = parseConsistency(flags.text('consistency') ?? 'linearizable');
   const target = databaseTargetOf(invocation, urls);
   const { timeoutMs, waitForLongWrites } = target;
-  await withClient(target, async (client) => {
+  const dataDir = flags.text('data-dir');
+  if (dataDir !== undefined && urls.length > 0)
+    throw new UsageError('--data-dir cannot be combined with URLs');
+  const run = async (client: Client): Promise<void> => {
     const chunks = client.export({ ...form, consistency, timeoutMs, waitForLongWrites });
     if (path === '-') await printExport(chunks, output);
     else
@@ -93,7 +102,12 @@ async function runExport(invocation: Invocation): Promise<void> {
         `the vector index ${index} is exported only as a view with its definition; quorlite import rebuilds it`,
       );
     }
-  });
+  };
+  if (dataDir === undefined) return withClient(target, run);
+  const { withDirectory } = await import('../drivers/thread/worker/with-directory.ts');
+  await withDirectory(dataDir, invocation.env, (client) =>
+    run(client.database(target.database ?? MAIN)),
+  );
 }
 
 /** The export is complete, so a failure of this read only loses the note. */

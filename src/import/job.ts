@@ -84,6 +84,7 @@ export class Job {
       checksum,
       schema,
       emptied: plan.emptied,
+      isFromFile: format === 'sqlite',
     };
     const rowsTo = (route: string): number =>
       [...plan.survey.tallies.values()].reduce(

@@ -66,6 +66,8 @@ export interface Begin {
   readonly emptied: readonly string[];
   /** A dry run, which is rolled back. */
   readonly isTrial?: boolean;
+  /** The schema is that of a SQLite file, so it may have double-quoted strings. Ignored before feature level 4. */
+  readonly isFromFile?: boolean;
 }
 
 /** Loads one slice. Slices are numbered from 1, and a duplicate is ignored. */
@@ -124,7 +126,7 @@ export const STEP: Layout<Step> = oneOf<Step>('step of an import', {
 
 export const IMPORT_REQUEST: Layout<ImportRequest> = oneOf<ImportRequest>('request of an import', {
   begin: flagged<Body<Begin>>(
-    { isTrial: 1 },
+    { isTrial: 1, isFromFile: 2 },
     {
       id: TEXT,
       name: TEXT,

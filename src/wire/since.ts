@@ -98,3 +98,5 @@ export const databases = 4;
 export const readLeases = 4;
 /** The commits of drop-in drivers (`connection-log.ts`). Every change of a database's SQL data leaves a table mark. */
 export const connectionLogs = 4;
+/** VACUUM, and the import of a SQLite file, accept a schema with double-quoted strings. */
+export const storedDoubleQuotes = 4;

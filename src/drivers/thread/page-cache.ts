@@ -39,7 +39,8 @@ export class PageCache {
     frame.owner = owner;
     frame.page = page;
     frame.since = since;
-    frame.wasUsed = false;
+    // Otherwise the later pages of a read-ahead could evict the earlier ones.
+    frame.wasUsed = true;
     owner.set(page, frame);
   }
 

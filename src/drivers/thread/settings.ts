@@ -3,7 +3,7 @@ import { QuorliteError } from '../../util/error.ts';
 import type { Environment } from '../names.ts';
 import type { Settings } from './protocol.ts';
 
-export const DEFAULT_TIMEOUT_MS = 30_000;
+const DEFAULT_TIMEOUT_MS = 30_000;
 const MAX_TIMEOUT_MS = 86_400_000;
 
 /** Throws `CONFIG_INVALID`. */

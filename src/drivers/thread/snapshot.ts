@@ -30,9 +30,9 @@ export class ThreadSnapshot implements Snapshot {
   wallMs: number;
   references = 0;
   readonly #source: PageSource;
-  /** The last read-ahead, if the cache did not take it. */
+  /** The last read-ahead of an older version, which the cache does not take. */
   #batch: Batch | null = null;
-  /** The page after the last read-ahead, and the one after the last single page. */
+  /** The page after the last read-ahead, and the one after the last random access, which loads its neighbours while the cache has space. */
   #afterScan = 0;
   #afterSingle = 0;
   #window = 0;
@@ -61,9 +61,7 @@ export class ThreadSnapshot implements Snapshot {
     const source = this.#source;
     const range = this.#rangeFor(page);
     const batch = { ...range, bytes: source.fetch(this.version, range) };
-    // A scan of a large database must not evict the pages that other reads need.
-    const isCached = source.version === this.version && (range.count === 1 || !source.cache.isFull);
-    if (isCached) {
+    if (source.version === this.version) {
       for (let each = range.first; each < range.first + range.count; each++)
         source.cache.put(source.cached, each, this.version, pageIn(batch, each));
     } else if (range.count > 1) this.#batch = batch;
@@ -75,8 +73,11 @@ export class ThreadSnapshot implements Snapshot {
     const startsScan = page >= this.#afterSingle && page < this.#afterSingle + MIN_WINDOW;
     if (!continuesScan && !startsScan) {
       // A scan keeps its window, because it also reads the interior pages of its table, which are elsewhere.
-      this.#afterSingle = page + 1;
-      return { first: page, count: 1 };
+      const around =
+        this.#source.cache.isFull || this.#source.version !== this.version ? 1 : MIN_WINDOW;
+      const first = page - ((page - 1) % around);
+      this.#afterSingle = first + around;
+      return { first, count: Math.min(around, this.pageCount - first + 1) };
     }
     this.#window = continuesScan ? Math.min(2 * this.#window, MAX_WINDOW) : MIN_WINDOW;
     const count = Math.min(this.#window, this.pageCount - page + 1);

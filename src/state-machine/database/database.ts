@@ -32,6 +32,7 @@ import { ordinaryCpuBudget } from '../settings/cpu-budget.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
 import { runToCompletion, type Sliced, type TimeSlicer } from '../time-slicing.ts';
 import { runBatch } from './batch.ts';
+import { withDoubleQuotes } from './double-quotes.ts';
 import { EntryTransaction, type FinishedCommand } from './entry-transaction.ts';
 import { isCrash, isLimit, OffloadRequired, PartFailed, publicError } from './errors.ts';
 import { CommandContext, type CommandModules, runExecute, runLongExecute } from './executor.ts';
@@ -644,7 +645,9 @@ export class Database {
     const budget = { ...this.#budgetOf(0, canonical || isLong), fuel: undefined };
     writer.beginCommand(isLong ? budget : { ...budget, memoryBytes: Infinity });
     try {
-      const run = (): OperationResult => runToCompletion(this.#run(0));
+      const copy = (): OperationResult => runToCompletion(this.#run(0));
+      const run = (): OperationResult =>
+        this.context.level >= Since.storedDoubleQuotes ? withDoubleQuotes(writer, copy) : copy();
       return this.context.level >= Since.vacuumKeepsRowids ? writer.keepingRowids(run) : run();
     } catch (error) {
       // The first attempt of a long command is already canonical.

@@ -7,6 +7,8 @@ import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { quotedName } from '../../sql/names.ts';
 import { amendError, badRequest, type QuorliteError } from '../../util/error.ts';
 import { type Begin, STAGED, STAGED_SCHEMA, type StatementStep } from '../../wire/import-steps.ts';
+import * as Since from '../../wire/since.ts';
+import { withDoubleQuotes } from '../database/double-quotes.ts';
 import { isCrash, isLimit, publicError } from '../database/errors.ts';
 import { type CommandContext, refuseOversized } from '../database/executor.ts';
 import { firstTokens } from '../database/sql-text.ts';
@@ -35,7 +37,9 @@ export function* begin(context: CommandContext, sql: Trusted, request: Begin): S
   const live = sql.run<SchemaRow>(`SELECT * FROM ${OBJECTS}`);
   offloadIfLarge(context, live.length + request.schema.length);
   sql.editSchema(() => sql.run(`DELETE FROM ${OBJECTS}`));
-  yield* createAll(context, request.schema);
+  const allowsDoubleQuotes =
+    request.isFromFile === true && context.level >= Since.storedDoubleQuotes;
+  yield* createAll(context, request.schema, allowsDoubleQuotes);
   if (request.isTrial) {
     context.writer.exec('ROLLBACK TO import');
     context.writer.reloadSchema();
@@ -66,11 +70,16 @@ export function* begin(context: CommandContext, sql: Trusted, request: Begin): S
 }
 
 /** Combines all failures into one error. */
-function* createAll(context: CommandContext, schema: readonly StatementStep[]): Sliced<void> {
+function* createAll(
+  context: CommandContext,
+  schema: readonly StatementStep[],
+  allowsDoubleQuotes: boolean,
+): Sliced<void> {
   const failures: QuorliteError[] = [];
   for (const { sql, line } of schema) {
     try {
-      create(context, sql);
+      if (allowsDoubleQuotes) withDoubleQuotes(context.writer, () => create(context, sql));
+      else create(context, sql);
     } catch (error) {
       if (isCrash(error) || isLimit(error) || context.writer.autocommit()) throw error;
       const failure = publicError(error);

@@ -3,13 +3,14 @@
  * there. The others are its clients. A later owner keeps the port and the secret, so their retries reach it.
  */
 import { randomBytes } from 'node:crypto';
-import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NodeConfig } from '../../../config/node-config.ts';
 import { FileError } from '../../../platform/files.ts';
 import { resolveNodeConfig } from '../../../runtime/servers/config.ts';
+import { renameEntry } from '../../../runtime/servers/directory-entries.ts';
 import type { RunningNode } from '../../../runtime/servers/running-node.ts';
 import { startMember } from './member.ts';
 
@@ -31,8 +32,8 @@ export interface OwnerAddress {
 
 export type DirectoryAccess =
   | { readonly node: RunningNode }
-  /** The socket is idle. It closes when the owner stops, but also after a while. */
-  | { readonly node: null; readonly address: OwnerAddress; readonly socket: Socket };
+  /** The socket is idle. It closes when the owner stops, but also after a while. Null if this process cannot take over. */
+  | { readonly node: null; readonly address: OwnerAddress; readonly socket: Socket | null };
 
 export type DirectoryConfig = NodeConfig & { readonly dataDir: string };
 
@@ -43,6 +44,10 @@ export async function enterDirectory(
 ): Promise<DirectoryAccess> {
   if (config.storage === 'memory') return { node: await startMember(config) };
   const { id } = resolveNodeConfig(config);
+  const known = readAddress(config.dataDir);
+  // Without its configuration, a member of a cluster could not be reached by the others.
+  if (known !== null && known.urls.length > 1 && config.nodes === undefined)
+    return { node: null, address: known, socket: null };
   const deadline = performance.now() + timeoutMs;
   for (;;) {
     try {
@@ -107,14 +112,15 @@ async function announce(
   const path = join(config.dataDir, ADDRESS_FILE);
   try {
     writeFileSync(`${path}.new`, JSON.stringify(address), { mode: 0o600 });
-    renameSync(`${path}.new`, path);
+    renameEntry(`${path}.new`, path);
   } catch {
     // The node must also start on a full disk. Other processes then report that the directory is in use.
   }
   return node;
 }
 
-function readAddress(dataDir: string): OwnerAddress | null {
+/** Null unless a driver has run a node in the directory. */
+export function readAddress(dataDir: string): OwnerAddress | null {
   try {
     const address = JSON.parse(readFileSync(join(dataDir, ADDRESS_FILE), 'utf8')) as OwnerAddress;
     return Number.isInteger(address.port) && Array.isArray(address.urls) ? address : null;

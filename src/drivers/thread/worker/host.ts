@@ -22,6 +22,8 @@ export interface LocalReplica {
   readonly client: Client;
   /** Null for an observer. */
   readonly lease: SharedLease | null;
+  /** False once it was closed, or an observer has failed. */
+  readonly isRunning: boolean;
   /** Identifies the page store, whose pins are unreadable once this changes. Null after closing. */
   readonly store: object | null;
   /** Throws `NOT_FOUND` if the database was deleted, and `NOT_READY` while there is no data. */

@@ -103,7 +103,7 @@ export class Hosts {
             isShared: address.urls.length > 1,
             exportArguments: exportArgumentsOf(config),
           });
-    void this.#succeed(config, { host, address }, socket);
+    if (socket !== null) void this.#succeed(config, { host, address }, socket);
     return host;
   }
 
@@ -131,16 +131,18 @@ export class Hosts {
   async #succeed(config: DirectoryConfig, guest: Guest, first: Socket): Promise<void> {
     const { signal } = this.#lifetime;
     for (let socket: Socket | null = first; socket !== null; socket = await dial(guest.address)) {
-      await closed(socket);
+      await closed(socket, signal);
+      if (signal.aborted) return;
       // If only the owner's worker was killed, its calling thread reads under the lease for this long.
       await sleep(MAX_CURRENT_MS);
-      if (signal.aborted) return;
     }
+    if (signal.aborted) return;
     const next = await this.#enter(config, guest).catch(() => null);
-    if (next === guest.host || signal.aborted) return;
+    if (next === guest.host) return;
+    if (signal.aborted) return next ? this.#close(next) : undefined;
     this.#current = next && Promise.resolve(next);
     // Its pending commits continue on the new owner.
-    await sleep(this.#settings.timeoutMs);
+    await sleep(this.#settings.timeoutMs, undefined, { signal }).catch(() => {});
     await this.#close(guest.host);
   }
 
@@ -157,8 +159,12 @@ export class Hosts {
   }
 }
 
-function closed(socket: Socket): Promise<void> {
-  return new Promise((done) => (socket.destroyed ? done() : socket.once('close', () => done())));
+async function closed(socket: Socket, signal: AbortSignal): Promise<void> {
+  const destroy = (): void => void socket.destroy();
+  if (signal.aborted) destroy();
+  signal.addEventListener('abort', destroy);
+  if (!socket.destroyed) await new Promise((done) => socket.once('close', done));
+  signal.removeEventListener('abort', destroy);
 }
 
 function exportArgumentsOf({ nodes, dataDir }: DirectoryConfig): string[] {

@@ -82,11 +82,13 @@ export class Member implements Host {
 
   async openReplica(name: string): Promise<LocalReplica> {
     const { replica } = this.#inside;
-    const client = this.client.database(name);
     const isClosed = (): boolean => this.#isClosed;
     return {
-      client,
+      client: this.client.database(name),
       lease: this.#lease,
+      get isRunning() {
+        return !isClosed();
+      },
       get store() {
         return isClosed() ? null : replica.stateMachine;
       },
@@ -104,7 +106,7 @@ export class Member implements Host {
             (error) => (error ? reject(error) : resolve()),
           );
         }),
-      release: () => void client.close(),
+      release() {},
     };
   }
 

@@ -257,7 +257,6 @@ class Observed implements LocalReplica {
   close(): Promise<void> {
     this.#closing ??= new Promise<void>((resolve) => {
       this.#isClosed = true;
-      void this.client.close();
       // An observer that has failed takes no last checkpoint.
       this.#inside.fail(new Error('its database was closed'));
       this.#service.shutdown(() => resolve());

@@ -86,7 +86,6 @@ export class Provisioner {
       });
     } finally {
       this.#startedAt ??= performance.now();
-      void database.close();
     }
   }
 

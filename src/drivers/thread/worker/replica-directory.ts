@@ -1,7 +1,8 @@
 /** The private temporary directory of a worker's observers. Its lock tells whether its process still runs. */
-import { lstatSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { lstatSync, mkdtempSync, readdirSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { removeEntry } from '../../../runtime/servers/directory-entries.ts';
 import { type FolderLock, LOCK_FILE, lockFolder } from '../../../runtime/servers/lock.ts';
 import { QuorliteError } from '../../../util/error.ts';
 
@@ -64,7 +65,7 @@ function namesIn(directory: string): string[] {
 /** What remains is removed by a later start. */
 export function removeQuietly(path: string): void {
   try {
-    rmSync(path, { recursive: true, force: true });
+    removeEntry(path);
   } catch {
     // Windows cannot remove an open file.
   }

@@ -26,13 +26,19 @@ export type Respond = (response: Response, isAsync: boolean, transfer?: ArrayBuf
 /** Produces a response. It runs directly before that is sent, so that snapshots arrive in their order. */
 type Finish = () => unknown;
 
+interface FileLock {
+  readonly lock: HeldLock;
+  readonly file: ServedFile;
+  readonly replica: LocalReplica;
+}
+
 export class Requests {
   readonly #timeoutMs: number;
   readonly #respond: Respond;
   readonly #hosts: Hosts;
   readonly #provisioners = new WeakMap<Host, Provisioner>();
   readonly #files = new Map<number, ServedFile>();
-  readonly #locks = new Map<number, { readonly lock: HeldLock; readonly replica: LocalReplica }>();
+  readonly #locks = new Map<number, FileLock>();
   readonly #offset = { ms: -Infinity };
 
   constructor(settings: Settings, respond: Respond) {
@@ -83,6 +89,7 @@ export class Requests {
         return;
       case 'close':
         this.#files.delete(request.file);
+        for (const [id, held] of this.#locks) if (held.file === file) this.#unlock(id);
         file.close();
         return;
       case 'release':
@@ -145,7 +152,7 @@ export class Requests {
     const lock = await lockWrites(replica.client, { timeoutMs, waitForLongWrites: true }).catch(
       explainWrite,
     );
-    this.#locks.set(id, { lock, replica });
+    this.#locks.set(id, { lock, file, replica });
     const fail = (error: unknown): never => {
       this.#unlock(id);
       throw error;

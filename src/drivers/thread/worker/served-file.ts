@@ -17,6 +17,8 @@ export class ServedFile implements LeaseReader {
   readonly #offset: ClockOffset;
   #host: Host | null = null;
   #replica: LocalReplica | null = null;
+  #moving: Promise<LocalReplica> | null = null;
+  #lastRead: LocalReplica | null = null;
   #stamp = 0;
   #isClosed = false;
 
@@ -28,15 +30,26 @@ export class ServedFile implements LeaseReader {
     this.versions = new Versions(() => Atomics.store(this.#words, FILE.latest, Latest.outdated));
   }
 
-  /** Moves the file to `host` if it is on another. */
+  /** Moves the file to `host` if it is on another, or if its replica has stopped. */
   async replicaOn(host: Host): Promise<LocalReplica> {
-    if (host === this.#host) return this.#replica!;
-    const replica = await host.openReplica(this.#name);
-    this.#leaveReplica();
-    this.#host = host;
-    this.#replica = replica;
-    if (this.#isClosed) this.#leaveReplica();
-    return replica;
+    while (host !== this.#host || !this.#replica!.isRunning) {
+      if (this.#moving === null) return this.#move(host);
+      await this.#moving.catch(() => {});
+    }
+    return this.#replica!;
+  }
+
+  async #move(host: Host): Promise<LocalReplica> {
+    try {
+      const replica = await (this.#moving = host.openReplica(this.#name));
+      this.#leaveReplica();
+      this.#host = host;
+      this.#replica = replica;
+      if (this.#isClosed) this.#leaveReplica();
+      return replica;
+    } finally {
+      this.#moving = null;
+    }
   }
 
   #leaveReplica(): void {
@@ -46,8 +59,12 @@ export class ServedFile implements LeaseReader {
     this.#host = this.#replica = null;
   }
 
-  /** The replica's current state. The result must be sent before any later one. */
-  update(replica: LocalReplica): SnapshotUpdate {
+  /** The current state of the replica, unless the previous one is still ahead. It must be sent before any later one. */
+  update(given: LocalReplica): SnapshotUpdate {
+    const last = this.#lastRead;
+    const isBehind =
+      last !== null && last !== given && last.isRunning && indexOf(last) > indexOf(given);
+    const replica = (this.#lastRead = isBehind ? last : given);
     const machine = replica.machine();
     const version = this.versions.advance(replica, machine);
     this.#stamp = (this.#stamp % 0x7fffffff) + 1;
@@ -58,7 +75,10 @@ export class ServedFile implements LeaseReader {
       this.#publish(expiry);
       Atomics.store(this.#words, FILE.current, this.#stamp);
     }
-    if (this.#isClosed) this.close();
+    if (this.#isClosed) {
+      replica.lease?.leave(this);
+      this.close();
+    }
     return { ...version, stamp: this.#stamp, index: machine.applied.index, wallMs: machine.wall };
   }
 
@@ -87,4 +107,8 @@ export class ServedFile implements LeaseReader {
     this.versions.close();
     this.#leaveReplica();
   }
+}
+
+function indexOf(replica: LocalReplica): number {
+  return replica.machine().applied.index;
 }

@@ -1,0 +1,89 @@
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { isDatabaseName } from '../wire/databases.ts';
+import { DatabaseNames, realPath } from './names.ts';
+
+const namesIn = (env: object = {}) =>
+  new DatabaseNames({ QUORLITE_ROOT: '/no/app', ...env }, '/no/home');
+
+test.each([
+  ['/no/app/data/app.db', 'data@app.db'],
+  ['/no/app/my db@2.db', 'my@@20db@@402.db'],
+  ['/no/app/ü', '_@@@C3@@BC'],
+  ['/no/app/main', '_@main'],
+  ['/no/app/v2', '_@v2'],
+  ['/no/app/_home/a', '_@_home@a'],
+  ['/no/app/..a', '_@..a'],
+  ['/no/home/.n8n/database.sqlite', '_home@.n8n@database.sqlite'],
+  ['/no/apple/a.db', '_abs@no@apple@a.db'],
+])('%s is the database %s', (path, name) => {
+  expect(namesIn().nameOf(path)).toBe(name);
+});
+
+test('the closer of the root and the home directory counts', () => {
+  const nameFrom = (QUORLITE_ROOT: string) => namesIn({ QUORLITE_ROOT }).nameOf('/no/home/a/b.db');
+  expect(['/', '/no', '/no/home', '/no/home/a'].map(nameFrom)).toEqual([
+    '_home@a@b.db',
+    '_home@a@b.db',
+    '_home@a@b.db',
+    'b.db',
+  ]);
+});
+
+test.each(['', 'ma', 'v', 'shop.'])(
+  'with the prefix "%s", different files have different valid names',
+  (prefix) => {
+    const names = namesIn({ QUORLITE_DATABASE_PREFIX: prefix });
+    const pieces = [
+      '',
+      '/a',
+      '@',
+      '40',
+      '/_',
+      '/@',
+      ' ',
+      '/in',
+      '/2',
+      '/_abs',
+      `/${'x'.repeat(125)}`,
+    ];
+    const paths = new Set<string>();
+    for (const base of ['/no/app', '/no/home', ''])
+      for (const a of pieces)
+        for (const b of pieces) for (const c of pieces) paths.add(base + a + b + c);
+    const files = [...paths].filter((path) => path.startsWith('/'));
+    const all = files.map((path) => names.nameOf(path));
+    expect(
+      all.filter((name) => !isDatabaseName(name) || name === 'main' || !name.startsWith(prefix)),
+    ).toEqual([]);
+    expect(new Set(all).size).toBe(files.length);
+  },
+);
+
+test('every spelling of a file has one real path, before and after it exists', () => {
+  const root = realpathSync(mkdtempSync(join(tmpdir(), 'quorlite-names-')));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  mkdirSync(join(root, 'data/deep'), { recursive: true });
+  symlinkSync('data/deep', join(root, 'linked'));
+  symlinkSync('data/app.db', join(root, 'alias.db'));
+  const spellings = ['data/app.db', './data//app.db', 'linked/../app.db', 'alias.db'];
+  const realPaths = () => new Set(spellings.map((path) => realPath(`${root}/${path}`)));
+  expect(realPaths()).toEqual(new Set([join(root, 'data/app.db')]));
+  mkdirSync(join(root, 'data/app.db'));
+  expect(realPaths()).toEqual(new Set([join(root, 'data/app.db')]));
+});
+
+test('QUORLITE_FILES assigns existing databases, and never one to two files', () => {
+  const names = namesIn({ QUORLITE_FILES: 'data/app.db=main, /no/x.db=y.db' });
+  expect(['/no/app/data/app.db', '/no/x.db'].map((path) => names.nameOf(path))).toEqual([
+    'main',
+    'y.db',
+  ]);
+  const invalid = expect.objectContaining({ code: 'CONFIG_INVALID' });
+  expect(() => names.nameOf('/no/app/y.db')).toThrow(invalid);
+  for (const QUORLITE_FILES of ['a=main,b=main', 'main', 'a=b c'])
+    expect(() => namesIn({ QUORLITE_FILES })).toThrow(invalid);
+  expect(() => namesIn({ QUORLITE_DATABASE_PREFIX: 'a/' })).toThrow(invalid);
+});
