@@ -3,7 +3,7 @@
  * modules one by one would take a third of a node's startup time. All entry points are built
  * together so that they share classes, and `instanceof` works across them.
  */
-import { chmodSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { dirname, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -163,9 +163,7 @@ export async function bundleForNode(folder) {
   const { outputFiles } = await build({
     absWorkingDir: root,
     write: false,
-    entryPoints: Object.fromEntries(
-      Object.entries(ENTRIES).filter(([, path]) => existsSync(join(root, path))),
-    ),
+    entryPoints: ENTRIES,
     outdir: folder,
     chunkNames: 'part-[hash]',
     bundle: true,

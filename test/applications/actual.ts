@@ -31,7 +31,8 @@ export const actual: Application = {
   name: 'actual',
   databases: /^(server|user)-files\/.*\.sqlite$/,
   start: ['node_modules/@actual-app/sync-server/build/bin/actual-server.js'],
-  readyPath: '/health',
+  // Unlike /health, it opens the database, which starts an embedded member.
+  readyPath: '/account/needs-bootstrap',
   environment: (directory, [port]) => ({
     ACTUAL_DATA_DIR: directory,
     ACTUAL_HOSTNAME: '127.0.0.1',
