@@ -56,8 +56,8 @@ const REPLACEMENTS = {
     "'../../../node/reader-thread.js'",
   ],
   'src/drivers/register/file-checks.js': [
-    ")('./placeholders.ts')",
-    ")('../../../node/placeholders.js')",
+    "URL('./placeholders.ts'",
+    "URL('../../../node/placeholders.js'",
   ],
   'src/drivers/thread/start.js': ["'./worker.js'", "'../../../node/driver-thread.js'"],
 };

@@ -62,7 +62,8 @@ function missingDatabaseFile(given: unknown): string | null {
 function look<T>(work: (placeholders: Placeholders) => T): T {
   isLooking = true;
   try {
-    return work(createRequire(import.meta.url)('./placeholders.ts'));
+    const url = new URL('./placeholders.ts', import.meta.url);
+    return work(createRequire(url)(fileURLToPath(url)));
   } finally {
     isLooking = false;
   }
