@@ -52,8 +52,10 @@ const ways = {
     process.getBuiltinModule('bun:sqlite').Database,
   ],
 };
+// With module hooks, Deno evaluates an entry point once for import and once for require.
+const identity = (one) => (globalThis.Deno ? String(one?.Database ?? one) : one);
 const wrong = Object.entries(ways).flatMap(([way, found]) =>
-  ours.flatMap((one, at) => (one !== undefined && found[at] === one ? [] : [way + ' ' + at])));
+  ours.flatMap((one, at) => (one !== undefined && identity(found[at]) === identity(one) ? [] : [way + ' ' + at])));
 console.log(JSON.stringify(wrong));`;
 
 const REQUIRED = `module.exports = [
