@@ -1,5 +1,5 @@
 /** Compiles an application's statements, and finds out from SQLite's authorizer what each of them does. */
-import type { Authorizer, LocalDatabase } from '../../wasm/local/database.ts';
+import { type Authorizer, CONFIG, type LocalDatabase } from '../../wasm/local/database.ts';
 import { SqliteFailure } from '../../wasm/local/errors.ts';
 import type { LocalStatement } from '../../wasm/local/statement.ts';
 import { ACTION } from '../../wasm/sqlite/authorizer.ts';
@@ -31,6 +31,8 @@ export class Facts {
   pragma: { name: string; value: string | null; database: string | null } | null = null;
   isAttach = false;
   inserts = false;
+  /** Whether it writes to the schema table, by itself or as DDL. */
+  writesSchema = false;
   readonly written: Set<string> = new Set();
   readonly databases: Set<string> = new Set();
   readonly functions: Set<string> = new Set();
@@ -89,8 +91,11 @@ export class Compiler {
     const [verb = ''] = firstTokens(sql.replace(/^[\s;]+/, ''), 0, 1);
     let kind = kindOf(statement, facts, verb);
     let substitute: string | null = null;
-    if (facts.pragma && !statement.isExplain && isEmulated(facts.pragma, this.#filePragmas))
-      [kind, substitute] = ['read', this.#filePragmas?.substitute(facts.pragma) ?? null];
+    if (facts.pragma && !statement.isExplain && isEmulated(facts.pragma, this.#filePragmas)) {
+      const isDefensive = this.#local.config(CONFIG.defensive);
+      kind = 'read';
+      substitute = this.#filePragmas?.substitute(facts.pragma, isDefensive) ?? null;
+    }
     const into = kind === 'vacuum' && [...tokensOf(sql)].find(({ word }) => word === 'INTO');
     if (into) [kind, substitute] = ['vacuumInto', `SELECT ${sql.slice(into.to)}`];
     if (substitute !== null) {
@@ -127,7 +132,9 @@ export class Compiler {
     // SQLite also compiles while a statement runs.
     const facts = this.#facts ?? new Facts();
     if (program !== null) facts.programs.add(foldCase(program));
-    if (database !== null) facts.databases.add(database);
+    // For ALTER TABLE, the usual place of the database has the column.
+    const schema = action === ACTION.ALTER_TABLE ? first : database;
+    if (schema !== null) facts.databases.add(schema);
     switch (action) {
       case ACTION.READ:
         facts.sources.add(foldCase(first ?? ''));
@@ -142,6 +149,7 @@ export class Compiler {
       case ACTION.UPDATE:
       case ACTION.DELETE:
         facts.inserts ||= action === ACTION.INSERT;
+        facts.writesSchema ||= first === 'sqlite_master';
         facts.written.add(database ?? 'main');
         this.hasLocalSchemas ||= database === 'temp';
         break;

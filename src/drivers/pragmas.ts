@@ -41,7 +41,7 @@ export class FilePragmas {
   }
 
   /** Applies an emulated PRAGMA. Returns a query for its result, or null if it has none. */
-  substitute({ name, value }: Pragma): string | null {
+  substitute({ name, value }: Pragma, isDefensive: boolean): string | null {
     const isWal = walFiles.has(this.#file);
     if (name === 'wal_checkpoint')
       return `SELECT 0 AS busy, ${isWal ? 0 : -1} AS log, ${isWal ? 0 : -1} AS checkpointed`;
@@ -49,7 +49,7 @@ export class FilePragmas {
       return `SELECT 0 AS seq, 'main' AS name, ${quotedText(this.#path)} AS file`;
     if (!Object.hasOwn(MODES, name)) return null;
     const given = foldCase(value ?? '');
-    if (MODES[name]!.includes(given)) {
+    if (MODES[name]!.includes(given) && !(isDefensive && given === 'off')) {
       if (given !== 'wal') this.#modes.set(name, given);
       if (name === 'journal_mode') walFiles[given === 'wal' ? 'add' : 'delete'](this.#file);
     }

@@ -1,5 +1,5 @@
 /** Tests the transactions of the drivers' core against a node, beside other writers. */
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { openTestConnection, TestFile } from '../../test/kit/driver-files.ts';
 import { seeds } from '../../test/support/campaign.ts';
 import { startNode } from '../runtime/node/start-node.ts';
@@ -213,6 +213,26 @@ describe('a single write', () => {
     expect(file.commits).toBe(0);
   });
 
+  test('fails on a read-only connection to an empty database', async () => {
+    const empty = await startNode({ storage: 'memory', listen: false, log: 'error' });
+    onTestFinished(() => empty.shutdown());
+    const reader = openTestConnection(new TestFile(empty), { readOnly: true });
+    expect(await reader.all('SELECT * FROM sqlite_schema')).toEqual([]);
+    await expect(reader.exec('CREATE TABLE t (v)')).rejects.toMatchObject({
+      codeName: 'SQLITE_READONLY',
+    });
+  });
+
+  test('may drop a column, and edit the schema table', async () => {
+    await db.exec(`
+      CREATE TABLE wide (a NOT NULL, b); ALTER TABLE wide DROP COLUMN b;
+      BEGIN; PRAGMA writable_schema = ON;
+      UPDATE sqlite_master SET sql = replace(sql, 'NOT NULL', 'DEFAULT 7') WHERE name = 'wide';
+      PRAGMA writable_schema = OFF; INSERT INTO wide DEFAULT VALUES; COMMIT;
+      INSERT INTO wide VALUES (NULL)`);
+    expect(await stored('SELECT * FROM wide')).toEqual([7, null]);
+  });
+
   test.each([
     [
       'CREATE TEMP TRIGGER copy AFTER INSERT ON t BEGIN SELECT 1; END',
@@ -238,7 +258,7 @@ const STATEMENTS = `
   CREATE TEMP TABLE copy AS SELECT v * 1.0 AS v FROM t|DROP TABLE temp.copy|INSERT INTO copy VALUES (#)|INSERT INTO other SELECT * FROM copy
   CREATE TEMP VIEW few AS SELECT v FROM copy WHERE v < #|INSERT INTO other SELECT count(*) FROM few|DROP VIEW few
   CREATE TEMP TABLE other (v)|DROP TABLE temp.other|INSERT INTO main.other SELECT count(*) FROM other
-  CREATE TABLE IF NOT EXISTS extra AS SELECT * FROM t|DROP TABLE IF EXISTS extra|ALTER TABLE extra ADD COLUMN c#|CREATE INDEX i ON extra (v)
+  CREATE TABLE IF NOT EXISTS extra AS SELECT * FROM t|DROP TABLE IF EXISTS extra|ALTER TABLE extra ADD COLUMN c#|ALTER TABLE extra DROP COLUMN c#|CREATE INDEX i ON extra (v)
   CREATE TRIGGER counted AFTER DELETE ON t BEGIN INSERT INTO other VALUES (old.v); END|DROP TRIGGER counted
   INSERT INTO words VALUES ('w#')|SELECT count(*) FROM words('w#')|DELETE FROM words WHERE rowid = #
   PRAGMA foreign_keys = OFF|PRAGMA foreign_keys = ON|PRAGMA defer_foreign_keys = ON|PRAGMA recursive_triggers = ON|PRAGMA user_version = #

@@ -17,7 +17,6 @@ import { type WriterQueue, writerQueueOf } from './writer-queue.ts';
 const ATTEMPTS_MAX = 20;
 /** How long after a conflict single writes take the lock first. */
 const CONTENDED_MS = 2000;
-const WRITABLE_SCHEMA = 1011;
 
 /** A read that has rows left. */
 export interface Cursor {
@@ -267,6 +266,11 @@ export class Replicator {
             throw error;
           };
         }
+        if (local.hasViolatedKeys && local.totalChanges !== before) {
+          // The commit fails, and SQLite would not have counted the statement's rows.
+          const { lastInsertRowid, totalChanges, changes } = local;
+          local.setCounters({ lastInsertRowid, changes: 0, totalChanges: totalChanges - changes });
+        }
         if (local.hasViolatedKeys || (yield* this.#send(attempt))) {
           local.rows('COMMIT');
           return finish();
@@ -404,9 +408,7 @@ export class Replicator {
     const cookie = local.pages.schemaCookie;
     if (cookie === this.#cookie) return;
     // Replicas may give a new table another root page than this connection did, under the same cookie.
-    const isWritable = local.config(WRITABLE_SCHEMA);
-    local.rows('PRAGMA writable_schema = RESET');
-    if (isWritable) local.config(WRITABLE_SCHEMA, true);
+    local.reloadSchema();
     this.#cookie = cookie;
     this.#compiler.epoch++;
   }

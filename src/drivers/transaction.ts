@@ -5,7 +5,7 @@ import { SqliteFailure } from '../../wasm/local/errors.ts';
 import { SQLITE } from '../../wasm/sqlite/codes.ts';
 import { CommandEntropy } from '../state-machine/database/entropy.ts';
 import { SEED_BYTES } from '../wire/command.ts';
-import type { ConnectionCounters, LoggedStatement } from '../wire/connection-log.ts';
+import { type ConnectionCounters, type LoggedStatement, Setting } from '../wire/connection-log.ts';
 import { type BoundValue, narrow, type SqlValue } from '../wire/value.ts';
 import type { Compiled, Compiler } from './compiler.ts';
 import { copyTempObjects, refuseLocalObjects, type TempCopies } from './local-objects.ts';
@@ -153,7 +153,10 @@ export class Transaction {
         this.#log(step, counters, { errorCode: error.code, changes: null, rows: [] });
       throw error;
     }
-    if (!changesRows) {
+    // Replicas load an edited schema immediately.
+    const isEdit = changesRows && facts.writesSchema && step.settings & Setting.writableSchema;
+    if (isEdit) local.reloadSchema();
+    if (!changesRows || isEdit) {
       this.hasChangedSchema = true;
       this.#compiler.epoch++;
     }

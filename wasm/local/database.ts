@@ -35,6 +35,7 @@ export const CONFIG = {
   foreignKeys: 1002,
   stablePlans: 1007,
   defensive: 1010,
+  writableSchema: 1011,
   doubleQuotedDml: 1013,
   doubleQuotedDdl: 1014,
   trustedSchema: 1017,
@@ -190,6 +191,13 @@ export class LocalDatabase {
       this.#isInternal = wasInternal;
       if (!this.#internal.has(sql)) statement?.finalize();
     }
+  }
+
+  /** Makes the next statement read the schema from the pages. */
+  reloadSchema(): void {
+    const isWritable = this.config(CONFIG.writableSchema);
+    this.rows('PRAGMA writable_schema = RESET');
+    if (isWritable) this.config(CONFIG.writableSchema, true);
   }
 
   /** A copy of a database as a SQLite file. */

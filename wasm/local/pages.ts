@@ -42,7 +42,8 @@ export class LocalPages implements WriterStore {
     this.#base = base;
     this.#written.clear();
     this.#header = this.failure = null;
-    this.pendingPageCount = base.pageCount;
+    // Only a header can tell SQLite that the file is read-only.
+    this.pendingPageCount = Math.max(base.pageCount, Number(this.#isReadOnly));
     this.#version = (this.#version % 0x7fffffff) + 1;
     if (this.#version === 1) this.#version++;
     return true;
@@ -71,6 +72,7 @@ export class LocalPages implements WriterStore {
 
   #patchHeader(header: Uint8Array): void {
     if (this.#written.has(1) || this.pendingPageCount === 0) return;
+    if (this.#base.pageCount === 0) header.set(emptyFirstPage().subarray(0, header.length));
     new DataView(header.buffer, header.byteOffset).setInt32(CHANGE_COUNTER, this.#version);
     if (this.#isReadOnly) header[WRITE_VERSION] = UNKNOWN_VERSION;
   }
@@ -100,4 +102,13 @@ export class LocalPages implements WriterStore {
   commit(): void {}
 
   abort(): void {}
+}
+
+/** The header of a database of one page, and its schema table without rows. */
+function emptyFirstPage(): Uint8Array {
+  const page = new Uint8Array(PAGE_SIZE);
+  page.set(new TextEncoder().encode('SQLite format 3'));
+  page.set([PAGE_SIZE >> 8, 0, 1, 1, 0, 64, 32, 32], 16);
+  page.set([13, 0, 0, 0, 0, PAGE_SIZE >> 8], 100);
+  return page;
 }
