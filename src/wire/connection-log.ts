@@ -29,7 +29,7 @@ export interface LoggedStatement {
   readonly sql: string;
   /** One for each parameter, by its number. */
   readonly values: readonly BoundValue[];
-  /** Seeds its random numbers, as in a transcript. Positions ascend, and may have gaps. */
+  /** Seeds its random numbers, as in a transcript. Positions never decrease, and may have gaps. */
   readonly position: number;
   readonly wallMs: number;
   readonly settings: number;

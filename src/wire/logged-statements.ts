@@ -90,7 +90,7 @@ export class LoggedStatements<Text> {
     if (fields & Field.text) this.texts.push((this.text = this.#readText()));
     if (fields & Field.earlierText) this.text = this.texts[input.uint()]!;
     const position = fields & Field.position ? input.uint() : this.position + 1;
-    if (position <= this.position || position > INT32_MAX) throw malformed('a statement position');
+    if (position < this.position || position > INT32_MAX) throw malformed('a statement position');
     this.position = position;
     if (fields & Field.wall) this.wallMs = this.#atMost(WALL_MAX, 'time');
     if (fields & Field.settings) this.settings = this.#atMost(SETTINGS_MAX, 'settings');

@@ -449,7 +449,7 @@ describe('refuses', () => {
       { operation: operation.subarray(0, -1) },
       { operation: Uint8Array.of(...operation, 0) },
       { operation: connectionLog(1000, [sql]) },
-      logNow([sql, { sql, position: 0 }]),
+      logNow([sql, sql, { sql, position: 0 }]),
       logNow([{ sql, position: 2 ** 31 }]),
       logNow([{ sql, wallMs: 2 ** 52 }]),
       logNow([{ sql, settings: 1024 }]),
