@@ -22,9 +22,10 @@ beforeEach(async () => {
 });
 
 afterEach(async () => {
-  expect(file.retained).toBe(0);
+  const { retained } = file;
   db.connection.close();
   await node.shutdown();
+  expect(retained).toBe(0);
 });
 
 function stored(sql = 'SELECT v FROM t ORDER BY id') {
@@ -253,8 +254,8 @@ const STATEMENTS = `
   INSERT INTO t (v) VALUES (#) RETURNING id|INSERT OR IGNORE INTO t (v) VALUES (#)|REPLACE INTO t (v) VALUES (#)
   INSERT OR FAIL INTO t (v) VALUES (#), (#), (#)|INSERT OR ROLLBACK INTO t (v) VALUES (#)|INSERT INTO t VALUES (NULL, #), ('x', #)
   UPDATE t SET v = v + 1 WHERE v > #|UPDATE OR FAIL t SET v = v + 1|DELETE FROM t WHERE v = #|DELETE FROM t ORDER BY v LIMIT 1
-  INSERT INTO child VALUES (#)|INSERT INTO child SELECT max(id) FROM t|DELETE FROM child|INSERT INTO other VALUES (last_insert_rowid() + changes())
-  INSERT INTO other VALUES (total_changes())|INSERT INTO other VALUES (# + 0.0), (json('{' || #))
+  INSERT INTO child VALUES (#)|INSERT INTO child SELECT max(id) FROM t|DELETE FROM child|INSERT INTO other VALUES (last_insert_rowid() || ' ' || changes()) RETURNING v
+  INSERT INTO other VALUES (total_changes()) RETURNING v|INSERT INTO other VALUES (# + 0.0), (json('{' || #))
   CREATE TEMP TABLE copy AS SELECT v * 1.0 AS v FROM t|DROP TABLE temp.copy|INSERT INTO copy VALUES (#)|INSERT INTO other SELECT * FROM copy
   CREATE TEMP VIEW few AS SELECT v FROM copy WHERE v < #|INSERT INTO other SELECT count(*) FROM few|DROP VIEW few
   CREATE TEMP TABLE other (v)|DROP TABLE temp.other|INSERT INTO main.other SELECT count(*) FROM other
@@ -263,7 +264,7 @@ const STATEMENTS = `
   INSERT INTO words VALUES ('w#')|SELECT count(*) FROM words('w#')|DELETE FROM words WHERE rowid = #
   PRAGMA foreign_keys = OFF|PRAGMA foreign_keys = ON|PRAGMA defer_foreign_keys = ON|PRAGMA recursive_triggers = ON|PRAGMA user_version = #
   SELECT * FROM t|SELECT * FROM extra|PRAGMA table_info(extra)|ANALYZE|VACUUM`
-  .split(/[|\n]/)
+  .split(/\n|(?<!\|)\|(?!\|)/)
   .map((sql) => sql.trim())
   .filter(Boolean);
 
@@ -281,13 +282,16 @@ test.each(seeds(6))(
       const result = await all(sql).catch((error) => `${error.codeName} ${error.message}`);
       return [sql, result, connection.inTransaction];
     }
+    const trace = [];
     for (let count = 0; count < 400; count++) {
       const template = STATEMENTS[random.below(STATEMENTS.length)]!;
       // FTS5 counts its own writes, which depend on when it flushes.
       if (seed % 2 ? template.includes('words') : /changes|rowid\(/.test(template)) continue;
       const sql = template.replaceAll('#', () => `${random.below(12)}`);
-      expect(await outcome(db, sql)).toEqual(await outcome(plain, sql));
+      trace.push(sql);
+      expect(await outcome(db, sql), trace.slice(-20).join('; ')).toEqual(await outcome(plain, sql));
       if (random.below(5) > 0) continue;
+      trace.push('-- lock lost');
       file.loseLock();
       await node.client.execute('INSERT INTO noise VALUES (1)');
     }

@@ -183,9 +183,7 @@ export class Replicator {
 
   #add(compiled: Compiled, values: readonly BoundValue[]): Step {
     const wallMs = Math.max(Date.now(), this.#held!.wallMs);
-    // Reading the settings outside SQLite's transaction would reset `defer_foreign_keys`.
-    const settings = this.#local.isAutocommit ? this.#settings : this.#readSettings();
-    return this.transaction!.add(compiled, values, wallMs, settings);
+    return this.transaction!.add(compiled, values, wallMs, this.#readSettings());
   }
 
   #runStep(compiled: Compiled, values: readonly BoundValue[]): SqlValue[][] {
@@ -207,9 +205,7 @@ export class Replicator {
   }
 
   *#enterQueue(): Task<void> {
-    const local = this.#local;
-    const isKnown = this.#compiler.pragmas + local.configChanges === this.#settingsAt;
-    if (!isKnown) this.#busyTimeoutMs = Number(local.rows('PRAGMA busy_timeout')[0]![0]);
+    this.#readSettings();
     yield* this.#queue.enter(this.#busyTimeoutMs);
     this.#isWriter = true;
   }
@@ -250,7 +246,6 @@ export class Replicator {
         local.rows('BEGIN');
         this.#open();
         this.isImplicit = true;
-        this.#readSettings();
         const transaction = this.transaction!;
         const before = local.totalChanges;
         let finish: () => SqlValue[][];
