@@ -2,7 +2,7 @@
 import { must } from '../util/assert.ts';
 import { amendError, type ErrorCode, type QuorliteError } from '../util/error.ts';
 import type { LogIndex } from '../wire/entry.ts';
-import { COMMIT_CODE, Op, STEP_CODE } from '../wire/operation.ts';
+import { COMMIT_CODE, STEP_CODE } from '../wire/operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
 import {
   encodeStatement,
@@ -56,7 +56,8 @@ export function lockWrites(client: Client, options: CommitOptions): Promise<Held
 
 /**
  * Applies an encoded `ConnectionLog` exactly once, and releases `lock` in any case. With the lock, it goes ahead of the
- * waiting writers. If the lock is null or was lost, it is an ordinary write.
+ * waiting writers. If the lock is null or was lost, it is an ordinary write, but a new leader prefers it to those of other
+ * drivers if it had one.
  */
 export function commitConnection(
   client: Client,
@@ -66,11 +67,10 @@ export function commitConnection(
 ): Promise<{ readonly index: LogIndex }> {
   const driver = driverOf(client);
   return withRetries(driver, options, async (limits) => {
-    const outcome = await (lock instanceof Lock && lock.isHeld
-      ? lock.commit(operation, limits)
-      : new Promise<CommandOutcome>((done) =>
-          driver.write((out) => out.raw(operation), limits, done, Op.connection),
-        ));
+    const outcome = await (lock instanceof Lock ? lock : new Lock(driver)).commit(
+      operation,
+      limits,
+    );
     if (!outcome.ok) throw outcome.error;
     return { index: outcome.index };
   });
@@ -164,7 +164,7 @@ class Lock implements HeldLock {
     const outcome = await this.#send(COMMIT_CODE, 'commit', limits, { operation });
     this.#giveUp();
     // The commit may not have reached the leader.
-    if (!outcome.ok) void this.#send(STEP_CODE, 'rollback', RELEASE);
+    if (!outcome.ok && this.#ticket !== 0) void this.#send(STEP_CODE, 'rollback', RELEASE);
     return outcome;
   }
 

@@ -285,11 +285,13 @@ test.each(seeds(6))(
     const trace = [];
     for (let count = 0; count < 400; count++) {
       const template = STATEMENTS[random.below(STATEMENTS.length)]!;
-      // FTS5 counts its own writes, which depend on when it flushes.
-      if (seed % 2 ? template.includes('words') : /changes|rowid\(/.test(template)) continue;
+      // The internal writes of FTS5 and VACUUM change SQLite's counters.
+      if ((seed % 2 ? /words|VACUUM/ : /changes|rowid\(/).test(template)) continue;
       const sql = template.replaceAll('#', () => `${random.below(12)}`);
       trace.push(sql);
-      expect(await outcome(db, sql), trace.slice(-20).join('; ')).toEqual(await outcome(plain, sql));
+      expect(await outcome(db, sql), trace.slice(-20).join('; ')).toEqual(
+        await outcome(plain, sql),
+      );
       if (random.below(5) > 0) continue;
       trace.push('-- lock lost');
       file.loseLock();

@@ -140,6 +140,25 @@ describe('a commit', () => {
     },
   );
 
+  it.each(seeds(3))(
+    'of the previous holder goes first under a new leader (seed %i)',
+    async (seed) => {
+      const { cluster, leader, follower, other, run, pass, values } = setUp(seed);
+      const [holder, rival] = [cluster.embedded(follower), cluster.embedded(other)];
+      const lock = await run(lockWrites(holder, WAIT));
+      const waiting = lockAndInsert(rival, 'waiting');
+      await pass(50);
+      cluster.member(leader).process.kill();
+      const log = connectionLog(lock.index, ["INSERT INTO t VALUES ('single')"]);
+      const single = commitConnection(rival, log, null, WAIT).catch(({ code }) => code);
+      while ([null, leader].includes((await run(holder.status())).leader)) await pass(10);
+      await pass(100);
+      await run(insert(holder, lock, 'holder'));
+      await run(waiting);
+      expect([await run(single), values()]).toEqual(['CONFLICT', ['holder', 'waiting']]);
+    },
+  );
+
   it('applies under a new leader, which does not know its lock', async () => {
     const { cluster, leader, follower, run, values } = setUp();
     const client = cluster.embedded(follower);

@@ -117,6 +117,8 @@ export class Replica {
   readonly #slow: ElectionHold;
   readonly #idle: IdleTime;
   readonly #measuredMs: () => number;
+  /** When this node last took over from a possible earlier leader, in monotonic milliseconds. */
+  succeededAt: number = -Infinity;
   #leader: ReplicaId = 0;
   #term = 0;
   /** When the leader last reported a long write. */
@@ -523,6 +525,7 @@ export class Replica {
       const { raft, stateMachine } = this;
       const isAlone = raft.membership.voters.length + raft.membership.outgoing.length === 1;
       const { clock } = this.#options.platform;
+      if (hasNewLeader && !isAlone && state.term > 1) this.succeededAt = clock.monotonicMs();
       this.proposals.lead(newStamper(clock, raft, stateMachine, isAlone, this.#idle.ms));
     }
     this.#options.hooks.roleChanged(state);

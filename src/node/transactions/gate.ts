@@ -67,6 +67,11 @@ const MAX_FINISHED = 1024;
 const SLICE_MS = 5;
 /** The holder of a bare lock sends keep-alives, so silence means that its process has died. */
 const LOCK_IDLE_MS = 2000;
+/**
+ * A driver that held the write lock under the previous leader may have returned row ids to its application. A new leader
+ * lets it commit first, by delaying the other drivers for this long.
+ */
+const SUCCESSION_MS = 300;
 const TICKET_BYTES = 6;
 const LISTED_SQL_BYTES = 8192;
 /** The leader logs a write that makes others wait for this long. */
@@ -274,6 +279,11 @@ export class TransactionGate implements WriteGate {
     if (step.flags & FLAG_KEEP_ALIVE) {
       if (transaction) transaction.idleSince = Math.max(transaction.idleSince, this.#usedAt);
       proposals.answer(write, outcomeOf(transaction, []));
+      return;
+    }
+    const leftMs = this.#node.replica.succeededAt + SUCCESSION_MS - this.#usedAt;
+    if (leftMs > 0 && ticket === 0 && (step.operation || isLockOnly(action, step.flags))) {
+      this.#node.options.platform.timers.after(leftMs, () => proposals.route(write));
       return;
     }
     if (step.operation) {
