@@ -8,7 +8,6 @@ export {
   type UpdateHook,
 } from '../drivers/bun-sqlite/database.ts';
 export { SQLiteError } from '../drivers/bun-sqlite/errors.ts';
-export type { Changes } from '../drivers/bun-sqlite/handle.ts';
 export { Statement } from '../drivers/bun-sqlite/statement.ts';
-export type { SQLQueryBindings } from '../drivers/bun-sqlite/values.ts';
-export type { AggregateOptions, FunctionOptions } from '../drivers/common/user-functions.ts';
+export type { Changes, SQLQueryBindings } from '../drivers/bun-sqlite/types.ts';
+export type { AggregateOptions, FunctionOptions } from '../drivers/common/types.ts';

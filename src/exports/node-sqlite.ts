@@ -5,21 +5,27 @@ import { DatabaseSync } from '../drivers/node-sqlite/database.ts';
 import { Session } from '../drivers/node-sqlite/session.ts';
 import { StatementSync } from '../drivers/node-sqlite/statement.ts';
 
-export type { ColumnOrigin as StatementColumnMetadata } from '../../wasm/local/statement.ts';
-export type { BackupProgress as BackupProgressInfo } from '../drivers/common/database-file.ts';
+export type {
+  BackupProgress as BackupProgressInfo,
+  ColumnDefinition as StatementColumnMetadata,
+} from '../drivers/common/types.ts';
 export type { BackupOptions } from '../drivers/node-sqlite/backup.ts';
 export type {
   ApplyChangesetOptions,
   DatabaseSyncOptions,
 } from '../drivers/node-sqlite/database.ts';
-export type { AggregateOptions, FunctionOptions } from '../drivers/node-sqlite/functions.ts';
-export type { DatabaseLimits } from '../drivers/node-sqlite/limits.ts';
 export type {
   PrepareOptions,
   StatementResultingChanges,
 } from '../drivers/node-sqlite/statement.ts';
 export type { SQLTagStore } from '../drivers/node-sqlite/tag-store.ts';
-export type { SQLInputValue, SQLOutputValue } from '../drivers/node-sqlite/values.ts';
+export type {
+  AggregateOptions,
+  DatabaseLimits,
+  FunctionOptions,
+  SQLInputValue,
+  SQLOutputValue,
+} from '../drivers/node-sqlite/types.ts';
 
 /** The default export, which has the same members as the module. */
 const sqlite: {

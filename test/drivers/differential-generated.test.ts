@@ -20,7 +20,7 @@ describe.for(DRIVERS)('%s', (driver) => {
       const programs = seeds(storage === 'file' ? 3 : 8).map((seed) =>
         generateProgram(driver, storage, seed, CALLS),
       );
-      const reports = await runPrograms(driver, programs);
+      const reports = await runPrograms(runtimeOf(driver), programs);
       expect(reports.filter(({ differences }) => differences.length > 0)).toEqual([]);
       // Two drivers that fail every call would also agree.
       const succeeded = reports.reduce((sum, report) => sum + report.succeeded, 0);

@@ -242,7 +242,9 @@ describe('installed by npm in another folder', () => {
       types: ['node'],
       typeRoots: [join(ROOT, 'node_modules', '@types')],
     };
-    const config = { compilerOptions: options, files: ['types.ts', 'guide.ts'] };
+    const drivers = ['usage.mts', 'usage.cts'];
+    for (const name of drivers) cpSync(join(ROOT, 'test/drivers/fixtures', name), join(user, name));
+    const config = { compilerOptions: options, files: ['types.ts', 'guide.ts', ...drivers] };
     writeFileSync(join(user, 'tsconfig.json'), JSON.stringify(config));
     await must(join(ROOT, 'node_modules', '.bin', 'tsc'), ['-p', '.'], user);
   }, 60_000);

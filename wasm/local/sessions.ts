@@ -9,12 +9,13 @@ import { withText } from './values.ts';
 const CHANGESET_ABORT = 2;
 const SQLITE_ABORT = 4;
 
-const garbage = new FinalizationRegistry<{ local: LocalDatabase; pointer: Pointer }>(
-  ({ local, pointer }) => deleteSession(local, pointer),
+/** The reference is weak, because the connection's callbacks may refer to the session. */
+const garbage = new FinalizationRegistry<{ local: WeakRef<LocalDatabase>; pointer: Pointer }>(
+  ({ local, pointer }) => deleteSession(local.deref(), pointer),
 );
 
-function deleteSession(local: LocalDatabase, pointer: Pointer): void {
-  if (!local.instance.dead) local.x['sqlite3session_delete']!(pointer);
+function deleteSession(local: LocalDatabase | undefined, pointer: Pointer): void {
+  if (local?.instance.dead === false) local.x['sqlite3session_delete']!(pointer);
 }
 
 export class LocalSession {
@@ -29,7 +30,7 @@ export class LocalSession {
     const pointer = instance.i32[scratch >> 2]!;
     this.#local = local;
     this.#pointer = pointer;
-    garbage.register(this, { local, pointer }, this);
+    garbage.register(this, { local: new WeakRef(local), pointer }, this);
     const attach = (name: Pointer): number => x['sqlite3session_attach']!(pointer, name);
     local.check(table ? withText(instance, table, attach) : attach(0));
   }

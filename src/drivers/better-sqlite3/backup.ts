@@ -1,18 +1,11 @@
 /** `backup()` of better-sqlite3. */
 import { access } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { type BackupProgress, FileBackup } from '../common/database-file.ts';
+import { FileBackup } from '../common/database-file.ts';
+import type { BackupProgress } from '../common/types.ts';
 import { expectString, functionOption, type Options, optionsOf } from '../common/user-functions.ts';
 import { convertError } from './errors.ts';
 import type { Handle } from './handle.ts';
-
-/** Options of `backup()`. */
-export interface BackupOptions {
-  /** The database to copy. Default: `main`. */
-  attached?: string | undefined;
-  /** Called between steps. It may return the number of pages for the next step. Default: 100. */
-  progress?: ((progress: BackupProgress) => number | void) | undefined;
-}
 
 const PAGES_PER_STEP = 100;
 

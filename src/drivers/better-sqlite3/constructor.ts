@@ -1,17 +1,17 @@
 /** The value that better-sqlite3 exports: a constructor that also works without `new`, with a namespace of types. */
-import type { ColumnOrigin } from '../../../wasm/local/statement.ts';
-import type { BackupProgress } from '../common/database-file.ts';
-import type { AnyFunction, TransactionFunction } from '../common/transaction-function.ts';
-import type * as functions from '../common/user-functions.ts';
-import type * as backup from './backup.ts';
+
+import type { TransactionFunction } from '../common/transaction-function.ts';
+import type * as common from '../common/types.ts';
+import type { AnyFunction, BackupProgress, NodeBuffer } from '../common/types.ts';
 import { Database as Connection, type DatabaseOptions, type StatementOf } from './database.ts';
 import { SqliteError as ErrorClass } from './errors.ts';
 import type * as statement from './statement.ts';
+import type * as types from './types.ts';
 
 /** Opens a connection, with or without `new`. */
 export interface DatabaseConstructor {
-  new (source?: string | Buffer, options?: DatabaseOptions): Connection;
-  (source?: string | Buffer, options?: DatabaseOptions): Connection;
+  new (source?: string | NodeBuffer, options?: DatabaseOptions): Connection;
+  (source?: string | NodeBuffer, options?: DatabaseOptions): Connection;
   /** The methods of a connection. */
   readonly prototype: Connection;
   /** The class of SQL errors. */
@@ -40,13 +40,13 @@ export declare namespace Database {
   type Options = DatabaseOptions;
   type Statement<P = unknown[], R = unknown> = StatementOf<P, R>;
   type RunResult = statement.RunResult;
-  type ColumnDefinition = ColumnOrigin;
+  type ColumnDefinition = common.ColumnDefinition;
   type Transaction<F extends AnyFunction = AnyFunction> = TransactionFunction<F, Connection>;
   type PragmaOptions = NonNullable<Parameters<Connection['pragma']>[1]>;
   type SerializeOptions = NonNullable<Parameters<Connection['serialize']>[0]>;
-  type RegistrationOptions = functions.FunctionOptions;
-  type AggregateOptions<T = unknown> = functions.AggregateOptions<T>;
-  type BackupOptions = backup.BackupOptions;
+  type RegistrationOptions = common.FunctionOptions;
+  type AggregateOptions<T = unknown> = common.AggregateOptions<T>;
+  type BackupOptions = types.BackupOptions;
   type BackupMetadata = BackupProgress;
   type SqliteError = ErrorClass;
 }

@@ -1,23 +1,28 @@
 /** The database class of better-sqlite3. */
+
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { CONFIG } from '../../../wasm/local/database.ts';
 import { deserialize } from '../../../wasm/local/deserialize.ts';
 import { defineAggregate, defineFunction } from '../../../wasm/local/functions.ts';
 import { defineModule } from '../../../wasm/local/virtual-tables.ts';
-import { type BackupProgress, serialize } from '../common/database-file.ts';
+import { serialize } from '../common/database-file.ts';
 import { extensionFailure } from '../common/errors.ts';
 import {
-  type AnyFunction,
   type TransactionControl,
   type TransactionFunction,
   transactionFunction,
 } from '../common/transaction-function.ts';
+import type {
+  AggregateOptions,
+  AnyFunction,
+  BackupProgress,
+  FunctionOptions,
+  NodeBuffer,
+} from '../common/types.ts';
 import {
-  type AggregateOptions,
   booleanOption,
   expectString,
-  type FunctionOptions,
   functionOption,
   optionsOf,
   parseAggregate,
@@ -25,11 +30,12 @@ import {
 } from '../common/user-functions.ts';
 import { bufferOf } from '../common/values.ts';
 import { openConnection } from '../open.ts';
-import { attachedOption, type BackupOptions, backup } from './backup.ts';
+import { attachedOption, backup } from './backup.ts';
 import { convertError } from './errors.ts';
 import { Handle } from './handle.ts';
 import { isEnabled, Statement } from './statement.ts';
-import { type TableDefinition, type TableModule, tableFactory } from './table.ts';
+import { tableFactory } from './table.ts';
+import type { BackupOptions, TableDefinition, TableModule } from './types.ts';
 import { DIALECT } from './values.ts';
 
 /** Options of the constructor. */
@@ -94,7 +100,7 @@ export class Database {
   /** Whether the database is private and in memory. */
   declare readonly memory: boolean;
 
-  constructor(source?: string | Buffer, options?: DatabaseOptions) {
+  constructor(source?: string | NodeBuffer, options?: DatabaseOptions) {
     Object.defineProperties(this, { [STATE]: { value: open(source, options) }, ...PROPERTIES });
   }
 
@@ -183,7 +189,7 @@ export class Database {
   }
 
   /** Returns the database as the content of a SQLite file. */
-  serialize(options?: { attached?: string | undefined }): Buffer {
+  serialize(options?: { attached?: string | undefined }): NodeBuffer {
     const { handle } = stateOf(this);
     const schema = attachedOption(optionsOf(options, 'first'));
     handle.expectIdle();

@@ -1,7 +1,8 @@
 /** The prepared statement of better-sqlite3. */
-import type { ColumnOrigin } from '../../../wasm/local/statement.ts';
+
 import type { BoundValue, SqlValue } from '../../wire/value.ts';
 import { rowBuilder } from '../common/rows.ts';
+import type { ColumnDefinition } from '../common/types.ts';
 import { copyBlobs } from '../common/values.ts';
 import type { Statement as CoreStatement } from '../contract.ts';
 import type { Database } from './database.ts';
@@ -48,7 +49,7 @@ export class Statement<P extends unknown[] = unknown[], R = unknown> {
   #build: (values: unknown[]) => unknown = first;
 
   /** Use `Database.prepare`. */
-  constructor(database: Database, handle: Handle, source: string, purpose: Purpose) {
+  constructor(database: Database, handle: unknown, source: string, purpose: Purpose) {
     if (!(handle instanceof Handle))
       throw new TypeError('Statements can only be constructed by the db.prepare() method');
     const core = compile(handle, source);
@@ -194,7 +195,7 @@ export class Statement<P extends unknown[] = unknown[], R = unknown> {
   }
 
   /** Describes the result columns. */
-  columns(): ColumnOrigin[] {
+  columns(): ColumnDefinition[] {
     this.#expectReader('columns');
     this.#handle.expectReadable();
     return this.#core.columns();
@@ -284,7 +285,7 @@ function unchanged(values: unknown[]): unknown {
   return values;
 }
 
-function expandedRowBuilder(columns: readonly ColumnOrigin[]): (values: unknown[]) => unknown {
+function expandedRowBuilder(columns: readonly ColumnDefinition[]): (values: unknown[]) => unknown {
   const tableOf = columns.map(({ table }) => table ?? '$');
   const tables = [...new Set(tableOf)];
   const parts = tables.map((table) => {

@@ -1,31 +1,13 @@
 /** Validates the definitions that `table()` takes, and adapts them to virtual tables. */
+
 import { types } from 'node:util';
 import type { TableFactory, VirtualTable } from '../../../wasm/local/virtual-tables.ts';
 import type { SqlValue } from '../../wire/value.ts';
-import { type AnyArguments, lengthOf } from '../common/user-functions.ts';
+import { lengthOf } from '../common/user-functions.ts';
 import { copyBlobs } from '../common/values.ts';
 import type { Handle } from './handle.ts';
+import type { TableDefinition, TableModule } from './types.ts';
 import { toApplication, toResult } from './values.ts';
-
-/** A read-only virtual table. */
-export interface TableDefinition {
-  /** A generator function. It receives the table's arguments, and yields rows as arrays or objects. */
-  rows: (...args: AnyArguments) => Generator;
-  /** The column names. */
-  columns: readonly string[];
-  /** The names of the hidden columns that hold the arguments. Default: `$1`, `$2` and so on. */
-  parameters?: readonly string[] | undefined;
-  /** Passes every INTEGER argument as a `bigint`. */
-  safeIntegers?: boolean | undefined;
-  /** Forbids the table in views and triggers. */
-  directOnly?: boolean | undefined;
-}
-
-/** Receives the arguments of `CREATE VIRTUAL TABLE`. */
-export type TableModule = (
-  this: { module: string; database: string; table: string },
-  ...args: string[]
-) => TableDefinition;
 
 const MAX_PARAMETERS = 32;
 

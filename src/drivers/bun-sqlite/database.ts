@@ -1,4 +1,5 @@
 /** The database class of bun:sqlite. */
+
 import { inspect } from 'node:util';
 import { deserialize } from '../../../wasm/local/deserialize.ts';
 import { SqliteFailure } from '../../../wasm/local/errors.ts';
@@ -8,26 +9,27 @@ import { ACTION } from '../../../wasm/sqlite/authorizer.ts';
 import { serialize } from '../common/database-file.ts';
 import { extensionFailure } from '../common/errors.ts';
 import {
-  type AnyFunction,
   type TransactionControl,
   type TransactionFunction,
   transactionFunction,
 } from '../common/transaction-function.ts';
-import {
-  type AggregateOptions,
-  type AnyArguments,
-  type FunctionOptions,
-  parseAggregate,
-  parseFunction,
-} from '../common/user-functions.ts';
+import type {
+  AggregateOptions,
+  AnyArguments,
+  AnyFunction,
+  FunctionOptions,
+  NodeBuffer,
+} from '../common/types.ts';
+import { parseAggregate, parseFunction } from '../common/user-functions.ts';
 import { bufferOf, bytesOf } from '../common/values.ts';
 import type { Connection, Prepared } from '../contract.ts';
 import { openConnection } from '../open.ts';
 import { constants } from './constants.ts';
 import { convertError, converting } from './errors.ts';
-import { type Changes, Handle } from './handle.ts';
+import { Handle } from './handle.ts';
 import { Statement } from './statement.ts';
-import { Bindings, DIALECT, type SQLQueryBindings } from './values.ts';
+import type { Changes, SQLQueryBindings } from './types.ts';
+import { Bindings, DIALECT } from './values.ts';
 
 /** Options of the constructor. */
 export interface DatabaseOptions {
@@ -236,7 +238,7 @@ export class Database {
   }
 
   /** Returns the database as the content of a SQLite file. */
-  serialize(name?: string): Buffer {
+  serialize(name?: string): NodeBuffer {
     const connection = this.#handle.use("Can't do this on a closed database");
     return bufferOf(converting(() => serialize(connection, name || 'main')));
   }

@@ -1,15 +1,9 @@
 /** The state that a bun:sqlite database shares with its statements. */
+
 import { busyError } from '../common/errors.ts';
 import type { Connection, Statement } from '../contract.ts';
 import { converting } from './errors.ts';
-
-/** The result of `run()`. */
-export interface Changes {
-  /** The number of rows that were inserted, updated or deleted. */
-  changes: number;
-  /** The rowid of the connection's last insert. */
-  lastInsertRowid: number | bigint;
-}
+import type { Changes } from './types.ts';
 
 export class Handle {
   readonly connection: Connection;
@@ -43,7 +37,7 @@ export class Handle {
     const before = local.totalChanges;
     statement.start(values);
     while (statement.next(false));
-    return local.totalChanges === before ? 0 : local.changes;
+    return statement.readonly || local.totalChanges === before ? 0 : local.changes;
   }
 
   resultOf(changes: number, bigints: boolean): Changes {

@@ -1,10 +1,11 @@
 /** The prepared statement of bun:sqlite. */
 import type { SqlValue } from '../../wire/value.ts';
 import { type RowBuilder, rowBuilder } from '../common/rows.ts';
-import type { AnyArguments } from '../common/user-functions.ts';
+import type { AnyArguments } from '../common/types.ts';
 import type { Statement as CoreStatement } from '../contract.ts';
 import { convertError, converting } from './errors.ts';
-import type { Changes, Handle } from './handle.ts';
+import { Handle } from './handle.ts';
+import type { Changes } from './types.ts';
 import { Bindings, toApplication } from './values.ts';
 
 /** The storage class of a value. */
@@ -28,7 +29,9 @@ export class Statement<R = unknown, P extends unknown[] = AnyArguments> {
   #build: RowBuilder | undefined;
 
   /** Use `Database.query` or `Database.prepare`. */
-  constructor(handle: Handle, sql: string, initial: InitialValues) {
+  constructor(handle: unknown, sql: string, initial: InitialValues) {
+    if (!(handle instanceof Handle))
+      throw new TypeError('Create a statement with query() or prepare()');
     handle.expectNoCallback();
     if (handle.state !== 'open') throw new RangeError('Cannot use a closed database');
     if (typeof sql !== 'string') throw new Error('Expected SQL string');

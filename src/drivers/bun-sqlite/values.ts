@@ -1,13 +1,9 @@
 /** The values and parameter styles of bun:sqlite. */
+
 import type { BoundValue, SqlValue } from '../../wire/value.ts';
 import type { Dialect } from '../common/user-functions.ts';
 import { bytesOf, isInt64 } from '../common/values.ts';
 import type { Statement } from '../contract.ts';
-
-type Binding = string | number | bigint | boolean | null | ArrayBufferView | ArrayBufferLike;
-
-/** A parameter, or an object of named parameters. */
-export type SQLQueryBindings = Binding | Record<string, Binding>;
 
 /** Converts in place: without `bigints`, large integers are rounded. */
 export function toApplication(values: SqlValue[], bigints: boolean): SqlValue[] {

@@ -1,4 +1,5 @@
 /** Copies a connection's database to a buffer or to a local SQLite file. */
+
 import { randomUUID } from 'node:crypto';
 import {
   closeSync,
@@ -17,6 +18,7 @@ import {
   syncDirectory,
 } from '../../runtime/servers/directory-entries.ts';
 import type { Connection } from '../contract.ts';
+import type { BackupProgress } from './types.ts';
 
 export function serialize(connection: Connection, schema: string): Uint8Array<ArrayBuffer> {
   const { bytes, chunks } = connection.serialize(schema);
@@ -27,14 +29,6 @@ export function serialize(connection: Connection, schema: string): Uint8Array<Ar
     at += chunk.length;
   }
   return file;
-}
-
-/** The progress of a backup. */
-export interface BackupProgress {
-  /** The size of the database in pages. */
-  totalPages: number;
-  /** The number of pages that are not yet copied. */
-  remainingPages: number;
 }
 
 const MAGIC = 'SQLite format 3\0';

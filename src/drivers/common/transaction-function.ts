@@ -1,7 +1,5 @@
 /** `transaction()` as better-sqlite3 and bun:sqlite have it. */
-import type { AnyArguments } from './user-functions.ts';
-
-export type AnyFunction = (...args: AnyArguments) => unknown;
+import type { AnyFunction } from './types.ts';
 
 /** Runs a function in a transaction, or in a savepoint if one is open. An exception rolls it back. */
 export interface TransactionFunction<F extends AnyFunction, D> {
@@ -33,10 +31,11 @@ const BEGIN = {
   exclusive: 'BEGIN EXCLUSIVE',
 } as const;
 
-/** Nested savepoints can share a name, because it refers to the innermost one. */
-const SAVEPOINT = 'SAVEPOINT quorlite_transaction';
-const RELEASE = `RELEASE ${SAVEPOINT}`;
-const ROLLBACK_TO = `ROLLBACK TO ${SAVEPOINT}`;
+/** The originals' name, which appears in logs and errors. It always refers to the innermost savepoint. */
+const NAME = '`\t_bs3.\t`';
+const SAVEPOINT = `SAVEPOINT ${NAME}`;
+const RELEASE = `RELEASE ${NAME}`;
+const ROLLBACK_TO = `ROLLBACK TO ${NAME}`;
 
 export function transactionFunction<F extends AnyFunction, D>(
   database: D,

@@ -2,33 +2,6 @@
 import type { Aggregate, Scalar, Signature } from '../../../wasm/local/functions.ts';
 import type { BoundValue, SqlValue } from '../../wire/value.ts';
 
-/** Options of a user-defined function. */
-export interface FunctionOptions {
-  /** Accepts any number of arguments, instead of the function's `length`. */
-  varargs?: boolean | undefined;
-  /** Declares that equal arguments give equal results. */
-  deterministic?: boolean | undefined;
-  /** Forbids the function in views, triggers and other parts of the schema. */
-  directOnly?: boolean | undefined;
-  /** Passes every INTEGER as a `bigint`. */
-  safeIntegers?: boolean | undefined;
-}
-
-// biome-ignore lint/suspicious/noExplicitAny: the callback declares the types of its SQL arguments
-export type AnyArguments = any[];
-
-/** The definition of an aggregate function. `T` is its accumulator. */
-export interface AggregateOptions<T> extends FunctionOptions {
-  /** The first accumulator of each group, or a function that creates it. Default: null. */
-  start?: T | (() => T) | undefined;
-  /** Adds a row. Returns the next accumulator, or nothing to keep the current one. */
-  step: (accumulator: T, ...args: AnyArguments) => T | void;
-  /** Removes a row, which makes the aggregate a window function. */
-  inverse?: ((accumulator: T, ...args: AnyArguments) => T | void) | null | undefined;
-  /** Converts the accumulator to the SQL result. */
-  result?: ((accumulator: T) => unknown) | null | undefined;
-}
-
 /** How a driver differs. */
 export interface Dialect {
   readonly maxArguments: number;

@@ -1,9 +1,11 @@
 /** `backup()` of node:sqlite. */
 import { SqliteFailure } from '../../../wasm/local/errors.ts';
-import { type BackupProgress, FileBackup } from '../common/database-file.ts';
-import { type DatabaseSync, handleOf } from './database.ts';
+import { FileBackup } from '../common/database-file.ts';
+import type { BackupProgress } from '../common/types.ts';
+import type { DatabaseSync } from './database.ts';
 import { convertError, invalidState, invalidType, optionReader, outOfRange } from './errors.ts';
-import { type DatabasePath, fileOf, pathOf } from './handle.ts';
+import { fileOf, handles, pathOf } from './handle.ts';
+import type { DatabasePath } from './types.ts';
 
 /** Options of `backup()`. */
 export interface BackupOptions {
@@ -23,7 +25,7 @@ export function backup(
   path: DatabasePath,
   options?: BackupOptions,
 ): Promise<number> {
-  const handle = handleOf(sourceDb);
+  const handle = handles.get(sourceDb);
   if (handle === undefined) throw invalidType('The "sourceDb" argument must be an object.');
   const connection = handle.open;
   const destination = fileOf(pathOf(path));

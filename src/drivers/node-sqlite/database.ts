@@ -1,12 +1,12 @@
 /** The database class of node:sqlite. */
 import { resolve } from 'node:path';
-import { type Authorizer, CONFIG, type LocalDatabase } from '../../../wasm/local/database.ts';
+import { CONFIG, type LocalDatabase } from '../../../wasm/local/database.ts';
 import { deserialize } from '../../../wasm/local/deserialize.ts';
 import { defineAggregate, defineFunction } from '../../../wasm/local/functions.ts';
 import { ChangesetApplier } from '../../../wasm/local/sessions.ts';
 import { serialize } from '../common/database-file.ts';
 import { extensionFailure } from '../common/errors.ts';
-import type { AnyArguments } from '../common/user-functions.ts';
+import type { AnyArguments } from '../common/types.ts';
 import type { OpenOptions } from '../contract.ts';
 import { notReplicable } from '../errors.ts';
 import { openConnection } from '../open.ts';
@@ -21,14 +21,9 @@ import {
   optionReader,
   outOfRange,
 } from './errors.ts';
-import {
-  type AggregateOptions,
-  type FunctionOptions,
-  parseAggregate,
-  parseFunction,
-} from './functions.ts';
-import { type DatabasePath, fileOf, Handle, pathOf } from './handle.ts';
-import { type DatabaseLimits, limitsOf, parseLimits } from './limits.ts';
+import { parseAggregate, parseFunction } from './functions.ts';
+import { fileOf, Handle, handles, pathOf } from './handle.ts';
+import { limitsOf, parseLimits } from './limits.ts';
 import { Session } from './session.ts';
 import {
   DEFAULT_SETTINGS,
@@ -38,7 +33,14 @@ import {
   StatementSync,
 } from './statement.ts';
 import { SQLTagStore } from './tag-store.ts';
-import type { SQLInputValue } from './values.ts';
+import type {
+  AggregateOptions,
+  Authorizer,
+  DatabaseLimits,
+  DatabasePath,
+  FunctionOptions,
+  SQLInputValue,
+} from './types.ts';
 
 /** Options of the constructor. Those of `PrepareOptions` are the defaults of its statements. */
 export interface DatabaseSyncOptions extends PrepareOptions {
@@ -69,12 +71,6 @@ export interface ApplyChangesetOptions {
 }
 
 type UserFunction = (...args: AnyArguments) => SQLInputValue | void;
-
-const handles = new WeakMap<object, Handle>();
-
-export function handleOf(database: object): Handle | undefined {
-  return handles.get(database);
-}
 
 /** A connection. A file name selects a replicated database, and `:memory:` opens a private one. */
 export class DatabaseSync {

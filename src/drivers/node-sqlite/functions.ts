@@ -1,32 +1,7 @@
 /** Validates the arguments of `function()` and `aggregate()` of node:sqlite. */
 import type { Aggregate, Scalar, Signature } from '../../../wasm/local/functions.ts';
-import type { AnyArguments } from '../common/user-functions.ts';
 import { argument, invalidType, optionReader } from './errors.ts';
-import { checkIntegers, type SQLInputValue, toResult } from './values.ts';
-
-/** Options of a user-defined function. */
-export interface FunctionOptions {
-  /** Declares that equal arguments give equal results. */
-  deterministic?: boolean | undefined;
-  /** Forbids the function in views, triggers and other parts of the schema. */
-  directOnly?: boolean | undefined;
-  /** Passes every INTEGER as a `bigint`. */
-  useBigIntArguments?: boolean | undefined;
-  /** Accepts any number of arguments, instead of the function's `length`. */
-  varargs?: boolean | undefined;
-}
-
-/** The definition of an aggregate function. `T` is its accumulator. */
-export interface AggregateOptions<T = SQLInputValue> extends FunctionOptions {
-  /** The first accumulator of each group, or a function that creates it. */
-  start: T | (() => T);
-  /** Adds a row, and returns the next accumulator. */
-  step: (accumulator: T, ...args: AnyArguments) => T;
-  /** Removes a row, which makes the aggregate a window function. */
-  inverse?: ((accumulator: T, ...args: AnyArguments) => T) | undefined;
-  /** Converts the accumulator to the SQL result. */
-  result?: ((accumulator: T) => SQLInputValue) | undefined;
-}
+import { checkIntegers, toResult } from './values.ts';
 
 export function parseFunction([name, ...rest]: readonly unknown[]): [Signature, Scalar] {
   const [options, callback] = rest.length > 1 ? rest : [{}, rest[0]];

@@ -4,6 +4,9 @@ import { isUint8Array } from 'node:util/types';
 import type { Connection } from '../contract.ts';
 import { invalidState, invalidType, withCode } from './errors.ts';
 
+/** The handle of each `DatabaseSync`. */
+export const handles: WeakMap<object, Handle> = new WeakMap();
+
 export class Handle {
   /** Null while the database is closed. */
   connection: Connection | null = null;
@@ -23,9 +26,6 @@ export class Handle {
       throw invalidState(`database cannot be ${action} while in a callback`);
   }
 }
-
-/** A file name, as a string, UTF-8 bytes or a `file:` URL. */
-export type DatabasePath = string | Uint8Array | URL;
 
 export function pathOf(given: unknown): string {
   let path = isUint8Array(given) ? Buffer.from(given).toString() : given;

@@ -1,32 +1,17 @@
 /** The run-time limits of node:sqlite: `sqlite3_limit` by name. */
+
 import type { LocalDatabase } from '../../../wasm/local/database.ts';
 import { invalidType, optionReader, outOfRange } from './errors.ts';
 import type { Handle } from './handle.ts';
-
-/** In the order of `SQLITE_LIMIT_*`. */
-const NAMES = [
-  'length',
-  'sqlLength',
-  'column',
-  'exprDepth',
-  'compoundSelect',
-  'vdbeOp',
-  'functionArg',
-  'attach',
-  'likePatternLength',
-  'variableNumber',
-  'triggerDepth',
-] as const;
+import type { DatabaseLimits } from './types.ts';
+import { LIMIT_NAMES } from './types.ts';
 
 const MAX_LIMIT = 0x7fffffff;
-
-/** The connection's limits. Assigning `Infinity` restores the maximum. They do not raise the limits of the cluster. */
-export type DatabaseLimits = Record<(typeof NAMES)[number], number>;
 
 /** Checks the `limits` option, and returns a function that applies it. */
 export function parseLimits(given: unknown): (local: LocalDatabase) => void {
   const option = optionReader(given, 'options.limits');
-  const values = NAMES.map((name) => {
+  const values = LIMIT_NAMES.map((name) => {
     const value = option(name, 'an integer');
     if (value !== undefined && value < 0)
       throw outOfRange(`The "options.limits.${name}" argument must be non-negative.`);
@@ -43,7 +28,7 @@ export function limitsOf(handle: Handle): DatabaseLimits {
     return x.sqlite3_limit(db, id, value);
   }
   const limits = {} as DatabaseLimits;
-  for (const [id, name] of NAMES.entries()) {
+  for (const [id, name] of LIMIT_NAMES.entries()) {
     Object.defineProperty(limits, name, {
       enumerable: true,
       get: () => limit(id, -1),

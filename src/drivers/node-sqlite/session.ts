@@ -11,7 +11,7 @@ export class Session {
   #session: LocalSession | null;
 
   /** Use `DatabaseSync.createSession`. */
-  constructor(handle: Handle, schema: string, table: string | undefined) {
+  constructor(handle: unknown, schema: string, table: string | undefined) {
     if (!(handle instanceof Handle)) throw illegalConstructor();
     this.#handle = handle;
     this.#connection = handle.open;

@@ -1,7 +1,8 @@
 /** The prepared statement of node:sqlite. */
-import type { ColumnOrigin } from '../../../wasm/local/statement.ts';
+
 import type { BoundValue, SqlValue } from '../../wire/value.ts';
 import { type RowBuilder, rowBuilder } from '../common/rows.ts';
+import type { ColumnDefinition } from '../common/types.ts';
 import { copyBlobs } from '../common/values.ts';
 import type { Statement } from '../contract.ts';
 import {
@@ -14,7 +15,8 @@ import {
   type OptionReader,
 } from './errors.ts';
 import { Handle } from './handle.ts';
-import { checkIntegers, Parameters, type SQLInputValue, type SQLOutputValue } from './values.ts';
+import type { SQLInputValue, SQLOutputValue } from './types.ts';
+import { checkIntegers, Parameters } from './values.ts';
 
 /** How a statement binds parameters and returns rows. */
 export interface PrepareOptions {
@@ -84,7 +86,7 @@ export class StatementSync {
   #build: RowBuilder | undefined;
 
   /** Use `DatabaseSync.prepare`. */
-  constructor(handle: Handle, sql: string, settings: Settings) {
+  constructor(handle: unknown, sql: string, settings: Settings) {
     if (!(handle instanceof Handle)) throw illegalConstructor();
     const { statement } = converting(() => handle.open.prepare(sql));
     if (statement === null) throw invalidValue('The SQL query contains no statements.');
@@ -161,7 +163,7 @@ export class StatementSync {
   }
 
   /** Describes the result columns. */
-  columns(): ColumnOrigin[] {
+  columns(): ColumnDefinition[] {
     return this.#live
       .columns()
       .map(({ column, database, name, table, type }) =>

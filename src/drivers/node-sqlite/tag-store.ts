@@ -1,14 +1,15 @@
 /** `createTagStore()` of node:sqlite. */
 import type { DatabaseSync } from './database.ts';
-import { invalidType, invalidValue } from './errors.ts';
-import type { Handle } from './handle.ts';
+import { illegalConstructor, invalidType, invalidValue } from './errors.ts';
+import { Handle } from './handle.ts';
 import {
   parameterCountOf,
   type Row,
   type StatementResultingChanges,
   type StatementSync,
 } from './statement.ts';
-import { type SQLInputValue, toParameter } from './values.ts';
+import type { SQLInputValue } from './types.ts';
+import { toParameter } from './values.ts';
 
 /** Runs tagged templates, and caches their statements. Each placeholder is a parameter. */
 export class SQLTagStore {
@@ -22,7 +23,8 @@ export class SQLTagStore {
   #generation: number;
 
   /** Use `DatabaseSync.createTagStore`. */
-  constructor(db: DatabaseSync, handle: Handle, capacity: number) {
+  constructor(db: DatabaseSync, handle: unknown, capacity: number) {
+    if (!(handle instanceof Handle)) throw illegalConstructor();
     this.db = db;
     this.capacity = capacity;
     this.#handle = handle;

@@ -5,19 +5,6 @@ import { bytesOf, isInt64, realOf } from '../common/values.ts';
 import type { Statement } from '../contract.ts';
 import { invalidState, invalidType, invalidValue, outOfRange } from './errors.ts';
 
-/** A parameter. Every `number` binds as a REAL. */
-export type SQLInputValue =
-  | null
-  | number
-  | bigint
-  | string
-  | boolean
-  | ArrayBufferView
-  | ArrayBufferLike;
-
-/** A value in a result. */
-export type SQLOutputValue = null | number | bigint | string | Uint8Array;
-
 /** Without `bigints`, an integer that is not safe is an error. */
 export function checkIntegers(values: SqlValue[], bigints: boolean): SqlValue[] {
   for (let at = 0; !bigints && at < values.length; at++) {

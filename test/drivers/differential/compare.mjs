@@ -1,7 +1,7 @@
 /**
  * Runs programs on a built driver and on its original, and prints their differences as JSON.
  *
- *     compare.mjs DRIVER PROGRAMS.json
+ *     compare.mjs PROGRAMS.json
  *
  * A program is a list of JavaScript expressions. They see the driver's module `m`, a fresh file name `file`, and one
  * another's variables as properties of `$`. A program marked `only` runs on Quorlite alone, and its results are printed.
@@ -14,12 +14,14 @@ const MODULES = {
   'node-sqlite': 'node:sqlite',
   'bun-sqlite': 'bun:sqlite',
 };
-const ERROR_FIELDS = ['code', 'errcode', 'errstr', 'errno', 'byteOffset', 'outcome'];
+const ERROR_FIELDS = ['code', 'errcode', 'errstr', 'errno', 'byteOffset'];
 const AsyncFunction = (async () => {}).constructor;
 
-const [driver, path] = process.argv.slice(2);
-const ours = await import(new URL(`../../../dist/node/${driver}.js`, import.meta.url).href);
 let files = 0;
+
+function builtDriver(driver) {
+  return import(new URL(`../../../dist/node/${driver}.js`, import.meta.url).href);
+}
 
 /** Distinguishes everything that a program can: types, -0, prototypes and the order of keys. */
 function show(value) {
@@ -44,7 +46,7 @@ async function resultsOf(module, calls) {
   mkdirSync(directory);
   const results = [];
   for (const call of calls) {
-    const run = new AsyncFunction('m', 'file', '$', `return [${call}]`);
+    const run = new AsyncFunction('m', 'file', '$', `'use strict'; return [${call}]`);
     const result = await run(module, resolve(directory, 'app.db'), $).then(
       ([value]) => show(value),
       (error) => `throws ${show(error)}`,
@@ -60,9 +62,9 @@ async function resultsOf(module, calls) {
 }
 
 /** The first difference, or with `all` each one. */
-async function differencesOf(calls, all) {
+async function differencesOf(driver, calls, all) {
   const expected = await resultsOf(await import(MODULES[driver]), calls);
-  const actual = await resultsOf(ours, calls);
+  const actual = await resultsOf(await builtDriver(driver), calls);
   const differences = calls
     .map((call, at) => ({ at, call, original: expected[at], quorlite: actual[at] }))
     .filter(({ original, quorlite }) => original !== quorlite);
@@ -71,11 +73,11 @@ async function differencesOf(calls, all) {
 }
 
 /** Removes calls after the first `fixed` ones for as long as the last call still differs. */
-async function shrink(calls, fixed) {
+async function shrink(driver, calls, fixed) {
   for (let size = calls.length >> 1; size > 0; size >>= 1) {
     for (let from = fixed; from + size < calls.length; ) {
       const fewer = calls.toSpliced(from, size);
-      const { differences } = await differencesOf(fewer, false);
+      const { differences } = await differencesOf(driver, fewer, false);
       if (differences[0]?.at === fewer.length - 1) calls = fewer;
       else from += size;
     }
@@ -85,15 +87,17 @@ async function shrink(calls, fixed) {
 
 const reports = [];
 let hasShrunk = false;
-for (const { name, calls, setup, only } of JSON.parse(readFileSync(path, 'utf8'))) {
+for (const { name, driver, calls, setup, only } of JSON.parse(
+  readFileSync(process.argv[2], 'utf8'),
+)) {
   if (only === 'quorlite') {
-    reports.push({ name, results: await resultsOf(ours, calls) });
+    reports.push({ name, results: await resultsOf(await builtDriver(driver), calls) });
     continue;
   }
-  const report = { name, ...(await differencesOf(calls, setup === undefined)) };
+  const report = { name, ...(await differencesOf(driver, calls, setup === undefined)) };
   const [first] = report.differences;
   if (first !== undefined && setup !== undefined && !hasShrunk) {
-    first.reproduction = (await shrink(calls.slice(0, first.at + 1), setup)).slice(setup);
+    first.reproduction = (await shrink(driver, calls.slice(0, first.at + 1), setup)).slice(setup);
     hasShrunk = true;
   }
   reports.push(report);

@@ -193,7 +193,7 @@ export function generateProgram(
   const calls = Array.from({ length }, () => generator.calls()).flat();
   const dump = TABLES.map((table) => `$.b.prepare('SELECT quote(v) FROM ${table}').all()`);
   const end = ['$.endIterators()', "void $.a.exec('COMMIT')", '$.inTransaction()', ...dump];
-  return { name: `seed ${seed}`, setup: setup.length, calls: [...setup, ...calls, ...end] };
+  return { name: `seed ${seed}`, driver, setup: setup.length, calls: [...setup, ...calls, ...end] };
 }
 
 class Generator {

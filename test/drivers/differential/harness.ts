@@ -12,6 +12,7 @@ export type Storage = 'memory' | 'file';
 
 export interface Program {
   readonly name: string;
+  readonly driver: Driver;
   /** JavaScript expressions. */
   readonly calls: readonly string[];
   /** For a generated program: the number of first calls that a reproduction keeps. */
@@ -45,15 +46,14 @@ export function opener(driver: Driver): string {
 
 /** The child must end by itself. */
 export async function runPrograms(
-  driver: Driver,
+  runtime: ServerRuntime,
   programs: readonly Program[],
-  runtime: ServerRuntime = runtimeOf(driver),
 ): Promise<Report[]> {
   const cwd = mkdtempSync(join(tmpdir(), 'quorlite-differential-'));
   try {
     writeFileSync(join(cwd, 'programs.json'), JSON.stringify(programs));
     const [command, ...flags] = runtime.command;
-    const args = [...flags, join(import.meta.dirname, 'compare.mjs'), driver, 'programs.json'];
+    const args = [...flags, join(import.meta.dirname, 'compare.mjs'), 'programs.json'];
     const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('QUORLITE_'));
     const options = { cwd, env: Object.fromEntries(inherited), maxBuffer: 2 ** 26 };
     const { stdout } = await promisify(execFile)(command!, args, options);
