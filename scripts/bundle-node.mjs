@@ -119,9 +119,10 @@ async function embedding() {
     'trampolines.wasm': packed(await readFile(join(sqlite, 'trampolines.wasm'))),
     'reader-thread.js': packed(await bundleThread(THREAD)),
   });
-  const engine = filling(/[\\/]servers[\\/]embedded-files\.ts$/, '} = {};', () => `} = ${files};`);
+  const engine = (value) =>
+    filling(/[\\/]servers[\\/]embedded-files\.ts$/, '} = {};', () => `} = ${value};`);
   const worker = await bundleThread(DRIVER_THREAD, {
-    plugins: [engine],
+    plugins: [engine('globalThis.quorliteFiles')],
     // The script runs from a data: URL, which has no neighbours, and which every stack frame would quote.
     define: { 'import.meta.url': '"file:///nowhere/driver-thread.js"' },
     footer: { js: '//# sourceURL=quorlite-driver-thread.js' },
@@ -131,7 +132,7 @@ async function embedding() {
     external: ['@aws-sdk/credential-providers'],
   });
   const script = () => `= '${packed(worker)}';`;
-  return [engine, filling(/[\\/]drivers[\\/]embedded-worker\.ts$/, "= '';", script)];
+  return [engine(files), filling(/[\\/]drivers[\\/]embedded-worker\.ts$/, "= '';", script)];
 }
 
 async function bundleThread(entry, options = {}) {

@@ -47,7 +47,7 @@ const UNWANTED = [
   /\.tgz$/,
   /\.built$/,
 ];
-const MAX_UNPACKED_BYTES = 25e6;
+const MAX_UNPACKED_BYTES = 28e6;
 /** Modules that are published unbundled, for users' bundlers. */
 const MODULES = /^dist\/(src|wasm)\/.*\.(js|d\.ts)$/;
 

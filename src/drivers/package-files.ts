@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
 import { readSqliteModules, trampolinesPath } from '../../wasm/load/node.ts';
 import type { EngineModules } from '../../wasm/sqlite/instance.ts';
-import { embeddedFile } from '../runtime/servers/embedded-files.ts';
+import { embeddedFile, FILES } from '../runtime/servers/embedded-files.ts';
 import { EMBEDDED_WORKER } from './embedded-worker.ts';
 
 export function compileSqlite(): EngineModules {
@@ -17,6 +17,8 @@ export function compileSqlite(): EngineModules {
 export function workerEntry(file: URL): URL | null {
   if (existsSync(file)) return file;
   if (EMBEDDED_WORKER === '') return null;
-  const script = gunzipSync(Buffer.from(EMBEDDED_WORKER, 'base64'));
+  // The script takes the engine from this variable, so that a bundle has one copy of it.
+  const files = Buffer.from(`globalThis.quorliteFiles = ${JSON.stringify(FILES)};\n`);
+  const script = Buffer.concat([files, gunzipSync(Buffer.from(EMBEDDED_WORKER, 'base64'))]);
   return new URL(`data:text/javascript;base64,${script.toString('base64')}`);
 }

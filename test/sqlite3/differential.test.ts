@@ -1,6 +1,6 @@
 /** Runs programs on the real `sqlite3` package and on `quorlite/sqlite3`, and compares what their callbacks receive. */
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import fc from 'fast-check';
@@ -432,6 +432,16 @@ const WITH_FILE_NAMES: Programs = {
     const parts: number[] = sqlite3.VERSION.split('.').map(Number);
     log.push(parts.reduce((sum, part) => sum * 1000 + part) === sqlite3.VERSION_NUMBER);
   },
+  async 'change events'(run) {
+    const changes: unknown[] = [];
+    run.db.on('change', (...args: unknown[]) => changes.push(args));
+    await run.call('wait');
+    await run.lines(`INSERT INTO t (id) VALUES (5000000000)
+      UPDATE t SET b = 'z' WHERE id = 3
+      DELETE FROM t WHERE id = 1`);
+    await expect.poll(() => changes).toHaveLength(4);
+    run.log.push(changes);
+  },
   async backup(run) {
     const { db, name, log } = run;
     const backup = db.backup(`${name}.copy`, run.note('begun'));
@@ -450,7 +460,10 @@ const WITH_FILE_NAMES: Programs = {
     for (const sql of [STATE, 'PRAGMA integrity_check']) await run.on(copy, 'all', sql);
     await run.on(copy, 'close');
     const error = await new Promise<Any>((done) => db.backup(`${name}.missing/copy`, done));
-    log.push(error.code);
+    writeFileSync(`${name}.text`, 'not a database '.repeat(100));
+    const refused = db.backup(`${name}.text`);
+    const refusal = await new Promise<Any>((done) => refused.step(-1, done));
+    log.push(error.code, refusal.code, refused.failed);
   },
   async 'a chain of calls lets timers run'({ db, log }) {
     const memory = new db.constructor(':memory:');

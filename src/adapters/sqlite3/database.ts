@@ -219,7 +219,7 @@ export class BaseDatabase extends RuntimeEmitter {
     return this;
   }
 
-  /** Adds a listener. Throws for the event `change`, which is not supported. */
+  /** Adds a listener. Over a client, it throws for the event `change`. */
   override on(event: EventName, listener: Listener): this {
     if (event === 'change') this.configure(event, true);
     return super.on(event, listener);

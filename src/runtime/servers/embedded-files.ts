@@ -5,7 +5,7 @@
 import { gunzipSync } from 'node:zlib';
 
 /** Gzipped, in base64. */
-const FILES: { readonly [name: string]: string } = {};
+export const FILES: { readonly [name: string]: string } = {};
 
 /** Returns null if the file is not embedded. */
 export function embeddedFile(name: string): Uint8Array<ArrayBuffer> | null {

@@ -1,6 +1,7 @@
 /** `Backup` of the `sqlite3` package. It writes an ordinary SQLite file on this machine. */
-import { randomUUID } from 'node:crypto';
-import { rename, rm, writeFile } from 'node:fs/promises';
+import { writeFile } from 'node:fs/promises';
+import { setImmediate } from 'node:timers/promises';
+import { FileBackup } from '../../../drivers/common/database-file.ts';
 import type { Connection } from '../../../drivers/contract.ts';
 import type { Calls } from '../calls.ts';
 import { BUSY, LOCKED } from '../constants.ts';
@@ -8,6 +9,9 @@ import { type Listener, RuntimeEmitter } from '../emitter.ts';
 import { asSqlite3Error, driverError, type Sqlite3Error } from '../errors.ts';
 import type { Callback } from '../statement.ts';
 import type { FileSession } from './session.ts';
+
+/** The event loop runs after this many pages have been written. */
+const PAGES_PER_TURN = 256;
 
 /**
  * A copy of a database to a file, returned by `Database.backup`. Steps only count pages. The last one writes the whole
@@ -106,21 +110,15 @@ export class Backup extends RuntimeEmitter {
   }
 
   async #write(connection: Connection): Promise<void> {
-    const temporary = `${this.filename}.${randomUUID()}.tmp`;
-    // With a snapshot already open, `serialize` does not block for one.
+    // With a snapshot already open, `FileBackup` does not block for one.
     await connection.execAsync('SAVEPOINT backup');
+    let file: FileBackup | undefined;
     try {
       await connection.execAsync('SELECT 1 FROM sqlite_schema LIMIT 1');
-      await writeFile(temporary, connection.serialize(this.#schema).chunks, { flush: true });
-      // SQLite would apply the journal of the previous file to the new one.
-      for (const suffix of ['-journal', '-wal', '-shm'])
-        await rm(this.filename + suffix, { force: true });
-      await rename(temporary, this.filename);
-    } catch (error) {
-      await rm(temporary, { force: true });
-      if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
-      throw driverError('SQLITE_IOERR', `the backup was not written: ${(error as Error).message}`);
+      file = new FileBackup(connection, this.#schema, this.filename);
+      while (file.copy(PAGES_PER_TURN).remainingPages > 0) await setImmediate();
     } finally {
+      file?.close();
       if (connection.inTransaction) await connection.execAsync('RELEASE backup');
     }
   }

@@ -29,9 +29,11 @@ export class Database extends BaseDatabase {
     Object.defineProperty(Database, 'name', { value: 'Database' });
   }
 
-  /** Also sets `busyTimeout` and `limit`, if the database was opened with a file name. */
+  /** Also supports `busyTimeout`, `limit` and `change`, if the database was opened with a file name. */
   override configure(option: string, value: unknown, ...rest: unknown[]): this {
     if (!this.#isFile) return super.configure(option, value);
+    if (option === 'change')
+      return this.#later((connection, session) => session.reportChanges(connection));
     if (option === 'limit') {
       const [limit] = rest;
       if (typeof value !== 'number') throw new TypeError('limit id must be an integer');
@@ -67,11 +69,15 @@ export class Database extends BaseDatabase {
   }
 
   /** Only a database that failed to open or is closed makes `work` fail, and its other calls report that. */
-  #later(work: (connection: Connection) => unknown): this {
+  #later(work: (connection: Connection, session: FileSession) => unknown): this {
     Database.callsOf(this).add({
       target: this,
       callback: () => {},
-      work: (session) => (session as FileSession).use(work).then(() => null),
+      work: async (session) => {
+        const file = session as FileSession;
+        await file.use((connection) => work(connection, file));
+        return null;
+      },
     });
     return this;
   }

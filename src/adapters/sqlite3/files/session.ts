@@ -1,6 +1,7 @@
 /** The connection of a `Database` that was opened with a file name. It never blocks while it waits for the cluster. */
 import { setImmediate } from 'node:timers/promises';
 import { SqliteFailure } from '../../../../wasm/local/errors.ts';
+import { listenToUpdates } from '../../../../wasm/local/update-hook.ts';
 import { parametersOf } from '../../../client/connection/parameters.ts';
 import { kindOf } from '../../../client/connection/statement-kind.ts';
 import type { Row } from '../../../client/contract.ts';
@@ -27,6 +28,8 @@ const CACHED_SQL_LENGTH = 10_000;
 const ROWS_PER_TURN = 1000;
 /** What the package binds for an object or array. */
 const OBJECT_TEXT = '[object Object]';
+/** The `change` event's names for SQLite's action codes. */
+const ACTIONS: Readonly<Record<number, string>> = { 9: 'delete', 18: 'insert', 23: 'update' };
 
 export class FileSession implements Session {
   readonly traces = true;
@@ -38,6 +41,7 @@ export class FileSession implements Session {
   /** Least recently used first. */
   readonly #statements = new Map<string, Statement>();
   #isInterrupted = false;
+  #reportsChanges = false;
 
   constructor(filename: string, mode: number, calls: Calls) {
     this.#filename = filename;
@@ -124,6 +128,17 @@ export class FileSession implements Session {
     return this.use((connection) =>
       connection.execAsync(sql, (statement) => this.#trace(statement, [])),
     );
+  }
+
+  /** Emits `change` for each row, after SQLite has returned. */
+  reportChanges({ local }: Connection): void {
+    if (this.#reportsChanges) return;
+    this.#reportsChanges = true;
+    const { database } = this.#calls;
+    listenToUpdates(local, (action, schema, table, rowid) => {
+      if (database.listenerCount('change') === 0) return;
+      queueMicrotask(() => database.emit('change', ACTIONS[action], schema, table, Number(rowid)));
+    });
   }
 
   interrupt(): void {
