@@ -33,6 +33,8 @@ export const actual: Application = {
   start: ['node_modules/@actual-app/sync-server/build/bin/actual-server.js'],
   // Unlike /health, it opens the database, which starts an embedded member.
   readyPath: '/account/needs-bootstrap',
+  // A sync reads and then writes in a deferred transaction, and is not retried after SQLITE_BUSY.
+  sharing: { QUORLITE_BEGIN: 'immediate' },
   environment: (directory, [port]) => ({
     ACTUAL_DATA_DIR: directory,
     ACTUAL_HOSTNAME: '127.0.0.1',

@@ -28,6 +28,8 @@ export interface Application {
   readonly start: readonly string[];
   /** Returns 200 when the application is ready. */
   readonly readyPath: string;
+  /** Set if it can run as several instances: the settings that it then needs. */
+  readonly sharing?: Environment;
   environment(directory: string, ports: readonly number[]): Environment;
   /** Creates the first user, and whatever else `Records` needs. */
   setUp(url: string): Promise<void>;

@@ -17,8 +17,6 @@ import { strapi } from './strapi.ts';
 const timeout = 1_200_000;
 const missing = serverRuntime('node 24').missing || NO_ADDON;
 const OLD_TITLES = ['old 1', 'old 2'];
-/** The others keep state in memory or in files, which several instances would have to share. */
-const SCALES_OUT = [actual, directus];
 
 async function startCluster(): Promise<ProcessCluster> {
   const cluster = await ProcessCluster.create(3);
@@ -103,7 +101,7 @@ describe.skipIf(missing).each([actual, directus, n8n, strapi])(
       expect(files.map(hashOf)).toEqual(hashes);
     });
 
-    if (!SCALES_OUT.includes(application)) return;
+    if (application.sharing === undefined) return;
 
     test('three instances are the cluster, and two continue without the leader', {
       timeout,
@@ -114,7 +112,11 @@ describe.skipIf(missing).each([actual, directus, n8n, strapi])(
       const filter = (path: string): boolean => !path.endsWith('node_modules');
       for (const instance of instances)
         cpSync(directory, instance.directory, { recursive: true, filter });
-      await Promise.all(instances.map((one, at) => one.start(DRIVERS.quorlite, members[at]!.env)));
+      await Promise.all(
+        instances.map((one, at) =>
+          one.start(DRIVERS.quorlite, { ...members[at]!.env, ...application.sharing }),
+        ),
+      );
       const leader = instances[await leaderAmong(members)]!;
       await (await leader.logIn()).create('new 1');
       const others = await Promise.all(

@@ -17,6 +17,7 @@ export const directus: Application = {
   install: [CLI, 'bootstrap'],
   start: [CLI, 'start'],
   readyPath: '/server/ping',
+  sharing: {},
   environment: (_, [port]) => ({
     HOST: '127.0.0.1',
     PORT: String(port),

@@ -42,6 +42,7 @@ export const strapi: Application = {
   },
   start: ['node_modules/@strapi/strapi/bin/strapi.js', 'start'],
   readyPath: '/_health',
+  sharing: {},
   environment: (_, [port]) => ({
     PORT: String(port),
     JWT_SECRET: SECRET,

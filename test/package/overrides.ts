@@ -36,7 +36,9 @@ export function testOverrides(user: () => string, run: Run): void {
       await run('npm', ['pack', library], project);
 
       const base = JSON.parse(readFileSync(join(user(), 'package.json'), 'utf8'));
-      const documented = JSON.parse(fencedBlocks('overrides/README.md')[0]!.code);
+      const [packing, additions] = fencedBlocks('overrides/README.md');
+      await run('sh', ['-c', `${packing!.code.trim()} --pack-destination "$0"`, project], user());
+      const documented = JSON.parse(additions!.code);
       const dependencies = {
         ...base.dependencies,
         ...documented.dependencies,
