@@ -1,6 +1,6 @@
 /** The connection of a drop-in driver, to a memory database or to a database of the cluster. */
 import { randomFillSync } from 'node:crypto';
-import { closeSync, fstatSync, fsyncSync, openSync, rmSync, writeFileSync } from 'node:fs';
+import { closeSync, fstatSync, fsyncSync, openSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { EngineHost } from '../../wasm/engine.ts';
 import { CONFIG, LocalDatabase } from '../../wasm/local/database.ts';
@@ -9,6 +9,7 @@ import { LocalPages } from '../../wasm/local/pages.ts';
 import { PAGE_SIZE, readPages } from '../../wasm/page-store.ts';
 import { SQLITE } from '../../wasm/sqlite/codes.ts';
 import type { EngineModules } from '../../wasm/sqlite/instance.ts';
+import { removeEntry } from '../runtime/servers/directory-entries.ts';
 import { endOfStatement } from '../sql/statements.ts';
 import type { SqlValue } from '../wire/value.ts';
 import type { ClusterFile, Snapshot } from './cluster-file.ts';
@@ -170,7 +171,7 @@ export class DriverConnection implements Connection, StatementOwner {
       for (const chunk of (yield* this.#serialize('main')).chunks) writeFileSync(file, chunk);
       fsyncSync(file);
     } catch (error) {
-      if (isEmpty) rmSync(path, { force: true });
+      if (isEmpty) removeEntry(path);
       throw error;
     } finally {
       closeSync(file);

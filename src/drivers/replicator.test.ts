@@ -172,7 +172,7 @@ describe('a single write', () => {
     await db.exec('INSERT INTO t (v) VALUES (1), (2), (3)');
     const cursor = await db.start('SELECT v FROM t');
     for (let row = cursor.next(false); row; row = cursor.next(false))
-      await db.all('INSERT INTO other VALUES (?)', row[0]);
+      await db.all('INSERT INTO other VALUES (?)', row[0]!);
     expect(await stored('SELECT v FROM other')).toEqual([1, 2, 3]);
   });
 
