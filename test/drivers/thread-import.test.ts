@@ -95,6 +95,10 @@ describe.skipIf(missing)(`an existing file ${missing}`, () => {
     expect(
       await app.failure(`write(open('hot.db'), 'DELETE FROM big WHERE i = "one"')`),
     ).toMatchObject({ code: 'SQL_ERROR' });
+    const damaged = join(cwd, 'damaged.db');
+    writeFileSync(damaged, before[2]!.subarray(0, 20_000));
+    expect((await app.failure(`open('damaged.db')`)).message).toContain('cannot be imported');
+    expect(await app.run(`fs.rmSync('damaged.db'); return read(open('damaged.db'))`)).toBe(0);
     const whileRunning = exportAsTold(app, wal);
     await app.end();
     const whileStopped = exportAsTold(app, hot);
@@ -146,6 +150,8 @@ describe.skipIf(missing)(`an existing file ${missing}`, () => {
       code: 'NOT_READY',
       hint: expect.stringContaining(`databases delete ${(await names())[0]}`),
     });
+    // Nothing of the first attempt remains.
+    createFile(join(cwd, 'app.db'), `DROP TABLE big; ${rows(100)}`);
     createFile(join(cwd, 'small.db'), 'PRAGMA user_version = 8; CREATE TABLE t (a)');
     const again = new DriverProcess({ cwd, env: { ...env, QUORLITE_FILES: 'small.db=main' } });
     // A database that never had a table counts as missing.
@@ -154,6 +160,6 @@ describe.skipIf(missing)(`an existing file ${missing}`, () => {
     ]);
     expect(await without.run(`return read(open('app.db'))`)).toBe(41);
     expect(await names()).toEqual(['app.db', 'main']);
-    expect(await admin.database('app.db').queryValue('SELECT count(*) FROM big')).toBe(40_000);
+    expect(await admin.database('app.db').queryValue('SELECT count(*) FROM big')).toBe(100);
   });
 });

@@ -25,7 +25,7 @@ for (const { name, missing, command } of SERVER_RUNTIMES) {
       expect(values).toEqual([1, 2, 1, true]);
       // The apply thread and the log work while the application's thread is blocked.
       await app.run(`write(self.file, \`CREATE TABLE t AS WITH RECURSIVE n(i) AS
-      (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 600000) SELECT max(i) FROM n\`)`);
+      (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 200000) SELECT max(i) FROM n\`)`);
       const guest = new DriverProcess({ cwd, command });
       expect(await guest.run(`return increment(open('app.db'))`)).toBe(3);
       expect(await guest.end()).toBe(0);

@@ -2,6 +2,7 @@
 import { closeSync, openSync, type Stats, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setInterval } from 'node:timers';
+import { processMemory } from '../../runtime/servers/page-cache-size.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { ClusterFile } from '../cluster-file.ts';
 import { DatabaseNames, realPath } from '../names.ts';
@@ -12,7 +13,8 @@ import type { Settings } from './protocol.ts';
 import { readSettings } from './settings.ts';
 import { ThreadFile } from './thread-file.ts';
 
-const CACHE_BYTES = 64 * 1024 * 1024;
+/** A thread's page cache grows to this share of the machine's memory, within these bounds. */
+const CACHE = { share: 1 / 16, least: 32 * 1024 * 1024, most: 512 * 1024 * 1024 } as const;
 /** How often idle files give up their old snapshots. */
 const RELEASE_MS = 1000;
 
@@ -25,7 +27,9 @@ export interface OpenFileOptions {
 class ThreadFiles {
   readonly #names: DatabaseNames;
   readonly #settings: Settings;
-  readonly #cache = new PageCache(CACHE_BYTES);
+  readonly #cache = new PageCache(
+    Math.min(Math.max(CACHE.share * processMemory(), CACHE.least), CACHE.most),
+  );
   readonly #files = new Map<string, ThreadFile>();
   #link: Link | null = null;
 
@@ -105,11 +109,14 @@ export function* databaseExists(path: string): Task<boolean> {
   return yield* (files ??= new ThreadFiles()).exists(real);
 }
 
+/** Throws `NOT_FOUND` if it is unknown whether the file exists, as without a permission. */
 function statOf(path: string): Stats | null {
   try {
     return statSync(path);
-  } catch {
-    return null;
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === 'ENOENT' || code === 'ENOTDIR') return null;
+    throw new QuorliteError('NOT_FOUND', `${path} cannot be opened: ${code}`);
   }
 }
 

@@ -27,8 +27,12 @@ export interface LocalFile {
 
 /** The size of a regular file, or null if there is none. */
 export function sizeOf(path: string): number | null {
-  const found = statSync(path, { throwIfNoEntry: false });
-  return found?.isFile() ? found.size : null;
+  try {
+    const found = statSync(path);
+    return found.isFile() ? found.size : null;
+  } catch {
+    return null;
+  }
 }
 
 /** Null if the database is empty. Throws an error with `SQLITE_NOTADB`, or `NOT_FOUND` if it cannot be read. */

@@ -60,10 +60,13 @@ export class Member implements Host {
       const { index } = replica.stateMachine.applied;
       if (index > applied || replica.awaitsLongWrite) progressAt = now;
       applied = index;
-      const reason = this.#inside.waiting() || error.message;
+      const reason = (error.code === 'NO_QUORUM' && this.#inside.waiting()) || error.message;
       const limitMs = timeoutMs * (this.#inside.pristine ? FIRST_START_TIMEOUTS : 1);
       if (error.code !== 'NO_QUORUM' || now - progressAt >= limitMs || this.#isClosed)
-        throw amendError(error, { outcome: 'not-applied' });
+        throw amendError(error, {
+          message: `this node is not ready: ${reason}`,
+          outcome: 'not-applied',
+        });
       if (now < noticeAt) continue;
       noticeAt = now + NOTICE_MS;
       logger.warn('waiting', { reason });

@@ -157,6 +157,8 @@ export class Provisioner {
 
   /** False if an import is unfinished. */
   async #createEmpty({ name, path, create }: OpenRequest): Promise<boolean> {
+    // On a single machine, no other instance can have the file.
+    if (!this.#host.isShared) await this.#dropStaging(name);
     if (!create || (await this.#stagingOf(name)).length > 0) return false;
     const hadFile = sizeOf(path) !== null;
     await this.#client.databases.create(name, this.#limits);
@@ -231,7 +233,7 @@ function explained(
   }
   if (!hasFile) return amendError(error, { outcome: 'not-applied' });
   const message = `${path} cannot be imported: ${error.message}`;
-  const hint = `the file is unchanged; for more options, run: quorlite import ${quoted(path)} --database ${name}`;
+  const hint = 'the file is unchanged; correct it, or move it away to begin with an empty database';
   return amendError(error, { message, hint: error.retryable ? error.hint : hint });
 }
 
