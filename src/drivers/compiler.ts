@@ -10,7 +10,7 @@ import { firstTokens, tokensOf } from '../sql/tokenizer.ts';
 import { notReplicable } from './errors.ts';
 import { type FilePragmas, isEmulated } from './pragmas.ts';
 
-/** `local` writes only to TEMP or attached memory databases, and `write` to the main one. */
+/** `write` changes the main database. `local` changes TEMP or attached memory databases, or the pending foreign keys. */
 export type Kind =
   | 'read'
   | 'write'
@@ -181,7 +181,11 @@ function kindOf(statement: LocalStatement, facts: Facts, verb: string): Kind {
   if (statement.isExplain) return 'read';
   if (facts.control !== null) return facts.control;
   if (verb === 'VACUUM') return 'vacuum';
-  if (facts.isAttach) return 'local';
+  if (
+    facts.isAttach ||
+    (facts.pragma?.name === 'defer_foreign_keys' && facts.pragma.value !== null)
+  )
+    return 'local';
   if (statement.readonly) return 'read';
   const { written, pragma } = facts;
   if (verb === 'PRAGMA') return (pragma?.database ?? 'main') === 'main' ? 'write' : 'local';

@@ -35,7 +35,8 @@ export function asFailure(error: unknown): unknown {
     return new SqliteFailure('SQLITE_IOERR', `${message}; the write ${state}`, details);
   }
   const name = (sqliteCode as CodeName | undefined) ?? EQUIVALENTS[code];
-  const text = `${message}; nothing was applied${hint ? ` (${hint})` : ''}`;
+  const state = message.includes('nothing was applied') ? '' : '; nothing was applied';
+  const text = `${message}${state}${hint ? ` (${hint})` : ''}`;
   return new SqliteFailure(name ?? (retryable ? 'SQLITE_BUSY' : 'SQLITE_IOERR'), text, details);
 }
 

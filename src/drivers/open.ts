@@ -9,9 +9,12 @@ import type { Connection, OpenOptions } from './contract.ts';
 import { asFailure, isClusterError } from './errors.ts';
 import { compileSqlite } from './package-files.ts';
 import { runAsync, runBlocking, type Task } from './task.ts';
-import { openClusterFile } from './thread/files.ts';
+import { joinCluster, openClusterFile } from './thread/files.ts';
 
 let modules: EngineModules | undefined;
+
+// Without `quorlite/register`, the program may run a node of its own with the same environment.
+if (Symbol.for('quorlite/register') in globalThis) joinCluster();
 
 export function openConnection(fileName: string, options: OpenOptions): Connection {
   return runBlocking(open(fileName, options));

@@ -125,6 +125,24 @@ describe('a transaction', () => {
     expect(await stored('SELECT id FROM child')).toEqual([1]);
   });
 
+  test('can rebuild a parent table under defer_foreign_keys', async () => {
+    await db.exec(`
+      CREATE TABLE child (id REFERENCES t); INSERT INTO t VALUES (1, 1); INSERT INTO child VALUES (1);
+      BEGIN; PRAGMA defer_foreign_keys = ON;
+      CREATE TABLE next (id INTEGER PRIMARY KEY, v, w); INSERT INTO next SELECT *, 2 FROM t;
+      DROP TABLE t; ALTER TABLE next RENAME TO t;
+      PRAGMA defer_foreign_keys = OFF; COMMIT`);
+    expect(await stored('SELECT w FROM t JOIN child USING (id)')).toEqual([2]);
+  });
+
+  test('stores the counters that it has seen, whenever FTS5 flushes', async () => {
+    await db.exec(`
+      CREATE VIRTUAL TABLE words USING fts5 (text);
+      BEGIN; INSERT INTO words VALUES ('x'); SAVEPOINT s; DELETE FROM t WHERE v = 5;
+      INSERT INTO t (v) VALUES (-1), (changes()); COMMIT`);
+    expect(await stored()).toEqual([-1, 0]);
+  });
+
   test('is rolled back if its snapshot expires, and the connection recovers', async () => {
     await node.client.execute('INSERT INTO other VALUES (zeroblob(100000))');
     await db.exec('BEGIN; INSERT INTO t (v) VALUES (1)');
@@ -262,7 +280,7 @@ const STATEMENTS = `
   CREATE TABLE IF NOT EXISTS extra AS SELECT * FROM t|DROP TABLE IF EXISTS extra|ALTER TABLE extra ADD COLUMN c#|ALTER TABLE extra DROP COLUMN c#|CREATE INDEX i ON extra (v)
   CREATE TRIGGER counted AFTER DELETE ON t BEGIN INSERT INTO other VALUES (old.v); END|DROP TRIGGER counted
   INSERT INTO words VALUES ('w#')|SELECT count(*) FROM words('w#')|DELETE FROM words WHERE rowid = #
-  PRAGMA foreign_keys = OFF|PRAGMA foreign_keys = ON|PRAGMA defer_foreign_keys = ON|PRAGMA recursive_triggers = ON|PRAGMA user_version = #
+  PRAGMA foreign_keys = OFF|PRAGMA foreign_keys = ON|PRAGMA defer_foreign_keys = ON|PRAGMA defer_foreign_keys = OFF|PRAGMA recursive_triggers = ON|PRAGMA user_version = #
   SELECT * FROM t|SELECT * FROM extra|PRAGMA table_info(extra)|ANALYZE|VACUUM`
   .split(/\n|(?<!\|)\|(?!\|)/)
   .map((sql) => sql.trim())

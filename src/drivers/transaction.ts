@@ -15,6 +15,7 @@ import { changeSettings, readSettings } from './pragmas.ts';
 const READS_MAX = 1_000_000;
 const CONSTRAINT = 19;
 const COUNTER_FUNCTIONS = ['last_insert_rowid', 'changes', 'total_changes'];
+const DEFER_OFF = 'PRAGMA defer_foreign_keys = OFF';
 const NO_COPIES: TempCopies = new Map();
 /** The writes that `refuseLocalObjects` has accepted, with the number of application names at that time. */
 const accepted = new WeakMap<Compiled, number>();
@@ -111,7 +112,11 @@ export class Transaction {
     if (kind === 'write') return this.#write(compiled, step);
     const wasOpen = !this.#local.isAutocommit;
     const rows = allRows(compiled, step.values);
-    if (kind === 'local') this.#areCopiesStale = true;
+    // Switching it off discards the pending violations.
+    if (facts.pragma?.name === 'defer_foreign_keys') {
+      const isOff = !(step.settings & Setting.deferForeignKeys);
+      if (isOff && this.log.length > 0) this.#log({ ...step, sql: DEFER_OFF }, null, null);
+    } else if (kind === 'local') this.#areCopiesStale = true;
     else if (kind === 'savepoint') {
       this.#isOpenedByBegin &&= wasOpen;
       this.#savepoints.push({
@@ -144,6 +149,12 @@ export class Transaction {
     const { functions } = facts;
     const usesCounters = functions.size > 0 && COUNTER_FUNCTIONS.some((one) => functions.has(one));
     const counters = usesCounters ? countersOf(local) : null;
+    if (counters !== null) {
+      // As on the replicas, FTS5 must not write its pending rows inside this statement.
+      local.rows('SAVEPOINT quorlite_flush');
+      local.rows('RELEASE quorlite_flush');
+      local.setCounters(counters);
+    }
     const before = local.totalChanges;
     let rows: SqlValue[][];
     try {

@@ -2,5 +2,6 @@
 import { answerFileChecks } from '../drivers/register/file-checks.ts';
 import { replaceModules } from '../drivers/register/modules.ts';
 
+Reflect.set(globalThis, Symbol.for('quorlite/register'), true);
 replaceModules();
 answerFileChecks();

@@ -48,6 +48,7 @@ export interface LoggedOutcome {
   readonly rows: readonly (readonly SqlValue[])[];
 }
 
+/** It has no reads, savepoints or settings PRAGMAs, except `defer_foreign_keys = OFF`. */
 export interface ConnectionLog {
   /** The commit fails with `CONFLICT` if the database's SQL data changed after this index. */
   readonly base: LogIndex;

@@ -126,6 +126,19 @@ describe.skipIf(missing)(`an existing file ${missing}`, () => {
     expect(readdirSync(join(apps[0]!.cwd, 'db'))).toEqual(['app.db']);
   });
 
+  test('is not replaced by an existing empty database after its import has failed', async () => {
+    const cwd = scratchDirectory();
+    const path = join(cwd, 'app.db');
+    const table = 'PRAGMA user_version = 8; CREATE TABLE t (a CHECK (a > 0))';
+    createFile(path, `${table}; PRAGMA ignore_check_constraints = ON; INSERT INTO t VALUES (0)`);
+    const app = new DriverProcess({ cwd, env: { QUORLITE_FILES: 'app.db=main' } });
+    const failure = { message: expect.stringContaining('cannot be imported') };
+    expect(await app.failure(`open('app.db')`)).toMatchObject(failure);
+    expect(await app.failure(`open('app.db')`)).toMatchObject(failure);
+    createFile(path, 'UPDATE t SET a = 1');
+    expect(await app.run(`return read(open('app.db'))`)).toBe(8);
+  });
+
   test('is not replaced by an empty database after its importer has crashed', async () => {
     const cluster = await ProcessCluster.create(1);
     onTestFinished(() => cluster.dispose());

@@ -6,7 +6,7 @@ import type { EngineHost, SqlValue } from '../engine.ts';
 import { installExtensions } from '../functions/extensions.ts';
 import type { PageStore } from '../page-store.ts';
 import { SQLITE } from '../sqlite/codes.ts';
-import type { Pointer, SqliteExports } from '../sqlite/exports.ts';
+import type { Pointer } from '../sqlite/exports.ts';
 import type { EngineModules, Instance } from '../sqlite/instance.ts';
 import { type Authorized, LinkedInstance } from '../sqlite/linked-instance.ts';
 import { SQLITE_PLACES } from '../sqlite/places.ts';
@@ -15,11 +15,7 @@ import { DATABASE_NAME } from '../sqlite/vfs.ts';
 import { SqliteFailure } from './errors.ts';
 import { pointerTo } from './host-functions.ts';
 import { LocalPages } from './pages.ts';
-import { LocalStatement } from './statement.ts';
-
-/** Any further export of SQLite's module, by its C name. */
-// biome-ignore lint/suspicious/noExplicitAny: each function has its own integer types
-export type AnyExports = { readonly [name: `sqlite3${string}`]: (...args: any[]) => any };
+import { type AllExports, LocalStatement } from './statement.ts';
 
 /** Returns `SQLITE_OK` (0), `SQLITE_DENY` (1) or `SQLITE_IGNORE` (2). */
 export type Authorizer = (
@@ -98,8 +94,8 @@ export class LocalDatabase {
   }
 
   /** SQLite's C interface. After `close` or a crash, every function throws. */
-  get x(): SqliteExports & AnyExports {
-    return this.instance.x as SqliteExports & AnyExports;
+  get x(): AllExports {
+    return this.instance.x as AllExports;
   }
 
   readonly #authorize = (_data: number, action: number, ...names: Pointer[]): number => {

@@ -1,10 +1,9 @@
 /** A compiled statement of a local connection. */
 import type { BoundValue, SqlValue } from '../../src/wire/value.ts';
 import { SQLITE, TRANSIENT, VALUE_TYPE } from '../sqlite/codes.ts';
-import type { Pointer } from '../sqlite/exports.ts';
+import type { Pointer, SqliteExports } from '../sqlite/exports.ts';
 import type { Instance } from '../sqlite/instance.ts';
 import { decodeText, encodeText } from '../sqlite/text.ts';
-import type { LocalDatabase } from './database.ts';
 
 /** Null where a column is an expression. */
 export interface ColumnOrigin {
@@ -14,6 +13,23 @@ export interface ColumnOrigin {
   readonly database: string | null;
   /** The declared type. */
   readonly type: string | null;
+}
+
+/** SQLite's exports, with those that only local connections use. */
+export type AllExports = SqliteExports & {
+  // biome-ignore lint/suspicious/noExplicitAny: each function has its own integer types
+  readonly [name: `sqlite3${string}`]: (...args: any[]) => any;
+};
+
+/** The connection, as its statements use it. */
+export interface StatementDatabase {
+  readonly instance: Instance;
+  readonly x: AllExports;
+  readonly pages: { readonly failure: unknown };
+  readonly garbage: FinalizationRegistry<Pointer>;
+  depth: number;
+  errorOf(rc: number): unknown;
+  crash(cause: unknown): Error;
 }
 
 /** The cells of the `row` trampoline. */
@@ -28,13 +44,13 @@ export class LocalStatement {
   columnCount: number;
   /** The `sqlite3_stmt*`, or 0 after `finalize`. */
   pointer: Pointer;
-  readonly #database: LocalDatabase;
+  readonly #database: StatementDatabase;
   readonly #instance: Instance;
   #isRunning = false;
   #compilations = 0;
   #names: string[] | null = null;
 
-  constructor(database: LocalDatabase, pointer: Pointer) {
+  constructor(database: StatementDatabase, pointer: Pointer) {
     const { x } = database;
     this.#database = database;
     this.#instance = database.instance;

@@ -69,6 +69,10 @@ class ThreadFiles {
     return file;
   }
 
+  join(): void {
+    this.#connect().notify({ op: 'join' });
+  }
+
   exists(path: string): Task<boolean> {
     const name = this.#names.nameOf(path);
     return waitFor(this.#connect().call({ op: 'exists', name }, (exists: boolean) => exists));
@@ -83,6 +87,15 @@ class ThreadFiles {
 }
 
 let files: ThreadFiles | undefined;
+
+/**
+ * Starts a member of a cluster in the background. Otherwise an instance that opens its database at the first request would
+ * not vote until then. A failure is reported when a database is opened.
+ */
+export function joinCluster(): void {
+  const { QUORLITE_URL, QUORLITE_NODES, QUORLITE_CONFIG } = process.env;
+  if (!QUORLITE_URL && (QUORLITE_NODES || QUORLITE_CONFIG)) (files ??= new ThreadFiles()).join();
+}
 
 /**
  * Opens the database of a file name, after importing the local file if the cluster lacks it. Throws `NOT_FOUND` where
@@ -112,7 +125,8 @@ export function* databaseExists(path: string): Task<boolean> {
 /** Throws `NOT_FOUND` if it is unknown whether the file exists, as without a permission. */
 function statOf(path: string): Stats | null {
   try {
-    return statSync(path);
+    // `quorlite/register` does not intercept a Buffer.
+    return statSync(Buffer.from(path));
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ENOENT' || code === 'ENOTDIR') return null;

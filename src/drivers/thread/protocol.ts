@@ -57,7 +57,7 @@ export type Request =
       readonly shared: SharedArrayBuffer;
     } & OpenRequest)
   | { readonly op: 'exists'; readonly name: string }
-  | { readonly op: 'shutdown' }
+  | { readonly op: 'join' | 'shutdown' }
   | { readonly op: 'unlock'; readonly lock: number }
   | { readonly op: 'renew' | 'close'; readonly file: number }
   | ({ readonly op: 'pages'; readonly file: number; readonly version: number } & PageRange)

@@ -180,6 +180,16 @@ class LogRun {
       refuseMore(text.sql);
       readParams(context.input);
       this.#edit(() => context.recordWrites([]));
+    } else if (
+      text.pragma?.name === 'defer_foreign_keys' &&
+      !(settings & Setting.deferForeignKeys)
+    ) {
+      // It makes SQLite forget the pending violations, on which table rebuilds rely.
+      refuseMore(text.sql);
+      readParams(context.input);
+      if (context.scope) refuseDanglingKeys(context);
+      context.writer.useFuel(SETTINGS_FUEL);
+      context.writer.exec('PRAGMA defer_foreign_keys = OFF');
     } else if (verb === 'CREATE' || verb === 'ALTER') {
       // A new column could take the name of a string in an index.
       if (verb === 'ALTER') this.#rewriteStored();
@@ -242,8 +252,12 @@ class LogRun {
     const written = text.written(statement, context.schema);
     capture?.before(statement, text.effect, context);
     const captured = capture?.count ?? 0;
-    if (counters !== null)
+    if (counters !== null) {
+      // FTS5 writes its pending rows at a savepoint. Inside the statement, that would change the counters.
+      writer.exec('SAVEPOINT flush');
+      writer.exec('RELEASE flush');
       writer.setCounters(BigInt(counters.lastInsertRowid), counters.changes, counters.totalChanges);
+    }
     host.wall = log.wallMs;
     host.entropy.start(log.position);
     forgetHistory(writer, log.position);
@@ -290,6 +304,7 @@ class LogRun {
 
   #compare(failure: SqlError | null, changes: number, digest: number): void {
     const log = this.#log;
+    if (failure?.codeName === 'SQLITE_TOOBIG') throw failure;
     if (failure !== null && (failure.code !== log.errorCode || this.#context.writer.autocommit()))
       throw differentResult(`it failed: ${publicError(failure).message}`, failure.codeName);
     if (failure === null && log.errorCode !== 0) throw differentResult('it did not fail');
@@ -302,7 +317,7 @@ class LogRun {
 function differentResult(how: string, sqliteCode: string = 'SQLITE_ERROR'): QuorliteError {
   return new QuorliteError(
     'SQL_ERROR',
-    `the statement gave a different result on the cluster, and nothing was applied: ${how}`,
+    `the statement gave a different result on the cluster: ${how}`,
     {
       sqliteCode,
       hint: "a write must not depend on the application's own functions or collations; pass such values as parameters",

@@ -8,6 +8,7 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../../../client/contract.ts';
+import type { Counter } from '../../../client/modules/counters.ts';
 import type { Lock } from '../../../client/modules/locks/client.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../../../util/error.ts';
 import { JOURNAL } from '../../../wire/import-steps.ts';
@@ -77,7 +78,9 @@ export class Provisioner {
       const [version] = await row('PRAGMA schema_version');
       if (version === 0) return 'unused';
       const [journals, others] = await row(OBJECTS);
-      return journals === 1 && others === 0 ? 'importing' : 'used';
+      if (others !== 0) return 'used';
+      if (journals === 1) return 'importing';
+      return (await this.#attemptsOf(name).get(this.#limits)) === 0 ? 'used' : 'unused';
     } catch (error) {
       if (hasCode(error, 'NOT_FOUND')) return 'missing';
       if (!hasCode(error, 'UNAUTHENTICATED')) throw error;
@@ -87,6 +90,11 @@ export class Provisioner {
     } finally {
       this.#startedAt ??= performance.now();
     }
+  }
+
+  /** Counts the direct imports that have not finished. A failed one leaves no table, which must not look like an emptied database. */
+  #attemptsOf(name: string): Counter {
+    return this.#client.database(name).counter(stagingPrefix(name));
   }
 
   async #stagingOf(name: string): Promise<string[]> {
@@ -178,7 +186,7 @@ export class Provisioner {
     if (target !== name) {
       await databases.create(target, this.#limits);
       await this.#dropStaging(name, target);
-    }
+    } else await this.#attemptsOf(name).add(1, this.#limits);
     const options = {
       format: 'sqlite',
       wal,
@@ -190,7 +198,7 @@ export class Provisioner {
     if (target !== name) {
       await databases.fork(target, name, this.#limits);
       await this.#dropStaging(name).catch(() => {});
-    }
+    } else await this.#attemptsOf(name).delete(this.#limits);
     return true;
   }
 

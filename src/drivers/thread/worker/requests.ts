@@ -66,6 +66,9 @@ export class Requests {
     switch (request.op) {
       case 'open':
         return this.#open(request);
+      case 'join':
+        await this.#hosts.current();
+        return;
       case 'exists': {
         const exists = await this.#provisionerOf(await this.#hosts.current()).exists(request.name);
         return () => exists;
@@ -149,6 +152,8 @@ export class Requests {
     waitMs: number,
   ): Promise<Finish> {
     const timeoutMs = Math.min(Math.max(this.#timeoutMs, waitMs), MAX_WAIT_MS);
+    // A leader that has been replaced may still grant the lock, and a transaction that only reads sends no commit.
+    const confirming = this.#whenFresh(replica, null).catch((error: unknown) => error);
     const lock = await lockWrites(replica.client, { timeoutMs, waitForLongWrites: true }).catch(
       explainWrite,
     );
@@ -157,6 +162,7 @@ export class Requests {
       this.#unlock(id);
       throw error;
     };
+    if ((await confirming) !== undefined) await this.#whenFresh(replica, null).catch(fail);
     await this.#whenFresh(replica, lock.index).catch(fail);
     return () => attempt(() => file.update(replica), fail);
   }
