@@ -50,7 +50,7 @@ while (urls.length < 3) urls.push(urlOf(await freePort()));
 const nodes = urls.map((url, at) => `${at + 1}=${url}`).join();
 const [native, ...instances] = await Promise.all([
   start('better-sqlite3'),
-  ...urls.map((_, at) => start(OURS, { QUORLITE_ID: `${at + 1}`, QUORLITE_NODES: nodes })),
+  ...urls.map((_, at) => start(OURS, { QUORLITE_NODE_ID: `${at + 1}`, QUORLITE_NODES: nodes })),
 ]);
 await native('create');
 await instances[0]('create');
