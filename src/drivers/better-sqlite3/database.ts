@@ -269,6 +269,7 @@ function transactionControl(database: Database, handle: Handle): TransactionCont
 }
 
 const MAX_TIMEOUT_MS = 0x7fffffff;
+const CACHE_KIB = 16_000;
 
 function open(source: unknown, given: unknown): State {
   const file = Buffer.isBuffer(source) ? source : null;
@@ -310,6 +311,7 @@ function open(source: unknown, given: unknown): State {
       defensive: true,
       busyTimeoutMs: timeout,
     });
+    connection.local.rows(`PRAGMA cache_size = -${CACHE_KIB}`);
     if (file) deserialize(connection.local, file, { readOnly: readonly });
     return { handle: new Handle(connection, verbose), name, readonly, memory };
   });

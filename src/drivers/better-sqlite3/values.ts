@@ -63,7 +63,8 @@ export class Parameters {
     let hasObject = false;
     for (let at = 0; at < args.length; at++) {
       const arg = args[at];
-      if (typeof arg !== 'object' || arg === null || ArrayBuffer.isView(arg)) {
+      const isObject = typeof arg === 'object' ? arg !== null : typeof arg === 'function';
+      if (!isObject || ArrayBuffer.isView(arg)) {
         this.#setAnonymous(values, filled++, arg);
       } else if (Array.isArray(arg)) {
         for (let item = 0; item < arg.length; item++)
@@ -101,7 +102,7 @@ export class Parameters {
 }
 
 /** Also accepts the objects of other realms. */
-function isPlainObject(value: object): value is Record<string, unknown> {
+function isPlainObject(value: unknown): value is Record<string, unknown> {
   const prototype: object | null = Object.getPrototypeOf(value);
   return prototype === null || Object.getPrototypeOf(prototype) === null;
 }

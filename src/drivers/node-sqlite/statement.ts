@@ -211,9 +211,8 @@ export class StatementSync {
     this.#reset();
     this.#run++;
     try {
-      this.#values = this.#parameters.values(args, this.#settings);
+      this.#parameters.bind((this.#values = []), args, this.#settings);
     } catch (error) {
-      this.#values = [];
       throw convertError(error);
     }
   }

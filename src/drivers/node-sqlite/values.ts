@@ -64,8 +64,8 @@ export class Parameters {
     }
   }
 
-  values(args: readonly unknown[], rules: NamingRules): BoundValue[] {
-    const values: BoundValue[] = [];
+  /** Fills the empty array `values`. After an error, it has those that were bound. */
+  bind(values: BoundValue[], args: readonly unknown[], rules: NamingRules): void {
     for (let position = 0; position < this.#count; position++) values.push(null);
     const [first] = args;
     const hasNames = Object(first) === first && bytesOf(first) === undefined;
@@ -77,7 +77,6 @@ export class Parameters {
         throw new SqliteFailure('SQLITE_RANGE', 'column index out of range');
       values[position] = value;
     }
-    return values;
   }
 
   #setNamed(values: BoundValue[], given: Record<string, unknown>, rules: NamingRules): void {

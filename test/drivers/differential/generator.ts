@@ -50,6 +50,7 @@ const WRITES = [
   'DELETE FROM parent WHERE id = #',
   'DELETE FROM § WHERE v = % RETURNING v',
   'DELETE FROM §',
+  'WITH doomed (id) AS (VALUES (#), (#)) DELETE FROM child WHERE id IN doomed',
   'INSERT INTO scratch VALUES (%)',
   'INSERT INTO scratch SELECT v FROM § LIMIT 2',
   'INSERT INTO audit SELECT v FROM scratch LIMIT 2',
@@ -95,7 +96,12 @@ const DDL = [
   'CREATE TABLE IF NOT EXISTS extra AS SELECT id, v FROM parent',
   'ALTER TABLE extra ADD COLUMN w DEFAULT 5',
   'ALTER TABLE extra RENAME COLUMN w TO x',
+  'ALTER TABLE extra DROP COLUMN w',
+  'ALTER TABLE extra RENAME TO former',
+  'DROP TABLE IF EXISTS former',
   'DROP TABLE extra',
+  'REINDEX',
+  'VACUUM',
   'CREATE UNIQUE INDEX once ON audit (v)',
   'DROP INDEX IF EXISTS once',
   'CREATE VIEW names AS SELECT name FROM parent ORDER BY id',
@@ -119,8 +125,6 @@ const PRAGMAS = [
   ].flatMap((name) => [`PRAGMA ${name} = ON`, `PRAGMA ${name} = OFF`]),
   'PRAGMA user_version = 7',
   'PRAGMA user_version = -1',
-  'PRAGMA query_only = ON; DELETE FROM audit',
-  ...new Array<string>(4).fill('PRAGMA query_only = OFF'),
 ];
 
 const CONTROL = [
@@ -223,6 +227,7 @@ class Generator {
         1,
         () => this.#script(CONTROL, DDL, ['DELETE FROM late', 'SELECT 1', '-- comment'], CONTROL),
       ],
+      [1, () => this.#queryOnly()],
       [2, () => this.#keep()],
       [6, () => this.#reuse()],
       [1, () => this.#iterate()],
@@ -268,6 +273,11 @@ class Generator {
     if (method !== 'iterate') return call;
     // A loop ends its iterator after an error, except for one from `next()`.
     return `((rows) => { try { return [...rows]; } finally { rows.return(); } })(${call})`;
+  }
+
+  #queryOnly(): string[] {
+    const [on, off] = ['ON', 'OFF'].map((value) => this.#script([`PRAGMA query_only = ${value}`]));
+    return [on!, this.#once('$.a', this.#writes), off!];
   }
 
   #keep(): string {
