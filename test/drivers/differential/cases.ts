@@ -27,6 +27,7 @@ const COMMON = {
     void $.a.exec('')
     void $.a.exec(' ; -- nothing')
     void $.a.exec("INSERT INTO t VALUES (8, 'é'); SELECT missing; INSERT INTO t VALUES (9, 9)")
+    void $.a.exec('VACUUM; BEGIN; VACUUM')
     $.a.prepare('SELECT a FROM t').all()`,
   defaults: lines`
     ['foreign_keys', 'busy_timeout', 'recursive_triggers', 'trusted_schema'].map((name) => $.a.prepare('PRAGMA ' + name).get())

@@ -101,7 +101,6 @@ const DDL = [
   'DROP TABLE IF EXISTS former',
   'DROP TABLE extra',
   'REINDEX',
-  'VACUUM',
   'CREATE UNIQUE INDEX once ON audit (v)',
   'DROP INDEX IF EXISTS once',
   'CREATE VIEW names AS SELECT name FROM parent ORDER BY id',
