@@ -13,12 +13,12 @@ export type { BackupOptions } from '../drivers/node-sqlite/backup.ts';
 export type {
   ApplyChangesetOptions,
   DatabaseSyncOptions,
+  SQLTagStore,
 } from '../drivers/node-sqlite/database.ts';
 export type {
   PrepareOptions,
   StatementResultingChanges,
 } from '../drivers/node-sqlite/statement.ts';
-export type { SQLTagStore } from '../drivers/node-sqlite/tag-store.ts';
 export type {
   AggregateOptions,
   DatabaseLimits,

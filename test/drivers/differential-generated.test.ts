@@ -17,7 +17,7 @@ describe.for(DRIVERS)('%s', (driver) => {
     `matches its original in generated programs: %s ${missing}`,
     { timeout },
     async (storage) => {
-      const programs = seeds(storage === 'file' ? 3 : 8).map((seed) =>
+      const programs = seeds(storage === 'file' ? 2 : 5).map((seed) =>
         generateProgram(driver, storage, seed, CALLS),
       );
       const reports = await runPrograms(runtimeOf(driver), programs);

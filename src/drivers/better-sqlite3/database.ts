@@ -53,7 +53,9 @@ export interface DatabaseOptions {
 }
 
 /** A statement whose arguments are the list `P`, or the single value `P`. */
-export type StatementOf<P, R> = P extends unknown[] ? Statement<P, R> : Statement<[P], R>;
+export type StatementOf<P, R> = P extends unknown[]
+  ? Statement<P, R, Database>
+  : Statement<[P], R, Database>;
 
 interface State {
   readonly handle: Handle;

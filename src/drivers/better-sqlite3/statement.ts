@@ -5,7 +5,6 @@ import { rowBuilder } from '../common/rows.ts';
 import type { ColumnDefinition } from '../common/types.ts';
 import { copyBlobs } from '../common/values.ts';
 import type { Statement as CoreStatement } from '../contract.ts';
-import type { Database } from './database.ts';
 import { convertError } from './errors.ts';
 import { abbreviatedSql, Handle } from './handle.ts';
 import { Parameters, toApplication } from './values.ts';
@@ -27,8 +26,8 @@ const MAX_ITERATORS = 65_535;
 /** One token of what may follow a statement: separators or a comment. */
 const TRAILING = /[\t-\r ;]+|--[^\n]*|\/\*[\s\S]*?(?:\*\/|$)/y;
 
-/** A prepared statement. `P` is the list of its arguments, and `R` its row. */
-export class Statement<P extends unknown[] = unknown[], R = unknown> {
+/** A prepared statement. `P` is the list of its arguments, `R` its row, and `D` its connection. */
+export class Statement<P extends unknown[] = unknown[], R = unknown, D = unknown> {
   /** Whether it returns rows. */
   readonly reader: boolean;
   /** Whether it leaves the database unchanged. */
@@ -36,7 +35,7 @@ export class Statement<P extends unknown[] = unknown[], R = unknown> {
   /** Its SQL. */
   readonly source: string;
   /** Its connection. */
-  readonly database: Database;
+  readonly database: D;
   readonly #handle: Handle;
   readonly #core: CoreStatement;
   readonly #parameters: Parameters;
@@ -49,7 +48,7 @@ export class Statement<P extends unknown[] = unknown[], R = unknown> {
   #build: (values: unknown[]) => unknown = first;
 
   /** Use `Database.prepare`. */
-  constructor(database: Database, handle: unknown, source: string, purpose: Purpose) {
+  constructor(database: D, handle: unknown, source: string, purpose: Purpose) {
     if (!(handle instanceof Handle))
       throw new TypeError('Statements can only be constructed by the db.prepare() method');
     const core = compile(handle, source);
@@ -119,7 +118,7 @@ export class Statement<P extends unknown[] = unknown[], R = unknown> {
   }
 
   /** Reads rows on demand. Until the iterator ends, the connection accepts only reads. */
-  iterate(...args: P): IterableIterator<R> & { readonly statement: Statement<P, R> } {
+  iterate(...args: P): IterableIterator<R> & { readonly statement: Statement<P, R, D> } {
     this.#expectReadable();
     const handle = this.#handle;
     if (handle.iterators === MAX_ITERATORS)
@@ -162,13 +161,13 @@ export class Statement<P extends unknown[] = unknown[], R = unknown> {
   }
 
   /** Binds the parameters permanently. Later calls take no arguments. */
-  bind(...args: P): Statement<[], R> & this {
+  bind(...args: P): Statement<[], R, D> & this {
     if (this.#bound !== null)
       throw new TypeError('The bind() method can only be invoked once per statement object');
     this.#handle.expectReadable();
     this.#expectNoIterator();
     this.#bound = copyBlobs(this.#parameters.values(args));
-    return this as Statement<[], R> & this;
+    return this as Statement<[], R, D> & this;
   }
 
   /** Makes each row the value of its first column. */

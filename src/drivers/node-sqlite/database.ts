@@ -32,7 +32,7 @@ import {
   type Settings,
   StatementSync,
 } from './statement.ts';
-import { SQLTagStore } from './tag-store.ts';
+import { TagStore } from './tag-store.ts';
 import type {
   AggregateOptions,
   Authorizer,
@@ -69,6 +69,9 @@ export interface ApplyChangesetOptions {
   /** Takes and returns `SQLITE_CHANGESET_*` constants. Default: abort. */
   onConflict?: ((type: number) => number) | undefined;
 }
+
+/** Runs tagged templates, and caches their statements. */
+export type SQLTagStore = TagStore<DatabaseSync>;
 
 type UserFunction = (...args: AnyArguments) => SQLInputValue | void;
 
@@ -169,7 +172,7 @@ export class DatabaseSync {
     const message = 'The "maxSize" argument must be a positive integer.';
     if (typeof maxSize !== 'number') throw invalidType(message);
     if (!Number.isInteger(maxSize) || maxSize < 1) throw outOfRange(message);
-    return new SQLTagStore(this, this.#handle, maxSize);
+    return new TagStore<DatabaseSync>(this, this.#handle, maxSize);
   }
 
   /** The absolute file name, or null for a memory database. */

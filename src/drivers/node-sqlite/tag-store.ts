@@ -1,5 +1,4 @@
 /** `createTagStore()` of node:sqlite. */
-import type { DatabaseSync } from './database.ts';
 import { illegalConstructor, invalidType, invalidValue } from './errors.ts';
 import { Handle } from './handle.ts';
 import {
@@ -12,9 +11,9 @@ import type { SQLInputValue } from './types.ts';
 import { toParameter } from './values.ts';
 
 /** Runs tagged templates, and caches their statements. Each placeholder is a parameter. */
-export class SQLTagStore {
+export class TagStore<D extends { prepare(sql: string): StatementSync }> {
   /** The connection. */
-  readonly db: DatabaseSync;
+  readonly db: D;
   /** The maximum number of cached statements. */
   readonly capacity: number;
   readonly #handle: Handle;
@@ -23,7 +22,7 @@ export class SQLTagStore {
   #generation: number;
 
   /** Use `DatabaseSync.createTagStore`. */
-  constructor(db: DatabaseSync, handle: unknown, capacity: number) {
+  constructor(db: D, handle: unknown, capacity: number) {
     if (!(handle instanceof Handle)) throw illegalConstructor();
     this.db = db;
     this.capacity = capacity;
