@@ -113,7 +113,8 @@ export class Database {
     const { handle } = stateOf(this);
     expectString(sql);
     handle.expectReadable();
-    return new Statement(this, handle, sql, 'statement') as StatementOf<P, R>;
+    const statement = new Statement<unknown[], R, Database>(this, handle, sql, 'statement');
+    return statement as StatementOf<P, R>;
   }
 
   /** Runs a script up to its first error. */
