@@ -34,6 +34,7 @@ export const OTHER_VARIABLES: readonly string[] = [
   'QUORLITE_DATABASE_PREFIX',
   'QUORLITE_FILES',
   'QUORLITE_TIMEOUT_MS',
+  'QUORLITE_BEGIN',
 ];
 
 /** Matches the variables that Kubernetes injects for a service named quorlite. */

@@ -31,8 +31,8 @@ export const actual: Application = {
   name: 'actual',
   databases: /^(server|user)-files\/.*\.sqlite$/,
   start: ['node_modules/@actual-app/sync-server/build/bin/actual-server.js'],
-  // Unlike /health, it opens the database, which starts an embedded member.
-  readyPath: '/account/needs-bootstrap',
+  // It opens no database, so a member must have started without one.
+  readyPath: '/health',
   // A sync reads and then writes in a deferred transaction, and is not retried after SQLITE_BUSY.
   sharing: { QUORLITE_BEGIN: 'immediate' },
   environment: (directory, [port]) => ({

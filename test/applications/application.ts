@@ -41,6 +41,7 @@ export const EMAIL = 'admin@example.com';
 export const PASSWORD = 'A-password-1234';
 
 const PATH = [dirname(NODE_24), process.env['PATH']].join(delimiter);
+const START_TIMEOUT_MS = 400_000;
 const OUTPUT_CHARS = 20_000;
 
 /** The preloaded module that selects the driver. */
@@ -116,7 +117,9 @@ export class Instance {
   async start(driver: string, env: Environment = {}): Promise<void> {
     const { start, readyPath } = this.#application;
     await this.#spawn(start, driver, env);
+    const deadline = Date.now() + START_TIMEOUT_MS;
     await eventually(async () => {
+      if (Date.now() > deadline) throw new Error('the application did not become ready');
       if (this.#child === null) throw new Error('the application ended before it was ready');
       await new Promise((resolve) => setTimeout(resolve, 500));
       return request(this.url + readyPath).catch(() => null);

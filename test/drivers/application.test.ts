@@ -15,7 +15,7 @@ async function start({ env }: Member): Promise<{ child: ChildProcess; url: strin
   const cwd = mkdtempSync(join(tmpdir(), 'quorlite-application-'));
   const child = spawn(process.execPath, ['--import', REGISTER, SERVER], {
     cwd,
-    env: { ...process.env, ...env },
+    env: { ...process.env, ...env, QUORLITE_BEGIN: 'immediate' },
   });
   const exited = once(child, 'exit');
   let log = '';

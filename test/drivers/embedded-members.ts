@@ -24,8 +24,8 @@ export async function embeddedMembers(): Promise<Member[]> {
 /** The position of the leader. */
 export async function leaderAmong(members: readonly Member[]): Promise<number> {
   const id = await eventually(async () => {
-    const response = await fetch(`${members[0]!.url}/v1/cluster`);
-    return ((await response.json()) as ClusterStatus).leader;
+    const response = await fetch(`${members[0]!.url}/v1/cluster`).catch(() => null);
+    return response?.ok ? ((await response.json()) as ClusterStatus).leader : null;
   });
   return id - 1;
 }

@@ -279,9 +279,8 @@ describe('installed by npm in another folder', () => {
           exports: { readonly [path: string]: unknown };
         };
         // These need their ORM or framework. test/orms and test/bindings check their types.
-        // Like their originals, two drivers need Node's types for `Buffer`.
         const entries = Object.keys(exports).filter(
-          (path) => !/json|drizzle|kysely|react|svelte|vue|better-sqlite3|bun-sqlite/.test(path),
+          (path) => !/json|drizzle|kysely|react|svelte|vue/.test(path),
         );
         expect(entries).toContain('./client/http');
         const imports = entries.map(
