@@ -125,6 +125,16 @@ describe('a transaction', () => {
     expect(await stored('SELECT id FROM child')).toEqual([1]);
   });
 
+  test('is not applied if SQLite refuses its commit for old foreign key violations', async () => {
+    await db.exec(`
+      PRAGMA foreign_keys = OFF; CREATE TABLE child (id REFERENCES t DEFERRABLE INITIALLY DEFERRED);
+      INSERT INTO t VALUES (1, 1); INSERT INTO child VALUES (1), (2), (2); PRAGMA foreign_keys = ON;
+      BEGIN; UPDATE t SET id = 3; INSERT INTO t VALUES (2, 2)`);
+    await expect(db.exec('COMMIT')).rejects.toThrow('FOREIGN KEY');
+    await db.exec('ROLLBACK');
+    expect(file.commits).toBe(3);
+  });
+
   test('can rebuild a parent table under defer_foreign_keys', async () => {
     await db.exec(`
       CREATE TABLE child (id REFERENCES t); INSERT INTO t VALUES (1, 1); INSERT INTO child VALUES (1);
@@ -184,6 +194,17 @@ describe('a single write', () => {
   test('is not sent if it changes nothing', async () => {
     await db.exec('DELETE FROM t; UPDATE t SET v = 1; CREATE TABLE IF NOT EXISTS t (v)');
     expect(file.commits).toBe(0);
+  });
+
+  test('keeps its rows under OR FAIL, but not if that leaves a foreign key violated', async () => {
+    await expect(db.exec('INSERT OR FAIL INTO t (v) VALUES (1), (2), (1)')).rejects.toThrow(
+      'UNIQUE',
+    );
+    await db.exec(`
+      CREATE TABLE child (id REFERENCES t ON DELETE CASCADE); INSERT INTO child SELECT id FROM t;
+      CREATE TRIGGER keep BEFORE DELETE ON child WHEN old.id = 2 BEGIN SELECT RAISE(FAIL, 'kept'); END`);
+    await expect(db.exec('DELETE FROM t')).rejects.toThrow('FOREIGN KEY');
+    expect(await stored()).toEqual([1, 2]);
   });
 
   test('lets an open cursor finish', async () => {

@@ -10,7 +10,7 @@ import type { Compiled, Compiler } from './compiler.ts';
 import { databaseLocked, isClusterError, notReplicable } from './errors.ts';
 import { readSettings } from './pragmas.ts';
 import type { Task } from './task.ts';
-import { allRows, isConstraintError, type Step, Transaction } from './transaction.ts';
+import { allRows, mayBeFail, type Step, Transaction } from './transaction.ts';
 import { type WriterQueue, writerQueueOf } from './writer-queue.ts';
 
 /** A commit under the lock conflicts only if the lock was lost, so few attempts are ever needed. */
@@ -255,7 +255,7 @@ export class Replicator {
           finish = () => rows;
         } catch (error) {
           // `OR FAIL` commits the rows before the failure.
-          const keeps = isConstraintError(error) && local.totalChanges !== before;
+          const keeps = mayBeFail(error) && local.totalChanges !== before;
           if (!keeps || local.isAutocommit) throw error;
           finish = () => {
             throw error;
@@ -266,8 +266,9 @@ export class Replicator {
           const { lastInsertRowid, totalChanges, changes } = local;
           local.setCounters({ lastInsertRowid, changes: 0, totalChanges: totalChanges - changes });
         }
-        if (local.hasViolatedKeys || (yield* this.#send(attempt))) {
-          local.rows('COMMIT');
+        if (local.hasViolatedKeys) local.rows('COMMIT');
+        if (yield* this.#send(attempt)) {
+          this.#commitLocally();
           return finish();
         }
         this.#rollBack();
@@ -285,9 +286,20 @@ export class Replicator {
     if (this.#local.hasViolatedKeys) return allRows(compiled, []);
     try {
       for (let attempt = 1; !(yield* this.#send(attempt)); attempt++) yield* this.#takeLock();
-      return allRows(compiled, []);
+      this.#commitLocally();
+      return [];
     } finally {
       this.#end();
+    }
+  }
+
+  /** Keeps the changes to TEMP tables. */
+  #commitLocally(): void {
+    try {
+      this.#local.rows('COMMIT');
+    } catch (error) {
+      // The cluster has the writes, so the application must not take them for failed.
+      if (this.transaction!.log.length === 0) throw error;
     }
   }
 

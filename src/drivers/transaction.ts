@@ -278,8 +278,10 @@ function mayKeepChanges(error: unknown): error is SqliteFailure {
   return code === CONSTRAINT || code === SQLITE.MISMATCH || code === SQLITE.ERROR;
 }
 
-export function isConstraintError(error: unknown): boolean {
-  return error instanceof SqliteFailure && (error.code & 0xff) === CONSTRAINT;
+/** Whether `OR FAIL` or `RAISE(FAIL)` can have caused the error. */
+export function mayBeFail(error: unknown): boolean {
+  if (!(error instanceof SqliteFailure) || (error.code & 0xff) !== CONSTRAINT) return false;
+  return !/_(?:FOREIGNKEY|DATATYPE)$/.test(error.codeName);
 }
 
 function countersOf({ lastInsertRowid, changes, totalChanges }: LocalDatabase): ConnectionCounters {

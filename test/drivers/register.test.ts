@@ -165,6 +165,18 @@ describe.each(SERVER_RUNTIMES)('$name $missing', (runtime) => {
   });
 });
 
+test('a member joins its cluster when the driver loads, before any database is open', {
+  timeout,
+}, async () => {
+  const runtime = serverRuntime('node');
+  const url = `http://127.0.0.1:${(await freePorts(1))[0]}`;
+  const main = `import 'better-sqlite3';
+    while (!(await fetch('${url}/readyz').then(({ ok }) => ok, () => false)))
+      await new Promise((resolve) => setTimeout(resolve, 50));
+    console.log(true);`;
+  expect(await run(runtime, project(runtime, main), { QUORLITE_NODES: `1=${url}` })).toBe(true);
+});
+
 test('without a cluster, a check of a database file fails, and other checks work', {
   timeout,
 }, async () => {

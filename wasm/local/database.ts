@@ -4,7 +4,7 @@
  */
 import type { EngineHost, SqlValue } from '../engine.ts';
 import { installExtensions } from '../functions/extensions.ts';
-import type { PageStore } from '../page-store.ts';
+import { PAGE_SIZE, type PageStore } from '../page-store.ts';
 import { SQLITE } from '../sqlite/codes.ts';
 import type { Pointer } from '../sqlite/exports.ts';
 import type { EngineModules, Instance } from '../sqlite/instance.ts';
@@ -38,7 +38,6 @@ export const CONFIG = {
 } as const;
 
 const OPEN_READWRITE_CREATE = 6;
-const DBSTATUS_DEFERRED_FKS = 10;
 const TXN_WRITE = 2;
 const DENY = 1;
 
@@ -85,6 +84,8 @@ export class LocalDatabase {
     x.sqlite3_extended_result_codes(this.db, 1);
     this.#authorizerPointer = pointerTo(instance, 6, 'int', this.#authorize);
     this.setApplicationAuthorizer(null);
+    // This build's default is 8192.
+    this.rows(`PRAGMA page_size = ${PAGE_SIZE}`);
     if (pages === null) return;
     // The cluster's schema may use Quorlite's functions, and its writer has these settings.
     this.linked.register({ db: this.db } as Authorized);
@@ -231,9 +232,8 @@ export class LocalDatabase {
 
   /** Whether a COMMIT would fail on a deferred foreign key. */
   get hasViolatedKeys(): boolean {
-    const { scratch } = this.instance;
-    this.x.sqlite3_db_status(this.db, DBSTATUS_DEFERRED_FKS, scratch, scratch + 4, 0);
-    return this.instance.i32[scratch >> 2] !== 0;
+    // `sqlite3_db_status` ignores a negative sum, which old violations can cause.
+    return this.#counter('deferred') + this.#counter('deferredImmediate') !== 0;
   }
 
   get changes(): number {
@@ -257,7 +257,7 @@ export class LocalDatabase {
       view.setBigInt64(this.db + COUNTERS[name], BigInt(counters[name]), true);
   }
 
-  #counter(name: Counter): number {
+  #counter(name: keyof typeof COUNTERS): number {
     const words = this.instance.i32;
     const at = (this.db + COUNTERS[name]) >> 2;
     return words[at + 1]! * 2 ** 32 + (words[at]! >>> 0);
