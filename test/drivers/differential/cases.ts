@@ -64,6 +64,14 @@ const COMMON = {
     $.a.prepare('SELECT quiet(a) OVER () FROM t')
     ['start', 'step', 'inverse', 'result'].map((name) => { $.a.aggregate(name, { start: 0, step: (a, b) => 1, inverse: (a, b) => 1, [name]: (a, b) => { throw new URIError(name); } }); return $.attempt(() => $.a.prepare('SELECT ' + name + '(a) OVER (ROWS 1 PRECEDING) FROM t').all()); })
     $.a.prepare('SELECT missing')`,
+  'foreign keys': lines`
+    void $.a.exec('PRAGMA foreign_keys = ON; CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (p REFERENCES p); INSERT INTO p VALUES (1), (2); INSERT INTO c VALUES (1)')
+    void $.a.exec('BEGIN; PRAGMA defer_foreign_keys = ON; CREATE TABLE n (id INTEGER PRIMARY KEY); INSERT INTO n SELECT * FROM p; DROP TABLE p; ALTER TABLE n RENAME TO p; PRAGMA defer_foreign_keys = OFF; COMMIT')
+    $.a.prepare('SELECT * FROM p UNION ALL SELECT * FROM c').all()`,
+  'counters after a full-text write': lines`
+    void $.a.exec("CREATE VIRTUAL TABLE f USING fts5 (v); BEGIN; INSERT INTO f VALUES ('x'); SAVEPOINT s; DELETE FROM t WHERE a = 9")
+    void $.a.exec('INSERT INTO t VALUES (4, NULL), (5, changes()); COMMIT')
+    $.a.prepare('SELECT * FROM t').all()`,
   locks: lines`
     void ($.b = $.open($.name))
     void $.a.exec('BEGIN IMMEDIATE; DELETE FROM t')

@@ -42,7 +42,6 @@ const WRITES = [
   'INSERT ~ INTO keyed VALUES (#, %), (%, #)',
   'INSERT ~ INTO typed VALUES (#, %)',
   'INSERT INTO audit SELECT v FROM § LIMIT 3',
-  'INSERT INTO audit VALUES (last_insert_rowid()), (changes())',
   'UPDATE ~ parent SET id = # WHERE id = #',
   'UPDATE ~ parent SET name = %',
   'UPDATE ~ § SET v = %',
@@ -55,7 +54,12 @@ const WRITES = [
   'INSERT INTO scratch SELECT v FROM § LIMIT 2',
   'INSERT INTO audit SELECT v FROM scratch LIMIT 2',
   'INSERT INTO extra (v) VALUES (%)',
+];
+
+/** A program has only one of these. FTS5's deferred inner writes reach the counters at another time on a file. */
+const EXCLUSIVE_WRITES = [
   'INSERT INTO search VALUES (%)',
+  'INSERT INTO audit VALUES (last_insert_rowid()), (changes())',
 ];
 
 /** A replicated database refuses these. */
@@ -211,7 +215,9 @@ class Generator {
     this.#driver = driver;
     this.#storage = storage;
     this.#random = random;
-    this.#writes = storage === 'file' ? WRITES : [...WRITES, ...MEMORY_WRITES];
+    // Node.js has an older SQLite, which flushes FTS5 at other times.
+    const exclusive = random.pick(EXCLUSIVE_WRITES.slice(driver === 'node-sqlite' ? 1 : 0));
+    this.#writes = [...WRITES, exclusive, ...(storage === 'file' ? [] : MEMORY_WRITES)];
   }
 
   calls(): string[] {
