@@ -67,7 +67,14 @@ const COMMON = {
   'foreign keys': lines`
     void $.a.exec('PRAGMA foreign_keys = ON; CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (p REFERENCES p); INSERT INTO p VALUES (1), (2); INSERT INTO c VALUES (1)')
     void $.a.exec('BEGIN; PRAGMA defer_foreign_keys = ON; CREATE TABLE n (id INTEGER PRIMARY KEY); INSERT INTO n SELECT * FROM p; DROP TABLE p; ALTER TABLE n RENAME TO p; PRAGMA defer_foreign_keys = OFF; COMMIT')
+    void $.a.exec('DROP TABLE c; CREATE TABLE c (p REFERENCES p ON DELETE CASCADE); INSERT INTO c VALUES (1), (2)')
+    void $.a.exec("CREATE TRIGGER keeps BEFORE DELETE ON c WHEN old.p = 2 BEGIN SELECT RAISE(FAIL, 'kept'); END")
+    void $.a.exec('DELETE FROM p')
     $.a.prepare('SELECT * FROM p UNION ALL SELECT * FROM c').all()`,
+  'a negative count of deferred violations': lines`
+    void $.a.exec('PRAGMA foreign_keys = OFF; CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (p REFERENCES p DEFERRABLE INITIALLY DEFERRED); INSERT INTO p VALUES (1); INSERT INTO c VALUES (1), (2), (2)')
+    void $.a.exec('PRAGMA foreign_keys = ON; BEGIN; UPDATE p SET id = 3; INSERT INTO p VALUES (2); COMMIT')
+    [void $.a.exec('ROLLBACK'), $.a.prepare('SELECT * FROM p').all()]`,
   'counters after a full-text write': lines`
     void $.a.exec("CREATE VIRTUAL TABLE f USING fts5 (v); BEGIN; INSERT INTO f VALUES ('x'); SAVEPOINT s; DELETE FROM t WHERE a = 9")
     void $.a.exec('INSERT INTO t VALUES (4, NULL), (5, changes()); COMMIT')
