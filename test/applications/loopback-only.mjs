@@ -1,4 +1,4 @@
-/** Preloaded into each application, so that a check for updates or a telemetry call cannot leave this machine. */
+/** Preloaded into each application: no update check or telemetry call leaves this machine, and it ends with its parent. */
 import { Socket } from 'node:net';
 
 const LOOPBACK = ['localhost', '127.0.0.1', '::1'];
@@ -11,3 +11,7 @@ Socket.prototype.connect = function (...args) {
   process.nextTick(() => this.destroy(new Error(`the test allows no connection to ${host}`)));
   return this;
 };
+
+// An application has its own process group, so it would outlive an interrupted test.
+const parent = process.ppid;
+setInterval(() => process.ppid === parent || process.kill(process.pid, 'SIGKILL'), 1000).unref();
