@@ -5,7 +5,12 @@ import { SqliteFailure } from '../../wasm/local/errors.ts';
 import { SQLITE } from '../../wasm/sqlite/codes.ts';
 import { CommandEntropy } from '../state-machine/database/entropy.ts';
 import { SEED_BYTES } from '../wire/command.ts';
-import { type ConnectionCounters, type LoggedStatement, Setting } from '../wire/connection-log.ts';
+import {
+  type ConnectionCounters,
+  type LoggedOutcome,
+  type LoggedStatement,
+  Setting,
+} from '../wire/connection-log.ts';
 import { type BoundValue, narrow, type SqlValue } from '../wire/value.ts';
 import type { Compiled, Compiler } from './compiler.ts';
 import { copyTempObjects, refuseLocalObjects, type TempCopies } from './local-objects.ts';
@@ -16,18 +21,18 @@ const READS_MAX = 1_000_000;
 const CONSTRAINT = 19;
 const COUNTER_FUNCTIONS = ['last_insert_rowid', 'changes', 'total_changes'];
 const DEFER_OFF = 'PRAGMA defer_foreign_keys = OFF';
+/** A small integer, which keeps a step compact. */
+const ALL_ROWS = -1;
+const ONE_CHANGE: LoggedOutcome = { errorCode: 0, changes: 1, rows: [] };
 const NO_COPIES: TempCopies = new Map();
 /** The writes that `refuseLocalObjects` has accepted, with the number of application names at that time. */
 const accepted = new WeakMap<Compiled, number>();
 
-/** One statement as the application ran it. */
-export interface Step {
-  readonly sql: string;
-  readonly values: readonly BoundValue[];
-  readonly position: number;
-  readonly wallMs: number;
-  readonly settings: number;
-  /** The number of rows that the application has read. */
+/** One statement as the application ran it. A write is logged as the same object, because a bulk load has very many. */
+export interface Step extends LoggedStatement {
+  counters: LoggedStatement['counters'];
+  outcome: LoggedStatement['outcome'];
+  /** The number of rows that the application has read, or `ALL_ROWS`. */
   rows: number;
 }
 
@@ -88,7 +93,17 @@ export class Transaction {
     const { sql, kind, facts, statement } = compiled;
     const isPlain = given.length <= statement.parameterCount && given.every(isPlainValue);
     const values = isPlain ? given : given.slice(0, statement.parameterCount).map(asBound);
-    const step = { sql, values, position: this.#position++, wallMs, settings, rows: Infinity };
+    const position = this.#position++;
+    const step = {
+      sql,
+      values,
+      position,
+      wallMs,
+      settings,
+      counters: null,
+      outcome: null,
+      rows: ALL_ROWS,
+    };
     if (kind !== 'read') this.changes++;
     else if (this.#position - this.changes > READS_MAX) this.#steps = null;
     this.#steps?.push(step);
@@ -115,7 +130,7 @@ export class Transaction {
     // Switching it off discards the pending violations.
     if (facts.pragma?.name === 'defer_foreign_keys') {
       const isOff = !(step.settings & Setting.deferForeignKeys);
-      if (isOff && this.log.length > 0) this.#log({ ...step, sql: DEFER_OFF }, null, null);
+      if (isOff && this.log.length > 0) this.#logOwn(step, DEFER_OFF);
     } else if (kind === 'local') this.#areCopiesStale = true;
     else if (kind === 'savepoint') {
       this.#isOpenedByBegin &&= wasOpen;
@@ -148,7 +163,7 @@ export class Transaction {
     if (this.#compiler.hasLocalSchemas) this.#copyTempObjects(step);
     const { functions } = facts;
     const usesCounters = functions.size > 0 && COUNTER_FUNCTIONS.some((one) => functions.has(one));
-    const counters = usesCounters ? countersOf(local) : null;
+    const counters = (step.counters = usesCounters ? countersOf(local) : null);
     if (counters !== null) {
       // As on the replicas, FTS5 must not write its pending rows inside this statement.
       local.rows('SAVEPOINT quorlite_flush');
@@ -160,8 +175,10 @@ export class Transaction {
     try {
       rows = allRows(compiled, step.values);
     } catch (error) {
-      if (changesRows && mayKeepChanges(error))
-        this.#log(step, counters, { errorCode: error.code, changes: null, rows: [] });
+      if (changesRows && mayKeepChanges(error)) {
+        step.outcome = { errorCode: error.code, changes: null, rows: [] };
+        this.log.push(step);
+      }
       throw error;
     }
     // Replicas load an edited schema immediately.
@@ -174,31 +191,26 @@ export class Transaction {
     // An INSERT that is ignored can still advance AUTOINCREMENT.
     const isIdle = changesRows && !facts.inserts && local.totalChanges === before;
     if (isIdle || !(changesRows || local.isWriting)) return rows;
-    const returned = rows.length === 0 ? rows : rows.map(narrowRow);
-    this.#log(step, counters, {
-      errorCode: 0,
-      changes: changesRows ? local.changes : null,
-      rows: returned,
-    });
+    const changes = changesRows ? local.changes : null;
+    step.outcome =
+      changes === 1 && rows.length === 0 ? ONE_CHANGE : { errorCode: 0, changes, rows: [...rows] };
+    this.log.push(step);
     return rows;
   }
 
-  #log(
-    { sql, values, position, wallMs, settings }: Omit<Step, 'rows'>,
-    counters: LoggedStatement['counters'],
-    outcome: LoggedStatement['outcome'],
-  ): void {
-    this.log.push({ sql, values, position, wallMs, settings, counters, outcome });
+  /** Logs a statement of the driver's own before or in place of `step`. */
+  #logOwn(step: Step, sql: string, values: readonly BoundValue[] = []): void {
+    this.log.push({ ...step, sql, values, counters: null, outcome: null });
   }
 
   #copyTempObjects(step: Step): void {
     if (this.#areCopiesStale) {
-      for (const sql of this.#copies.values()) this.#log({ ...step, sql, values: [] }, null, null);
+      for (const sql of this.#copies.values()) this.#logOwn(step, sql);
       this.#copies = NO_COPIES;
       this.#areCopiesStale = false;
     }
     const { statements, copies } = copyTempObjects(this.#local, step.sql, this.#copies);
-    for (const statement of statements) this.#log({ ...step, ...statement }, null, null);
+    for (const { sql, values } of statements) this.#logOwn(step, sql, values);
     this.#copies = copies;
     this.#enter(step);
   }
@@ -249,7 +261,7 @@ export class Transaction {
     const { statement, kind, changesRows } = compiled;
     if (kind === 'read') {
       statement.bind(step.values);
-      for (let left = step.rows; left > 0 && statement.step(); left--)
+      for (let left = step.rows; left !== 0 && statement.step(); left--)
         digestRow(digest, statement.row(true));
       statement.reset();
     } else {
