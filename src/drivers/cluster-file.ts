@@ -8,6 +8,8 @@ export interface Snapshot {
   readonly index: LogIndex;
   /** The cluster's clock at that index. */
   readonly wallMs: number;
+  /** The index of the last change of the schema or the planner's statistics. */
+  readonly schemaIndex: LogIndex;
   readonly pageCount: number;
   /**
    * Null for a page of zeros. The view is valid until the next call. It may block on the local replica, but not on the

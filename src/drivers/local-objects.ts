@@ -5,7 +5,7 @@
 import type { LocalDatabase } from '../../wasm/local/database.ts';
 import { foldCase, quotedName, quotedText } from '../sql/names.ts';
 import { tokensOf, unquoted } from '../sql/tokenizer.ts';
-import type { BoundValue } from '../wire/value.ts';
+import type { BoundValue, SqlValue } from '../wire/value.ts';
 import type { Compiled } from './compiler.ts';
 import { notReplicable } from './errors.ts';
 
@@ -22,7 +22,7 @@ interface TempObject {
 }
 
 /** Throws if replicas could not run this write. */
-export function refuseLocalObjects(local: LocalDatabase, { facts }: Compiled): void {
+export function refuseLocalObjects(local: LocalDatabase, { facts, changesRows }: Compiled): void {
   const isInSchema = (schema: string, condition: string, name: string): boolean =>
     local.rows(
       `SELECT 1 FROM ${schema}.sqlite_schema WHERE ${condition} AND name = ${quotedText(name)} COLLATE NOCASE`,
@@ -39,6 +39,8 @@ export function refuseLocalObjects(local: LocalDatabase, { facts }: Compiled): v
     if (isInSchema('temp', "type = 'trigger'", name))
       throw notReplicable(`a write that fires the TEMP trigger ${name}`, 'use an ordinary trigger');
   }
+  if (changesRows && facts.sources.has('sqlite_temp_master'))
+    throw notReplicable('a write that reads sqlite_temp_master', 'pass its values as parameters');
   for (const name of facts.databases) {
     if (name !== 'main' && name !== 'temp')
       throw notReplicable(`a write that uses the attached database ${name}`, 'use a TEMP table');
@@ -90,9 +92,18 @@ function copyObject(local: LocalDatabase, object: TempObject, into: CopyStatemen
     .map(([column]) => quotedName(column as string));
   const hasRowid = `SELECT 1 FROM pragma_table_list(${quotedText(name)}) WHERE schema = 'temp' AND NOT wr`;
   const columns = local.rows(hasRowid).length > 0 ? ['_rowid_', ...names] : names;
-  const insert = `INSERT INTO ${table} (${columns}) VALUES (${columns.map(() => '?')})`;
-  for (const row of local.rows(`SELECT ${columns} FROM ${table}`)) {
-    const values = row.map((value) => (typeof value === 'number' ? { $real: value } : value));
-    into.push({ sql: insert, values });
+  let rawRows: SqlValue[][] | undefined;
+  for (const [at, row] of local.rows(`SELECT ${columns} FROM ${table} NOT INDEXED`).entries()) {
+    const marks = columns.map(() => '?');
+    const values = row.map((value, column): BoundValue => {
+      if (typeof value === 'number') return { $real: value };
+      if (typeof value !== 'string' || !value.includes('\ufffd')) return value;
+      // Text that is not UTF-8 does not survive as a string.
+      const casts = columns.map((name) => `CAST(${name} AS BLOB)`);
+      rawRows ??= local.rows(`SELECT ${casts} FROM ${table} NOT INDEXED`);
+      marks[column] = 'CAST(? AS TEXT)';
+      return rawRows[at]![column]!;
+    });
+    into.push({ sql: `INSERT INTO ${table} (${columns}) VALUES (${marks})`, values });
   }
 }

@@ -15,7 +15,9 @@ const MODES: { readonly [name: string]: readonly string[] } = {
   locking_mode: ['normal', 'exclusive'],
 };
 const WITHOUT_EFFECT = /^(?:optimize|incremental_vacuum|wal_checkpoint|database_list)$/;
-const FIXED = /^(?:page_size|auto_vacuum|encoding|default_cache_size)$/;
+/** These can be read, but not set. With the last three, a write would do something else than on the replicas. */
+const FIXED =
+  /^(?:page_size|auto_vacuum|encoding|default_cache_size|automatic_index|analysis_limit|count_changes)$/;
 /** WAL mode is a property of the file. */
 const walFiles = new WeakSet<object>();
 
@@ -45,6 +47,7 @@ export class FilePragmas {
     const isWal = walFiles.has(this.#file);
     if (name === 'wal_checkpoint')
       return `SELECT 0 AS busy, ${isWal ? 0 : -1} AS log, ${isWal ? 0 : -1} AS checkpointed`;
+    if (name === 'analysis_limit') return `SELECT 0 AS ${name}`;
     if (name === 'database_list')
       return `SELECT 0 AS seq, 'main' AS name, ${quotedText(this.#path)} AS file`;
     if (!Object.hasOwn(MODES, name)) return null;

@@ -135,6 +135,39 @@ describe('a transaction', () => {
     expect(file.commits).toBe(3);
   });
 
+  test.each([
+    ['PRAGMA automatic_index = OFF; PRAGMA count_changes = ON', 'SELECT 1'],
+    ['CREATE INDEX ka ON k (a); CREATE INDEX ja ON j (a); ANALYZE', 'ANALYZE'],
+  ])('inserts the rows of a join in the order that it has seen: %s', async (setup, later) => {
+    await db.exec(`
+      CREATE TABLE k (a, b); CREATE TABLE j (a, b);
+      INSERT INTO k VALUES (1, 2), (2, 1), (1, 1); INSERT INTO j VALUES (1, 9), (1, 3), (2, 2); ${setup}`);
+    for (const table of ['k', 'j']) {
+      await db.all('SELECT * FROM t');
+      const [from, to] = table === 'k' ? [100, 200] : [300, 10_000];
+      await node.client.execute(
+        `INSERT INTO ${table} SELECT value, 0 FROM generate_series(${from}, ${to})`,
+      );
+      await node.client.run(later);
+      await db.exec(
+        'BEGIN; DELETE FROM t; INSERT INTO t (v) SELECT k.b || j.b FROM k, j WHERE k.a = j.a',
+      );
+      const seen = (await db.all('SELECT v FROM t ORDER BY id')).flat();
+      await db.exec('COMMIT');
+      expect(await stored()).toEqual(seen);
+    }
+  });
+
+  test('copies text that is not UTF-8 from a TEMP table', async () => {
+    await db.exec(`
+      CREATE TEMP TABLE copy (a, b); INSERT INTO copy VALUES (1, 'a'), (2, CAST(x'ff00fe' AS TEXT));
+      INSERT INTO t SELECT * FROM copy`);
+    expect(await stored('SELECT typeof(v) || hex(v) FROM t ORDER BY id')).toEqual([
+      'text61',
+      'textFF00FE',
+    ]);
+  });
+
   test('can rebuild a parent table under defer_foreign_keys', async () => {
     await db.exec(`
       CREATE TABLE child (id REFERENCES t); INSERT INTO t VALUES (1, 1); INSERT INTO child VALUES (1);
@@ -279,6 +312,7 @@ describe('a single write', () => {
       'INSERT INTO t (v) VALUES (1)',
     ],
     ["ATTACH ':memory:' AS m; CREATE TABLE m.u (v)", 'INSERT INTO t (v) SELECT v FROM u'],
+    ['', 'INSERT INTO other SELECT name FROM sqlite_temp_master'],
     ['', "ATTACH 'other.db' AS o"],
     ['', "ATTACH 'other' || '.db' AS o"],
   ])('is refused if replicas could not run it: %s %s', async (setup, sql) => {

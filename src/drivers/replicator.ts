@@ -49,6 +49,8 @@ export class Replicator {
   #lock: WriteLock | null = null;
   /** The cookie of the schema that SQLite has loaded, or null if that may be another one than the cluster's. */
   #cookie: number | null = null;
+  /** ANALYZE leaves the cookie as it is, but a write must have the same plan here as on the replicas. */
+  #schemaIndex = 0;
   #settings = 0;
   #busyTimeoutMs = 0;
   /** The number of PRAGMAs and options that those two reflect. */
@@ -413,10 +415,11 @@ export class Replicator {
     if (local.pages.failure !== null) this.#cookie = null;
     if (!local.pages.use(snapshot) && this.#cookie !== null) return;
     const cookie = local.pages.schemaCookie;
-    if (cookie === this.#cookie) return;
+    if (cookie === this.#cookie && snapshot.schemaIndex === this.#schemaIndex) return;
     // Replicas may give a new table another root page than this connection did, under the same cookie.
     local.reloadSchema();
     this.#cookie = cookie;
+    this.#schemaIndex = snapshot.schemaIndex;
     this.#compiler.epoch++;
   }
 }

@@ -97,6 +97,21 @@ test('a client reads the writes of others, and leaves no copy behind', async () 
   expect(copies()).toEqual([]);
 });
 
+test('a client follows a database that is replaced by a fork', async () => {
+  const { admin, start } = await servedCluster();
+  const app = start({});
+  expect(await app.run(`return increment((self.file = open('app.db')))`)).toBe(1);
+  for (const [version, first] of [
+    [10, 'read'],
+    [20, 'increment'],
+  ]) {
+    await admin.execute(`PRAGMA user_version = ${version}`);
+    await admin.databases.delete('app.db');
+    await admin.databases.fork('main', 'app.db');
+    expect(await app.run(`return ${first}(self.file)`)).toBe(first === 'read' ? 10 : 21);
+  }
+});
+
 test('an error names the right that the token lacks', async () => {
   const { admin, start } = await servedCluster();
   async function appWith(...rights: ('observe' | 'write')[]) {

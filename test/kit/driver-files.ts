@@ -63,6 +63,7 @@ export class TestFile {
       epoch: pin.epoch,
       isExpired: false,
       wallMs: machine.wall,
+      schemaIndex: machine.tableChangedAt(''),
       pageCount: pin.pageCount,
       page(page: number) {
         if (snapshot.isExpired) throw pinExpired();

@@ -91,6 +91,7 @@ export interface SnapshotUpdate {
   readonly stamp: number;
   readonly index: LogIndex;
   readonly wallMs: number;
+  readonly schemaIndex: LogIndex;
   readonly pageCount: number;
   /** The pages that differ from the version of the previous update. Null if any may. */
   readonly changed: readonly number[] | null;

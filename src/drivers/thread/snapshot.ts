@@ -26,6 +26,7 @@ interface Batch extends PageRange {
 export class ThreadSnapshot implements Snapshot {
   readonly version: number;
   readonly pageCount: number;
+  readonly schemaIndex: LogIndex;
   index: LogIndex;
   wallMs: number;
   references = 0;
@@ -37,10 +38,14 @@ export class ThreadSnapshot implements Snapshot {
   #afterSingle = 0;
   #window = 0;
 
-  constructor(source: PageSource, { version, pageCount, index, wallMs }: SnapshotUpdate) {
+  constructor(
+    source: PageSource,
+    { version, pageCount, schemaIndex, index, wallMs }: SnapshotUpdate,
+  ) {
     this.#source = source;
     this.version = version;
     this.pageCount = pageCount;
+    this.schemaIndex = schemaIndex;
     this.index = index;
     this.wallMs = wallMs;
   }

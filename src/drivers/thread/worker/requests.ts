@@ -123,7 +123,13 @@ export class Requests {
     }
   }
 
-  async #advance(file: ServedFile, request: SnapshotRequest): Promise<Finish> {
+  #advance(file: ServedFile, request: SnapshotRequest): Promise<Finish> {
+    if ('operation' in request || 'sql' in request) return this.#tryAdvance(file, request);
+    // A replica that stops meanwhile is replaced, as when its database is deleted and created again.
+    return withRetries(this.#timeoutMs, () => this.#tryAdvance(file, request));
+  }
+
+  async #tryAdvance(file: ServedFile, request: SnapshotRequest): Promise<Finish> {
     const replica = await file.replicaOn(await this.#hosts.current());
     switch (request.op) {
       case 'latest':
@@ -141,8 +147,10 @@ export class Requests {
     }
   }
 
-  #whenFresh(replica: LocalReplica, index: LogIndex | null): Promise<void> {
-    return withRetries(this.#timeoutMs, (leftMs) => replica.whenFresh(index, leftMs));
+  async #whenFresh(replica: LocalReplica, index: LogIndex | null): Promise<void> {
+    await withRetries(this.#timeoutMs, (leftMs) => replica.whenFresh(index, leftMs));
+    // It throws if the replica has lost its data.
+    replica.machine();
   }
 
   async #lock(

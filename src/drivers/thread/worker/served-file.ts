@@ -79,7 +79,13 @@ export class ServedFile implements LeaseReader {
       replica.lease?.leave(this);
       this.close();
     }
-    return { ...version, stamp: this.#stamp, index: machine.applied.index, wallMs: machine.wall };
+    return {
+      ...version,
+      stamp: this.#stamp,
+      index: machine.applied.index,
+      wallMs: machine.wall,
+      schemaIndex: machine.tableChangedAt(''),
+    };
   }
 
   renew(): void {
