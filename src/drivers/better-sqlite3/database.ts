@@ -33,6 +33,7 @@ import { openConnection } from '../open.ts';
 import { attachedOption, backup } from './backup.ts';
 import { convertError } from './errors.ts';
 import { Handle } from './handle.ts';
+import { commitsDespitePromise } from './installed-version.ts';
 import { isEnabled, Statement } from './statement.ts';
 import { tableFactory } from './table.ts';
 import type { BackupOptions, TableDefinition, TableModule } from './types.ts';
@@ -266,6 +267,7 @@ function transactionControl(database: Database, handle: Handle): TransactionCont
     },
     accepts(result) {
       if (typeof (result as PromiseLike<unknown> | null)?.then !== 'function') return true;
+      if (commitsDespitePromise()) return true;
       throw new TypeError('Transaction function cannot return a promise');
     },
   };
