@@ -33,7 +33,9 @@ export class Facts {
   inserts = false;
   /** Whether it writes to the schema table, by itself or as DDL. */
   writesSchema = false;
+  /** The databases and tables that it writes. */
   readonly written: Set<string> = new Set();
+  readonly tables: Set<string> = new Set();
   readonly databases: Set<string> = new Set();
   readonly functions: Set<string> = new Set();
   /** The tables that it reads, and the module of a virtual table that it creates. */
@@ -57,6 +59,7 @@ export interface Compiled {
 
 const DENY = 1;
 const IGNORE = 2;
+const ANALYZE = 28;
 const CONTROLS: { readonly [action: number]: { readonly [verb: string]: Kind } } = {
   [ACTION.TRANSACTION]: { BEGIN: 'begin', COMMIT: 'commit', ROLLBACK: 'rollback' },
   [ACTION.SAVEPOINT]: { BEGIN: 'savepoint', RELEASE: 'release', ROLLBACK: 'rollbackTo' },
@@ -149,10 +152,14 @@ export class Compiler {
       case ACTION.UPDATE:
       case ACTION.DELETE:
         facts.inserts ||= action === ACTION.INSERT;
+        facts.tables.add(foldCase(first!));
         facts.writesSchema ||= first === 'sqlite_master';
         facts.written.add(database ?? 'main');
         this.hasLocalSchemas ||= database === 'temp';
         break;
+      case ANALYZE:
+        // The copies of TEMP tables have no statistics, and must get the same plans.
+        return database === 'temp' && this.#filePragmas !== null ? IGNORE : SQLITE.OK;
       case ACTION.TRANSACTION:
       case ACTION.SAVEPOINT:
         facts.control = CONTROLS[action]![first!]!;

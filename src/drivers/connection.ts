@@ -15,7 +15,7 @@ import type { SqlValue } from '../wire/value.ts';
 import type { ClusterFile, Snapshot } from './cluster-file.ts';
 import { Compiler } from './compiler.ts';
 import type { Connection, OpenOptions, Prepared, Statement } from './contract.ts';
-import { asFailure } from './errors.ts';
+import { asFailure, isClusterError } from './errors.ts';
 import { FilePragmas } from './pragmas.ts';
 import { Replicator } from './replicator.ts';
 import { DriverStatement, type StatementOwner } from './statement.ts';
@@ -89,23 +89,25 @@ export class DriverConnection implements Connection, StatementOwner {
       const next = compiled === null && length < text.length ? sql.length : from + length;
       return { statement: compiled && new DriverStatement(this, compiled), next };
     };
-    let isCurrent = false;
     try {
-      isCurrent = replicator?.beforeCompile() ?? true;
+      replicator?.beforeCompile();
       return compile();
     } catch (error) {
-      const isFinal = isCurrent && this.local.pages.failure === null;
-      if (isFinal || (error as Error | null)?.message?.endsWith('syntax error')) throw error;
+      if ((error as Error | null)?.message?.endsWith('syntax error')) throw error;
+      if (replicator === null) throw error;
     }
     // Another process may have changed the schema.
+    let isFresh = false;
     try {
-      replicator!.settle();
-      yield* replicator!.read();
+      replicator.settle();
+      yield* replicator.read();
+      isFresh = true;
       return compile();
     } catch (error) {
+      if (isFresh && !isClusterError(error)) replicator.rejected(text);
       throw asFailure(error);
     } finally {
-      replicator!.settle();
+      replicator.settle();
     }
   }
 

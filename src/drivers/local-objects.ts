@@ -6,7 +6,7 @@ import type { LocalDatabase } from '../../wasm/local/database.ts';
 import { foldCase, quotedName, quotedText } from '../sql/names.ts';
 import { tokensOf, unquoted } from '../sql/tokenizer.ts';
 import type { BoundValue, SqlValue } from '../wire/value.ts';
-import type { Compiled } from './compiler.ts';
+import type { Compiled, Facts } from './compiler.ts';
 import { notReplicable } from './errors.ts';
 
 export interface CopyStatement {
@@ -21,14 +21,42 @@ interface TempObject {
   readonly sql: string;
 }
 
+/** Tables that describe the connection instead of the database. */
+const OF_CONNECTION = ['sqlite_temp_master', 'pragma_table_list', 'pragma_function_list'];
+
+export function callsApplication(local: LocalDatabase, { facts }: Compiled): boolean {
+  for (const name of local.applicationNames)
+    if (facts.functions.has(name) || facts.sources.has(name)) return true;
+  return false;
+}
+
+/** The functions in the definitions of a statement's tables and their indexes, which the authorizer does not report. */
+function schemaFunctions(local: LocalDatabase, { sources, tables }: Facts): Set<string> {
+  const names = [...sources, ...tables].map(quotedText);
+  const definitions = `SELECT sql FROM main.sqlite_schema WHERE type IN ('table', 'index') AND sql NOT NULL AND tbl_name COLLATE NOCASE IN (${names})`;
+  const found = new Set<string>();
+  for (const [sql] of local.rows(definitions) as string[][]) {
+    const tokens = [...tokensOf(sql!)];
+    for (const [at, { from, to, depth, word }] of tokens.entries()) {
+      const isName = tokens[at - 1]?.word === 'REFERENCES';
+      const isOperator = /^(?:LIKE|GLOB|REGEXP)$/.test(word);
+      if (isOperator || (depth > 0 && !isName && tokens[at + 1]?.word === '('))
+        found.add(foldCase(unquoted(sql!.slice(from, to))));
+    }
+  }
+  return found;
+}
+
 /** Throws if replicas could not run this write. */
 export function refuseLocalObjects(local: LocalDatabase, { facts, changesRows }: Compiled): void {
   const isInSchema = (schema: string, condition: string, name: string): boolean =>
     local.rows(
       `SELECT 1 FROM ${schema}.sqlite_schema WHERE ${condition} AND name = ${quotedText(name)} COLLATE NOCASE`,
     ).length > 0;
+  const inSchema = local.applicationNames.size > 0 ? schemaFunctions(local, facts) : null;
   for (const name of local.applicationNames) {
-    if (facts.functions.has(name) || (facts.sources.has(name) && !isInSchema('main', '1', name))) {
+    const isCalled = facts.functions.has(name) || inSchema!.has(name);
+    if (isCalled || (facts.sources.has(name) && !isInSchema('main', '1', name))) {
       throw notReplicable(
         `a write that uses ${name}, which the application defines,`,
         'compute the values with a SELECT or in JavaScript, and pass them as parameters',
@@ -39,8 +67,8 @@ export function refuseLocalObjects(local: LocalDatabase, { facts, changesRows }:
     if (isInSchema('temp', "type = 'trigger'", name))
       throw notReplicable(`a write that fires the TEMP trigger ${name}`, 'use an ordinary trigger');
   }
-  if (changesRows && facts.sources.has('sqlite_temp_master'))
-    throw notReplicable('a write that reads sqlite_temp_master', 'pass its values as parameters');
+  const own = changesRows && OF_CONNECTION.find((name) => facts.sources.has(name));
+  if (own) throw notReplicable(`a write that reads ${own}`, 'pass its values as parameters');
   for (const name of facts.databases) {
     if (name !== 'main' && name !== 'temp')
       throw notReplicable(`a write that uses the attached database ${name}`, 'use a TEMP table');

@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { openTestConnection, TestFile } from '../../test/kit/driver-files.ts';
 import { seeds } from '../../test/support/campaign.ts';
+import { defineFunction } from '../../wasm/local/functions.ts';
 import { startNode } from '../runtime/node/start-node.ts';
 import type { RunningNode } from '../runtime/servers/running-node.ts';
 import { createVirtualWorld } from '../runtime/virtual/world.ts';
@@ -30,6 +31,11 @@ afterEach(async () => {
 
 function stored(sql = 'SELECT v FROM t ORDER BY id') {
   return node.client.queryColumn(sql);
+}
+
+function define(name: string) {
+  const flags = { deterministic: true, directOnly: false, bigints: false };
+  defineFunction(db.connection.local, { name, argumentCount: 1, ...flags }, () => 1);
 }
 
 describe('a transaction', () => {
@@ -156,6 +162,36 @@ describe('a transaction', () => {
       await db.exec('COMMIT');
       expect(await stored()).toEqual(seen);
     }
+  });
+
+  test('copies TEMP tables whatever their constraints, and gives them no statistics', async () => {
+    await db.exec(`
+      CREATE TEMP TABLE parent (a PRIMARY KEY); CREATE TEMP TABLE copy (a REFERENCES parent CHECK (a > 1));
+      PRAGMA ignore_check_constraints = ON; INSERT INTO parent VALUES (1); INSERT INTO copy VALUES (1);
+      PRAGMA ignore_check_constraints = OFF; ANALYZE temp; INSERT INTO t (v) SELECT a FROM copy`);
+    expect(await stored()).toEqual([1]);
+    expect(await db.all('SELECT * FROM temp.sqlite_stat1')).toEqual([]);
+  });
+
+  test.each([
+    ['a callback', () => db.all('SELECT see(v) FROM other')],
+    ['a failed compilation', () => db.all('SELECT * FROM missing').catch(() => {})],
+    ['a copy of the database', () => [...db.connection.serialize().chunks]],
+  ])('conflicts if what %s has shown it has changed', async (_, look) => {
+    define('see');
+    await db.exec('INSERT INTO other VALUES (1); BEGIN IMMEDIATE');
+    await look();
+    await db.exec('UPDATE other SET v = 2');
+    file.loseLock();
+    await node.client.batch('UPDATE other SET v = v + 100; CREATE TABLE missing (v)');
+    await expect(db.exec('COMMIT')).rejects.toMatchObject({ codeName: 'SQLITE_BUSY_SNAPSHOT' });
+  });
+
+  test('cannot use a built-in function of the schema that the application has replaced', async () => {
+    await db.exec("CREATE TABLE k (a, b AS (upper(a))); INSERT INTO k VALUES ('a')");
+    define('upper');
+    await expect(db.exec('INSERT INTO t (v) SELECT b FROM k')).rejects.toThrow('uses upper');
+    await db.exec('INSERT INTO t (v) VALUES (1)');
   });
 
   test('copies text that is not UTF-8 from a TEMP table', async () => {

@@ -70,12 +70,9 @@ export class Replicator {
     this.#locksReads = options.locksReads && !options.readOnly;
   }
 
-  /** Shows the newest known schema to the compiler. Returns whether it is certainly the one that a statement would get. */
-  beforeCompile(): boolean {
-    if (this.#held !== null) return this.#isFresh;
-    const isCurrent = this.#file.isCurrent();
-    this.#show(this.#file.latest);
-    return isCurrent;
+  /** Shows the newest known schema to the compiler. */
+  beforeCompile(): void {
+    if (this.#held === null) this.#show(this.#file.latest);
   }
 
   /** Takes the snapshot for a read, if that needs no waiting. */
@@ -99,6 +96,11 @@ export class Replicator {
     this.#cursors.add(cursor);
     // A read in a callback belongs to the statement that calls it.
     return this.transaction === null || this.#local.depth > 0 ? null : this.#add(compiled, values);
+  }
+
+  /** Reports a statement that did not compile on the snapshot of the open transaction. */
+  rejected(sql: string): void {
+    this.transaction?.addRejected(sql, this.#readSettings());
   }
 
   close(cursor: Cursor): void {
@@ -153,6 +155,7 @@ export class Replicator {
   /** The snapshot for a copy of the whole database, or null if the connection has writes on top of it. */
   *snapshot(): Task<Snapshot | null> {
     yield* this.read();
+    this.transaction?.forbidReplay();
     const snapshot = this.#local.isWriting ? null : this.#held;
     snapshot?.retain();
     this.settle();

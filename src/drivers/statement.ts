@@ -129,7 +129,12 @@ export class DriverStatement implements Statement, Cursor {
     const { compiler, replicator } = this.#owner;
     if (epoch === compiler.epoch || facts.control !== null) return this.#compiled;
     replicator?.beforeCompile();
-    this.#compiled = compiler.compile(this.sql).compiled!;
+    try {
+      this.#compiled = compiler.compile(this.sql).compiled!;
+    } catch (error) {
+      replicator?.rejected(this.sql);
+      throw error;
+    }
     statement.finalize();
     return this.#compiled;
   };

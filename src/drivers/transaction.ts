@@ -13,7 +13,12 @@ import {
 } from '../wire/connection-log.ts';
 import { type BoundValue, narrow, type SqlValue } from '../wire/value.ts';
 import type { Compiled, Compiler } from './compiler.ts';
-import { copyTempObjects, refuseLocalObjects, type TempCopies } from './local-objects.ts';
+import {
+  callsApplication,
+  copyTempObjects,
+  refuseLocalObjects,
+  type TempCopies,
+} from './local-objects.ts';
 import { changeSettings, readSettings } from './pragmas.ts';
 
 /** A transaction with more reads is not replayed. They would take unbounded memory. */
@@ -23,6 +28,7 @@ const COUNTER_FUNCTIONS = ['last_insert_rowid', 'changes', 'total_changes'];
 const DEFER_OFF = 'PRAGMA defer_foreign_keys = OFF';
 /** A small integer, which keeps a step compact. */
 const ALL_ROWS = -1;
+const NOT_RUN = 0;
 const ONE_CHANGE: LoggedOutcome = { errorCode: 0, changes: 1, rows: [] };
 const NO_COPIES: TempCopies = new Map();
 /** The writes that `refuseLocalObjects` has accepted, with the number of application names at that time. */
@@ -32,7 +38,7 @@ const accepted = new WeakMap<Compiled, number>();
 export interface Step extends LoggedStatement {
   counters: LoggedStatement['counters'];
   outcome: LoggedStatement['outcome'];
-  /** The number of rows that the application has read, or `ALL_ROWS`. */
+  /** The number of rows that the application has read, `ALL_ROWS` or `NOT_RUN`. */
   rows: number;
 }
 
@@ -59,7 +65,7 @@ export class Transaction {
   readonly #local: LocalDatabase;
   readonly #compiler: Compiler;
   readonly #counters: ConnectionCounters;
-  /** Null if there were too many reads. */
+  /** Null if the transaction cannot be replayed. */
   #steps: Step[] | null = [];
   #position = 0;
   #isOpenedByBegin = true;
@@ -76,6 +82,18 @@ export class Transaction {
 
   get canReplay(): boolean {
     return this.#steps !== null;
+  }
+
+  /** Called when the application learns something about the snapshot that a replay would not compare. */
+  forbidReplay(): void {
+    this.#steps = null;
+  }
+
+  /** Records a statement that did not compile. The application may have asked whether a table exists. */
+  addRejected(sql: string, settings: number): void {
+    const inputs = { sql, values: [], position: this.#position++, wallMs: this.wallMs, settings };
+    this.#steps?.push({ ...inputs, counters: null, outcome: null, rows: NOT_RUN });
+    this.hasResults = true;
   }
 
   /** Whether the statement would commit this transaction. */
@@ -105,7 +123,9 @@ export class Transaction {
       rows: ALL_ROWS,
     };
     if (kind !== 'read') this.changes++;
-    else if (this.#position - this.changes > READS_MAX) this.#steps = null;
+    else if (this.#position - this.changes > READS_MAX) this.forbidReplay();
+    // What a callback sees is in no result.
+    if (kind !== 'write' && callsApplication(this.#local, compiled)) this.forbidReplay();
     this.#steps?.push(step);
     this.hasResults ||= facts.control === null;
     this.#enter(step);
@@ -204,13 +224,16 @@ export class Transaction {
   }
 
   #copyTempObjects(step: Step): void {
+    // The rows have passed their constraints here, or were exempt from them.
+    const settings = (step.settings & ~Setting.foreignKeys) | Setting.ignoreCheckConstraints;
+    const copying = { ...step, settings };
     if (this.#areCopiesStale) {
-      for (const sql of this.#copies.values()) this.#logOwn(step, sql);
+      for (const sql of this.#copies.values()) this.#logOwn(copying, sql);
       this.#copies = NO_COPIES;
       this.#areCopiesStale = false;
     }
     const { statements, copies } = copyTempObjects(this.#local, step.sql, this.#copies);
-    for (const { sql, values } of statements) this.#logOwn(step, sql, values);
+    for (const { sql, values } of statements) this.#logOwn(copying, sql, values);
     this.#copies = copies;
     this.#enter(step);
   }
@@ -244,10 +267,10 @@ export class Transaction {
           compiled = this.#compiler.compile(step.sql).compiled;
         }
         this.#enter(step);
-        this.#digest(compiled!, step, digest);
+        if (step.rows !== NOT_RUN) this.#digest(compiled!, step, digest);
       } catch (error) {
         if (local.pages.failure !== null) throw error;
-        digest.update(`error ${(error as Error | null)?.message}`);
+        digest.update(`error ${step.position} ${(error as Error | null)?.message}`);
       }
       settings = compiled?.facts.pragma ? readSettings(local) : step.settings;
       if (local.isAutocommit) break;

@@ -126,6 +126,17 @@ describe.skipIf(missing)(`an existing file ${missing}`, () => {
     expect(readdirSync(join(apps[0]!.cwd, 'db'))).toEqual(['app.db']);
   });
 
+  test('is refused if the cluster cannot hold one of its tables', async () => {
+    const cwd = scratchDirectory();
+    createFile(
+      join(cwd, 'app.db'),
+      'CREATE TABLE t (a); CREATE VIRTUAL TABLE words USING fts4 (a)',
+    );
+    expect(await new DriverProcess({ cwd }).failure(`open('app.db')`)).toMatchObject({
+      message: expect.stringMatching(/cannot be imported.*words.*fts4/),
+    });
+  });
+
   test('is not replaced by an existing empty database after its import has failed', async () => {
     const cwd = scratchDirectory();
     const path = join(cwd, 'app.db');

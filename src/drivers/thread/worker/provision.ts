@@ -8,6 +8,7 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../../../client/contract.ts';
+import type { ImportPlan } from '../../../client/import-contract.ts';
 import type { Counter } from '../../../client/modules/counters.ts';
 import type { Lock } from '../../../client/modules/locks/client.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../../../util/error.ts';
@@ -193,6 +194,7 @@ export class Provisioner {
       allowDangling: true,
       raiseLimits: true,
       restart: true,
+      onPlan: refuseOmissions,
     } as const;
     await this.#client.database(target).import(file, options);
     if (target !== name) {
@@ -225,6 +227,13 @@ export class Provisioner {
       `${path} is no longer updated. ${where} the database ${name}. To write the data to a file, run: npx quorlite ${words.map(quoted).join(' ')}`,
     );
   }
+}
+
+/** The application would run on without these objects, and lose what their triggers write. */
+function refuseOmissions({ notes }: ImportPlan): void {
+  const omitted = notes.filter((note) => note.includes(' is skipped: '));
+  if (omitted.length > 0)
+    throw new QuorliteError('NOT_SUPPORTED', `it would be incomplete (${omitted.join('; ')})`);
 }
 
 function explained(
