@@ -1,21 +1,24 @@
-/** Runs published applications, unmodified, with `node --import quorlite/register`. */
+/** Runs published applications, unmodified, with `quorlite/register`. */
 import { createHash } from 'node:crypto';
 import { cpSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { createWhile, embeddedMembers, leaderAmong } from '../drivers/embedded-members.ts';
 import { ProcessCluster } from '../kit/process-cluster.ts';
-import { serverRuntime } from '../kit/runtimes.ts';
+import { SERVER_RUNTIMES } from '../kit/runtimes.ts';
 import { NO_ADDON, realSqlite3 } from '../sqlite3/native.ts';
 import { ensureBuilt } from '../support/build.ts';
 import { actual } from './actual.ts';
 import { type Application, DRIVERS, Instance, install, type Records } from './application.ts';
+import { betterAuth } from './better-auth.ts';
+import { bknd } from './bknd.ts';
 import { directus } from './directus.ts';
 import { n8n } from './n8n.ts';
+import { soul } from './soul.ts';
 import { strapi } from './strapi.ts';
 
 const timeout = 1_200_000;
-const missing = serverRuntime('node 24').missing || NO_ADDON;
+const missing = SERVER_RUNTIMES.find((runtime) => runtime.missing)?.missing || NO_ADDON;
 const OLD_TITLES = ['old 1', 'old 2'];
 
 async function startCluster(): Promise<ProcessCluster> {
@@ -57,7 +60,7 @@ async function withExistingFiles(application: Application): Promise<Instance> {
   return instance;
 }
 
-describe.skipIf(missing).each([actual, directus, n8n, strapi])(
+describe.skipIf(missing).each([actual, directus, n8n, strapi, soul, bknd, betterAuth])(
   `$name ${missing}`,
   (application) => {
     beforeAll(() => {

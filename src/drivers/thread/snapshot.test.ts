@@ -27,6 +27,7 @@ function openSource(cachePages: number) {
       pageCount: PAGES,
       index: 0,
       wallMs: 0,
+      schemaIndex: 0,
       stamp: 0,
       changed: null,
       bytes: null,
