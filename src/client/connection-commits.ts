@@ -104,11 +104,10 @@ async function withRetries<T>(
 class Lock implements HeldLock {
   index: LogIndex = 0;
   /** False once it is released, committed or known to be lost. */
-  isHeld = true;
+  #isHeld = true;
   readonly #driver: Driver;
   readonly #id: string;
   #ticket = 0;
-  #keepAlives: AbortController | undefined;
 
   constructor(driver: Driver) {
     this.#driver = driver;
@@ -132,37 +131,31 @@ class Lock implements HeldLock {
     return this;
   }
 
-  /** Rejects when the lock is given up, or the client closes. */
+  /** Rejects when the client closes. Most locks end before the first pause, which is cheaper to finish than to abort. */
   async #keepAlive(intervalMs: number): Promise<void> {
-    const { signal } = (this.#keepAlives = new AbortController());
     for (;;) {
-      await this.#driver.pause(intervalMs, signal);
+      await this.#driver.pause(intervalMs, undefined);
+      if (!this.#isHeld) return;
       const fields = { flags: FLAG_KEEP_ALIVE, statement: encodeStatement('SELECT 1', undefined) };
-      const limits = { signal, timeoutMs: intervalMs * KEEP_ALIVES };
+      const limits = { signal: undefined, timeoutMs: intervalMs * KEEP_ALIVES };
       // On a slow link, the next one is due before this one has its response.
       void this.#send(STEP_CODE, 'statement', limits, fields).then((outcome) => {
         if (outcome.ok && stepResponseOf(statementsOf(outcome.result)).state === State.ended)
-          this.#giveUp();
+          this.#isHeld = false;
       });
     }
   }
 
-  #giveUp(): void {
-    this.isHeld = false;
-    this.#keepAlives?.abort();
-  }
-
   release(): void {
-    if (!this.isHeld) return;
-    this.#giveUp();
+    if (!this.#isHeld) return;
+    this.#isHeld = false;
     void this.#send(STEP_CODE, 'rollback', RELEASE);
   }
 
   async commit(operation: Uint8Array, limits: CallLimits): Promise<CommandOutcome> {
     // Keep-alives continue while a large operation is in transit.
-    this.isHeld = false;
     const outcome = await this.#send(COMMIT_CODE, 'commit', limits, { operation });
-    this.#giveUp();
+    this.#isHeld = false;
     // The commit may not have reached the leader.
     if (!outcome.ok && this.#ticket !== 0) void this.#send(STEP_CODE, 'rollback', RELEASE);
     return outcome;

@@ -43,7 +43,7 @@ export interface ClusterFile {
   lock(waitMs: number): Task<WriteLock>;
   /**
    * Applies an encoded `ConnectionLog` exactly once, and releases `lock` in any case. Returns a snapshot that includes the
-   * commit. Throws `CONFLICT` if the database changed after the log's base index.
+   * commit. Throws `CONFLICT` if the database changed after the log's base index. It takes over the buffer of `operation`.
    */
   commit(operation: Uint8Array, lock: WriteLock | null): Task<Snapshot>;
   /** Runs a statement that must be sent alone, such as VACUUM. */

@@ -53,6 +53,8 @@ export interface Compiled {
   readonly changesRows: boolean;
   /** The `Compiler.epoch` at which `kind` and `facts` were true, or -1 if it must be compiled for each run. */
   readonly epoch: number;
+  /** The number of the application's functions when `refuseLocalObjects` accepted this write, or -1. */
+  checkedNames: number;
   /** The names of the parameters, if the statement was rewritten. */
   readonly names: readonly (string | undefined)[] | null;
 }
@@ -107,7 +109,10 @@ export class Compiler {
     }
     const epoch = substitute === null ? this.epoch : -1;
     const changesRows = CHANGES_ROWS.test(verb);
-    return { compiled: { sql, statement, kind, facts, changesRows, epoch, names }, length };
+    return {
+      compiled: { sql, statement, kind, facts, changesRows, epoch, checkedNames: -1, names },
+      length,
+    };
   }
 
   /** Also compiles UPDATE and DELETE with LIMIT, which this build of SQLite lacks. */

@@ -31,8 +31,6 @@ const ALL_ROWS = -1;
 const NOT_RUN = 0;
 const ONE_CHANGE: LoggedOutcome = { errorCode: 0, changes: 1, rows: [] };
 const NO_COPIES: TempCopies = new Map();
-/** The writes that `refuseLocalObjects` has accepted, with the number of application names at that time. */
-const accepted = new WeakMap<Compiled, number>();
 
 /** One statement as the application ran it. A write is logged as the same object, because a bulk load has very many. */
 export interface Step extends LoggedStatement {
@@ -176,9 +174,9 @@ export class Transaction {
   #write(compiled: Compiled, step: Step): SqlValue[][] {
     const local = this.#local;
     const { changesRows, facts } = compiled;
-    if (accepted.get(compiled) !== local.applicationNames.size) {
+    if (compiled.checkedNames !== local.applicationNames.size) {
       refuseLocalObjects(local, compiled);
-      accepted.set(compiled, local.applicationNames.size);
+      compiled.checkedNames = local.applicationNames.size;
     }
     if (this.#compiler.hasLocalSchemas) this.#copyTempObjects(step);
     const { functions } = facts;

@@ -77,7 +77,9 @@ export class Link {
   }
 
   #post(id: number, isAsync: boolean, request: Request): void {
-    this.#worker.postMessage({ id, isAsync, sentAt: monotonicMs(), request } satisfies Envelope);
+    const envelope: Envelope = { id, isAsync, sentAt: monotonicMs(), request };
+    const transfer = request.op === 'commit' ? [request.operation.buffer as ArrayBuffer] : [];
+    this.#worker.postMessage(envelope, transfer);
   }
 
   #send(request: Request, isAsync: boolean, settle: Call['settle']): void {

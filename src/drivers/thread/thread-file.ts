@@ -104,10 +104,7 @@ export class ThreadFile implements ClusterFile, PageSource {
   commit(operation: Uint8Array, lock: WriteLock | null): Task<Snapshot> {
     const id = (lock && this.#locks.get(lock)) ?? null;
     if (lock !== null) this.#locks.delete(lock);
-    // A message copies the whole buffer of a view.
-    const isWhole = operation.length === operation.buffer.byteLength;
-    const bytes = isWhole ? operation : new Uint8Array(operation);
-    return this.#newest({ op: 'commit', lock: id, operation: bytes });
+    return this.#newest({ op: 'commit', lock: id, operation });
   }
 
   maintain(sql: string): Task<Snapshot> {
