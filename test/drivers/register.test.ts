@@ -130,7 +130,7 @@ async function run(
   env: NodeJS.ProcessEnv = {},
   flags: readonly string[] = [
     PRELOAD[runtime.name],
-    runtime.name === 'deno' ? 'npm:quorlite/register' : 'quorlite/register',
+    runtime.name === 'deno' ? './node_modules/quorlite/dist/node/register.js' : 'quorlite/register',
   ],
 ): Promise<unknown> {
   const [command, ...args] = [...runtime.command, ...flags, 'main.mjs'];
