@@ -1,8 +1,10 @@
 /** Runs a Worker through miniflare, which is what `wrangler dev` runs: on one port and one disk, from start to start. */
+import { once } from 'node:events';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { WebSocket } from 'ws';
 import { freePorts } from '../kit/process-cluster.ts';
 import { bundleWorker, type WorkerHost, type WorkerOptions } from './workerd-kit.ts';
 
@@ -31,6 +33,7 @@ export class MiniflareWorker implements WorkerHost {
   /** Its .wasm modules. */
   readonly #wasm: readonly string[];
   #running: Miniflare | null = null;
+  #inspectorPort: number | undefined;
   /** The process of the runtime, once it runs. */
   pid = 0;
 
@@ -53,16 +56,18 @@ export class MiniflareWorker implements WorkerHost {
     return new MiniflareWorker(folder, port!, options, wasm);
   }
 
-  /** Starts it; resolves when it takes requests. */
-  async start(): Promise<void> {
+  /** Starts it; resolves when it takes requests. `liveBytes` needs the inspector. */
+  async start({ inspector = false } = {}): Promise<void> {
     const { Miniflare } = createRequire(join(import.meta.dirname, 'package.json'))(
       'miniflare',
     ) as Module;
     const folder = this.#folder;
     const variables = this.#options.variables?.(this.url);
+    [this.#inspectorPort] = await freePorts(inspector ? 1 : 0);
     this.#running = new Miniflare({
       host: '127.0.0.1',
       port: Number(new URL(this.url).port),
+      inspectorPort: this.#inspectorPort,
       modules: [
         { type: 'ESModule', path: join(folder, 'worker.js') },
         ...this.#wasm.map((name) => ({ type: 'CompiledWasm', path: join(folder, name) })),
@@ -103,6 +108,24 @@ export class MiniflareWorker implements WorkerHost {
   async destroy(): Promise<void> {
     await this.kill();
     rmSync(this.#folder, { recursive: true, force: true });
+  }
+
+  /** The isolate's heap and buffers after a garbage collection. Resident memory also counts garbage, which varies. */
+  async liveBytes(): Promise<number> {
+    const socket = new WebSocket(`ws://127.0.0.1:${this.#inspectorPort}/core:user:`);
+    await once(socket, 'open');
+    async function call(id: number, method: string) {
+      socket.send(JSON.stringify({ id, method }));
+      for (;;) {
+        const message = JSON.parse((await once(socket, 'message'))[0]);
+        if (message.id === id) return message.result;
+      }
+    }
+    await call(1, 'HeapProfiler.collectGarbage');
+    const { usedSize, backingStorageSize } = await call(2, 'Runtime.getHeapUsage');
+    socket.close();
+    await once(socket, 'close');
+    return usedSize + backingStorageSize;
   }
 
   /** Bytes of memory that the runtime has. */

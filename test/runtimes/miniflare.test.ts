@@ -49,7 +49,7 @@ describe.skipIf(MISSING_MINIFLARE !== '')(`miniflare ${MISSING_MINIFLARE}`, () =
     ...proves('Databases larger than memory', 'miniflare'),
   }, async () => {
     const worker = await created();
-    await worker.start();
+    await worker.start({ inspector: true });
     const client = clientOf(worker);
     await client.execute('CREATE TABLE t (id INTEGER PRIMARY KEY, b BLOB)');
     const perWrite = 64;
@@ -58,21 +58,16 @@ describe.skipIf(MISSING_MINIFLARE !== '')(`miniflare ${MISSING_MINIFLARE}`, () =
     const writes = DATABASE_BYTES / VALUE_BYTES / perWrite;
     // Fixed overheads are all allocated once the cache is full.
     for (let i = 0; i < writes / 4; i++) await client.execute(sql);
-    const measured = existsSync(`/proc/${worker.pid}/status`);
-    const filled = measured ? worker.residentBytes() : 0;
+    const filled = await worker.liveBytes();
     for (let i = 0; i < (writes * 3) / 4; i++) await client.execute(sql);
     const count = { n: writes * perWrite, bytes: DATABASE_BYTES };
     const sum = 'SELECT count(*) AS n, sum(length(b)) AS bytes FROM t';
     expect(await client.queryOne(sum)).toEqual(count);
-    if (measured) {
-      const grown = worker.residentBytes() - filled;
-      expect(grown).toBeLessThan(DATABASE_BYTES / 2);
-    }
+    expect(await worker.liveBytes()).toBeLessThan(filled + CACHE_BYTES / 2);
     await worker.kill();
-    await worker.start();
+    await worker.start({ inspector: true });
     expect(await client.queryOne(sum)).toEqual(count);
-    // A start has read the log as well, and memory that is done with is freed late.
-    if (measured) expect(worker.residentBytes()).toBeLessThan(filled + (DATABASE_BYTES * 3) / 4);
+    expect(await worker.liveBytes()).toBeLessThan(filled + CACHE_BYTES / 2);
 
     // The table is also larger than `hardMemoryBytes`, so its journal cannot be in memory.
     await client.execute('DROP TABLE t');
