@@ -58,7 +58,7 @@ export function shapeOf(sql: string, isCompiled: boolean = false): string {
   const shape = [...maskedTokens(sql, ['string', 'blob', 'number', 'parameter'], isCompiled)]
     .join('')
     .replace(/\?(?: ?, ?\?)+/g, '?, …')
-    .replace(/(\(\?(?:, …)?\))(?: ?, ?\1)+/g, '$1')
+    .replace(/(\(\?(?:, \u2026)?\))(?: ?, ?\1)+/g, '$1')
     .trim();
   return shape.length > MAX_SHOWN ? `${shape.slice(0, MAX_SHOWN).toWellFormed()}…` : shape;
 }

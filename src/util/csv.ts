@@ -11,8 +11,12 @@ export function csvField(text: string): string {
 
 /**
  * Inserts an apostrophe wherever a formula could start. That includes after any separator, because
- * a spreadsheet that expects a different one splits there regardless of quotes.
+ * a spreadsheet that expects a different one splits there regardless of quotes. The escapes are
+ * the full-width forms of the same four characters.
  */
 export function withoutFormulas(text: string): string {
-  return text.replace(/^(?=[\t\r])|(?<=^|[,;\t\r\n])(?=[ "\0\u00a0]*[=+\-@＝＋－＠])/g, "'");
+  return text.replace(
+    /^(?=[\t\r])|(?<=^|[,;\t\r\n])(?=[ "\0\u00a0]*[=+\-@\uff1d\uff0b\uff0d\uff20])/g,
+    "'",
+  );
 }

@@ -166,10 +166,15 @@ describe.skipIf(MISSING_WORKERD !== '')(`workerd ${MISSING_WORKERD}`, () => {
     expect(answer.detail).toContain('QUORLITE_SECRET_API');
   });
 
-  test('the bundle is under a megabyte, engine included', { timeout: 60 * SECONDS }, async () => {
+  test('the bundle is ASCII, and under a megabyte with the engine', {
+    timeout: 60 * SECONDS,
+  }, async () => {
     const { folder } = await workerd();
     const sizes = BUNDLE_FILES.map((name) => gzipSync(readFileSync(join(folder, name))).length);
     expect(sizes.reduce((sum, bytes) => sum + bytes, 0)).toBeLessThan(BUNDLE_BYTES_MAX);
+    // One other character makes V8 decode the whole script, and store it with two bytes per character.
+    // Bundlers escape them in strings, but not in regular expressions.
+    expect(readFileSync(join(folder, 'worker.js'), 'utf8').match(/\P{ASCII}+/gu)).toBeNull();
   });
 });
 
