@@ -6,11 +6,10 @@ import type { Release } from '../../src/simulator/cluster/machine.ts';
 import { DATA_FOLDER, SECRET } from '../../src/simulator/cluster/virtual-node.ts';
 import type { StateMachine } from '../../src/state-machine/contract.ts';
 import { QuorliteError } from '../../src/util/error.ts';
-import { RELEASES, releasedBuild } from './released.ts';
+import { RELEASED_LEVELS, RELEASES, releasedBuild } from './released.ts';
 
 const SHARED_CLASSES = `
   import { FileError } from './src/platform/files.ts';
-  export { QuorliteError } from './src/wire/error.ts';
 
   // The virtual disk throws the class of this tree.
   Object.defineProperty(FileError, Symbol.hasInstance, { value: (error) => error?.name === 'FileError' });`;
@@ -27,6 +26,7 @@ const FIRST_ENTRY = `
   import { createIdentityStore } from './src/storage/identity.ts';
   import { createLinkTransport } from './src/transport/link-transport.ts';
   import { loadSqliteEngine } from './wasm/load/node.ts';
+  export { QuorliteError } from './src/wire/error.ts';
   ${SHARED_CLASSES}
 
   export function release(runtime, { node, configured, sync, segmentBytes, options }) {
@@ -64,7 +64,6 @@ const FIRST_ENTRY = `
 const ENTRY = `
   import { NodeBackups } from './src/backup/node-backups.ts';
   import { DEFAULT_LIMITS } from './src/config/limits.ts';
-  import { Delivery } from './src/modules/webhooks/delivery.ts';
   import { thisRelease } from './src/simulator/cluster/machine.ts';
   import { loadSqliteEngine } from './wasm/load/node.ts';
   ${SHARED_CLASSES}
@@ -74,23 +73,34 @@ const ENTRY = `
     const post = (...request) => given.postWebhook(...request).then(failureOf);
     options.openBackups &&= (node) => given.options.openBackups(node, NodeBackups);
     options.sendWebhooks &&= (node) =>
-      sendWebhooks(node, (name, revision) => new Delivery(node, name, revision, post).run());
+      sendWebhooks(node, (name, revision, database) =>
+        new Delivery(node, name, revision, post, database).run());
     return thisRelease(runtime, { ...given, options, engine: loadSqliteEngine() });
   }`;
 
 /** Release 0.2 loads parts of the node lazily, and the failure of its webhook requests is a string. */
 const SECOND_ENTRY = `${ENTRY}
+  import { Delivery } from './src/modules/webhooks/delivery.ts';
   import { sendWebhooks } from './src/modules/webhooks/sender.ts';
+  export { QuorliteError } from './src/wire/error.ts';
   import { provideLateCode } from './src/simulator/late-code.ts';
   const failureOf = (failure) => failure?.error ?? null;
   provideLateCode();`;
 
 const THIRD_ENTRY = `${ENTRY}
-  import { sendWebhooks } from './src/modules/webhooks/delivery.ts';
+  import { Delivery, sendWebhooks } from './src/modules/webhooks/delivery.ts';
+  export { QuorliteError } from './src/wire/error.ts';
   const failureOf = (failure) => failure;`;
 
+const FOURTH_ENTRY = `${ENTRY}
+  import { Delivery, sendWebhooks } from './src/api/modules/webhooks/delivery.ts';
+  export { QuorliteError } from './src/util/error.ts';
+  const failureOf = (failure) => failure;`;
+
+/** Before release 0.4, a state machine is given its modules. */
+const IMPORTED_MODULES = `import * as modules from './src/state-machine/modules.ts';`;
+
 const MACHINE_ENTRY = `
-  import * as modules from './src/state-machine/modules.ts';
   import { openStateMachine } from './src/state-machine/state-machine.ts';
   import { loadSqliteEngine } from './wasm/load/node.ts';
 
@@ -123,7 +133,7 @@ function importBundle(commit: string, name: string, contents: string) {
 
 /** The node of `commit`, for the simulator. */
 export async function releasedNode(commit: string): Promise<Release> {
-  const entry = [FIRST_ENTRY, SECOND_ENTRY][RELEASES.indexOf(commit)] ?? THIRD_ENTRY;
+  const entry = [FIRST_ENTRY, SECOND_ENTRY, THIRD_ENTRY][RELEASES.indexOf(commit)] ?? FOURTH_ENTRY;
   const bundle = await importBundle(commit, 'virtual-node', entry);
   // Workloads that call a node directly receive its error objects unconverted.
   Object.setPrototypeOf(bundle.QuorliteError.prototype, QuorliteError.prototype);
@@ -132,5 +142,6 @@ export async function releasedNode(commit: string): Promise<Release> {
 
 /** Returns a function that opens an empty state machine of `commit`, which must be release 0.2 or later. */
 export async function releasedMachines(commit: string): Promise<() => StateMachine> {
-  return (await importBundle(commit, 'state-machine', MACHINE_ENTRY)).open;
+  const modules = RELEASED_LEVELS[commit]! < 4 ? IMPORTED_MODULES : '';
+  return (await importBundle(commit, 'state-machine', modules + MACHINE_ENTRY)).open;
 }

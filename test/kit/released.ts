@@ -14,10 +14,14 @@ export const RELEASED_LEVELS: { readonly [commit: string]: number } = {
   '2b30a75': 1,
   '55af0e44': 2,
   '3518af9e': 3,
+  d56d9884: 4,
 };
 
 /** The commits that were released, oldest first. */
 export const RELEASES: readonly string[] = Object.keys(RELEASED_LEVELS);
+
+/** The releases from which CI upgrades whole clusters. The campaigns upgrade from all of them. */
+export const OLDEST_AND_NEWEST: readonly string[] = [RELEASES[0]!, RELEASES.at(-1)!];
 
 /** Builds are cached until `node_modules` is reinstalled. */
 const KEPT = join(ROOT, 'node_modules', '.released');

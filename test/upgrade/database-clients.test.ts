@@ -2,9 +2,16 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { startNode } from '../../src/runtime/node/start-node.ts';
+import * as Since from '../../src/wire/since.ts';
 import { expectCode, failure } from '../conformance/client-support.ts';
 import { followerOf, serveDatabase } from '../databases/client-support.ts';
-import { RELEASES, releasedClient, releasedCommand, releasedPackage } from '../kit/released.ts';
+import {
+  RELEASED_LEVELS,
+  RELEASES,
+  releasedClient,
+  releasedCommand,
+  releasedPackage,
+} from '../kit/released.ts';
 import { runningCluster } from '../kit/running-cluster.ts';
 import { clientRuntime } from '../kit/virtual-clients.ts';
 import { urlOf } from '../kit/virtual-cluster.ts';
@@ -13,6 +20,7 @@ import { clientOf, launchProxy } from '../proxy/kit.ts';
 const CONFIG = { storage: 'memory', listen: '127.0.0.1:0', log: 'error' } as const;
 const INSERT = 'INSERT INTO t VALUES (?)';
 const ALL = 'SELECT v FROM t';
+const WITHOUT_DATABASES = RELEASES.filter((commit) => RELEASED_LEVELS[commit]! < Since.databases);
 
 describe.each(RELEASES)('release %s', { timeout: 600_000 }, (commit) => {
   test("its client stays in the database of a follower's URL", async () => {
@@ -33,7 +41,9 @@ describe.each(RELEASES)('release %s', { timeout: 600_000 }, (commit) => {
     expect(await main.database('acme').queryColumn(ALL)).toEqual([1, 2]);
     expect(await main.query(ALL)).toEqual([]);
   });
+});
 
+describe.each(WITHOUT_DATABASES)('release %s', { timeout: 600_000 }, (commit) => {
   test.each([undefined, false] as const)(
     'its node serves only main (webSocket: %s)',
     async (webSocket) => {
@@ -56,7 +66,7 @@ describe.each(RELEASES)('release %s', { timeout: 600_000 }, (commit) => {
   );
 });
 
-test.each(RELEASES.slice(1))(
+test.each(WITHOUT_DATABASES.slice(1))(
   'the proxy of %s drops the name in a URL, so it is refused',
   async (commit) => {
     const command = releasedCommand(commit);
@@ -74,7 +84,7 @@ test.each(RELEASES.slice(1))(
   600_000,
 );
 
-test.each(RELEASES.slice(1))(
+test.each(WITHOUT_DATABASES.slice(1))(
   'behind the proxy of %s, its client is kept out of main by a token, or by HTTP',
   async (commit) => {
     const command = releasedCommand(commit);

@@ -4,6 +4,7 @@
  */
 import { expect, onTestFinished, test } from 'vitest';
 import type { StateMachine } from '../../src/state-machine/contract.ts';
+import type { CommandExtras } from '../../src/wire/command.ts';
 import { type Entry, EntryKind, makeEntry } from '../../src/wire/entry.ts';
 import { encodeLevelChange } from '../../src/wire/feature-level.ts';
 import { EMPTY_MEMBERSHIP } from '../../src/wire/membership.ts';
@@ -11,6 +12,7 @@ import { moduleOperation } from '../../src/wire/modules/operations.ts';
 import type { Operation } from '../../src/wire/operation.ts';
 import type { SqlValue } from '../../src/wire/value.ts';
 import { hardStepLimit } from '../../wasm/limits.ts';
+import { connectionLog } from '../kit/connection-logs.ts';
 import { applyEntry, entryOf, execute, MemoryCheckpoint, openTestMachine } from '../kit/entries.ts';
 import { RELEASED_LEVELS, RELEASES } from '../kit/released.ts';
 import { releasedMachines } from '../kit/released-node.ts';
@@ -79,6 +81,8 @@ const LEVEL_3_SCRIPTS: readonly (readonly string[])[] = [
   ],
 ];
 
+const ALL_SCRIPTS: readonly (readonly string[])[] = [...SCRIPTS, ...LEVEL_3_SCRIPTS];
+
 /** Writes on both sides of a low step budget, with small and large values. */
 const COSTLY: readonly Operation[] = [
   'upper(v)',
@@ -104,6 +108,26 @@ const LEVEL_3_OPERATIONS: readonly Operation[] = [
   call('cache.reserve', 'c', 'reserved'),
   { op: 'settings', patch: { softSteps: 100, hardSteps: hardStepLimit(100) } },
   ...COSTLY,
+];
+
+const LIMITS = JSON.stringify({ maxBytes: 100_000 });
+
+/** Operations, each with the id of its database. The catalog numbers databases from 1. */
+const LEVEL_4_OPERATIONS: readonly (readonly [number, Operation])[] = [
+  [0, call('databases.create', 'acme', LIMITS)],
+  [0, call('databases.create', 'acme', null)],
+  [1, { op: 'batch', sql: RESET, atomic: true }],
+  [1, execute('INSERT INTO child VALUES (1, zeroblob(200000))')],
+  [1, call('counters.add', 'n', 2, null, null, null)],
+  [0, call('databases.fork', 'acme', 'preview', null)],
+  [2, execute('DELETE FROM parent WHERE id = 1')],
+  [2, execute('VACUUM')],
+  [0, call('databases.setLimits', 'preview', '{"maxBytes":null}')],
+  [2, execute('INSERT INTO child VALUES (2, randomblob(200000))')],
+  [0, call('databases.delete', 'acme')],
+  [1, execute('DELETE FROM child')],
+  [0, call('databases.create', 'acme', null)],
+  [3, execute('SELECT * FROM child')],
 ];
 
 /** Each way in which a script can enter the log. */
@@ -174,22 +198,31 @@ test.each(CASES)(
       compare(makeEntry(1, 1, EntryKind.level, payload), 'the bootstrap');
     }
     const reset: Operation = { op: 'batch', sql: RESET, atomic: true };
-    const scripts = [...SCRIPTS, ...(level >= 3 ? LEVEL_3_SCRIPTS : [])]
+    const scripts = (level >= 3 ? ALL_SCRIPTS : SCRIPTS)
       .flatMap(formsOf)
       .flatMap((operations) => [reset, ...operations]);
-    const apply = (operation: Operation): void =>
+    const apply = (operation: Operation | Uint8Array, extras?: CommandExtras): void =>
       compare(
-        entryOf({ index: current.applied.index + 1 }, [operation]),
+        entryOf({ index: current.applied.index + 1 }, [{ operation, extras }]),
         JSON.stringify(operation),
       );
     for (const operation of [...MODULE_CALLS, ...scripts]) apply(operation);
     apply(call('webhooks.set', 'w', 'http://127.0.0.1/', 'a secret of this test', null, null));
     apply(call('webhooks.tried', 'w', current.applied.index, '1', null));
+    if (level >= 4) {
+      for (const statements of ALL_SCRIPTS) {
+        apply(reset);
+        // A driver's commit, from the latest snapshot and from an outdated one.
+        for (const lag of [0, 2]) apply(connectionLog(current.applied.index - lag, statements));
+      }
+      for (const [database, operation] of LEVEL_4_OPERATIONS) apply(operation, { database });
+    }
     if (level >= 3) for (const operation of LEVEL_3_OPERATIONS) apply(operation);
     const [stored, expected] = [current, released].map((machine) =>
       new MemoryCheckpoint().add(machine.cut(0, EMPTY_MEMBERSHIP)).dump(),
     );
     expect(stored).toEqual(expected);
+    if (level >= 4) expect(current.hash()).toBe(released.hash());
     // The scripts ran against a schema, and did not all fail alike.
     expect(current.stats()['pages']).toBeGreaterThan(1);
   },

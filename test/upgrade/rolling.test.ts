@@ -7,6 +7,7 @@ import { buffer } from 'node:stream/consumers';
 import { afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { type Client, startNode } from '../../src/exports/index.ts';
 import { FEATURE_LEVELS } from '../../src/wire/feature-level.ts';
+import * as Since from '../../src/wire/since.ts';
 import {
   eventually,
   type NodeProcess,
@@ -15,6 +16,7 @@ import {
   patientClient,
 } from '../kit/process-cluster.ts';
 import {
+  OLDEST_AND_NEWEST,
   RELEASED_LEVELS,
   RELEASES,
   releasedBuild,
@@ -23,7 +25,7 @@ import {
   releasedPackage,
 } from '../kit/released.ts';
 import { ensureBuilt } from '../support/build.ts';
-import { LOAD_PAUSE_MS } from '../support/campaign.ts';
+import { ciOrCampaign, LOAD_PAUSE_MS } from '../support/campaign.ts';
 import { expectDatabasesKept } from './databases.ts';
 import { prepareLoad, startLoad } from './load.ts';
 
@@ -83,6 +85,18 @@ async function expectOnlyMain(nodes: readonly NodeProcess[]): Promise<void> {
   }
 }
 
+/** From level 4 on, each client uses a database that another one has created or forked. */
+async function expectTenants(...clients: readonly Client[]): Promise<void> {
+  for (const [at, client] of clients.entries()) {
+    const next = clients[(at + 1) % clients.length]!;
+    await client.databases.create('tenant');
+    await next.database('tenant').execute(`CREATE TABLE t AS SELECT ${at} AS n`);
+    await next.databases.fork('tenant', 'preview');
+    expect(await client.database('preview').query('SELECT n FROM t')).toEqual([{ n: at }]);
+    for (const name of ['tenant', 'preview']) await client.databases.delete(name);
+  }
+}
+
 /** From level 2 on, `reader` sees what `writer` does with each module and in an interactive transaction. */
 async function expectModules(name: string, writer: Client, reader: Client): Promise<void> {
   await writer.counter(name).add(2);
@@ -120,7 +134,7 @@ async function expectCallbacks(name: string, client: Client): Promise<void> {
   await reader.commit();
 }
 
-describe.each(RELEASES)('from %s', (release) => {
+describe.each(ciOrCampaign(OLDEST_AND_NEWEST, RELEASES))('from %s', (release) => {
   const level = RELEASED_LEVELS[release]!;
   beforeAll(() => {
     ensureBuilt();
@@ -142,7 +156,7 @@ describe.each(RELEASES)('from %s', (release) => {
       'new, one node': patientClient(urls.slice(2)),
     };
     await prepareLoad(clients.new);
-    // These nodes have no resumable exports.
+    // Nodes before release 0.4 have no resumable exports.
     expect((await buffer(clients.new.export())).toString('latin1', 0, 6)).toBe('SQLite');
     const observing = { observe: urls, storage: 'memory', log: 'silent' } as const;
     const oldObserver = await (await releasedPackage(release)).startNode(observing);
@@ -164,7 +178,8 @@ describe.each(RELEASES)('from %s', (release) => {
       const rows = await clients[name].query('SELECT count(*) AS n FROM written');
       expect(rows).toHaveLength(1);
     }
-    await expectOnlyMain([first, third]);
+    if (level < Since.databases) await expectOnlyMain([first, third]);
+    else await expectTenants(clients.old, clients['new, one node'], clients['old, one node']);
     if (level === 1) await expectNoModules(clients['new, one node'], [first, third]);
     else {
       await expectModules('old to new', clients.old, clients['new, one node']);

@@ -6,11 +6,11 @@ import type { Release } from '../../src/simulator/cluster/machine.ts';
 import { simulate } from '../../src/simulator/simulate.ts';
 import { WORKLOADS } from '../../src/simulator/workloads/registry.ts';
 import { loadSqliteEngine } from '../../wasm/load/node.ts';
-import { RELEASED_LEVELS, RELEASES } from '../kit/released.ts';
+import { OLDEST_AND_NEWEST, RELEASED_LEVELS, RELEASES } from '../kit/released.ts';
 import { releasedNode } from '../kit/released-node.ts';
-import { seeds } from '../support/campaign.ts';
+import { ciOrCampaign, seeds } from '../support/campaign.ts';
 
-describe.each(RELEASES)('from %s', (commit) => {
+describe.each(ciOrCampaign(OLDEST_AND_NEWEST, RELEASES))('from %s', (commit) => {
   const upgradeFrom = RELEASED_LEVELS[commit]!;
   // Release 0.1 has no tokens.
   const hasTokens = upgradeFrom > 1;

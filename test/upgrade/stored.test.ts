@@ -1,7 +1,7 @@
 /** Data directories and backups that earlier releases wrote: each opens, with everything that it held then. */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -35,7 +35,7 @@ interface Expected {
 const SECRET_API = 'released-data-api-secret';
 const SECRETS = ['--secret-api', SECRET_API, '--secret-raft', 'released-data-raft-secret'];
 /** Stored topic events and changes expire after a year, so the processes run on a clock that starts shortly after they were written. */
-const SHIFT_MS = Date.parse('2026-12-29') - Date.now();
+const SHIFT_MS = Date.parse('2026-12-30') - Date.now();
 const CLOCK = `const now = Date.now; Date.now = () => now() + ${SHIFT_MS};`;
 const COMMAND = [
   process.execPath,
@@ -126,15 +126,32 @@ async function startOn(
   return [client, cluster.urls, cluster];
 }
 
+function unpack(release: string): string {
+  const folder = mkdtempSync(join(tmpdir(), 'quorlite-stored-'));
+  const archive = join(import.meta.dirname, 'stored', `${release}.tar.gz`);
+  execFileSync('tar', ['-xzf', archive, '-C', folder]);
+  return folder;
+}
+
+/** Restores the backup in `folder`, checks it against the hash that the release recorded, and returns the data directory. */
+function restoreBackup(folder: string, minIndex: number): string {
+  const restored = join(folder, 'restored');
+  const source = ['--from', join(folder, 'backups'), '--key', join(folder, 'backup.key')];
+  const target = ['--data-dir', restored, '--without-webhooks', '--with-tokens', '--json'];
+  const args = [...COMMAND.slice(1), 'restore', ...source, ...target];
+  const report = JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' }));
+  expect(report.index).toBeGreaterThanOrEqual(minIndex);
+  expect(report.verifiedIndex).toBe(report.index);
+  return restored;
+}
+
 describe.each(RELEASES)('data stored by %s', (release) => {
   const isFirst = RELEASED_LEVELS[release] === 1;
   let folder: string;
 
   beforeAll(() => {
     ensureBuilt();
-    folder = mkdtempSync(join(tmpdir(), 'quorlite-stored-'));
-    const archive = join(import.meta.dirname, 'stored', `${release}.tar.gz`);
-    execFileSync('tar', ['-xzf', archive, '-C', folder]);
+    folder = unpack(release);
   });
 
   afterAll(() => rmSync(folder, { recursive: true, force: true }));
@@ -200,21 +217,7 @@ describe.each(RELEASES)('data stored by %s', (release) => {
   test('the log of an encrypted backup replays to the hash that the release recorded', {
     timeout: 120_000,
   }, async () => {
-    const restored = join(folder, 'restored');
-    const source = ['--from', join(folder, 'backups'), '--key', join(folder, 'backup.key')];
-    const args = [
-      ...COMMAND.slice(1),
-      'restore',
-      ...source,
-      '--data-dir',
-      restored,
-      '--without-webhooks',
-      '--json',
-    ];
-    const report = JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' }));
-    expect(report.index).toBeGreaterThanOrEqual(45);
-    expect(report.verifiedIndex).toBe(report.index);
-    const [client] = await startOn([restored]);
+    const [client] = await startOn([restoreBackup(folder, 45)]);
     await expectRows(client, expectedOf('single').sql);
     expect([await client.counter('hits').get(), await client.cache('json').get('ü k')]).toEqual([
       41,
@@ -270,5 +273,76 @@ describe.each(RELEASES)('data stored by %s', (release) => {
     expect(statementsOf(await sync.rejected())).toEqual(rejected);
     await expectRows(client, todos);
     await expectRows(device.client, todos);
+  });
+});
+
+describe('named databases and drivers of release 0.4', { timeout: 120_000 }, () => {
+  const ORDERS = 'SELECT count(*) AS n, sha256(group_concat(item)) AS h FROM orders';
+  let unpacked: string;
+  let folder: string;
+
+  beforeAll(() => {
+    ensureBuilt();
+    unpacked = unpack('d56d9884');
+    folder = join(unpacked, 'level4');
+  });
+
+  afterAll(() => rmSync(unpacked, { recursive: true, force: true }));
+
+  function expectedOf(name: string) {
+    const all = JSON.parse(readFileSync(join(folder, 'expected.json'), 'utf8'));
+    if (name.startsWith('driver')) return all[name];
+    const { names, lease, acme, 'acme.preview': preview, gone, ...queries } = all[name].all;
+    return { ...all[name].kept, names, lease, acme, preview, gone, queries };
+  }
+
+  test.each(['single', 'killed', 'backups'])('%s', async (name) => {
+    const isBackup = name === 'backups';
+    const { token, stale, names, lease, acme, preview, gone, queries } = expectedOf(
+      isBackup ? 'single' : name,
+    );
+    const [client, urls] = await startOn([
+      isBackup ? restoreBackup(folder, 20) : join(folder, name),
+    ]);
+    const databases = await client.databases.list();
+    expect(
+      databases.map(({ name, limits }) => [
+        name,
+        limits.maxBytes ?? null,
+        limits.writeSteps ?? null,
+      ]),
+    ).toEqual(names);
+    expect(await client.settings.get()).toMatchObject({ readLeaseMs: lease });
+    await expectRows(client.database('app.db'), queries);
+    expect(await client.database('gone').query('SELECT * FROM sqlite_schema')).toEqual(gone);
+
+    const [tenant, former] = [token, stale].map((one) => patientClient(urls, { token: one }));
+    onTestFinished(async () => void (await Promise.all([tenant!.close(), former!.close()])));
+    for (const [database, [orders, visits, cached]] of [
+      ['acme', acme],
+      ['acme.preview', preview],
+    ]) {
+      const db = tenant!.database(database);
+      await expectRows(db, { [ORDERS]: orders });
+      expect(await db.counter('visits').get()).toBe(visits);
+      expect((await db.cache('c').get('k')) ?? null).toEqual(cached);
+    }
+    // This token is for an earlier database of the same name.
+    await expect(former!.database('gone').query('SELECT 1')).rejects.toMatchObject({
+      code: 'NOT_FOUND',
+    });
+  });
+
+  test.each(['driver', 'driver-killed'])('the working directory %s', (name) => {
+    const program = `
+      import Database from ${JSON.stringify(new URL('../../dist/node/better-sqlite3.js', import.meta.url))};
+      const db = new Database('app.db');
+      const found = ${JSON.stringify(Object.keys(expectedOf('single').queries))}.map((sql) => db.prepare(sql).all());
+      const { lastInsertRowid } = db.prepare("INSERT INTO parent (name) VALUES ('upgraded')").run();
+      console.log(JSON.stringify([found, lastInsertRowid]));`;
+    const cwd = join(folder, name);
+    writeFileSync(join(cwd, 'program.mjs'), program);
+    const output = execFileSync(process.execPath, ['program.mjs'], { cwd, encoding: 'utf8' });
+    expect(JSON.parse(output)).toEqual([JSON.parse(expectedOf(name)), 301]);
   });
 });
