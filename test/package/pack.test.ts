@@ -42,6 +42,7 @@ interface Ran {
 /** The output of packing, and the tarball's path. */
 let packed: Ran = { code: 1, stdout: '', stderr: 'not packed yet' };
 let tarball = '';
+let installation: Ran;
 
 function run(command: string, args: readonly string[], cwd: string): Promise<Ran> {
   return new Promise((resolve) => {
@@ -107,7 +108,13 @@ describe('installed by npm in another folder', () => {
     const overrides = Object.fromEntries(names.map((name) => [name, `file:${installed(name)}`]));
     const own = { private: true, type: 'module', dependencies: { quorlite: `file:${tarball}` } };
     writeFileSync(join(user, 'package.json'), JSON.stringify({ ...own, overrides }));
-    await must('npm', ['install', '--offline', '--no-audit', '--no-fund'], user);
+    installation = await run('npm', ['install', '--offline', '--no-audit', '--no-fund'], user);
+    expect(installation.code, installation.stderr).toBe(0);
+  });
+
+  test('npm warns of nothing in the package', () => {
+    // The dependencies are links here, so npm also lists their `prepare` scripts.
+    expect(installation.stderr).not.toMatch(/\bquorlite@/);
   });
 
   testSingleFiles(() => user, must);
