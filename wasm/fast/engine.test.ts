@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, test, vi } from 'vitest';
 import { ReaderPool } from '../../src/state-machine/reads/pool.ts';
 import { testEngineReaders } from '../../test/conformance/engine-readers.ts';
@@ -22,9 +22,17 @@ describe('fast build', () => {
     restoreStore: (source) => restoreMemoryPageStore(source, ROOM),
   });
 
-  test('matches the hash that its build script recorded', () => {
-    const hash = createHash('sha256').update(readFileSync(fastPath())).digest('hex');
-    expect(readFileSync(new URL(`${fastPath()}.sha256`), 'utf8').trim()).toBe(hash);
+  test('was built from the committed sources', () => {
+    const at = (path: string) => new URL(path, fastPath());
+    const sources = readdirSync(at('build')).filter((name) => /\.(c|h|mjs)$/.test(name));
+    const lines = ['sqlite3-fast.wasm', ...sources.sort().map((name) => `build/${name}`)].map(
+      (path) =>
+        `${createHash('sha256')
+          .update(readFileSync(at(path)))
+          .digest('hex')}  ${path}\n`,
+    );
+    const recorded = readFileSync(at('sqlite3-fast.wasm.sha256'), 'utf8');
+    expect(lines.join(''), 'rebuild it: node wasm/fast/build/build.mjs').toBe(recorded);
   });
 
   test("replaces only this release's official build", async () => {

@@ -4,13 +4,20 @@
  *
  *     apt-get install --no-install-recommends clang-22 lld-22 libclang-rt-22-dev-wasm32 wasi-libc
  *     node wasm/fast/build/build.mjs --check    # compares with the committed file
- *     node wasm/fast/build/build.mjs            # writes the file and its SHA-256
+ *     node wasm/fast/build/build.mjs            # writes the file, and the SHA-256 of it and its sources
  *
  * `--out FILE -- -O3` builds a variant for `bench/engine-builds.mjs`.
  */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  copyFileSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -132,10 +139,18 @@ try {
   if (hashOf(built) !== hashOf(target)) {
     throw new Error(`the result differs from ${target}, which was made with ${TOOLS}`);
   }
-  if (!values.check) writeFileSync(`${target}.sha256`, `${hashOf(target)}\n`);
+  if (!values.check && values.out === undefined) recordHashes();
   process.stdout.write(`${hashOf(target)}  ${target}\n`);
 } finally {
   rmSync(work, { recursive: true, force: true });
+}
+
+/** In the format of `sha256sum`. A test compares them, so an edit without a rebuild fails it. */
+function recordHashes() {
+  const sources = readdirSync(beside('.')).filter((name) => /\.(c|h|mjs)$/.test(name));
+  const paths = ['sqlite3-fast.wasm', ...sources.sort().map((name) => `build/${name}`)];
+  const lines = paths.map((path) => `${hashOf(beside(`../${path}`))}  ${path}\n`);
+  writeFileSync(`${target}.sha256`, lines.join(''));
 }
 
 function take({ fetch, file, sha256, unpack }) {
