@@ -11,8 +11,13 @@ import { setNodeHeaders } from './responses.ts';
 import { TimeSlice } from './time-slice.ts';
 
 export const EVENT_STREAM = 'text/event-stream';
-/** Keep-alive interval of a stream without events. */
+/** Duration of one long poll for events. */
 export const QUIET_MS = 15_000;
+/**
+ * A stream without events sends a comment this often. An application's `Bun.serve` closes a connection after 8 to 12
+ * seconds of silence by default.
+ */
+const KEEP_ALIVE_MS = 5000;
 /** Reconnection delay for `EventSource`. */
 const RETRY_MS = 1000;
 
@@ -63,11 +68,30 @@ export async function serveEvents<B>(call: Call<B>, next: NextEvents<B>): Promis
     return events;
   }
   const slice = new TimeSlice(call.api);
+  /** A read that may outlast several keep-alives. */
+  let reading: ReturnType<NextEvents<B>> | null = null;
+  /** Returns no events when a keep-alive is due. */
+  function nextOrKeepAlive(): ReturnType<NextEvents<B>> {
+    // After a failure the listener reconnects to any node, and resumes after its last event.
+    const read = (reading ??= nextAllowed().catch(() => null));
+    return new Promise((resolve) => {
+      let isDue = false;
+      const timer = setTimeout(() => {
+        isDue = true;
+        resolve([]);
+      }, KEEP_ALIVE_MS);
+      void read.then((events) => {
+        if (isDue) return;
+        clearTimeout(timer);
+        reading = null;
+        resolve(events);
+      });
+    });
+  }
   async function pull(controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> {
     let chunk = takeChunk(pieces);
     if (chunk === '') {
-      // After a failure the listener reconnects to any node, and resumes after its last event.
-      const events = await nextAllowed().catch(() => null);
+      const events = await nextOrKeepAlive();
       if (events !== null) pieces = piecesOf(events);
       chunk = takeChunk(pieces);
     } else if (chunk.length >= CHUNK && slice.isOver) await slice.next();

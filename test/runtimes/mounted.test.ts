@@ -57,3 +57,55 @@ for (const { name, guide, below, hono } of GUIDES) {
     },
   );
 }
+
+/** With Bun's server, without it, and with a copy of the request, as Hono's `mount` passes. */
+const MOUNTS = `
+  import { startNode } from 'quorlite';
+  const node = await startNode({ storage: 'memory', log: 'silent' });
+  const handlers = [
+    (request, server) => node.fetch(request, server),
+    (request) => node.fetch(request),
+    (request, server) => node.fetch(new Request(request.url, request), server),
+  ];
+  for (const [at, port] of PORTS.entries())
+    Bun.serve({ hostname: '127.0.0.1', port, fetch: handlers[at], websocket: node.websocket });
+  setInterval(() => Bun.gc(true), 3000);`;
+
+const bun = serverRuntime('bun');
+test.skipIf(bun.missing)(
+  `quiet streams and long requests outlast the idle timeout of Bun.serve ${bun.missing}`,
+  { timeout: 120_000 },
+  async () => {
+    const ports = await freePorts(3);
+    undo.push(startProgram(bun, MOUNTS.replace('PORTS', JSON.stringify(ports))));
+    const urls = ports.map((port) => `http://127.0.0.1:${port}`);
+    const client = patientClient(urls[0]!);
+    undo.push(() => client.close());
+    await client.execute('CREATE TABLE t (a PRIMARY KEY)');
+    await client.settings.set({ changeMs: 3_600_000 });
+    const paths = ['topics/quiet/events', 'changes', 'live?sql=SELECT+a+FROM+t'];
+    const streams = await Promise.all(
+      urls.flatMap((url) => paths.map((path) => fetch(`${url}/v1/${path}`))),
+    );
+    const delivered = streams.map(async ({ body }) => {
+      let text = '';
+      for await (const chunk of body!.pipeThrough(new TextDecoderStream())) {
+        text += chunk;
+        if (text.includes('at last')) return true;
+      }
+      return text;
+    });
+    // Bun's default timeout closes a silent connection within 12 seconds.
+    const waiting = 'v1/live?sql=SELECT+1&minIndex=1000000&timeoutMs=13000';
+    const long = urls.slice(0, 2).map(async (url) => (await fetch(`${url}/${waiting}`)).json());
+    const finished = Promise.all(long).then(async (problems) => {
+      await client.execute("INSERT INTO t VALUES ('at last')");
+      await client.notify('quiet', 'at last');
+      return problems;
+    });
+    expect(await Promise.all([finished, ...delivered])).toMatchObject([
+      Array(2).fill({ code: 'TIMEOUT' }),
+      ...Array(9).fill(true),
+    ]);
+  },
+);

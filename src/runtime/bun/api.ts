@@ -44,14 +44,16 @@ export interface BunServer {
 
 export interface BunApi {
   serve(options: {
+    /** Identifies the server across reloads of `bun --hot`. Null opts out. */
+    readonly id?: null;
     readonly hostname: string;
     readonly port: number;
-    readonly development: boolean;
-    readonly idleTimeout: number;
-    readonly maxRequestBodySize: number;
+    readonly development?: boolean;
+    readonly idleTimeout?: number;
+    readonly maxRequestBodySize?: number;
     readonly fetch: (request: Request, server: BunServer) => Response | Promise<Response>;
-    readonly error: (error: unknown) => Response;
-    readonly websocket: object;
+    readonly error?: (error: unknown) => Response;
+    readonly websocket?: object;
   }): BunServer;
 }
 

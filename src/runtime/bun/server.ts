@@ -50,8 +50,6 @@ function bind(options: ListenOptions, mount: BunMount): BunServer {
     if (upgraded !== null) return upgraded;
     if (offersWebSocket(request.headers.get('upgrade'))) return noEndpointResponse();
     if (app === undefined) return peersOnlyResponse();
-    // A request has its own deadline. The idle timeout applies only between requests.
-    server.timeout(request, 0);
     return app.fetch(request, environmentOf(request, server));
   }
 

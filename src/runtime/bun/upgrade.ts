@@ -5,6 +5,7 @@ import { QuorliteError } from '../../util/error.ts';
 import { AcceptedLink, createFetchMount, type FetchMount } from '../servers/accepted-link.ts';
 import { endpointsOf, type UpgradeOptions } from '../servers/upgrade-rules.ts';
 import type { BunServer, BunSocket, BunSocketHandlers } from './api.ts';
+import { disableIdleTimeout } from './idle-timeout.ts';
 
 export interface BunMount extends FetchMount {
   readonly websocket: BunSocketHandlers<BunLink>;
@@ -57,7 +58,16 @@ export function createBunMount(options: UpgradeOptions): BunMount {
     // Bun has already responded, and ignores this response.
     return new Response(null);
   });
-  return { ...mount, websocket };
+  return {
+    ...mount,
+    websocket,
+    upgrade(request, server) {
+      const upgraded = mount.upgrade(request, server);
+      // Every request to the node passes here, on its own port and in an application's server.
+      if (upgraded === null) disableIdleTimeout(request, server);
+      return upgraded;
+    },
+  };
 }
 
 function serverOf(given: unknown): BunServer {
