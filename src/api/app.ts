@@ -232,7 +232,7 @@ function refuse(method: string, methods: readonly string[], mounted: string): Re
     const hint =
       mounted === ''
         ? undefined
-        : `to mount a node under ${mounted}, include that path in advertise, or strip it from requests as app.mount does`;
+        : `to mount a node under ${mounted}, include that path in advertise, or strip it from requests before you pass them to the node`;
     return problemResponse(new QuorliteError('NOT_FOUND', 'no such path', { hint }));
   }
   const allow = methods.join(', ');
