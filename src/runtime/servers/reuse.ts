@@ -2,14 +2,16 @@
  * The `reuse` option of `startNode`: one reference-counted node per data directory and process.
  *
  * Frameworks load several copies of this module, so the registry is global, and the copy that started a node does all
- * the work for it. Other copies, possibly of other releases, use only `Joinable`, which must therefore never change.
+ * the work for it. Other copies, possibly of other releases, use only `Joinable`, which must therefore stay compatible.
  */
 import { realpathSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
+import type { OfflineNode } from '../../offline/contract.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { VERSION } from '../version.ts';
 import { openNodeFolder } from './files.ts';
+import { HotScope, hotGeneration } from './hot-reload.ts';
 import type { RunningNode, StartOptions } from './running-node.ts';
 
 export interface StartedNode {
@@ -19,8 +21,22 @@ export interface StartedNode {
 }
 
 interface Joinable {
-  /** Resolves with a new reference, or with null once the node has left the registry. */
-  join(options: StartOptions, version: string): Promise<RunningNode | null>;
+  /**
+   * Resolves with a new reference, or with null once the node has left the registry. `generation` is the caller's
+   * `hotGeneration`.
+   */
+  join(
+    options: StartOptions,
+    version: string,
+    generation: number | null,
+  ): Promise<RunningNode | null>;
+}
+
+/** A reference that keeps the node running. */
+interface Reference {
+  readonly generation: number | null;
+  /** Ends its listeners, subscriptions, locks and transactions after a reload of `bun --hot`. */
+  retire(): Promise<void>;
 }
 
 const REGISTRY = Symbol.for('quorlite.reusable-nodes');
@@ -36,6 +52,7 @@ export async function reuseNode(
 ): Promise<RunningNode> {
   const nodes = ((globalThis as { [REGISTRY]?: Map<string, Joinable> })[REGISTRY] ??= new Map());
   const place = placeOf(resolved);
+  const generation = hotGeneration();
   for (;;) {
     let shared: Joinable | undefined = nodes.get(place);
     if (shared === undefined) {
@@ -44,7 +61,7 @@ export async function reuseNode(
       await own.starting;
       shared = own;
     }
-    const node = await shared.join(options, VERSION);
+    const node = await shared.join(options, VERSION, generation);
     if (node !== null) return node;
   }
 }
@@ -65,7 +82,7 @@ class SharedNode implements Joinable {
   readonly #place: string;
   readonly #options: ReadonlyMap<string, string>;
   readonly #unregister: () => void;
-  #references = 0;
+  readonly #references = new Set<Reference>();
   #hasFailed = false;
   #stopping: Promise<void> | null = null;
 
@@ -92,7 +109,11 @@ class SharedNode implements Joinable {
     );
   }
 
-  async join(options: StartOptions, version: string): Promise<RunningNode | null> {
+  async join(
+    options: StartOptions,
+    version: string,
+    generation: number | null,
+  ): Promise<RunningNode | null> {
     const started = await this.starting.catch(() => null);
     if (started === null) return null;
     if (this.#hasFailed || this.#stopping !== null) {
@@ -110,7 +131,7 @@ class SharedNode implements Joinable {
       const remedy = 'pass the same options in every call';
       throw this.#conflict(`different options (${different.join(', ')})`, remedy);
     }
-    return this.#reference(started);
+    return this.#reference(started, generation);
   }
 
   #conflict(what: string, remedy: string): QuorliteError {
@@ -122,45 +143,108 @@ class SharedNode implements Joinable {
   }
 
   /** Each reference has its own client and listeners, which end with it. */
-  async #reference({ node, openClients }: StartedNode): Promise<RunningNode> {
-    this.#references++;
+  async #reference(
+    { node, openClients }: StartedNode,
+    generation: number | null,
+  ): Promise<RunningNode> {
+    const scope = generation === null ? null : new HotScope();
+    const listeners = new Listeners(scope);
+    const reference: Reference = {
+      generation,
+      async retire() {
+        listeners.removeAll();
+        await scope?.end();
+      },
+    };
+    this.#references.add(reference);
+    await this.#retireOldCode();
     const clients = await openClients();
-    const listeners = new Set<() => void>();
     let onReleased = (): void => {};
     const released = new Promise<null>((resolve) => {
       onReleased = () => resolve(null);
     });
     const release = async (): Promise<void> => {
-      for (const remove of listeners) remove();
+      listeners.removeAll();
       // The reference still counts meanwhile, because releasing its locks needs the node.
       await clients.client.close();
+      this.#references.delete(reference);
       // A hot reload abandons references, which must not keep a failed node's directory locked.
-      if (--this.#references === 0 || this.#hasFailed) await this.#stop(node);
+      if (this.#references.size === 0 || this.#hasFailed) await this.#stop(node);
       onReleased();
     };
     let releasing: Promise<void> | null = null;
     const shutdown = (): Promise<void> => (releasing ??= release());
+    const onApplied = listeners.track('onApplied', node.onApplied);
     return {
       ...node,
-      ...clients,
-      onApplied(listener, tables) {
-        const remove = node.onApplied(listener, tables);
-        listeners.add(remove);
-        return () => {
-          listeners.delete(remove);
-          remove();
-        };
-      },
+      ...(scope ? inScope(clients, scope, listeners) : clients),
+      onApplied,
+      observing: node.observing && { ...node.observing, onApplied },
       stopped: Promise.race([node.stopped, released]),
       shutdown,
       [Symbol.asyncDispose]: shutdown,
     };
   }
 
+  /** Retires the references from before the last reload of `bun --hot`. A newer one remains, so the node keeps running. */
+  async #retireOldCode(): Promise<void> {
+    const all = [...this.#references];
+    const newest = Math.max(...all.map(({ generation }) => generation ?? 0));
+    const old = all.filter(({ generation }) => generation !== null && generation < newest);
+    for (const reference of old) this.#references.delete(reference);
+    await Promise.all(old.map((reference) => reference.retire()));
+  }
+
   #stop(node: RunningNode): Promise<void> {
     this.#stopping ??= node.shutdown().finally(this.#unregister);
     return this.#stopping;
   }
+}
+
+type Subscribe<A extends unknown[]> = (...args: A) => () => void;
+
+/** The callbacks that were registered through one reference. */
+class Listeners {
+  readonly #removers = new Set<() => void>();
+  readonly #scope: HotScope | null;
+
+  constructor(scope: HotScope | null) {
+    this.#scope = scope;
+  }
+
+  track<A extends unknown[]>(name: string, subscribe: Subscribe<A>): Subscribe<A> {
+    return (...args) => {
+      if (this.#scope?.admits(name) === false) return () => {};
+      const remove = subscribe(...args);
+      this.#removers.add(remove);
+      return () => {
+        this.#removers.delete(remove);
+        remove();
+      };
+    };
+  }
+
+  removeAll(): void {
+    for (const remove of this.#removers) remove();
+    this.#removers.clear();
+  }
+}
+
+/** The clients of a reference under `bun --hot`. */
+function inScope(
+  clients: Pick<RunningNode, 'client'> | OfflineNode,
+  scope: HotScope,
+  listeners: Listeners,
+): Pick<RunningNode, 'client'> | OfflineNode {
+  const client = scope.wrap(clients.client);
+  if (!('sync' in clients)) return { client };
+  const sync = {
+    ...clients.sync,
+    onStatus: listeners.track('onStatus', clients.sync.onStatus),
+    onRejected: listeners.track('onRejected', clients.sync.onRejected),
+    onConflict: listeners.track('onConflict', clients.sync.onConflict),
+  };
+  return { client: { ...client, sync }, online: scope.wrap(clients.online), sync } as OfflineNode;
 }
 
 /** The options that are set, as strings that do not depend on the order of keys. */

@@ -17,6 +17,9 @@ export interface StartOptions extends NodeConfig {
    * Each call returns its own reference with its own `client`. The node stops when all references have been shut down.
    * A call with different options or from another version of Quorlite rejects with `CONFIG_INVALID`.
    *
+   * Under `bun --hot`, the first call after a reload ends the listeners, subscriptions, locks, `lead` jobs and open
+   * transactions of the references from before it.
+   *
    * @example
    * export const { client } = await startNode({ dataDir: './data', reuse: true });
    */
@@ -53,15 +56,15 @@ export interface RunningNode {
   readonly observing: Observing | null;
   /**
    * Handles a request to the HTTP API, so that you can mount the node in your own server, at the root or under a path.
-   * Requests may include that path if the node's URL (in `nodes` or `advertise`) ends with it, or have it stripped, as
-   * Hono's `mount` does. On Deno and Bun, this method also handles WebSocket upgrades.
+   * Requests may include that path if the node's URL (in `nodes` or `advertise`) ends with it, or have it stripped.
+   * On Deno and Bun, this method also handles WebSocket upgrades.
    *
    * Pass the second argument of your server's handler as `server`. It identifies the connection, to which
    * `limits.maxClientReads` applies. Bun also needs it for upgrades, together with `node.websocket`.
    *
    * @example
    * const node = await startNode({ advertise: 'http://127.0.0.1:3000/db', listen: false });
-   * app.mount('/db', node.fetch); // or: app.all('/db/*', (c) => node.fetch(c.req.raw, c.env))
+   * app.all('/db/*', (c) => node.fetch(c.req.raw, c.env));
    *
    * @example
    * Bun.serve({ fetch: (request, server) => node.fetch(request, server), websocket: node.websocket });
