@@ -1,7 +1,8 @@
 import { startNode } from 'quorlite';
 import { createApp } from './app.ts';
 
-const node = await startNode({ dataDir: './data', log: 'warn' });
+// With `reuse`, the node keeps running across the reloads of `bun --hot`.
+const node = await startNode({ dataDir: './data', reuse: true, log: 'warn' });
 await node.client.migrate('./migrations');
 
 const server = Bun.serve({

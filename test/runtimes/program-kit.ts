@@ -29,7 +29,7 @@ export function startProgram(runtime: ServerRuntime, code: string): () => Promis
 }
 
 /** Beside the package there is what the guide of Node.js installs. */
-function emptyProject(): string {
+export function emptyProject(): string {
   const folder = mkdtempSync(join(tmpdir(), 'quorlite-program-'));
   mkdirSync(join(folder, 'node_modules'));
   symlinkSync(ROOT, join(folder, 'node_modules', 'quorlite'));
