@@ -91,7 +91,7 @@ export function checkAdapterOptions(
 export function requireMethod<K extends keyof AnyClient>(
   client: AnyClient,
   call: K,
-): Pick<Client, K> {
+): Pick<Client, K | 'queryRaw'> {
   if (client[call] !== undefined) return client as Client;
   throw new QuorliteError('NOT_SUPPORTED', `this client does not support ${call}()`, {
     hint: "use connect() from 'quorlite/client'",

@@ -3,7 +3,7 @@
  * `code`.
  */
 import type { Constraint } from '../util/constraint.ts';
-import type { Outcome, QuorliteError } from '../util/error.ts';
+import { isClientError, type Outcome, type QuorliteError } from '../util/error.ts';
 
 const BUSY_SNAPSHOT = 517;
 
@@ -36,11 +36,6 @@ export class SqliteError extends Error {
     this.outcome = cause.outcome;
     this.retryable = cause.retryable;
   }
-}
-
-/** Compares the name, because a bundle may contain the class twice. */
-export function isClientError(error: unknown): error is QuorliteError {
-  return (error as Error | null)?.name === 'QuorliteError';
 }
 
 /** Converts a client error to a `SqliteError`. Other errors are rethrown. */

@@ -4,4 +4,4 @@ export { type D1Database, type D1DatabaseSession, d1 } from '../adapters/d1/data
 export type { D1Meta, D1Options } from '../adapters/d1/executor.ts';
 export { migrate } from '../adapters/d1/migrator.ts';
 export type { D1PreparedStatement, D1Result } from '../adapters/d1/statement.ts';
-export type { Migrated, MigrationFile, MigrationSource } from '../adapters/migrations.ts';
+export type { Migrated, MigrationFile, MigrationSource } from '../runtime/migrators/ledger.ts';

@@ -8,5 +8,5 @@ export {
   QuorliteDatabase,
   type QuorliteTransaction,
 } from '../adapters/drizzle/v1.ts';
-export type { Migrated } from '../adapters/migrations.ts';
 export { SqliteError } from '../adapters/sqlite-error.ts';
+export type { Migrated } from '../runtime/migrators/ledger.ts';

@@ -4,5 +4,5 @@ export { type DrizzleOptions, drizzle, QuorliteDatabase } from '../adapters/driz
 export { type DrizzleMigrations, migrate } from '../adapters/drizzle/migrator.ts';
 export type { QuorliteTransaction } from '../adapters/drizzle/session.ts';
 export type { TransactionConfig } from '../adapters/drizzle/transactions.ts';
-export type { Migrated } from '../adapters/migrations.ts';
 export { SqliteError } from '../adapters/sqlite-error.ts';
+export type { Migrated } from '../runtime/migrators/ledger.ts';

@@ -239,3 +239,8 @@ export function asQuorliteError(error: unknown, outcome: Outcome = 'unknown'): Q
   }
   return new QuorliteError('CORRUPT', `internal error: ${message}`, { outcome, cause: error });
 }
+
+/** Compares the name, because a bundle may contain the class twice. */
+export function isClientError(error: unknown): error is QuorliteError {
+  return (error as Error | null)?.name === 'QuorliteError';
+}

@@ -1,8 +1,8 @@
 /** The D1-compatible database and its sessions. */
 
 import { skipBlank } from '../../sql/tokenizer.ts';
+import { isClientError } from '../../util/error.ts';
 import { type AnyClient, Connection, checkAdapterOptions, requireMethod } from '../connection.ts';
-import { isClientError } from '../sqlite-error.ts';
 import { d1Error, throwAsD1 } from './errors.ts';
 import { type D1Options, Executor, statementsOf } from './executor.ts';
 import { D1PreparedStatement, type D1Result, toD1Result } from './statement.ts';

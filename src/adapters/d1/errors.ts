@@ -2,7 +2,8 @@
  * Errors in D1's format, which applications and ORMs match on: `D1_ERROR: UNIQUE constraint failed:
  * t.a: SQLITE_CONSTRAINT`.
  */
-import { isClientError, messageWithDetails } from '../sqlite-error.ts';
+import { isClientError } from '../../util/error.ts';
+import { messageWithDetails } from '../sqlite-error.ts';
 
 /** The `cause` has the message without the code, and the client's error as its own cause. */
 export function d1Error(code: string, text: string, cause?: Error): Error {

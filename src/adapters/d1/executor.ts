@@ -6,6 +6,7 @@
 import { quotedText } from '../../sql/names.ts';
 import { endOfStatement } from '../../sql/statements.ts';
 import { endOfToken, firstTokens, skipBlank } from '../../sql/tokenizer.ts';
+import { isClientError } from '../../util/error.ts';
 import {
   type ArrayResult,
   Connection,
@@ -15,7 +16,6 @@ import {
 import { withoutLimit } from '../limited-writes.ts';
 import { bindingOf, bindNumbers, hasWholeNumber } from '../number-binding.ts';
 import { withPositions } from '../positional-params.ts';
-import { isClientError } from '../sqlite-error.ts';
 import { throwAsD1 } from './errors.ts';
 
 /** Limit per call, because each double-quoted string costs a request. */

@@ -3,9 +3,6 @@
  * does.
  */
 import { listFolder, readText } from '../../runtime/local-files.ts';
-import { quotedText } from '../../sql/names.ts';
-import { badRequest } from '../../util/error.ts';
-import type { AnyClient } from '../connection.ts';
 import {
   applyPending,
   filesOf,
@@ -13,7 +10,10 @@ import {
   type Migrated,
   type MigrationFile,
   type MigrationSource,
-} from '../migrations.ts';
+} from '../../runtime/migrators/ledger.ts';
+import { quotedText } from '../../sql/names.ts';
+import { badRequest } from '../../util/error.ts';
+import { type AnyClient, requireMethod } from '../connection.ts';
 
 /**
  * Applies the pending Wrangler migrations and records them in `migrationsTable` (default
@@ -39,7 +39,7 @@ export async function migrate(
     },
     rowOf: ({ name }) => `(name) VALUES (${quotedText(name)})`,
   };
-  return applyPending(client, ledger, source);
+  return applyPending(requireMethod(client, 'migrate'), ledger, source);
 }
 
 function readFolder(folder: string): MigrationFile[] {

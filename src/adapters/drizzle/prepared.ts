@@ -1,4 +1,5 @@
 /** Runs one Drizzle query, and maps its rows to the selected fields. */
+
 import * as orm from 'drizzle-orm';
 import { Column, fillPlaceholders, type Logger } from 'drizzle-orm';
 import type { Cache } from 'drizzle-orm/cache/core';
@@ -13,8 +14,9 @@ import type { ExecuteResult } from '../../client/contract.ts';
 import { withRows } from '../../client/interactive/row-ids.ts';
 import { lastWins } from '../../client/rows.ts';
 import { withBuffers } from '../../runtime/buffers.ts';
+import { isClientError } from '../../util/error.ts';
 import type { ArrayResult, Runner } from '../connection.ts';
-import { isClientError, SqliteError, throwAsSqlite } from '../sqlite-error.ts';
+import { SqliteError, throwAsSqlite } from '../sqlite-error.ts';
 import { type CachedResult, fromCached, toCached, toCachedValue } from './cached-values.ts';
 
 export type QueryParts = Parameters<SQLiteSession<'async', unknown, never, never>['prepareQuery']>;

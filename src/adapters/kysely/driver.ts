@@ -17,6 +17,7 @@ import { type RawRows, TAKE_LIVE_ROWS } from '../../client/live/orm-query.ts';
 import type { Lock } from '../../client/modules/locks/client.ts';
 import { lastWins } from '../../client/rows.ts';
 import { asBuffer, withBuffers } from '../../runtime/buffers.ts';
+import { MIGRATION_TIMEOUT_MS } from '../../runtime/migrators/ledger.ts';
 import { quotedName } from '../../sql/names.ts';
 import { firstTokens } from '../../sql/tokenizer.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
@@ -32,7 +33,6 @@ import {
   requireMethod,
 } from '../connection.ts';
 import { sendLimited } from '../limited-writes.ts';
-import { MIGRATION_TIMEOUT_MS } from '../migrations.ts';
 import { throwAsSqlite } from '../sqlite-error.ts';
 
 const BEGIN = 'begin';

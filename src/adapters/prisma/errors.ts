@@ -1,6 +1,6 @@
 /** Maps client errors to Prisma's errors (P2002, P2003, P2034 …). */
-import type { QuorliteError } from '../../util/error.ts';
-import { isClientError, messageWithDetails } from '../sqlite-error.ts';
+import { isClientError, type QuorliteError } from '../../util/error.ts';
+import { messageWithDetails } from '../sqlite-error.ts';
 
 /**
  * Prisma derives its error code from `kind`, and exposes the object as

@@ -1,8 +1,5 @@
 /** Replaces `prisma migrate deploy`, which can open SQLite only as a file. */
 import { listFolder, readText } from '../../runtime/local-files.ts';
-import { quotedText } from '../../sql/names.ts';
-import { badRequest, QuorliteError } from '../../util/error.ts';
-import type { AnyClient } from '../connection.ts';
 import {
   applyPending,
   filesOf,
@@ -10,7 +7,10 @@ import {
   type Migrated,
   type MigrationFile,
   type MigrationSource,
-} from '../migrations.ts';
+} from '../../runtime/migrators/ledger.ts';
+import { quotedText } from '../../sql/names.ts';
+import { badRequest, QuorliteError } from '../../util/error.ts';
+import { type AnyClient, requireMethod } from '../connection.ts';
 
 const FILE = /^([^/]+)\/migration\.sql$/;
 const NOW = 'unixepoch() * 1000';
@@ -43,7 +43,7 @@ export async function migrate(client: AnyClient, source: MigrationSource): Promi
     ) => `(id, checksum, migration_name, started_at, finished_at, applied_steps_count)
       VALUES (lower(hex(randomblob(16))), '${sha256}', ${quotedText(name)}, ${NOW}, ${NOW}, 1)`,
   };
-  return applyPending(client, ledger, source);
+  return applyPending(requireMethod(client, 'migrate'), ledger, source);
 }
 
 function readFolder(folder: string): MigrationFile[] {

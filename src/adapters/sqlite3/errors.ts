@@ -1,8 +1,14 @@
 /** Errors in the shape of the `sqlite3` package, whose `code` and message ORMs parse. */
 import type { Constraint } from '../../util/constraint.ts';
-import { ERROR_STATUS, type ErrorCode, type Outcome, QuorliteError } from '../../util/error.ts';
+import {
+  ERROR_STATUS,
+  type ErrorCode,
+  isClientError,
+  type Outcome,
+  QuorliteError,
+} from '../../util/error.ts';
 import { codeName, codeNumber } from '../../util/sqlite-codes.ts';
-import { isClientError, messageWithDetails } from '../sqlite-error.ts';
+import { messageWithDetails } from '../sqlite-error.ts';
 
 /** SQLite's nearest equivalents of the errors that do not come from SQLite. */
 const EQUIVALENTS: { readonly [code in ErrorCode]?: string } = {

@@ -1,7 +1,7 @@
 /** Migration directories, including files altered by editors, Git or other systems. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { Client } from '../../client/contract.ts';
 import { startNode } from '../node/start-node.ts';
@@ -55,6 +55,15 @@ test('an error about the step budget names the pending files', async () => {
   expect(error).toMatchObject({ code: 'SQL_TIMEOUT', message: expect.stringContaining(endless!) });
   expect(error).not.toMatchObject({ message: expect.stringContaining(first!) });
 });
+
+test.each(['20260131120000_init/migration.sql', '001_users.js'])(
+  'a directory with only %s does not count as empty',
+  async (file) => {
+    mkdirSync(dirname(join(folder, file)), { recursive: true });
+    save(file, 'CREATE TABLE t (x)');
+    await expect(db.migrate(folder)).rejects.toMatchObject({ code: 'BAD_REQUEST' });
+  },
+);
 
 test('migrations run in numeric order, and other files are ignored', async () => {
   save('2_fill.sql', 'INSERT INTO t VALUES (1)');

@@ -10,6 +10,8 @@ import { whyUnreadable } from './text-file.ts';
 const FILE_NAME = /^(\d{1,15})[_-](.+)\.sql$/i;
 /** Typical misnamings by editors: `1_users.sql.txt`, `1_users.txt`, `1_users.sql~`. */
 const MISNAMED = /^(\d{1,15})[_-].*\.(txt|\w*sql\b.*)$/i;
+/** Other tools' migrations: `20260131120000_init/`, `001_users.js`. */
+const NUMBERED = /^\d+[_-]/;
 
 export interface MigrationFile extends Migration {
   readonly path: string;
@@ -17,8 +19,8 @@ export interface MigrationFile extends Migration {
 
 /**
  * Reads the files named `NUMBER_NAME.sql`, ignoring hidden files and other extensions. Throws
- * `BAD_REQUEST` for a missing directory, a missing or duplicate number, invalid text, or a misnamed
- * migration. A misnamed file is ignored as a copy if a valid one has its number.
+ * `BAD_REQUEST` for a missing directory, a missing or duplicate number, invalid text, a misnamed
+ * migration, or only migrations in another tool's format. A misnamed file is ignored as a copy if a valid one has its number.
  */
 export async function readMigrations(folder: string): Promise<MigrationFile[]> {
   function unreadable(path: string, kind: 'file' | 'folder'): (cause: unknown) => never {
@@ -50,6 +52,13 @@ export async function readMigrations(folder: string): Promise<MigrationFile[]> {
     throw badRequest(
       `${join(folder, file)} does not end with .sql`,
       'rename it if it is a migration, otherwise move it to another directory',
+    );
+  }
+  const foreign = files.size === 0 && names.find((name) => NUMBERED.test(name));
+  if (foreign) {
+    throw badRequest(
+      `${folder} has no file named NUMBER_NAME.sql, and ${foreign} is in another format`,
+      "apply it with its own tool, or with migrate() of 'quorlite/drizzle' or 'quorlite/prisma'",
     );
   }
   return [...files.values()];

@@ -3,20 +3,20 @@
  * servers start concurrently. The tool's own table determines what is pending, so an imported
  * database resumes where it was.
  */
-import { checkOptions } from '../client/call-options.ts';
-import type { CallOptions } from '../client/contract.ts';
-import { sectionError, upSectionOf } from '../sql/migration-sections.ts';
-import { quotedName } from '../sql/names.ts';
-import { amendError, badRequest } from '../util/error.ts';
-import { hexOf } from '../util/hex.ts';
-import type { SqlValue } from '../wire/value.ts';
-import { type AnyClient, requireMethod } from './connection.ts';
-import { isClientError } from './sqlite-error.ts';
+import { checkOptions } from '../../client/call-options.ts';
+import type { CallOptions, Client } from '../../client/contract.ts';
+import { sectionError, upSectionOf } from '../../sql/migration-sections.ts';
+import { quotedName } from '../../sql/names.ts';
+import { amendError, badRequest, isClientError } from '../../util/error.ts';
+import { hexOf } from '../../util/hex.ts';
+import type { SqlValue } from '../../wire/value.ts';
 
 /** Default timeout per file. */
 export const MIGRATION_TIMEOUT_MS = 600_000;
 /** The number of statements that `scriptOf` puts before a file's own, besides an upgrade. */
 const PREFIXED = 3;
+
+export type MigrationClient = Pick<Client, 'queryRaw' | 'migrate'>;
 
 /** A migration file. */
 export interface MigrationFile {
@@ -55,11 +55,10 @@ export interface Ledger<F extends MigrationFile> {
 
 /** Applies each pending file under the next free id of `db.migrate`. */
 export async function applyPending<F extends MigrationFile>(
-  client: AnyClient,
+  client: MigrationClient,
   ledger: Ledger<F>,
   { signal, timeoutMs, waitForLongWrites = timeoutMs === undefined }: CallOptions,
 ): Promise<Migrated> {
-  const migrator = requireMethod(client, 'migrate');
   const applied: string[] = [];
   for (let taken = 0; ; ) {
     // The order matters: a process that applies a file after the first read takes this id, which
@@ -75,7 +74,7 @@ export async function applyPending<F extends MigrationFile>(
       );
     const migration = { id: Number(last?.[0] ?? 0) + 1, name, sql: await scriptOf(ledger, file) };
     try {
-      const result = await migrator.migrate([migration], {
+      const result = await client.migrate([migration], {
         signal,
         timeoutMs: timeoutMs ?? MIGRATION_TIMEOUT_MS,
         waitForLongWrites,
@@ -119,7 +118,7 @@ export async function sha256Of(sql: string): Promise<string> {
 
 /** Returns no rows and no columns if the table does not exist. */
 async function select(
-  client: AnyClient,
+  client: MigrationClient,
   selected: string,
   table: string,
   signal: AbortSignal | undefined,

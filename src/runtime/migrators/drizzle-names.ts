@@ -5,7 +5,7 @@
 import { quotedName, quotedText } from '../../sql/names.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import type { SqlValue } from '../../wire/value.ts';
-import type { Ledger, MigrationFile } from '../migrations.ts';
+import type { Ledger, MigrationFile } from './ledger.ts';
 
 /** A migration of either format. */
 export interface DrizzleFile extends MigrationFile {
