@@ -29,7 +29,7 @@ export {
 } from '../runtime/workerd/databases.ts';
 export { QuorliteNode } from '../runtime/workerd/quorlite-node.ts';
 export { QuorliteObserver } from '../runtime/workerd/quorlite-observer.ts';
-export { createWorker, type WorkerHandler } from '../runtime/workerd/router.ts';
+export { createWorker, type WorkerHandler, type WorkerOptions } from '../runtime/workerd/router.ts';
 export {
   type DurableObjectStorage,
   durableObject,

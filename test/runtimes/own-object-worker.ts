@@ -83,7 +83,8 @@ async function outlive(env: Environment): Promise<Response> {
   }
 }
 
-const app = new Hono().mount('/db', createWorker().fetch);
+const api = createWorker({ basePath: '/db' });
+const app = new Hono<{ Bindings: Environment }>().all('/db/*', (c) => api.fetch(c.req.raw, c.env));
 
 const worker: Handler = {
   async fetch(request, env) {

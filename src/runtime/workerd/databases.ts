@@ -5,7 +5,7 @@ import { asQuorliteError, badRequest, QuorliteError } from '../../util/error.ts'
 import { type Grant, readGrant } from '../../wire/access/grant.ts';
 import { bearerHeader, type TokenFunction } from '../../wire/access/token-format.ts';
 import { type Fetcher, nodePath, type ObjectNamespace, STANDALONE } from './contract.ts';
-import { forwardToObject } from './forward.ts';
+import { forwardToObject, pathBelow } from './forward.ts';
 import { INCARNATION_HEADER } from './incarnation.ts';
 import { signToken } from './issued-tokens.ts';
 import { callObject } from './platform-errors.ts';
@@ -46,11 +46,7 @@ export async function forwardToDatabase(
 ): Promise<Response> {
   try {
     const url = new URL(request.url);
-    const base = new URL(basePath, url).pathname.replace(/\/$/, '');
-    if (!`${url.pathname}/`.startsWith(`${base}/`)) {
-      throw new QuorliteError('NOT_FOUND', `the path of the request is not below ${base}`);
-    }
-    url.pathname = nodePath(STANDALONE) + (url.pathname.slice(base.length) || '/');
+    url.pathname = nodePath(STANDALONE) + pathBelow(url, basePath);
     const forwarded = new Request(url, request);
     forwarded.headers.set(EXISTING_ONLY, '1');
     return await forwardToObject(databaseOf(namespace, name), forwarded);

@@ -1,9 +1,17 @@
 /** Forwards a client's request from the Worker to a Durable Object. */
+import { QuorliteError } from '../../util/error.ts';
 import type { Fetcher } from './contract.ts';
 import { callObject } from './platform-errors.ts';
 
 /** Bodies are buffered before the token is checked, so this is no more than a request may hold in headers. */
 const BUFFERED_BYTES_MAX = 16 * 1024;
+
+/** The path of `url` without `basePath`. Throws `NOT_FOUND` for a path outside it. */
+export function pathBelow(url: URL, basePath: string): string {
+  const base = new URL(basePath, url).pathname.replace(/\/$/, '');
+  if (`${url.pathname}/`.startsWith(`${base}/`)) return url.pathname.slice(base.length) || '/';
+  throw new QuorliteError('NOT_FOUND', `the path of the request is not below ${base}`);
+}
 
 /**
  * An object refuses a request, for example for its token, without reading the body. If the Worker is still streaming that

@@ -1,4 +1,5 @@
 /** Applies the migrations of a standalone database when its node starts. */
+import { createEmbeddedClient } from '../../client/embedded.ts';
 import {
   type MigrationTarget,
   needsLevel,
@@ -6,42 +7,75 @@ import {
 } from '../../client/migration-level.ts';
 import { checkMigrations } from '../../client/writes.ts';
 import type { NodeService } from '../../node/contract.ts';
-import { asQuorliteError } from '../../util/error.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { type Migration, writeOperation } from '../../wire/operation.ts';
+import { applyDrizzle, type DrizzleMigrations, readDrizzle } from '../migrators/drizzle.ts';
 import type { ObjectNode } from './object-server.ts';
 
 const LIMITS = { timeoutMs: 10_000, waitForLongWrites: true } as const;
+
+/** Applies the pending migrations. With none pending it only reads: writes are billed, and would schedule a backup. */
+export type Migrator = (node: ObjectNode) => Promise<void>;
+
+/** Returns null for an empty list. Throws `CONFIG_INVALID` for a value that is in neither format. */
+export function migratorOf(given: readonly Migration[] | DrizzleMigrations): Migrator | null {
+  try {
+    if (Array.isArray(given)) {
+      const migrations = checkMigrations(given);
+      return migrations.length === 0 ? null : ({ service }) => applyList(service, migrations);
+    }
+    const source = given as DrizzleMigrations;
+    const listing = readDrizzle(source);
+    return async ({ service, platform }) => {
+      const client = createEmbeddedClient(service, { platform });
+      await applyDrizzle(client, listing, source).finally(() => client.close());
+    };
+  } catch (cause) {
+    const isRecognized = Array.isArray(given) || Object.hasOwn(Object(given), 'migrations');
+    const problem = isRecognized ? (cause as Error).message : 'they are in no known format';
+    throw new QuorliteError(
+      'CONFIG_INVALID',
+      `the migrations of this Durable Object class are invalid, so the database did not start: ${problem}`,
+      {
+        hint: "set migrations to [{ id, name, sql }], or to the default export of drizzle-kit's migrations.js",
+        outcome: 'not-applied',
+        cause,
+      },
+    );
+  }
+}
 
 /**
  * Never rejects. After a failure the database serves with the schema that it has, so that its data can be repaired or
  * exported, and the next start tries again.
  */
-export async function migrateAtStart(
-  { service, logger }: ObjectNode,
-  given: readonly Migration[],
-): Promise<void> {
+export async function migrateAtStart(node: ObjectNode, migrator: Migrator): Promise<void> {
+  const { service, logger } = node;
   try {
-    const migrations = checkMigrations(given);
-    const target = targetOf(service);
-    // Reading first keeps a wake free of writes, which are billed and would schedule a backup.
-    const applied = await appliedIds(target);
-    if (migrations.every(({ id }) => applied.has(id))) return;
-    if (migrations.some(needsLevel)) await requireMigrationLevel(migrations, target);
-    await new Promise<void>((resolve, reject) => {
-      service.write(
-        { ...LIMITS, operation: (out) => writeOperation(out, { op: 'migrate', migrations }) },
-        (outcome) => (outcome.ok ? resolve() : reject(outcome.error)),
-      );
-    });
+    await migrator(node);
   } catch (error) {
-    const { code, message } = asQuorliteError(error);
+    const { code, message, hint } = asQuorliteError(error);
     const database = service.status().clusterId;
     logger.error('migration failed: serving the previous schema', {
       database,
       code,
       error: message,
+      ...(hint && { hint }),
     });
   }
+}
+
+async function applyList(service: NodeService, migrations: readonly Migration[]): Promise<void> {
+  const target = targetOf(service);
+  const applied = await appliedIds(target);
+  if (migrations.every(({ id }) => applied.has(id))) return;
+  if (migrations.some(needsLevel)) await requireMigrationLevel(migrations, target);
+  await new Promise<void>((resolve, reject) => {
+    service.write(
+      { ...LIMITS, operation: (out) => writeOperation(out, { op: 'migrate', migrations }) },
+      (outcome) => (outcome.ok ? resolve() : reject(outcome.error)),
+    );
+  });
 }
 
 async function appliedIds(target: MigrationTarget): Promise<Set<unknown>> {

@@ -6,6 +6,7 @@ import { numberOf } from '../../storage/row-storage.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import type { Grant } from '../../wire/access/grant.ts';
 import type { Migration } from '../../wire/operation.ts';
+import type { DrizzleMigrations } from '../migrators/drizzle.ts';
 import { configOfEnvironment, resolveObjectConfig } from './config.ts';
 import {
   BINDING,
@@ -17,18 +18,15 @@ import {
   type WorkerEnvironment,
 } from './contract.ts';
 import { EXISTING_ONLY } from './databases.ts';
+import { Hibernation, maySleep, SLEEP_MS } from './hibernation.ts';
 import { createIncarnation, INCARNATION_HEADER, incarnationOf } from './incarnation.ts';
 import { withIssuedTokens } from './issued-tokens.ts';
-import { migrateAtStart } from './migrations.ts';
+import { type Migrator, migrateAtStart, migratorOf } from './migrations.ts';
 import { openObjectNode } from './object-node.ts';
 import type { ObjectNode } from './object-server.ts';
 
 /** Interval of the alarm that restarts an evicted voter, or a database whose backup may be incomplete. */
 const WATCHDOG_MS = 30_000;
-/** The minimum interval between idle checks. */
-const IDLE_CHECK_MS = 1000;
-/** A learner that cannot catch up hibernates after this long. */
-const CATCH_UP_LIMIT_MS = 300_000;
 
 /**
  * The Durable Object class that runs a cluster node or a standalone database. Export it from your Worker, and bind it
@@ -49,29 +47,29 @@ export class QuorliteNode {
    * The idle time in milliseconds after which a node that is not a cluster voter stops, so that the object can
    * hibernate.
    */
-  protected readonly sleepMs: number = 10_000;
+  protected readonly sleepMs: number = SLEEP_MS;
   /**
-   * The migrations of named standalone databases. Each database applies the pending ones when it starts, before it
-   * serves a request. If one fails, the error is logged, the database keeps its previous schema, and the next start
-   * tries again. Cluster nodes and observers ignore this list.
+   * The migrations of named standalone databases: a list as for `db.migrate`, or the default export of drizzle-kit's
+   * `migrations.js`. Each database applies the pending ones when it starts, before it serves a request. If one fails, the
+   * error is logged, the database keeps its previous schema, and the next start tries again. With a value in neither
+   * format, every request fails with `CONFIG_INVALID`. Cluster nodes and observers ignore this property. Default: none.
    *
    * @example
    * class Tenant extends QuorliteNode {
    *   migrations = [{ id: 1, name: 'notes', sql: 'CREATE TABLE notes (text TEXT)' }];
    * }
    */
-  protected readonly migrations: readonly Migration[] = [];
-  #node: ObjectNode | null = null;
+  declare protected readonly migrations: readonly Migration[] | DrizzleMigrations;
+  readonly #hibernation = new Hibernation();
   #migrating: Promise<void> | null = null;
-  #closing: Promise<void> | null = null;
-  #sleep: ReturnType<typeof setTimeout> | null = null;
-  #startedAt = 0;
   #hasAutomaticBackups = false;
 
   /** Called by the platform with the object's state and the Worker's variables and bindings. */
   constructor(ctx: ObjectContext, env: object) {
     this.ctx = ctx;
     this.env = env as WorkerEnvironment;
+    // A field would hide a subclass's getter or method of this name.
+    if (!Reflect.has(this, 'migrations')) this.migrations = [];
   }
 
   /**
@@ -123,7 +121,7 @@ export class QuorliteNode {
       throw new QuorliteError('NOT_SUPPORTED', 'this storage cannot be deleted');
     }
     // Concurrent requests wait, and then start a node on the empty storage.
-    await this.#close(node, async () => {
+    await this.#hibernation.close(async () => {
       await storage.deleteAlarm();
       await storage.deleteAll!();
     });
@@ -133,27 +131,27 @@ export class QuorliteNode {
   /** The platform's alarm handler. Restarts a node that was evicted or has a backup due. */
   async alarm(): Promise<void> {
     // A deletion may be in progress.
-    if (this.#closing !== null) await this.#closing;
+    while (this.#hibernation.closing !== null) await this.#hibernation.closing;
     if (this.#storedId() === null) return;
     try {
       await this.#running(null);
     } finally {
       // Also after a failed start, because the platform retries an alarm only six times.
-      const node = this.#node;
-      if (node === null ? !this.#sharesAlarm : !this.#maySleep(node) || this.#watchesBackups(node))
+      const { node } = this.#hibernation;
+      if (node === null ? !this.#sharesAlarm : !maySleep(node) || this.#watchesBackups(node))
         await this.#armWatchdog();
     }
   }
 
   /** Returns the node, starting it if necessary. `named` is the id in the request path. */
   async #running(named: number | null, mustExist: boolean = false): Promise<ObjectNode> {
-    if (this.#closing !== null) await this.#closing;
-    if (mustExist && this.#node === null && this.#storedId() === null) {
+    while (this.#hibernation.closing !== null) await this.#hibernation.closing;
+    if (mustExist && this.#hibernation.node === null && this.#storedId() === null) {
       throw new QuorliteError('NOT_FOUND', 'there is no database with this name', {
         hint: 'check the name; the Worker creates a database when it first uses connect with that name',
       });
     }
-    const node = this.#node ?? this.#start(this.#resolveId(named));
+    const node = this.#hibernation.node ?? this.#start(this.#resolveId(named));
     if (this.#migrating !== null) await this.#migrating;
     return node;
   }
@@ -187,25 +185,25 @@ export class QuorliteNode {
   }
 
   #start(id: number): ObjectNode {
+    const migrator = id === STANDALONE ? migratorOf(this.migrations) : null;
     if (id === STANDALONE && this.#storedId() === null) createIncarnation(this.ctx.storage);
     this.#storeId(id);
     const node = this.openNode(id);
-    this.#node = node;
-    this.#startedAt = Date.now();
-    const isVoter = node.configuredMembers > 1 && !node.mayHibernate;
     // The platform may stop the object without notice, so the alarm must precede the first write.
-    if (isVoter || this.#watchesBackups(node)) void this.#armWatchdog();
-    if (!isVoter) this.#sleepLater(node);
-    if (id === STANDALONE && !node.mayHibernate && this.migrations.length > 0) this.#migrate(node);
-    // After a failure, which may have happened already, the next request restarts the node.
-    node.service.whenFailed?.(() => {
-      if (this.#node === node) void this.#close(node);
+    if (this.#watchesBackups(node)) void this.#armWatchdog();
+    if (migrator !== null && !node.mayHibernate) this.#migrate(node, migrator);
+    this.#hibernation.watch(node, {
+      sleepMs: this.sleepMs,
+      staysAwake: () => void this.#armWatchdog(),
+      asleep: () => this.#wakeForBackup(node),
     });
     return node;
   }
 
-  #migrate(node: ObjectNode): void {
-    const migrating = migrateAtStart(node, this.migrations).then(() => {
+  #migrate(node: ObjectNode, migrator: Migrator): void {
+    const release = this.#hibernation.hold();
+    const migrating = migrateAtStart(node, migrator).then(() => {
+      release();
       if (this.#migrating === migrating) this.#migrating = null;
     });
     this.#migrating = migrating;
@@ -244,34 +242,6 @@ export class QuorliteNode {
   }
 
   /**
-   * Timers and connections keep an object awake, so an idle node that no voter depends on stops.
-   * The next request restarts it, and clients reconnect on their next call.
-   */
-  #sleepLater(node: ObjectNode): void {
-    const ms = Math.max(node.lastUse + this.sleepMs - Date.now(), IDLE_CHECK_MS);
-    this.#sleep = setTimeout(() => {
-      this.#sleep = null;
-      if (!this.#maySleep(node)) void this.#armWatchdog();
-      else if (this.#isIdle(node)) void this.#close(node, () => this.#wakeForBackup(node));
-      else this.#sleepLater(node);
-    }, ms);
-  }
-
-  /** A voter in a multi-node cluster never hibernates. */
-  #maySleep(node: ObjectNode): boolean {
-    return node.mayHibernate || node.service.status().members.length <= 1;
-  }
-
-  #isIdle(node: ObjectNode): boolean {
-    const now = Date.now();
-    if (node.activeRequests > 0 || now - node.lastUse < this.sleepMs) return false;
-    if (this.#migrating !== null || node.service.backups?.isReplaying) return false;
-    const backup = node.service.backups?.status();
-    if (!node.mayHibernate) return node.peers === 0 && !(backup?.copying && backup.problem === '');
-    return node.caughtUp || now - this.#startedAt >= CATCH_UP_LIMIT_MS;
-  }
-
-  /**
    * Replaces the watchdog of a hibernating database: with an alarm for the next backup if some writes
    * are not backed up, and otherwise with none.
    */
@@ -286,23 +256,6 @@ export class QuorliteNode {
     if (backup.index < service.status().index && dueAt >= 0) {
       await this.ctx.storage.setAlarm(Math.max(dueAt, Date.now() + WATCHDOG_MS));
     } else if (!this.#sharesAlarm) await this.ctx.storage.deleteAlarm();
-  }
-
-  /** Stops the node, then runs `next`. A new node can start only after both. */
-  #close(node: ObjectNode, next: () => Promise<void> = async () => {}): Promise<void> {
-    if (this.#sleep !== null) clearTimeout(this.#sleep);
-    this.#sleep = null;
-    this.#node = null;
-    const closing = node
-      .shutdown()
-      // Either the node had already failed, or the next start fails again and reports the error.
-      .catch(() => {})
-      .then(next);
-    const over = (): void => {
-      this.#closing = null;
-    };
-    this.#closing = closing.then(over, over);
-    return closing;
   }
 
   /** The node id is stored because an alarm has no request path. Reading it leaves an empty object empty. */

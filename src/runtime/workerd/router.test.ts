@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { createWorker } from './router.ts';
 
 /** Returns the name of the object and the path that a request reaches, or the error status. */
-async function route(url: string, nodes?: string): Promise<string> {
+async function route(url: string, nodes?: string, basePath?: string): Promise<string> {
   const env = {
     ...(nodes && { QUORLITE_NODES: nodes }),
     QUORLITE: {
@@ -12,7 +12,7 @@ async function route(url: string, nodes?: string): Promise<string> {
       }),
     },
   };
-  const response = await createWorker().fetch(new Request(url), env);
+  const response = await createWorker({ basePath }).fetch(new Request(url), env);
   return response.ok ? await response.text() : String(response.status);
 }
 
@@ -36,6 +36,24 @@ describe('routing', () => {
   ])('%s is routed correctly with nodes %s', async (url, nodes, expected) => {
     expect(await route(url, nodes)).toBe(expected);
   });
+
+  test.each([
+    ['/db', '/db/v1/query', 'node-3 /nodes/3/v1/query'],
+    ['/db/', '/db', 'node-3 /nodes/3/'],
+    ['/db', '/db/nodes/4/livez', 'node-4 /nodes/4/livez'],
+    ['/db', '/dbx/livez', '404'],
+  ])('below the base path %s, %s is routed correctly', async (basePath, path, expected) => {
+    expect(await route(`https://w.example${path}`, ONE_WORKER, basePath)).toBe(expected);
+  });
+
+  test.each([{ basePath: 'db' }, { basePath: 1 }, { path: '/db' }, '/db'])(
+    '%j is refused',
+    (options) => {
+      expect(() => createWorker(options as never)).toThrow(
+        expect.objectContaining({ code: 'BAD_REQUEST' }),
+      );
+    },
+  );
 });
 
 test.each([

@@ -1,6 +1,7 @@
 /** The Worker that routes requests to the nodes' Durable Objects. */
 import { refusalOf } from '../../api/problem.ts';
-import { asQuorliteError, QuorliteError } from '../../util/error.ts';
+import { checkOptions } from '../../client/call-options.ts';
+import { asQuorliteError, badRequest, QuorliteError } from '../../util/error.ts';
 import { configOfEnvironment } from './config.ts';
 import {
   BINDING,
@@ -10,7 +11,7 @@ import {
   objectOf,
   type WorkerEnvironment,
 } from './contract.ts';
-import { forwardToObject } from './forward.ts';
+import { forwardToObject, pathBelow } from './forward.ts';
 
 /** The Worker handler that `createWorker` returns. */
 export interface WorkerHandler {
@@ -18,18 +19,29 @@ export interface WorkerHandler {
   fetch(request: Request, env: object, context?: unknown): Promise<Response>;
 }
 
+/** Options of `createWorker`. */
+export interface WorkerOptions {
+  /** The path below which your application serves the HTTP API, such as `/db`. Default: the root. */
+  readonly basePath?: string | undefined;
+}
+
 /**
  * Creates a Worker handler that routes requests to the nodes' Durable Objects. `/nodes/2/v1/query` goes to node 2. A
- * path without a node ID, such as `/v1/query`, goes to the node with the lowest ID that this Worker hosts.
+ * path without a node ID, such as `/v1/query`, goes to the node with the lowest ID that this Worker hosts. Throws
+ * `BAD_REQUEST` for invalid options.
  *
  * @example
  * export default createWorker();
  */
-export function createWorker(): WorkerHandler {
+export function createWorker(options: WorkerOptions = {}): WorkerHandler {
+  checkOptions('createWorker', options, ['basePath']);
+  const basePath = options?.basePath || undefined;
+  if (basePath !== undefined && !(typeof basePath === 'string' && /^\/(?!\/)/.test(basePath)))
+    throw badRequest('basePath must be a path that begins with /, such as /db');
   return {
     async fetch(request, env) {
       try {
-        return await route(request, env as WorkerEnvironment);
+        return await route(request, env as WorkerEnvironment, basePath);
       } catch (error) {
         return refusalOf(request, asQuorliteError(error));
       }
@@ -47,7 +59,11 @@ interface ObjectNodeAddress {
 /** Cached by `env`, which is the same object for all requests of an isolate. */
 const nodesByEnv = new WeakMap<WorkerEnvironment, readonly ObjectNodeAddress[]>();
 
-async function route(request: Request, env: WorkerEnvironment): Promise<Response> {
+async function route(
+  request: Request,
+  env: WorkerEnvironment,
+  basePath: string | undefined,
+): Promise<Response> {
   const namespace = env[BINDING] as ObjectNamespace | undefined;
   if (namespace === undefined) {
     throw new QuorliteError(
@@ -58,6 +74,7 @@ async function route(request: Request, env: WorkerEnvironment): Promise<Response
   let nodes = nodesByEnv.get(env);
   if (nodes === undefined) nodesByEnv.set(env, (nodes = objectNodes(env)));
   const url = new URL(request.url);
+  if (basePath !== undefined) url.pathname = pathBelow(url, basePath);
   const local = nodesAt(nodes, url.host);
   const named = nodeOfPath(url.pathname);
   const id = named ?? local[0]?.id;
@@ -67,8 +84,7 @@ async function route(request: Request, env: WorkerEnvironment): Promise<Response
       `node ${id ?? 1} is not hosted by this Worker at ${url.host}`,
     );
   }
-  if (named !== null) return forwardToObject(objectOf(namespace, id), request);
-  url.pathname = nodePath(id) + url.pathname;
+  if (named === null) url.pathname = nodePath(id) + url.pathname;
   return forwardToObject(objectOf(namespace, id), new Request(url, request));
 }
 

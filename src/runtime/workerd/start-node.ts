@@ -1,10 +1,12 @@
-/** `startNode` in an application's own Durable Object, which controls routing and shutdown. */
+/** `startNode` in an application's own Durable Object, which controls routing and keeps its alarm and WebSockets. */
+import { refusalOf } from '../../api/problem.ts';
+import { createClient } from '../../client/client.ts';
 import type { Client } from '../../client/contract.ts';
-import { createEmbeddedClient } from '../../client/embedded.ts';
+import { configError } from '../../config/config-error.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
 import type { OnApplied } from '../../node/contract.ts';
-import { onAppliedOf } from '../../node/observers/on-applied.ts';
-import { QuorliteError } from '../../util/error.ts';
+import { parseWatchedTables } from '../../node/observers/on-applied.ts';
+import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { resolveObjectConfig } from './config.ts';
 import {
   nodeOfPath,
@@ -13,8 +15,10 @@ import {
   type ObjectNamespace,
   type ObjectStorage,
 } from './contract.ts';
+import { Hibernation, SLEEP_MS } from './hibernation.ts';
 import { openObjectNode } from './object-node.ts';
 import type { ObjectNode } from './object-server.ts';
+import { createWakingDriver } from './waking-driver.ts';
 
 /** The `storage` option of `startNode` in a Durable Object. Create it with `durableObject`. */
 export interface DurableObjectStorage {
@@ -44,9 +48,18 @@ export interface WorkerNodeConfig
   readonly storage: DurableObjectStorage;
   /** This node's ID in `nodes`. Default: 1. */
   readonly id?: number | undefined;
+  /**
+   * The idle time in milliseconds after which the node stops, so that the object can hibernate. The next use starts it
+   * again. `Infinity` keeps it running. A voter in a multi-node cluster never stops. Default: 10,000, or
+   * `limits.transactionIdleMs` if that is longer.
+   */
+  readonly sleepMs?: number | undefined;
 }
 
-/** A node that runs in your own Durable Object, as returned by `startNode`. */
+/**
+ * A node that runs in your own Durable Object, as returned by `startNode`. It stops when idle, and any use of `client` or
+ * `fetch` starts it again, so you can keep this object and its listeners for as long as the Durable Object exists.
+ */
 export interface WorkerNode {
   /** The node's ID in `nodes`. */
   readonly id: number;
@@ -65,7 +78,7 @@ export interface WorkerNode {
   readonly onApplied: OnApplied;
   /** Handles HTTP API requests and the WebSockets of clients and other nodes, at the root or under `/nodes/<id>`. */
   fetch(request: Request): Promise<Response>;
-  /** Stops the node. An object cannot hibernate while its node is running. It is safe to call more than once. */
+  /** Stops the node permanently, and closes `client`. It is safe to call more than once. */
   shutdown(): Promise<void>;
 }
 
@@ -82,7 +95,7 @@ const taken = new WeakSet<ObjectStorage>();
  * await node.client.execute('CREATE TABLE IF NOT EXISTS t (a)');
  */
 export async function startNode(config: WorkerNodeConfig): Promise<WorkerNode> {
-  const { storage: object, id = 1, ...rest } = config;
+  const { storage: object, id = 1, sleepMs: given, ...rest } = config;
   const { storage } = object.ctx;
   if (taken.has(storage)) {
     throw new QuorliteError(
@@ -93,21 +106,69 @@ export async function startNode(config: WorkerNodeConfig): Promise<WorkerNode> {
       },
     );
   }
+  if (given !== undefined && !(typeof given === 'number' && given > 0))
+    throw configError('sleepMs', 'must be a number of milliseconds above 0, or Infinity');
   const resolved = resolveObjectConfig(rest, id);
-  const node = openObjectNode({ resolved, storage, namespace: object.binding });
-  taken.add(storage);
-  const client = createEmbeddedClient(node.service, { platform: node.platform });
+  // Stopping would roll back a transaction that may still continue.
+  const sleepMs = given ?? Math.max(SLEEP_MS, resolved.limits.transactionIdleMs);
+  const hibernation = new Hibernation();
+  /** Each adds one `onApplied` listener to a node. */
+  const listeners = new Set<(node: ObjectNode) => void>();
   let stopped: Promise<void> | null = null;
+  let isClosed = false;
+
+  function running(): ObjectNode {
+    if (isClosed) throw new QuorliteError('SHUTTING_DOWN', 'the node was shut down');
+    if (hibernation.node !== null) return hibernation.node;
+    const node = openObjectNode({ resolved, storage, namespace: object.binding });
+    for (const listen of listeners) listen(node);
+    hibernation.watch(node, { sleepMs });
+    return node;
+  }
+
+  const onApplied: OnApplied = (listener, tables) => {
+    const names = parseWatchedTables(listener, tables);
+    let remove = (): void => {};
+    const listen = ({ service }: ObjectNode): void => {
+      remove = service.onApplied(listener, names);
+    };
+    listeners.add(listen);
+    // A learner's writes arrive at other nodes, so it would report them late if it hibernated.
+    const release = resolved.role === 'learner' ? hibernation.hold() : undefined;
+    if (hibernation.node !== null) listen(hibernation.node);
+    else if (release && !isClosed) void client.ready().catch(() => {});
+    return () => {
+      listeners.delete(listen);
+      remove();
+      release?.();
+    };
+  };
+
   async function stop(): Promise<void> {
     // Closing the client first releases its locks immediately.
     await client.close();
-    await node.shutdown();
+    isClosed = true;
+    await hibernation.close(async (error) => {
+      if (error !== null) throw error;
+    });
   }
+
+  running();
+  taken.add(storage);
+  const driver = createWakingDriver(hibernation, running);
+  const client = createClient(driver, { integers: 'auto', timeoutMs: undefined });
   return {
     id,
     client,
-    onApplied: onAppliedOf(node.service),
-    fetch: (request) => fetchBelow(node, id, request),
+    onApplied,
+    async fetch(request) {
+      try {
+        while (hibernation.closing !== null) await hibernation.closing;
+        return await fetchBelow(running(), id, request);
+      } catch (error) {
+        return refusalOf(request, asQuorliteError(error, 'not-applied'));
+      }
+    },
     shutdown: () => {
       stopped ??= stop().finally(() => taken.delete(storage));
       return stopped;
