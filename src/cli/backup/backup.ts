@@ -122,7 +122,7 @@ async function status(invocation: Invocation): Promise<number> {
   );
   if (backup === undefined) {
     throw new QuorliteError('NOT_SUPPORTED', `node ${node} is not configured for backups`, {
-      hint: 'start every voter with --backup DIR or --backup s3://BUCKET/PATH',
+      hint: 'start every voter with --backup DIR or --backup s3://BUCKET/PATH; in a Worker, set backup: backups({ bucket, to })',
     });
   }
   output.result(backup, () => printStatus(backup, output));

@@ -18,6 +18,8 @@ export const FULL_SHARE = 0.8;
 /** Free pages are reported when they reach both amounts. */
 const FREE_PAGES = { share: 0.25, bytes: 16 * 1024 * 1024 };
 export const PAGE_BYTES = 4096;
+const WORKER_BACKUPS =
+  "in the Worker, set backup: backups({ bucket, to }) from 'quorlite/backup' in the class's configure()";
 
 export function checkCluster(cluster: Survey): Finding[] {
   const { members, foreignNodes: strangers } = cluster;
@@ -87,12 +89,15 @@ function checkVoters({ best }: Survey): Finding {
   const spare = present - Math.floor(voters.length / 2) - 1;
   const detail = `${present} of ${voters.length} connected; failures tolerated: ${Math.max(spare, 0)}`;
   if (present < voters.length) return finding('voters', 'warn', detail);
+  if (members.length === 1 && best.inWorker)
+    return finding('voters', 'ok', 'one Durable Object, whose storage the platform keeps');
   if (voters.length > 1 && voters.length % 2 === 1) return finding('voters', 'ok', detail);
   const learner = members.find(({ voter, reachable }) => !voter && reachable);
   const next = Math.max(...members.map(({ id }) => id)) + 1;
-  const fix = learner
-    ? `quorlite cluster promote ${learner.id} ${best.url}`
+  const add = best.inWorker
+    ? `add node ${next} to QUORLITE_NODES, deploy, and send it a request; it joins automatically`
     : `start another node, which joins automatically: quorlite serve --id ${next} --nodes ${best.status.node}=${members.find(({ id }) => id === best.status.node)?.url || best.url},${next}=URL --expect-existing`;
+  const fix = learner ? `quorlite cluster promote ${learner.id} ${best.url}` : add;
   return finding('voters', 'warn', `${detail}; 3 or 5 voters are recommended`, fix);
 }
 
@@ -143,12 +148,15 @@ function checkSize({ best }: Survey): Finding {
 
 function checkBackups({ best, members }: Survey): Finding {
   const { backup } = best.status;
+  const test = best.inWorker
+    ? 'check the bucket and credentials that the Worker passes to backups()'
+    : `test the access to ${backup?.to} with quorlite doctor --config FILE on each voter`;
   if (backup?.problem)
     return finding(
       'backups',
       'fail',
       backup.problem,
-      `test the access to ${backup.to} with quorlite doctor --config FILE on each voter, then run: quorlite backup create ${best.url}`,
+      `${test}, then run: quorlite backup create ${best.url}`,
     );
   const voters = viewsOf(members.filter(({ member }) => member.voter));
   if (backup ? backup.name === null : voters.length === 0) {
@@ -161,17 +169,17 @@ function checkBackups({ best, members }: Survey): Finding {
       `to see what exists: quorlite backup list --from ${store}`,
     );
   }
-  const without = voters.filter(({ status }) => !status.backup).map(({ status }) => status.node);
+  const lacking = voters.filter(({ status }) => !status.backup);
+  const without = lacking.map(({ status }) => status.node);
   if (backup && without.length === 0)
     return finding('backups', 'ok', `to ${backup.to}, up to index ${backup.index}`);
   const detail =
     without.length === members.filter(({ member }) => member.voter).length
       ? 'not configured'
       : `backups stop while node ${without.join(' or ')} is the leader`;
-  return finding(
-    'backups',
-    'warn',
-    detail,
-    `on every voter: quorlite serve --backup ${backup?.to ?? 'DIR_OR_S3_URL'}`,
-  );
+  const onServers = `quorlite serve --backup ${backup?.to ?? 'DIR_OR_S3_URL'}`;
+  const objects = lacking.filter(({ inWorker }) => inWorker).length;
+  if (objects === 0) return finding('backups', 'warn', detail, `on every voter: ${onServers}`);
+  const rest = objects < lacking.length ? `; on the other voters: ${onServers}` : '';
+  return finding('backups', 'warn', detail, WORKER_BACKUPS + rest);
 }

@@ -67,7 +67,7 @@ export function checkMember(surveyed: SurveyedMember, cluster: Survey): Finding[
 }
 
 function unreachable(
-  { id, reachable }: MemberStatus,
+  { id, url, reachable }: MemberStatus,
   { code, message }: QuorliteError,
   { best }: Survey,
 ): Problem {
@@ -89,11 +89,10 @@ function unreachable(
     best.status.leader === null
       ? ''
       : `; if it is permanently lost: quorlite cluster remove ${id} ${best.url}`;
-  return [
-    'fail',
-    `is unreachable: ${message}`,
-    `start it (quorlite serve), or check the network if it is running${remove}`,
-  ];
+  const start = url.endsWith(`/nodes/${id}`)
+    ? 'check that its Worker is deployed, and read its log (wrangler tail)'
+    : 'start it (quorlite serve), or check the network if it is running';
+  return ['fail', `is unreachable: ${message}`, start + remove];
 }
 
 function identity(
@@ -120,13 +119,15 @@ function emptied({ best }: Survey): Problem {
       ];
 }
 
-function health({ health: { ok, reasons } }: NodeView): Problem | null {
+function health({ health: { ok, reasons }, inWorker }: NodeView): Problem | null {
   return reasons.length === 0
     ? null
     : [
         ok ? 'warn' : 'fail',
         reasons.join('; '),
-        'if this persists, run on that node: quorlite doctor --config FILE',
+        inWorker
+          ? "if this persists, read the Worker's log: wrangler tail"
+          : 'if this persists, run on that node: quorlite doctor --config FILE',
       ];
 }
 

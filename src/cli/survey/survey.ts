@@ -5,11 +5,15 @@ import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import type { NodeRequest } from './node-request.ts';
 import { parseScrape, type Sample, total } from './scrape.ts';
 
+const WAKE = { polls: 30, pollMs: 100 } as const;
+
 export interface NodeView {
   readonly url: string;
   readonly status: ClusterStatus;
   readonly health: Health;
   readonly version: string;
+  /** It runs in a Durable Object, which has no command line or configuration file. */
+  readonly inWorker: boolean;
   readonly samples: readonly Sample[];
   /** Monotonic time of the scrape. */
   readonly at: number;
@@ -96,17 +100,27 @@ export function viewsOf(members: readonly SurveyedMember[]): NodeView[] {
   return members.map(({ view }) => view).filter(isView);
 }
 
+function isStarting({ members, waiting }: ClusterStatus): boolean {
+  return members.length <= 1 && waiting !== '';
+}
+
 async function viewOf(request: NodeRequest, url: string): Promise<NodeView> {
   const json = async <T>(path: string): Promise<T> => JSON.parse(await request(url, path));
-  const status = await json<ClusterStatus>('/v1/cluster');
-  const [health, { version }, { queries: slow }] = await Promise.all([
+  let status = await json<ClusterStatus>('/v1/cluster');
+  const { version, runtime } = await json<{ version: string; runtime?: string }>('/v1/version');
+  const inWorker = runtime === 'workerd';
+  // The first request may have woken a standalone database, which has not elected itself yet.
+  for (let polls = 0; inWorker && isStarting(status) && polls < WAKE.polls; polls++) {
+    await new Promise((resolve) => setTimeout(resolve, WAKE.pollMs));
+    status = await json<ClusterStatus>('/v1/cluster');
+  }
+  const [health, { queries: slow }] = await Promise.all([
     json<Health>('/readyz'),
-    json<{ version: string }>('/v1/version'),
     json<{ queries: SlowQuery[] }>('/v1/slow-queries').catch(() => ({ queries: [] })),
   ]);
   const sent = Date.now();
   const samples = parseScrape(await request(url, '/metrics'));
   const time = total(samples, 'time_seconds');
   const skewMs = time && time * 1000 - Math.min(Math.max(time * 1000, sent), Date.now());
-  return { url, status, health, version, samples, at: performance.now(), skewMs, slow };
+  return { url, status, health, version, inWorker, samples, at: performance.now(), skewMs, slow };
 }
