@@ -2,7 +2,7 @@
  * Tests the Workers in the guide. The first must equal the package's files, and the others run
  * unmodified.
  */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
@@ -28,7 +28,7 @@ describe("the package's Worker files", () => {
   test('match the guide', () => {
     expect(`${blocks.find(({ language }) => language === 'js')!.code}\n`).toBe(fileOf('index.js'));
     const config = JSON.parse(fileOf('wrangler.jsonc').replace(/^\s*\/\/.*$/gm, ''));
-    expect(config).toEqual({ ...JSON.parse(blockWith('"migrations"')), vars: {} });
+    expect(config).toEqual({ ...JSON.parse(blockWith('"main": "index.js"')), vars: {} });
   });
 });
 
@@ -41,12 +41,14 @@ describe.skipIf(MISSING_MINIFLARE !== '')(`miniflare ${MISSING_MINIFLARE}`, () =
   test.each([
     ['a client in a Worker', 'connect(env.QUORLITE, { token', 'QuorliteNode', '/', /^1 hits$/],
     ['a database for each user', 'name: user', 'QuorliteNode', '/ada', /^visit 1 of \/ada$/],
+    ['the HTTP API in Hono', 'api.fetch(', 'QuorliteNode', '/db/v1/version', /"workerd"/],
     ['a node in an object', 'sqlite_version()', 'QuorliteNode', '/', /^\{"version":"3\./],
     ['an object of the second engine', 'engine: sqljs', 'MyNode', '/v1/version', /"sqljs\//],
   ])('%s', { timeout: 60 * SECONDS }, async (_name, part, className, path, answer) => {
     const folder = mkdtempSync(join(tmpdir(), 'quorlite-guide-'));
     undo.push(() => rmSync(folder, { recursive: true }));
-    const entry = join(folder, 'index.js');
+    symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
+    const entry = join(folder, 'index.ts');
     writeFileSync(entry, blockWith(part));
     const worker = await MiniflareWorker.create({ entry, className });
     undo.push(() => worker.destroy());

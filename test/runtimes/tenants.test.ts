@@ -241,6 +241,16 @@ describe.skipIf(MISSING_WORKERD)(
       expect((await worker.get('/db/finn/v1/whoami', altered)).status).toBe(401);
     });
 
+    test('a tenant exports its own database and no other', async () => {
+      const token = await signIn('gus');
+      await signIn('hal');
+      await client('gus').execute("INSERT INTO notes (id, text) VALUES ('1', 'of gus')");
+      expect(await (await worker.get('/db/gus/v1/export', token)).text()).toMatch(
+        /^SQLite format 3.*of gus/s,
+      );
+      expect((await worker.get('/db/hal/v1/export', token)).status).toBe(401);
+    });
+
     test('forwarding creates no database, and does not reach the cluster', async () => {
       for (let attempt = 0; attempt < 2; attempt++)
         await expect(client('nobody').query('SELECT 1')).rejects.toMatchObject({
