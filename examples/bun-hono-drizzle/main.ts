@@ -16,5 +16,7 @@ for (const signal of ['SIGINT', 'SIGTERM']) {
   process.once(signal, async () => {
     await server.stop();
     await node.shutdown();
+    // `bun --hot` would keep watching the files.
+    process.exit(0);
   });
 }
