@@ -24,13 +24,13 @@ export const recoverCommand: Definition = {
     ...NODE_FLAGS,
   },
   details: `Use this only when a majority of the voters is permanently lost, or when the data directory of a single-node
-cluster is corrupt. The node must be stopped. The command takes the same flags as quorlite serve and makes the node the
+cluster is corrupt. Stop all nodes first. The command takes the same flags as quorlite serve and makes the node the
 only voter of a NEW cluster, with the data in its data directory.
 
 First run it without --yes on every surviving data directory to see the last term and index of each log. Choose the
 directory with the highest term and, among those, the highest index. Copy it, run the command on it with --yes, and start
 that node. Delete the data directories of all other nodes before you restart them: they join the new cluster as new
-members.
+members. Start them with --expect-existing.
 
 Acknowledged writes that never reached this node are lost. Unacknowledged writes, whose outcome clients saw as unknown,
 may appear. The new cluster rejects members of the old one. A read with a minIndex from the old cluster fails with
@@ -87,7 +87,7 @@ function reportUnchanged(report: ClusterRecoveryReport, output: Output): void {
   output.result({ ...report, recovered: false }, () => {});
   throw new UsageError(
     'nothing was changed: this starts a NEW cluster, and writes that are not in this data directory are permanently lost',
-    'compare the logs of all surviving data directories, make a copy of this one, then add --yes',
+    'stop all nodes, compare the logs of all surviving data directories, make a copy of this one, then add --yes',
   );
 }
 
@@ -106,7 +106,7 @@ async function restart(
     );
     if (nodes.length <= 1) return;
     output.line(
-      'Delete the data directories of all other nodes before you start them: they join as new members.',
+      'Delete the data directories of all other nodes before you start them: they join as new members. Start them with --expect-existing.',
     );
   });
 }

@@ -60,7 +60,7 @@ function checkCommitted({ log }: Core, append: Message): void {
     assert(
       own === null || own === term,
       () =>
-        `entry ${index} of term ${own} is committed here, and the leader of term ${append.term} has a different one: this replica has diverged from the cluster; empty its data directory so that it rejoins as a new replica`,
+        `entry ${index} of term ${own} is committed here, and the leader of term ${append.term} has a different one: this replica has diverged from the cluster; empty its data directory and start it with the members in --nodes and --expect-existing, so that it rejoins as a new replica`,
     );
   }
 }

@@ -137,7 +137,7 @@ describe('peer compatibility', () => {
     expect(incompatibility(HELLO, { ...other, cluster: 0 })).toBe(null);
     expect(incompatibility(HELLO, { ...other, cluster: 255 })).toBe(
       'cluster ID mismatch: node 3 belongs to 1fffffffffffff, node 2 to 000000000000ff; ' +
-        'correct the nodes option, or delete the data directory of the node that is in the wrong cluster so that it can rejoin',
+        'correct the nodes option, or delete the data directory of the node that is in the wrong cluster and start it with the members in --nodes and --expect-existing',
     );
     expect(incompatibility(HELLO, HELLO)).toContain('connected to itself');
   });

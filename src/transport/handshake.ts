@@ -87,7 +87,7 @@ export function incompatibility(own: Hello, other: Hello): string | null {
   if (!clustersAgree(own.cluster, other.cluster)) {
     return (
       `cluster ID mismatch: node ${own.node} belongs to ${hex(own.cluster)}, node ${other.node} to ${hex(other.cluster)}; ` +
-      'correct the nodes option, or delete the data directory of the node that is in the wrong cluster so that it can rejoin'
+      'correct the nodes option, or delete the data directory of the node that is in the wrong cluster and start it with the members in --nodes and --expect-existing'
     );
   }
   if (commonProtocol(own, other) === null) {

@@ -56,6 +56,14 @@ export function createLinkTransport(options: LinkTransportOptions): Transport {
   return new LinkTransport(options);
 }
 
+/**
+ * The runtimes' errors for a dial that starting the peer would not fix: an unknown host, a firewall or route of this
+ * machine, a server that is not a node, and TLS on one side only. They are reported like refusals, but keep the short
+ * backoff, since a host name may appear at any moment.
+ */
+const MISCONFIGURED =
+  /ENOTFOUND|EAI_|EACCES|EPERM|ENETUNREACH|EPROTO|Invalid URL|Parse Error|server response: [234]|Expected 101|certificate/i;
+
 class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwner {
   readonly limits: TransportLimits;
   readonly platform: Platform;
@@ -239,6 +247,8 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
     const refused = refusal !== null && !refusal.duplicate;
     target?.failed(refused);
     if (refused) this.#report(pending.label, reason);
+    else if (target && MISCONFIGURED.test(reason))
+      this.#report(target.url, `cannot connect to ${target.url}: ${reason}`);
   }
 
   // PeerLinkOwner.

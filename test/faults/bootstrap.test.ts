@@ -50,9 +50,9 @@ test('node 1 reports which nodes it waits for, and completes the bootstrap after
   const [one, two, three] = cluster.nodes;
   one!.launch();
   const reason = await waits(one!, /^waiting for node 2, 3 to bootstrap the cluster/);
-  expect(reason).toContain('--bootstrap-with 1');
+  expect(reason).not.toContain('--bootstrap-with');
   two!.launch();
-  await waits(one!, /^waiting for node 3 to bootstrap the cluster.*--bootstrap-with 1,2 /);
+  await waits(one!, /^waiting for node 3 to bootstrap the cluster/);
   await one!.stop('SIGKILL');
   three!.launch();
   one!.launch();

@@ -42,7 +42,7 @@ describe('bootstrap', () => {
     cluster.world.run(20_000);
     expect(cluster.leader()).toBeNull();
     expect(cluster.status(1).waiting).toContain('node 2, 3');
-    expect(cluster.status(1).waiting).toContain('--bootstrap-with 1');
+    expect(cluster.status(1).waiting).not.toContain('--bootstrap-with');
     cluster.start(2);
     cluster.world.run(5_000);
     expect(cluster.leader()).toBeNull();

@@ -37,7 +37,7 @@ const STAGE_BYTES = 1024 * 1024;
 /** The switch copies all staged data, so it has a longer timeout than the other steps. */
 const SWITCH_MS = 600_000;
 const ONLY_MAIN =
-  'this restores only the database "main": select another with --database, or restore into a data directory to get all of them';
+  'this restores only the database "main": select another with --database, or stop all nodes and restore into a data directory to get all of them';
 
 type Options = Pick<ReplayOptions, 'platform' | 'limits' | 'logger' | 'signal'>;
 
@@ -87,7 +87,7 @@ function tokenWarnings(
   const { length } = [...validTokens(replayed.machine, now)].filter((id) => !own.has(id));
   if (length === 0) return [];
   return [
-    `the backup has API tokens that this cluster does not have (${length}), and they are not restored: issue new ones with quorlite token create, or restore into a data directory with --with-tokens`,
+    `the backup has API tokens that this cluster does not have (${length}), and they are not restored: issue new ones with quorlite token create, or stop all nodes and restore into a data directory with --with-tokens`,
   ];
 }
 
@@ -105,7 +105,7 @@ export async function replaceWith(
 
 /** Throws `NOT_SUPPORTED`, `TRANSACTION_TOO_LARGE`. */
 export function requireCompatible(restored: StateMachine, current: StateMachine): void {
-  const hint = 'restore into a data directory instead';
+  const hint = 'stop all nodes and restore into a data directory instead';
   if (current.level < Since.modules) {
     const message = 'a restore into a running cluster needs Quorlite 0.2 or newer on all nodes';
     throw new QuorliteError('NOT_SUPPORTED', message, { hint });
@@ -138,7 +138,7 @@ export function requireCompatible(restored: StateMachine, current: StateMachine)
 function tooLarge(pages: number, limit: string): QuorliteError {
   const message = `the restore needs at least ${pages} pages of ${PAGE_SIZE} bytes`;
   return new QuorliteError('TRANSACTION_TOO_LARGE', message, {
-    hint: `raise ${limit}, or restore into a data directory`,
+    hint: `raise ${limit}, or stop all nodes and restore into a data directory`,
   });
 }
 

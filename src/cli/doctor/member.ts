@@ -91,7 +91,7 @@ function unreachable(
       : `; if it is permanently lost: quorlite cluster remove ${id} ${best.url}`;
   const start = url.endsWith(`/nodes/${id}`)
     ? 'check that its Worker is deployed, and read its log (wrangler tail)'
-    : 'start it (quorlite serve), or check the network if it is running';
+    : 'start it with its usual configuration and data directory, or check the network if it is running';
   return ['fail', `is unreachable: ${message}`, start + remove];
 }
 

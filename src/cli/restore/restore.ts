@@ -297,7 +297,11 @@ function printFolder(result: RestoredFolder, { resolved }: FolderRestore, output
   if (result.movedTo !== null) output.line(`kept      the previous files are in ${result.movedTo}`);
   printTokens(result.tokens, '', output);
   output.line();
-  output.line(`Start node ${resolved.id} with this data directory.`);
+  output.line(
+    `Start node ${resolved.id} with this data directory. If it replaces a cluster, stop all nodes of that one first.`,
+  );
   if (resolved.nodes.length > 1)
-    output.line('Start the other nodes with empty data directories: they join the new cluster.');
+    output.line(
+      'Start the other nodes with empty data directories and --expect-existing: they join the new cluster.',
+    );
 }

@@ -45,11 +45,8 @@ export class Bootstrap {
     this.#begin = begin;
   }
 
-  /**
-   * Describes what the node waits for. If peers `refused` it, the text does not suggest
-   * bootstrapping without them.
-   */
-  waiting(refused: boolean): string {
+  /** Describes what the node waits for. It never suggests bootstrapping without a peer, which may be running. */
+  waiting(): string {
     const { node, expectExisting, role } = this.#node.options;
     const required = this.#required;
     const member = this.#member();
@@ -64,10 +61,7 @@ export class Bootstrap {
       return `${what}; all configured nodes are running, and none has data: if their disks were lost, restore a backup (quorlite restore --help)`;
     }
     if (missing.length > 0) {
-      const what = `waiting for node ${missing.join(', ')} to bootstrap the cluster`;
-      if (refused) return what;
-      const present = required.filter((id) => !missing.includes(id)).join(',');
-      return `${what}; to bootstrap with fewer nodes (risks split brain), use --bootstrap-with ${present} (option foundWith)`;
+      return `waiting for node ${missing.join(', ')} to bootstrap the cluster: every node in nodes must be running and reachable`;
     }
     const differing = this.#differing();
     if (differing) {

@@ -56,8 +56,8 @@ export class Joining {
     else if (this.#wantsPromotion()) this.#askAnyone();
   }
 
-  waiting(refused: boolean): string {
-    const what = this.#bootstrap.waiting(refused);
+  waiting(): string {
+    const what = this.#bootstrap.waiting();
     const leaderless = this.#isLeaderless
       ? 'that cluster had no leader when last asked: run quorlite doctor with the URLs of all nodes'
       : '';

@@ -43,7 +43,7 @@ export class PeerDirectory {
     if (!known) return null;
     const loss = lossOf(hello, known);
     if (loss === null) return null;
-    return `node ${hello.node} restarted ${loss}: its disk was restored from an old copy or lost writes; empty its data directory so that it rejoins as a new replica`;
+    return `node ${hello.node} restarted ${loss}: its disk was restored from an old copy or lost writes; empty its data directory and start it with the members in --nodes and --expect-existing, so that it rejoins as a new replica`;
   }
 
   /** Registers a connection. Returns true if the peer has restarted since it was last seen. */

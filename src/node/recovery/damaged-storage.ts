@@ -36,7 +36,7 @@ function remedy(shared: boolean, dataDir: string | undefined): string {
   if (shared) {
     return (
       'the damaged data was synced, so truncating it is unsafe: keep a copy, then start the node with an empty ' +
-      `${dataDir === undefined ? 'storage' : 'data directory'}; it rejoins as a new replica and receives the data from its peers`
+      `${dataDir === undefined ? 'storage' : 'data directory'}, the members in nodes, and expectExisting; it rejoins as a new replica and receives the data from its peers`
     );
   }
   if (dataDir === undefined) {

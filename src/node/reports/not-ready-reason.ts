@@ -9,16 +9,15 @@ export function notReadyReason(node: NodeParts, refusal: string): string {
   if (node.disk.isPaused) return node.disk.problem;
   const { replay, stateMachine, raft } = node.replica;
   if (replay !== null) return `replaying the log: ${replay.applied} of ${replay.entries} entries`;
-  const refused = refusal !== '';
   const missing = node.pristine
-    ? node.joining.waiting(refused)
+    ? node.joining.waiting()
     : node.arrival.missing(raft, stateMachine.applied.index);
   if (missing === '') return node.volatile?.waiting ?? '';
   const problem = node.peering?.installer.problem;
   return [
     missing,
     lostMajorityNote(node),
-    refused && `a connection was refused: ${refusal}`,
+    refusal && `a connection was refused: ${refusal}`,
     problem && `it ${problem}`,
   ]
     .filter(Boolean)

@@ -1,7 +1,11 @@
+import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmdirSync, rmSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { freePorts } from '../../../test/kit/process-cluster.ts';
 import type { RunningNode } from '../servers/running-node.ts';
 import { startNode } from './start-node.ts';
 
@@ -84,4 +88,20 @@ describe('stopped', () => {
     withdraw?.();
     expect(heard).toEqual(['STORAGE_FAILED', 'STORAGE_FAILED']);
   });
+});
+
+test("ready() reports that a peer's address belongs to another program", async () => {
+  const other = createServer((_, response) => response.writeHead(404).end());
+  await once(other.listen(0, '127.0.0.1'), 'listening');
+  const url = `http://127.0.0.1:${(other.address() as AddressInfo).port}`;
+  const nodes = { 1: `http://127.0.0.1:${(await freePorts(1))[0]}`, 2: url };
+  const node = await startNode({ id: 1, nodes, storage: 'memory', log: 'silent' });
+  try {
+    await expect
+      .poll(() => node.client.ready({ timeoutMs: 50 }).catch((error) => error.message))
+      .toContain(`cannot connect to ${url}: Unexpected server response: 404`);
+  } finally {
+    await node.shutdown();
+    other.close();
+  }
 });

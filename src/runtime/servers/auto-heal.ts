@@ -75,7 +75,7 @@ function stillNeeded({ message }: DamagedStorage, refusal: string): QuorliteErro
       outcome: 'unknown',
       hint:
         'start the other nodes, then restart this one: it heals automatically if a majority of the voters runs without it; ' +
-        'if the other nodes are permanently lost, run quorlite cluster recover',
+        'only if the other nodes are permanently lost, see quorlite cluster recover --help',
     },
   );
 }
