@@ -79,9 +79,18 @@ export function submit(
   request: WriteRequest,
   done: (outcome: CommandOutcome) => void,
 ): () => void {
-  const cancel = service.write(request, done);
-  if (request.key === undefined) return cancel;
-  return () => (service.hasLongWrite?.() ? void setTimeout(cancel, RESEND_MS) : cancel());
+  if (request.key === undefined) return service.write(request, done);
+  let isDone = false;
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const cancel = service.write(request, (outcome) => {
+    isDone = true;
+    clearTimeout(timer);
+    done(outcome);
+  });
+  return () => {
+    if (!isDone && service.hasLongWrite?.()) timer ??= setTimeout(cancel, RESEND_MS);
+    else cancel();
+  };
 }
 
 /** Throws `BAD_REQUEST` for an invalid key, or for values that SQL cannot hold. */

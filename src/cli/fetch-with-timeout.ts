@@ -1,4 +1,5 @@
 /** HTTP requests with a timeout, for the command line. */
+import { requireNetPermission } from '../util/permissions.ts';
 
 /**
  * The timeout includes reading the body, unless `read` restarts it. Unlike with `AbortSignal.timeout`, the timer keeps the
@@ -11,6 +12,7 @@ export async function fetchWithTimeout<T>(
   init: RequestInit = {},
   send: typeof fetch = fetch,
 ): Promise<T> {
+  requireNetPermission(url);
   const controller = new AbortController();
   const expire = (): void => controller.abort(new Error(`no response within ${ms} ms`));
   let timer = setTimeout(expire, ms);

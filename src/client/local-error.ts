@@ -3,6 +3,7 @@
  * so they fail the call immediately.
  */
 import { type Outcome, QuorliteError } from '../util/error.ts';
+import { requireNetPermission } from '../util/permissions.ts';
 
 export class LocalError extends QuorliteError {
   constructor(cause: unknown, outcome: Outcome = 'not-applied') {
@@ -38,6 +39,8 @@ export async function callFetch(
 ): Promise<Response> {
   let response: Promise<Response> | undefined;
   try {
+    // A custom `fetch` may not use the network.
+    if (send === globalThis.fetch) requireNetPermission(url);
     response = send(url, init);
     return await response;
   } catch (error) {

@@ -6,8 +6,8 @@
  */
 import { createHash } from 'node:crypto';
 import { readlinkSync, realpathSync } from 'node:fs';
-import { homedir } from 'node:os';
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
+import { homeDirectory } from '../runtime/servers/system.ts';
 import { QuorliteError } from '../util/error.ts';
 import { isDatabaseName, MAIN } from '../wire/databases.ts';
 
@@ -110,15 +110,6 @@ export function realPath(path: string, links: number = 0): string {
 function linkTarget(path: string): string | null {
   try {
     return readlinkSync(path);
-  } catch {
-    return null;
-  }
-}
-
-/** A user may have none, and Deno may lack the permission. */
-function homeDirectory(): string | null {
-  try {
-    return homedir() || null;
   } catch {
     return null;
   }

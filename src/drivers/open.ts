@@ -4,6 +4,7 @@ import { resolve } from 'node:path';
 import { SqliteFailure } from '../../wasm/local/errors.ts';
 import { SQLITE } from '../../wasm/sqlite/codes.ts';
 import type { EngineModules } from '../../wasm/sqlite/instance.ts';
+import { variable } from '../runtime/servers/system.ts';
 import { DriverConnection } from './connection.ts';
 import type { Connection, OpenOptions } from './contract.ts';
 import { asFailure, isClusterError } from './errors.ts';
@@ -42,7 +43,7 @@ function* open(fileName: string, given: OpenOptions): Task<Connection> {
 
 /** Whether `QUORLITE_BEGIN` makes every transaction take the write lock. */
 function readsTransactionMode(): boolean {
-  const mode = process.env['QUORLITE_BEGIN'] || 'deferred';
+  const mode = variable('QUORLITE_BEGIN') || 'deferred';
   if (mode === 'deferred' || mode === 'immediate') return mode === 'immediate';
   throw new SqliteFailure(SQLITE.CANTOPEN, 'QUORLITE_BEGIN must be deferred or immediate');
 }

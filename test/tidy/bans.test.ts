@@ -122,6 +122,49 @@ describe('shared code is web-standard', () => {
   });
 });
 
+describe('nothing makes Deno prompt for a permission', () => {
+  const all = sources(['src']).filter(
+    ({ path }) => !/^src\/(runtime\/(browser|workerd|bun)|simulator)\//.test(path),
+  );
+
+  test('the machine and the environment are read through system.ts', () => {
+    const bans = [
+      { what: 'process.env', pattern: /\bprocess\s*\.\s*env\b/g },
+      { what: 'statfs', pattern: /\bstatfs(?:Sync)?\b/g },
+      {
+        what: 'a fact of the process',
+        pattern: /\bprocess\s*\.\s*(?:\w+edMemory|availableMemory|gete?[ug]id|report)\b/g,
+      },
+    ];
+    // `main.ts` reads the environment directly only on other runtimes.
+    const others = all.filter(({ path }) => !/(servers\/system|cli\/main)\.ts$/.test(path));
+    expect(others.flatMap((source) => violations(source, bans))).toEqual([]);
+    const importsOs = /^import (?!\{ availableParallelism \}).* from 'node:os'/m;
+    expect(others.filter(({ text }) => importsOs.test(text)).map(({ path }) => path)).toEqual([]);
+  });
+
+  test('a file that connects, or starts a thread or a process, or calls fs.access, queries the permission', () => {
+    const calls = /(?<![.\w$])(?:await fetch|new WebSocket|new Worker|connectSecurely)\(/;
+    const imports =
+      /from 'node:child_process'|\baccess(?:Sync)?\b[^;]* from 'node:fs|\bconnect\b.* from 'node:(?:net|tls)'/;
+    const unguarded = all.filter(
+      ({ code, text }) =>
+        (calls.test(code) || imports.test(text)) && !text.includes('util/permissions.ts'),
+    );
+    expect(unguarded.map(({ path }) => path).sort()).toEqual([
+      // `quorlite dev` cannot work without its child processes.
+      'src/cli/dev/child.ts',
+      // Only in browsers.
+      'src/client/remote/diagnose-url.ts',
+      // It passes the environment that it was given.
+      'src/drivers/thread/start.ts',
+      // `Tls.optionsFor` has queried it.
+      'src/runtime/tls/dial.ts',
+      'src/runtime/tls/pins.ts',
+    ]);
+  });
+});
+
 test('files are renamed and removed through the functions that work on Windows', () => {
   const bans = [{ what: 'rmSync or renameSync', pattern: /\b(?:rm|rename)Sync\b/g }];
   const all = sources(['src']).filter(({ path }) => !path.endsWith('/directory-entries.ts'));

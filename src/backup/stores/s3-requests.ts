@@ -7,6 +7,7 @@ import { AwsV4Signer } from 'aws4fetch';
 import type { S3Credentials, S3CredentialsProvider } from '../../config/backup-config.ts';
 import { encodeBase64 } from '../../util/base64.ts';
 import { QuorliteError } from '../../util/error.ts';
+import { requireNetPermission } from '../../util/permissions.ts';
 import { SLOWEST_BYTES_PER_MS, UPLOAD_BYTES } from '../../util/slow-transfer.ts';
 import { pause, whenAborted } from '../async-helpers.ts';
 import { drain, join, sha256 } from '../bytes.ts';
@@ -165,6 +166,7 @@ export class S3Requests {
   ): Promise<S3Response> {
     const { method, body = null } = request;
     const { url, headers } = await this.#sign(request, signed, credentials);
+    requireNetPermission(`${url}`);
     const have = bytesOf(download);
     const resumes = have > 0 && download.etag !== null && method === 'GET' && !headers.has('range');
     if (resumes) headers.set('range', `bytes=${have}-`);

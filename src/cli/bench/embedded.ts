@@ -1,9 +1,9 @@
 /** The cluster of `quorlite bench --embedded`: an in-process leader and child followers. */
 import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { NodeConfig } from '../../config/node-config.ts';
 import type { RunningNode } from '../../runtime/servers/running-node.ts';
+import { temporaryDirectory } from '../../runtime/servers/system.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { type ChildNode, startChild } from '../dev/child.ts';
 import { freePorts } from '../dev/ports.ts';
@@ -28,7 +28,7 @@ export interface EmbeddedOptions {
 
 /** Resolves when the node in this process is the leader. */
 export async function startEmbedded(options: EmbeddedOptions): Promise<EmbeddedCluster> {
-  const { sync = 'durable', parent = tmpdir(), output } = options;
+  const { sync = 'durable', parent = temporaryDirectory(), output } = options;
   const folder = await mkdtemp(join(parent, 'quorlite-bench-'));
   const urls = (await freePorts(NODES)).map((port) => `http://127.0.0.1:${port}`);
   const nodes = Object.fromEntries(urls.map((url, i) => [i + 1, url]));

@@ -2,6 +2,7 @@
 
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
+import { allVariables } from '../../runtime/servers/system.ts';
 import type { Output, Tone } from '../output.ts';
 import { quoted, shellWord } from '../usage.ts';
 
@@ -42,7 +43,7 @@ export function startChild(args: readonly string[], id: number, output: Output):
       stdio: ['pipe', 'pipe', 'pipe'],
       detached: true,
       windowsHide: true,
-      env: childEnvironment(process.env),
+      env: childEnvironment(allVariables()),
     },
   );
   const prefix = output.paintNote(TONES[(id - 1) % TONES.length]!, `node ${id} │`);

@@ -8,7 +8,6 @@ import {
   fdatasyncSync,
   mkdtempSync,
   openSync,
-  statfsSync,
   statSync,
   writeSync,
 } from 'node:fs';
@@ -16,6 +15,8 @@ import { dirname, join, resolve } from 'node:path';
 import { formatBytes } from '../../config/units.ts';
 import { removeEntry } from '../../runtime/servers/directory-entries.ts';
 import { lockFolder } from '../../runtime/servers/lock.ts';
+import { diskSpace } from '../../runtime/servers/system.ts';
+import { isPermitted, requirePermission } from '../../util/permissions.ts';
 import { reasonOf } from '../errors.ts';
 import { type Finding, finding } from './finding.ts';
 
@@ -40,7 +41,10 @@ export function checkDisk(dataDir: string, sync: string): Finding[] {
 function checkAccess(folder: string, existing: string): Finding {
   try {
     if (!statSync(existing).isDirectory()) throw new Error(`${existing} is not a directory`);
-    accessSync(existing, constants.R_OK | constants.W_OK | constants.X_OK);
+    requirePermission('write', folder);
+    // On Deno, `access` asks for the user and group. Without them, the sync check finds an unwritable directory.
+    if (isPermitted('sys', 'uid') && isPermitted('sys', 'gid'))
+      accessSync(existing, constants.R_OK | constants.W_OK | constants.X_OK);
   } catch (error) {
     return finding(
       'data folder',
@@ -71,8 +75,9 @@ function checkLock(folder: string): Finding {
 }
 
 function checkSpace(existing: string): Finding {
-  const { bavail, bsize } = statfsSync(existing);
-  const free = bavail * bsize;
+  const free = diskSpace(existing)?.free;
+  if (free === undefined)
+    return finding('disk space', 'warn', 'unknown', 'on Deno, run with -S=statfs');
   const detail = `${formatBytes(free)} free`;
   if (free < FREE_MIN)
     return finding(
@@ -92,6 +97,8 @@ function checkSpace(existing: string): Finding {
 }
 
 function checkSync(existing: string, sync: string): Finding {
+  if (!isPermitted('write', existing))
+    return finding('disk sync', 'warn', 'not measured', `run Deno with -W=${existing}`);
   let folder: string | null = null;
   try {
     folder = mkdtempSync(join(existing, '.quorlite-doctor-'));

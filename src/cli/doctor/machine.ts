@@ -1,12 +1,13 @@
 /** `quorlite doctor` checks for the machine: runtime, memory, clock, engine, ports and peers. */
 
-import { totalmem } from 'node:os';
 import { formatHostPort, type HostPort } from '../../config/address.ts';
 import type { ConfiguredNode, ResolvedConfig } from '../../config/resolved-config.ts';
 import { formatBytes } from '../../config/units.ts';
 import { requireNode } from '../../runtime/node/node-version.ts';
 import { loadEngine } from '../../runtime/servers/engine.ts';
+import { machineMemory } from '../../runtime/servers/system.ts';
 import type { QuorliteError } from '../../util/error.ts';
+import { requirePermission } from '../../util/permissions.ts';
 import { isFree } from '../dev/ports.ts';
 import { reasonOf } from '../errors.ts';
 import { fetchWithTimeout } from '../fetch-with-timeout.ts';
@@ -43,7 +44,9 @@ export function checkRuntime(version: string = process.versions.node): Finding {
 }
 
 export function checkMemory(): Finding {
-  const bytes = totalmem();
+  const bytes = machineMemory();
+  if (bytes === null)
+    return finding('memory', 'warn', 'unknown', 'on Deno, run with -S=systemMemoryInfo');
   return bytes < MEMORY_MIN
     ? finding(
         'memory',
@@ -104,6 +107,7 @@ export async function checkPeers(config: ResolvedConfig): Promise<Finding[]> {
 async function checkPort(address: HostPort): Promise<Finding> {
   const text = formatHostPort(address);
   try {
+    requirePermission('net', text);
     if (await isFree(address.port, address.host)) return finding('port', 'ok', `${text} is free`);
   } catch (error) {
     return finding('port', 'fail', reasonOf(error), 'listen on an address of this machine');

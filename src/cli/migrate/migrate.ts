@@ -2,13 +2,13 @@
 
 import { mkdtempSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import type { CallOptions, Client } from '../../client/contract.ts';
 import { requireMigrationLevel } from '../../client/migration-level.ts';
 import { removeEntry } from '../../runtime/servers/directory-entries.ts';
 import { migrateFiles } from '../../runtime/servers/migration-folder.ts';
 import { type MigrationFile, readMigrations } from '../../runtime/servers/read-migrations.ts';
+import { temporaryDirectory } from '../../runtime/servers/system.ts';
 import { whyUnreadable } from '../../runtime/servers/text-file.ts';
 import { BASELINE } from '../../sql/migration-sections.ts';
 import { SETTINGS } from '../../state-machine/settings/settings.ts';
@@ -406,7 +406,7 @@ async function dryRun(
 
 /** The directory holds a copy of all data, so it is removed on exit, including on a signal. */
 function temporaryFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), 'quorlite-migrate-'));
+  const folder = mkdtempSync(join(temporaryDirectory(), 'quorlite-migrate-'));
   process.once('exit', () => removeEntry(folder));
   process.once('SIGINT', () => process.exit(130)).once('SIGTERM', () => process.exit(143));
   return folder;

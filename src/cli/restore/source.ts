@@ -1,7 +1,6 @@
 /** Selects the backup for `restore` and `backup verify`, from a store or through a cluster. */
 
 import { mkdtempSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseIdentities } from '../../backup/format/encryption-keys.ts';
 import type { ReplayOptions } from '../../backup/restore/replay.ts';
@@ -17,6 +16,7 @@ import { loadEngines } from '../../runtime/servers/engine.ts';
 import { openNodeFolder } from '../../runtime/servers/files.ts';
 import { createNodePlatform } from '../../runtime/servers/platform.ts';
 import { speedUpBytes } from '../../runtime/servers/storage.ts';
+import { temporaryDirectory } from '../../runtime/servers/system.ts';
 import { readTextFile } from '../../runtime/servers/text-file.ts';
 import { databaseNameIn, MAIN } from '../../wire/databases.ts';
 import type { FlagSpecs, Flags, Invocation } from '../command.ts';
@@ -145,7 +145,7 @@ export async function inTemporaryFolder<T>(
   source: Source,
   work: (options: ReplayOptions) => Promise<T>,
 ): Promise<T> {
-  const path = mkdtempSync(join(tmpdir(), 'quorlite-verify-'));
+  const path = mkdtempSync(join(temporaryDirectory(), 'quorlite-verify-'));
   const stopListening = removeOnSignal(path);
   try {
     return await work({ ...source, folder: openNodeFolder(path), prefix: 'checkpoint' });

@@ -1,7 +1,8 @@
 /** The SQL shell's history file. Lines that may contain secrets are omitted. */
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
-import { homedir } from 'node:os';
 import { join } from 'node:path';
+import { homeDirectory } from '../../runtime/servers/system.ts';
+import { isPermitted } from '../../util/permissions.ts';
 
 export const HISTORY_LINES = 1000;
 /** Maximum line length in UTF-16 units. Longer lines were pasted, and exist elsewhere. */
@@ -20,12 +21,13 @@ export function belongsInHistory(line: string): boolean {
 export function historyFile(env: { readonly [name: string]: string | undefined }): string | null {
   const named = env['QUORLITE_HISTORY'];
   if (named !== undefined) return named === '' ? null : named;
-  return join(homedir(), '.quorlite_history');
+  const home = homeDirectory();
+  return home === null ? null : join(home, '.quorlite_history');
 }
 
 /** Returns the lines newest first, as readline expects. */
 export function loadHistory(file: string | null): string[] {
-  if (file === null) return [];
+  if (file === null || !isPermitted('read', file)) return [];
   try {
     const lines = readFileSync(file, 'utf8').split('\n');
     return lines.filter(belongsInHistory).slice(-HISTORY_LINES).reverse();
@@ -37,7 +39,7 @@ export function loadHistory(file: string | null): string[] {
 
 /** Writes the history, readable only by its owner. Ignores errors. */
 export function saveHistory(file: string | null, newestFirst: readonly string[]): void {
-  if (file === null) return;
+  if (file === null || !isPermitted('write', file)) return;
   const lines = newestFirst.filter(belongsInHistory).slice(0, HISTORY_LINES).reverse();
   try {
     writeFileSync(file, lines.map((line) => `${line}\n`).join(''), { mode: 0o600 });

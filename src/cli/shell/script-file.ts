@@ -6,6 +6,7 @@ import { whyUnreadable } from '../../runtime/servers/text-file.ts';
 import { TextDecoding } from '../../util/decode-text.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { LineEnds } from '../../util/line-ends.ts';
+import { isPermitted } from '../../util/permissions.ts';
 import { UsageError } from '../usage.ts';
 
 export interface Script {
@@ -74,7 +75,7 @@ async function* bytesOf(fd: number): AsyncGenerator<Uint8Array> {
 /** Returns the path of a `< FILE` redirection, if the system exposes it. */
 export function nameOfInput(): string {
   try {
-    if (!fstatSync(0).isFile()) return STANDARD_INPUT;
+    if (!fstatSync(0).isFile() || !isPermitted('read')) return STANDARD_INPUT;
     const path = readlinkSync('/proc/self/fd/0');
     const near = relative(process.cwd(), path);
     return near.startsWith('..') ? path : near;

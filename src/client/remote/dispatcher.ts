@@ -6,6 +6,7 @@
 
 import type { LinkStatus } from '../../flow/contract.ts';
 import { QuorliteError } from '../../util/error.ts';
+import { TimerScope } from '../../util/timer-scope.ts';
 import { type ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import { MAIN } from '../../wire/databases.ts';
 import { writeOperation } from '../../wire/operation.ts';
@@ -51,7 +52,10 @@ const REPORT_MS = 500;
 const REFUSED_BY_OLD_NODE =
   /^malformed bytes: (ticks are for nodes|the body of a frame has another)/;
 
-export type DispatcherOptions = Omit<RouterOptions, 'events'>;
+export interface DispatcherOptions extends Omit<RouterOptions, 'events'> {
+  /** Resolves when the runtime has released the closed sockets. */
+  readonly released?: (() => Promise<void>) | undefined;
+}
 
 /** The driver's view of a dispatcher. */
 export interface Dispatching {
@@ -67,6 +71,7 @@ export class Dispatcher implements Dispatching {
   readonly limits: RemoteLimits;
   readonly #options: DispatcherOptions;
   readonly #router: Router;
+  readonly #timers: TimerScope;
   /** The name at the end of the URLs. */
   readonly #database: string | undefined;
   /** A call for one particular node has its own connection until it is abandoned, so the others can still fail over. */
@@ -97,9 +102,18 @@ export class Dispatcher implements Dispatching {
   constructor(options: DispatcherOptions) {
     this.#options = options;
     this.#database = databaseOfUrls(options.urls);
-    this.runtime = options.runtime;
+    const { runtime } = options;
+    this.#timers = new TimerScope(runtime.timers);
+    this.runtime = {
+      monotonicMs: () => runtime.monotonicMs(),
+      dial: (url, events, token) => runtime.dial(url, events, token),
+      timers: this.#timers,
+      entropy: runtime.entropy,
+      codec: runtime.codec,
+      findHashing: runtime.findHashing,
+    };
     this.limits = options.limits;
-    this.#router = new Router({ ...options, events: this });
+    this.#router = new Router({ ...options, runtime: this.runtime, events: this });
     this.#tokens = options.credentials instanceof TokenSource ? options.credentials : null;
     this.#deadlines = new Deadlines(this.runtime, this.#calls, (call) => this.#expired(call));
     this.#sessions = new SessionManager({
@@ -473,6 +487,8 @@ export class Dispatcher implements Dispatching {
     }
     await this.#closeSession();
     this.#router.close();
+    this.#timers.expire();
+    await this.#options.released?.();
   }
 
   /** An unclosed session expires eventually. Closing it frees its slot earlier. */

@@ -10,6 +10,7 @@
 import { lengthOf, URGENT_LANE } from '../../flow/messages.ts';
 import { laneOf } from '../../flow/stream-flow.ts';
 import type { TimerHandle, Timers } from '../../platform/contract.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { SLOWEST_BYTES_PER_MS, UPLOAD_BYTES } from '../../util/slow-transfer.ts';
 import { bearerHeader } from '../../wire/access/token-format.ts';
 import {
@@ -96,7 +97,7 @@ class HttpLink implements ClientLink {
   readonly #uploads: Map<Post, TimerHandle> = new Map();
   readonly #queuedUploads: Map<Post, readonly Uint8Array[]> = new Map();
   #batch: Outgoing[] = [];
-  #isBatching = false;
+  #batchTimer: TimerHandle | null = null;
   #closed = false;
 
   constructor(url: string, options: HttpLinkOptions, events: ClientLinkEvents) {
@@ -129,14 +130,13 @@ class HttpLink implements ClientLink {
   }
 
   #postSoon(): void {
-    if (this.#isBatching) return;
+    if (this.#batchTimer !== null) return;
     if (this.#posts.size < MAX_UNBATCHED_POSTS) {
       this.#postBatch();
       return;
     }
-    this.#isBatching = true;
-    this.#options.timers.after(BATCH_DELAY_MS, () => {
-      this.#isBatching = false;
+    this.#batchTimer = this.#options.timers.after(BATCH_DELAY_MS, () => {
+      this.#batchTimer = null;
       this.#postBatch();
     });
   }
@@ -246,6 +246,10 @@ class HttpLink implements ClientLink {
       response = await callFetch(fetch, this.#url, init, 'not-applied');
     } catch (error) {
       if (error instanceof LocalError) throw error;
+      if (error instanceof QuorliteError && error.code === 'CONFIG_INVALID') {
+        this.#refuse({ code: error.code, detail: error.message, hint: error.hint });
+        return;
+      }
       // Browsers hide the cause, which may be a rejected origin.
       const isPage = 'origin' in globalThis;
       const problem = signal.aborted || !isPage ? null : await diagnoseUrl(this.#url, fetch);
@@ -346,6 +350,7 @@ class HttpLink implements ClientLink {
 
   close(): void {
     this.#closed = true;
+    if (this.#batchTimer !== null) this.#options.timers.cancel(this.#batchTimer);
     for (const post of this.#posts) this.#abort(post);
   }
 }

@@ -7,7 +7,7 @@ import { webRuntime } from './web-runtime.ts';
 /** Does not connect yet. `shared` is state in common with other clients. */
 export function openDispatcher(
   { urls, limits, options }: ConnectTarget,
-  shared?: Pick<DispatcherOptions, 'logins' | 'credentials'>,
+  shared?: Pick<DispatcherOptions, 'logins' | 'credentials' | 'released'>,
 ): Dispatcher {
   const { token, followLeader = true, agent = 'quorlite' } = options;
   const { webSocket = globalThis.WebSocket } = options;
@@ -19,6 +19,7 @@ export function openDispatcher(
     follow: followLeader,
     runtime,
     logins: shared?.logins,
+    released: shared?.released,
     credentials: shared?.credentials ?? credentialsFor(token, runtime),
   });
 }

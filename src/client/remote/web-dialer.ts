@@ -115,7 +115,10 @@ export function createWebDialer(options: WebDialerOptions): ClientRuntime['dial'
         events.opened();
       },
       message: (bytes) => events.message(bytes),
-      refused: ({ detail }) => {
+      refused: (problem) => {
+        stopWaiting();
+        if ('code' in problem) return refuse(problem as NodeProblem);
+        const { detail } = problem;
         refuse({ code: 'NOT_SUPPORTED', detail: `no Quorlite node at ${url}: ${detail}` });
       },
       // A runtime may define `WebSocket` without supporting it.

@@ -1,6 +1,7 @@
 /** Adapts a standard `WebSocket` to the `Link` interface. */
 import type { Link, LinkEvents } from '../../platform/links.ts';
-import type { ClientLinkEvents } from './runtime.ts';
+import { QuorliteError } from '../../util/error.ts';
+import type { ClientLinkEvents, NodeProblem } from './runtime.ts';
 
 /**
  * The subset of the standard `WebSocket` that is used here. The `ws` package also implements it.
@@ -24,7 +25,10 @@ export type WebSocketConstructor = new (url: string) => unknown;
 
 const NORMAL = 1000;
 
-/** Never throws. An exception of the constructor is reported through `threw`, or else through `closed`. */
+/**
+ * Never throws. An exception of the constructor is reported through `refused` if it is a `QuorliteError`, and otherwise
+ * through `threw`. Both fall back to `closed`.
+ */
 export function dialWebSocket(
   socketConstructor: WebSocketConstructor,
   url: string,
@@ -43,7 +47,11 @@ export function dialWebSocket(
     socket = new socketConstructor(url) as WebSocketLike;
   } catch (error) {
     queueMicrotask(() => {
-      if (events.threw === undefined) end(error instanceof Error ? error.message : String(error));
+      if (error instanceof QuorliteError && events.refused) {
+        const problem: NodeProblem = { code: error.code, detail: error.message };
+        if (!over) events.refused(problem);
+      } else if (events.threw === undefined)
+        end(error instanceof Error ? error.message : String(error));
       else if (!over) events.threw(error);
     });
     return {

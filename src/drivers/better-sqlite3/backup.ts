@@ -1,5 +1,5 @@
 /** `backup()` of better-sqlite3. */
-import { access } from 'node:fs/promises';
+import { stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { FileBackup } from '../common/database-file.ts';
 import type { BackupProgress } from '../common/types.ts';
@@ -21,7 +21,7 @@ export async function backup(
   if (path === ':memory:') throw new TypeError('Invalid backup filename ":memory:"');
   const schema = attachedOption(options);
   const report = functionOption(options, 'progress');
-  await access(dirname(path)).catch(() => {
+  await stat(dirname(path)).catch(() => {
     throw new TypeError('Cannot save backup because the directory does not exist');
   });
   handle.expectReadable();

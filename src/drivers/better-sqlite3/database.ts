@@ -6,6 +6,7 @@ import { CONFIG } from '../../../wasm/local/database.ts';
 import { deserialize } from '../../../wasm/local/deserialize.ts';
 import { defineAggregate, defineFunction } from '../../../wasm/local/functions.ts';
 import { defineModule } from '../../../wasm/local/virtual-tables.ts';
+import { variable } from '../../runtime/servers/system.ts';
 import { serialize } from '../common/database-file.ts';
 import { extensionFailure } from '../common/errors.ts';
 import {
@@ -310,7 +311,7 @@ function open(source: unknown, given: unknown): State {
     const connection = openConnection(path, {
       readOnly: readonly && !file,
       create: !readonly && !mustExist,
-      uri: process.env['SQLITE_USE_URI'] === '1',
+      uri: variable('SQLITE_USE_URI') === '1',
       foreignKeys: true,
       doubleQuotedStrings: false,
       defensive: true,

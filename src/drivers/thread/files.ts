@@ -2,7 +2,7 @@
 import { closeSync, openSync, type Stats, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setInterval } from 'node:timers';
-import { processMemory } from '../../runtime/servers/page-cache-size.ts';
+import { allVariables, processMemory } from '../../runtime/servers/system.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { ClusterFile } from '../cluster-file.ts';
 import { DatabaseNames, realPath } from '../names.ts';
@@ -34,7 +34,7 @@ class ThreadFiles {
   #link: Link | null = null;
 
   constructor() {
-    const env = { ...process.env };
+    const env = { ...allVariables() };
     this.#names = new DatabaseNames(env);
     this.#settings = readSettings(env, this.#names.root);
     setInterval(() => this.#releaseOldPages(), RELEASE_MS).unref();
@@ -93,7 +93,7 @@ let files: ThreadFiles | undefined;
  * not vote until then. A failure is reported when a database is opened.
  */
 export function joinCluster(): void {
-  const { QUORLITE_URL, QUORLITE_NODES, QUORLITE_CONFIG } = process.env;
+  const { QUORLITE_URL, QUORLITE_NODES, QUORLITE_CONFIG } = allVariables();
   if (!QUORLITE_URL && (QUORLITE_NODES || QUORLITE_CONFIG)) (files ??= new ThreadFiles()).join();
 }
 

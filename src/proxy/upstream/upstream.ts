@@ -1,10 +1,11 @@
 /** The proxy's view of one node: its address, last reported state and open connections. */
-import { connect, isIP, type Socket } from 'node:net';
+import { connect, isIP, Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectSecurely } from 'node:tls';
 import { WebSocket } from 'ws';
 import type { Credentials } from '../../client/remote/credentials.ts';
 import { addressOfUrl, basePathOf } from '../../config/address.ts';
 import { RAFT_SOCKET_OPTIONS } from '../../runtime/node/links.ts';
+import { requireNetPermission } from '../../util/permissions.ts';
 import { STREAM_PATH } from '../../wire/stream/stream.ts';
 import { IDLE_MS } from '../limits.ts';
 import { NodeConnection, type NodeRequest, type NodeResponse } from './connection.ts';
@@ -79,6 +80,11 @@ export class Upstream {
   /** Opens a socket. `connected` is called once the connection, including TLS, is established. */
   connect(connected: () => void): Socket {
     this.hasReconnected = true;
+    try {
+      requireNetPermission(this.url);
+    } catch (error) {
+      return new Socket().destroy(error as Error);
+    }
     const address = addressOfUrl(this.url);
     const socket = this.url.startsWith('https:')
       ? connectSecurely({ ...this.#secure, ...address }, connected)

@@ -9,7 +9,10 @@
 import type { Socket } from 'node:net';
 import { type ClientOptions, WebSocket } from 'ws';
 import type { Dialer, Link, LinkEvents } from '../../platform/links.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { requireNetPermission } from '../../util/permissions.ts';
 import { plainBytes } from '../buffers.ts';
+import { trackClosingSocket } from '../servers/closing.ts';
 import { CLOSE_CODE, describeClose, raftEndpoint, truncateReason } from '../websocket.ts';
 import { unmaskLargeFrames } from './unmask.ts';
 
@@ -45,6 +48,7 @@ export function createWebSocketDialer(options: ClientOptions = {}): Dialer {
       const link = new WebSocketLink();
       link.isDialer = true;
       try {
+        requireNetPermission(url);
         const ws = new WebSocket(raftEndpoint(url), {
           ...RAFT_SOCKET_OPTIONS,
           ...options,
@@ -59,7 +63,7 @@ export function createWebSocketDialer(options: ClientOptions = {}): Dialer {
         link.listen(events);
       } catch (error) {
         // An invalid URL is reported like any other failed dial.
-        setImmediate(() => link.fail(events, (error as Error).message));
+        setImmediate(() => link.fail(events, error as Error));
       }
       return link;
     },
@@ -150,10 +154,11 @@ export class WebSocketLink implements Link {
   }
 
   /** Reports a failed dial. */
-  fail(events: LinkEvents, reason: string): void {
+  fail(events: LinkEvents, error: Error): void {
     if (this.#closed) return;
     this.#closed = true;
-    events.closed(reason);
+    if (error instanceof QuorliteError && events.refused) events.refused({ detail: error.message });
+    else events.closed(error.message);
   }
 
   /**
@@ -181,6 +186,7 @@ export class WebSocketLink implements Link {
     if (ws === null) return;
     if (ws.readyState === WebSocket.OPEN) ws.close(CLOSE_CODE, truncateReason(reason));
     else ws.terminate();
+    if (this.isDialer) trackClosingSocket(ws);
   }
 
   limitIncoming(bytes: number | null): void {

@@ -9,6 +9,7 @@ import { parseSchedule } from '../../backup/shipping/schedule.ts';
 import { parseS3Address } from '../../backup/stores/s3-address.ts';
 import type { ResolvedBackup } from '../../config/backup-config.ts';
 import type { OpenBackups } from '../../node/node-options.ts';
+import { requirePermission } from '../../util/permissions.ts';
 import { createServerCodec, loadAwsProviders, openServerStore } from './backup-store.ts';
 
 /** Does not contact the store. Throws `CONFIG_INVALID`. */
@@ -26,6 +27,7 @@ export async function setUpBackups(
   };
   await setup.codec;
   setup.openStore({});
+  if (!to.startsWith('s3:')) requirePermission('write', to);
   if (to.startsWith('s3:') && parseS3Address(to, () => undefined).usesAwsProviders)
     await loadAwsProviders();
   return { ...setup, open: (node) => new NodeBackups(node, setup) };

@@ -16,12 +16,13 @@ import type { S3CredentialsProvider } from '../../config/backup-config.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { plainBytes } from '../buffers.ts';
 import { FolderStore } from './backup-folder.ts';
+import { variable } from './system.ts';
 
 /** An optional peer dependency. A variable hides it from users' bundlers, which would require it. */
 const AWS_PROVIDERS: string = '@aws-sdk/credential-providers';
 
 const HOST: S3Host = {
-  variables: (name) => process.env[name],
+  variables: variable,
   md5: nativeMd5(),
   awsProviders(region) {
     let chain: S3CredentialsProvider | undefined;
@@ -41,7 +42,7 @@ interface ChainOptions {
 
 /** By itself, the SDK takes the region of STS from `AWS_REGION` or the profile, or uses us-east-1. */
 function chainOptions(region: string): ChainOptions {
-  if (process.env['AWS_REGION'] || region === 'us-east-1') return { ignoreCache: true };
+  if (variable('AWS_REGION') || region === 'us-east-1') return { ignoreCache: true };
   return { ignoreCache: true, parentClientConfig: { region } };
 }
 

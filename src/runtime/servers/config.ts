@@ -4,7 +4,6 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { existsSync, readFileSync } from 'node:fs';
-import { hostname } from 'node:os';
 import { DEFAULT_LISTEN } from '../../config/address.ts';
 import { resolveBackup } from '../../config/backup.ts';
 import { configError, type Origins } from '../../config/config-error.ts';
@@ -14,8 +13,9 @@ import type { ResolveContext, ResolvedConfig } from '../../config/resolved-confi
 import { withTls } from '../../config/tls.ts';
 import { decodeText } from '../../util/decode-text.ts';
 import type { QuorliteError } from '../../util/error.ts';
-import { defaultPageCacheBytes, processMemory } from './page-cache-size.ts';
+import { defaultPageCacheBytes } from './page-cache-size.ts';
 import type { StartOptions } from './running-node.ts';
+import { hostName, processMemory, variable } from './system.ts';
 import { whyUnreadable } from './text-file.ts';
 
 /**
@@ -38,7 +38,7 @@ export function resolveNodeConfig(
   checkOffline(offline, config);
   const context: ResolveContext = {
     origins: options.origins,
-    hostname,
+    hostname: hostName,
     resolveBackup,
     resolveJwt: (given, context) =>
       resolveJwt(given, context, async (jwt) =>
@@ -74,7 +74,7 @@ export function readSecret(reference: string, key: string, origins?: Origins): s
   const kind = reference.slice(0, cut);
   const name = reference.slice(cut + 1);
   if (kind === 'env') {
-    const value = process.env[name];
+    const value = variable(name);
     if (value !== undefined && value !== '') return value;
     throw configError(key, `is ${reference}, but that variable is not set`, { origins });
   }

@@ -12,7 +12,6 @@ import {
   openSync,
   readdirSync,
   readSync,
-  statfsSync,
   unlinkSync,
   writeSync,
 } from 'node:fs';
@@ -24,8 +23,10 @@ import {
   type FileFolder,
   type FileHandle,
 } from '../../platform/files.ts';
+import { trackClosing } from './closing.ts';
 import { codeOf, removeEntry, renameEntry, syncDirectory } from './directory-entries.ts';
 import { type FolderLock, LOCK_FILE, lockFolder } from './lock.ts';
+import { diskSpace } from './system.ts';
 
 /**
  * Opens the directory at `path`, creating it if necessary. `label` is its absolute path. Lock it
@@ -42,7 +43,7 @@ export function openNodeFolder(path: string): FileFolder {
  * delete the directory. Call it after the folder's stores are closed.
  */
 export async function filesClosed(folder: FileFolder | undefined): Promise<void> {
-  if (process.platform !== 'win32' || !(folder instanceof NodeFolder)) return;
+  if (!(folder instanceof NodeFolder)) return;
   while (folder.backgroundCalls > 0) await setTimeout(1);
 }
 
@@ -74,7 +75,7 @@ function removeFile(path: string): void {
   try {
     unlinkSync(path);
   } finally {
-    if (fd !== null) close(fd, ignore);
+    if (fd !== null) trackClosing(new Promise((closed) => close(fd, closed)));
   }
 }
 
@@ -153,13 +154,7 @@ class NodeFolder implements FileFolder {
   }
 
   freeBytes(): number | null {
-    try {
-      const { bavail, bsize } = statfsSync(this.label);
-      return bavail * bsize;
-    } catch {
-      // The runtime or file system does not support `statfs`.
-      return null;
-    }
+    return diskSpace(this.label)?.free ?? null;
   }
 
   syncFolder(): void {
@@ -255,8 +250,6 @@ class NodeFile implements FileHandle {
     return this.#fd;
   }
 }
-
-function ignore(): void {}
 
 function openExisting(path: string): number | null {
   try {

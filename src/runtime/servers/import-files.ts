@@ -1,9 +1,9 @@
 /** File inputs for imports. Streams are spooled to a private temporary file. */
 import { type FileHandle, open, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ImportFile } from '../../client/import-contract.ts';
 import { QuorliteError } from '../../util/error.ts';
+import { temporaryDirectory } from './system.ts';
 
 /** Read-ahead for sequential reads. */
 const READ_AHEAD_BYTES = 512 * 1024;
@@ -28,14 +28,14 @@ export async function spool(chunks: AsyncIterable<Uint8Array>, name: string): Pr
   function spoolFailed(cause: NodeJS.ErrnoException): never {
     throw new QuorliteError(
       'STORAGE_FAILED',
-      `${name} cannot be written to ${tmpdir()}: ${cause.code}`,
+      `${name} cannot be written to ${temporaryDirectory()}: ${cause.code}`,
       {
         hint: 'set TMPDIR to a directory with enough free space, or pass a file to quorlite import; nothing was imported',
         cause,
       },
     );
   }
-  const path = join(tmpdir(), `quorlite-import-${crypto.randomUUID()}`);
+  const path = join(temporaryDirectory(), `quorlite-import-${crypto.randomUUID()}`);
   const handle = await open(path, 'wx+', 0o600).catch(spoolFailed);
   try {
     await rm(path).catch(spoolFailed);

@@ -29,6 +29,7 @@ import {
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { FileError } from '../../platform/files.ts';
+import { isPermitted } from '../../util/permissions.ts';
 import { type Kernel, loadKernel, openExclusive } from './lock-bun-windows.ts';
 
 /** The file is never removed. Its existence does not mean that the lock is held. */
@@ -64,7 +65,6 @@ interface DenoFiles {
     path: string,
     options: { readonly read: true; readonly write: true; readonly create: true },
   ): DenoFile;
-  readonly permissions: { querySync(what: { readonly name: 'net' }): { readonly state: string } };
 }
 
 /**
@@ -116,8 +116,7 @@ function lockOnDeno(path: string, deno: DenoFiles): FolderLock {
   const file = deno.openSync(join(path, LOCK_FILE), options);
   try {
     if (!file.tryLockSync(true)) throw inUse(path);
-    const anywhere = deno.permissions.querySync({ name: 'net' }).state === 'granted';
-    const server = process.platform === 'linux' && anywhere ? listenFor(path) : null;
+    const server = process.platform === 'linux' && isPermitted('net') ? listenFor(path) : null;
     // Writes through the locking handle, because Windows allows no other.
     file.truncateSync(0);
     file.writeSync(new TextEncoder().encode(`${process.pid}\n`));

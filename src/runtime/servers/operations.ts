@@ -2,7 +2,6 @@
  * Operational features of the server runtimes: the slow query log, configuration reload, and disk
  * and process metrics.
  */
-import { statfsSync } from 'node:fs';
 import type { Operations } from '../../api/context.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { Metric, NodeService } from '../../node/contract.ts';
@@ -14,6 +13,7 @@ import { loggedService } from '../logging.ts';
 import { monitoredServices } from '../monitoring.ts';
 import type { ProcessLog } from './process-log.ts';
 import type { Reloader } from './reload.ts';
+import { diskSpace } from './system.ts';
 
 export interface OperationsOptions {
   readonly resolved: ResolvedConfig;
@@ -47,8 +47,8 @@ export function setUpOperations(
       logger.dropped,
     ),
     ...reloader.metrics(),
-    ...ifAllowed(processMetrics),
-    ...(resolved.storage === 'file' ? ifAllowed(() => diskMetrics(resolved.dataDir)) : []),
+    ...ifSupported(processMetrics),
+    ...(resolved.storage === 'file' ? diskMetrics(resolved.dataDir) : []),
   ]);
   const services = monitoredServices(monitor, (hooks) =>
     loggedService(core, parts, { ...hooks, slow }),
@@ -62,11 +62,8 @@ export function setUpOperations(
   };
 }
 
-/**
- * Deno may lack the permission, or the disk may have failed. The other metrics must still be
- * served.
- */
-function ifAllowed(read: () => Metric[]): Metric[] {
+/** A sandbox may hide the usage of the process. The other metrics must still be served. */
+function ifSupported(read: () => Metric[]): Metric[] {
   try {
     return read();
   } catch {
@@ -91,17 +88,14 @@ function processMetrics(): Metric[] {
 }
 
 function diskMetrics(folder: string): Metric[] {
-  const { bavail, blocks, bsize } = statfsSync(folder);
+  const space = diskSpace(folder);
+  if (space === null) return [];
   return [
     sample(
       'quorlite_disk_free_bytes',
       'Free space on the file system of the data directory',
-      bavail * bsize,
+      space.free,
     ),
-    sample(
-      'quorlite_disk_size_bytes',
-      'Size of the file system of the data directory',
-      blocks * bsize,
-    ),
+    sample('quorlite_disk_size_bytes', 'Size of the file system of the data directory', space.size),
   ];
 }

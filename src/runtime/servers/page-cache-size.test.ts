@@ -1,7 +1,8 @@
 import { totalmem } from 'node:os';
 import { afterEach, expect, test, vi } from 'vitest';
 import { resolveNodeConfig } from './config.ts';
-import { defaultPageCacheBytes, processMemory } from './page-cache-size.ts';
+import { defaultPageCacheBytes } from './page-cache-size.ts';
+import { processMemory } from './system.ts';
 
 const MIB = 1024 * 1024;
 

@@ -4,7 +4,11 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { webCodec } from '../../flow/web-codec.ts';
 import type { Platform, TimerHandle, Timers } from '../../platform/contract.ts';
+import { isPermitted } from '../../util/permissions.ts';
 import { createSystemEntropy } from '../entropy.ts';
+
+const LINUX_BOOT_ID = '/proc/sys/kernel/random/boot_id';
+const SYSCTL = '/usr/sbin/sysctl';
 
 export interface NodePlatformOptions {
   /** False lets the process exit while timers are pending. Default: true. */
@@ -53,12 +57,12 @@ function createNodeTimers(keepAlive: boolean): Timers {
  */
 function readOsBootId(): string {
   try {
-    if (process.platform === 'linux') {
-      return readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
+    if (process.platform === 'linux' && isPermitted('read', LINUX_BOOT_ID)) {
+      return readFileSync(LINUX_BOOT_ID, 'utf8').trim();
     }
-    if (process.platform === 'darwin') {
+    if (process.platform === 'darwin' && isPermitted('run', SYSCTL) && isPermitted('env')) {
       const call = ['-n', 'kern.bootsessionuuid'];
-      return execFileSync('/usr/sbin/sysctl', call, { encoding: 'utf8' }).trim();
+      return execFileSync(SYSCTL, call, { encoding: 'utf8' }).trim();
     }
   } catch {
     // No boot id is available.

@@ -4,6 +4,8 @@ import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { ReaderThread, ReaderThreads, ThreadEvents } from '../../platform/reader-threads.ts';
+import { isPermitted } from '../../util/permissions.ts';
+import { trackClosing } from './closing.ts';
 import { newScratchPlace, removeScratch } from './thread-scratch.ts';
 
 /**
@@ -69,7 +71,9 @@ function startThread(entry: URL, events: ThreadEvents, scratchDir?: string): Rea
     }
   }
   attempt(() => {
-    worker = new Worker(entry, { name: 'quorlite reader', workerData: scratch });
+    // By default, a worker copies the whole environment.
+    const env = isPermitted('env') ? undefined : {};
+    worker = new Worker(entry, { name: 'quorlite reader', workerData: scratch, env });
     worker.on('message', (message) => {
       if (!isStopped) events.message(message);
     });
@@ -85,7 +89,7 @@ function startThread(entry: URL, events: ThreadEvents, scratchDir?: string): Rea
     send: (message, transfer) => attempt(() => worker?.postMessage(message, transfer)),
     terminate() {
       isStopped = true;
-      void worker?.terminate();
+      if (worker !== null) trackClosing(worker.terminate());
     },
   };
 }

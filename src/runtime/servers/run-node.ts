@@ -24,10 +24,12 @@ import type { Transport } from '../../transport/contract.ts';
 import { transportLimits } from '../../transport/limits.ts';
 import { createLinkTransport } from '../../transport/link-transport.ts';
 import { QuorliteError } from '../../util/error.ts';
+import { TimerScope } from '../../util/timer-scope.ts';
 import { openMonitor } from '../monitoring.ts';
 import { acceptsPeers, nodeSettings } from '../node-settings.ts';
 import { createLifecycle } from '../shutdown.ts';
 import { heal } from './auto-heal.ts';
+import { allClosed } from './closing.ts';
 import { resolveNodeConfig } from './config.ts';
 import type { ServerDriver } from './driver.ts';
 import { loadEngines } from './engine.ts';
@@ -58,7 +60,8 @@ async function startUp(
   resolved: ResolvedConfig,
   plain: ServerDriver,
 ): Promise<StartedNode> {
-  const { platform } = plain;
+  const timers = new TimerScope(plain.platform.timers);
+  const platform = { ...plain.platform, timers };
   const { log, id } = resolved;
   const logger = log instanceof ProcessLog ? log : new ProcessLog(resolved, { node: id });
   for (const warning of resolved.warnings) logger.warn(warning);
@@ -79,12 +82,20 @@ async function startUp(
   );
   const servers: NodeServer[] = [];
   try {
-    return await compose({ ...common, ...engines, driver, storage, servers, backups });
+    return await compose({ ...common, ...engines, timers, driver, storage, servers, backups });
   } catch (error) {
     await Promise.all(servers.map((server) => server.close()));
     storage.close();
+    await leaveNothingPending(timers);
     throw error;
   }
+}
+
+/** The last step of a node that has stopped. Callbacks that run during the wait may set timers again. */
+async function leaveNothingPending(timers: TimerScope): Promise<void> {
+  timers.expire();
+  await allClosed();
+  timers.expire();
 }
 
 /** Whether a member reads checkpoint pages on demand, verifying each against its hash. */
@@ -95,6 +106,7 @@ function checksPages({ limits, observe, storage }: ResolvedConfig, engine: Engin
 
 interface Parts extends OperationsOptions, HeldEngines {
   readonly driver: ServerDriver;
+  readonly timers: TimerScope;
   readonly storage: OpenStorage;
   readonly servers: NodeServer[];
   readonly offline: boolean | undefined;
@@ -160,6 +172,7 @@ async function compose(parts: Parts): Promise<StartedNode> {
       await closing;
       await filesClosed(storage.folder);
       storage.close();
+      await leaveNothingPending(parts.timers);
     },
   });
   const node: RunningNode = {

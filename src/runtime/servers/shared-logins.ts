@@ -11,6 +11,7 @@ import { findHashing } from '../../client/remote/hashing.ts';
 import { openDispatcher } from '../../client/remote/open-dispatcher.ts';
 import type { ConnectTarget } from '../../client/remote/remote-client.ts';
 import type { ClientRuntime } from '../../client/remote/runtime.ts';
+import { allClosed } from './closing.ts';
 
 /** Maximum concurrent logins per address. Every node accepts this many. */
 export const MAX_CONCURRENT_LOGINS = 256;
@@ -77,5 +78,5 @@ export function openWithSharedLogins(reached: ConnectTarget, runtime?: ClientRun
   if (options.runtime !== undefined) return openDispatcher(reached);
   const credentials = typeof options.token === 'string' ? sharedCredentials(options.token) : null;
   const over = runtime ? { ...reached, options: { ...options, runtime } } : reached;
-  return openDispatcher(over, { logins, credentials });
+  return openDispatcher(over, { logins, credentials, released: allClosed });
 }

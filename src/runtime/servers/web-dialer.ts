@@ -2,9 +2,10 @@
 import { dialWebSocket, type WebSocketConstructor } from '../../client/remote/websocket.ts';
 import type { Dialer } from '../../platform/links.ts';
 import { raftEndpoint } from '../websocket.ts';
+import { findWebSocket } from './find-websocket.ts';
 
 /** Used on Bun. */
-export function createWebDialer(webSocket: WebSocketConstructor = WebSocket): Dialer {
+export function createWebDialer(webSocket: WebSocketConstructor = findWebSocket()): Dialer {
   return {
     dial(url, events) {
       let endpoint = url;

@@ -7,6 +7,8 @@ import type {
   NodeProblem,
 } from '../../client/remote/runtime.ts';
 import type { WebSocketConstructor } from '../../client/remote/websocket.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { managedWebSocket } from '../servers/find-websocket.ts';
 import type { DialOptions, Tls } from './tls.ts';
 
 type Dial = ClientRuntime['dial'];
@@ -47,8 +49,11 @@ export function secureDial(tls: Tls, dialWith: (options: DialOptions) => Dial): 
       link.limitIncoming?.(limit);
     }
 
-    begin().catch((error: NodeJS.ErrnoException) => {
-      if (!closed.signal.aborted) wrapped.closed(error.message || `${error.code}`);
+    begin().catch((error: NodeJS.ErrnoException | QuorliteError) => {
+      if (closed.signal.aborted) return;
+      if (error instanceof QuorliteError)
+        wrapped.refused!({ code: error.code, detail: error.message });
+      else wrapped.closed(error.message || `${error.code}`);
     });
     return {
       send: (bytes) => link?.send(bytes),
@@ -78,11 +83,7 @@ export function secureDial(tls: Tls, dialWith: (options: DialOptions) => Dial): 
  * pass them.
  */
 export function webSocketWith(options: () => DialOptions): WebSocketConstructor {
-  return class extends WebSocket {
-    constructor(url: string) {
-      super(url, socketOptions(options()));
-    }
-  };
+  return managedWebSocket((url) => new WebSocket(url, socketOptions(options())));
 }
 
 /** `ws` declares the wrong type for `checkServerIdentity`, which it only passes through. */

@@ -6,6 +6,7 @@ import { Agent } from 'node:https';
 import { checkServerIdentity, type PeerCertificate } from 'node:tls';
 import { addressOfUrl } from '../../config/address.ts';
 import type { ResolvedTls } from '../../config/tls-config.ts';
+import { requireNetPermission } from '../../util/permissions.ts';
 import { type CertificateOwner, Certificates } from './certificates.ts';
 import { ClientAuth, needsCertificate } from './client-auth.ts';
 import { requestOver } from './fetch.ts';
@@ -89,8 +90,9 @@ export class Tls {
     return secure.href;
   }
 
-  /** Rejects if a pinned CA is still unknown and `url` does not present it. */
+  /** Rejects if a pinned CA is still unknown and `url` does not present it, or if Deno does not allow `url`. */
   async optionsFor(url: string, signal?: AbortSignal): Promise<DialOptions> {
+    requireNetPermission(this.secureUrl(url));
     if (performance.now() - this.#polledAt > 2 * POLL_MS) await this.reload();
     const { fingerprint, peers } = this.#config;
     const { own, ca: configured } = this.certificates.current;

@@ -370,7 +370,7 @@ class FileLog implements LogStore {
    * serves as the claim.
    */
   #claimLater(tail: LogTail): void {
-    if (this.#claimTimer !== null || tail.isClaimed) return;
+    if (this.#claimTimer !== null || tail.isClaimed || this.#closed) return;
     this.#claimTimer = this.#timers.after(LOG_CLAIM_MS, () => {
       this.#claimTimer = null;
       if (this.#busy || this.#error !== null || this.#closed) return;

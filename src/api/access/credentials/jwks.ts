@@ -7,6 +7,7 @@ import { staleKeysMsOf } from '../../../config/jwt.ts';
 import type { JwtConfig, VerifyJwt } from '../../../config/jwt-config.ts';
 import type { Logger } from '../../../platform/logger.ts';
 import { QuorliteError } from '../../../util/error.ts';
+import { requireNetPermission } from '../../../util/permissions.ts';
 
 /** No HMAC algorithms, because the keys are public. */
 const ALGORITHMS = ['RS', 'PS', 'ES']
@@ -107,6 +108,7 @@ class ProviderKeys {
   }
 
   async #fetch(): Promise<void> {
+    requireNetPermission(this.#url);
     const response = await fetch(this.#url, {
       headers: { accept: 'application/json, application/jwk-set+json' },
       redirect: 'manual',

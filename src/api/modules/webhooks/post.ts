@@ -7,6 +7,8 @@ import {
   type Webhook,
 } from '../../../state-machine/modules/webhooks.ts';
 import { encodeBase64 } from '../../../util/base64.ts';
+import { QuorliteError } from '../../../util/error.ts';
+import { requireNetPermission } from '../../../util/permissions.ts';
 
 /** The specification recommends 15 to 30 s. */
 const RESPONSE_TIMEOUT_MS = 15_000;
@@ -43,6 +45,7 @@ export async function post(
   const timer = timers.after(RESPONSE_TIMEOUT_MS, end);
   stopped.addEventListener('abort', end);
   try {
+    requireNetPermission(webhook.url);
     const seconds = String(Math.floor(clock.wallMs() / 1000));
     const previous = previousAt(webhook, clock.wallMs());
     const secrets = previous ? [webhook.secret, previous.secret] : [webhook.secret];
@@ -71,6 +74,7 @@ export async function post(
     return { error: `status ${status}`, status, retryAfterMs };
   } catch (error) {
     if (request.signal.aborted) return { error: `no response within ${RESPONSE_TIMEOUT_MS} ms` };
+    if (error instanceof QuorliteError) return { error: error.message };
     const { code } = ((error as Error).cause ?? error) as { code?: unknown };
     return {
       error: typeof code === 'string' ? `no connection: ${code.slice(0, 60)}` : 'no connection',

@@ -7,11 +7,13 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { formatHostPort } from '../../../config/address.ts';
 import type { NodeConfig } from '../../../config/node-config.ts';
 import { FileError } from '../../../platform/files.ts';
 import { resolveNodeConfig } from '../../../runtime/servers/config.ts';
 import { renameEntry } from '../../../runtime/servers/directory-entries.ts';
 import type { RunningNode } from '../../../runtime/servers/running-node.ts';
+import { requirePermission } from '../../../util/permissions.ts';
 import { startMember } from './member.ts';
 
 const ADDRESS_FILE = 'driver.json';
@@ -132,6 +134,7 @@ export function readAddress(dataDir: string): OwnerAddress | null {
 /** Null if nothing accepts the connection. */
 export function dial({ host, port }: OwnerAddress): Promise<Socket | null> {
   return new Promise((resolve) => {
+    requirePermission('net', formatHostPort({ host, port }));
     const socket = connect({ host, port });
     const timer = setTimeout(() => socket.destroy(), CONNECT_MS);
     function settle(result: Socket | null): void {

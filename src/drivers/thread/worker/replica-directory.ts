@@ -1,9 +1,9 @@
 /** The private temporary directory of a worker's observers. Its lock tells whether its process still runs. */
 import { lstatSync, mkdtempSync, readdirSync, statSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { removeEntry } from '../../../runtime/servers/directory-entries.ts';
 import { type FolderLock, LOCK_FILE, lockFolder } from '../../../runtime/servers/lock.ts';
+import { temporaryDirectory } from '../../../runtime/servers/system.ts';
 import { QuorliteError } from '../../../util/error.ts';
 
 const PREFIX = 'quorlite-replicas-';
@@ -18,7 +18,7 @@ export class ReplicaDirectory {
   constructor() {
     try {
       // Only its owner can open a directory of `mkdtemp`.
-      this.path = mkdtempSync(join(tmpdir(), PREFIX));
+      this.path = mkdtempSync(join(temporaryDirectory(), PREFIX));
       this.#lock = lockFolder(this.path);
     } catch (error) {
       throw new QuorliteError(
@@ -38,8 +38,8 @@ export class ReplicaDirectory {
 
 function removeAbandoned(own: string): void {
   const { uid } = statSync(own);
-  for (const name of namesIn(tmpdir())) {
-    const path = join(tmpdir(), name);
+  for (const name of namesIn(temporaryDirectory())) {
+    const path = join(temporaryDirectory(), name);
     if (!name.startsWith(PREFIX) || path === own) continue;
     try {
       const found = lstatSync(path);

@@ -1,0 +1,37 @@
+/** After `shutdown` and `close`, no timer, socket, file or thread is left. */
+import { execFile } from 'node:child_process';
+import { copyFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { fencedBlocks } from '../docs/blocks.ts';
+import { freePorts } from '../kit/process-cluster.ts';
+import { serverRuntime } from '../kit/runtimes.ts';
+import { ensureBuilt } from '../support/build.ts';
+import { emptyProject } from './program-kit.ts';
+
+// Bun has no way to list what is pending.
+for (const runtime of (['node', 'node 24', 'deno'] as const).map(serverRuntime)) {
+  test.skipIf(runtime.missing !== '')(
+    `nothing is pending on ${runtime.name} ${runtime.missing}`,
+    { timeout: 120_000 },
+    async () => {
+      ensureBuilt();
+      const cwd = emptyProject();
+      onTestFinished(() => rmSync(cwd, { recursive: true }));
+      copyFileSync(new URL('./pending-program.mjs', import.meta.url), join(cwd, 'program.mjs'));
+      const sample = fencedBlocks('docs/guides/deno.md').find(({ code }) => /Deno.test/.test(code));
+      writeFileSync(join(cwd, 'sample.ts'), sample!.code);
+      const [command, ...args] =
+        runtime.name === 'deno'
+          ? [...runtime.command.slice(0, -2), 'test', '-A', '--no-check', 'sample.ts']
+          : runtime.command;
+      const env = { ...process.env, NO_COLOR: '1', PORTS: (await freePorts(4)).join() };
+      const failure = await new Promise((resolve) => {
+        execFile(command!, [...args, 'program.mjs'], { cwd, env }, (error, stdout) =>
+          resolve(error && `${stdout}${error.message}`),
+        );
+      });
+      expect(failure).toBeNull();
+    },
+  );
+}
