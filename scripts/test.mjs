@@ -76,6 +76,7 @@ const TIERS = {
     campaigns: {
       simulator: ['dist/node/quorlite.js', 'sim', '--minutes', campaignMinutes()],
       'more seeds': ['scripts/more-seeds.mjs'],
+      'newest packages': ['scripts/newest-packages.mjs'],
       mutants: ['scripts/proof.mjs'],
       fuzzing: ['scripts/fuzz.mjs', '--minutes', campaignMinutes()],
       soak: ['scripts/soak.mjs', '--minutes', campaignMinutes()],

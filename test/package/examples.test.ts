@@ -1,4 +1,7 @@
-/** Follows the README of each project in `examples/`, with the packed package. Only the ports and the tarball's path are replaced. */
+/**
+ * Follows the README of each project in `examples/`, with the packed package. Only the ports and the tarball's path are
+ * replaced. CI installs the oldest versions that an example admits, and scripts/newest-packages.mjs the newest.
+ */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -17,9 +20,10 @@ import { ROOT } from '../tidy/source.ts';
 const exec = promisify(execFile);
 const timeout = 240_000;
 const PORTS = /\b[34]00[0-3]\b/g;
+const IS_NEWEST = process.env['NEWEST_PACKAGES'] !== undefined;
 const env = {
   ...process.env,
-  npm_config_prefer_offline: 'true',
+  npm_config_prefer_offline: String(!IS_NEWEST),
   npm_config_audit: 'false',
   DENO_NO_UPDATE_CHECK: '1',
   WRANGLER_SEND_METRICS: 'false',
@@ -71,9 +75,24 @@ class App {
   }
 }
 
+function pinOldestVersions(cwd: string): void {
+  const file = join(cwd, 'package.json');
+  writeFileSync(file, readFileSync(file, 'utf8').replace(/"\^([\d.]+)[^"]*"/g, '"$1"'));
+}
+
+/** Prints the installed versions, and fails if a range in package.json excludes the newest one. */
+async function expectNewestVersions(cwd: string): Promise<void> {
+  process.stdout.write((await exec('npm', ['ls'], { cwd, env })).stdout);
+  // The command exits with 1 if it lists a package.
+  const { stdout } = await exec('npm', ['outdated'], { cwd, env }).catch((error) => error);
+  expect(stdout, "widen the ranges in the example's package.json").toBe('');
+}
+
 async function copyExample(name: string) {
   const cwd = join(scratch, name);
   cpSync(join(ROOT, 'examples', name), cwd, { recursive: true });
+  if (IS_NEWEST) onTestFinished(() => expectNewestVersions(cwd));
+  else pinOldestVersions(cwd);
   const free = await freePorts(8);
   const withPorts = (text: string) =>
     text.replace(PORTS, (port) => String(free[(port[0] === '4' ? 4 : 0) + Number(port[3])]));

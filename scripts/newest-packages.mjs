@@ -1,0 +1,114 @@
+/**
+ * Runs the samples of the docs and the examples on Node.js 24, with the newest version of each package that they
+ * install: `node scripts/newest-packages.mjs [PART_OF_A_PATH…]`. The tests are those of CI. They run in a copy of the
+ * working tree, in which the newest versions replace the locked ones.
+ */
+import { execFileSync, spawnSync } from 'node:child_process';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { delimiter, dirname, join } from 'node:path';
+
+/** The packages that the docs install or import without a version, by the directory from which the tests load them. */
+const NEWEST = {
+  '.': 'hono @hono/node-server drizzle-orm kysely vite esbuild ws svelte vue @types/react',
+  'test/runtimes': 'wrangler miniflare workerd',
+  'test/bindings': 'react react-dom @types/react-dom',
+  'test/orms': 'drizzle-kit prisma @prisma/client',
+  'test/protocols': '@libsql/client',
+  'test/sqlite3': 'knex sequelize typeorm',
+};
+/** Parts of the paths of test files. */
+const SAMPLE_TESTS = [
+  'guide.test.ts',
+  'test/docs/snippets',
+  'test/package/examples',
+  'test/runtimes/browser-esbuild',
+  'test/runtimes/browser-vite',
+  'test/runtimes/mounted',
+  'test/orms/drizzle.test',
+  'test/orms/runtimes',
+];
+/** Files of which only the tests with "guide" in their name run. */
+const MIXED_TESTS = ['test/orms/prisma', 'test/protocols/hrana/clients', 'test/sqlite3/orms'];
+
+const root = join(import.meta.dirname, '..');
+const node = join(root, 'test/runtimes/node_modules/.bin/node');
+if (!existsSync(node)) {
+  process.stderr.write('Node.js 24 is not installed. Run: npm ci --prefix test/runtimes\n');
+  process.exit(2);
+}
+const copy = mkdtempSync(join(tmpdir(), 'quorlite-newest-'));
+const env = {
+  ...process.env,
+  NEWEST_PACKAGES: '1',
+  PATH: [dirname(realpathSync(node)), process.env.PATH].join(delimiter),
+};
+
+function manifestOf(folder) {
+  return JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
+}
+
+function run(command, args, folder = '.') {
+  execFileSync(command, args, { cwd: join(copy, folder), env, stdio: ['ignore', 'ignore', 2] });
+}
+
+function copyWorkingTree() {
+  const list = ['ls-files', '-z', '--cached', '--others', '--exclude-standard'];
+  for (const file of execFileSync('git', list, { cwd: root, encoding: 'utf8' }).split('\0')) {
+    if (file !== '' && existsSync(join(root, file))) cpSync(join(root, file), join(copy, file));
+  }
+}
+
+function installNewest(folder, names) {
+  // An override would keep the locked version.
+  run('npm', ['pkg', 'delete', 'overrides'], folder);
+  // Only the runtimes need their install scripts, which put the binaries in place.
+  const scripts = folder === 'test/runtimes' ? [] : ['--ignore-scripts'];
+  const flags = ['--no-save', '--no-audit', '--no-fund', '--loglevel=error', ...scripts];
+  run('npm', ['install', ...flags, ...names.map((name) => `${name}@latest`)], folder);
+  for (const name of names) {
+    const { version } = manifestOf(join(copy, folder, 'node_modules', name));
+    process.stdout.write(`${name} ${version}\n`);
+  }
+}
+
+/** As in a user's project, Quorlite's own code keeps the versions that it depends on. */
+function nestOwnDependencies(folder) {
+  for (const name of Object.keys(manifestOf(root).dependencies)) {
+    const link = join(copy, folder, 'node_modules', name);
+    mkdirSync(dirname(link), { recursive: true });
+    symlinkSync(join(root, 'node_modules', name), link);
+  }
+}
+
+function passes(files, ...flags) {
+  if (files.length === 0) return true;
+  const args = ['node_modules/vitest/vitest.mjs', 'run', ...files, ...flags];
+  return spawnSync(node, args, { cwd: copy, env, stdio: 'inherit' }).status === 0;
+}
+
+try {
+  process.stdout.write(`Node.js ${execFileSync(node, ['--version'])}`);
+  copyWorkingTree();
+  for (const [folder, names] of Object.entries(NEWEST)) installNewest(folder, names.split(' '));
+  nestOwnDependencies('src');
+  run(node, ['scripts/build.mjs']);
+  nestOwnDependencies('dist');
+  const chosen = process.argv.slice(2);
+  const results =
+    chosen.length > 0
+      ? [passes(chosen)]
+      : [passes(SAMPLE_TESTS), passes(MIXED_TESTS, '--testNamePattern=guide')];
+  process.exitCode = results.every(Boolean) ? 0 : 1;
+} finally {
+  rmSync(copy, { recursive: true, force: true });
+}
