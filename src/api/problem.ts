@@ -80,11 +80,14 @@ export function problemResponse(error: QuorliteError, init: ProblemInit = {}): R
 
 /** Like `problemResponse`, but an `EventSource` is told to reconnect after a temporary error. */
 export function refusalOf(
-  { method, headers }: Pick<ApiRequest, 'method' | 'headers'>,
+  request: Pick<ApiRequest, 'method' | 'headers'>,
   error: QuorliteError,
 ): Response {
-  const retry = eventSourceRetry(method, headers.get('accept'), error);
-  return retry ? new Response(retry.body, retry) : problemResponse(error);
+  const retry = eventSourceRetry(request.method, request.headers.get('accept'), error);
+  if (retry) return new Response(retry.body, retry);
+  // A missing database has no list of origins. Without this header, a web page would see only a CORS failure.
+  const headers = error.code === 'NOT_FOUND' ? { 'access-control-allow-origin': '*' } : {};
+  return problemResponse(error, { headers });
 }
 
 /**

@@ -1,6 +1,7 @@
 /** Builds an observer's client runtime from its platform and a standard WebSocket class. */
+import { dialAndProbe } from '../client/remote/probing-dialer.ts';
 import type { ClientRuntime } from '../client/remote/runtime.ts';
-import { dialWebSocket, type WebSocketConstructor } from '../client/remote/websocket.ts';
+import type { WebSocketConstructor } from '../client/remote/websocket.ts';
 import type { Platform } from '../platform/contract.ts';
 
 export function observerRuntime(
@@ -12,6 +13,6 @@ export function observerRuntime(
     timers: platform.timers,
     entropy: platform.entropy,
     codec: platform.codec,
-    dial: (url, events) => dialWebSocket(webSocket, url, events),
+    dial: (url, events) => dialAndProbe(webSocket, url, events),
   };
 }

@@ -267,6 +267,7 @@ export class SyncClient {
     return new QuorliteError(
       'NOT_READY',
       `the write was not queued, because this device has no data yet: ${reason}`,
+      { hint: lastError?.hint },
     );
   }
 

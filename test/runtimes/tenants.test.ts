@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { build } from 'esbuild';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import type { Client } from '../../src/client/contract.ts';
@@ -11,6 +12,9 @@ import { connectSql } from '../../src/client/remote/sql-client.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { connect } from '../../src/runtime/servers/connect.ts';
 import { samples, writeFiles } from '../frameworks/samples.ts';
+import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
+import { ROOT } from '../tidy/source.ts';
+import { launchChromium, NO_CHROMIUM, serveFiles } from './chromium.ts';
 import {
   bundleWorker,
   MISSING_WORKERD,
@@ -19,6 +23,11 @@ import {
 } from './workerd-kit.ts';
 
 const SECRET = 'a secret of sixteen characters';
+const MISSING = {
+  code: 'NOT_FOUND',
+  message: 'there is no database with this name',
+  hint: expect.stringContaining('check the name'),
+};
 const GUIDE = samples(
   ['index.js', 'migrations.js', 'migrate-all.js'],
   'docs/guides/multi-tenant.md',
@@ -257,6 +266,58 @@ describe.skipIf(MISSING_WORKERD)(
           code: 'NOT_FOUND',
         });
       expect((await worker.get('/db/node-1/v1/cluster', SECRET)).status).toBe(400);
+    });
+
+    test('clients, observers and devices report a missing database', async () => {
+      const url = `${worker.url}/db/nobody`;
+      const options = { token: SECRET, timeoutMs: 30_000 };
+      const http = connect(url, { ...options, webSocket: false });
+      undo.push(() => http.close());
+      for (const db of [client('nobody'), http, connectSql(url, options)])
+        await expect(db.query('SELECT 1')).rejects.toMatchObject(MISSING);
+
+      const config = { observe: [url], token: SECRET, storage: 'memory', log: 'silent' } as const;
+      const device = await startNode({ ...config, offline: true });
+      undo.push(() => device.shutdown());
+      await expect.poll(() => device.sync.status().lastError).toMatchObject(MISSING);
+      const named = { message: expect.stringContaining(MISSING.message), hint: MISSING.hint };
+      const write = () => device.client.execute('DELETE FROM notes', [], { timeoutMs: 200 });
+      await expect(write()).rejects.toMatchObject(named);
+      const replica = await observer('nobody', SECRET);
+      await expect
+        .poll(() => replica.query('SELECT 1', [], { timeoutMs: 200 }).catch((error) => error))
+        .toMatchObject(named);
+    });
+
+    test.skipIf(NO_CHROMIUM)('a web page of another origin reports it too', async () => {
+      ensureBuilt();
+      const files = await serveFiles(BROWSER_FOLDER);
+      const browser = await launchChromium();
+      undo.push(
+        async () => files.close(),
+        () => browser.close(),
+      );
+      const page = await (await browser.newContext()).newPage();
+      await page.goto(files.url);
+      const sqlClient = await build({
+        entryPoints: [join(ROOT, 'src/exports/client-sql.ts')],
+        bundle: true,
+        globalName: 'sqlClient',
+        write: false,
+      });
+      await page.evaluate(
+        `${sqlClient.outputFiles[0]!.text}; globalThis.sqlClient = sqlClient; null`,
+      );
+      const errors = await page.evaluate(`(async () => {
+        const { connect, memory, startNode } = await import('/quorlite.js');
+        const [url, token] = ['${worker.url}/db/nobody', '${SECRET}'];
+        const clients = [connect(url, { token }), connect(url, { token, webSocket: false }), sqlClient.connectSql(url, { token })];
+        const errors = await Promise.all(clients.map((db) => db.query('SELECT 1').catch((error) => error)));
+        const { sync } = await startNode({ observe: [url], token, offline: true, storage: memory('device') });
+        errors.push(sync.status().lastError ?? await new Promise((resolve) => sync.onStatus(({ lastError }) => lastError && resolve(lastError))));
+        return errors.map(({ code, message, hint }) => ({ code, message, hint }));
+      })()`);
+      expect(errors).toEqual([MISSING, MISSING, MISSING, MISSING]);
     });
 
     test('a tenant accepts no connections from nodes, since it has no secretRaft', async () => {

@@ -9,6 +9,10 @@ const PROBE_TIMEOUT_MS = 2_000;
 const TRANSIENT_STATUSES: ReadonlySet<number> = new Set([408, 425, 429, 502, 503, 504]);
 /** CDNs use higher statuses for an unreachable server. */
 const LAST_STATUS = 511;
+/** How current and older nodes report a path without a route. Any other `NOT_FOUND` names what is missing. */
+const UNKNOWN_PATH = /^(no such path|there is nothing at this path)$/;
+/** Errors that the probe itself cannot cause. A working node rejects it with `BAD_REQUEST`. */
+const FINDINGS: ReadonlySet<string> = new Set(['NOT_SUPPORTED', 'NOT_FOUND', 'CONFIG_INVALID']);
 
 /**
  * Explains a response from `url` that does not carry the protocol. A node's own error is passed on.
@@ -30,8 +34,7 @@ export async function explainResponse(response: Response, url: string): Promise<
       hint: 'use the URL of the node itself',
     };
   }
-  // The error for a missing database already names it.
-  if (problem?.code === 'NOT_FOUND' && !base.includes('/databases/')) {
+  if (problem?.code === 'NOT_FOUND' && UNKNOWN_PATH.test(problem.detail)) {
     return {
       code: 'NOT_FOUND',
       detail: `${base} reaches a Quorlite node, but the path is wrong`,
@@ -63,7 +66,7 @@ export async function diagnoseUrl(
     const response = await send(`${base}/v1/stream`, { credentials: 'omit', signal });
     const problem = await explainResponse(response, base);
     if (problem.code === 'FORBIDDEN' && origin !== 'null') return refusedOrigin(base, origin);
-    return problem.code === 'NOT_SUPPORTED' || problem.code === 'NOT_FOUND' ? problem : null;
+    return FINDINGS.has(problem.code) ? problem : null;
   } catch {
     if (origin === 'null' || !(await isReachable(base))) return null;
   }

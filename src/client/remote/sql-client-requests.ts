@@ -194,7 +194,7 @@ export class HttpExchange {
       time.isCut = hasProgressed;
       if (hasProgressed) time.setbacks++;
       throw (
-        (await corsError(url, send)) ??
+        (await corsError(url, send, outcome)) ??
         new QuorliteError('NO_QUORUM', `${url}: ${describe(cause)}`, { outcome, cause })
       );
     } finally {
@@ -253,16 +253,20 @@ function parse(text: string): { readonly [name: string]: unknown } | null {
 }
 
 /**
- * Browsers hide that a node rejected the web page's origin. The node does that before it reads the
- * request.
+ * Browsers hide why a preflight request failed: the node rejected the web page's origin, or the
+ * database is missing. The node checks the origin before it reads the request.
  */
-async function corsError(url: string, send: typeof fetch): Promise<QuorliteError | null> {
+async function corsError(
+  url: string,
+  send: typeof fetch,
+  outcome: Outcome,
+): Promise<QuorliteError | null> {
   if (!('origin' in globalThis)) return null;
   const problem = await diagnoseUrl(url, send);
-  if (problem?.code !== 'FORBIDDEN') return null;
+  if (problem?.code !== 'FORBIDDEN' && problem?.code !== 'NOT_FOUND') return null;
   return new QuorliteError(problem.code, problem.detail, {
     hint: problem.hint,
-    outcome: 'not-applied',
+    outcome: problem.code === 'FORBIDDEN' ? 'not-applied' : outcome,
   });
 }
 

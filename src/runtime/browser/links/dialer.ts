@@ -1,8 +1,7 @@
 /** The dialers of nodes and clients in a browser, and the addresses of nodes in tabs. */
 
-import { diagnoseUrl } from '../../../client/remote/diagnose-url.ts';
+import { dialAndProbe } from '../../../client/remote/probing-dialer.ts';
 import type { ClientRuntime } from '../../../client/remote/runtime.ts';
-import { dialWebSocket } from '../../../client/remote/websocket.ts';
 import { webCodec } from '../../../flow/web-codec.ts';
 import type { Platform } from '../../../platform/contract.ts';
 import type { Dialer, Link, LinkEvents } from '../../../platform/links.ts';
@@ -44,25 +43,8 @@ export function createBrowserDialer(
   };
 }
 
-/**
- * Browsers hide why a handshake failed, so a failed dial probes the server. A rejected origin is
- * reported through `refused`.
- */
 function dialServer(url: string, events: LinkEvents): Link {
-  let isOpen = false;
-  async function closed(reason: string): Promise<void> {
-    const problem = isOpen ? null : await diagnoseUrl(url).catch(() => null);
-    if (problem !== null && events.refused) events.refused(problem);
-    else events.closed(reason);
-  }
-  return dialWebSocket(globalThis.WebSocket, url, {
-    opened() {
-      isOpen = true;
-      events.opened();
-    },
-    message: (bytes) => events.message(bytes),
-    closed: (reason) => void closed(reason),
-  });
+  return dialAndProbe(globalThis.WebSocket, url, events);
 }
 
 /** The caller remains responsible for closing `tabs`. */
