@@ -1,7 +1,11 @@
 /** The storage suites inside a real browser: its private files and its IndexedDB. */
-import { describe, expect, test } from 'vitest';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { proves } from '../kit/proves.ts';
-import { launchChromium, NO_CHROMIUM } from './chromium.ts';
+import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
+import { launchChromium, launchProfile, NO_CHROMIUM, serveFiles } from './chromium.ts';
 import { passStorageSuites } from './storage-suites.ts';
 
 describe.skipIf(NO_CHROMIUM !== null)(`storage in Chromium ${NO_CHROMIUM ?? ''}`, () => {
@@ -20,6 +24,34 @@ describe.skipIf(NO_CHROMIUM !== null)(`storage in Chromium ${NO_CHROMIUM ?? ''}`
       expect(names.join('\n')).toMatch(/private files.*a database ten times the cache/);
     } finally {
       await browser.close();
+    }
+  });
+
+  test('a small database takes little of the quota after a reload', {
+    timeout: 120_000,
+  }, async () => {
+    ensureBuilt();
+    const files = await serveFiles(BROWSER_FOLDER);
+    // Chromium reserves quota for open files only in a profile on disk.
+    const folder = mkdtempSync(join(tmpdir(), 'quorlite-quota-'));
+    const profile = await launchProfile(folder);
+    onTestFinished(async () => {
+      await profile.close();
+      files.close();
+      rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+    });
+    const page = await profile.newPage();
+    for (const table of ['first', 'second']) {
+      await page.goto(files.url);
+      const usage = await page.evaluate(`(async () => {
+        const { opfs, startNode } = await import('/quorlite.js');
+        const node = await startNode({ storage: opfs('small') });
+        await node.client.execute('CREATE TABLE ${table} (n)');
+        const { usage } = await navigator.storage.estimate();
+        await node.shutdown();
+        return usage;
+      })()`);
+      expect(usage).toBeLessThan(16_000_000);
     }
   });
 });

@@ -184,7 +184,8 @@ class OpfsFolder implements FileFolder {
   }
 
   #empty(file: Pooled): void {
-    file.access.truncate(0);
+    // Chromium counts 1 MiB of the quota for each open file that was modified, even if it is empty.
+    if (file.access.getSize() > 0) file.access.truncate(0);
     this.#spares.push(file);
   }
 
