@@ -8,6 +8,7 @@ import {
   type Demo,
   INSTALLED,
   type Page,
+  runSql,
   showsLog,
   startDemo,
   touchingLabels,
@@ -20,6 +21,7 @@ const PHONE = { viewport: { width: 390, height: 844 }, isMobile: true, hasTouch:
 const WIDE = [
   [1280, 640],
   [1280, 720],
+  [1366, 768],
   [1440, 900],
   [1920, 1080],
 ] as const;
@@ -124,6 +126,38 @@ describe.skipIf(!INSTALLED)('demo accessibility (needs the packages of test/runt
           expect(await overflow(page), `${state.name}, ${width} × ${height}`).toEqual([]);
         }
       }
+      await page.close();
+    },
+    WAIT_MS,
+  );
+
+  test(
+    'a laptop shows several result rows, a toolbar on one line, and what the labels mean',
+    async () => {
+      const page = await demo.openLed();
+      await runSql(page, 'SELECT value FROM generate_series(1, 20)');
+      await page.locator('.answer table').waitFor();
+      const measure = `(() => {
+        const box = (element) => element.getBoundingClientRect();
+        const { bottom } = box(document.querySelector('.answer'));
+        return {
+          rows: [...document.querySelectorAll('.answer tbody tr')].filter((row) => box(row).bottom <= bottom).length,
+          toolbar: box(document.querySelector('.top')).height,
+        };
+      })()`;
+      // The second size is what a browser's own bars leave of the first.
+      for (const [width, height, least] of [
+        [1366, 768, 6],
+        [1366, 650, 3],
+        [1536, 864, 6],
+      ] as const) {
+        await page.setViewportSize({ width, height });
+        const { rows, toolbar } = await page.evaluate<{ rows: number; toolbar: number }>(measure);
+        await keepPicture(page, `demo result, ${width} × ${height}`);
+        expect(rows, `${width} × ${height}`).toBeGreaterThanOrEqual(least);
+        expect(toolbar, `${width} × ${height}`).toBeLessThan(60);
+      }
+      expect(await page.locator('dfn:visible').allTextContents()).toEqual(['entry', 'hash']);
       await page.close();
     },
     WAIT_MS,

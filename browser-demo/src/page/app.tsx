@@ -6,7 +6,7 @@ import { BillingPanel } from './billing-panel.tsx';
 import { Checks } from './checks.tsx';
 import { DevicePanel } from './device-panel.tsx';
 import { EventList } from './event-list.tsx';
-import { Legend, LegendButton, RingKey } from './legend.tsx';
+import { Legend, LegendButton, RingKey, RingWords } from './legend.tsx';
 import { LogView } from './log-view.tsx';
 import { NodeMenu } from './node-menu.tsx';
 import { RingView } from './ring-view.tsx';
@@ -65,6 +65,7 @@ export function App(): JSX.Element {
       <Checks />
       <div class="left">
         <RingView />
+        <RingWords />
         <RingKey />
         <div class="cards">
           <Tour />

@@ -112,6 +112,15 @@ export function TermKey(): JSX.Element {
   );
 }
 
+/** Explains the labels beside the nodes. */
+export function RingWords(): JSX.Element {
+  return (
+    <p class="soft ring-words">
+      <dfn>entry</dfn>: last committed log record · <dfn>hash</dfn>: database checksum
+    </p>
+  );
+}
+
 export function RingKey(): JSX.Element {
   return (
     <div class="key ring-key">

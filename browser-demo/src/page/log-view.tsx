@@ -233,7 +233,12 @@ function EntryText({ cursor }: { readonly cursor: ReadonlySignal<number> }): JSX
     return { text: `${index} · ${text}`, who: who.join(' · ') };
   });
   const shown = text.value;
-  if (shown === null) return <span class="soft log-hint">Point at a cell to read the entry.</span>;
+  if (shown === null)
+    return (
+      <span class="soft log-hint">
+        Each cell is a log entry, such as a write. Point at one to read it.
+      </span>
+    );
   return (
     <>
       <span class="mono" title={shown.text}>

@@ -49,8 +49,8 @@ function leaderless(nodes: readonly NodeView[], cuts: readonly number[]): Situat
     title: 'No leader',
     text:
       cuts.length === 0
-        ? 'The followers notice the missing heartbeats and elect a new leader. This takes about a second.'
-        : 'An election takes about a second. Only a node that reaches a majority can win it.',
+        ? 'The followers notice the missing heartbeats. One asks whether it could win (a pre-vote), then starts an election. This takes about a second.'
+        : 'A node first asks whether it could win an election (a pre-vote). Only one that reaches a majority can. This takes about a second.',
   };
 }
 
@@ -58,7 +58,7 @@ function cutOff(nodes: readonly NodeView[], cuts: readonly number[]): Situation 
   if (reached(nodes, cuts) < nodes.length) {
     return {
       title: 'The network is partitioned',
-      text: 'The majority side keeps working. On the minority side, writes and linearizable reads fail, and the nodes repeat a pre-vote that they cannot win.',
+      text: 'The majority side keeps working. On the minority side, writes and linearizable reads fail, and the nodes keep losing the pre-vote, a trial election.',
     };
   }
   return {

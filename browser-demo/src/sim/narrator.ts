@@ -54,7 +54,7 @@ export class Narrator {
     if (role === 'leader') this.#report(id, 'role', `n${id} is elected leader in term ${term}`);
     if (role === 'candidate') this.#report(id, 'vote', `n${id} starts an election in term ${term}`);
     if (role === 'preCandidate') {
-      this.#report(id, 'vote', `n${id} has no leader and starts a pre-vote`);
+      this.#report(id, 'vote', `n${id} has no leader and starts a pre-vote, a trial election`);
     }
     if (role !== 'follower') return;
     if (leader !== 0) this.#report(id, 'role', `n${id} follows n${leader} in term ${term}`);

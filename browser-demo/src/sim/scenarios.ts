@@ -182,7 +182,7 @@ export const SCENARIOS: readonly Scenario[] = [
   {
     name: 'one direction fails',
     watch:
-      'Messages from the leader to one node are lost, while the other direction works. That node gets no heartbeats and starts a pre-vote, which the others reject. It catches up when the link is restored.',
+      'Messages from the leader to one node are lost, while the other direction works. That node gets no heartbeats and starts a pre-vote, a trial election that the others reject. It catches up when the link is restored.',
     inputs: [
       ...at(2, load(5)),
       ...at(3, { type: 'cut', from: LEADER, to: THIRD }),

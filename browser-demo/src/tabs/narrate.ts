@@ -43,7 +43,7 @@ export function narrator(
     if (name === 'leader') return ['role', `Node ${self} is elected leader in term ${term}.`];
     if (name === 'candidate') return ['vote', `Node ${self} starts an election in term ${term}.`];
     if (name === 'preCandidate') {
-      return ['vote', `Node ${self} has no leader and starts a pre-vote.`];
+      return ['vote', `Node ${self} has no leader and starts a pre-vote, a trial election.`];
     }
     return leader === 0 ? null : ['role', `Node ${self} follows node ${leader} in term ${term}.`];
   }
