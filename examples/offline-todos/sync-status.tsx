@@ -2,6 +2,11 @@ import type { RejectedWrite, Sync } from 'quorlite/browser';
 import { useSyncStatus } from 'quorlite/react';
 import { useEffect, useState } from 'react';
 
+/** An error's message says what is wrong, and its hint what to do. */
+export function describe({ message, hint }: { message: string; hint?: string | undefined }) {
+  return hint ? `${message} (${hint})` : message;
+}
+
 function Transfer({ name, progress }: { name: string; progress: number | null }) {
   if (progress === null) return null;
   return (
@@ -22,10 +27,11 @@ export function SyncStatus({ sync }: { sync: Sync }) {
 
   return (
     <footer>
-      <p role="status" title={status.lastError?.message}>
+      <p role="status">
         {status.online ? 'Online' : 'Offline'}, {status.pending} waiting to sync
         {status.rejected > 0 && `, ${status.rejected} not saved`}
       </p>
+      {status.lastError && <small>{describe(status.lastError)}</small>}
       <Transfer name="Downloading" progress={status.downloadProgress} />
       <Transfer name="Uploading" progress={status.uploadProgress} />
       {status.slowLink && <p>The connection is slow.</p>}
@@ -36,11 +42,12 @@ export function SyncStatus({ sync }: { sync: Sync }) {
         <p role="alert">
           Sync is on hold: {status.held}
           <input type="button" value="Send anyway" onClick={() => sync.resume()} />
+          <input type="button" value="Discard" onClick={() => sync.discard()} />
         </p>
       )}
       {rejected.map(({ id, statements, error }) => (
         <p key={id} role="alert">
-          Not saved: {error.message} <code>{JSON.stringify(statements[0].params)}</code>
+          Not saved: {describe(error)} <code>{JSON.stringify(statements[0].params)}</code>
           <input type="button" value="Dismiss" onClick={() => sync.dismiss(id)} />
         </p>
       ))}

@@ -3,9 +3,11 @@ import type { OfflineClient } from 'quorlite/browser';
 import { drizzle } from 'quorlite/drizzle';
 import { useLiveQuery } from 'quorlite/react';
 import { todos } from './schema.ts';
+import { describe } from './sync-status.tsx';
 
 /** A write that already fails on this device, such as a duplicate title, throws and is not queued. */
-const report = (error: Error) => alert(error.cause ?? error);
+const report = (error: Error) =>
+  alert(describe(error.cause instanceof Error ? error.cause : error));
 
 export function Todos({ client }: { client: OfflineClient }) {
   const db = drizzle(client);
@@ -22,7 +24,7 @@ export function Todos({ client }: { client: OfflineClient }) {
   return (
     <form action={add}>
       <input name="title" aria-label="New to-do" placeholder="What needs doing?" required />
-      {error && <p role="alert">{error.message}</p>}
+      {error && <p role="alert">{describe(error)}</p>}
       {rows.map(({ id, title, done }) => (
         <label key={id}>
           <input type="checkbox" checked={done} onChange={() => setDone(id, !done)} />

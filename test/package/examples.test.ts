@@ -3,7 +3,7 @@
  * replaced. CI installs the oldest versions that an example admits, and scripts/newest-packages.mjs the newest.
  */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
@@ -13,7 +13,12 @@ import { outputMismatch } from '../docs/expected-output.ts';
 import { eventually, freePorts } from '../kit/process-cluster.ts';
 import { serverRuntime } from '../kit/runtimes.ts';
 import { keepPicture } from '../runtimes/accessibility.ts';
-import { type BrowserPage, launchChromium, NO_CHROMIUM } from '../runtimes/chromium.ts';
+import {
+  type BrowserPage,
+  type BrowserProfile,
+  launchChromium,
+  NO_CHROMIUM,
+} from '../runtimes/chromium.ts';
 import { ensureBuilt } from '../support/build.ts';
 import { ROOT } from '../tidy/source.ts';
 
@@ -41,6 +46,7 @@ beforeAll(async () => {
   scratch = mkdtempSync(join(tmpdir(), 'quorlite-examples-'));
   await exec('npm', ['pack', '--ignore-scripts', '--pack-destination', scratch], { cwd: ROOT });
   tarball = join(scratch, readdirSync(scratch)[0]!);
+  await exec('tar', ['-xzf', tarball, 'package/examples'], { cwd: scratch });
 });
 afterEach(() => Promise.all(started.splice(0).map((app) => app.stop('SIGKILL'))));
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
@@ -88,9 +94,8 @@ async function expectNewestVersions(cwd: string): Promise<void> {
   expect(stdout, "widen the ranges in the example's package.json").toBe('');
 }
 
-async function copyExample(name: string) {
-  const cwd = join(scratch, name);
-  cpSync(join(ROOT, 'examples', name), cwd, { recursive: true });
+async function openExample(name: string) {
+  const cwd = join(scratch, 'package/examples', name);
   if (IS_NEWEST) onTestFinished(() => expectNewestVersions(cwd));
   else pinOldestVersions(cwd);
   const free = await freePorts(8);
@@ -107,6 +112,14 @@ async function copyExample(name: string) {
     start: (command: string) => new App(command, cwd),
     url: (port: number) => withPorts(`http://127.0.0.1:${port}`),
     shell,
+    /** The top-level names that `git add .` would add. */
+    async unignored() {
+      const status = await shell('git init -q && git status --porcelain');
+      return status
+        .trim()
+        .split('\n')
+        .map((line) => line.slice(3));
+    },
     async check(code: string) {
       expect(outputMismatch({ language: 'sh', code }, await shell(code))).toBe(null);
     },
@@ -116,7 +129,7 @@ async function copyExample(name: string) {
 for (const runtime of ['bun', 'deno'] as const) {
   const { missing } = serverRuntime(runtime);
   test.skipIf(missing)(`${runtime}-hono-drizzle ${missing}`, { timeout }, async () => {
-    const example = await copyExample(`${runtime}-hono-drizzle`);
+    const example = await openExample(`${runtime}-hono-drizzle`);
     const [install, start] = example.blocks[0]!.split('\n');
     await example.shell(install!);
     const app = example.start(start!);
@@ -135,7 +148,7 @@ for (const runtime of ['bun', 'deno'] as const) {
 }
 
 test('worker-per-tenant', { timeout }, async () => {
-  const example = await copyExample('worker-per-tenant');
+  const example = await openExample('worker-per-tenant');
   const commands = example.blocks[0]!.split('\n');
   await example.shell(commands.slice(0, -1).join('\n'));
   const app = example.start(commands.at(-1)!);
@@ -148,7 +161,78 @@ test('worker-per-tenant', { timeout }, async () => {
   if (NO_CHROMIUM === null) await followTenants(example.url(3000));
   // The README's last request is refused without its body being read.
   expect(app.output).not.toContain("Can't read from request stream");
+  expect((await example.unignored()).filter((name) => name[0] === '.')).toEqual(['.gitignore']);
+  expect(await example.shell('cat .gitignore')).toBe(
+    readFileSync(join(ROOT, 'examples/worker-per-tenant/.gitignore'), 'utf8'),
+  );
+  if (NO_CHROMIUM !== null) return;
+  await resolveHolds(example.url(3000), app, async () => {
+    await example.shell('rm -r .wrangler');
+    await example.start(commands.at(-1)!).listening();
+  });
 });
+
+async function signIn(page: BrowserPage, user: string): Promise<BrowserPage> {
+  await page.locator('[name=user]').fill(user);
+  await page.locator('[name=password]').fill(`local-${user}`);
+  await page.locator('#sign-in button').click();
+  return page;
+}
+
+async function newPage(device: BrowserProfile, url: string): Promise<BrowserPage> {
+  const page = await device.newPage();
+  await page.goto(url);
+  return page;
+}
+
+async function addNote(page: BrowserPage, text: string): Promise<void> {
+  await page.locator('[name=text]').fill(text);
+  await page.locator('#add button').click();
+}
+
+function textsOf(page: BrowserPage, selector: string) {
+  const script = `[...document.querySelectorAll('${selector}')].map((e) => e.textContent)`;
+  return expect.poll(() => page.evaluate(script), { timeout: 30_000 });
+}
+
+/** Two devices have pending notes when the Worker's data is reset. One sends its note, and the other discards it. */
+async function resolveHolds(url: string, worker: App, reset: () => Promise<void>): Promise<void> {
+  const browser = await launchChromium();
+  onTestFinished(() => browser.close());
+  const open = async () => signIn(await newPage(await browser.newContext(), url), 'ann');
+  const [sender, discarder] = [await open(), await open()];
+  const pages = [sender, discarder];
+  for (const page of pages) await textsOf(page, '#notes li').toContain('Hello');
+  await worker.stop('SIGKILL');
+  await addNote(sender, 'Sent');
+  await addNote(discarder, 'Discarded');
+  for (const page of pages) await textsOf(page, '#state').toEqual(['Offline, 1 pending']);
+
+  await reset();
+  await textsOf(sender, '#problem').toEqual([
+    expect.stringMatching(/^there is no database with this name \(check the name/),
+  ]);
+  for (const page of pages) {
+    await page.reload();
+    await signIn(page, 'ann');
+    await textsOf(page, '#held:not([hidden])').toEqual([expect.stringMatching(/was replaced/)]);
+    await textsOf(page, '#state').toEqual(['Online, 1 pending']);
+  }
+  await addNote(sender, 'Refused');
+  await textsOf(sender, '#problem').toEqual([expect.stringMatching(/is held.*sync\.resume/)]);
+  await keepPicture(sender as never, 'held outbox');
+
+  await sender.locator('#resume').click();
+  await discarder.locator('#discard').click();
+  await textsOf(discarder, '#unsaved li').toEqual([expect.stringMatching(/^Not saved: Discarded/)]);
+  await discarder.locator('#unsaved button').click();
+  await textsOf(sender, '#state').toEqual(['Online, 0 pending']);
+  await addNote(discarder, 'New');
+  for (const page of pages) {
+    await textsOf(page, '#notes li').toEqual(['Sent', 'New']);
+    await textsOf(page, '#held:not([hidden]), #unsaved li, #problem:not(:empty)').toEqual([]);
+  }
+}
 
 /** One user has two devices, and shares one of them with another user. Each sees only their own notes. */
 async function followTenants(url: string): Promise<void> {
@@ -157,21 +241,12 @@ async function followTenants(url: string): Promise<void> {
     const [laptop, phone] = [await browser.newContext(), await browser.newContext()];
     const shows = (page: BrowserPage, text: string) =>
       page.waitForFunction(`document.querySelector('#notes').textContent === '${text}'`);
-    async function signIn(device: typeof laptop, user: string): Promise<BrowserPage> {
-      const page = await device.newPage();
-      await page.goto(url);
-      await page.locator('[name=user]').fill(user);
-      await page.locator('[name=password]').fill(`local-${user}`);
-      await page.locator('#sign-in button').click();
-      return page;
-    }
-    const ann = await signIn(laptop, 'ann');
+    const open = async (device: BrowserProfile, user: string) =>
+      signIn(await newPage(device, url), user);
+    const ann = await open(laptop, 'ann');
     await shows(ann, 'Hello');
-    const [annsPhone, bob] = [await signIn(phone, 'ann'), await signIn(laptop, 'bob')];
-    for (const page of [annsPhone, bob]) {
-      await page.locator('[name=text]').fill('<b>');
-      await page.locator('#add button').click();
-    }
+    const [annsPhone, bob] = [await open(phone, 'ann'), await open(laptop, 'bob')];
+    for (const page of [annsPhone, bob]) await addNote(page, '<b>');
     for (const page of [ann, annsPhone]) await shows(page, 'Hello<b>');
     await shows(bob, '<b>');
 
@@ -190,10 +265,10 @@ async function followTenants(url: string): Promise<void> {
 }
 
 test.skipIf(NO_CHROMIUM !== null)(`offline-todos ${NO_CHROMIUM ?? ''}`, { timeout }, async () => {
-  const example = await copyExample('offline-todos');
-  const [install, startDatabase] = example.blocks[0]!.split('\n');
+  const example = await openExample('offline-todos');
+  const [install, ignore, startDatabase] = example.blocks[0]!.split('\n');
   const [migrate, build, preview] = example.blocks[1]!.split('\n');
-  await example.shell(install!);
+  await example.shell(`${install}\n${ignore}`);
   const isUp = (url: string) => eventually(async () => (await fetch(url).catch(() => null))?.ok);
   const servers = [example.start(startDatabase!)];
   await isUp(`${example.url(4001)}/readyz`);
@@ -203,12 +278,6 @@ test.skipIf(NO_CHROMIUM !== null)(`offline-todos ${NO_CHROMIUM ?? ''}`, { timeou
 
   const browser = await launchChromium();
   onTestFinished(() => browser.close());
-  const textsOf = (page: BrowserPage, selector: string) =>
-    expect.poll(
-      () =>
-        page.evaluate(`[...document.querySelectorAll('${selector}')].map((e) => e.textContent)`),
-      { timeout: 30_000 },
-    );
   async function add(page: BrowserPage, title: string): Promise<void> {
     await page.locator('[name=title]').fill(title);
     await page.evaluate("document.querySelector('form').requestSubmit()");
@@ -227,13 +296,11 @@ test.skipIf(NO_CHROMIUM !== null)(`offline-todos ${NO_CHROMIUM ?? ''}`, { timeou
     await textsOf(page, '[role=status]').toEqual(['Online, 0 waiting to sync']);
   }
 
-  await Promise.all(servers.map((server) => server.stop('SIGTERM')));
-  await eventually(() =>
-    fetch(example.url(4001)).then(
-      () => false,
-      () => true,
-    ),
-  );
+  async function stop(...apps: App[]): Promise<void> {
+    await Promise.all(apps.map((app) => app.stop('SIGTERM')));
+    await eventually(async () => (await fetch(example.url(4001)).catch(() => null)) === null);
+  }
+  await stop(...servers);
   await ann.locator('label:has-text("Pay the rent") [type=checkbox]').click();
   await add(ann, 'Water the fern');
   await bob.locator('label:has-text("Buy milk") [value=Delete]').click();
@@ -247,7 +314,7 @@ test.skipIf(NO_CHROMIUM !== null)(`offline-todos ${NO_CHROMIUM ?? ''}`, { timeou
   await textsOf(ann, 'label').toEqual(['Buy milk', 'Call Eve', 'Pay the rent', 'Water the fern']);
   await textsOf(bob, 'label').toEqual(['Book a train', 'Call Eve', 'Pay the rent']);
 
-  example.start(startDatabase!);
+  const database = example.start(startDatabase!);
   const losers: BrowserPage[] = [];
   for (const page of [ann, bob]) {
     await textsOf(page, '[role=status]').toEqual([expect.stringMatching(/^Online, 0 waiting/)]);
@@ -270,10 +337,23 @@ test.skipIf(NO_CHROMIUM !== null)(`offline-todos ${NO_CHROMIUM ?? ''}`, { timeou
   await keepPicture(loser as never, 'offline todos');
   await loser.locator('[value=Dismiss]').click();
   await textsOf(loser, '[role=alert]').toEqual([]);
+
+  await stop(database);
+  await add(ann, 'Sent');
+  await add(bob, 'Discarded');
+  await example.shell('rm -r .quorlite');
+  example.start(startDatabase!);
+  await isUp(`${example.url(4001)}/readyz`);
+  await example.shell(migrate!);
+  await ann.locator('[value="Send anyway"]').click();
+  await bob.locator('[value=Discard]').click();
+  for (const page of [ann, bob]) await textsOf(page, 'label').toEqual(['Sent']);
+  await textsOf(bob, '[role=alert]').toEqual([expect.stringMatching(/^Not saved.*Discarded/)]);
+  expect((await example.unignored()).filter((name) => name.endsWith('/'))).toEqual(['migrations/']);
 });
 
 test('embedded-cluster', { timeout }, async () => {
-  const example = await copyExample('embedded-cluster');
+  const example = await openExample('embedded-cluster');
   await example.shell(example.blocks[0]!);
   const commands = example.blocks[1]!.split('\n');
   const apps = commands.map(example.start);
