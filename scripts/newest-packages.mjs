@@ -22,7 +22,7 @@ const NEWEST = {
   '.': 'hono @hono/node-server drizzle-orm kysely vite esbuild ws svelte vue @types/react',
   'test/runtimes': 'wrangler miniflare workerd',
   'test/bindings': 'react react-dom @types/react-dom',
-  'test/orms': 'drizzle-kit prisma @prisma/client',
+  'test/orms': 'drizzle-kit',
   'test/protocols': '@libsql/client',
   'test/sqlite3': 'knex sequelize typeorm',
 };
@@ -38,7 +38,7 @@ const SAMPLE_TESTS = [
   'test/orms/runtimes',
 ];
 /** Files of which only the tests with "guide" in their name run. */
-const MIXED_TESTS = ['test/orms/prisma', 'test/protocols/hrana/clients', 'test/sqlite3/orms'];
+const MIXED_TESTS = ['test/protocols/hrana/clients', 'test/sqlite3/orms'];
 
 const root = join(import.meta.dirname, '..');
 const node = join(root, 'test/runtimes/node_modules/.bin/node');
