@@ -128,6 +128,13 @@ describe.skipIf(missing !== '')(`Deno in a terminal ${missing}`, { timeout: 90_0
     expect(output).not.toContain('thread');
   });
 
+  test('a limit on disk space that cannot be enforced is reported', async () => {
+    const code = `import { startNode } from 'quorlite';
+      await using node = await startNode({ dataDir: './data', limits: { minFreeBytes: 1e6 } });`;
+    expect(await runApp(code)).toContain('-S=statfs');
+    expect(await runApp(code, '-S=statfs')).not.toContain('statfs');
+  });
+
   test('a server and the commands that inspect it', async () => {
     run(`${serve} --listen 127.0.0.1:4001`);
     await expect.poll(() => get('4001', '/readyz').then(Boolean, () => false)).toBe(true);

@@ -24,10 +24,10 @@ const REFUSED = [
   'migrations = { migrations: [] }',
   `migrations = { migrations: new Map(Object.entries(${NAMED})) }`,
   "migrations = { journal: { entries: [{ idx: 0, when: 1, tag: 't' }] }, migrations: {} }",
-  "migrations = ['CREATE TABLE t (v)']",
   `migrations() { return ${LIST} }`,
 ];
-const MEMBERS = [...ACCEPTED, ...REFUSED];
+const MISTAKEN = "migrations = ['CREATE TABLE t (v)']";
+const MEMBERS = [...ACCEPTED, ...REFUSED, MISTAKEN];
 
 /** The object `N` gets the class with the member `N`. */
 const ENTRY = `import { connect, createWorker, QuorliteNode as Base } from 'quorlite/worker';
@@ -75,6 +75,12 @@ describe.skipIf(MISSING_WORKERD)(`workerd ${MISSING_WORKERD}`, () => {
     expect(await query(member)).toEqual({
       code: 'CONFIG_INVALID',
       message: expect.stringContaining('the migrations of this Durable Object class are invalid'),
+    });
+  });
+
+  test('a mistake within a list leaves the database serving its previous schema', async () => {
+    expect(await query(MISTAKEN)).toMatchObject({
+      message: expect.stringContaining('no such table'),
     });
   });
 

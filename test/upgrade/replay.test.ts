@@ -222,7 +222,7 @@ test.each(CASES)(
       new MemoryCheckpoint().add(machine.cut(0, EMPTY_MEMBERSHIP)).dump(),
     );
     expect(stored).toEqual(expected);
-    if (level >= 4) expect(current.hash()).toBe(released.hash());
+    if (level >= 4) expect(current.databases.hash()).toBe(released.databases.hash());
     // The scripts ran against a schema, and did not all fail alike.
     expect(current.stats()['pages']).toBeGreaterThan(1);
   },

@@ -13,6 +13,7 @@ import type { ResolveContext, ResolvedConfig } from '../../config/resolved-confi
 import { withTls } from '../../config/tls.ts';
 import { decodeText } from '../../util/decode-text.ts';
 import type { QuorliteError } from '../../util/error.ts';
+import { isPermitted } from '../../util/permissions.ts';
 import { defaultPageCacheBytes } from './page-cache-size.ts';
 import type { StartOptions } from './running-node.ts';
 import { hostName, processMemory, variable } from './system.ts';
@@ -54,8 +55,15 @@ export function resolveNodeConfig(
     ...resolved,
     limits: { ...resolved.limits, pageCacheBytes },
     dataDir: findDataFolder(resolved.dataDir, options.origins),
-    warnings: [...resolved.warnings, ...syncWarnings(resolved)],
+    warnings: [...resolved.warnings, ...syncWarnings(resolved), ...spaceWarnings(config)],
   };
+}
+
+function spaceWarnings({ limits }: StartOptions): string[] {
+  if (!limits?.minFreeBytes || isPermitted('sys', 'statfs')) return [];
+  return [
+    'limits.minFreeBytes is not enforced, because Deno hides the free space: run it with -S=statfs',
+  ];
 }
 
 /** On macOS only `F_FULLFSYNC` flushes the drive's cache. Node.js and Deno use it, but Bun calls plain `fdatasync`. */

@@ -19,11 +19,10 @@ export type Migrator = (node: ObjectNode) => Promise<void>;
 
 /** Returns null for an empty list. Throws `CONFIG_INVALID` for a value that is in neither format. */
 export function migratorOf(given: readonly Migration[] | DrizzleMigrations): Migrator | null {
+  // A mistake within a list counts as a failed migration, so it does not take the tenants offline.
+  if (Array.isArray(given))
+    return given.length === 0 ? null : ({ service }) => applyList(service, checkMigrations(given));
   try {
-    if (Array.isArray(given)) {
-      const migrations = checkMigrations(given);
-      return migrations.length === 0 ? null : ({ service }) => applyList(service, migrations);
-    }
     const source = given as DrizzleMigrations;
     const listing = readDrizzle(source);
     return async ({ service, platform }) => {
@@ -31,7 +30,7 @@ export function migratorOf(given: readonly Migration[] | DrizzleMigrations): Mig
       await applyDrizzle(client, listing, source).finally(() => client.close());
     };
   } catch (cause) {
-    const isRecognized = Array.isArray(given) || Object.hasOwn(Object(given), 'migrations');
+    const isRecognized = Object.hasOwn(Object(given), 'migrations');
     const problem = isRecognized ? (cause as Error).message : 'they are in no known format';
     throw new QuorliteError(
       'CONFIG_INVALID',
