@@ -8,6 +8,7 @@ import type { ClusterStatus, MemberRequest } from '../node/contract.ts';
 import { repeatWhileCatchingUp } from '../util/catching-up.ts';
 import { badRequest } from '../util/error.ts';
 import { databaseNameIn } from '../wire/databases.ts';
+import { download } from './backup-download.ts';
 import {
   checkAddress,
   checkMember,
@@ -269,7 +270,7 @@ function createBackups(driver: Driver, callLimits: FillLimits): Backups {
     flush: (options) => send({ op: 'flush' }, options),
     list: (options) => send({ op: 'list' }, options),
     async *download(name, options) {
-      yield* (await import('./backup-download.ts')).download(
+      yield* download(
         (request) => send(request, options),
         name,
         callLimits(options).timeoutMs,

@@ -2,15 +2,11 @@
  * The embedded driver. It calls the node directly, and encodes a write straight into the log entry.
  */
 
-import type { Export } from '../dump/export.ts';
+import { type Export, openExport, readForm } from '../dump/export.ts';
 import { askBackups, isDatabaseBackupRequest } from '../node/ask-backups.ts';
 import type { NodeService, QueryRequest, QueryStream } from '../node/contract.ts';
 import { inDatabase } from '../node/in-database.ts';
-import {
-  type ExportRequest,
-  type OpenExport,
-  openFreshExport,
-} from '../node/reads/fresh-export.ts';
+import type { ExportRequest } from '../node/reads/fresh-export.ts';
 import { belongsToMain, operationBytes } from '../node/writes/encode-command.ts';
 import type { Platform } from '../platform/contract.ts';
 import { asQuorliteError, type Outcome, type QuorliteError } from '../util/error.ts';
@@ -138,25 +134,6 @@ export function createEmbeddedDriver(service: NodeService, platform: Platform): 
     return read();
   }
 
-  /** Loads the export formats only if the pages cannot be copied as they are. */
-  async function openSource(
-    request: ExportRequest,
-    limits: CallLimits,
-    form: ExportForm,
-  ): Promise<Export> {
-    if (Object.keys(form).length === 0) {
-      const pages = await callIn<OpenExport>(limits, 'not-applied', (bound, finish) =>
-        openFreshExport(bound, request, finish),
-      );
-      if (!pages.hasVectorIndex) return pages;
-      pages.close();
-    }
-    const { openExport, readForm } = await import('../dump/export.ts');
-    return callIn<Export>(limits, 'not-applied', (bound, finish) =>
-      openExport(bound, request, readForm(form), finish),
-    );
-  }
-
   async function* exportChunks(
     freshness: Freshness,
     limits: CallLimits,
@@ -167,7 +144,9 @@ export function createEmbeddedDriver(service: NodeService, platform: Platform): 
       timeoutMs: limits.timeoutMs,
       waitForLongWrites: limits.waitForLongWrites,
     };
-    const source = await openSource(request, limits, form);
+    const source = await callIn<Export>(limits, 'not-applied', (bound, finish) =>
+      openExport(bound, request, readForm(form), finish),
+    );
     try {
       for (;;) {
         const refused = refusal(limits);
