@@ -20,7 +20,6 @@ import { delimiter, dirname, join } from 'node:path';
 /** The packages that the docs install or import without a version, by the directory from which the tests load them. */
 const NEWEST = {
   '.': 'hono @hono/node-server drizzle-orm kysely vite esbuild ws svelte vue @types/react',
-  'test/runtimes': 'wrangler miniflare workerd',
   'test/bindings': 'react react-dom @types/react-dom',
   'test/orms': 'drizzle-kit',
   'test/protocols': '@libsql/client',
@@ -41,7 +40,8 @@ const SAMPLE_TESTS = [
 const MIXED_TESTS = ['test/protocols/hrana/clients', 'test/sqlite3/orms'];
 
 const root = join(import.meta.dirname, '..');
-const node = join(root, 'test/runtimes/node_modules/.bin/node');
+const RUNTIMES = 'test/runtimes/node_modules';
+const node = join(root, RUNTIMES, '.bin/node');
 if (!existsSync(node)) {
   process.stderr.write('Node.js 24 is not installed. Run: npm ci --prefix test/runtimes\n');
   process.exit(2);
@@ -69,11 +69,7 @@ function copyWorkingTree() {
 }
 
 function installNewest(folder, names) {
-  // An override would keep the locked version.
-  run('npm', ['pkg', 'delete', 'overrides'], folder);
-  // Only the runtimes need their install scripts, which put the binaries in place.
-  const scripts = folder === 'test/runtimes' ? [] : ['--ignore-scripts'];
-  const flags = ['--no-save', '--no-audit', '--no-fund', '--loglevel=error', ...scripts];
+  const flags = ['--no-save', '--no-audit', '--no-fund', '--loglevel=error', '--ignore-scripts'];
   run('npm', ['install', ...flags, ...names.map((name) => `${name}@latest`)], folder);
   for (const name of names) {
     const { version } = manifestOf(join(copy, folder, 'node_modules', name));
@@ -99,6 +95,7 @@ function passes(files, ...flags) {
 try {
   process.stdout.write(`Node.js ${execFileSync(node, ['--version'])}`);
   copyWorkingTree();
+  symlinkSync(join(root, RUNTIMES), join(copy, RUNTIMES));
   for (const [folder, names] of Object.entries(NEWEST)) installNewest(folder, names.split(' '));
   nestOwnDependencies('src');
   run(node, ['scripts/build.mjs']);
