@@ -341,7 +341,7 @@ test.skipIf(NO_CHROMIUM !== null)(`offline-todos ${NO_CHROMIUM ?? ''}`, { timeou
   await stop(database);
   await add(ann, 'Sent');
   await add(bob, 'Discarded');
-  await example.shell('rm -r .quorlite');
+  await example.shell('rm -r data');
   example.start(startDatabase!);
   await isUp(`${example.url(4001)}/readyz`);
   await example.shell(migrate!);
