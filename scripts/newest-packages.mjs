@@ -35,6 +35,7 @@ const SAMPLE_TESTS = [
   'test/runtimes/mounted',
   'test/orms/drizzle.test',
   'test/orms/runtimes',
+  'test/orms/worker-application',
 ];
 /** Files of which only the tests with "guide" in their name run. */
 const MIXED_TESTS = ['test/protocols/hrana/clients', 'test/sqlite3/orms'];
