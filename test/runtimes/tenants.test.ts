@@ -13,6 +13,7 @@ import { startNode } from '../../src/runtime/node/start-node.ts';
 import { connect } from '../../src/runtime/servers/connect.ts';
 import { samples, writeFiles } from '../frameworks/samples.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
+import { runHere } from '../support/cli.ts';
 import { ROOT } from '../tidy/source.ts';
 import { launchChromium, NO_CHROMIUM, serveFiles } from './chromium.ts';
 import {
@@ -275,6 +276,8 @@ describe.skipIf(MISSING_WORKERD)(
       undo.push(() => http.close());
       for (const db of [client('nobody'), http, connectSql(url, options)])
         await expect(db.query('SELECT 1')).rejects.toMatchObject(MISSING);
+      const { stdout } = await runHere(['doctor', url, '--json']);
+      expect(stdout).toContain(MISSING.message);
 
       const config = { observe: [url], token: SECRET, storage: 'memory', log: 'silent' } as const;
       const device = await startNode({ ...config, offline: true });

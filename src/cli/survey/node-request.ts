@@ -63,7 +63,9 @@ export async function selectedDatabase(target: Target): Promise<string> {
 }
 
 function checked(response: Response, body: string): string {
-  if (!response.headers.has('quorlite-served-by') && !body.startsWith('# HELP')) {
+  // A Worker reports a missing database before any node has seen the request.
+  const isProblem = body.includes('"urn:quorlite:error:');
+  if (!response.headers.has('quorlite-served-by') && !body.startsWith('# HELP') && !isProblem) {
     throw new Error(`the server is not a Quorlite node (HTTP ${response.status})`);
   }
   if (!response.headers.get('content-type')?.includes('problem+json')) return body;
