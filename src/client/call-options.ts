@@ -68,7 +68,20 @@ export function driverQuery(
   const { sql, params } =
     typeof text === 'string' ? { sql: text, params: given } : statementText(text, given);
   const { consistency, minIndex } = options === undefined ? FRESHEST : freshness(options);
-  return { sql, params, consistency, minIndex, tables: false, cache: options?.cache };
+  const cache = options?.cache;
+  return { sql, params: copyParams(params), consistency, minIndex, tables: false, cache };
+}
+
+/** A read may bind its parameters after a wait, when the caller has already changed them. */
+function copyParams(params: Params | undefined): Params | undefined {
+  if (Array.isArray(params)) return params.map(copyValue);
+  if (!params || Object.getPrototypeOf(params) !== Object.prototype) return params;
+  return Object.fromEntries(Object.entries(params).map(([name, one]) => [name, copyValue(one)]));
+}
+
+function copyValue<V>(value: V): V | Uint8Array | Float32Array {
+  if (value instanceof Uint8Array) return new Uint8Array(value);
+  return value instanceof Float32Array ? value.slice() : value;
 }
 
 const FRESHEST: Freshness = { consistency: 'linearizable', minIndex: undefined };

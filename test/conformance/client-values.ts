@@ -247,6 +247,14 @@ export function testClientValues(fixture: ClientFixture): void {
       params[0] = 2;
       await write;
       expect(await client.query(`SELECT v FROM ${table}`)).toEqual([{ v: 1 }]);
+      const named = { bytes: Uint8Array.of(1) };
+      const reads = [
+        client.queryValue('SELECT ?', params),
+        client.queryValue('SELECT hex(:bytes)', named),
+      ];
+      params[0] = 3;
+      named.bytes[0] = 3;
+      expect(await Promise.all(reads)).toEqual([2, '01']);
     });
   });
 }

@@ -13,7 +13,7 @@ import { writeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import type { WriteRequest } from '../contract.ts';
 import type { NodeInside } from '../inside.ts';
-import { databaseOf, NO_SESSION } from './encode-command.ts';
+import { databaseOf, NO_SESSION, operationBytes } from './encode-command.ts';
 import type { PendingWrite, SessionCursor } from './pending-write.ts';
 import { writeTimeout } from './write-errors.ts';
 
@@ -156,6 +156,10 @@ export class NodeSession {
   #wait(request: WriteRequest, done: Done, handle: WriteHandle): void {
     if (this.#waiting.length >= MAX_WAITING) throw overloaded('writes are waiting for a leader');
     const deadline = this.#node.now() + request.timeoutMs;
+    // Encoded now, because the caller may change its parameters during the wait.
+    const { operation } = request;
+    if (typeof operation === 'function')
+      request = { ...request, operation: operationBytes(operation) };
     this.#waiting.push({ request, deadline, done, handle });
     this.#openMore();
   }
