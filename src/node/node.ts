@@ -3,7 +3,7 @@
  * periodic maintenance.
  */
 
-import type { SoftState } from '../raft/contract.ts';
+import type { RaftStart, SoftState } from '../raft/contract.ts';
 import type { Identity } from '../storage/contract.ts';
 import { NODE_STOPPING, type Peer, REPLACED, SILENT } from '../transport/contract.ts';
 import { QuorliteError } from '../util/error.ts';
@@ -140,6 +140,7 @@ export class Node implements NodeParts {
       log: storage.log,
       stateMachine: recovered.stateMachine,
       start: recovered.start,
+      firstReadIndex: firstReadIndex(options, recovered.start),
       threads: openThreadPool(options, () => this.replica.stateMachine.engine),
       leases: {
         mayHold: options.readLeases ?? true,
@@ -372,7 +373,6 @@ export class Node implements NodeParts {
         this.#leaderReads()?.notify(this.replica.raft.leader, { op: 'abandon', writes }),
       lagMs: this.lagMs.bind(this),
       history: () => formatId(this.identity.cluster),
-      isAlone: () => this.options.nodes.size <= 1 && this.options.role === 'voter',
       roleChanged: (state) => this.#roleChanged(state),
       membershipChanged: (membership, index) => this.#membershipChanged(membership, index),
       applied: this.#applied.bind(this),
@@ -559,4 +559,14 @@ export class Node implements NodeParts {
     this.stopWatchers.changed();
     this.watchers.changed();
   }
+}
+
+/**
+ * A new single-node database is about to write its first entry, so even stale reads wait for it. One that hibernates
+ * restarts without its clients' knowledge, so its reads wait for its whole log, and never return older data than before.
+ */
+function firstReadIndex({ nodes, role, mostlyReads }: NodeOptions, start: RaftStart): number {
+  if (nodes.size > 1 || role !== 'voter') return 0;
+  const hibernates = mostlyReads && start.membership.members.length <= 1;
+  return Math.max(1, hibernates ? start.compacted.index + start.entries.length : 0);
 }

@@ -279,7 +279,8 @@ class Service implements NodeService {
     database?: DatabaseId,
   ): string | Uint8Array | null | undefined {
     const { replica, volatile } = this.#node;
-    if (replica.stopped || this.#machine().level < GET.since) return undefined;
+    const isStarting = replica.applyWaiters.applied < (replica.reads.deps.firstIndex ?? 0);
+    if (replica.stopped || isStarting || this.#machine().level < GET.since) return undefined;
     const machine = this.#machine(database);
     if (inMemory) return volatile?.peek(cache, key, true, database);
     const value = machine.modules?.peek(cache, key);

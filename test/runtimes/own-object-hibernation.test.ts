@@ -82,6 +82,14 @@ describe
         restarts: { restarted: true, rows: [1, 2, 3], heard: [] },
         stream: { rows: 1000, restarted: true },
         lock: { restarted: false },
+        firstCalls: {
+          echoed: [1, 2],
+          stale: [1, 2, 3],
+          session: [1, 2, 3],
+          cached: 'new',
+          cacheEntries: 78,
+        },
+        transaction: { rows: [1] },
         shutdown: { status: 503, code: 'SHUTTING_DOWN' },
       };
       const results = Object.keys(expected).map(async (name) => {

@@ -60,6 +60,38 @@ const CASES: { readonly [name: string]: (node: WorkerNode) => Promise<unknown> }
     await lock.release();
     return { restarted };
   },
+  async firstCalls({ client }) {
+    await client.execute('CREATE TABLE t (v)');
+    await client.settings.set({ cacheEntries: 77 });
+    await client.cache('c').set('k', 'old');
+    await client.snapshot();
+    await client.cache('c').set('k', 'new');
+    await idle();
+    const params = [0];
+    await Promise.all(
+      [1, 2, 3].map((v) => client.execute('INSERT INTO t VALUES (?)', params.fill(v))),
+    );
+    await client.settings.set({ cacheEntries: 78 });
+    await idle();
+    const [stale, session, cached, { cacheEntries }] = await Promise.all([
+      client.queryColumn('SELECT v FROM t', [], { consistency: 'stale' }),
+      client.queryColumn('SELECT v FROM t', [], { consistency: 'session' }),
+      client.cache('c').get('k', { consistency: 'stale' }),
+      client.settings.get(),
+    ]);
+    await idle();
+    const echoed = await Promise.all(
+      [1, 2].map((v) => client.queryValue('SELECT ?', params.fill(v))),
+    );
+    return { echoed, stale, session, cached, cacheEntries };
+  },
+  async transaction({ client }) {
+    const tx = await client.begin();
+    await tx.execute('CREATE TABLE t AS SELECT 1 AS v');
+    await idle();
+    await tx.commit();
+    return { rows: await client.queryColumn('SELECT v FROM t') };
+  },
   async shutdown(node) {
     await idle();
     await node.shutdown();
@@ -75,7 +107,12 @@ export class QuorliteNode {
   constructor(ctx: ObjectContext) {
     constructions++;
     this.#ctx = ctx;
-    this.#node = startNode({ storage: durableObject(ctx), sleepMs: SLEEP_MS, log: 'silent' });
+    this.#node = startNode({
+      storage: durableObject(ctx),
+      sleepMs: SLEEP_MS,
+      limits: { transactionIdleMs: 30_000 },
+      log: 'silent',
+    });
   }
 
   async fetch(request: Request): Promise<Response> {

@@ -34,8 +34,8 @@ export interface ReadDeps {
   lagMs(): number | null;
   /** The cluster id as clients see it. */
   history(): string;
-  /** Whether this is a single-node database, where no other node could serve the read. */
-  isAlone?(): boolean;
+  /** Even `stale` reads wait for this index. It is above 0 only where no other node could serve them. */
+  readonly firstIndex?: number | undefined;
   /** Whether a long entry is being applied or received, so that reads of newer data would wait for it. */
   isStalled?(): boolean;
   /** Another node that can run a read that has waited here for `waitedMs`, or null. */

@@ -203,11 +203,11 @@ export class ReadGate {
   ): () => void {
     const { consistency } = request;
     const deps = this.#deps;
-    // A new single-node database is about to write its first entry, so even stale reads wait for it.
-    const isStarting = deps.applyWaiters.applied === 0 && deps.isAlone?.() === true;
+    const { firstIndex = 0 } = deps;
+    const isStarting = deps.applyWaiters.applied < firstIndex;
     const minIndex = Math.max(
       request.minIndex ?? 0,
-      isStarting ? 1 : 0,
+      isStarting ? firstIndex : 0,
       consistency === 'session' ? this.#seen : 0,
     );
     const refusal = this.#closed ?? this.#refusal(request, minIndex);

@@ -59,6 +59,8 @@ export interface ReplicaOptions {
   readonly log: LogStore;
   readonly stateMachine: StateMachine;
   readonly start: RaftStart;
+  /** No read is served before this index is applied. */
+  readonly firstReadIndex: number;
   /** Threads for long reads, if the runtime has any. The replica closes them. */
   readonly threads?: ThreadPool | undefined;
   readonly leases: Pick<ReadLeasesOptions, 'mayHold' | 'storedMs' | 'store'>;
@@ -75,8 +77,6 @@ export interface ReplicaHooks
   isBehind(): boolean;
   /** The cluster id as clients see it. */
   history(): string;
-  /** Whether this is a single-node database. */
-  isAlone(): boolean;
   /** The leader, if it can run this follower's reads. */
   leaderReads(): Pick<NodeService, 'query' | 'stream'> | null;
   /** The callers of these forwarded writes have stopped waiting. */
@@ -203,7 +203,7 @@ export class Replica {
       leasedIndex: (database) => this.#leasedIndex(database),
       lagMs: hooks.lagMs,
       history: hooks.history,
-      isAlone: hooks.isAlone,
+      firstIndex: options.firstReadIndex,
       isStalled: () => this.isHeldUp,
       elsewhere: () => (this.isHeldUp ? hooks.leaderReads() : null),
     });

@@ -9,7 +9,8 @@ import type { NodeService } from '../../node/contract.ts';
 import type { Monitor } from '../../node/metrics/monitor.ts';
 import type { TrialJournal } from '../../node/part-options.ts';
 import type { NodeStorage } from '../../node/recovery/recover.ts';
-import { openNode } from '../../node/service.ts';
+import { runningOnMember } from '../../node/running-statements.ts';
+import { openInspectedNode } from '../../node/service.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { HeldEngines } from '../../state-machine/contract.ts';
@@ -63,7 +64,7 @@ export function openObjectNode(options: ObjectNodeOptions): ObjectNode {
     logger,
     limits: transportLimits(resolved.limits, MESSAGE_BYTES),
   });
-  const core = openNode({
+  const { service: core, inside } = openInspectedNode({
     sendWebhooks,
     openBackups: (resolved.backup as ObjectBackup | null)?.open,
     ...nodeSettings(resolved),
@@ -85,6 +86,7 @@ export function openObjectNode(options: ObjectNodeOptions): ObjectNode {
     raft: transport,
     wakeConsistency: mayHibernate ? 'linearizable' : null,
     isCurrent: () => isCurrent(core),
+    runningStatements: () => runningOnMember(inside).length,
     entriesToReplay: () => core.status().index - (parts.storage.snapshots.newest?.index ?? 0),
   });
 }

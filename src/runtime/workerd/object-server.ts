@@ -45,7 +45,9 @@ export interface ObjectNode {
   readonly logger: Logger;
   /** Handles HTTP requests and WebSocket upgrades under the node's path. */
   fetch(request: Request): Response | Promise<Response>;
-  /** Requests in progress, including streams and feeds. Idle connections do not count. */
+  /** Pending while it replays its log or catches up after a wake. It never rejects. */
+  readonly waking: Promise<void> | null;
+  /** Requests in progress, including streams, feeds and open transactions. Idle connections do not count. */
   readonly activeRequests: number;
   /** Wall clock time of the last request. */
   readonly lastUse: number;
@@ -86,6 +88,8 @@ export interface ObjectServerOptions {
   readonly wakeConsistency: Consistency | null;
   /** Whether its state is recent. */
   isCurrent(): boolean;
+  /** The number of long statements and open transactions. An observer's transactions are in its cluster. */
+  runningStatements?(): number;
   /** The number of entries that the next start would replay. */
   entriesToReplay(): number;
 }
@@ -103,6 +107,7 @@ class ObjectServer implements ObjectNode {
   readonly configuredMembers: number;
   lastUse: number = Date.now();
   peers = 0;
+  waking: Promise<void> | null;
   /** HTTP requests without a response. */
   #running = 0;
   readonly #bodies = new Set<OpenBody>();
@@ -112,8 +117,6 @@ class ObjectServer implements ObjectNode {
   readonly #links = new Set<Link>();
   readonly #api: ApiServers;
 
-  /** Pending while a woken node catches up. Resolves on success or timeout. */
-  #catchingUp: Promise<void> | null = null;
   readonly #lifecycle: Lifecycle;
   #isStopping = false;
   #client: Client | undefined;
@@ -148,9 +151,9 @@ class ObjectServer implements ObjectNode {
       disconnectClients: () => this.#disconnectClients(),
       release: async () => {},
     });
-    if (wakeConsistency === null) return;
-    this.#catchingUp = this.#catchUp(wakeConsistency).then(() => {
-      this.#catchingUp = null;
+    // A stale read waits for the log of a standalone database, and not at all on a cluster's voter.
+    this.waking = this.#catchUp(wakeConsistency ?? 'stale').then(() => {
+      this.waking = null;
     });
   }
 
@@ -161,8 +164,7 @@ class ObjectServer implements ObjectNode {
     this.#running++;
     this.lastUse = Date.now();
     try {
-      // First catch up with the writes committed during hibernation.
-      if (this.#catchingUp !== null) await this.#catchingUp;
+      if (this.waking !== null) await this.waking;
       if (path !== null) return this.#upgrade(request, path);
       const response = await this.#api.app.fetch(request);
       if (response.body === null || isBuffered(response)) return response;
@@ -256,7 +258,8 @@ class ObjectServer implements ObjectNode {
 
   get activeRequests(): number {
     const { running, observers } = this.#api.stream.stats();
-    return this.#running + this.#bodies.size + running + observers + this.#api.hrana.uses;
+    const requests = this.#running + this.#bodies.size + running + observers + this.#api.hrana.uses;
+    return requests || (this.#options.runningStatements?.() ?? 0);
   }
 
   get caughtUp(): boolean {

@@ -50,8 +50,7 @@ export interface WorkerNodeConfig
   readonly id?: number | undefined;
   /**
    * The idle time in milliseconds after which the node stops, so that the object can hibernate. The next use starts it
-   * again. `Infinity` keeps it running. A voter in a multi-node cluster never stops. Default: 10,000, or
-   * `limits.transactionIdleMs` if that is longer.
+   * again. `Infinity` keeps it running. A voter in a multi-node cluster never stops. Default: 10,000.
    */
   readonly sleepMs?: number | undefined;
 }
@@ -95,7 +94,7 @@ const taken = new WeakSet<ObjectStorage>();
  * await node.client.execute('CREATE TABLE IF NOT EXISTS t (a)');
  */
 export async function startNode(config: WorkerNodeConfig): Promise<WorkerNode> {
-  const { storage: object, id = 1, sleepMs: given, ...rest } = config;
+  const { storage: object, id = 1, sleepMs = SLEEP_MS, ...rest } = config;
   const { storage } = object.ctx;
   if (taken.has(storage)) {
     throw new QuorliteError(
@@ -106,11 +105,9 @@ export async function startNode(config: WorkerNodeConfig): Promise<WorkerNode> {
       },
     );
   }
-  if (given !== undefined && !(typeof given === 'number' && given > 0))
+  if (!(typeof sleepMs === 'number' && sleepMs > 0))
     throw configError('sleepMs', 'must be a number of milliseconds above 0, or Infinity');
   const resolved = resolveObjectConfig(rest, id);
-  // Stopping would roll back a transaction that may still continue.
-  const sleepMs = given ?? Math.max(SLEEP_MS, resolved.limits.transactionIdleMs);
   const hibernation = new Hibernation();
   /** Each adds one `onApplied` listener to a node. */
   const listeners = new Set<(node: ObjectNode) => void>();

@@ -48,6 +48,14 @@ export function createWakingDriver(hibernation: Hibernation, running: () => Obje
     );
   }
 
+  /** For calls that report the node's state without a read, and would otherwise see it in the middle of its start. */
+  function report<T>(run: (driver: Driver) => Promise<T>): Promise<T> {
+    return call(async (driver) => {
+      await hibernation.node?.waking;
+      return run(driver);
+    });
+  }
+
   return {
     isSticky: true,
     peek(cache, key, isVolatile) {
@@ -86,8 +94,8 @@ export function createWakingDriver(hibernation: Hibernation, running: () => Obje
     },
     findDatabase: (limits) => call((driver) => driver.findDatabase!(limits)),
     ready: (limits) => call((driver) => driver.ready(limits)),
-    status: (limits) => call((driver) => driver.status(limits)),
-    settings: (limits) => call((driver) => driver.settings(limits)),
+    status: (limits) => report((driver) => driver.status(limits)),
+    settings: (limits) => report((driver) => driver.settings(limits)),
     metrics: (limits) => call((driver) => driver.metrics(limits)),
     admin: (request, limits) => call((driver) => driver.admin(request, limits)),
     statements: (request, limits) => call((driver) => driver.statements(request, limits)),
