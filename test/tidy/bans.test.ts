@@ -84,6 +84,18 @@ describe('determinism', () => {
     );
   });
 
+  test('the transitions of transactions, their sequencer and their lock have no host', () => {
+    const host = {
+      what: 'the host',
+      pattern: /\b(?:Host|platform|timers|clock|logger|proposals)\b/g,
+    };
+    const bans = [...CLOCKS_AND_CHANCE, ...PROMISES, host];
+    const all = ['transitions', 'holder', 'sequencer', 'write-lock'].map((name) =>
+      readSource(`src/node/transactions/${name}.ts`),
+    );
+    expect(all.flatMap((source) => violations(source, bans))).toEqual([]);
+  });
+
   test('the virtual runtime derives time and randomness from the seed', () => {
     const bans = [...CLOCKS_AND_CHANCE, ...PROMISES, ...RUNTIME_DIFFERENCES];
     expect(sources(['src/runtime/virtual']).flatMap((s) => violations(s, bans))).toEqual([]);

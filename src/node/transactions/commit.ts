@@ -9,12 +9,11 @@ import {
   FLAG_ENTRY_TIME,
 } from '../../state-machine/interactive/transcript.ts';
 import * as Since from '../../wire/since.ts';
-import type { Replica } from '../replica/replica.ts';
-import type { Transaction } from './transaction.ts';
+import type { Transaction } from './holder.ts';
+import type { Host } from './host.ts';
 
 /** Moves the statements that have run to the current time. They must run again. */
-export function restamp({ transcript }: Transaction, { proposals }: Replica): void {
-  const wall = proposals.wall();
+export function restamp({ transcript }: Transaction, wall: number): void {
   for (const statement of transcript) statement.wall = wall;
 }
 
@@ -30,10 +29,10 @@ export interface Commit {
   readonly takesAnyIds: boolean;
 }
 
-export function encodeCommit(commit: Commit, replica: Replica): Uint8Array {
+export function encodeCommit(commit: Commit, replica: Host['replica']): Uint8Array {
   const { transaction, isSlow, isOvertaken, takesAnyIds } = commit;
   // Below level 4, this is the closest that a transcript gets to the time of its entry.
-  if (isOvertaken) restamp(transaction, replica);
+  if (isOvertaken) restamp(transaction, replica.proposals.wall());
   const mayMove = isOvertaken && replica.stateMachine.level >= Since.commitTime;
   const flags = mayMove ? FLAG_ENTRY_TIME | (takesAnyIds ? FLAG_ANY_ID : 0) : 0;
   return encodeTranscript(transaction.seed, transaction.transcript, isSlow, flags);

@@ -7,22 +7,28 @@ import type { QuorliteError } from '../../util/error.ts';
 import { entryIsSlow, LONG_ENTRY_BYTES } from '../../wire/entry.ts';
 import { STEP_CODE } from '../../wire/operation.ts';
 import { decodeStep, FLAG_STICKY, type Step } from '../../wire/transaction-steps.ts';
-import type { NodeInside } from '../inside.ts';
 import type { Running } from '../statements-contract.ts';
 import type { PendingWrite } from '../writes/pending-write.ts';
+import type { Confirmed } from './executor.ts';
 import { TransactionGate } from './gate.ts';
+import type { Host } from './host.ts';
+
+type LocalHost = Host & {
+  readonly replica: { isHeldUp: boolean; leases: { held: { durationMs: number } } };
+  confirmTokens(timeoutMs: number, done: Confirmed, isHeldUp: boolean): boolean;
+};
 
 export class LocalTransactions {
-  readonly #node: NodeInside;
+  readonly #host: LocalHost;
   #gate: TransactionGate | null = null;
 
-  constructor(node: NodeInside) {
-    this.#node = node;
+  constructor(host: LocalHost) {
+    this.#host = host;
   }
 
   /** Takes over a step of a local transaction. Returns false if the step is for the leader. */
   take(write: PendingWrite, body: Uint8Array): boolean {
-    const mayBegin = this.#node.replica.leases.held.durationMs > 0;
+    const mayBegin = this.#host.replica.leases.held.durationMs > 0;
     if (write.origin !== 0 || (this.#gate === null && !mayBegin)) return false;
     const step = decodeOrNull(body);
     if (step === null) return false;
@@ -31,7 +37,7 @@ export class LocalTransactions {
     const isKnown = state === 'open' || (state === 'ended' && body[0] === STEP_CODE);
     const begins = mayBegin && step.action === 'readonly' && (step.flags & FLAG_STICKY) !== 0;
     if (!isKnown && (!begins || this.#hasLongEntry)) return false;
-    this.#gate ??= new TransactionGate(this.#node, {
+    this.#gate ??= new TransactionGate(this.#host, {
       unused: () => this.close(),
       confirmTokens: (done) => this.#confirmTokens(done),
     });
@@ -41,18 +47,18 @@ export class LocalTransactions {
 
   /** Whether a linearizable read here would wait for a long write, which the leader has already run. */
   get #hasLongEntry(): boolean {
-    const { raft, applyWaiters, isHeldUp } = this.#node.replica;
+    const { raft, applyWaiters, isHeldUp } = this.#host.replica;
     if (isHeldUp) return true;
     return raft
       .entries(applyWaiters.applied + 1, raft.lastIndex, Infinity)
       .some((entry) => entryIsSlow(entry) || entry.bytes.length >= LONG_ENTRY_BYTES);
   }
 
-  #confirmTokens(done: (error: QuorliteError | null) => void): void {
-    const node = this.#node;
-    const timeoutMs = node.options.limits.requestTimeoutMs;
-    if (node.confirmTokens(timeoutMs, done, this.#hasLongEntry)) return;
-    node.replica.reads.whenFresh({ consistency: 'linearizable', timeoutMs }, done);
+  #confirmTokens(done: Confirmed): void {
+    const host = this.#host;
+    const timeoutMs = host.options.limits.requestTimeoutMs;
+    if (host.confirmTokens(timeoutMs, done, this.#hasLongEntry)) return;
+    host.replica.reads.whenFresh({ consistency: 'linearizable', timeoutMs }, done);
   }
 
   running(): Iterable<Running> {

@@ -31,11 +31,11 @@ import {
 import { type DatabaseId, MAIN_ID } from '../../wire/databases.ts';
 import { Op, operationIsSlow } from '../../wire/operation.ts';
 import { reportedName } from '../in-database.ts';
-import type { NodeInside } from '../inside.ts';
 import { lowestCpuMs } from '../members/cpu-limit.ts';
 import { statementOf } from '../reports/statement-text.ts';
 import { encodeCommand, NO_SESSION } from '../writes/encode-command.ts';
 import { commandBytes, type LongWrite, type PendingWrite } from '../writes/pending-write.ts';
+import type { Host } from './host.ts';
 import type { WriteLock } from './write-lock.ts';
 
 /** A long write in a thread may take `slowSteps` for each this many pages of the database: 100 MB. */
@@ -49,8 +49,8 @@ export function longWriteSteps({ slowSteps }: ClusterSettings, pages: number): n
 }
 
 /** The name of the stored token in a command's scope. */
-export function tokenName(node: NodeInside, scope: string): string | undefined {
-  const { modules, elapsed } = node.replica.stateMachine;
+export function tokenName(host: Host, scope: string): string | undefined {
+  const { modules, elapsed } = host.replica.stateMachine;
   const id = scope.slice(0, scope.length - tablesPart(scope).length);
   return modules?.recordsIfAny(tokens)?.committed(id, elapsed)?.name;
 }
@@ -65,7 +65,7 @@ export function databaseField(
 
 /** Describes an operation or a transaction step that starts now. */
 export function describeWrite(
-  node: NodeInside,
+  host: Host,
   {
     body,
     scope = '',
@@ -73,19 +73,21 @@ export function describeWrite(
     database = MAIN_ID,
   }: Pick<Command, 'database' | 'body' | 'scope' | 'key'>,
 ): LongWrite {
-  const token = tokenName(node, scope) ?? key?.scope ?? '';
+  const token = tokenName(host, scope) ?? key?.scope ?? '';
   const statement = statementOf({ operation: body }, true, String);
   const sql = shapeOf(statement?.sql ?? '').slice(0, SQL_CHARACTERS) || `(${statement?.op})`;
   return {
-    id: randomId(node.options.platform.entropy),
+    id: randomId(host.options.platform.entropy),
     database,
     sql,
     token,
-    startedAt: node.now(),
+    startedAt: host.now(),
     steps: 0,
     maxSteps: 0,
   };
 }
+
+type Lock = Pick<WriteLock<never>, 'reserve' | 'unreserve'>;
 
 interface Job {
   readonly command: Command;
@@ -101,9 +103,9 @@ interface Job {
 }
 
 export class LongWrites {
-  readonly #node: NodeInside;
+  readonly #host: Host;
   readonly #machine: StateMachine;
-  readonly #lock: WriteLock;
+  readonly #lock: Lock;
 
   /** In log order. The first is the one that runs. */
   #jobs: Job[] = [];
@@ -114,11 +116,11 @@ export class LongWrites {
   /** Discards the current trial. */
   #discard: (() => void) | null = null;
 
-  constructor(node: NodeInside, machine: StateMachine, lock: WriteLock) {
+  constructor(host: Host, machine: StateMachine, lock: Lock) {
     this.#machine = machine;
-    this.#node = node;
+    this.#host = host;
     this.#lock = lock;
-    this.#renewedAt = node.now();
+    this.#renewedAt = host.now();
   }
 
   /** Whether long writes hold the write lock, or wait for it. */
@@ -202,7 +204,7 @@ export class LongWrites {
   check(now: number): void {
     const job = this.#jobs[0];
     if (job && !job.isResolved && errorOf(job) !== null) this.#discard?.();
-    const { proposals, stateMachine } = this.#node.replica;
+    const { proposals, stateMachine } = this.#host.replica;
     if (job && now - this.#renewedAt < stateMachine.settings()['sessionMs']! / 4) return;
     this.#renewedAt = now;
     // The sessions must not expire before their resolutions. Sequence number 0 renews a session and takes no slot.
@@ -232,7 +234,7 @@ export class LongWrites {
   /** Runs when all earlier SQL writes are applied. */
   #next(): void {
     if (this.#isClosed) return;
-    const { proposals, stateMachine } = this.#node.replica;
+    const { proposals, stateMachine } = this.#host.replica;
     const job = this.#jobs[0];
     if (job === undefined) {
       this.#hasLock = false;
@@ -241,7 +243,7 @@ export class LongWrites {
       return;
     }
     if (job.status === null) this.#record(job);
-    job.status ??= describeWrite(this.#node, job.command);
+    job.status ??= describeWrite(this.#host, job.command);
     const start = (): void =>
       stateMachine.betweenEntries((isOpen) => {
         if (isOpen && !this.#isClosed) this.#try(job, job.status!);
@@ -253,7 +255,7 @@ export class LongWrites {
 
   /** The estimate of a write's CPU time can be too low. Without a record, every retry would then reset the leader again. */
   #record(job: Job): void {
-    const { trials } = this.#node.options;
+    const { trials } = this.#host.options;
     if (trials === undefined) return;
     const id = crc32c(job.command.body);
     if (trials.begin(id)) job.journalId = id;
@@ -262,18 +264,18 @@ export class LongWrites {
   }
 
   #forget(job: Job): void {
-    if (job.journalId !== null) this.#node.options.trials!.end(job.journalId);
+    if (job.journalId !== null) this.#host.options.trials!.end(job.journalId);
     job.journalId = null;
   }
 
   /** The cluster setting `cpuMs`. A leader applies its own limit before that is set. */
   get #cpuMs(): number {
-    const { options, replica } = this.#node;
+    const { options, replica } = this.#host;
     return lowestCpuMs([replica.stateMachine.settings()['cpuMs'], options.cpuMs]);
   }
 
   #soon(run: () => void): void {
-    this.#node.options.platform.timers.soon(run);
+    this.#host.options.platform.timers.soon(run);
   }
 
   #try(job: Job, status: LongWrite): void {
@@ -282,13 +284,13 @@ export class LongWrites {
       this.#resolve(job, { error });
       return;
     }
-    const { proposals } = this.#node.replica;
+    const { proposals } = this.#host.replica;
     const { body, scope = '' } = job.command;
     const seed = new Uint8Array(SEED_BYTES);
-    this.#node.options.platform.entropy.fill(seed);
+    this.#host.options.platform.entropy.fill(seed);
     const cpu = this.#cpuMs > 0 ? cpuBudget(this.#cpuMs) : undefined;
     status.maxSteps = Math.min(this.#budgetOf(job.command), cpu?.steps ?? Infinity);
-    const startedAt = this.#node.now();
+    const startedAt = this.#host.now();
     const run = { steps: status.maxSteps, wall: proposals.wall(), seed };
     const progress = (steps: number): void => {
       status.steps = steps;
@@ -296,7 +298,7 @@ export class LongWrites {
     // The trial may end in the middle of an entry, or before it has been returned.
     this.#discard = this.#machine.trial(
       { ...run, pages: cpu?.pages, fuel: longFuel(run.steps, this.#cpuMs), body, scope, progress },
-      (end) => this.#soon(() => this.#tried(job, run, end, this.#node.now() - startedAt)),
+      (end) => this.#soon(() => this.#tried(job, run, end, this.#host.now() - startedAt)),
     );
   }
 
@@ -328,7 +330,7 @@ export class LongWrites {
   /** A leader with a thread has a clock that measures the trial, which also covers work that is not counted. */
   #tooSlow(ms: number): QuorliteError | null {
     const cpuMs = this.#cpuMs;
-    if (cpuMs === 0 || ms <= cpuMs / 2 || !this.#node.replica.stateMachine.hasThread) return null;
+    if (cpuMs === 0 || ms <= cpuMs / 2 || !this.#host.replica.stateMachine.hasThread) return null;
     return overCpuLimit(
       `the write took ${Math.round(ms)} ms on the leader, too long for a CPU limit of ${cpuMs} ms`,
     );
@@ -347,7 +349,7 @@ export class LongWrites {
       return overWriteSteps('write', maxSteps);
     if (
       !isTokenLimit &&
-      !this.#node.replica.stateMachine.hasThread &&
+      !this.#host.replica.stateMachine.hasThread &&
       !operationIsSlow(command.body)
     )
       return error;
@@ -365,7 +367,7 @@ export class LongWrites {
   }
 
   #resolve(job: Job, resolution: Resolution): void {
-    const { proposals } = this.#node.replica;
+    const { proposals } = this.#host.replica;
     const { command } = job;
     const isLong = !('error' in resolution);
     this.#forget(job);
@@ -383,9 +385,9 @@ export class LongWrites {
       for (const write of job.writes) proposals.answer(write, outcome);
       if (this.#isClosed) return;
       const { id, token, sql, steps, startedAt } = job.status!;
-      const ms = Math.round(this.#node.now() - startedAt);
+      const ms = Math.round(this.#host.now() - startedAt);
       const result = outcome.ok ? 'applied' : outcome.error.code;
-      this.#node.options.logger.info('long write finished', { id, token, sql, ms, steps, result });
+      this.#host.options.logger.info('long write finished', { id, token, sql, ms, steps, result });
       // The trial is still there if the command was refused.
       this.#discard?.();
       this.#discard = null;

@@ -25,10 +25,9 @@ import { ByteReader } from '../../wire/bytes.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
 import { readLongOutcome } from '../../wire/long-result.ts';
 import * as Since from '../../wire/since.ts';
-import type { PartOptions } from '../part-options.ts';
-import { threadOf } from '../replica/open-machine.ts';
+import { type OpenMachineOptions, threadOf } from '../replica/open-machine.ts';
+import type { Transaction } from './holder.ts';
 import { longWriteSteps } from './long-writes.ts';
-import type { Transaction } from './transaction.ts';
 
 /** Limit on the threads of one `Views`. */
 const MAX_THREADS = 2;
@@ -52,7 +51,7 @@ class Lane {
   /** The number of databases that are assigned to it, and when one was last released. */
   users = 0;
   releasedAt = 0;
-  readonly #options: PartOptions;
+  readonly #options: OpenMachineOptions;
   readonly #inForce: () => Engine;
   /** The thread that hosts the view; undefined for the main thread. */
   readonly #thread: EntryThread | undefined;
@@ -63,7 +62,7 @@ class Lane {
   /** The transaction whose statements the view has run. */
   #current: Transaction | null = null;
 
-  constructor(options: PartOptions, inForce: () => Engine, thread?: EntryThread) {
+  constructor(options: OpenMachineOptions, inForce: () => Engine, thread?: EntryThread) {
     this.#inForce = inForce;
     this.#options = options;
     this.#thread = thread;
@@ -127,11 +126,11 @@ class Lane {
     const current = this.#current;
     if (current === null) return;
     const { draft, transcript, snapshot } = current;
-    if (current.holdsLock) current.isSlow = this.#view.leave().isSlow;
+    if (current.holdsLock) current.view.isSlow = this.#view.leave().isSlow;
     if (!draft || this.#thread) return;
     const { isEvicted } = this.#view;
     const { progress, isSlow } = this.#view.leave(true);
-    current.isSlow = isSlow;
+    current.view.isSlow = isSlow;
     // An evicted view counts as slow only because its cost is unknown.
     if (isSlow && !isEvicted) draft.reruns = Infinity;
     if (progress === undefined) return;
@@ -150,7 +149,7 @@ class Lane {
   }
 
   #opening(transaction: Transaction, mayLeave: boolean): Opening {
-    const { seed, holdsLock, transcript } = transaction;
+    const { seed, budget, holdsLock, transcript } = transaction;
     // A concurrent transaction reaches a thread only before its first write.
     const draft = this.#thread ? null : transaction.draft;
     const scope = tablesPart(transaction.scope);
@@ -158,13 +157,10 @@ class Lane {
     const needsAll = holdsLock || (draft !== null && transaction.needsLog);
     const past = needsAll ? transcript.slice(draft?.statements) : transaction.settings;
     if (draft) draft.reruns += past.length;
-    const slow = transaction.slow || this.#thread !== undefined;
+    const slow = budget.slow || this.#thread !== undefined;
     const mayBeLong = level >= Since.longWrites && holdsLock && this.#thread !== undefined;
     const longSteps = mayBeLong ? longWriteSteps(settings, pages.pageCount) : settings.slowSteps;
-    const steps = Math.min(
-      transaction.isBrief ? settings.hardSteps : longSteps,
-      transaction.maxSteps,
-    );
+    const steps = Math.min(budget.isBrief ? settings.hardSteps : longSteps, budget.maxSteps);
     return {
       steps,
       seed,
@@ -267,7 +263,7 @@ export class Views {
   readonly #local: Lanes;
   readonly #threaded: Lanes;
 
-  constructor(options: PartOptions, inForce: () => Engine) {
+  constructor(options: OpenMachineOptions, inForce: () => Engine) {
     const maxLocal = Math.ceil(options.limits.maxOpenDatabases / 2);
     this.#hasThreads = threadOf(options, inForce)?.isUsable === true;
     this.#local = new Lanes(maxLocal, () => new Lane(options, inForce));
@@ -279,7 +275,7 @@ export class Views {
 
   /** `done` is never called after `leave`, and never with `takesLong`. */
   run(transaction: Transaction, statement: Recorded, done: Done): void {
-    if (transaction.isInThread) {
+    if (transaction.view.isInThread) {
       this.#runThreaded(transaction, statement, done);
       return;
     }
@@ -295,8 +291,8 @@ export class Views {
 
   #runThreaded(transaction: Transaction, statement: Recorded, done: Done): void {
     const ran: Done = (result) => {
-      transaction.isInThread = transaction.holdsLock && result.type === 'answered';
-      if (!transaction.isInThread) this.#threaded.leave(transaction, false);
+      transaction.view.isInThread = transaction.holdsLock && result.type === 'answered';
+      if (!transaction.view.isInThread) this.#threaded.leave(transaction, false);
       if (result.type !== 'takesLong') done(result);
       else this.#local.run(transaction, { statement, mayLeave: false, done });
     };

@@ -1,36 +1,50 @@
 /**
- * A database's write lock, for interactive transactions and long writes. Other SQL writes wait in the same FIFO queue. The lock
- * avoids conflicts, and lets its holder keep the times of its statements. Results are validated with or without it.
+ * A database's write lock, for interactive transactions, drivers and long writes. Other SQL writes wait in the same FIFO queue.
+ * The lock avoids conflicts, and lets its holder keep the times of its statements. Results are validated with or without it.
  */
-import type { DatabaseId } from '../../wire/databases.ts';
-import type { Replica } from '../replica/replica.ts';
+import type { StateMachine } from '../../state-machine/contract.ts';
+import type { ClusterSettings } from '../../state-machine/settings/settings.ts';
 import type { PendingWrite } from '../writes/pending-write.ts';
-import { type Snapshot, type Transaction, takeSnapshot } from './transaction.ts';
 
-/**
- * Up to this many consecutive transactions start on their predecessor's pages and share syncs. The
- * next one waits for the log.
- */
+/** Up to this many consecutive transactions start on their predecessor's pages and share syncs. The next one waits for the log. */
 const CHAIN_MAX = 64;
 /** The same limit for the bytes of their written pages. */
 const CHAIN_BYTES = 1024 * 1024;
 
-export class WriteLock {
-  readonly #replica: Replica;
-  readonly #database: DatabaseId;
-  readonly #soon: (run: () => void) => void;
-  /** In arrival order. A transaction maps to its callback, and a plain write to null. */
-  #queue = new Map<Transaction | PendingWrite, (() => void) | null>();
-  #holder: Transaction | null = null;
+/** The database at one log index, plus the writes of transactions on top of it. */
+export interface Snapshot {
+  readonly pages: ReturnType<StateMachine['scratch']>;
+  readonly index: number;
+  readonly schemaAt: number;
+  readonly settings: ClusterSettings;
+  readonly level: number;
+  /** Number of transactions whose writes it contains, but whose commits may still be in flight. */
+  ahead: number;
+}
+
+export interface LockDeps<Holder> {
+  /** Lets a plain write into the log. */
+  enqueue(write: PendingWrite): void;
+  /** Calls `run` when all writes that passed the lock are applied. */
+  whenDrained(run: () => void): void;
+  /** Calls `run` when a snapshot may be taken, unless the holder or its database is gone by then. */
+  betweenEntries(holder: Holder, run: () => void): void;
+  /** All earlier writes are in `inherited`, or else in the state machine. */
+  granted(holder: Holder, inherited: Snapshot | null, hasWaited: boolean): void;
+}
+
+export class WriteLock<Holder extends { readonly kind: 'transaction' | 'lock' }> {
+  readonly #deps: LockDeps<Holder>;
+  /** In arrival order. */
+  #queue = new Map<Holder | PendingWrite, Holder | { kind: 'write'; write: PendingWrite }>();
+  #holder: Holder | null = null;
   /** Number of times that the holder's snapshot was inherited. */
   #chain = 0;
   /** The callback of `reserve`, until `unreserve`. */
   #reserved: (() => void) | null = null;
 
-  constructor(replica: Replica, database: DatabaseId, soon: (run: () => void) => void) {
-    this.#replica = replica;
-    this.#database = database;
-    this.#soon = soon;
+  constructor(deps: LockDeps<Holder>) {
+    this.#deps = deps;
   }
 
   get isHeld(): boolean {
@@ -42,37 +56,39 @@ export class WriteLock {
     return this.#reserved !== null;
   }
 
-  get holder(): Transaction | null {
+  get holder(): Holder | null {
     return this.#holder;
   }
 
-  /** Whether the next waiter can inherit the holder's snapshot. */
-  get hasSuccessor(): boolean {
-    const [next] = this.#queue.keys();
-    if (!next || !('ticket' in next) || next.isLockOnly || this.#holder?.isLockOnly) return false;
-    const pages = this.#holder?.snapshot?.pages;
-    const bytes = pages === undefined || pages.isExpired ? Infinity : pages.bytesHeld;
-    return this.#reserved === null && this.#chain < CHAIN_MAX && bytes < CHAIN_BYTES;
+  get waiters(): Holder[] {
+    return [...this.#queue.values()].filter((next) => next.kind !== 'write');
   }
 
-  get waiters(): Transaction[] {
-    return [...this.#queue.keys()].filter((next) => 'ticket' in next);
-  }
-
-  /** The number of writes and transactions in the queue. */
+  /** The number of writes and holders in the queue. */
   get waiting(): number {
     return this.#queue.size;
   }
 
-  /** Queues a plain write. */
-  hold(write: PendingWrite): void {
-    this.#queue.set(write, null);
+  /** Whether the next waiter can inherit the holder's snapshot. */
+  canPassOn({ pages }: Snapshot): boolean {
+    const [next] = this.#queue.values();
+    if (this.#holder?.kind !== 'transaction' || next?.kind !== 'transaction') return false;
+    if (this.#reserved !== null || this.#chain >= CHAIN_MAX) return false;
+    return !pages.isExpired && pages.bytesHeld < CHAIN_BYTES;
   }
 
-  /** Calls back when `transaction` has the lock and a snapshot with all earlier writes. */
-  acquire(transaction: Transaction, granted: () => void): void {
-    if (this.isHeld) this.#queue.set(transaction, granted);
-    else this.#grant(transaction, null, granted);
+  /** Queues a plain write. */
+  hold(write: PendingWrite): void {
+    this.#queue.set(write, { kind: 'write', write });
+  }
+
+  acquire(holder: Holder): void {
+    if (this.isHeld) this.#queue.set(holder, holder);
+    else this.#grant(holder, null, false);
+  }
+
+  replaceHolder(holder: Holder): void {
+    this.#holder = holder;
   }
 
   /**
@@ -81,7 +97,7 @@ export class WriteLock {
    */
   reserve(granted: () => void): void {
     this.#reserved = granted;
-    if (this.#holder === null) this.whenDrained(granted);
+    if (this.#holder === null) this.#deps.whenDrained(granted);
   }
 
   unreserve(): void {
@@ -89,85 +105,59 @@ export class WriteLock {
     this.#pass(null);
   }
 
-  /**
-   * Releases a finished transaction. Its snapshot is closed, or passed on if it `isCurrent`, that
-   * is, equals the state that the log will produce.
-   */
-  release(transaction: Transaction, isCurrent: boolean): void {
-    const { snapshot } = transaction;
-    const isHolder = transaction === this.#holder;
-    const inherited = isHolder && isCurrent && this.hasSuccessor ? snapshot : null;
+  /** Removes a finished holder. Its snapshot is closed, or passed on if it `isCurrent`: equal to what the log will produce. */
+  release(holder: Holder, snapshot: Snapshot | null, isCurrent: boolean): void {
+    const hasLock = holder === this.#holder;
+    const inherited =
+      hasLock && isCurrent && snapshot && this.canPassOn(snapshot) ? snapshot : null;
     if (inherited === null) snapshot?.pages.close();
-    transaction.snapshot = null;
-    this.#queue.delete(transaction);
-    if (isHolder) this.#pass(inherited);
+    this.#queue.delete(holder);
+    if (hasLock) this.#pass(inherited);
   }
 
   #pass(inherited: Snapshot | null): void {
     this.#holder = null;
     if (this.#reserved !== null) {
-      this.whenDrained(this.#reserved);
+      this.#deps.whenDrained(this.#reserved);
       return;
     }
-    for (const [next, granted] of this.#queue) {
-      this.#queue.delete(next);
-      if ('ticket' in next) {
-        // A fast chain goes into one entry. Otherwise the next holder starts in a new event-loop
-        // tick, because a thousand transactions may finish together.
-        this.#grant(next, inherited, inherited ? granted! : () => this.#soon(granted!));
+    for (const [key, next] of this.#queue) {
+      this.#queue.delete(key);
+      if (next.kind !== 'write') {
+        this.#grant(next, inherited, true);
         return;
       }
-      this.#replica.proposals.enqueue(next);
+      this.#deps.enqueue(next.write);
     }
   }
 
-  #grant(transaction: Transaction, inherited: Snapshot | null, granted: () => void): void {
-    this.#holder = transaction;
+  #grant(holder: Holder, inherited: Snapshot | null, hasWaited: boolean): void {
+    const deps = this.#deps;
+    this.#holder = holder;
     this.#chain = inherited === null ? 0 : this.#chain + 1;
-    transaction.holdsLock = true;
-    transaction.snapshot = inherited;
-    if (inherited !== null) {
-      granted();
-      return;
-    }
-    const { machine } = transaction;
-    this.whenDrained(() =>
-      machine.betweenEntries((isOpen) => {
-        // The gate ends the transactions of a deleted database.
-        if (transaction.hasEnded || !isOpen || machine.isDeleted) return;
-        if (this.#reserved !== null) {
-          // One of the drained writes was deferred, and keeps its place before this transaction.
-          transaction.holdsLock = false;
-          this.#queue = new Map([[transaction, granted], ...this.#queue]);
-          this.#pass(null);
-          return;
-        }
-        transaction.snapshot = takeSnapshot(machine);
-        granted();
-      }),
-    );
-  }
-
-  /** Calls `run` when all writes that passed the lock are applied. */
-  whenDrained(run: () => void): void {
-    const { proposals, applyWaiters, raft } = this.#replica;
-    const later = (): void => this.#soon(run);
-    if (!proposals.queues.of(this.#database).isEmpty) proposals.tick(later, this.#database);
-    else if (applyWaiters.applied < raft.lastIndex) applyWaiters.wait(raft.lastIndex, later);
-    else run();
+    const drained = (): void => {
+      if (this.#reserved === null) deps.granted(holder, null, hasWaited);
+      else {
+        // One of the drained writes was deferred, and keeps its place before this holder.
+        this.#queue = new Map([[holder, holder], ...this.#queue]);
+        this.#pass(null);
+      }
+    };
+    if (inherited !== null) deps.granted(holder, inherited, hasWaited);
+    else deps.whenDrained(() => deps.betweenEntries(holder, drained));
   }
 
   /** Removes abandoned writes from the queue. */
   prune(): void {
-    for (const next of this.#queue.keys())
-      if ('done' in next && next.done === null) this.#queue.delete(next);
+    for (const [key, next] of this.#queue)
+      if (next.kind === 'write' && next.write.done === null) this.#queue.delete(key);
   }
 
   /** Empties the queue, and returns the writes that were waiting. */
   close(): PendingWrite[] {
-    const writes = [...this.#queue.keys()].filter((next) => 'done' in next);
+    const all = [...this.#queue.values()];
     this.#queue.clear();
     this.#reserved = null;
-    return writes;
+    return all.flatMap((next) => (next.kind === 'write' ? [next.write] : []));
   }
 }

@@ -53,14 +53,14 @@ export const TRANSACTIONS: readonly Mutant[] = [
     ] as const
   ).map(([name, rows]) => ({
     name: `${name} are not validated`,
-    file: 'src/node/transactions/open-transactions.ts',
+    file: 'src/node/transactions/transitions.ts',
     find: 'const refusal = this.#record(',
     put: `const refusal = !result.hasWritten && result.answer[0]?.rows?.length ${rows} ? null : this.#record(`,
     runs: nodes({ workloads: ['concurrent'] }),
   })),
   {
     name: 'serial order: an overtaken commit keeps the times of its statements',
-    file: 'src/node/transactions/open-transactions.ts',
+    file: 'src/node/transactions/transitions.ts',
     find: 'lock.isHeld || sqlOrder.hasWriteAfter(snapshot.index)',
     put: 'false',
     runs: nodes({ workloads: ['serial'] }),
@@ -74,9 +74,9 @@ export const TRANSACTIONS: readonly Mutant[] = [
   },
   {
     name: 'serial order: statements keep their times when they move under the lock',
-    file: 'src/node/transactions/open-transactions.ts',
-    find: 'restamp(transaction, replica);',
-    put: ';',
+    file: 'src/node/transactions/transitions.ts',
+    find: 'if (!database.sqlOrder.hasWriteAfter(state.readAt))',
+    put: 'if (true)',
     runs: nodes({ workloads: ['serial'] }),
   },
   {
@@ -126,16 +126,16 @@ export const TRANSACTIONS: readonly Mutant[] = [
   },
   {
     name: 'a read-only one begins without a round',
-    file: 'src/node/transactions/open-transactions.ts',
-    find: "if (transaction.mode !== 'readonly')\n",
-    put: "if (raft.role === 'leader')\n",
+    file: 'src/node/transactions/executor.ts',
+    find: "if (holder.mode !== 'readonly')",
+    put: "if (raft.role === 'leader')",
     runs: nodes({ workloads: ['interactive'], faults: ['deposed'] }),
   },
   {
     name: 'a new leader does not ask the log about a commit',
     file: 'src/node/transactions/gate.ts',
-    find: 'if (why !== null || !mayLog) throw why ?? gone();',
-    put: 'throw why ?? gone();',
+    find: 'if (why !== null || command.body[0] !== COMMIT_CODE) throw',
+    put: 'if (true) throw',
     runs: nodes({ workloads: ['interactive'], faults: ['kill', 'transfer'] }),
   },
   {

@@ -1,0 +1,301 @@
+/** Carries out the effects of `transitions.ts` on the node's views, write locks and log, and feeds their results back. */
+
+import type { StateMachine } from '../../state-machine/contract.ts';
+import { reword } from '../../state-machine/legacy/rewording.ts';
+import type { ClusterSettings } from '../../state-machine/settings/settings.ts';
+import { must, unreachable } from '../../util/assert.ts';
+import { amendError, asQuorliteError, type QuorliteError } from '../../util/error.ts';
+import type { DatabaseId } from '../../wire/databases.ts';
+import * as Since from '../../wire/since.ts';
+import { transactionEnded } from '../../wire/transaction-steps.ts';
+import type { PendingWrite } from '../writes/pending-write.ts';
+import { type Commit, restamp } from './commit.ts';
+import type { ActiveDatabase, Holder, Request, Transaction } from './holder.ts';
+import type { Host } from './host.ts';
+import { LongWrites, overWriteSteps } from './long-writes.ts';
+import { type Effect, type Input, Transitions } from './transitions.ts';
+import { Views } from './views.ts';
+import { type Snapshot, WriteLock } from './write-lock.ts';
+
+export type Confirmed = (error: QuorliteError | null) => void;
+
+export interface ExecutorHooks {
+  /** `why` is null if the client finished it. */
+  ended(holder: Holder, why: QuorliteError | null): void;
+  replaced(by: Transaction): void;
+  propose(request: Request, commit: Commit): void;
+  /** Calls `done` when this node knows of every revocation so far. Absent on the leader, which applies them first. */
+  readonly confirmTokens?: ((done: Confirmed) => void) | undefined;
+}
+
+export class Executor {
+  readonly databases: Map<DatabaseId, ActiveDatabase> = new Map();
+  readonly #host: Host;
+  readonly #hooks: ExecutorHooks;
+  readonly #transitions: Transitions;
+  readonly #writing: Views;
+  readonly #reading: Views;
+  /** Every entry committed by earlier leaders is at or before this index. */
+  readonly #floor: number;
+
+  constructor(host: Host, hooks: ExecutorHooks) {
+    const { options, replica } = host;
+    const engine = () => replica.stateMachine.engine;
+    this.#host = host;
+    this.#hooks = hooks;
+    this.#writing = new Views(options, engine);
+    this.#reading = new Views(options, engine);
+    this.#floor = replica.raft.lastIndex;
+    this.#transitions = new Transitions({
+      limits: options.limits,
+      mustConfirmTokens: hooks.confirmTokens !== undefined,
+      hasLongWrites: () =>
+        replica.stateMachine.level >= Since.longWrites && engine().capabilities.stepLimit,
+    });
+  }
+
+  send(holder: Holder, input: Input): void {
+    for (const effect of this.#transitions.apply(holder, input, this.#host.now()))
+      this.#execute(holder, effect);
+  }
+
+  end(holder: Holder, why: QuorliteError | null): void {
+    this.send(holder, { type: 'end', why });
+  }
+
+  #execute(holder: Holder, effect: Effect): void {
+    const { proposals } = this.#host.replica;
+    const { timers } = this.#host.options.platform;
+    const { database, machine } = holder;
+    switch (effect.type) {
+      case 'respond':
+        for (const write of effect.writes) proposals.answer(write, effect.outcome);
+        break;
+      case 'dispatch':
+        timers.soon(() => {
+          for (const write of effect.writes) proposals.route(write);
+        });
+        break;
+      case 'acquireLock':
+        if (holder.kind === 'transaction') this.#reading.leave(holder);
+        effect.discarded?.pages.close();
+        database.lock.acquire(holder);
+        break;
+      case 'sleep':
+        if (effect.ms === 0) timers.soon(() => this.send(holder, { type: 'woke' }));
+        else timers.after(effect.ms, () => this.send(holder, { type: 'woke' }));
+        break;
+      case 'proposeLocked':
+        proposals.enqueue(effect.write);
+        // If the operation is deferred, a write that had been let through would overtake it and make it conflict.
+        this.#whenDrained(machine.database.id, () => this.end(holder, null));
+        break;
+      case 'proposeUnlocked':
+        proposals.route(effect.write);
+        break;
+      case 'conclude':
+        this.conclude(effect.write, effect.error ?? null, effect.index);
+        break;
+      case 'confirm':
+        this.whenConfirmed((error) => this.conclude(effect.write, error, effect.index));
+        break;
+      case 'logRevocation':
+        this.#host.options.logger.warn('write lock revoked', { reason: effect.why.message });
+        break;
+      case 'release':
+        if (holder.kind === 'transaction') this.#viewsOf(holder).leave(holder);
+        this.#hooks.ended(holder, effect.why);
+        if (--database.holders === 0)
+          for (const views of [this.#writing, this.#reading])
+            views.release(machine.database.id, this.#host.now());
+        database.lock.release(holder, effect.snapshot, effect.isCurrent);
+        break;
+      case 'replace':
+        database.lock.replaceHolder(effect.transaction);
+        this.#hooks.replaced(effect.transaction);
+        this.send(effect.transaction, { type: 'step', request: effect.request });
+        break;
+      case 'confirmToken':
+        this.#hooks.confirmTokens!((error) => {
+          const why = error ? transactionEnded(error.message) : this.tokenError(holder.scope);
+          this.send(holder, why ? { type: 'end', why } : { type: 'tokenConfirmed' });
+        });
+        break;
+      case 'takeSnapshot':
+        this.#takeSnapshot(holder);
+        break;
+      case 'restamp':
+        restamp(effect.transaction, proposals.wall());
+        break;
+      case 'run':
+        this.#run(effect.transaction);
+        break;
+      case 'leaveView':
+        this.#leaveView(effect.transaction);
+        break;
+      case 'propose':
+        this.#hooks.propose(effect.request, effect.commit);
+        this.send(holder, { type: 'end', why: null, isCurrent: effect.isKept });
+        break;
+      default:
+        unreachable(effect);
+    }
+  }
+
+  /** A quorum confirms the snapshot now for a read-only transaction, and at commit for others. */
+  #takeSnapshot(holder: Holder): void {
+    const { applyWaiters, raft } = this.#host.replica;
+    const take = (): void =>
+      betweenEntries(holder, () =>
+        this.send(holder, { type: 'snapshotTaken', snapshot: snapshotOf(holder.machine) }),
+      );
+    if (holder.mode !== 'readonly') applyWaiters.wait(Math.max(this.#floor, raft.commit), take);
+    else
+      this.#whenFresh((error) =>
+        error ? this.end(holder, transactionEnded(error.message)) : take(),
+      );
+  }
+
+  #run(transaction: Transaction): void {
+    const { replica, options } = this.#host;
+    const { statement } = must(transaction.work);
+    // Take the time now: the statement may have waited for the lock, after writes with later timestamps.
+    // A read-only transaction may run on a follower.
+    statement.wall =
+      replica.proposals.elapsed() === undefined
+        ? Math.max(transaction.machine.wall, Math.floor(options.platform.clock.wallMs()))
+        : replica.proposals.wall();
+    this.#viewsOf(transaction).run(transaction, statement, (result) => {
+      if (result.type === 'ended')
+        result = { ...result, answer: withHint(transaction, result.answer) };
+      this.send(transaction, { type: 'ran', result });
+    });
+  }
+
+  #leaveView(transaction: Transaction): void {
+    const { database, snapshot, view } = transaction;
+    const keep = transaction.holdsLock && database.lock.canPassOn(must(snapshot));
+    const left = this.#viewsOf(transaction).leave(transaction, keep);
+    const { isKept, isSlow } = left ?? { isKept: false, isSlow: view.isSlow };
+    this.send(transaction, { type: 'leftView', isKept, isSlow });
+  }
+
+  #viewsOf(transaction: Transaction): Views {
+    return transaction.holdsLock ? this.#writing : this.#reading;
+  }
+
+  #granted(holder: Holder, inherited: Snapshot | null, hasWaited: boolean): void {
+    const snapshot = inherited ?? snapshotOf(holder.machine);
+    // A fast chain goes into one entry. Otherwise the next holder starts in a new event-loop tick, because a thousand
+    // transactions may finish together.
+    const mustYield = hasWaited && inherited === null;
+    this.send(holder, { type: 'granted', snapshot, mustYield });
+  }
+
+  #whenDrained(database: DatabaseId, run: () => void): void {
+    const { proposals, applyWaiters, raft } = this.#host.replica;
+    const later = (): void => this.#host.options.platform.timers.soon(run);
+    if (!proposals.queues.of(database).isEmpty) proposals.tick(later, database);
+    else if (applyWaiters.applied < raft.lastIndex) applyWaiters.wait(raft.lastIndex, later);
+    else run();
+  }
+
+  #whenFresh(done: Confirmed): void {
+    const timeoutMs = this.#host.options.limits.requestTimeoutMs;
+    this.#host.replica.reads.whenFresh({ consistency: 'linearizable', timeoutMs }, done);
+  }
+
+  /** Calls `done` once a quorum has confirmed this node's leadership, or with an error. */
+  whenConfirmed(done: Confirmed): void {
+    const { replica } = this.#host;
+    const { term } = replica.raft;
+    this.#whenFresh((error) => {
+      if (error === null && replica.raft.term === term) done(null);
+      else done(transactionEnded(error?.message ?? 'the leader changed'));
+    });
+  }
+
+  /** Completes a write without a log entry. It is deferred, because sessions must number a write before it completes. */
+  conclude(write: PendingWrite, error: QuorliteError | null, index: number = 0): void {
+    const { options, replica } = this.#host;
+    options.platform.timers.soon(() =>
+      replica.proposals.answer(
+        write,
+        error ? { ok: false, index: 0, error } : { ok: true, index, result: { type: 'done' } },
+      ),
+    );
+  }
+
+  /** The error for a write whose token was revoked or has expired, or null. */
+  tokenError(scope: string | undefined): QuorliteError | null {
+    const { modules, elapsed } = this.#host.replica.stateMachine;
+    try {
+      if (scope) modules?.admitScope(scope, elapsed);
+      return null;
+    } catch (error) {
+      return reword(asQuorliteError(error, 'not-applied'));
+    }
+  }
+
+  /** Creates the state on first use. `dropIdle` removes it. */
+  activate(machine: StateMachine): ActiveDatabase {
+    const { id } = machine.database;
+    let database = this.databases.get(id);
+    if (database !== undefined) return database;
+    const { proposals } = this.#host.replica;
+    const lock = new WriteLock<Holder>({
+      enqueue: (write) => proposals.enqueue(write),
+      whenDrained: (run) => this.#whenDrained(id, run),
+      betweenEntries,
+      granted: (holder, inherited, hasWaited) => this.#granted(holder, inherited, hasWaited),
+    });
+    const { sqlOrder } = proposals.queues.of(id);
+    database = { lock, long: new LongWrites(this.#host, machine, lock), sqlOrder, holders: 0 };
+    this.databases.set(id, database);
+    return database;
+  }
+
+  /** Frees the state of idle databases, and the views and threads that were last used before the time `before`. */
+  dropIdle(before: number): void {
+    for (const [id, { holders, lock }] of this.databases)
+      if (holders === 0 && !lock.isHeld) this.databases.delete(id);
+    this.#writing.closeIdle(before);
+    this.#reading.closeIdle(before);
+  }
+}
+
+function betweenEntries(holder: Holder, run: () => void): void {
+  holder.machine.betweenEntries((isOpen) => {
+    // The gate ends the holders of a deleted database.
+    if (holder.state.name !== 'ended' && isOpen && !holder.machine.isDeleted) run();
+  });
+}
+
+/** Must be called between two entries. The caller closes `pages`. */
+function snapshotOf(machine: StateMachine): Snapshot {
+  return {
+    pages: machine.scratch('expirable'),
+    index: machine.applied.index,
+    schemaAt: machine.schema?.changedAt() ?? machine.applied.index,
+    settings: machine.settings() as ClusterSettings,
+    level: machine.level,
+    ahead: 0,
+  };
+}
+
+/** Replaces the advice to use `slow` where that would not help. */
+function withHint({ budget, machine }: Transaction, error: QuorliteError): QuorliteError {
+  if (error.code !== 'SQL_TIMEOUT' || !error.hint?.includes('slow: true')) return error;
+  const { slow, isBrief, maxSteps } = budget;
+  const { hardSteps = 0, slowSteps = 0 } = machine.settings();
+  const { writeSteps } = machine.database.limits;
+  const mayBeLong = !isBrief && (slow || machine.hasThread);
+  if (maxSteps === writeSteps && maxSteps <= (mayBeLong ? slowSteps : hardSteps))
+    return overWriteSteps('transaction', maxSteps);
+  const isTokenLimit = isBrief || maxSteps < (writeSteps ?? Infinity);
+  if (!isTokenLimit && !mayBeLong) return error;
+  const remedy = isTokenLimit
+    ? 'use a token with a higher limit'
+    : 'raise the cluster setting slowSteps';
+  return amendError(error, { hint: `split the transaction, or ${remedy}` });
+}

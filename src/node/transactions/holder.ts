@@ -1,0 +1,184 @@
+/** The holders of the write lock and of snapshots: interactive transactions, and the bare locks of drop-in drivers. */
+
+import type { StateMachine } from '../../state-machine/contract.ts';
+import type { Recorded } from '../../state-machine/interactive/transcript.ts';
+import type { Progress } from '../../state-machine/interactive/view-contract.ts';
+import { type Command, SEED_BYTES } from '../../wire/command.ts';
+import { FLAG_SLOW } from '../../wire/operation.ts';
+import * as Since from '../../wire/since.ts';
+import * as Steps from '../../wire/transaction-steps.ts';
+import type { Claim } from '../pools.ts';
+import type { PendingWrite } from '../writes/pending-write.ts';
+import type { SqlOrder } from '../writes/sql-order.ts';
+import type { LongWrites } from './long-writes.ts';
+import { Sequencer } from './sequencer.ts';
+import type { Snapshot, WriteLock } from './write-lock.ts';
+
+/** The holder of a bare lock sends keep-alives, so silence means that its process has died. */
+const LOCK_IDLE_MS = 2000;
+/** A holder's seed and ticket. */
+export const RANDOM_BYTES: number = SEED_BYTES + 6;
+
+/** A step as it arrived. Its id is prefixed with that of the database. */
+export interface Request {
+  readonly write: PendingWrite;
+  readonly command: Command;
+  readonly step: Steps.Step;
+}
+
+/** The statement in progress. Its time before `since` is already taken off the transaction's age. */
+export interface Work {
+  readonly command: Command;
+  readonly statement: Recorded;
+  since: number;
+}
+
+/** `transitions.ts` has the diagram. All times are monotonic milliseconds. */
+export type State =
+  | { readonly name: 'beginning' | 'ended' }
+  | { readonly name: 'idle'; readonly since: number }
+  | { readonly name: 'confirmingToken' | 'awaitingSnapshot' | 'running'; readonly work: Work }
+  /** Its earlier statements ran on the snapshot at the index `readAt`. */
+  | { readonly name: 'awaitingLock'; readonly work: Work; readonly readAt: number }
+  | { readonly name: 'committing'; readonly request: Request };
+
+/** The state of a database while it has holders or long writes. */
+export interface ActiveDatabase {
+  readonly lock: WriteLock<Holder>;
+  readonly long: LongWrites;
+  readonly sqlOrder: SqlOrder;
+  holders: number;
+}
+
+/** What the gate gives a new holder. */
+type Admission = Pick<Common, 'machine' | 'database' | 'claim' | 'arrivedAt' | 'maxIdleMs'>;
+type Identity = Admission & Pick<Common, 'id' | 'ticket' | 'scope' | 'steps'>;
+type Terms = Pick<Transaction, 'mode' | 'seed' | 'budget'>;
+
+/** Only `transitions.ts` assigns its fields. `Views` updates the contents of `view` and `draft`. */
+export type Holder = Transaction | BareLock;
+
+abstract class Common {
+  readonly id: string;
+  readonly ticket: number;
+  readonly machine: StateMachine;
+  readonly database: ActiveDatabase;
+  /** Its token and tables (`wire/access/scope.ts`). */
+  readonly scope: string;
+  /** The memory of its transcript and its newest response. */
+  readonly claim: Claim;
+  readonly steps: Sequencer;
+  readonly arrivedAt: number;
+  readonly maxIdleMs: number;
+  state: State = { name: 'beginning' };
+  /** When its begin was answered. It moves forward by the time that does not count towards `transactionMs`. */
+  begunAt: number = 0;
+  /** Null before its first statement or its lock, and while it waits for the lock. */
+  snapshot: Snapshot | null = null;
+
+  constructor(identity: Identity) {
+    this.id = identity.id;
+    this.ticket = identity.ticket;
+    this.machine = identity.machine;
+    this.database = identity.database;
+    this.scope = identity.scope;
+    this.claim = identity.claim;
+    this.steps = identity.steps;
+    this.arrivedAt = identity.arrivedAt;
+    this.maxIdleMs = identity.maxIdleMs;
+  }
+
+  get holdsLock(): boolean {
+    return (this.database.lock.holder as Common | null) === this;
+  }
+
+  /** Its statement in progress, in any of the states that have one. */
+  get work(): Work | null {
+    return 'work' in this.state ? this.state.work : null;
+  }
+}
+
+/** See `FLAG_LOCK_ONLY`. Its driver's writes are not in its snapshot, so it neither inherits one nor passes it on. */
+export class BareLock extends Common {
+  readonly kind = 'lock';
+  readonly mode = 'immediate';
+  /** For the transaction that replaces it if a statement arrives. */
+  readonly terms: Terms;
+
+  constructor(identity: Identity, terms: Terms) {
+    super(identity);
+    this.terms = terms;
+  }
+}
+
+export class Transaction extends Common {
+  readonly kind = 'transaction';
+  readonly mode: Steps.TransactionMode;
+  readonly seed: Uint8Array;
+  /** The flags of its begin, and the limit of its token or database on the steps of all its statements together. */
+  readonly budget: { readonly slow: boolean; readonly isBrief: boolean; readonly maxSteps: number };
+  /** Its statements. A read-only transaction records only those in `settings`. */
+  readonly transcript: Recorded[] = [];
+  /** The statements that set savepoints or PRAGMAs. */
+  readonly settings: Recorded[] = [];
+  readonly view: ViewNotes = { isSlow: false, isInThread: false };
+  /** The size of `transcript`. */
+  bytes: number = 0;
+  /** Null unless it is concurrent, and once it asks for the lock. */
+  draft: Draft | null;
+  /** Whether one of its statements has read the time. */
+  hasReadClock: boolean = false;
+  /** Its commit goes through the log. */
+  needsLog: boolean = false;
+
+  constructor(identity: Identity, { mode, seed, budget }: Terms) {
+    super(identity);
+    this.mode = mode;
+    this.seed = seed;
+    this.budget = budget;
+    this.draft =
+      mode === 'concurrent' ? { statements: 0, progress: null, maxBytes: 0, reruns: 0 } : null;
+  }
+}
+
+/** The holder that a begin asks for. `random` has `RANDOM_BYTES`. */
+export function newHolder(begin: Request, given: Admission, random: Uint8Array): Holder {
+  const { scope = '', maxSteps = Infinity } = begin.command;
+  const { id, action, number, flags } = begin.step;
+  const { machine, database, claim, arrivedAt } = given;
+  const has = (flag: number): boolean => (flags & flag) !== 0;
+  const isBare = Steps.isLockOnly(action, flags);
+  const ticket = random.slice(SEED_BYTES).reduce((ticket, byte) => ticket * 256 + byte, 1);
+  // From level 3 on, every future leader supports pipelining.
+  const isPipelined = has(Steps.FLAG_PIPELINED) && machine.level >= Since.pipelinedTransactions;
+  const steps = new Sequencer(begin.write, number, isPipelined);
+  const idleMs = Math.min(given.maxIdleMs, isBare ? LOCK_IDLE_MS : Infinity);
+  const maxIdleMs = Steps.idleLimitMs(flags, idleMs);
+  const identity = { id, ticket, machine, database, scope, claim, steps, arrivedAt, maxIdleMs };
+  const isConcurrent = action === 'deferred' && has(Steps.FLAG_CONCURRENT);
+  const limit = Math.min(maxSteps, machine.database.limits.writeSteps ?? Infinity);
+  const terms: Terms = {
+    mode: isConcurrent ? 'concurrent' : (action as Steps.TransactionMode),
+    seed: random.slice(0, SEED_BYTES),
+    budget: { slow: has(FLAG_SLOW), isBrief: has(Steps.FLAG_BRIEF), maxSteps: limit },
+  };
+  return isBare ? new BareLock(identity, terms) : new Transaction(identity, terms);
+}
+
+interface ViewNotes {
+  /** Whether replicas may need more than the soft limits for it, as of when it last lost its view. */
+  isSlow: boolean;
+  /** It holds the lock, and its writes are in a thread's view. */
+  isInThread: boolean;
+}
+
+/** The writes of a concurrent transaction that does not hold the lock. They are in its snapshot's pages, or in a view. */
+interface Draft {
+  /** The number of statements that the pages contain. A view reruns the others. */
+  statements: number;
+  progress: Progress | null;
+  /** If the pages grow beyond this, they are discarded and the transaction continues under the lock. */
+  maxBytes: number;
+  /** The number of statements that were rerun so far. Infinity once it is slow or its pages were discarded. */
+  reruns: number;
+}

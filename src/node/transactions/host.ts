@@ -1,0 +1,28 @@
+/** What transactions and long writes need from their node. */
+
+import type { Raft } from '../../raft/contract.ts';
+import type { StateMachine } from '../../state-machine/contract.ts';
+import type { PartOptions } from '../part-options.ts';
+import type { LinkTimeouts } from '../peers/link-timeouts.ts';
+import type { ReadGate } from '../reads/read-gate.ts';
+import type { ApplyWaiters } from '../replica/apply-waiters.ts';
+import type { OpenMachineOptions } from '../replica/open-machine.ts';
+import type { Proposals } from '../writes/proposals.ts';
+
+type Writing = 'answer' | 'route' | 'enqueue' | 'proposeAlone' | 'tick' | 'queues';
+
+export interface Host {
+  readonly options: OpenMachineOptions & Pick<PartOptions, 'cpuMs' | 'trials'>;
+  readonly replica: {
+    readonly stateMachine: StateMachine;
+    readonly raft: Pick<Raft, 'term' | 'commit' | 'lastIndex' | 'entries'>;
+    readonly proposals: Pick<Proposals, Writing | 'wall' | 'elapsed'>;
+    readonly reads: Pick<ReadGate, 'whenFresh'>;
+    readonly applyWaiters: Pick<ApplyWaiters, 'applied' | 'wait'>;
+    /** When this node took over from another leader. */
+    readonly succeededAt: number;
+  };
+  readonly timeouts: Pick<LinkTimeouts, 'movingLink'>;
+  readonly shuttingDown: boolean;
+  now(): number;
+}

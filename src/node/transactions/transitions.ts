@@ -1,0 +1,468 @@
+/**
+ * Every state transition of interactive transactions and bare locks. It has no clock, timer or I/O: `apply` takes an
+ * input and the time, and returns effects. `executor.ts` carries them out in order, and feeds their results back.
+ *
+ *     beginning -> idle -> committing -> ended       Every state may end. A bare lock has only these four.
+ *
+ * A statement leads from `idle` back to `idle`, and skips the states in brackets that it does not need:
+ *
+ *     idle -> [confirmingToken] -> [awaitingSnapshot] -> running -> idle
+ *     idle or running -> awaitingLock -> running           when it needs the write lock
+ */
+
+import type { NodeLimits } from '../../config/limits.ts';
+import {
+  type Answer,
+  FLAG_SCRIPT,
+  NOTE_BYTES,
+} from '../../state-machine/interactive/transcript.ts';
+import type { ViewResult } from '../../state-machine/interactive/view-contract.ts';
+import { rowBytes } from '../../state-machine/sessions/result-sizes.ts';
+import { endOfEncoded } from '../../state-machine/validation/well-formed.ts';
+import { assert, must } from '../../util/assert.ts';
+import { badRequest, QuorliteError } from '../../util/error.ts';
+import { ByteReader, malformed } from '../../wire/bytes.ts';
+import { COMMIT_CODE, FLAG_DISTINCT } from '../../wire/operation.ts';
+import type { CommandOutcome } from '../../wire/result.ts';
+import * as Since from '../../wire/since.ts';
+import {
+  FLAG_PIPELINED,
+  FLAG_UNREAD_IDS,
+  State,
+  stepOutcome,
+  transactionEnded,
+} from '../../wire/transaction-steps.ts';
+import { SharedPool } from '../pools.ts';
+import type { PendingWrite } from '../writes/pending-write.ts';
+import { failedOutcome } from '../writes/write-errors.ts';
+import type { Commit } from './commit.ts';
+import { type BareLock, type Holder, type Request, Transaction, type Work } from './holder.ts';
+import type { Snapshot } from './write-lock.ts';
+
+/** Bytes of an entry that are reserved for the headers around a transcript. */
+const HEADER_BYTES = 8192;
+/** A transaction that has written more might be deferred for its memory. */
+const LONG_PAGE_BYTES = 8 * 1024 * 1024;
+/** A concurrent transaction takes the lock when it has changed more bytes of pages, or rerun more statements. */
+const DRAFT_MAX = { bytes: 1024 * 1024, reruns: 1024 } as const;
+/** 256 kbit/s. */
+const SLOW_BYTES_PER_MS = 32;
+/** The results of a begin that confirm `FLAG_PIPELINED`. */
+const PIPELINES: Answer = [{ rowsAffected: 0, lastInsertRowid: 0 }];
+/** Timeout and polling interval for other nodes to resend their waiting steps (`#revoke`). */
+const RECALL = { ms: 1000, lookMs: 10 } as const;
+
+export type Input =
+  /** `heard`: its client is alive. `woke` follows the effect `sleep`, and `tokenConfirmed` follows `confirmToken`. */
+  | { type: 'begin' | 'heard' | 'woke' | 'tokenConfirmed' }
+  /** A statement, a commit, or a duplicate of the begin. */
+  | { type: 'step'; request: Request }
+  | { type: 'snapshotTaken'; snapshot: Snapshot }
+  /** It has the lock. With `mustYield`, it continues in a new event-loop tick. */
+  | { type: 'granted'; snapshot: Snapshot; mustYield: boolean }
+  | { type: 'ran'; result: ViewResult }
+  | { type: 'leftView'; isKept: boolean; isSlow: boolean }
+  /** The periodic check of its time limits. `why` is another reason to revoke it. */
+  | { type: 'check'; why: QuorliteError | null }
+  /** `why` is null if the client finished it. `isCurrent` is false if its snapshot lacks writes that it committed. */
+  | { type: 'end'; why: QuorliteError | null; isCurrent?: boolean };
+
+export type Effect =
+  | { type: 'respond'; writes: readonly PendingWrite[]; outcome: CommandOutcome }
+  /** Returns queued steps to the gate, in a new event-loop tick. */
+  | { type: 'dispatch'; writes: readonly PendingWrite[] }
+  | { type: 'confirmToken' | 'takeSnapshot' }
+  | { type: 'restamp' | 'run' | 'leaveView'; transaction: Transaction }
+  /** Gives a bare lock's place to `transaction`, which then gets the step. */
+  | { type: 'replace'; transaction: Transaction; request: Request }
+  | { type: 'acquireLock'; discarded: Snapshot | null }
+  /** With 0, until the next event-loop tick. */
+  | { type: 'sleep'; ms: number }
+  /** Proposes the transcript, and is followed by `end`. */
+  | { type: 'propose'; request: Request; commit: Commit; isKept: boolean }
+  /** Proposes a driver's operation: ahead of the lock's queue and followed by `end`, or as an ordinary write. */
+  | { type: 'proposeLocked' | 'proposeUnlocked'; write: PendingWrite }
+  /** Completes a commit without a log entry: immediately, or once a quorum has confirmed the leader. */
+  | { type: 'conclude' | 'confirm'; write: PendingWrite; index: number; error?: QuorliteError }
+  | { type: 'logRevocation'; why: QuorliteError }
+  /** Frees its view, snapshot and lock, and forgets it. */
+  | { type: 'release'; why: QuorliteError | null; snapshot: Snapshot | null; isCurrent: boolean };
+
+export interface Facts {
+  readonly limits: Pick<NodeLimits, 'maxPendingBytes' | 'transactionIdleMs' | 'transactionMs'>;
+  /** Whether this node may lack a revocation, because it does not lead. */
+  readonly mustConfirmTokens: boolean;
+  /** Whether writes may run long. A step budget then stops an endless statement, and `transactionMs` does not. */
+  hasLongWrites(): boolean;
+}
+
+export class Transitions {
+  readonly #facts: Facts;
+  readonly #transcripts: SharedPool;
+  /** Responses that are retained for duplicate steps. */
+  readonly #answers: SharedPool;
+  /** The number of open transactions that began concurrently, without the lock. */
+  #concurrent = 0;
+  #recallEndsAt = -Infinity;
+  /** The time of the current input. */
+  #now = 0;
+
+  constructor(facts: Facts) {
+    this.#facts = facts;
+    const sizes = { size: facts.limits.maxPendingBytes, limit: 'maxPendingBytes' } as const;
+    this.#transcripts = new SharedPool({ what: 'bytes of open transactions', ...sizes });
+    this.#answers = new SharedPool({ what: 'bytes of transaction results', ...sizes });
+  }
+
+  /** Throws `BAD_REQUEST` for an invalid step, which then changes nothing. */
+  apply(holder: Holder, input: Input, now: number): Effect[] {
+    const { state } = holder;
+    if (state.name === 'ended') return [];
+    this.#now = now;
+    switch (input.type) {
+      case 'begin':
+        if (holder.mode === 'immediate') return [{ type: 'acquireLock', discarded: null }];
+        if (holder.mode === 'concurrent') this.#concurrent++;
+        return this.#begun(holder);
+      case 'heard':
+        if (state.name === 'idle' && state.since < now) holder.state = { name: 'idle', since: now };
+        return [];
+      case 'step':
+        return this.#step(holder, input.request);
+      case 'granted':
+        holder.snapshot = input.snapshot;
+        return input.mustYield ? [{ type: 'sleep', ms: 0 }] : this.#useLock(holder);
+      case 'woke':
+        return this.#useLock(holder);
+      case 'check':
+        return this.#revoke(holder, input.why ?? this.#overdue(holder));
+      case 'end':
+        return this.#end(holder, input.why, input.isCurrent);
+    }
+    assert(holder.kind === 'transaction', 'a bare lock runs no statements');
+    switch (input.type) {
+      case 'tokenConfirmed':
+        return this.#run(holder);
+      case 'snapshotTaken':
+        holder.snapshot = input.snapshot;
+        return this.#run(holder);
+      case 'ran':
+        return this.#ran(holder, input.result);
+      case 'leftView':
+        return this.#propose(holder, input.isKept, input.isSlow);
+    }
+  }
+
+  #begun(holder: Holder): Effect[] {
+    holder.begunAt = this.#now;
+    if (holder.kind === 'lock')
+      return this.#idle(holder, [{ rowsAffected: holder.maxIdleMs, lastInsertRowid: 0 }]);
+    return this.#idle(holder, holder.steps.isPipelined ? PIPELINES : []);
+  }
+
+  #step(holder: Holder, request: Request): Effect[] {
+    const { write, step } = request;
+    const { steps, state } = holder;
+    if (step.operation) return this.#commitOperation(holder, request);
+    const isBegin = step.action !== 'commit' && step.statement === undefined;
+    const isOrdered = !isBegin && steps.isPipelined && (step.flags & FLAG_PIPELINED) !== 0;
+    if (isOrdered && steps.queues(write, step.number)) return [];
+    if (step.action === 'commit') return this.#commit(holder, request);
+    if (!isBegin && state.name === 'idle' && !steps.numbers.has(step.number))
+      return holder.kind === 'lock' ? replace(holder, request) : this.#statement(holder, request);
+    const known = steps.repeat(write, step.number);
+    if (known === 'waits') return [];
+    const outcome = known === 'outOfOrder' ? outcomeOf(holder, outOfOrder()) : known;
+    return [{ type: 'respond', writes: [write], outcome }];
+  }
+
+  #statement(holder: Transaction, { write, command, step }: Request): Effect[] {
+    const { mode, steps } = holder;
+    // Copy the bytes, because a view would retain the whole frame.
+    const bytes = new Uint8Array(step.statement!);
+    if (endOfEncoded(bytes, 0, bytes.length) !== bytes.length) throw malformed('statement');
+    steps.start(step.number, [write]);
+    const position = mode === 'readonly' ? steps.numbers.size : holder.transcript.length;
+    const flags = (step.flags & FLAG_DISTINCT) | (step.action === 'script' ? FLAG_SCRIPT : 0);
+    const statement = { bytes, position, flags, wall: 0, digest: 0 };
+    const work = { command, statement, since: this.#now };
+    if (mode === 'deferred' && !holder.holdsLock && writes(bytes)) return awaitLock(holder, work);
+    if (!holder.scope || !this.#facts.mustConfirmTokens) return this.#run(holder, work);
+    holder.state = { name: 'confirmingToken', work };
+    return [{ type: 'confirmToken' }];
+  }
+
+  #run(transaction: Transaction, work = must(transaction.work)): Effect[] {
+    const { snapshot, draft } = transaction;
+    if (snapshot === null) {
+      transaction.state = { name: 'awaitingSnapshot', work };
+      return [{ type: 'takeSnapshot' }];
+    }
+    if (snapshot.pages.isExpired) return this.#end(transaction, snapshotTooOld());
+    if (draft !== null) {
+      const share = this.#facts.limits.maxPendingBytes / this.#concurrent;
+      draft.maxBytes = Math.min(DRAFT_MAX.bytes, share);
+      if (transaction.needsLog && draft.reruns > DRAFT_MAX.reruns)
+        return awaitLock(transaction, work);
+    }
+    transaction.state = { name: 'running', work };
+    this.#discountWork(transaction);
+    return [{ type: 'run', transaction }];
+  }
+
+  #ran(transaction: Transaction, result: ViewResult): Effect[] {
+    const work = must(transaction.work);
+    const snapshot = must(transaction.snapshot);
+    if (snapshot.pages.isExpired) return this.#end(transaction, snapshotTooOld());
+    if (result.type === 'ended') return this.#end(transaction, result.answer);
+    if (result.type !== 'answered') {
+      if (transaction.mode === 'readonly') return this.#idle(transaction, cannotWrite());
+      return awaitLock(transaction, work);
+    }
+    transaction.hasReadClock ||= result.hasReadClock;
+    const { draft, hasReadClock, needsLog } = transaction;
+    // Below level 4 a commit cannot take the time of its entry, so only the lock keeps times in commit order.
+    const mayStoreTime = hasReadClock && (needsLog || result.hasWritten);
+    if (draft && mayStoreTime && snapshot.level < Since.commitTime)
+      return awaitLock(transaction, work);
+    work.statement.digest = result.digest;
+    work.statement.anyIdDigest = result.anyIdDigest;
+    // Reads of uncommitted transactions are valid only if the log confirms them.
+    transaction.needsLog ||= result.hasWritten || snapshot.ahead > 0;
+    const refusal = this.#record(transaction, work, result.isSetting);
+    return refusal ? this.#end(transaction, refusal) : this.#idle(transaction, result.answer);
+  }
+
+  #record(transaction: Transaction, { statement }: Work, isSetting: boolean): QuorliteError | null {
+    if (isSetting) transaction.settings.push(statement);
+    else if (transaction.mode === 'readonly') return null;
+    transaction.transcript.push(statement);
+    transaction.bytes += statement.bytes.length + NOTE_BYTES;
+    transaction.claim.force(this.#transcripts, transaction.bytes);
+    const { entryBytes } = must(transaction.snapshot).settings;
+    if (transaction.bytes + HEADER_BYTES + 3 * transaction.scope.length > entryBytes)
+      return tooLong(entryBytes);
+    return transaction.holdsLock ? null : this.#transcripts.refusal(transaction.claim.owner, 0);
+  }
+
+  /** Continues the begin or the statement that waited for the lock, if a client still wants it. */
+  #useLock(holder: Holder): Effect[] {
+    const { state, steps, database } = holder;
+    assert(state.name === 'beginning' || state.name === 'awaitingLock', 'no step awaits the lock');
+    if (!steps.isAwaited) {
+      if (this.#now < this.#recallEndsAt) return [{ type: 'sleep', ms: RECALL.lookMs }];
+      const why = transactionEnded('the client disconnected while waiting for the write lock');
+      return this.#end(holder, why);
+    }
+    if (holder.kind === 'lock' || state.name !== 'awaitingLock') return this.#begun(holder);
+    if (!database.sqlOrder.hasWriteAfter(state.readAt)) return this.#run(holder);
+    return [{ type: 'restamp', transaction: holder }, ...this.#run(holder)];
+  }
+
+  #commit(holder: Holder, request: Request): Effect[] {
+    const { write, command } = request;
+    const needsLog = holder.kind === 'transaction' && holder.needsLog;
+    if (holder.state.name !== 'idle' || (needsLog && command.body[0] !== COMMIT_CODE)) {
+      const error = transactionEnded('the commit arrived before its last statement had finished');
+      return [...this.#end(holder, error), { type: 'conclude', write, index: 0, error }];
+    }
+    if (needsLog) {
+      holder.state = { name: 'committing', request };
+      return [{ type: 'leaveView', transaction: holder }];
+    }
+    // A quorum has confirmed the snapshot of a read-only transaction, and no other.
+    const index = holder.snapshot?.index;
+    const type = index === undefined || holder.mode === 'readonly' ? 'conclude' : 'confirm';
+    return [...this.#end(holder, null), { type, write, index: index ?? 0 }];
+  }
+
+  /** The transaction ends after this effect, so that its commit precedes the writes that wait for the lock. */
+  #propose(transaction: Transaction, isKept: boolean, isSlow: boolean): Effect[] {
+    const { state, snapshot, holdsLock } = transaction;
+    const { lock, sqlOrder } = transaction.database;
+    assert(state.name === 'committing' && snapshot, 'only a commit leaves its view');
+    const { request } = state;
+    snapshot.ahead++;
+    const isLong =
+      this.#facts.hasLongWrites() && (isSlow || snapshot.pages.bytesHeld > LONG_PAGE_BYTES);
+    const isOvertaken = holdsLock
+      ? isLong && lock.isReserved
+      : lock.isHeld || sqlOrder.hasWriteAfter(snapshot.index);
+    const takesAnyIds = !holdsLock && (request.step.flags & FLAG_UNREAD_IDS) !== 0;
+    const commit = { transaction, isSlow, isLong, isOvertaken, takesAnyIds };
+    return [{ type: 'propose', request, commit, isKept }];
+  }
+
+  /** A `connection` operation checks its own base, so without the lock it is an ordinary write. */
+  #commitOperation(holder: Holder, request: Request): Effect[] {
+    if (holder.kind !== 'lock' || holder.state.name !== 'idle')
+      return [{ type: 'proposeUnlocked', write: request.write }];
+    holder.state = { name: 'committing', request };
+    // A late duplicate of the begin now waits for the end.
+    holder.steps.start(holder.steps.newest, []);
+    return [{ type: 'proposeLocked', write: request.write }];
+  }
+
+  #overdue(holder: Holder): QuorliteError | null {
+    const { state, steps, maxIdleMs, begunAt, machine } = holder;
+    const { transactionIdleMs, transactionMs } = this.#facts.limits;
+    if (state.name === 'beginning') return null;
+    if (state.name === 'idle' && this.#now - state.since > maxIdleMs) {
+      const note = maxIdleMs > transactionIdleMs ? ', doubled for a distant client' : '';
+      return transactionEnded(
+        `it was idle for ${maxIdleMs} ms (limit transactionIdleMs${note})`,
+        'do not await other work while a transaction is open; a write outside it blocks until the transaction finishes',
+      );
+    }
+    const work = steps.isAwaited && this.#facts.hasLongWrites() ? holder.work : null;
+    const ageMs = (work?.since ?? this.#now) - begunAt;
+    const { transactionMs: ownMs = Infinity } = machine.database.limits;
+    if (ageMs > ownMs && ownMs <= transactionMs) {
+      return transactionEnded(
+        `it was open for ${ownMs} ms (limit transactionMs of this database)`,
+        'use shorter transactions, or raise that limit with databases.setLimits',
+      );
+    }
+    if (ageMs <= transactionMs) return null;
+    return transactionEnded(
+      `it was open for ${transactionMs} ms (limit transactionMs)`,
+      'use shorter transactions, or raise that limit on all nodes',
+    );
+  }
+
+  /**
+   * The leader is not notified when a client of another node disconnects, so each of its transactions would hold the
+   * lock until it times out. A revocation therefore returns all forwarded steps that wait. Those with a live client are
+   * resent, and keep their place in the queue.
+   */
+  #revoke(holder: Holder, why: QuorliteError | null): Effect[] {
+    if (why === null) return [];
+    if (!holder.holdsLock) return this.#end(holder, why);
+    const waiting = holder.database.lock.waiters.flatMap(({ steps }) => steps.waiting);
+    const writes = waiting.filter(({ deadline }) => deadline === Infinity);
+    if (writes.length > 0) this.#recallEndsAt = this.#now + RECALL.ms;
+    const message = 'the leader returned this waiting request: send it again';
+    const outcome = failedOutcome('LEADER_CHANGED', message, 'not-applied');
+    const recall: Effect = { type: 'respond', writes, outcome };
+    return [{ type: 'logRevocation', why }, recall, ...this.#end(holder, why)];
+  }
+
+  /** A step in progress fails with `why`. */
+  #end(holder: Holder, why: QuorliteError | null, isCurrent: boolean = true): Effect[] {
+    const { steps, claim, machine, snapshot } = holder;
+    holder.snapshot = null;
+    if (holder.mode === 'concurrent') this.#concurrent--;
+    holder.state = { name: 'ended' };
+    claim.close();
+    const effects: Effect[] = [
+      { type: 'release', why, snapshot, isCurrent: isCurrent && !machine.isDeleted },
+    ];
+    if (steps.waiting.length > 0)
+      effects.push(...this.#respond(holder, why ?? transactionEnded('it was rolled back'), 0));
+    const writes = steps.takeQueued();
+    return writes.length > 0 ? [...effects, { type: 'dispatch', writes }] : effects;
+  }
+
+  #idle(holder: Holder, results: Answer): Effect[] {
+    const bytes = bytesOf(results);
+    // Clients that cannot pipeline, such as libSQL's, send no keep-alive while a result is in transit.
+    const transitMs = holder.steps.isPipelined ? 0 : bytes / SLOW_BYTES_PER_MS;
+    this.#discountWork(holder);
+    holder.state = { name: 'idle', since: this.#now + transitMs };
+    return this.#respond(holder, results, bytes);
+  }
+
+  /** Finishes the newest step. Its response replaces the previous one in the pool, if it fits. */
+  #respond(holder: Holder, results: Answer, bytes: number): Effect[] {
+    const { steps, claim } = holder;
+    const outcome = outcomeOf(holder, results);
+    const respond: Effect = { type: 'respond', writes: steps.waiting, outcome };
+    claim.force(this.#answers, 0);
+    const fits = bytes === 0 || this.#answers.refusal(claim.owner, bytes) === null;
+    if (fits) claim.force(this.#answers, bytes);
+    const next = steps.finish(outcome, bytes, fits);
+    return next ? [{ type: 'dispatch', writes: next }, respond] : [respond];
+  }
+
+  /** Takes the time that the statement has waited or run so far off the transaction's age. */
+  #discountWork(holder: Holder): void {
+    const { work } = holder;
+    if (work === null) return;
+    if (this.#facts.hasLongWrites()) holder.begunAt += this.#now - work.since;
+    work.since = this.#now;
+  }
+}
+
+/**
+ * For the first write of a deferred transaction, or a statement for which a concurrent one needs the lock. The view then
+ * checks whether its earlier results are still valid.
+ */
+function awaitLock(transaction: Transaction, work: Work): Effect[] {
+  const { snapshot } = transaction;
+  transaction.state = { name: 'awaitingLock', work, readAt: snapshot?.index ?? 0 };
+  transaction.snapshot = null;
+  transaction.draft = null;
+  return [{ type: 'acquireLock', discarded: snapshot }];
+}
+
+/** Clients of release 0.3 also set `FLAG_LOCK_ONLY` when a concurrent transaction is retried under the lock. */
+function replace(lock: BareLock, request: Request): Effect[] {
+  const transaction = new Transaction(lock, lock.terms);
+  transaction.state = lock.state;
+  transaction.begunAt = lock.begunAt;
+  transaction.snapshot = lock.snapshot;
+  lock.state = { name: 'ended' };
+  return [{ type: 'replace', transaction, request }];
+}
+
+/** The outcome of a step, including the holder's current state. */
+export function outcomeOf(holder: Holder | undefined, results: Answer): CommandOutcome {
+  if (holder === undefined || holder.state.name === 'ended')
+    return stepOutcome({ state: State.ended, ticket: 0, results });
+  const state = holder.kind === 'transaction' && holder.needsLog ? State.writing : State.reading;
+  return stepOutcome({ state, ticket: holder.ticket, results }, holder.snapshot?.index);
+}
+
+/** Whether the first keyword shows that the statement writes. The view detects other writes. */
+function writes(statement: Uint8Array): boolean {
+  const input = new ByteReader(statement);
+  const head = input.raw(Math.min(input.uint(), 16));
+  return /^\s*(?:insert|update|delete|replace)\s/i.test(String.fromCharCode(...head));
+}
+
+function bytesOf(answer: Answer): number {
+  let bytes = 0;
+  if ('code' in answer) return answer.message.length;
+  for (const { columns = [], rows = [] } of answer) {
+    for (const { name } of columns) bytes += name.length;
+    for (const row of rows) bytes += rowBytes(row);
+  }
+  return bytes;
+}
+
+/** By default, the page store has expired it. It does that to the oldest snapshots when it needs their space. */
+export function snapshotTooOld(when: string = 'the node needed its space'): QuorliteError {
+  return transactionEnded(
+    `its snapshot was the oldest when ${when}, and nothing was applied`,
+    'retry the whole transaction, and keep it short while other writes change many rows',
+  );
+}
+
+function outOfOrder(): QuorliteError {
+  return badRequest('the statements of a transaction must be sent sequentially, and only once');
+}
+
+function cannotWrite(): QuorliteError {
+  return new QuorliteError('SQL_READ_ONLY', 'attempt to write in a read-only transaction', {
+    sqliteCode: 'SQLITE_READONLY',
+    hint: "use a mode other than 'readonly' and a token with write access",
+  });
+}
+
+function tooLong(entryBytes: number): QuorliteError {
+  return new QuorliteError(
+    'ENTRY_TOO_LARGE',
+    `the transaction has ended: its statements do not fit into one log entry of ${entryBytes} bytes`,
+    { hint: 'use smaller transactions, or raise the cluster setting entryBytes' },
+  );
+}
