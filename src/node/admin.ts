@@ -10,9 +10,9 @@ import { amendError, asQuorliteError, badRequest, QuorliteError } from '../util/
 import type { ReplicaId } from '../wire/entry.ts';
 import * as Since from '../wire/since.ts';
 import type { AdminRequest, Callback, ClusterStatus, MemberRequest } from './contract.ts';
-import type { NodeInside } from './inside.ts';
 import { cannotSwitch, type EngineSwitch } from './members/engine-switch.ts';
 import { levelsOf } from './members/feature-levels.ts';
+import type { Invitations } from './members/invitations.ts';
 import { keepsMajority, majorityRefusal, type PlannedChange } from './members/majority.ts';
 import {
   cannotDemote,
@@ -20,6 +20,12 @@ import {
   UNCONFIRMED,
   type Waiter,
 } from './members/membership-manager.ts';
+import type { PartOptions } from './part-options.ts';
+import type { LagMeter } from './peers/lag.ts';
+import type { LinkTimeouts } from './peers/link-timeouts.ts';
+import type { PeerDirectory } from './peers/peer-directory.ts';
+import type { PeerRequests } from './peers/requests.ts';
+import type { Replica } from './replica/replica.ts';
 
 /** Delay before a request is retried. */
 const RETRY_MS = 50;
@@ -35,10 +41,21 @@ const MAX_POLLS = 100;
 
 type Done = (error: QuorliteError | null) => void;
 
-type AdminNode = NodeInside & {
+/** What `Admin` needs from its node. */
+interface AdminNode {
+  readonly options: Pick<PartOptions, 'platform'>;
+  readonly self: ReplicaId;
+  readonly replica: Pick<Replica, 'raft' | 'wake' | 'withRaft'>;
+  readonly peers: Pick<PeerDirectory, 'byNode' | 'connected'>;
+  readonly lag: LagMeter;
+  readonly timeouts: LinkTimeouts;
+  readonly invitations: Invitations;
+  readonly requests: PeerRequests;
+  now(): number;
+  status(): ClusterStatus;
+  readonly engines: Pick<EngineSwitch, 'request'>;
   readonly membership: MembershipManager;
-  readonly engines: EngineSwitch;
-};
+}
 
 export class Admin {
   readonly #node: AdminNode;

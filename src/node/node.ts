@@ -64,7 +64,8 @@ import { NodeSession } from './writes/node-session.ts';
 const MAINTENANCE_MS = 500;
 
 /**
- * Callers use it through `NodeService` (`service.ts`). `NodeInside` documents its public fields.
+ * Callers use it through `NodeService` (`service.ts`). A component that is given the node declares
+ * an interface with only the members that it uses. `NodeInside` documents the fields that it shares.
  */
 export class Node implements NodeParts {
   readonly options: NodeOptions;
@@ -90,11 +91,14 @@ export class Node implements NodeParts {
   readonly engines: EngineSwitch;
   readonly cpuLimit: CpuLimit = new CpuLimit(this);
   #membership: MembershipManager | null = null;
+  /** The read-only transactions that run on this node instead of the leader. */
   readonly localTransactions: LocalTransactions = new LocalTransactions(this);
   readonly requests: PeerRequests;
   readonly statements: LocalStatements;
   peering: (SnapshotExchange & { readonly traffic: PeerTraffic }) | null = null;
+  /** Null until volatile caches are first used. */
   volatile: VolatilePart | null = null;
+  /** Undefined if no backup is configured. */
   readonly backups: BackupPart | undefined;
   readonly memory: NodeIdentity;
   readonly watchers: Watchers = new Watchers();
@@ -105,8 +109,10 @@ export class Node implements NodeParts {
   failure: Error | null = null;
   shuttingDown = false;
   handOverDeadline?: number;
+  /** Number of elections in which this node was a candidate. */
   elections = 0;
   recovering: boolean;
+  /** The cluster that this node asked to join, or 0. */
   joinedCluster = 0;
   readonly #ticker: Ticker;
   readonly joining: Joining;
@@ -179,10 +185,12 @@ export class Node implements NodeParts {
     return this.memory.identity;
   }
 
+  /** The cluster setting of that name. */
   get readLeaseMs(): number {
     return this.replica.stateMachine.settings()['readLeaseMs'] ?? 0;
   }
 
+  /** Upper bound of this node's lag behind the leader; null if unknown. */
   lagMs(): number | null {
     const { raft, stateMachine } = this.replica;
     const now = this.options.platform.clock.monotonicMs();
@@ -194,12 +202,14 @@ export class Node implements NodeParts {
     return this.lag.lagMs(now);
   }
 
+  /** Time since a quorum last confirmed this node as leader; null if it does not lead, or has no confirmation. */
   leaderLagMs(): number | null {
     const now = this.replica.clock.now();
     const at = this.lag.confirmedAt(now, this.self, this.replica.raft);
     return at === null ? null : now - at;
   }
 
+  /** Returns the volatile caches, and starts them on first use. Throws if the node has stopped. */
   openVolatile(): VolatilePart {
     if (this.#stopError !== null) throw this.#stopError;
     return (this.volatile ??= new VolatileCaches(this));
@@ -463,6 +473,7 @@ export class Node implements NodeParts {
   }
 
   /** The identity is saved before the replica counts towards quorums again. */
+  /** Ends `recovering`: stores that durably, and announces it to peers. */
   recovered(delayTicks = 0): void {
     this.recovering = false;
     const { storage, platform } = this.options;

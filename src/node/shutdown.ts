@@ -5,8 +5,16 @@
  */
 
 import { bestSuccessor } from '../raft/successor.ts';
-import type { NodeParts } from './parts.ts';
+import type { ReplicaId } from '../wire/entry.ts';
+import type { BackupPart } from './backup-contract.ts';
+import type { PartOptions } from './part-options.ts';
+import type { LinkTimeouts } from './peers/link-timeouts.ts';
+import type { PeerDirectory } from './peers/peer-directory.ts';
+import type { Replica } from './replica/replica.ts';
 import { nodeIdOf } from './reports/role-log.ts';
+import type { Checkpointer } from './snapshots/checkpointer.ts';
+import type { VolatilePart } from './volatile/contract.ts';
+import type { Watchers } from './watchers.ts';
 
 /** Minimum time between giving up leadership and closing, so that the last responses are sent. */
 const LINGER_MS = 20;
@@ -14,8 +22,27 @@ const LINGER_MS = 20;
 const DRAIN_MS = 300;
 const POLL_MS = 5;
 
+/** What a shutdown needs from its node. */
+interface ShutdownNode {
+  readonly options: Pick<PartOptions, 'logger' | 'platform' | 'storage'>;
+  readonly self: ReplicaId;
+  readonly replica: Pick<
+    Replica,
+    'proposals' | 'raft' | 'reads' | 'stateMachine' | 'stopped' | 'withRaft'
+  >;
+  readonly peers: Pick<PeerDirectory, 'connected'>;
+  readonly timeouts: LinkTimeouts;
+  readonly volatile: VolatilePart | null;
+  readonly backups: BackupPart | undefined;
+  readonly watchers: Watchers;
+  shuttingDown: boolean;
+  handOverDeadline?: number;
+  halt(): void;
+  readonly checkpointer: Pick<Checkpointer, 'last'>;
+}
+
 /** `done` receives any error from closing the log. */
-export function shutdownNode(node: NodeParts, done: (error: Error | null) => void): void {
+export function shutdownNode(node: ShutdownNode, done: (error: Error | null) => void): void {
   node.shuttingDown = true;
   node.watchers.changed();
   const close = (): void => node.checkpointer.last(() => end(node, done));
@@ -23,7 +50,7 @@ export function shutdownNode(node: NodeParts, done: (error: Error | null) => voi
 }
 
 /** Transfers leadership, if this node leads and another voter is connected. Calls `next` once. */
-export function handOver(node: NodeParts, next: () => void): void {
+export function handOver(node: ShutdownNode, next: () => void): void {
   const { platform, logger } = node.options;
   // One deadline covers all calls, so that a slow successor cannot delay the shutdown repeatedly.
   node.handOverDeadline ??= platform.clock.monotonicMs() + node.timeouts.requestMs / 2;
@@ -54,7 +81,7 @@ export function handOver(node: NodeParts, next: () => void): void {
 }
 
 /** Waits for pending requests to complete. */
-function drain(node: NodeParts, next: () => void): void {
+function drain(node: ShutdownNode, next: () => void): void {
   const { clock, timers } = node.options.platform;
   const from = clock.monotonicMs();
   const poll = (): void => {
@@ -71,7 +98,7 @@ function drain(node: NodeParts, next: () => void): void {
   poll();
 }
 
-function end(node: NodeParts, done: (error: Error | null) => void): void {
+function end(node: ShutdownNode, done: (error: Error | null) => void): void {
   node.halt();
   node.options.storage.log.close((error) => {
     node.replica.stateMachine.close();

@@ -1,7 +1,7 @@
 /** Engine switches (rule C8) in virtual clusters, with real engines: who may switch, and members and observers that lack one. */
 import { describe, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
-import type { NodeParts } from '../../src/node/parts.ts';
+import type { Node } from '../../src/node/node.ts';
 import { ownHello } from '../../src/node/peers/hello.ts';
 import { loadEngine } from '../../src/runtime/servers/engine.ts';
 import type { Random } from '../../src/runtime/virtual/random.ts';
@@ -39,8 +39,8 @@ class Switching extends ServedCluster {
     this.execute(this.elect().id, 'CREATE TABLE t (mark)');
   }
 
-  parts(id: number): NodeParts {
-    return this.member(id).service.inside as NodeParts;
+  parts(id: number): Node {
+    return this.member(id).service.inside as Node;
   }
 
   get follower(): number {

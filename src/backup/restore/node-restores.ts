@@ -11,8 +11,12 @@ import type {
   DeleteBackupsRequest,
   DeletedBackups,
 } from '../../node/backup-contract.ts';
+import type { NodeService } from '../../node/contract.ts';
+import type { HibernatingLearners } from '../../node/members/hibernation.ts';
 import { requireManyDatabases } from '../../node/members/single-database.ts';
-import type { NodeParts } from '../../node/parts.ts';
+import type { PartOptions } from '../../node/part-options.ts';
+import type { PeerDirectory } from '../../node/peers/peer-directory.ts';
+import type { Replica } from '../../node/replica/replica.ts';
 import { formatId } from '../../node/reports/format-id.ts';
 import type {
   PastForkRequest,
@@ -23,12 +27,14 @@ import type {
   Verification,
   VerifyRequest,
 } from '../../node/restore-contract.ts';
+import type { NodeSession } from '../../node/writes/node-session.ts';
 import { reword } from '../../state-machine/legacy/rewording.ts';
 import { anotherRestore } from '../../state-machine/modules/restore/state.ts';
+import type { Identity } from '../../storage/contract.ts';
 import { must } from '../../util/assert.ts';
 import { asQuorliteError, badRequest, QuorliteError } from '../../util/error.ts';
 import type { DatabaseId, DatabaseInfo } from '../../wire/databases.ts';
-import type { LogIndex } from '../../wire/entry.ts';
+import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
 import { deleteBackups } from '../delete.ts';
 import { storedBase } from '../format/base.ts';
 import { readChain } from '../format/catalog.ts';
@@ -63,8 +69,21 @@ interface Flushed {
 
 type Work = (typeof WORK)[number];
 
+/** What `NodeRestores` needs from its node. */
+interface RestoresNode {
+  readonly options: PartOptions;
+  readonly self: ReplicaId;
+  readonly replica: Replica;
+  readonly peers: Pick<PeerDirectory, 'connected'>;
+  readonly identity: Identity;
+  now(): number;
+  readonly service: NodeService;
+  readonly session: NodeSession;
+  readonly sleepers: HibernatingLearners;
+}
+
 export interface NodeRestoresDeps {
-  readonly node: NodeParts;
+  readonly node: RestoresNode;
   readonly setup: BackupSetup;
   /** Aborted when the node stops. */
   readonly signal: AbortSignal;

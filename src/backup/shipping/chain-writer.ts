@@ -3,7 +3,7 @@
  * next piece, or one of its objects was removed or replaced. The head is updated periodically, so
  * that readers need not list all pieces.
  */
-import type { NodeParts } from '../../node/parts.ts';
+
 import type { LogIndex } from '../../wire/entry.ts';
 import type { Base } from '../format/base.ts';
 import type { Chain } from '../format/catalog.ts';
@@ -26,7 +26,7 @@ const PIECES_PER_HEAD = 60;
 const MAX_STARTS = 1024;
 
 export interface ChainWriterDeps {
-  readonly node: NodeParts;
+  readonly node: { now(): number };
   readonly store: BackupStore;
   readonly codec: Codec;
   readonly spool: Spool;

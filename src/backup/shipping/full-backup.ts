@@ -2,7 +2,12 @@
  * Writes a full backup from a checkpoint's files. Reads are throttled while the node serves writes,
  * uploads are retried, and a failed backup is deleted.
  */
-import type { NodeParts } from '../../node/parts.ts';
+
+import type { PartOptions } from '../../node/part-options.ts';
+import type { Replica } from '../../node/replica/replica.ts';
+import type { Checkpointer } from '../../node/snapshots/checkpointer.ts';
+import type { SnapshotExchange } from '../../node/snapshots/exchange.ts';
+import type { Watchers } from '../../node/watchers.ts';
 import { must } from '../../util/assert.ts';
 import { amendError, QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
@@ -24,8 +29,18 @@ const RETRY_MS = 1000;
 /** A pinned checkpoint. The caller closes it. */
 export type Cut = Pick<BaseSource, 'snapshot' | 'hash' | 'takenAt'>;
 
+/** What a full backup needs from its node. */
+export interface FullBackupNode {
+  readonly options: Pick<PartOptions, 'platform' | 'storage'>;
+  readonly replica: Pick<Replica, 'applying' | 'raft' | 'stateMachine' | 'stopped'>;
+  readonly watchers: Watchers;
+  now(): number;
+  readonly checkpointer: Pick<Checkpointer, 'take'>;
+  readonly peering: SnapshotExchange | null;
+}
+
 export interface FullBackupDeps {
-  readonly node: NodeParts;
+  readonly node: FullBackupNode;
   readonly store: BackupStore;
   readonly codec: Codec;
   readonly signal: AbortSignal;
@@ -38,7 +53,7 @@ export function cutCheckpoint({
   watchers,
   checkpointer,
   options,
-}: NodeParts): Promise<Cut> {
+}: FullBackupNode): Promise<Cut> {
   // Another checkpoint may be in progress, so this one may be taken at a later entry. Record the
   // hash at each.
   const states = new Map<LogIndex, Omit<Cut, 'snapshot'>>();
@@ -114,7 +129,7 @@ export async function writeFullBackup(
   }
 }
 
-function throttle(node: NodeParts, signal: AbortSignal): () => Promise<void> {
+function throttle(node: FullBackupNode, signal: AbortSignal): () => Promise<void> {
   const { timers } = node.options.platform;
   let seen = node.replica.raft.commit;
   let busyUntil = 0;

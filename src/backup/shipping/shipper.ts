@@ -3,16 +3,25 @@
  * continues the chain whose end is in its own log, or starts a new chain. A full backup is due by
  * the schedule or by the size of the log.
  */
+
 import type { ResolvedBackup } from '../../config/backup-config.ts';
+import type { PartOptions } from '../../node/part-options.ts';
 import { areRelated } from '../../node/recovery/successor-cluster.ts';
 import { formatId } from '../../node/reports/format-id.ts';
+import type { Identity } from '../../storage/contract.ts';
 import type { QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { semaphore } from '../async-helpers.ts';
 import { type Chain, chainNames, readChains } from '../format/catalog.ts';
 import { newChainName, parseChainName } from '../format/object-keys.ts';
 import { ChainWriter, type ChainWriterDeps } from './chain-writer.ts';
-import { type Cut, cutCheckpoint, type FullBackupDeps, writeFullBackup } from './full-backup.ts';
+import {
+  type Cut,
+  cutCheckpoint,
+  type FullBackupDeps,
+  type FullBackupNode,
+  writeFullBackup,
+} from './full-backup.ts';
 import { Job } from './job.ts';
 import { prune } from './retention.ts';
 import type { Schedule } from './schedule.ts';
@@ -28,8 +37,15 @@ const CHECK_MS = 60_000;
 const LOG_PAUSE_MS = 5000;
 const COPY_PAUSE_MS = 60_000;
 
+/** What `Shipper` needs from its node. */
+interface ShipperNode extends FullBackupNode {
+  readonly options: FullBackupNode['options'] & Pick<PartOptions, 'logger'>;
+  readonly identity: Identity;
+}
+
 /** Aborting the signal stops the shipper. */
 export interface ShipperDeps extends ChainWriterDeps, FullBackupDeps {
+  readonly node: ShipperNode;
   readonly config: ResolvedBackup;
   readonly schedule: Schedule;
   failed(job: string, error: QuorliteError, isFirst: boolean): void;

@@ -15,13 +15,23 @@ import type { Identity } from '../../storage/contract.ts';
 import type { Hello } from '../../transport/contract.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { decodeEngineChange, encodeEngineChange } from '../../wire/engine-change.ts';
-import { EntryKind, entryPayload, type LogIndex, makeEntry } from '../../wire/entry.ts';
+import {
+  EntryKind,
+  entryPayload,
+  type LogIndex,
+  makeEntry,
+  type ReplicaId,
+} from '../../wire/entry.ts';
 import { releaseOf } from '../../wire/feature-level.ts';
 import type { MemberInfo } from '../../wire/membership.ts';
 import * as Since from '../../wire/since.ts';
 import type { EngineStatus } from '../contract.ts';
-import type { NodeInside } from '../inside.ts';
+import type { PartOptions } from '../part-options.ts';
+import type { LinkTimeouts } from '../peers/link-timeouts.ts';
+import type { PeerDirectory } from '../peers/peer-directory.ts';
+import type { Replica } from '../replica/replica.ts';
 import type { Checkpointer } from '../snapshots/checkpointer.ts';
+import type { Watchers } from '../watchers.ts';
 import type { FeatureLevels } from './feature-levels.ts';
 import type { HibernatingLearners } from './hibernation.ts';
 import { SchemaCheck } from './schema-check.ts';
@@ -32,12 +42,6 @@ const RETRY_MS = 50;
 const COMPACT_MAX_MS = 60_000;
 
 type Done = (error: QuorliteError | null) => void;
-
-type Parts = NodeInside & {
-  readonly sleepers: HibernatingLearners;
-  readonly checkpointer: Checkpointer;
-  readonly features: FeatureLevels;
-};
 
 /** The engine fields of a node's hello. With a single engine, they are those of release 0.2. */
 export function helloEngines(
@@ -53,11 +57,17 @@ function enginesOf({ engine, engines = [engine] }: Hello): readonly string[] {
   return engines;
 }
 
+/** What `engineRefusal` needs from its node. */
+interface EngineRefusalNode {
+  readonly replica: Pick<Replica, 'stateMachine'>;
+  readonly pristine: boolean;
+}
+
 /**
  * Why a new node cannot bootstrap a cluster with this one, or join it; otherwise null. A member is never rejected for
  * its engines, because this node may be the one that lags behind a switch.
  */
-export function engineRefusal(node: NodeInside, hello: Hello): string | null {
+export function engineRefusal(node: EngineRefusalNode, hello: Hello): string | null {
   if (!hello.pristine) return null;
   const own = node.replica.stateMachine.engineName;
   const theirs = node.pristine ? [hello.engine] : enginesOf(hello);
@@ -74,8 +84,37 @@ export function cannotSwitch(): QuorliteError {
   );
 }
 
+/** What `EngineSwitch` needs from its node. */
+interface EngineSwitchNode {
+  readonly options: Pick<PartOptions, 'engine' | 'extraEngines' | 'logger' | 'platform'>;
+  readonly self: ReplicaId;
+  readonly replica: Pick<
+    Replica,
+    | 'applyWaiters'
+    | 'applying'
+    | 'raft'
+    | 'slowLink'
+    | 'start'
+    | 'stateMachine'
+    | 'stopped'
+    | 'withRaft'
+  >;
+  readonly peers: Pick<PeerDirectory, 'connected'>;
+  readonly timeouts: LinkTimeouts;
+  readonly watchers: Watchers;
+  now(): number;
+  confirmTokens(
+    timeoutMs: number,
+    done: (error: QuorliteError | null) => void,
+    isHeldUp?: boolean,
+  ): boolean;
+  readonly sleepers: HibernatingLearners;
+  readonly checkpointer: Pick<Checkpointer, 'repeat' | 'running'>;
+  readonly features: Pick<FeatureLevels, 'raise'>;
+}
+
 export class EngineSwitch {
-  readonly #node: Parts;
+  readonly #node: EngineSwitchNode;
   /** The engine in force at the last `step`. */
   #seen: string;
   /** The log may hold entries of an earlier engine up to this index. */
@@ -84,7 +123,7 @@ export class EngineSwitch {
   /** The schema checks since the last switch, by the name of the target engine. */
   readonly #checks = new Map<string, SchemaCheck>();
 
-  constructor(node: Parts) {
+  constructor(node: EngineSwitchNode) {
     this.#node = node;
     const { stateMachine, start } = node.replica;
     this.#seen = stateMachine.engineName;

@@ -6,15 +6,20 @@
  */
 import type { Hello } from '../../transport/contract.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
-import type { NodeInside } from '../inside.ts';
-
-type SleepersNode = NodeInside & { readonly membership: { awaits(replica: ReplicaId): boolean } };
+import type { Replica } from '../replica/replica.ts';
 
 interface Sleeper {
   readonly hello: Hello;
   /** The earliest time to wake it. */
   readonly wakeAt: number;
   waking: boolean;
+}
+
+/** What `HibernatingLearners` needs from its node. */
+interface SleepersNode {
+  readonly replica: Pick<Replica, 'raft'>;
+  now(): number;
+  readonly membership: { awaits(replica: ReplicaId): boolean };
 }
 
 export class HibernatingLearners {

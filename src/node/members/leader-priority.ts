@@ -4,8 +4,15 @@
  */
 import type { ProgressView } from '../../raft/contract.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
-import type { NodeInside } from '../inside.ts';
+import type { PartOptions } from '../part-options.ts';
+import type { LagMeter } from '../peers/lag.ts';
+import type { LinkTimeouts } from '../peers/link-timeouts.ts';
+import type { PeerDirectory } from '../peers/peer-directory.ts';
+import type { TransferWatch } from '../peers/transfer-watch.ts';
+import type { Replica } from '../replica/replica.ts';
+import type { Timing } from '../replica/timing.ts';
 import { nodeIdOf } from '../reports/role-log.ts';
+import type { DiskGuard } from '../space/disk-guard.ts';
 
 /** Election timeouts for which a preferred voter must be healthy. */
 const HEALTHY_ELECTIONS = 10;
@@ -14,14 +21,27 @@ const MAX_DOUBLINGS = 6;
 /** Attempts are forgotten after twice the longest such time. */
 const FORGET_ELECTIONS = 2 * HEALTHY_ELECTIONS * 2 ** MAX_DOUBLINGS;
 
+/** What `LeaderPriority` needs from its node. */
+interface PriorityNode {
+  readonly options: Pick<PartOptions, 'leaderPriority' | 'limits' | 'logger'>;
+  readonly timing: Timing;
+  readonly replica: Pick<Replica, 'awaitsLongWrite' | 'proposals' | 'raft' | 'withRaft'>;
+  readonly peers: Pick<PeerDirectory, 'connected'>;
+  readonly lag: LagMeter;
+  readonly timeouts: LinkTimeouts;
+  readonly transfers: TransferWatch;
+  readonly disk: Pick<DiskGuard, 'isFullAt'>;
+  now(): number;
+}
+
 export class LeaderPriority {
-  readonly #node: NodeInside;
+  readonly #node: PriorityNode;
   /** Since when each voter with a higher priority than this leader has been healthy. */
   #healthySince = new Map<ReplicaId, number>();
   #attempts = 0;
   #attemptedAt = 0;
 
-  constructor(node: NodeInside) {
+  constructor(node: PriorityNode) {
     this.#node = node;
   }
 

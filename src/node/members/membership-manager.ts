@@ -12,7 +12,13 @@ import { type LevelRange, releaseOf } from '../../wire/feature-level.ts';
 import { type MemberChange, type MemberInfo, onlyVoter } from '../../wire/membership.ts';
 import * as Since from '../../wire/since.ts';
 import type { MemberRequest } from '../contract.ts';
-import type { ConnectedNode } from '../snapshots/exchange.ts';
+import type { PartOptions } from '../part-options.ts';
+import type { LagMeter } from '../peers/lag.ts';
+import type { LinkTimeouts } from '../peers/link-timeouts.ts';
+import type { PeerDirectory } from '../peers/peer-directory.ts';
+import type { TransferWatch } from '../peers/transfer-watch.ts';
+import type { Replica } from '../replica/replica.ts';
+import type { SnapshotExchange } from '../snapshots/exchange.ts';
 import { cannotTake } from '../snapshots/snapshot-installer.ts';
 import type { EngineSwitch } from './engine-switch.ts';
 import { type FeatureLevels, levelRefusal, levelsOf } from './feature-levels.ts';
@@ -26,12 +32,6 @@ const PROMOTION_GAP = 64;
 const STALLED_MS = 10_000;
 const BUSY = 'timed out waiting for another membership change';
 export const UNCONFIRMED = 'timed out waiting for a majority of the voters to respond';
-
-type ManagerNode = ConnectedNode & {
-  readonly features: FeatureLevels;
-  readonly engines: EngineSwitch;
-  readonly sleepers: HibernatingLearners;
-};
 
 type Done = (error: QuorliteError | null) => void;
 
@@ -64,6 +64,22 @@ interface Task {
   /** For a join: the member's last known index, and when it last received data that the change waits for. */
   match?: LogIndex;
   progressAt?: number;
+}
+
+/** What `MembershipManager` needs from its node. */
+interface ManagerNode {
+  readonly options: Pick<PartOptions, 'url'>;
+  readonly self: ReplicaId;
+  readonly replica: Pick<Replica, 'applyWaiters' | 'raft' | 'stateMachine' | 'wake' | 'withRaft'>;
+  readonly peers: Pick<PeerDirectory, 'connected'>;
+  readonly lag: LagMeter;
+  readonly timeouts: LinkTimeouts;
+  readonly transfers: TransferWatch;
+  now(): number;
+  readonly sleepers: HibernatingLearners;
+  readonly features: Pick<FeatureLevels, 'coming'>;
+  readonly engines: Pick<EngineSwitch, 'canReplay' | 'joinRefusal'>;
+  readonly peering: SnapshotExchange | null;
 }
 
 export class MembershipManager {

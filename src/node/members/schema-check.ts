@@ -2,23 +2,39 @@
 import type { Engine } from '../../../wasm/engine.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import { schemaProblem } from '../../state-machine/database/engines.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import { type DatabaseId, MAIN_ID } from '../../wire/databases.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { ChangedDatabases } from '../database-watchers.ts';
-import type { NodeInside } from '../inside.ts';
+import type { LinkTimeouts } from '../peers/link-timeouts.ts';
+import type { Replica } from '../replica/replica.ts';
+import type { Watchers } from '../watchers.ts';
 
 const SLICE_MS = 25;
 
+/** What `SchemaCheck` needs from its node. */
+interface SchemaCheckNode {
+  readonly replica: Pick<Replica, 'slowLink' | 'stateMachine'>;
+  readonly timeouts: LinkTimeouts;
+  readonly watchers: Watchers;
+  now(): number;
+  confirmTokens(
+    timeoutMs: number,
+    done: (error: QuorliteError | null) => void,
+    isHeldUp?: boolean,
+  ): boolean;
+}
+
 export class SchemaCheck {
   readonly #target: Engine;
-  readonly #node: NodeInside;
+  readonly #node: SchemaCheckNode;
   readonly #changed: ChangedDatabases;
   readonly #pending = new Set<DatabaseId>();
   /** The last schema change of each database when it was checked. */
   readonly #checkedAt = new WeakMap<StateMachine, LogIndex>();
   readonly #problems = new Map<DatabaseId, string>();
 
-  constructor(node: NodeInside, target: Engine) {
+  constructor(node: SchemaCheckNode, target: Engine) {
     this.#target = target;
     this.#node = node;
     this.#changed = new ChangedDatabases(node);

@@ -6,21 +6,35 @@
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { FrozenState, StateMachine } from '../../state-machine/contract.ts';
 import { OBSERVED_SECTIONS } from '../../state-machine/modules/dispatch.ts';
+import type { Identity } from '../../storage/contract.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { type DatabaseId, MAIN_ID } from '../../wire/databases.ts';
 import type { Entry, LogIndex, Term } from '../../wire/entry.ts';
 import { executedEntry, gapEntry } from '../../wire/observer-entry.ts';
 import { WatchersByDatabase } from '../database-watchers.ts';
 import { machineOf } from '../in-database.ts';
-import type { NodeInside } from '../inside.ts';
+import type { PartOptions } from '../part-options.ts';
+import type { Replica } from '../replica/replica.ts';
 import { formatId } from '../reports/format-id.ts';
+import type { Watchers } from '../watchers.ts';
 import type { FeedSource } from './feed-contract.ts';
 
 const MAX_CACHE_BYTES = 4 * 1024 * 1024;
 
+/** What a feed needs from its node. */
+interface FeedNode {
+  readonly options: Pick<PartOptions, 'limits'>;
+  readonly replica: Pick<Replica, 'applying' | 'installing' | 'raft' | 'stateMachine' | 'stopped'>;
+  readonly identity: Identity;
+  readonly watchers: Watchers;
+  readonly pristine: boolean;
+  readonly failure: Error | null;
+  lagMs(): number | null;
+}
+
 /** What the feeds of all databases share. */
 export class NodeFeeds {
-  readonly #node: NodeInside;
+  readonly #node: FeedNode;
   /** Stripped entries, oldest first. Each belongs to one database, and only its feeds ask for it. */
   readonly #cache = new Map<LogIndex, Entry>();
   #cacheBytes = 0;
@@ -33,7 +47,7 @@ export class NodeFeeds {
     }),
   );
 
-  constructor(node: NodeInside) {
+  constructor(node: FeedNode) {
     this.#node = node;
   }
 
@@ -90,10 +104,10 @@ export class NodeFeeds {
 
 class NodeFeed implements FeedSource {
   readonly database: DatabaseId;
-  readonly #node: NodeInside;
+  readonly #node: FeedNode;
   readonly #feeds: NodeFeeds;
 
-  constructor(node: NodeInside, feeds: NodeFeeds, database: DatabaseId) {
+  constructor(node: FeedNode, feeds: NodeFeeds, database: DatabaseId) {
     this.#node = node;
     this.#feeds = feeds;
     this.database = database;

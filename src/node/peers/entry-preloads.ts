@@ -5,16 +5,26 @@
  */
 import { voteResult } from '../../raft/quorum.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
-import type { NodeInside } from '../inside.ts';
+import type { PartOptions } from '../part-options.ts';
+import type { Replica } from '../replica/replica.ts';
+import type { PeerDirectory } from './peer-directory.ts';
+
+/** What `EntryPreloads` needs from its node. */
+interface PreloadsNode {
+  readonly options: Pick<PartOptions, 'transport'>;
+  readonly self: ReplicaId;
+  readonly replica: Pick<Replica, 'raft' | 'stateMachine'>;
+  readonly peers: Pick<PeerDirectory, 'connected'>;
+}
 
 export class EntryPreloads {
   /** The followers that the latest `send` still waited for. */
   missing: readonly ReplicaId[] = [];
-  readonly #node: NodeInside;
+  readonly #node: PreloadsNode;
   readonly #wake: () => void;
 
   /** `wake` is called when `send` may get further. */
-  constructor(node: NodeInside, wake: () => void) {
+  constructor(node: PreloadsNode, wake: () => void) {
     this.#node = node;
     this.#wake = wake;
   }

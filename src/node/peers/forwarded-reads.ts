@@ -8,8 +8,15 @@ import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import type { CommandOutcome, StatementResult } from '../../wire/result.ts';
 import type { SqlValue } from '../../wire/value.ts';
-import type { Callback, QueryRequest, QueryResult, QueryStream, ReadClient } from '../contract.ts';
-import type { NodeParts } from '../parts.ts';
+import type {
+  Callback,
+  NodeService,
+  QueryRequest,
+  QueryResult,
+  QueryStream,
+  ReadClient,
+} from '../contract.ts';
+import type { Replica } from '../replica/replica.ts';
 import { FrameDeduplicator } from './frame-deduplicator.ts';
 import type { LeaderCall } from './frames.ts';
 
@@ -113,9 +120,15 @@ export class LeaderReads {
   }
 }
 
+/** What `FollowerReads` needs from its node. */
+interface FollowerReadsNode {
+  readonly replica: Pick<Replica, 'raft' | 'reads' | 'stateMachine'>;
+  readonly service: Pick<NodeService, 'query' | 'stream' | 'tablesRead'>;
+}
+
 /** The leader's side of one connection. The node's read limits apply, with the follower as one client. */
 export class FollowerReads {
-  readonly #node: NodeParts;
+  readonly #node: FollowerReadsNode;
   readonly #client: ReadClient;
   readonly #give: (id: number, outcome: CommandOutcome) => void;
   /** A duplicate of `next` would skip rows. */
@@ -124,7 +137,7 @@ export class FollowerReads {
   readonly #open = new Map<number, { cancel(): void; stream?: QueryStream }>();
 
   constructor(
-    node: NodeParts,
+    node: FollowerReadsNode,
     client: ReadClient,
     give: (id: number, outcome: CommandOutcome) => void,
   ) {
@@ -216,8 +229,13 @@ export class FollowerReads {
   }
 }
 
+/** What `tokenDigestOf` needs from its node. */
+interface TokensNode {
+  readonly replica: Pick<Replica, 'stateMachine'>;
+}
+
 /** A checksum of the tokens in the applied state. */
-export function tokenDigestOf({ replica }: NodeParts): number {
+export function tokenDigestOf({ replica }: TokensNode): number {
   return replica.stateMachine.modules?.recordsIfAny(tokens)?.digest ?? 0;
 }
 

@@ -17,7 +17,7 @@ export const REQUEST_ROUND_TRIPS = 6;
 /** Data replaces heartbeats for at most this many election timeouts, because its sender may no longer lead. */
 const MAX_DELAYED_ELECTIONS = 10;
 
-/** The parts of `NodeInside` that describe its links. */
+/** The parts of a node that describe its links. */
 export interface LinkedNode {
   readonly options: Pick<PartOptions, 'node' | 'transport'>;
   readonly timing: Timing;

@@ -3,20 +3,36 @@
  * writes and reads, and requests.
  */
 
+import type { Identity } from '../../storage/contract.ts';
 import { Lane, type Peer } from '../../transport/contract.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { decodeCommand } from '../../wire/command.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import { FIRST_LEVELS } from '../../wire/feature-level.ts';
 import { type Message, MessageType } from '../../wire/message.ts';
-import type { AdminRequest } from '../contract.ts';
+import type { Admin } from '../admin.ts';
+import type { BackupPart } from '../backup-contract.ts';
+import type { AdminRequest, NodeService } from '../contract.ts';
 import { type Promised, readPromise } from '../members/bootstrap.ts';
-import { levelRefusal } from '../members/feature-levels.ts';
-import type { NodeParts } from '../parts.ts';
+import type { CpuLimit } from '../members/cpu-limit.ts';
+import type { EngineSwitch } from '../members/engine-switch.ts';
+import { type FeatureLevels, levelRefusal } from '../members/feature-levels.ts';
+import type { HibernatingLearners } from '../members/hibernation.ts';
+import type { Joining } from '../members/joining.ts';
+import type { LostMajority } from '../members/lost-majority.ts';
+import type { MembershipManager } from '../members/membership-manager.ts';
+import type { PartOptions } from '../part-options.ts';
+import type { NodeIdentity } from '../recovery/node-identity.ts';
+import type { CatchUp } from '../replica/catch-up.ts';
+import type { Replica } from '../replica/replica.ts';
 import { JOIN_MS } from '../replica/timing.ts';
 import { clusterStatus } from '../reports/status.ts';
 import type { SnapshotExchange } from '../snapshots/exchange.ts';
 import { compactMember } from '../space/compaction.ts';
+import type { DiskGuard } from '../space/disk-guard.ts';
+import type { Reclaimer } from '../space/reclaimer.ts';
+import type { StatementList, StatementsRequest } from '../statements-contract.ts';
+import type { VolatilePart } from '../volatile/contract.ts';
 import { isPremature } from '../writes/premature.ts';
 import { failedOutcome } from '../writes/write-errors.ts';
 import { FIRST_CALL_ID, FollowerReads, LeaderReads } from './forwarded-reads.ts';
@@ -34,7 +50,11 @@ import {
   VOLATILE_FRAME,
   writesFrame,
 } from './frames.ts';
+import type { LagMeter } from './lag.ts';
 import { OutcomeChannel } from './outcome-channel.ts';
+import type { PeerDirectory } from './peer-directory.ts';
+import type { PeerRequests } from './requests.ts';
+import type { TransferWatch } from './transfer-watch.ts';
 
 type Reply = (error: QuorliteError | null, result?: unknown) => void;
 
@@ -44,8 +64,61 @@ type Reply = (error: QuorliteError | null, result?: unknown) => void;
  */
 const EXPRESS_LANE = Lane.snapshot;
 
+/** What `PeerTraffic` needs from its node. */
+interface TrafficNode {
+  readonly options: Pick<
+    PartOptions,
+    'leaderPriority' | 'limits' | 'logger' | 'node' | 'platform' | 'storage' | 'transport'
+  >;
+  readonly self: ReplicaId;
+  readonly replica: Pick<
+    Replica,
+    | 'applying'
+    | 'awaitsLongWrite'
+    | 'clock'
+    | 'heardLongWrite'
+    | 'proposals'
+    | 'raft'
+    | 'reads'
+    | 'runsLongWrite'
+    | 'slowLink'
+    | 'stateMachine'
+    | 'step'
+    | 'stopped'
+  >;
+  readonly peers: Pick<PeerDirectory, 'connected'>;
+  readonly lag: LagMeter;
+  readonly transfers: TransferWatch;
+  readonly disk: DiskGuard;
+  readonly arrival: CatchUp;
+  readonly requests: PeerRequests;
+  readonly statements: { handle(request: StatementsRequest): StatementList };
+  readonly memory: NodeIdentity;
+  readonly identity: Identity;
+  readonly backups: BackupPart | undefined;
+  readonly pristine: boolean;
+  readonly joinedCluster: number;
+  readonly failure: Error | null;
+  now(): number;
+  lagMs(): number | null;
+  leaderLagMs(): number | null;
+  waiting(): string;
+  readonly service: Pick<NodeService, 'query' | 'stream' | 'tablesRead'>;
+  readonly lostMajority: LostMajority;
+  readonly sleepers: HibernatingLearners;
+  readonly joining: Joining;
+  readonly reclaimer: Pick<Reclaimer, 'diskBytes' | 'run'>;
+  readonly admin: Pick<Admin, 'lead'>;
+  readonly features: Pick<FeatureLevels, 'coming' | 'status'>;
+  readonly engines: Pick<EngineSwitch, 'status'>;
+  readonly cpuLimit: CpuLimit;
+  readonly membership: Pick<MembershipManager, 'letIn'>;
+  openVolatile(): VolatilePart;
+  readonly peering: SnapshotExchange | null;
+}
+
 export class PeerTraffic {
-  readonly #node: NodeParts;
+  readonly #node: TrafficNode;
   readonly #snapshots: SnapshotExchange;
   /** The outcome channel of each peer's current connection. */
   readonly #answers = new Map<ReplicaId, OutcomeChannel>();
@@ -64,7 +137,7 @@ export class PeerTraffic {
     ),
   );
 
-  constructor(node: NodeParts, snapshots: SnapshotExchange) {
+  constructor(node: TrafficNode, snapshots: SnapshotExchange) {
     this.#node = node;
     this.#snapshots = snapshots;
   }

@@ -1,12 +1,36 @@
 /** Collects a node's metrics. Their help texts are in `metric-help.ts`. */
 
+import type { ReplicaId } from '../../wire/entry.ts';
+import type { BackupPart } from '../backup-contract.ts';
 import type { Metric } from '../contract.ts';
-import type { NodeInside } from '../inside.ts';
-import type { ConnectedNode } from '../snapshots/exchange.ts';
+import type { PartOptions } from '../part-options.ts';
+import type { PeerDirectory } from '../peers/peer-directory.ts';
+import type { Replica } from '../replica/replica.ts';
+import type { SnapshotExchange } from '../snapshots/exchange.ts';
+import type { DiskGuard } from '../space/disk-guard.ts';
 import { pageUsage } from '../space/page-usage.ts';
+import type { VolatilePart } from '../volatile/contract.ts';
 import { machineNumbers, type Numbers, toMetrics } from './machine-metrics.ts';
 
-export function nodeMetrics(node: ConnectedNode): Metric[] {
+/** What `nodeMetrics` needs from its node. */
+interface MetricsNode {
+  readonly options: Pick<PartOptions, 'storage' | 'transport'>;
+  readonly self: ReplicaId;
+  readonly replica: Pick<
+    Replica,
+    'applyBacklog' | 'droppedMessages' | 'leases' | 'proposals' | 'raft' | 'reads' | 'stateMachine'
+  >;
+  readonly peers: Pick<PeerDirectory, 'all' | 'connected'>;
+  readonly disk: Pick<DiskGuard, 'isFull'>;
+  readonly volatile: VolatilePart | null;
+  readonly backups: BackupPart | undefined;
+  readonly failure: Error | null;
+  readonly elections: number;
+  lagMs(): number | null;
+  readonly peering: SnapshotExchange | null;
+}
+
+export function nodeMetrics(node: MetricsNode): Metric[] {
   return toMetrics({
     ...raftNumbers(node),
     ...queueNumbers(node),
@@ -18,7 +42,7 @@ export function nodeMetrics(node: ConnectedNode): Metric[] {
   });
 }
 
-function raftNumbers(node: NodeInside): Numbers {
+function raftNumbers(node: MetricsNode): Numbers {
   const { raft, stateMachine, applyBacklog } = node.replica;
   const { voters, learners } = raft.membership;
   return {
@@ -46,7 +70,7 @@ function raftNumbers(node: NodeInside): Numbers {
   };
 }
 
-function queueNumbers(node: NodeInside): Numbers {
+function queueNumbers(node: MetricsNode): Numbers {
   const { proposals, reads, leases, raft, droppedMessages } = node.replica;
   const { slots, threads, streams } = reads;
   return {
@@ -67,7 +91,7 @@ function queueNumbers(node: NodeInside): Numbers {
   };
 }
 
-function storageNumbers({ options, disk, peering: company }: ConnectedNode): Numbers {
+function storageNumbers({ options, disk, peering: company }: MetricsNode): Numbers {
   const { log, snapshots, damage } = options.storage;
   return {
     damage_set_aside: damage?.() ? 1 : 0,
@@ -81,7 +105,7 @@ function storageNumbers({ options, disk, peering: company }: ConnectedNode): Num
   };
 }
 
-function linkNumbers({ options, peers }: NodeInside): Numbers {
+function linkNumbers({ options, peers }: MetricsNode): Numbers {
   const { stats } = options.transport;
   return {
     peers_connected: peers.all().length,

@@ -21,9 +21,11 @@ const PAUSE_MS = 3;
 /** Number of slices that pause after an applied entry. Followers apply only intermittently. */
 const PAUSES = 4;
 
+type Applying = Pick<Replica, 'appliedMs' | 'replay' | 'stateMachine' | 'throttleApplying'>;
+
 export class CheckpointPriority {
   readonly #timers: Timers;
-  readonly #replica: () => Replica;
+  readonly #replica: () => Applying;
   /** `Replica.appliedMs` when the newest checkpoint was cut. */
   #appliedMsThen = 0;
   /** Whether a checkpoint slice has run since the last merge slice. */
@@ -32,7 +34,7 @@ export class CheckpointPriority {
   #seen = 0;
   #pauses = 0;
 
-  constructor(timers: Timers, replica: () => Replica) {
+  constructor(timers: Timers, replica: () => Applying) {
     this.#timers = timers;
     this.#replica = replica;
   }

@@ -8,7 +8,10 @@ import type { CheckpointCut } from '../../storage/contract.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
 import type { Callback } from '../contract.ts';
-import type { NodeInside } from '../inside.ts';
+import type { PartOptions } from '../part-options.ts';
+import type { LinkTimeouts } from '../peers/link-timeouts.ts';
+import type { NodeIdentity } from '../recovery/node-identity.ts';
+import type { Replica } from '../replica/replica.ts';
 import { CheckpointPriority } from './checkpoint-priority.ts';
 import { CheckpointUpkeep } from './checkpoint-upkeep.ts';
 
@@ -36,11 +39,36 @@ const RETRY_MS = 5000;
 
 type CheckpointCallback = Callback<{ index: LogIndex; bytes: number }>;
 
+/** What `Checkpointer` needs from its node. */
+interface CheckpointerNode {
+  readonly options: Pick<
+    PartOptions,
+    'checkpoint' | 'cpuMs' | 'limits' | 'logger' | 'platform' | 'storage'
+  >;
+  readonly replica: Pick<
+    Replica,
+    | 'appliedMs'
+    | 'applyWaiters'
+    | 'applying'
+    | 'fail'
+    | 'holdApplying'
+    | 'installing'
+    | 'raft'
+    | 'replay'
+    | 'stateMachine'
+    | 'stopped'
+    | 'throttleApplying'
+  >;
+  readonly timeouts: LinkTimeouts;
+  readonly memory: NodeIdentity;
+  now(): number;
+}
+
 /** Writes checkpoints serially, then compacts the log entries they cover. */
 export class Checkpointer {
   /** The index of the snapshot that each follower is receiving. It needs the later entries, also after a reconnect. */
   readonly snapshotsInTransit: Map<ReplicaId, LogIndex> = new Map();
-  readonly #node: NodeInside;
+  readonly #node: CheckpointerNode;
   #running = false;
   #stopWriting: (reason: QuorliteError) => void = () => {};
   readonly upkeep: CheckpointUpkeep;
@@ -63,7 +91,7 @@ export class Checkpointer {
   /** Why the last checkpoint failed, or ''. */
   #problem = '';
 
-  constructor(node: NodeInside) {
+  constructor(node: CheckpointerNode) {
     this.#node = node;
     this.#lastAt = node.now();
     this.#logBytesThen = 0;

@@ -1,14 +1,21 @@
 /** Flow control for the snapshots of the main and the volatile group. */
 import { Lane } from '../../transport/contract.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
-import type { NodeInside } from '../inside.ts';
+import type { PartOptions } from '../part-options.ts';
+import type { LinkTimeouts } from '../peers/link-timeouts.ts';
 
 /** The window grows with the round trip, so that it allows this rate (400 Mbit/s). */
 const BYTES_PER_MS = 50_000;
 
+/** What the window of snapshot chunks needs from its node. */
+interface ChunkWindowNode {
+  readonly options: Pick<PartOptions, 'limits' | 'transport'>;
+  readonly timeouts: LinkTimeouts;
+}
+
 /** Whether the link to `to` needs more than `inFlight` unacknowledged chunks to stay busy. */
 export function needsChunk(
-  { options, timeouts }: NodeInside,
+  { options, timeouts }: ChunkWindowNode,
   to: ReplicaId,
   inFlight: number,
 ): boolean {
@@ -19,6 +26,6 @@ export function needsChunk(
 }
 
 /** Whether chunks are still waiting for the link. The transport closes a link that does not move. */
-export function hasQueuedChunks({ options }: NodeInside, to: ReplicaId): boolean {
+export function hasQueuedChunks({ options }: ChunkWindowNode, to: ReplicaId): boolean {
   return options.transport.buffered(to, Lane.snapshot) > 0;
 }

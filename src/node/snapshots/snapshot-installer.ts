@@ -6,12 +6,16 @@
 import type { SnapshotReceiver } from '../../storage/contract.ts';
 import { Lane } from '../../transport/contract.ts';
 import { must } from '../../util/assert.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import { transactionEnded } from '../../wire/transaction-steps.ts';
-import type { NodeInside } from '../inside.ts';
+import type { PartOptions } from '../part-options.ts';
 import { snapshotAckFrame } from '../peers/frames.ts';
+import type { PeerDirectory } from '../peers/peer-directory.ts';
 import { openMachine } from '../replica/open-machine.ts';
+import type { Replica } from '../replica/replica.ts';
 import { nodeIdOf } from '../reports/role-log.ts';
+import type { Running } from '../statements-contract.ts';
 import type { Checkpointer } from './checkpointer.ts';
 
 /** Retry interval while the replica is applying an entry or writing a checkpoint. */
@@ -31,16 +35,47 @@ interface Receiving {
   installing: boolean;
 }
 
+/** What `SnapshotInstaller` needs from its node. */
+interface InstallerNode {
+  readonly options: Pick<
+    PartOptions,
+    | 'engine'
+    | 'extraEngines'
+    | 'functions'
+    | 'limits'
+    | 'logger'
+    | 'openApplyThread'
+    | 'platform'
+    | 'storage'
+    | 'transport'
+  >;
+  readonly replica: Pick<
+    Replica,
+    | 'beginInstall'
+    | 'fail'
+    | 'installFailed'
+    | 'installed'
+    | 'raft'
+    | 'reads'
+    | 'stateMachine'
+    | 'stopped'
+  >;
+  readonly peers: Pick<PeerDirectory, 'connected'>;
+  readonly localTransactions: { running(): Iterable<Running>; close(why: QuorliteError): void };
+  now(): number;
+  readonly checkpointer: Pick<Checkpointer, 'running'>;
+}
+
 /** Receives at most one snapshot at a time. */
 export class SnapshotInstaller {
-  readonly #node: NodeInside & { readonly checkpointer: Checkpointer };
+  readonly #node: InstallerNode;
   #receiving: Receiving | null = null;
   #loggedAt = Number.NEGATIVE_INFINITY;
   /** Why the newest snapshot was refused; '' when it was not. */
   problem = '';
   receivedBytes = 0;
 
-  constructor(node: NodeInside & { readonly checkpointer: Checkpointer }) {
+  constructor(node: InstallerNode) {
     this.#node = node;
   }
 

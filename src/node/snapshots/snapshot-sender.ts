@@ -5,12 +5,14 @@
  */
 
 import { randomId } from '../../platform/contract.ts';
-import { BAD_BLOCK, type SnapshotReader } from '../../storage/contract.ts';
+import { BAD_BLOCK, type Identity, type SnapshotReader } from '../../storage/contract.ts';
 import { Lane } from '../../transport/contract.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
-import type { NodeInside } from '../inside.ts';
+import type { PartOptions } from '../part-options.ts';
 import { snapshotBeginFrame, snapshotChunkFrame } from '../peers/frames.ts';
-import { REQUEST_ROUND_TRIPS } from '../peers/link-timeouts.ts';
+import { type LinkTimeouts, REQUEST_ROUND_TRIPS } from '../peers/link-timeouts.ts';
+import type { PeerDirectory } from '../peers/peer-directory.ts';
+import type { Replica } from '../replica/replica.ts';
 import { nodeIdOf } from '../reports/role-log.ts';
 import type { Checkpointer } from './checkpointer.ts';
 import { hasQueuedChunks, needsChunk } from './chunk-window.ts';
@@ -58,16 +60,28 @@ interface Pause {
   wanted: boolean;
 }
 
+/** What `SnapshotSender` needs from its node. */
+interface SenderNode {
+  readonly options: Pick<PartOptions, 'limits' | 'logger' | 'platform' | 'storage' | 'transport'>;
+  readonly self: ReplicaId;
+  readonly replica: Pick<Replica, 'raft' | 'withRaft'>;
+  readonly peers: Pick<PeerDirectory, 'connected'>;
+  readonly timeouts: LinkTimeouts;
+  readonly identity: Identity;
+  now(): number;
+  readonly checkpointer: Pick<Checkpointer, 'snapshotsInTransit' | 'take'>;
+}
+
 /** Runs at most one transfer per follower. */
 export class SnapshotSender {
-  readonly #node: NodeInside & { readonly checkpointer: Checkpointer };
+  readonly #node: SenderNode;
   readonly #transfers = new Map<ReplicaId, Transfer>();
   readonly #pauses = new Map<ReplicaId, Pause>();
   #nextId = 1;
   #handedOverAt = -Infinity;
   sentBytes = 0;
 
-  constructor(node: NodeInside & { readonly checkpointer: Checkpointer }) {
+  constructor(node: SenderNode) {
     this.#node = node;
   }
 

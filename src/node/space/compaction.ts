@@ -5,15 +5,18 @@
 
 import { QuorliteError } from '../../util/error.ts';
 import { type DatabaseId, databaseDeleted, MAIN_ID } from '../../wire/databases.ts';
-import type { LogIndex } from '../../wire/entry.ts';
+import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
 import type { MemberInfo } from '../../wire/membership.ts';
 import { writeOperation } from '../../wire/operation.ts';
 import type { OperationResult } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
-import type { BackupEntry } from '../backup-contract.ts';
+import type { BackupEntry, BackupPart } from '../backup-contract.ts';
 import type { Callback, NodeService } from '../contract.ts';
-import type { NodeInside } from '../inside.ts';
 import { levelsOf } from '../members/feature-levels.ts';
+import type { PartOptions } from '../part-options.ts';
+import type { PeerDirectory } from '../peers/peer-directory.ts';
+import type { PeerRequests } from '../peers/requests.ts';
+import type { Replica } from '../replica/replica.ts';
 import type { CompactionReport, CompactRequest, MemberCompaction } from './contract.ts';
 import { sizeOf } from './page-usage.ts';
 import type { Reclaimer } from './reclaimer.ts';
@@ -31,8 +34,19 @@ const RENUMBERED = `SELECT name FROM sqlite_schema AS t
     AND NOT EXISTS (SELECT 1 FROM pragma_table_info(t.name) WHERE pk)
   LIMIT 1`;
 
-type CompactingNode = NodeInside & { readonly reclaimer: Reclaimer };
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
+
+/** What `Compaction` needs from its node. */
+interface CompactingNode {
+  readonly options: Pick<PartOptions, 'platform'>;
+  readonly self: ReplicaId;
+  readonly replica: Pick<Replica, 'applying' | 'raft' | 'stateMachine' | 'stopped'>;
+  readonly peers: Pick<PeerDirectory, 'connected'>;
+  readonly requests: PeerRequests;
+  readonly backups: BackupPart | undefined;
+  now(): number;
+  readonly reclaimer: Pick<Reclaimer, 'diskBytes' | 'run'>;
+}
 
 export class Compaction {
   readonly #node: CompactingNode;
@@ -192,12 +206,20 @@ export class Compaction {
   }
 }
 
+/** What `compactMember` needs from its node. */
+interface CompactedNode {
+  readonly options: Pick<PartOptions, 'platform'>;
+  readonly replica: Pick<Replica, 'applying' | 'stateMachine' | 'stopped'>;
+  now(): number;
+  readonly reclaimer: Pick<Reclaimer, 'diskBytes' | 'run'>;
+}
+
 /**
  * A member's part: waits until `index` is applied, frees disk space, and returns the size of its
  * files. Without an index it only returns the size.
  */
 export function compactMember(
-  node: CompactingNode,
+  node: CompactedNode,
   index: LogIndex | null,
   done: Callback<number>,
 ): void {

@@ -7,7 +7,8 @@
  */
 import { RECLAIM_MIN_BYTES } from '../../storage/limits.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
-import type { NodeInside } from '../inside.ts';
+import type { PartOptions } from '../part-options.ts';
+import type { Replica } from '../replica/replica.ts';
 import type { Checkpointer } from '../snapshots/checkpointer.ts';
 import { totalLiveBytes } from './page-usage.ts';
 
@@ -25,15 +26,23 @@ const ENTRY_BYTES = 256;
 type Done = (error: QuorliteError | null) => void;
 type Step = (next: (error: Error | null) => void) => void;
 
+/** What `Reclaimer` needs from its node. */
+interface ReclaimerNode {
+  readonly options: Pick<PartOptions, 'checkpoint' | 'logger' | 'platform' | 'storage'>;
+  readonly replica: Pick<Replica, 'installing' | 'raft' | 'replay' | 'stateMachine' | 'stopped'>;
+  now(): number;
+  readonly checkpointer: Checkpointer;
+}
+
 export class Reclaimer {
-  readonly #node: NodeInside & { readonly checkpointer: Checkpointer };
+  readonly #node: ReclaimerNode;
   /** Number of runs in progress. Their steps never overlap. */
   #runs = 0;
   #pauseMs = SETTLED_MS;
   #notBefore = 0;
   #compactsNotBefore = 0;
 
-  constructor(node: NodeInside & { readonly checkpointer: Checkpointer }) {
+  constructor(node: ReclaimerNode) {
     this.#node = node;
   }
 

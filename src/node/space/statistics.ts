@@ -9,13 +9,17 @@ import type { EngineHost, Writer } from '../../../wasm/engine.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import type { ClusterSettings } from '../../state-machine/settings/settings.ts';
 import { engineLimits } from '../../state-machine/settings/state.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
 import { STAGED } from '../../wire/import-steps.ts';
 import { writeOperation } from '../../wire/operation.ts';
 import * as Since from '../../wire/since.ts';
 import { ChangedDatabases } from '../database-watchers.ts';
 import { reportedName } from '../in-database.ts';
-import type { NodeInside } from '../inside.ts';
+import type { PartOptions } from '../part-options.ts';
+import type { LinkTimeouts } from '../peers/link-timeouts.ts';
+import type { Replica } from '../replica/replica.ts';
+import type { Watchers } from '../watchers.ts';
 import type { NodeSession } from '../writes/node-session.ts';
 import { pageUsage, sizeOf } from './page-usage.ts';
 
@@ -39,7 +43,23 @@ const ROUTINE_MS = 300_000;
 /** The dry run reads no clock and no random bytes that matter. */
 const HOST: EngineHost = { wallMs: () => 0, monotonicMs: () => 0, random: () => {} };
 
-type StatisticsNode = NodeInside & { readonly session: NodeSession };
+/** What `PlannerStatistics` needs from its node. */
+interface StatisticsNode {
+  readonly options: Pick<PartOptions, 'limits' | 'logger'>;
+  readonly replica: Pick<
+    Replica,
+    'applying' | 'hasLongWrite' | 'raft' | 'slowLink' | 'stateMachine'
+  >;
+  readonly timeouts: LinkTimeouts;
+  readonly watchers: Watchers;
+  now(): number;
+  confirmTokens(
+    timeoutMs: number,
+    done: (error: QuorliteError | null) => void,
+    isHeldUp?: boolean,
+  ): boolean;
+  readonly session: Pick<NodeSession, 'write'>;
+}
 
 export class PlannerStatistics {
   readonly #node: StatisticsNode;

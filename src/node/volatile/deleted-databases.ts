@@ -4,22 +4,27 @@
  */
 
 import type { DatabaseId } from '../../wire/databases.ts';
-import type { NodeInside } from '../inside.ts';
+import type { Replica } from '../replica/replica.ts';
 import { encodeCommand, NO_SESSION } from '../writes/encode-command.ts';
 import { DROP_DATABASE_CODE } from './machine.ts';
 import type { VolatileReplica } from './replica.ts';
 
 const CHECKS_PER_TICK = 256;
 
+/** What `DeletedDatabases` needs from its node. */
+interface DeletedDatabasesNode {
+  readonly replica: Pick<Replica, 'stateMachine'>;
+}
+
 export class DeletedDatabases {
-  readonly #node: NodeInside;
+  readonly #node: DeletedDatabasesNode;
   readonly #replica: VolatileReplica;
   /** The rest of the current pass. */
   #unchecked: Iterator<DatabaseId> | null = null;
   /** Commands without an outcome. */
   #pending = 0;
 
-  constructor(node: NodeInside, replica: VolatileReplica) {
+  constructor(node: DeletedDatabasesNode, replica: VolatileReplica) {
     this.#node = node;
     this.#replica = replica;
   }

@@ -7,11 +7,16 @@
 import type { Raft } from '../../raft/contract.ts';
 import { EntryKind, type LogIndex } from '../../wire/entry.ts';
 import type { Membership } from '../../wire/membership.ts';
-import type { NodeInside } from '../inside.ts';
+import type { Replica } from '../replica/replica.ts';
 import { haveSameVoters } from './members.ts';
 
+/** What `Fence` needs from its node. */
+interface FenceNode {
+  readonly replica: Pick<Replica, 'raft' | 'stateMachine'>;
+}
+
 export class Fence {
-  readonly #node: NodeInside;
+  readonly #node: FenceNode;
   /** The memberships that were compared last. */
   #own: Membership | null = null;
   #main: Membership | null = null;
@@ -19,7 +24,7 @@ export class Fence {
   /** The main log has no unapplied membership change up to this index. */
   #searched: LogIndex = 0;
 
-  constructor(node: NodeInside) {
+  constructor(node: FenceNode) {
     this.#node = node;
   }
 

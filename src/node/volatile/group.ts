@@ -4,6 +4,7 @@
  */
 
 import type { EpochRow } from '../../state-machine/modules/volatile.ts';
+import type { Identity } from '../../storage/contract.ts';
 import { NODE_STOPPING, type Peer, REPLACED } from '../../transport/contract.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { ByteReader } from '../../wire/bytes.ts';
@@ -14,8 +15,14 @@ import { readMessage } from '../../wire/message.ts';
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 import { EPOCH, RESERVE, RESERVED_VERSIONS, START_EPOCH } from '../../wire/modules/volatile.ts';
 import { writeOperation } from '../../wire/operation.ts';
-import type { NodeInside } from '../inside.ts';
 import type { FeatureLevels } from '../members/feature-levels.ts';
+import type { PartOptions } from '../part-options.ts';
+import type { LagMeter } from '../peers/lag.ts';
+import type { LinkTimeouts } from '../peers/link-timeouts.ts';
+import type { PeerDirectory } from '../peers/peer-directory.ts';
+import type { Replica } from '../replica/replica.ts';
+import type { Timing } from '../replica/timing.ts';
+import type { Watchers } from '../watchers.ts';
 import type { NodeSession } from '../writes/node-session.ts';
 import { DeletedDatabases } from './deleted-databases.ts';
 import { EpochWatch } from './epochs.ts';
@@ -26,9 +33,27 @@ import type { Bounds } from './machine.ts';
 import { nextChange } from './members.ts';
 import { VolatileReplica } from './replica.ts';
 
-export interface VolatileNode extends NodeInside {
-  readonly session: NodeSession;
-  readonly features: FeatureLevels;
+/** What `VolatileGroup` needs from its node. */
+interface GroupNode {
+  readonly options: Pick<
+    PartOptions,
+    'limits' | 'logger' | 'node' | 'platform' | 'readLeases' | 'transport'
+  >;
+  readonly timing: Timing;
+  readonly self: ReplicaId;
+  readonly replica: Pick<
+    Replica,
+    'applyWaiters' | 'fail' | 'leases' | 'raft' | 'reads' | 'slowLink' | 'start' | 'stateMachine'
+  >;
+  readonly peers: PeerDirectory;
+  readonly lag: LagMeter;
+  readonly timeouts: LinkTimeouts;
+  readonly identity: Identity;
+  readonly watchers: Watchers;
+  readonly readLeaseMs: number;
+  now(): number;
+  readonly session: Pick<NodeSession, 'write'>;
+  readonly features: Pick<FeatureLevels, 'explain'>;
 }
 
 export class VolatileGroup {
@@ -36,7 +61,7 @@ export class VolatileGroup {
   readonly replica: VolatileReplica;
   /** This replica has applied the entry that added it. */
   isMember = false;
-  readonly #node: VolatileNode;
+  readonly #node: GroupNode;
   readonly #watch: EpochWatch;
   readonly #fence: Fence;
   readonly #forwarded: Forwarded;
@@ -56,7 +81,7 @@ export class VolatileGroup {
   #committed = 0;
   #ticks = 0;
 
-  constructor(node: VolatileNode) {
+  constructor(node: GroupNode) {
     this.#node = node;
     this.links = new Links(node);
     this.#fence = new Fence(node);

@@ -3,11 +3,14 @@
  * so each boot is a new replica. Its id is the random boot id from the node's hello. Every frame
  * carries the epoch.
  */
+
+import type { Identity } from '../../storage/contract.ts';
 import { Lane } from '../../transport/contract.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
-import type { NodeInside } from '../inside.ts';
+import type { PartOptions } from '../part-options.ts';
 import { VOLATILE_FRAME } from '../peers/frames.ts';
+import type { PeerDirectory } from '../peers/peer-directory.ts';
 
 /**
  * The frame kind, which follows the epoch. `calls` are forwarded writes or their outcomes, as in
@@ -24,16 +27,24 @@ export function replicaOf({
   return lineage?.[0] ?? 0;
 }
 
+/** What `Links` needs from its node. */
+interface LinksNode {
+  readonly options: Pick<PartOptions, 'transport'>;
+  readonly self: ReplicaId;
+  readonly peers: Pick<PeerDirectory, 'all' | 'connected'>;
+  readonly identity: Identity;
+}
+
 export class Links {
   readonly self: ReplicaId;
   /** 0 before the first one is known. */
   epoch = 0;
-  readonly #node: NodeInside;
+  readonly #node: LinksNode;
   readonly #head = new ByteWriter(128);
   /** Cached main replica ids of the connected peers, by volatile replica id. */
   #mains = new Map<ReplicaId, ReplicaId>();
 
-  constructor(node: NodeInside) {
+  constructor(node: LinksNode) {
     this.#node = node;
     this.self = replicaOf(node.identity);
   }

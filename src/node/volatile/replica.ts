@@ -13,16 +13,21 @@ import { type EpochRow, NO_EPOCH } from '../../state-machine/modules/volatile.ts
 import { Lane } from '../../transport/contract.ts';
 import type { QuorliteError } from '../../util/error.ts';
 import { ByteWriter, repeated } from '../../wire/bytes.ts';
-import { type Entry, EntryKind, type LogIndex } from '../../wire/entry.ts';
+import { type Entry, EntryKind, type LogIndex, type ReplicaId } from '../../wire/entry.ts';
 import { EMPTY_MEMBERSHIP, type Membership } from '../../wire/membership.ts';
 import { type Message, writeMessage } from '../../wire/message.ts';
-import type { NodeInside } from '../inside.ts';
+import type { PartOptions } from '../part-options.ts';
 import { laneOf, writesFrame } from '../peers/frames.ts';
+import type { LagMeter } from '../peers/lag.ts';
+import type { LinkTimeouts } from '../peers/link-timeouts.ts';
+import type { PeerDirectory } from '../peers/peer-directory.ts';
 import { TransferWatch } from '../peers/transfer-watch.ts';
 import { ReadLeases } from '../read-leases/read-leases.ts';
 import { ApplyWaiters } from '../replica/apply-waiters.ts';
 import { CachedClock } from '../replica/cached-clock.ts';
 import { Pacer } from '../replica/pacer.ts';
+import type { Replica } from '../replica/replica.ts';
+import type { Timing } from '../replica/timing.ts';
 import { Proposals } from '../writes/proposals.ts';
 import { newStamper } from '../writes/timestamps.ts';
 import { FrameKind, type Links } from './links.ts';
@@ -49,6 +54,19 @@ export interface VolatileHooks {
   changed(): void;
 }
 
+/** What `VolatileReplica` needs from its node. */
+interface VolatileReplicaNode {
+  readonly options: Pick<PartOptions, 'limits' | 'node' | 'platform' | 'readLeases' | 'transport'>;
+  readonly timing: Timing;
+  readonly self: ReplicaId;
+  readonly replica: Pick<Replica, 'fail' | 'raft' | 'slowLink' | 'start' | 'stateMachine'>;
+  readonly peers: PeerDirectory;
+  readonly lag: LagMeter;
+  readonly timeouts: LinkTimeouts;
+  readonly readLeaseMs: number;
+  now(): number;
+}
+
 export class VolatileReplica implements TransferReplica {
   raft: Raft;
   machine: VolatileMachine;
@@ -61,7 +79,7 @@ export class VolatileReplica implements TransferReplica {
   readonly clock: CachedClock;
   evictions = 0;
   snapshots = 0;
-  readonly #node: NodeInside;
+  readonly #node: VolatileReplicaNode;
   readonly #links: Links;
   readonly #hooks: VolatileHooks;
   #waiters = new ApplyWaiters(BOOTSTRAP.index);
@@ -71,7 +89,7 @@ export class VolatileReplica implements TransferReplica {
   #scheduled = false;
   #stopped = false;
 
-  constructor(node: NodeInside, links: Links, hooks: VolatileHooks) {
+  constructor(node: VolatileReplicaNode, links: Links, hooks: VolatileHooks) {
     const { platform, limits } = node.options;
     const seed = new ByteWriter(32);
     this.#node = node;

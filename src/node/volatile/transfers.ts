@@ -9,7 +9,8 @@ import { Lane } from '../../transport/contract.ts';
 import { type ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import type { LogIndex, ReplicaId, Term } from '../../wire/entry.ts';
 import { decodeMembership, encodeMembership } from '../../wire/membership-encoding.ts';
-import type { NodeInside } from '../inside.ts';
+import type { PartOptions } from '../part-options.ts';
+import type { LinkTimeouts } from '../peers/link-timeouts.ts';
 import { hasQueuedChunks, needsChunk } from '../snapshots/chunk-window.ts';
 import { FrameKind, type Links } from './links.ts';
 import { type FrozenMachine, VolatileMachine } from './machine.ts';
@@ -48,15 +49,21 @@ interface Incoming {
   ordinal: number;
 }
 
+/** What `Transfers` needs from its node. */
+interface TransfersNode {
+  readonly options: Pick<PartOptions, 'limits' | 'transport'>;
+  readonly timeouts: LinkTimeouts;
+}
+
 export class Transfers {
   readonly #replica: TransferReplica;
   readonly #links: Links;
-  readonly #node: NodeInside;
+  readonly #node: TransfersNode;
   readonly #outgoing = new Map<ReplicaId, Outgoing>();
   #incoming: Incoming | null = null;
   #begun = 0;
 
-  constructor(replica: TransferReplica, links: Links, node: NodeInside) {
+  constructor(replica: TransferReplica, links: Links, node: TransfersNode) {
     this.#replica = replica;
     this.#links = links;
     this.#node = node;

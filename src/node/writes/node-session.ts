@@ -12,7 +12,8 @@ import { type DatabaseId, MAIN_ID } from '../../wire/databases.ts';
 import { writeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import type { WriteRequest } from '../contract.ts';
-import type { NodeInside } from '../inside.ts';
+import type { PartOptions } from '../part-options.ts';
+import type { Replica } from '../replica/replica.ts';
 import { databaseOf, NO_SESSION, operationBytes } from './encode-command.ts';
 import type { PendingWrite, SessionCursor } from './pending-write.ts';
 import { writeTimeout } from './write-errors.ts';
@@ -63,8 +64,18 @@ export class SessionSequence implements SessionCursor {
   }
 }
 
+/** What `NodeSession` needs from its node. */
+export interface SessionNode {
+  readonly options: Pick<PartOptions, 'limits' | 'platform'>;
+  readonly replica: Pick<
+    Replica,
+    'awaitsLongWrite' | 'clock' | 'proposals' | 'slowLink' | 'stateMachine'
+  >;
+  now(): number;
+}
+
 export class NodeSession {
-  readonly #node: NodeInside;
+  readonly #node: SessionNode;
   #session: SessionSequence | null = null;
   #pool: SessionSequence[] = [];
   readonly #loans = new Map<DatabaseId, { readonly session: SessionSequence; pending: number }>();
@@ -75,7 +86,7 @@ export class NodeSession {
   /** While one write waits for a session, all later ones do, so that they keep their order. */
   #waiting: Waiting[] = [];
 
-  constructor(node: NodeInside) {
+  constructor(node: SessionNode) {
     this.#node = node;
   }
 

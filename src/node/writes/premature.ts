@@ -3,12 +3,19 @@
  * `entryBytes` come from the log, so a restarted node knows only the values of its last checkpoint.
  */
 import type { QuorliteError } from '../../util/error.ts';
-import type { NodeInside } from '../inside.ts';
+import type { CatchUp } from '../replica/catch-up.ts';
+import type { Replica } from '../replica/replica.ts';
 
 const BY_STATE: readonly string[] = ['NOT_SUPPORTED', 'SQL_NOT_ALLOWED', 'ENTRY_TOO_LARGE'];
 
+/** What `isPremature` needs from its node. */
+interface PrematureNode {
+  readonly replica: Pick<Replica, 'raft' | 'stateMachine'>;
+  readonly arrival: CatchUp;
+}
+
 /** Whether the rejected request might be accepted once the node has caught up. */
-export function isPremature({ replica, arrival }: NodeInside, { code }: QuorliteError): boolean {
+export function isPremature({ replica, arrival }: PrematureNode, { code }: QuorliteError): boolean {
   if (!BY_STATE.includes(code)) return false;
   const { raft, stateMachine } = replica;
   const { index, term } = stateMachine.applied;

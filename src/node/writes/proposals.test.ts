@@ -9,9 +9,8 @@ import { readBatchHeader, readCommand } from '../../wire/command.ts';
 import { type EntryKind, entryPayload, stampEntry } from '../../wire/entry.ts';
 import { readOperation, writeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
-import type { NodeInside } from '../inside.ts';
 import { encodeCommand, NO_SESSION } from './encode-command.ts';
-import { NodeSession } from './node-session.ts';
+import { NodeSession, type SessionNode } from './node-session.ts';
 import type { PendingWrite } from './pending-write.ts';
 import { Proposals } from './proposals.ts';
 import { Stamper } from './timestamps.ts';
@@ -355,7 +354,7 @@ test('a write whose node session expired waits for a new session until its timeo
       platform: { entropy: { fill: (out: Uint8Array) => out.fill(1) } },
     },
     replica: { proposals: stage.proposals, stateMachine: { settings: () => ({}) } },
-  } as unknown as NodeInside);
+  } as unknown as SessionNode);
   function apply(outcome: CommandOutcome): void {
     stage.flush();
     stage.proposals.answer(stage.proposals.takeWaiters(outcome.index, 1)![0]!, outcome);

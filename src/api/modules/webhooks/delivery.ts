@@ -8,9 +8,13 @@ import { type ChangePage, decodePage } from '../../../client/modules/changes/dec
 import { POLL_MARGIN_MS } from '../../../client/modules/retry-wait.ts';
 import { ChangedDatabases, databaseWatchers } from '../../../node/database-watchers.ts';
 import { machineOf, reportedName } from '../../../node/in-database.ts';
-import type { NodeParts } from '../../../node/parts.ts';
+import type { PartOptions } from '../../../node/part-options.ts';
+import type { LinkTimeouts } from '../../../node/peers/link-timeouts.ts';
 import { ModuleReads } from '../../../node/reads/module-reads.ts';
+import type { Replica } from '../../../node/replica/replica.ts';
 import { formatId } from '../../../node/reports/format-id.ts';
+import type { Watchers } from '../../../node/watchers.ts';
+import type { NodeSession } from '../../../node/writes/node-session.ts';
 import { randomId } from '../../../platform/contract.ts';
 import { reword } from '../../../state-machine/legacy/rewording.ts';
 import { HEAD } from '../../../state-machine/modules/changes/segments.ts';
@@ -22,8 +26,9 @@ import {
   type Webhook,
   webhooks,
 } from '../../../state-machine/modules/webhooks.ts';
+import type { Identity } from '../../../storage/contract.ts';
 import { crc32c } from '../../../util/crc32c.ts';
-import { asQuorliteError } from '../../../util/error.ts';
+import { asQuorliteError, type QuorliteError } from '../../../util/error.ts';
 import { type DatabaseId, MAIN_ID } from '../../../wire/databases.ts';
 import { CHANGES } from '../../../wire/modules/changes/operations.ts';
 import { TRIED } from '../../../wire/modules/webhooks.ts';
@@ -58,15 +63,31 @@ interface Request extends Message {
 
 const encoder = new TextEncoder();
 
+/** What webhook delivery needs from its node. */
+interface DeliveringNode {
+  readonly options: Pick<PartOptions, 'logger' | 'platform'>;
+  readonly replica: Pick<Replica, 'raft' | 'reads' | 'slowLink' | 'stateMachine' | 'stopped'>;
+  readonly timeouts: LinkTimeouts;
+  readonly identity: Identity;
+  readonly watchers: Watchers;
+  now(): number;
+  confirmTokens(
+    timeoutMs: number,
+    done: (error: QuorliteError | null) => void,
+    isHeldUp?: boolean,
+  ): boolean;
+  readonly session: Pick<NodeSession, 'write'>;
+}
+
 /** Per node: the webhooks that it is delivering, and the databases that may have others. */
-const sending = new WeakMap<NodeParts, { running: Set<string>; changed: ChangedDatabases }>();
+const sending = new WeakMap<DeliveringNode, { running: Set<string>; changed: ChangedDatabases }>();
 
 /**
  * Called periodically on the leader. Starts a delivery for each webhook that has none, which also
  * restarts one that a cluster failure interrupted.
  */
 export function sendWebhooks(
-  node: NodeParts,
+  node: DeliveringNode,
   deliver: (name: string, revision: number, database: DatabaseId) => Promise<void> = async (
     name,
     revision,
@@ -100,7 +121,7 @@ export function sendWebhooks(
 
 /** Identifies a webhook in messages and log lines. */
 function namesOf(
-  node: NodeParts,
+  node: DeliveringNode,
   id: DatabaseId,
   webhook: string,
 ): { webhook: string; database?: string } {
@@ -114,7 +135,7 @@ function revisionOf({ setAt, updatedAt = setAt }: Webhook): number {
 
 /** Delivers one webhook until this node loses leadership, or the webhook is changed or disabled. */
 export class Delivery {
-  readonly #node: NodeParts;
+  readonly #node: DeliveringNode;
   readonly #database: DatabaseId;
   readonly #name: string;
   readonly #names: ReturnType<typeof namesOf>;
@@ -129,7 +150,7 @@ export class Delivery {
   #spacingMs = 0;
 
   constructor(
-    node: NodeParts,
+    node: DeliveringNode,
     name: string,
     revision: number,
     send: Post = post,
