@@ -321,7 +321,7 @@ export class Node implements NodeParts {
     this.replica.proposals.leaderChanged();
     // The leader is not considered lost if its connection was replaced, or timed out during a slow
     // command.
-    const busy = reason === SILENT && this.replica.awaitsSlow;
+    const busy = reason === SILENT && this.replica.areElectionsSuspended;
     if (reason !== REPLACED && !busy) this.replica.leaderLost(clean || reason === NODE_STOPPING);
   }
 

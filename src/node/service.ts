@@ -352,7 +352,7 @@ class Service implements NodeService {
   }
 
   hasLongWrite(): boolean {
-    return this.#node.replica.awaitsLongWrite;
+    return this.#node.replica.areWritesDelayed;
   }
 
   status(): ClusterStatus {

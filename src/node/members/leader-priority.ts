@@ -25,7 +25,7 @@ const FORGET_ELECTIONS = 2 * HEALTHY_ELECTIONS * 2 ** MAX_DOUBLINGS;
 interface PriorityNode {
   readonly options: Pick<PartOptions, 'leaderPriority' | 'limits' | 'logger'>;
   readonly timing: Timing;
-  readonly replica: Pick<Replica, 'awaitsLongWrite' | 'proposals' | 'raft' | 'withRaft'>;
+  readonly replica: Pick<Replica, 'areWritesDelayed' | 'proposals' | 'raft' | 'withRaft'>;
   readonly peers: Pick<PeerDirectory, 'connected'>;
   readonly lag: LagMeter;
   readonly timeouts: LinkTimeouts;
@@ -91,7 +91,7 @@ export class LeaderPriority {
   #isDue({ replica: id, match }: ProgressView, now: number): boolean {
     const { replica, options, timing, transfers } = this.#node;
     const { raft, proposals } = replica;
-    if (replica.awaitsLongWrite || raft.membership.outgoing.length > 0) return false;
+    if (replica.areWritesDelayed || raft.membership.outgoing.length > 0) return false;
     let waitMs =
       HEALTHY_ELECTIONS * timing.electionMs * 2 ** Math.min(this.#attempts, MAX_DOUBLINGS);
     // A transfer aborts open transactions, so it waits a while for a moment without any.

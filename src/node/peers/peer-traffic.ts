@@ -74,13 +74,13 @@ interface TrafficNode {
   readonly replica: Pick<
     Replica,
     | 'applying'
-    | 'awaitsLongWrite'
+    | 'areWritesDelayed'
     | 'clock'
     | 'heardLongWrite'
     | 'proposals'
     | 'raft'
     | 'reads'
-    | 'runsLongWrite'
+    | 'isBusyLocally'
     | 'slowLink'
     | 'stateMachine'
     | 'step'
@@ -156,7 +156,7 @@ export class PeerTraffic {
       echo: peer.theirSentAt,
       commit: raft.commit,
       leaderLag: node.leaderLagMs() ?? -1,
-      hasLongWrite: raft.role === 'leader' && node.replica.runsLongWrite,
+      hasLongWrite: raft.role === 'leader' && node.replica.isBusyLocally,
       hasSlowLink: message.type === MessageType.heartbeat && node.replica.slowLink !== '',
     };
     // An append that a full lane drops is detected like any lost one, after those before it have arrived.

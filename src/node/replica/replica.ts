@@ -180,7 +180,7 @@ export class Replica {
       forward: hooks.forward,
       whenApplied: (index, run) => void this.applyWaiters.wait(index, run),
       long: {
-        isRunning: () => this.awaitsLongWrite,
+        isRunning: () => this.areWritesDelayed,
         isStalled: () => this.isHeldUp,
         answeredEarly: (index) => this.reads.saw(index),
         abandoned: hooks.abandoned,
@@ -228,45 +228,8 @@ export class Replica {
     return this.#applyQueue.applying;
   }
 
-  /** Whether a long write runs on this leader, or a long command is being applied here. */
-  get hasLongWrite(): boolean {
-    return this.proposals.hasLongWrite || this.stateMachine.isApplyingLong;
-  }
-
   get entryInProgress(): ApplyQueue['inProgress'] {
     return this.#applyQueue.inProgress;
-  }
-
-  /** Whether the entry that is being applied takes long. */
-  get isStalled(): boolean {
-    return this.#applyQueue.isStalled;
-  }
-
-  /** Whether a committed entry takes long to apply or to arrive, so that requests should not wait for it. */
-  get isHeldUp(): boolean {
-    return this.isStalled || this.#options.hooks.isBehind();
-  }
-
-  /** Whether this node itself is busy with a long write. */
-  get runsLongWrite(): boolean {
-    return this.hasLongWrite || this.isStalled;
-  }
-
-  /** Describes the slow link that requests are waiting for, or is ''. */
-  get slowLink(): string {
-    return this.raft.leader === 0 ? '' : this.#options.hooks.slowLink();
-  }
-
-  /** Whether writes are held up by a long write or a slow link, here or on the leader, and not by an unavailable cluster. */
-  get awaitsLongWrite(): boolean {
-    if (this.raft.leader === 0) return false;
-    if (this.runsLongWrite || this.slowLink !== '') return true;
-    return this.clock.now() - this.#longWriteAt < this.#options.timing.electionMs;
-  }
-
-  /** Records whether the leader's newest message reported a long write. */
-  heardLongWrite(isRunning: boolean): void {
-    this.#longWriteAt = isRunning ? this.clock.now() : -Infinity;
   }
 
   /** Number of committed entries that wait to be applied. */
@@ -287,9 +250,55 @@ export class Replica {
     return this.#applyQueue.spentMs;
   }
 
+  // Delays. There are two local causes: a write that is known to be long (`isExecutingLongWrite`), and an entry of any
+  // kind that turns out to take long (`isApplyStalled`). Three flags combine them, each for one decision:
+  //
+  // - `isBusyLocally`: either cause. Should the leader tell its followers to be patient?
+  // - `isHeldUp`: a stalled apply, or an entry that is slow to arrive. Should a read go to the leader?
+  // - `areWritesDelayed`: either cause, here or on the leader, or a slow link. Should a write outlast its timeout?
+  //
+  // `areElectionsSuspended` is independent of them: it follows the `slow` flag of a committed command.
+
+  /** Whether a long write runs on this leader, or a long command is being applied here. */
+  get isExecutingLongWrite(): boolean {
+    return this.proposals.hasLongWrite || this.stateMachine.isApplyingLong;
+  }
+
+  /** Whether the entry that is being applied takes long. */
+  get isApplyStalled(): boolean {
+    return this.#applyQueue.isStalled;
+  }
+
+  /** Whether this node executes a long write, or any entry takes long to apply. A leader reports it to its followers. */
+  get isBusyLocally(): boolean {
+    return this.isExecutingLongWrite || this.isApplyStalled;
+  }
+
+  /** Whether a committed entry takes long to apply or to arrive, so that requests should not wait for it. */
+  get isHeldUp(): boolean {
+    return this.isApplyStalled || this.#options.hooks.isBehind();
+  }
+
+  /** Describes the slow link that requests are waiting for, or is ''. */
+  get slowLink(): string {
+    return this.raft.leader === 0 ? '' : this.#options.hooks.slowLink();
+  }
+
+  /** Whether writes are held up by a long write or a slow link, here or on the leader, and not by an unavailable cluster. */
+  get areWritesDelayed(): boolean {
+    if (this.raft.leader === 0) return false;
+    if (this.isBusyLocally || this.slowLink !== '') return true;
+    return this.clock.now() - this.#longWriteAt < this.#options.timing.electionMs;
+  }
+
   /** Whether elections are suspended because the leader may be busy with a command marked `slow`. */
-  get awaitsSlow(): boolean {
+  get areElectionsSuspended(): boolean {
     return this.#slow.active;
+  }
+
+  /** Records whether the leader's newest message reported a long write. */
+  heardLongWrite(isRunning: boolean): void {
+    this.#longWriteAt = isRunning ? this.clock.now() : -Infinity;
   }
 
   // Inputs. Each one schedules an iteration.
@@ -390,7 +399,7 @@ export class Replica {
     this.#ticks = 0;
     // A leader with a stalled disk steps down (rule P7).
     this.raft.setStorageStalled(log.stalledMs() > timing.diskMs);
-    const isSuspended = this.awaitsSlow && this.raft.role !== 'leader';
+    const isSuspended = this.areElectionsSuspended && this.raft.role !== 'leader';
     if (!isSuspended) for (let i = 0; i < ticks; i++) this.raft.tick();
     const leaderKnown = this.raft.leader !== 0;
     this.proposals.expire(leaderKnown, this.slowLink);

@@ -32,7 +32,7 @@ interface StatusNode {
     'engineBytes' | 'leaderPriority' | 'limits' | 'node' | 'storage' | 'transport'
   >;
   readonly self: ReplicaId;
-  readonly replica: Pick<Replica, 'awaitsLongWrite' | 'raft' | 'stateMachine'>;
+  readonly replica: Pick<Replica, 'areWritesDelayed' | 'raft' | 'stateMachine'>;
   readonly peers: Pick<PeerDirectory, 'connected'>;
   readonly lag: LagMeter;
   readonly disk: Pick<DiskGuard, 'isFullAt' | 'isPaused' | 'problem'>;
@@ -71,7 +71,7 @@ export function clusterStatus(node: StatusNode): ClusterStatus {
     numbers: knownNumberBinding(stateMachine.applied.index, stateMachine.settings()),
     features: node.features.status(),
     engines: node.engines.status(),
-    ...(node.replica.awaitsLongWrite && { longWrite: true }),
+    ...(node.replica.areWritesDelayed && { longWrite: true }),
     ...(node.backups && { backup: node.backups.status() }),
   };
 }

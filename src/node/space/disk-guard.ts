@@ -64,7 +64,8 @@ export class DiskGuard {
     if (folder?.freeBytes === undefined) return;
     const at = this.#node.now();
     const index = replica.raft.lastIndex;
-    const isWriting = index !== this.#measured.index || replica.applying || replica.hasLongWrite;
+    const isWriting =
+      index !== this.#measured.index || replica.applying || replica.isExecutingLongWrite;
     if (!isWriting && at - this.#measured.at < IDLE_MS) return;
     this.#measured = { at, index };
     const { minFreeBytes } = options.limits;
@@ -76,8 +77,8 @@ export class DiskGuard {
     if (isLeader) {
       this.isPaused = false;
       this.#watchTrial();
-      if (this.isFull && !replica.hasLongWrite) this.#transferLeadership();
-    } else if (this.isCritical && (replica.hasLongWrite || replica.isStalled)) {
+      if (this.isFull && !replica.isExecutingLongWrite) this.#transferLeadership();
+    } else if (this.isCritical && (replica.isExecutingLongWrite || replica.isApplyStalled)) {
       // The apply thread may have to wait for space.
       this.isPaused = true;
     }

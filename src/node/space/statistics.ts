@@ -48,7 +48,7 @@ interface StatisticsNode {
   readonly options: Pick<PartOptions, 'limits' | 'logger'>;
   readonly replica: Pick<
     Replica,
-    'applying' | 'hasLongWrite' | 'raft' | 'slowLink' | 'stateMachine'
+    'applying' | 'isExecutingLongWrite' | 'raft' | 'slowLink' | 'stateMachine'
   >;
   readonly timeouts: LinkTimeouts;
   readonly watchers: Watchers;
@@ -87,7 +87,7 @@ export class PlannerStatistics {
       this.#changed.stop();
       return;
     }
-    if (replica.applying || replica.hasLongWrite) return;
+    if (replica.applying || replica.isExecutingLongWrite) return;
     this.#main.step(stateMachine);
     const { ids, isComplete } = this.#changed.take();
     if (isComplete) this.#large.clear();

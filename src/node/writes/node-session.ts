@@ -69,7 +69,7 @@ export interface SessionNode {
   readonly options: Pick<PartOptions, 'limits' | 'platform'>;
   readonly replica: Pick<
     Replica,
-    'awaitsLongWrite' | 'clock' | 'proposals' | 'slowLink' | 'stateMachine'
+    'areWritesDelayed' | 'clock' | 'proposals' | 'slowLink' | 'stateMachine'
   >;
   now(): number;
 }
@@ -179,7 +179,7 @@ export class NodeSession {
   expire(leaderKnown: boolean): void {
     if (this.#waiting.length === 0) return;
     const now = this.#node.now();
-    if (this.#node.replica.awaitsLongWrite) {
+    if (this.#node.replica.areWritesDelayed) {
       for (const waiting of this.#waiting) {
         if (waiting.request.waitForLongWrites) waiting.deadline = now + waiting.request.timeoutMs;
       }

@@ -58,7 +58,7 @@ export class Member implements Host {
       if (error === null) break;
       const now = performance.now();
       const { index } = replica.stateMachine.applied;
-      if (index > applied || replica.awaitsLongWrite) progressAt = now;
+      if (index > applied || replica.areWritesDelayed) progressAt = now;
       applied = index;
       const reason = (error.code === 'NO_QUORUM' && this.#inside.waiting()) || error.message;
       const limitMs = timeoutMs * (this.#inside.pristine ? FIRST_START_TIMEOUTS : 1);
