@@ -41,11 +41,11 @@ export interface NodeInside {
   /** Monotonic milliseconds. */
   now(): number;
   status(): ClusterStatus;
-  /** See `MemberState`. `isHeldUp` overrides whether this node waits for a long write. */
+  /** See `MemberState`. `isBehindLongEntry` overrides whether this node waits for a long write. */
   confirmTokens(
     timeoutMs: number,
     done: (error: QuorliteError | null) => void,
-    isHeldUp?: boolean,
+    isBehindLongEntry?: boolean,
   ): boolean;
   /** Why the node is not ready, or ''. */
   waiting(): string;

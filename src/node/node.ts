@@ -336,9 +336,9 @@ export class Node implements NodeParts {
   confirmTokens(
     timeoutMs: number,
     done: (error: QuorliteError | null) => void,
-    isHeldUp: boolean = this.replica.isHeldUp,
+    isBehindLongEntry: boolean = this.replica.isBehindLongEntry,
   ): boolean {
-    const reads = isHeldUp ? this.#leaderReads() : null;
+    const reads = isBehindLongEntry ? this.#leaderReads() : null;
     if (reads === null) return false;
     const { timers } = this.options.platform;
     const notReady = (why: string): void => done(new QuorliteError('NOT_READY', why));

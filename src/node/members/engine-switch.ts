@@ -106,7 +106,7 @@ interface EngineSwitchNode {
   confirmTokens(
     timeoutMs: number,
     done: (error: QuorliteError | null) => void,
-    isHeldUp?: boolean,
+    isBehindLongEntry?: boolean,
   ): boolean;
   readonly sleepers: HibernatingLearners;
   readonly checkpointer: Pick<Checkpointer, 'repeat' | 'running'>;

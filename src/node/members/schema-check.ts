@@ -21,7 +21,7 @@ interface SchemaCheckNode {
   confirmTokens(
     timeoutMs: number,
     done: (error: QuorliteError | null) => void,
-    isHeldUp?: boolean,
+    isBehindLongEntry?: boolean,
   ): boolean;
 }
 

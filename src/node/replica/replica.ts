@@ -181,7 +181,7 @@ export class Replica {
       whenApplied: (index, run) => void this.applyWaiters.wait(index, run),
       long: {
         isRunning: () => this.areWritesDelayed,
-        isStalled: () => this.isHeldUp,
+        isStalled: () => this.isBehindLongEntry,
         answeredEarly: (index) => this.reads.saw(index),
         abandoned: hooks.abandoned,
       },
@@ -204,8 +204,8 @@ export class Replica {
       lagMs: hooks.lagMs,
       history: hooks.history,
       firstIndex: options.firstReadIndex,
-      isStalled: () => this.isHeldUp,
-      elsewhere: () => (this.isHeldUp ? hooks.leaderReads() : null),
+      isStalled: () => this.isBehindLongEntry,
+      elsewhere: () => (this.isBehindLongEntry ? hooks.leaderReads() : null),
     });
   }
 
@@ -254,7 +254,7 @@ export class Replica {
   // kind that turns out to take long (`isApplyStalled`). Three flags combine them, each for one decision:
   //
   // - `isBusyLocally`: either cause. Should the leader tell its followers to be patient?
-  // - `isHeldUp`: a stalled apply, or an entry that is slow to arrive. Should a read go to the leader?
+  // - `isBehindLongEntry`: a stalled apply, or an entry that is slow to arrive. Should a read go to the leader?
   // - `areWritesDelayed`: either cause, here or on the leader, or a slow link. Should a write outlast its timeout?
   //
   // `areElectionsSuspended` is independent of them: it follows the `slow` flag of a committed command.
@@ -275,7 +275,7 @@ export class Replica {
   }
 
   /** Whether a committed entry takes long to apply or to arrive, so that requests should not wait for it. */
-  get isHeldUp(): boolean {
+  get isBehindLongEntry(): boolean {
     return this.isApplyStalled || this.#options.hooks.isBehind();
   }
 

@@ -56,7 +56,7 @@ interface StatisticsNode {
   confirmTokens(
     timeoutMs: number,
     done: (error: QuorliteError | null) => void,
-    isHeldUp?: boolean,
+    isBehindLongEntry?: boolean,
   ): boolean;
   readonly session: Pick<NodeSession, 'write'>;
 }

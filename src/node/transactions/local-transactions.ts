@@ -14,8 +14,8 @@ import { TransactionGate } from './gate.ts';
 import type { Host } from './host.ts';
 
 type LocalHost = Host & {
-  readonly replica: { isHeldUp: boolean; leases: { held: { durationMs: number } } };
-  confirmTokens(timeoutMs: number, done: Confirmed, isHeldUp: boolean): boolean;
+  readonly replica: { isBehindLongEntry: boolean; leases: { held: { durationMs: number } } };
+  confirmTokens(timeoutMs: number, done: Confirmed, isBehindLongEntry: boolean): boolean;
 };
 
 export class LocalTransactions {
@@ -47,8 +47,8 @@ export class LocalTransactions {
 
   /** Whether a linearizable read here would wait for a long write, which the leader has already run. */
   get #hasLongEntry(): boolean {
-    const { raft, applyWaiters, isHeldUp } = this.#host.replica;
-    if (isHeldUp) return true;
+    const { raft, applyWaiters, isBehindLongEntry } = this.#host.replica;
+    if (isBehindLongEntry) return true;
     return raft
       .entries(applyWaiters.applied + 1, raft.lastIndex, Infinity)
       .some((entry) => entryIsSlow(entry) || entry.bytes.length >= LONG_ENTRY_BYTES);
