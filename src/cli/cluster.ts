@@ -51,7 +51,7 @@ const COMMANDS: readonly Command[] = [
   {
     name: 'status',
     summary: 'Show the leader and the state of every member',
-    words: '[URL…]',
+    argumentSyntax: '[URL…]',
     flags: CONNECTION_FLAGS,
     details: `${URL_DETAILS}\nExits with code 3 if no leader is known.`,
     examples: ['quorlite cluster status', 'quorlite cluster status http://10.0.0.1:4001 --json'],
@@ -60,7 +60,7 @@ const COMMANDS: readonly Command[] = [
   {
     name: 'add',
     summary: 'Add a member; it joins as a learner and becomes a voter once it has caught up',
-    words: 'N=URL [URL…]',
+    argumentSyntax: 'N=URL [URL…]',
     flags: {
       learner: { type: 'boolean', help: 'Keep the new member a learner, which does not vote' },
       ...CHANGE_FLAGS,
@@ -79,7 +79,7 @@ ${URL_DETAILS}`,
   {
     name: 'transfer',
     summary: 'Transfer leadership to member N, or to the most up-to-date voter',
-    words: '[N] [URL…]',
+    argumentSyntax: '[N] [URL…]',
     flags: CONNECTION_FLAGS,
     details: URL_DETAILS,
     examples: ['quorlite cluster transfer', 'quorlite cluster transfer 2 http://10.0.0.1:4001'],
@@ -88,7 +88,7 @@ ${URL_DETAILS}`,
   {
     name: 'engine',
     summary: 'Switch the cluster to another SQL engine that all members have',
-    words: 'ENGINE [URL…]',
+    argumentSyntax: 'ENGINE [URL…]',
     flags: { 'dry-run': CHANGE_FLAGS['dry-run']!, ...CONNECTION_FLAGS },
     details: `ENGINE is a name from quorlite cluster status, or its start, such as sqlite or sqlite/3.54.1. Restart every member
 with that engine in --extra-engines first.
@@ -118,7 +118,7 @@ function memberCommand(name: 'remove' | 'promote' | 'demote', summary: string): 
   return {
     name,
     summary,
-    words: 'N [URL…]',
+    argumentSyntax: 'N [URL…]',
     flags: CHANGE_FLAGS,
     details: `N is the member's node ID, as shown by quorlite cluster status. The change is refused if a majority of the resulting
 voters is not reachable.
@@ -129,7 +129,7 @@ ${URL_DETAILS}`,
       `quorlite cluster ${name} 3 http://10.0.0.1:4001`,
     ],
     run: async (invocation) => {
-      const [word, ...urls] = invocation.words;
+      const [word, ...urls] = invocation.positionals;
       const id = memberNumber(word);
       if (id === null)
         throw new UsageError('the node ID is missing or invalid', `quorlite cluster ${name} N`);
@@ -141,7 +141,7 @@ ${URL_DETAILS}`,
 }
 
 async function status(invocation: Invocation): Promise<number> {
-  const target = targetOf(invocation, invocation.words);
+  const target = targetOf(invocation, invocation.positionals);
   const clusterStatus = await withClient(target, (client) =>
     client.cluster.status(options(target)),
   );
@@ -195,7 +195,7 @@ async function changeMember(
 }
 
 async function add(invocation: Invocation): Promise<void> {
-  const [word, ...urls] = invocation.words;
+  const [word, ...urls] = invocation.positionals;
   const member = word === undefined ? undefined : readNodes(word);
   if (checkNodes(member) !== null || Object.keys(member as object).length !== 1) {
     throw new UsageError(
@@ -212,8 +212,8 @@ async function add(invocation: Invocation): Promise<void> {
 }
 
 async function transfer(invocation: Invocation): Promise<void> {
-  const to = memberNumber(invocation.words[0]);
-  const urls = to === null ? invocation.words : invocation.words.slice(1);
+  const to = memberNumber(invocation.positionals[0]);
+  const urls = to === null ? invocation.positionals : invocation.positionals.slice(1);
   const target = targetOf(invocation, urls);
   const after = await changeCluster(target, (client) =>
     client.cluster.transfer(to ?? undefined, options(target)),
@@ -222,8 +222,8 @@ async function transfer(invocation: Invocation): Promise<void> {
 }
 
 async function switchEngine(invocation: Invocation): Promise<void> {
-  const { flags, output, words } = invocation;
-  const [engine, ...urls] = words;
+  const { flags, output, positionals } = invocation;
+  const [engine, ...urls] = positionals;
   if (engine === undefined || engine.includes(':'))
     throw new UsageError('the engine is missing', 'quorlite cluster engine ENGINE');
   const target = targetOf(invocation, urls);

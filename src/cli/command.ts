@@ -7,10 +7,10 @@ export interface FlagSpec {
   /** A second long name, without dashes. Help shows it first; commands read the flag by its key. */
   readonly alias?: string | undefined;
   /** Placeholder for the value in the help text. */
-  readonly shape?: string;
+  readonly placeholder?: string;
   readonly help: string;
   /** The default, for the help text only. */
-  readonly fallback?: string;
+  readonly defaultText?: string;
   /** Accepted values of a text flag. */
   readonly choices?: readonly string[];
   readonly hidden?: boolean;
@@ -33,8 +33,8 @@ export interface Flags {
 
 export interface Invocation {
   readonly flags: Flags;
-  /** Positional arguments. */
-  readonly words: readonly string[];
+  /** The arguments that are not flags. */
+  readonly positionals: readonly string[];
   readonly output: Output;
   readonly env: { readonly [name: string]: string | undefined };
 }
@@ -42,9 +42,9 @@ export interface Invocation {
 /** A command, or a group of them, without the name and summary under which it is listed. */
 export interface Definition {
   /** Syntax of the positional arguments, such as `FILE [URL…]`. Without `…`, there is at most one. */
-  readonly words?: string;
-  /** Accepts any number of arguments, although `words` has no `…`. */
-  readonly joinsWords?: boolean;
+  readonly argumentSyntax?: string;
+  /** Accepts any number of arguments, although `argumentSyntax` has no `…`. */
+  readonly joinsArguments?: boolean;
   readonly flags?: FlagSpecs;
   readonly details?: string;
   /** Command lines that work verbatim. */

@@ -19,7 +19,7 @@ const STEPS = {
 } as const;
 
 export const compactCommand: Definition = {
-  words: '[URL…]',
+  argumentSyntax: '[URL…]',
   flags: {
     ...DATABASE_FLAGS,
     'skip-vacuum': {
@@ -36,8 +36,8 @@ Exits with code 1 if a step or a member failed.`,
 };
 
 async function compact(invocation: Invocation): Promise<number> {
-  const { words, flags, output } = invocation;
-  const target = databaseTargetOf(invocation, words);
+  const { positionals, flags, output } = invocation;
+  const target = databaseTargetOf(invocation, positionals);
   const request = await createNodeRequest(target);
   const url = await readyNode(request, target.urls);
   const path = `/v1/compact?timeoutMs=${Math.min(POLL_MS, Math.ceil(target.timeoutMs / 2))}`;

@@ -24,10 +24,10 @@ const DEFAULT_FILE = 'quorlite.toml';
 const initCommand: Command = {
   name: 'init',
   summary: 'Write a commented configuration file with new random secrets',
-  words: `[FILE]`,
+  argumentSyntax: `[FILE]`,
   flags: {
-    id: { type: 'integer', help: 'ID of this node', fallback: '1' },
-    nodes: { type: 'text', shape: KEY_SYNTAX.nodes.shape, help: KEY_SYNTAX.nodes.help },
+    id: { type: 'integer', help: 'ID of this node', defaultText: '1' },
+    nodes: { type: 'text', placeholder: KEY_SYNTAX.nodes.shape, help: KEY_SYNTAX.nodes.help },
     tls: AUTO_TLS_FLAG,
     stdout: { type: 'boolean', help: 'Print the configuration instead of writing a file' },
     force: { type: 'boolean', help: 'Overwrite an existing file, including its secrets' },
@@ -44,7 +44,7 @@ copy the file to each node and change id.`,
 const checkCommand: Command = {
   name: 'check',
   summary: 'Validate a configuration, including environment variables and flags',
-  words: '[FILE]',
+  argumentSyntax: '[FILE]',
   flags: NODE_FLAGS,
   examples: ['quorlite config check quorlite.toml'],
   run: check,
@@ -53,7 +53,7 @@ const checkCommand: Command = {
 const showCommand: Command = {
   name: 'show',
   summary: 'Show the effective configuration and the source of each value, with secrets redacted',
-  words: '[FILE]',
+  argumentSyntax: '[FILE]',
   flags: NODE_FLAGS,
   examples: ['quorlite config show quorlite.toml', 'QUORLITE_SYNC=os quorlite config show --json'],
   run: show,
@@ -62,7 +62,7 @@ const showCommand: Command = {
 const reloadCommand: Command = {
   name: 'reload',
   summary: 'Reload the configuration of running nodes',
-  words: '[URL…]',
+  argumentSyntax: '[URL…]',
   flags: CONNECTION_FLAGS,
   details: `Each listed node rereads its own configuration file, as it does on SIGHUP. If a node rejects its file, it keeps its
 current configuration, and the remaining nodes are not reloaded. The URL defaults to QUORLITE_URL, then to
@@ -75,8 +75,8 @@ http://127.0.0.1:4001.`,
 };
 
 async function reload(invocation: Invocation): Promise<void> {
-  const { output, words } = invocation;
-  const target = targetOf(invocation, words);
+  const { output, positionals } = invocation;
+  const target = targetOf(invocation, positionals);
   const ask = await createNodeRequest(target);
   for (const url of target.urls) {
     const response = await ask(url, '/v1/config/reload', 'POST').catch((error: QuorliteError) => {
@@ -96,7 +96,7 @@ export const configCommand: Definition = {
   commands: [initCommand, checkCommand, showCommand, reloadCommand],
 };
 
-async function init({ flags, words, output }: Invocation): Promise<void> {
+async function init({ flags, positionals, output }: Invocation): Promise<void> {
   const given = flagLayer({ nodes: flags.text('nodes') }).values['nodes'];
   const secure = wantsAutoTls(flags);
   const alone = { 1: `${secure ? 'https' : 'http'}://127.0.0.1:4001` };
@@ -114,7 +114,7 @@ async function init({ flags, words, output }: Invocation): Promise<void> {
     if (secure) output.note(pin);
     return;
   }
-  const file = words[0] ?? DEFAULT_FILE;
+  const file = positionals[0] ?? DEFAULT_FILE;
   writeNew(file, text, flags.on('force'));
   output.result({ file, fingerprint }, () => {
     output.line(`wrote ${file}, with new secrets`);
@@ -206,8 +206,8 @@ function referenceOf(given: unknown): string {
 }
 
 /** Also accepts the file as a positional argument. */
-function load({ flags, words, env, output }: Invocation): ReturnType<typeof loadConfig> {
-  const file = words[0];
+function load({ flags, positionals, env, output }: Invocation): ReturnType<typeof loadConfig> {
+  const file = positionals[0];
   if (file === undefined) {
     const loaded = loadConfig(flags, env);
     if (loaded.file === null && !output.json && existsSync(DEFAULT_FILE)) {

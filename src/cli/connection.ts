@@ -15,19 +15,19 @@ import { asUsage, UsageError } from './usage.ts';
 export const CONNECTION_FLAGS: FlagSpecs = {
   token: {
     type: 'text',
-    shape: 'TEXT|file:PATH|env:NAME',
+    placeholder: 'TEXT|file:PATH|env:NAME',
     help: 'API secret or token (or QUORLITE_TOKEN, then QUORLITE_SECRET_API)',
   },
   tls: {
     type: 'text',
-    shape: 'sha256:…|ca=FILE,…',
+    placeholder: 'sha256:…|ca=FILE,…',
     help: "Fingerprint of the cluster's CA, or ca, cert and key files (or QUORLITE_TLS)",
   },
   timeout: {
     type: 'integer',
-    shape: 'MS',
+    placeholder: 'MS',
     help: 'Timeout of each request',
-    fallback: '10000, not counting long writes',
+    defaultText: '10000, not counting long writes',
   },
 };
 
@@ -35,9 +35,9 @@ export const CONNECTION_FLAGS: FlagSpecs = {
 export const DATABASE_FLAGS: FlagSpecs = {
   database: {
     type: 'text',
-    shape: 'NAME',
+    placeholder: 'NAME',
     help: 'Database to use (or QUORLITE_DATABASE, or a URL that ends in /databases/NAME)',
-    fallback: MAIN,
+    defaultText: MAIN,
   },
   ...CONNECTION_FLAGS,
 };
@@ -60,8 +60,8 @@ export interface Target {
 }
 
 /** Reads the arguments and the environment. Throws `UsageError` for an invalid URL. */
-export function targetOf({ flags, env }: Invocation, words: readonly string[]): Target {
-  const given = words.length > 0 ? words : (env['QUORLITE_URL'] ?? '').split(',');
+export function targetOf({ flags, env }: Invocation, positionals: readonly string[]): Target {
+  const given = positionals.length > 0 ? positionals : (env['QUORLITE_URL'] ?? '').split(',');
   const urls = given.map((url) => url.trim()).filter((url) => url !== '');
   const tls = tlsOf(flags, env);
   if (urls.length === 0) urls.push(`${tls ? 'https' : 'http'}://127.0.0.1:4001`);
@@ -89,14 +89,14 @@ export function targetOf({ flags, env }: Invocation, words: readonly string[]): 
  */
 export function databaseTargetOf(
   invocation: Invocation,
-  words: readonly string[],
+  positionals: readonly string[],
   flag: string | null = invocation.flags.text('database') ?? null,
 ): Target {
-  const target = targetOf(invocation, words);
+  const target = targetOf(invocation, positionals);
   const name = flag ?? (invocation.env['QUORLITE_DATABASE'] || null);
   if (name === null || name === (target.database ?? MAIN)) return target;
   if (target.database !== undefined) {
-    const hasUrl = words.length > 0;
+    const hasUrl = positionals.length > 0;
     if (hasUrl && flag === null) return target;
     if (hasUrl || flag === null) {
       const [one, other] = hasUrl

@@ -30,7 +30,7 @@ const COLUMNS = ['name', ...rightAligned('size'), 'created', 'limits'];
 const LIMITS_FLAG: FlagSpecs = {
   limits: {
     type: 'text',
-    shape: 'LIMIT=N,…',
+    placeholder: 'LIMIT=N,…',
     help: `Limits of the database: ${LIMIT_NAMES.join(', ')}`,
   },
 };
@@ -41,7 +41,7 @@ export const databasesCommand: Definition = {
     {
       name: 'list',
       summary: 'List the databases that the token can open (default)',
-      words: '[URL…]',
+      argumentSyntax: '[URL…]',
       flags: {
         prefix: { type: 'text', help: 'List only the names that start with this text' },
         ...CONNECTION_FLAGS,
@@ -53,7 +53,7 @@ export const databasesCommand: Definition = {
     {
       name: 'create',
       summary: 'Create an empty database',
-      words: 'NAME [URL…]',
+      argumentSyntax: 'NAME [URL…]',
       flags: { ...LIMITS_FLAG, ...CONNECTION_FLAGS },
       details: URL_DETAILS,
       examples: [
@@ -65,15 +65,15 @@ export const databasesCommand: Definition = {
     {
       name: 'fork',
       summary: 'Create a database from the current or a past state of another',
-      words: 'FROM TO [URL…]',
+      argumentSyntax: 'FROM TO [URL…]',
       flags: {
-        at: { ...SOURCE_FLAGS['at']!, fallback: 'the current state' },
+        at: { ...SOURCE_FLAGS['at']!, defaultText: 'the current state' },
         index: SOURCE_FLAGS['index']!,
         cluster: SOURCE_FLAGS['cluster']!,
         key: SOURCE_FLAGS['key']!,
         ...LIMITS_FLAG,
         ...CONNECTION_FLAGS,
-        timeout: { ...CONNECTION_FLAGS['timeout']!, fallback: '10000, 1 hour for a past state' },
+        timeout: { ...CONNECTION_FLAGS['timeout']!, defaultText: '10000, 1 hour for a past state' },
       },
       details: `A fork of the current state shares its pages with FROM until either changes them. A past state is read from the
 cluster's backups. ${URL_DETAILS}`,
@@ -86,7 +86,7 @@ cluster's backups. ${URL_DETAILS}`,
     {
       name: 'delete',
       summary: 'Delete a database and all its data',
-      words: 'NAME [URL…]',
+      argumentSyntax: 'NAME [URL…]',
       flags: {
         yes: { type: 'boolean', help: 'Confirm deleting ALL data of the database' },
         ...CONNECTION_FLAGS,
@@ -98,7 +98,7 @@ cluster's backups. ${URL_DETAILS}`,
     {
       name: 'limits',
       summary: 'Show or change the limits of a database',
-      words: 'NAME [LIMIT=VALUE…] [URL…]',
+      argumentSyntax: 'NAME [LIMIT=VALUE…] [URL…]',
       flags: CONNECTION_FLAGS,
       details: `Sizes and durations accept a unit, such as 64MiB or 10s. The value none removes a limit, so that only the cluster's
 applies. ${URL_DETAILS}`,
@@ -112,9 +112,9 @@ applies. ${URL_DETAILS}`,
 };
 
 async function list(invocation: Invocation): Promise<void> {
-  const { flags, words, output } = invocation;
+  const { flags, positionals, output } = invocation;
   const prefix = flags.text('prefix')?.replace(/\*$/, '');
-  const found = await ask(invocation, words, (db, calls) =>
+  const found = await ask(invocation, positionals, (db, calls) =>
     db.databases.list({ ...calls, prefix }),
   );
   output.result(found, () =>
@@ -123,24 +123,24 @@ async function list(invocation: Invocation): Promise<void> {
 }
 
 async function create(invocation: Invocation): Promise<void> {
-  const { flags, words, output } = invocation;
-  const name = nameIn(words[0], 'NAME');
+  const { flags, positionals, output } = invocation;
+  const name = nameIn(positionals[0], 'NAME');
   const given = Object.entries(limitsOf(flags) ?? {});
   const limits = Object.fromEntries(given.filter(([, value]) => value !== null));
-  const created = await ask(invocation, words.slice(1), (db, calls) =>
+  const created = await ask(invocation, positionals.slice(1), (db, calls) =>
     db.databases.create(name, { ...calls, limits }),
   );
   output.result(created, () => output.line(`created ${name}`));
 }
 
 async function fork(invocation: Invocation): Promise<void> {
-  const { flags, words, output } = invocation;
-  const [from, to] = [nameIn(words[0], 'FROM'), nameIn(words[1], 'TO')];
+  const { flags, positionals, output } = invocation;
+  const [from, to] = [nameIn(positionals[0], 'FROM'), nameIn(positionals[1], 'TO')];
   const point = pointOf(flags);
   if (flags.text('key') !== undefined && Object.values(point).every((one) => one === undefined))
     throw new UsageError('--key requires --at, --index or --cluster');
   const options = { ...point, key: keyOf(flags), limits: limitsOf(flags) };
-  const created = await ask(invocation, words.slice(2), async (db, calls) => {
+  const created = await ask(invocation, positionals.slice(2), async (db, calls) => {
     // An unreachable cluster must fail long before the default timeout for a past state.
     await db.ready(calls);
     return db.databases.fork(from, to, { ...options, timeoutMs: flags.integer('timeout') });
@@ -151,15 +151,15 @@ async function fork(invocation: Invocation): Promise<void> {
 }
 
 async function remove(invocation: Invocation): Promise<void> {
-  const { flags, words, output } = invocation;
-  const name = nameIn(words[0], 'NAME');
+  const { flags, positionals, output } = invocation;
+  const name = nameIn(positionals[0], 'NAME');
   if (!flags.on('yes')) {
     throw new UsageError(
       `nothing was changed: this deletes all data of the database "${name}"`,
       'add --yes to confirm',
     );
   }
-  const existed = await ask(invocation, words.slice(1), (db, calls) =>
+  const existed = await ask(invocation, positionals.slice(1), (db, calls) =>
     db.databases.delete(name, calls),
   );
   if (!existed)
@@ -168,10 +168,10 @@ async function remove(invocation: Invocation): Promise<void> {
 }
 
 async function limits(invocation: Invocation): Promise<void> {
-  const { words, output } = invocation;
-  const name = nameIn(words[0], 'NAME');
-  const pairs = words.filter((word) => /^\w+=/.test(word));
-  const urls = words.slice(1).filter((word) => !pairs.includes(word));
+  const { positionals, output } = invocation;
+  const name = nameIn(positionals[0], 'NAME');
+  const pairs = positionals.filter((word) => /^\w+=/.test(word));
+  const urls = positionals.slice(1).filter((word) => !pairs.includes(word));
   const changes = pairs.length > 0 ? changesIn(pairs.join()) : null;
   const info = await ask(invocation, urls, async ({ databases }, calls) =>
     changes

@@ -31,17 +31,17 @@ const EXTENSIONS: { readonly [ending: string]: ExportFormat } = {
 };
 
 export const exportCommand: Definition = {
-  words: 'FILE|DIR/|- [URL…]',
+  argumentSyntax: 'FILE|DIR/|- [URL…]',
   flags: {
     format: {
       type: 'text',
       choices: EXPORT_FORMATS,
       help: 'Output format',
-      fallback: 'from the file extension; csv for a directory, sql for -',
+      defaultText: 'from the file extension; csv for a directory, sql for -',
     },
     table: {
       type: 'text',
-      shape: 'NAME,…',
+      placeholder: 'NAME,…',
       help: 'Export only these tables, with their indexes and triggers',
     },
     spreadsheet: {
@@ -51,13 +51,13 @@ export const exportCommand: Definition = {
     force: { type: 'boolean', help: 'Overwrite an existing file' },
     consistency: {
       type: 'text',
-      shape: CONSISTENCY_SHAPE,
+      placeholder: CONSISTENCY_SHAPE,
       help: 'Read consistency level; stale works without a quorum',
-      fallback: 'linearizable',
+      defaultText: 'linearizable',
     },
     'data-dir': {
       type: 'text',
-      shape: 'DIR',
+      placeholder: 'DIR',
       help: "Data directory of a drop-in driver's node, instead of URLs; the application may be running or stopped",
     },
     ...DATABASE_FLAGS,
@@ -78,7 +78,7 @@ ${URL_DETAILS}`,
 
 async function runExport(invocation: Invocation): Promise<void> {
   const { flags, output } = invocation;
-  const [path, ...urls] = invocation.words;
+  const [path, ...urls] = invocation.positionals;
   if (!path || /^https?:\/\//i.test(path)) {
     throw new UsageError('the first argument must be the output file', 'quorlite export app.db');
   }

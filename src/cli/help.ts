@@ -34,7 +34,7 @@ export function usageLine(command: Command, path: string): string {
   const parts = [path];
   if (command.commands !== undefined) parts.push('COMMAND');
   parts.push('[flags]');
-  if (command.words !== undefined) parts.push(command.words);
+  if (command.argumentSyntax !== undefined) parts.push(command.argumentSyntax);
   return parts.join(' ');
 }
 
@@ -74,9 +74,9 @@ function printFlags(specs: FlagSpecs, output: Output): void {
 }
 
 export function flagDescription(name: string, spec: FlagSpec): string {
-  const fallback = spec.fallback === undefined ? '' : ` (default: ${spec.fallback})`;
+  const defaultNote = spec.defaultText === undefined ? '' : ` (default: ${spec.defaultText})`;
   const otherName = spec.alias === undefined ? '' : ` (same as --${name})`;
-  return `${spec.help}${fallback}${otherName}`;
+  return `${spec.help}${defaultNote}${otherName}`;
 }
 
 /** A flag as it is typed, such as `-f, --file FILE`, indented if it has no short form. */

@@ -29,7 +29,7 @@ export interface LoadedConfig {
 export const NODE_FLAGS: FlagSpecs = {
   config: {
     type: 'text',
-    shape: 'FILE',
+    placeholder: 'FILE',
     help: 'TOML configuration file (or QUORLITE_CONFIG); create one with quorlite config init',
   },
   ...Object.fromEntries(CONFIG_KEY_NAMES.map((key) => [flagName(key), nodeFlag(key)])),
@@ -73,7 +73,7 @@ export function loadConfig(
 
 export const AUTO_TLS_FLAG: FlagSpec = {
   type: 'text',
-  shape: 'auto',
+  placeholder: 'auto',
   help: "Enable TLS with the cluster's own certificate authority and print its fingerprint",
 };
 
@@ -90,7 +90,7 @@ export function wantsAutoTls(flags: Flags): boolean {
 function nodeFlag(key: ConfigKey): FlagSpec {
   const spec = KEY_SYNTAX[key];
   if (spec.shape === 'true|false') return { type: 'boolean', help: spec.help };
-  return { type: 'text', shape: spec.shape, help: spec.help, alias: spec.flagAlias };
+  return { type: 'text', placeholder: spec.shape, help: spec.help, alias: spec.flagAlias };
 }
 
 function readConfigFile(file: string): string {

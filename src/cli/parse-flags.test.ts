@@ -11,11 +11,11 @@ const SPECS: FlagSpecs = {
 
 describe('parseFlags', () => {
   test('accepts every flag syntax', () => {
-    const { flags, words } = parseFlags(
+    const { flags, positionals } = parseFlags(
       ['a', '--id', '3', '--data-dir=x=y', '--no-json', '-', '--', '--id'],
       SPECS,
     );
-    expect(words).toEqual(['a', '-', '--id']);
+    expect(positionals).toEqual(['a', '-', '--id']);
     expect(flags.integer('id')).toBe(3);
     expect(flags.text('data-dir')).toBe('x=y');
     expect(flags.on('json')).toBe(false);

@@ -5,7 +5,7 @@ import { UsageError } from './usage.ts';
 
 export interface ParsedArguments {
   readonly flags: Flags;
-  readonly words: readonly string[];
+  readonly positionals: readonly string[];
 }
 
 /**
@@ -14,15 +14,15 @@ export interface ParsedArguments {
  */
 export function parseFlags(args: readonly string[], specs: FlagSpecs): ParsedArguments {
   const values = new Map<string, string | boolean>();
-  const words: string[] = [];
+  const positionals: string[] = [];
   for (let i = 0; i < args.length; i++) {
     const arg = args[i]!;
     if (arg === '--') {
-      words.push(...args.slice(i + 1));
+      positionals.push(...args.slice(i + 1));
       break;
     }
     if (!arg.startsWith('-') || arg === '-') {
-      words.push(arg);
+      positionals.push(arg);
       continue;
     }
     const given = splitFlag(arg, specs);
@@ -40,11 +40,11 @@ export function parseFlags(args: readonly string[], specs: FlagSpecs): ParsedArg
     }
     values.set(given.name, checkValue(given.written, given.spec, value));
   }
-  return { words, flags: accessors(values, specs) };
+  return { positionals, flags: accessors(values, specs) };
 }
 
 export function shapeOf(spec: FlagSpec): string {
-  return spec.choices?.join('|') ?? spec.shape ?? (spec.type === 'integer' ? 'N' : 'TEXT');
+  return spec.choices?.join('|') ?? spec.placeholder ?? (spec.type === 'integer' ? 'N' : 'TEXT');
 }
 
 interface GivenFlag {

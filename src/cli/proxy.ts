@@ -24,22 +24,22 @@ import { UsageError } from './usage.ts';
 const DEFAULT_LISTEN = '127.0.0.1:4000';
 
 export const proxyCommand: Definition = {
-  words: '[URL…]',
+  argumentSyntax: '[URL…]',
   flags: {
     listen: {
       type: 'text',
-      shape: 'HOST:PORT',
+      placeholder: 'HOST:PORT',
       help: 'Address to listen on',
-      fallback: DEFAULT_LISTEN,
+      defaultText: DEFAULT_LISTEN,
     },
     'listen-tls': {
       type: 'text',
-      shape: 'cert=FILE,key=FILE,…',
+      placeholder: 'cert=FILE,key=FILE,…',
       help: "TLS for the proxy's own port, in the format of quorlite serve --tls",
     },
     metrics: {
       type: 'text',
-      shape: 'HOST:PORT',
+      placeholder: 'HOST:PORT',
       help: "Address for the proxy's own /metrics, served without authentication or TLS",
     },
     ...CONNECTION_FLAGS,
@@ -49,7 +49,7 @@ export const proxyCommand: Definition = {
     },
     copy: {
       type: 'text',
-      shape: 'DIR|memory',
+      placeholder: 'DIR|memory',
       help: 'Keep a local read replica that serves non-linearizable reads',
     },
     engine: {
@@ -76,8 +76,8 @@ feed the read replica. Prints "ready URL" when a node can serve requests. Logs g
 };
 
 async function run(invocation: Invocation): Promise<number> {
-  const { flags, output, words } = invocation;
-  const target = targetOf(invocation, words);
+  const { flags, output, positionals } = invocation;
+  const target = targetOf(invocation, positionals);
   if ((await selectedDatabase(target)) !== MAIN) {
     throw new UsageError(
       'a proxy serves all databases of a cluster',

@@ -18,7 +18,7 @@ export const recoverCommand: Definition = {
     },
     before: {
       type: 'integer',
-      shape: 'INDEX',
+      placeholder: 'INDEX',
       help: 'Discard the log entry at INDEX and all later entries; keep only earlier ones',
     },
     ...NODE_FLAGS,

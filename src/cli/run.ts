@@ -75,18 +75,18 @@ async function runLeaf(
   output: Output,
   env: ProcessIo['env'],
 ): Promise<number> {
-  const { flags, words } = parseFlags(args, { ...command.flags, ...COMMON_FLAGS });
+  const { flags, positionals } = parseFlags(args, { ...command.flags, ...COMMON_FLAGS });
   if (flags.on('help')) {
     printHelp(command, path, output);
     return ExitCode.ok;
   }
-  const surplus = words[maxWordsOf(command)];
+  const surplus = positionals[maxArgumentsOf(command)];
   if (surplus !== undefined)
     throw new UsageError(`unexpected argument "${shownArgument(surplus)}"`);
-  return (await command.run?.({ flags, words, output, env })) ?? ExitCode.ok;
+  return (await command.run?.({ flags, positionals, output, env })) ?? ExitCode.ok;
 }
 
-function maxWordsOf({ words, joinsWords }: Command): number {
-  if (words === undefined) return 0;
-  return joinsWords || words.includes('…') ? Infinity : 1;
+function maxArgumentsOf({ argumentSyntax, joinsArguments }: Command): number {
+  if (argumentSyntax === undefined) return 0;
+  return joinsArguments || argumentSyntax.includes('…') ? Infinity : 1;
 }

@@ -12,7 +12,7 @@ import { UsageError } from './usage.ts';
 export const settingsCommand: Command = {
   name: 'settings',
   summary: 'Show or change cluster settings',
-  words: '[NAME=VALUE…] [URL…]',
+  argumentSyntax: '[NAME=VALUE…] [URL…]',
   flags: CONNECTION_FLAGS,
   details: `Without NAME=VALUE, shows all settings. Sizes and durations accept a unit, such as 64MiB or 10s. ${URL_DETAILS}`,
   examples: ['quorlite settings', 'quorlite settings resultRows=50000 http://127.0.0.1:4001'],
@@ -20,9 +20,9 @@ export const settingsCommand: Command = {
 };
 
 async function settings(invocation: Invocation): Promise<void> {
-  const { words, output } = invocation;
-  const patch = readPatch(words.filter(isAssignment));
-  const urls = words.filter((word) => !isAssignment(word));
+  const { positionals, output } = invocation;
+  const patch = readPatch(positionals.filter(isAssignment));
+  const urls = positionals.filter((word) => !isAssignment(word));
   const values = await withClient(targetOf(invocation, urls), (client, { timeoutMs }) =>
     Object.keys(patch).length > 0
       ? client.settings.set(patch, { timeoutMs })
@@ -47,9 +47,9 @@ function knownSetting(name: string): (typeof SETTINGS)[SettingName] | null {
   return Object.hasOwn(SETTINGS, name) ? SETTINGS[name as SettingName] : null;
 }
 
-function readPatch(words: readonly string[]): { [name: string]: number } {
+function readPatch(positionals: readonly string[]): { [name: string]: number } {
   const patch: { [name: string]: number } = {};
-  for (const word of words) {
+  for (const word of positionals) {
     const cut = word.indexOf('=');
     const name = word.slice(0, cut);
     const text = word.slice(cut + 1);

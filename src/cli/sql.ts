@@ -14,22 +14,27 @@ import { runText } from './shell/script.ts';
 import { quoted, UsageError } from './usage.ts';
 
 export const sqlCommand: Definition = {
-  words: '[URL…]',
+  argumentSyntax: '[URL…]',
   flags: {
-    command: { type: 'text', short: 'c', shape: 'SQL', help: 'Run these statements and exit' },
+    command: {
+      type: 'text',
+      short: 'c',
+      placeholder: 'SQL',
+      help: 'Run these statements and exit',
+    },
     file: {
       type: 'text',
       short: 'f',
-      shape: 'FILE',
+      placeholder: 'FILE',
       help: 'Run the statements in this file and exit',
     },
     consistency: {
       type: 'text',
-      shape: CONSISTENCY_SHAPE,
+      placeholder: CONSISTENCY_SHAPE,
       help: 'Read consistency level',
-      fallback: 'linearizable',
+      defaultText: 'linearizable',
     },
-    format: { type: 'text', choices: ROW_FORMATS, help: 'Output format', fallback: 'table' },
+    format: { type: 'text', choices: ROW_FORMATS, help: 'Output format', defaultText: 'table' },
     slow: {
       type: 'boolean',
       help: 'Allow long-running writes on a leader that has no worker threads',
@@ -55,18 +60,18 @@ Files must be UTF-8, or UTF-16 with a byte-order mark. --json implies --format j
 };
 
 async function sql(invocation: Invocation): Promise<number> {
-  const { flags, output, env, words } = invocation;
+  const { flags, output, env, positionals } = invocation;
   if (flags.text('command') !== undefined && flags.text('file') !== undefined) {
     throw new UsageError('-c and -f cannot be combined');
   }
-  const script = words.find((word) => !URL.canParse(word) && existsSync(word));
+  const script = positionals.find((word) => !URL.canParse(word) && existsSync(word));
   if (script !== undefined) {
     throw new UsageError(
       `${script} is a file, not a URL`,
       `to run it: quorlite sql -f ${quoted(script)}`,
     );
   }
-  const target = databaseTargetOf(invocation, words);
+  const target = databaseTargetOf(invocation, positionals);
   const settings = {
     format: output.json ? 'json' : ((flags.text('format') ?? 'table') as RowFormat),
     consistency: parseConsistency(flags.text('consistency') ?? 'linearizable'),

@@ -24,7 +24,7 @@ export const statementsCommand: Definition = {
     {
       name: 'list',
       summary: 'List the long reads, streams, transactions and long writes of all nodes (default)',
-      words: '[URL…]',
+      argumentSyntax: '[URL…]',
       flags: CONNECTION_FLAGS,
       details: URL_DETAILS,
       examples: ['quorlite statements list'],
@@ -33,7 +33,7 @@ export const statementsCommand: Definition = {
     {
       name: 'cancel',
       summary: 'Cancel a statement, or roll back a transaction',
-      words: 'ID [URL…]',
+      argumentSyntax: 'ID [URL…]',
       flags: CONNECTION_FLAGS,
       details: `Nothing of the statement is applied, and its caller gets an error that says so. A write that is already committed
 cannot be cancelled. ${URL_DETAILS}`,
@@ -44,8 +44,8 @@ cannot be cancelled. ${URL_DETAILS}`,
 };
 
 async function list(invocation: Invocation): Promise<void> {
-  const { words, output } = invocation;
-  const found = await withClient(targetOf(invocation, words), (db, { timeoutMs }) =>
+  const { positionals, output } = invocation;
+  const found = await withClient(targetOf(invocation, positionals), (db, { timeoutMs }) =>
     db.statements.list({ timeoutMs }),
   );
   output.result(found, () => {
@@ -64,8 +64,8 @@ async function list(invocation: Invocation): Promise<void> {
 }
 
 async function cancel(invocation: Invocation): Promise<void> {
-  const { words, output } = invocation;
-  const [id, ...urls] = words;
+  const { positionals, output } = invocation;
+  const [id, ...urls] = positionals;
   if (id === undefined || id.includes('://')) throw new UsageError('ID is missing');
   const statement = await withClient(targetOf(invocation, urls), (db, { timeoutMs }) =>
     db.statements.cancel(id, { timeoutMs }),

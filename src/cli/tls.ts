@@ -26,7 +26,7 @@ const fingerprintCommand: Command = {
 const caCommand: Command = {
   name: 'ca',
   summary: "Print the cluster's CA certificate, for clients such as curl and Prometheus",
-  words: '[URL]',
+  argumentSyntax: '[URL]',
   flags: { ...FLAGS, timeout: CONNECTION_FLAGS['timeout']! },
   details:
     "The certificate is derived from a node's configuration, or fetched from URL and verified against the fingerprint in --tls.",
@@ -35,9 +35,11 @@ const caCommand: Command = {
     'quorlite tls ca https://db1.example.com:4001 --tls sha256:… > ca.pem',
   ],
   async run(invocation) {
-    const { words, output } = invocation;
+    const { positionals, output } = invocation;
     const certificate =
-      words.length > 0 ? await fetched(invocation) : (await ownAuthority(invocation)).certificate;
+      positionals.length > 0
+        ? await fetched(invocation)
+        : (await ownAuthority(invocation)).certificate;
     if (output.json) output.line(JSON.stringify({ certificate }));
     else await output.write(certificate);
   },
@@ -56,7 +58,7 @@ function ownAuthority({ flags, env }: Invocation): Promise<Authority> {
 }
 
 async function fetched(invocation: Invocation): Promise<string> {
-  const { urls, tls: given, timeoutMs } = targetOf(invocation, invocation.words);
+  const { urls, tls: given, timeoutMs } = targetOf(invocation, invocation.positionals);
   if (given?.fingerprint === undefined) {
     throw new UsageError(
       'a fingerprint is required to verify the certificate fetched from a URL',

@@ -42,37 +42,37 @@ const GRANT_FLAGS: FlagSpecs = {
   admin: { type: 'boolean', help: 'Allow everything, including creating tokens' },
   databases: {
     type: 'text',
-    shape: 'NAME,…',
+    placeholder: 'NAME,…',
     help: 'Databases that the token can open',
-    fallback: 'that of the URL or QUORLITE_DATABASE, then main; all with --admin',
+    defaultText: 'that of the URL or QUORLITE_DATABASE, then main; all with --admin',
   },
   ...Object.fromEntries(
     SCOPE_NAMES.map((name) => [
       flagName(name),
-      { type: 'text', shape: 'NAME,…', help: SCOPES[name] },
+      { type: 'text', placeholder: 'NAME,…', help: SCOPES[name] },
     ]),
   ),
   expires: {
     type: 'text',
-    shape: 'TIME',
+    placeholder: 'TIME',
     help: 'Lifetime of the token, such as 12h or 30d',
-    fallback: 'until revoked',
+    defaultText: 'until revoked',
   },
   begin: {
     type: 'text',
-    shape: 'MODE',
+    placeholder: 'MODE',
     help: `Mode of a plain BEGIN: ${BEGIN_MODES.join(' or ')}`,
-    fallback: 'deferred',
+    defaultText: 'deferred',
   },
   limits: {
     type: 'text',
-    shape: 'NAME=N,…',
+    placeholder: 'NAME=N,…',
     help: `Limits of the token: ${TOKEN_LIMITS.join(', ')}`,
   },
 };
 
 const COMMON = {
-  words: 'NAME [URL…]',
+  argumentSyntax: 'NAME [URL…]',
   flags: CONNECTION_FLAGS,
   details: URL_DETAILS,
 };
@@ -97,7 +97,7 @@ PREFIX* matches every name with that prefix. ${URL_DETAILS}`,
       name: 'list',
       summary: 'List the active tokens',
       examples: ['quorlite token list'],
-      words: '[URL…]',
+      argumentSyntax: '[URL…]',
       run: list,
     },
     {
@@ -111,9 +111,9 @@ PREFIX* matches every name with that prefix. ${URL_DETAILS}`,
 };
 
 async function create(invocation: Invocation): Promise<void> {
-  const { flags, words, output } = invocation;
-  const [name, options] = [nameIn(words), optionsOf(flags)];
-  const target = targetOf(invocation, words.slice(1));
+  const { flags, positionals, output } = invocation;
+  const [name, options] = [nameIn(positionals), optionsOf(flags)];
+  const target = targetOf(invocation, positionals.slice(1));
   const databases = await databasesOf(invocation);
   const created = await withClient(target, ({ tokens }, { timeoutMs }) =>
     tokens.create(name, { ...options, ...(databases && { databases }) }, { timeoutMs }),
@@ -131,17 +131,17 @@ async function create(invocation: Invocation): Promise<void> {
 
 /** A token that is created for a selected database must not open `main` instead. */
 async function databasesOf(invocation: Invocation): Promise<string[] | undefined> {
-  const { flags, words } = invocation;
+  const { flags, positionals } = invocation;
   const given = flags.text('databases')?.split(/\s*,\s*/);
   if (given !== undefined || flags.on('admin')) return given;
-  const database = await selectedDatabase(databaseTargetOf(invocation, words.slice(1), null));
+  const database = await selectedDatabase(databaseTargetOf(invocation, positionals.slice(1), null));
   return database === MAIN ? undefined : [database];
 }
 
 async function list(invocation: Invocation): Promise<void> {
-  const { words, output } = invocation;
+  const { positionals, output } = invocation;
   const all: TokenEntry[] = [];
-  await withClient(targetOf(invocation, words), async ({ tokens }, { timeoutMs }) => {
+  await withClient(targetOf(invocation, positionals), async ({ tokens }, { timeoutMs }) => {
     for (let asked = 0; all.length === asked; asked += PAGE) {
       const page = { after: all.at(-1)?.name, limit: PAGE, timeoutMs };
       all.push(...(await tokens.list(page)));
@@ -151,9 +151,9 @@ async function list(invocation: Invocation): Promise<void> {
 }
 
 async function revoke(invocation: Invocation): Promise<void> {
-  const { words, output } = invocation;
-  const name = nameIn(words);
-  const target = targetOf(invocation, words.slice(1));
+  const { positionals, output } = invocation;
+  const name = nameIn(positionals);
+  const target = targetOf(invocation, positionals.slice(1));
   if (
     !(await withClient(target, ({ tokens }, { timeoutMs }) => tokens.revoke(name, { timeoutMs })))
   ) {

@@ -10,7 +10,7 @@ import type { Compiled, Compiler } from './compiler.ts';
 import { databaseLocked, isClusterError, notReplicable } from './errors.ts';
 import { readSettings } from './pragmas.ts';
 import type { Task } from './task.ts';
-import { allRows, mayBeFail, type Step, Transaction } from './transaction.ts';
+import { allRows, LocalTransaction, mayBeFail, type StatementRun } from './transaction.ts';
 import { type WriterQueue, writerQueueOf } from './writer-queue.ts';
 
 /** A commit under the lock conflicts only if the lock was lost, so few attempts are ever needed. */
@@ -29,7 +29,7 @@ export type Source = () => Compiled;
 
 export class Replicator {
   /** The open transaction. A single write runs in one too. */
-  transaction: Transaction | null = null;
+  transaction: LocalTransaction | null = null;
   /** Whether that transaction is for a single write. */
   isImplicit = false;
   readonly #local: LocalDatabase;
@@ -53,7 +53,7 @@ export class Replicator {
   #schemaIndex = 0;
   #settings = 0;
   #busyTimeoutMs = 0;
-  /** The number of PRAGMAs and options that those two reflect. */
+  /** The count of PRAGMAs and option changes when `#settings` and `#busyTimeoutMs` were read, or -1 to read them again. */
   #settingsAt = -1;
 
   constructor(
@@ -92,7 +92,7 @@ export class Replicator {
   }
 
   /** Registers a read that is about to run. Returns its record, if it is part of a transaction. */
-  open(cursor: Cursor, compiled: Compiled, values: readonly BoundValue[]): Step | null {
+  open(cursor: Cursor, compiled: Compiled, values: readonly BoundValue[]): StatementRun | null {
     this.#cursors.add(cursor);
     // A read in a callback belongs to the statement that calls it.
     return this.transaction === null || this.#local.depth > 0 ? null : this.#add(compiled, values);
@@ -181,12 +181,12 @@ export class Replicator {
   }
 
   #open(): void {
-    this.transaction = new Transaction(this.#local, this.#compiler);
-    // SQLite resets that one by itself.
+    this.transaction = new LocalTransaction(this.#local, this.#compiler);
+    // SQLite turns `defer_foreign_keys` off at the end of each transaction, so the cached settings may be stale.
     if (this.#settings & Setting.deferForeignKeys) this.#settingsAt = -1;
   }
 
-  #add(compiled: Compiled, values: readonly BoundValue[]): Step {
+  #add(compiled: Compiled, values: readonly BoundValue[]): StatementRun {
     const wallMs = Math.max(Date.now(), this.#held!.wallMs);
     return this.transaction!.add(compiled, values, wallMs, this.#readSettings());
   }
@@ -353,7 +353,7 @@ export class Replicator {
   }
 
   /** The results are computed again on the old snapshot too, so that a transaction need not keep them. */
-  #replay(transaction: Transaction, old: Snapshot, next: Snapshot): boolean {
+  #replay(transaction: LocalTransaction, old: Snapshot, next: Snapshot): boolean {
     const settings = this.#readSettings();
     const runOn = (snapshot: Snapshot): string => {
       this.#rollBack();
@@ -362,6 +362,7 @@ export class Replicator {
     };
     try {
       const seen = transaction.hasResults ? runOn(old) : null;
+      // `runOn(next)` comes first: it must run even if there are no results to compare.
       if (runOn(next) === seen || seen === null) return true;
       runOn(old);
       return false;

@@ -8,7 +8,7 @@ import type { Statement } from './contract.ts';
 import { asFailure } from './errors.ts';
 import type { Cursor, Replicator } from './replicator.ts';
 import { runAsync, runBlocking, type Task } from './task.ts';
-import { allRows, narrowRow, type Step } from './transaction.ts';
+import { allRows, narrowRow, type StatementRun } from './transaction.ts';
 
 export interface StatementOwner {
   readonly compiler: Compiler;
@@ -34,7 +34,7 @@ export class DriverStatement implements Statement, Cursor {
   #buffered: SqlValue[][] | null = null;
   #failure: { readonly error: unknown } | null = null;
   /** The record of the running read, and the changes of its transaction when it began. */
-  #step: Step | null = null;
+  #step: StatementRun | null = null;
   #changesBefore = 0;
   #rowsRead = 0;
 

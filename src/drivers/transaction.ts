@@ -33,7 +33,7 @@ const ONE_CHANGE: LoggedOutcome = { errorCode: 0, changes: 1, rows: [] };
 const NO_COPIES: TempCopies = new Map();
 
 /** One statement as the application ran it. A write is logged as the same object, because a bulk load has very many. */
-export interface Step extends LoggedStatement {
+export interface StatementRun extends LoggedStatement {
   counters: LoggedStatement['counters'];
   outcome: LoggedStatement['outcome'];
   /** The number of rows that the application has read, `ALL_ROWS` or `NOT_RUN`. */
@@ -47,7 +47,7 @@ interface Savepoint {
   readonly areCopiesStale: boolean;
 }
 
-export class Transaction {
+export class LocalTransaction {
   readonly seed: Uint8Array = randomFillSync(new Uint8Array(SEED_BYTES));
   readonly entropy: CommandEntropy = new CommandEntropy();
   /** The time of the running statement. */
@@ -64,7 +64,7 @@ export class Transaction {
   readonly #compiler: Compiler;
   readonly #counters: ConnectionCounters;
   /** Null if the transaction cannot be replayed. */
-  #steps: Step[] | null = [];
+  #steps: StatementRun[] | null = [];
   #position = 0;
   #isOpenedByBegin = true;
   #savepoints: Savepoint[] = [];
@@ -105,7 +105,12 @@ export class Transaction {
   }
 
   /** Records a statement that is about to run, and fixes its time and random numbers. */
-  add(compiled: Compiled, given: readonly BoundValue[], wallMs: number, settings: number): Step {
+  add(
+    compiled: Compiled,
+    given: readonly BoundValue[],
+    wallMs: number,
+    settings: number,
+  ): StatementRun {
     const { sql, kind, facts, statement } = compiled;
     const isPlain = given.length <= statement.parameterCount && given.every(isPlainValue);
     const values = isPlain ? given : given.slice(0, statement.parameterCount).map(asBound);
@@ -130,7 +135,7 @@ export class Transaction {
     return step;
   }
 
-  #enter({ position, wallMs }: Step): void {
+  #enter({ position, wallMs }: StatementRun): void {
     const { linked, instance } = this.#local;
     this.wallMs = wallMs;
     this.entropy.start(position);
@@ -140,7 +145,7 @@ export class Transaction {
   }
 
   /** Runs a recorded statement other than a read to its end. Every INTEGER of its rows is a `bigint`. */
-  run(compiled: Compiled, step: Step): SqlValue[][] {
+  run(compiled: Compiled, step: StatementRun): SqlValue[][] {
     const { kind, facts } = compiled;
     if (kind === 'write') return this.#write(compiled, step);
     const wasOpen = !this.#local.isAutocommit;
@@ -171,7 +176,7 @@ export class Transaction {
     return rows;
   }
 
-  #write(compiled: Compiled, step: Step): SqlValue[][] {
+  #write(compiled: Compiled, step: StatementRun): SqlValue[][] {
     const local = this.#local;
     const { changesRows, facts } = compiled;
     if (compiled.checkedNames !== local.applicationNames.size) {
@@ -217,11 +222,11 @@ export class Transaction {
   }
 
   /** Logs a statement of the driver's own before or in place of `step`. */
-  #logOwn(step: Step, sql: string, values: readonly BoundValue[] = []): void {
+  #logOwn(step: StatementRun, sql: string, values: readonly BoundValue[] = []): void {
     this.log.push({ ...step, sql, values, counters: null, outcome: null });
   }
 
-  #copyTempObjects(step: Step): void {
+  #copyTempObjects(step: StatementRun): void {
     // The rows have passed their constraints here, or were exempt from them.
     const settings = (step.settings & ~Setting.foreignKeys) | Setting.ignoreCheckConstraints;
     const copying = { ...step, settings };
@@ -278,7 +283,7 @@ export class Transaction {
     return digest.digest('hex');
   }
 
-  #digest(compiled: Compiled, step: Step, digest: Hash): void {
+  #digest(compiled: Compiled, step: StatementRun, digest: Hash): void {
     const { statement, kind, changesRows } = compiled;
     if (kind === 'read') {
       statement.bind(step.values);

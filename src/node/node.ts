@@ -81,7 +81,7 @@ export class Node implements NodeParts {
   readonly transfers: TransferWatch = new TransferWatch(this);
   readonly #preloads = new EntryPreloads(this, () => this.replica.wake());
   readonly #priority = new LeaderPriority(this);
-  readonly arrival: CatchUp = new CatchUp();
+  readonly catchUp: CatchUp = new CatchUp();
   readonly checkpointer: Checkpointer;
   readonly disk: DiskGuard = new DiskGuard(this);
   readonly reclaimer: Reclaimer = new Reclaimer(this);
@@ -100,7 +100,7 @@ export class Node implements NodeParts {
   volatile: VolatilePart | null = null;
   /** Undefined if no backup is configured. */
   readonly backups: BackupPart | undefined;
-  readonly memory: NodeIdentity;
+  readonly storedIdentity: NodeIdentity;
   readonly watchers: Watchers = new Watchers();
   /** Notified only when the node stops, so that a long-lived watcher costs nothing per entry. */
   readonly stopWatchers: Watchers = new Watchers();
@@ -151,11 +151,17 @@ export class Node implements NodeParts {
       leases: {
         mayHold: options.readLeases ?? true,
         storedMs: identity.leaseMs ?? 0,
-        store: (leaseMs) => void this.memory.save({ ...this.identity, leaseMs }),
+        store: (leaseMs) => void this.storedIdentity.save({ ...this.identity, leaseMs }),
       },
       hooks: this.#hooks(),
     });
-    this.memory = new NodeIdentity(identity, storage.identity, this.peers, this.replica, this.disk);
+    this.storedIdentity = new NodeIdentity(
+      identity,
+      storage.identity,
+      this.peers,
+      this.replica,
+      this.disk,
+    );
     const now = (): number => this.now();
     this.requests = new PeerRequests(
       (to, id, request) => this.peering?.traffic.ask(to, id, request) === true,
@@ -182,7 +188,7 @@ export class Node implements NodeParts {
   }
 
   get identity(): Identity {
-    return this.memory.identity;
+    return this.storedIdentity.identity;
   }
 
   /** The cluster setting of that name. */
@@ -279,7 +285,7 @@ export class Node implements NodeParts {
     const { replica, node, recovering } = peer.hello;
     const known = this.peers.connected(replica) !== undefined;
     if (this.peers.up(peer)) {
-      this.memory.savePeers();
+      this.storedIdentity.savePeers();
       this.replica.withRaft((raft) => raft.peerRestarted(replica, recovering));
       this.replica.leases.grants.processEnded(replica);
     }
@@ -307,7 +313,7 @@ export class Node implements NodeParts {
     const { replica, node } = peer.hello;
     this.options.logger.info('peer disconnected', { peer: node, reason });
     // Record exactly what the peer acknowledged, which it must still have when it returns.
-    this.memory.recordProgress();
+    this.storedIdentity.recordProgress();
     this.requests.lost(replica);
     this.#priority.lost(replica);
     this.peering?.sender.lost(replica);
@@ -421,7 +427,7 @@ export class Node implements NodeParts {
     });
     if (this.pristine) {
       this.pristine = false;
-      this.memory.save({ ...this.identity, promise: '' });
+      this.storedIdentity.save({ ...this.identity, promise: '' });
       this.options.transport.refreshHello();
     }
     this.#updatePeers();
@@ -477,7 +483,7 @@ export class Node implements NodeParts {
   recovered(delayTicks = 0): void {
     this.recovering = false;
     const { storage, platform } = this.options;
-    this.memory.save({ ...this.identity, ...intactBoot(storage, platform) });
+    this.storedIdentity.save({ ...this.identity, ...intactBoot(storage, platform) });
     this.replica.withRaft((raft) => raft.recovered(delayTicks));
     this.options.transport.refreshHello();
   }
@@ -531,7 +537,7 @@ export class Node implements NodeParts {
     if (this.recovering) this.#recoverAlone();
     if (raft.role === 'leader') {
       this.#stepMembership();
-      this.memory.recordProgress();
+      this.storedIdentity.recordProgress();
       this.features.step();
       this.cpuLimit.step();
       this.#priority.step();
@@ -550,7 +556,7 @@ export class Node implements NodeParts {
     const error = new QuorliteError('SHUTTING_DOWN', 'this node is shutting down');
     this.replica.stop(error);
     this.#stopParts(error);
-    if (!stopped) this.memory.savePeers();
+    if (!stopped) this.storedIdentity.savePeers();
   }
 
   /** Stops timers and connections, and fails all pending requests. */

@@ -53,7 +53,7 @@ export interface RowsStep {
 }
 
 /** An element of an import's slices. */
-export type Step = StatementStep | RowsStep;
+export type ImportStep = StatementStep | RowsStep;
 
 /** Creates the staged schema. */
 export interface Begin {
@@ -111,7 +111,7 @@ type Body<T> = Omit<T, 'type'>;
 const NAMES = list(TEXT);
 const STATEMENT = record<Body<StatementStep>>({ sql: TEXT, line: UINT });
 
-export const STEP: Layout<Step> = oneOf<Step>('step of an import', {
+export const STEP: Layout<ImportStep> = oneOf<ImportStep>('step of an import', {
   statement: STATEMENT,
   rows: record<Body<RowsStep>>({
     table: TEXT,
@@ -156,7 +156,7 @@ export function encodeImportRequest(request: ImportRequest): Uint8Array {
 }
 
 /** Decodes concatenated steps. */
-export function* stepsIn(bytes: Uint8Array): Generator<Step> {
+export function* stepsIn(bytes: Uint8Array): Generator<ImportStep> {
   for (const input = new ByteReader(bytes); input.remaining > 0; ) yield STEP.read(input);
 }
 

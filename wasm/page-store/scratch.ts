@@ -178,7 +178,7 @@ export class ScratchPages implements PageStore {
   }
 
   pin(): Pin {
-    throw new Error('pages that are thrown away are kept for nobody');
+    throw new Error('a scratch page store cannot be pinned');
   }
 
   onBeforeCommit(): () => void {

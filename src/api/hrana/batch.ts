@@ -19,7 +19,7 @@ import { maintenanceOf } from '../../state-machine/database/sql-text.ts';
 import { amendError, QuorliteError } from '../../util/error.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import type { Executor } from './executor.ts';
-import type { Condition, Step, Stmt } from './requests.ts';
+import type { BatchStep, Condition, Stmt } from './requests.ts';
 import { NO_RESULT, type StepOutcome } from './results.ts';
 import type { Stream } from './stream.ts';
 
@@ -35,11 +35,11 @@ export class Batch {
   readonly outcomes: StepOutcome[] = [];
   readonly #executor: Executor;
   readonly #stream: Stream;
-  readonly #steps: readonly Step[];
+  readonly #steps: readonly BatchStep[];
   /** Computed at the first DROP TABLE. */
   #rebuilds: RebuildFinder | undefined;
 
-  constructor(executor: Executor, stream: Stream, steps: readonly Step[]) {
+  constructor(executor: Executor, stream: Stream, steps: readonly BatchStep[]) {
     this.#executor = executor;
     this.#stream = stream;
     this.#steps = steps;
@@ -79,7 +79,7 @@ export class Batch {
   }
 
   /** The steps up to the rename, if `next` is the DROP TABLE of a rebuild outside a transaction. */
-  async #nextRebuild(next: Stmt): Promise<Step[] | null> {
+  async #nextRebuild(next: Stmt): Promise<BatchStep[] | null> {
     const { slice } = this.#executor;
     if (!this.#stream.isAutocommit || tableChangeAt(next.sql)?.verb !== 'drop') return null;
     if (!this.#executor.protectsRebuilds) return null;
@@ -96,7 +96,7 @@ export class Batch {
   }
 
   /** Runs all the steps atomically, and reports a failure for each. If they cannot be one command, runs only the first. */
-  async #runRebuild(steps: readonly Step[]): Promise<void> {
+  async #runRebuild(steps: readonly BatchStep[]): Promise<void> {
     const drop = this.outcomes.length;
     const stmts = steps.map(({ stmt }) => stmt);
     const kinds = stmts.map(({ sql }) => kindOf(sql));
@@ -179,7 +179,7 @@ export class Batch {
   }
 }
 
-function rollsBack(step: Step | undefined, begin: number, commit: number): boolean {
+function rollsBack(step: BatchStep | undefined, begin: number, commit: number): boolean {
   return (
     step !== undefined &&
     cleansUp(step.condition, begin, commit) &&

@@ -13,7 +13,7 @@ import { Batch } from './batch.ts';
 import { errorJson } from './errors.ts';
 import type { Executor } from './executor.ts';
 import { decodable } from './infinity.ts';
-import type { Step, Stmt } from './requests.ts';
+import type { BatchStep, Stmt } from './requests.ts';
 import { changesJson, columnsJson, NO_RESULT, rowJson, type StepOutcome } from './results.ts';
 import type { Stream } from './stream.ts';
 
@@ -28,7 +28,7 @@ export class Cursor {
   readonly #executor: Executor;
   readonly #entries: AsyncGenerator<string, void>;
 
-  constructor(executor: Executor, stream: Stream, steps: readonly Step[]) {
+  constructor(executor: Executor, stream: Stream, steps: readonly BatchStep[]) {
     this.#executor = executor;
     this.#entries = this.#run(stream, steps);
   }
@@ -56,7 +56,7 @@ export class Cursor {
     void this.#entries.return();
   }
 
-  async *#run(stream: Stream, steps: readonly Step[]): AsyncGenerator<string, void> {
+  async *#run(stream: Stream, steps: readonly BatchStep[]): AsyncGenerator<string, void> {
     const executor = this.#executor;
     const batch = new Batch(executor, stream, steps);
     const { outcomes } = batch;

@@ -33,14 +33,14 @@ export type Condition =
   | { readonly type: 'and' | 'or'; readonly conds: readonly Condition[] }
   | { readonly type: 'is_autocommit' };
 
-export interface Step<Sql = string> {
+export interface BatchStep<Sql = string> {
   readonly condition: Condition | null;
   readonly stmt: Stmt<Sql>;
 }
 
 export type StreamRequest<Sql = string> =
   | { readonly type: 'execute'; readonly stmt: Stmt<Sql> }
-  | { readonly type: 'batch'; readonly steps: readonly Step<Sql>[] }
+  | { readonly type: 'batch'; readonly steps: readonly BatchStep<Sql>[] }
   | { readonly type: 'sequence' | 'describe'; readonly sql: Sql }
   | { readonly type: 'get_autocommit' };
 
@@ -108,8 +108,8 @@ export function* readRequest(fields: Fields): Steps<StreamRequest<SqlSource> | S
   }
 }
 
-export function* readBatch(fields: Fields): Steps<Step<SqlSource>[]> {
-  const steps: Step<SqlSource>[] = [];
+export function* readBatch(fields: Fields): Steps<BatchStep<SqlSource>[]> {
+  const steps: BatchStep<SqlSource>[] = [];
   for (const given of listIn(fieldsOf(fields['batch'], 'batch'), 'steps')) {
     const step = fieldsOf(given, 'a step');
     const condition = has(step, 'condition')

@@ -15,7 +15,7 @@ import { runInSlices } from '../time-slice.ts';
 import { Batch } from './batch.ts';
 import type { Executor } from './executor.ts';
 import { MAX_STEPS } from './limits.ts';
-import { type Condition, plainStmt, type Step, tooManySteps } from './requests.ts';
+import { type BatchStep, type Condition, plainStmt, tooManySteps } from './requests.ts';
 import type { Stream } from './stream.ts';
 
 const CHARS_PER_YIELD = 64 * 1024;
@@ -62,8 +62,8 @@ function* statementsOf(sql: string, isAutocommit: boolean, executor: Executor): 
  * Makes each step depend on the previous one. A transaction that the script both begins and commits
  * is rolled back on failure.
  */
-function* chained(statements: readonly string[]): Steps<Step[]> {
-  const steps: Step[] = [];
+function* chained(statements: readonly string[]): Steps<BatchStep[]> {
+  const steps: BatchStep[] = [];
   let condition: Condition | null = null;
   let begun: Condition | null = null;
   for (const text of statements) {

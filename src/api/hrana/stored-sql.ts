@@ -2,7 +2,7 @@
 
 import { hranaError } from './errors.ts';
 import { MAX_BATCH_CHARS, MAX_STORED_CHARS, MAX_STORED_TEXTS } from './limits.ts';
-import type { SqlSource, Step, Stmt, StoreRequest, StreamRequest } from './requests.ts';
+import type { BatchStep, SqlSource, Stmt, StoreRequest, StreamRequest } from './requests.ts';
 import { tooManySteps } from './requests.ts';
 
 /** The memory of a map entry and a string header. */
@@ -51,7 +51,7 @@ export class StoredSql {
   }
 
   /** Substitutes stored SQL in the steps of a batch. */
-  steps(steps: readonly Step<SqlSource>[]): Step[] {
+  steps(steps: readonly BatchStep<SqlSource>[]): BatchStep[] {
     let chars = 0;
     for (const { stmt } of steps)
       if (typeof stmt.sql === 'number') chars += this.#sql(stmt.sql).length;

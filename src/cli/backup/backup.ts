@@ -16,7 +16,7 @@ import { deleteCommand } from './delete.ts';
 import { printBackups, printStatus } from './report.ts';
 
 const CLUSTER_COMMAND = {
-  words: '[URL…]',
+  argumentSyntax: '[URL…]',
   flags: CONNECTION_FLAGS,
   details: URL_DETAILS,
 };
@@ -28,7 +28,7 @@ const COMMANDS: readonly Command[] = [
     summary: 'Take a full backup now, to the configured destination',
     flags: {
       ...CONNECTION_FLAGS,
-      timeout: { ...CONNECTION_FLAGS['timeout']!, fallback: '1 hour' },
+      timeout: { ...CONNECTION_FLAGS['timeout']!, defaultText: '1 hour' },
     },
     examples: ['quorlite backup create'],
     run: create,
@@ -41,7 +41,7 @@ const COMMANDS: readonly Command[] = [
       ...CONNECTION_FLAGS,
       from: {
         type: 'text',
-        shape: 'DIR|s3://…',
+        placeholder: 'DIR|s3://…',
         help: 'Read this backup location directly instead of asking a cluster',
       },
     },
@@ -60,14 +60,14 @@ const COMMANDS: readonly Command[] = [
     ...CLUSTER_COMMAND,
     name: 'download',
     summary: 'Download the latest full backup and the log entries after it as a tar file',
-    words: 'FILE [URL…]',
+    argumentSyntax: 'FILE [URL…]',
     flags: {
       ...CONNECTION_FLAGS,
       name: {
         type: 'text',
-        shape: 'NAME',
+        placeholder: 'NAME',
         help: 'Backup to download, as shown by quorlite backup list',
-        fallback: 'the current one, up to the present',
+        defaultText: 'the current one, up to the present',
       },
     },
     examples: ['quorlite backup download backup.tar'],
@@ -77,7 +77,7 @@ const COMMANDS: readonly Command[] = [
     name: 'keygen',
     summary:
       'Generate an encryption key pair: write the private key to FILE and print the public key',
-    words: 'FILE',
+    argumentSyntax: 'FILE',
     examples: ['quorlite backup keygen backup.key'],
     run: keygen,
   },
@@ -88,24 +88,25 @@ export const backupCommand: Definition = {
 };
 
 async function create(invocation: Invocation): Promise<void> {
-  const { words, flags, output } = invocation;
+  const { positionals, flags, output } = invocation;
   const timeoutMs = flags.integer('timeout');
-  const backup = await whenReady(targetOf(invocation, words), ({ backups }) =>
+  const backup = await whenReady(targetOf(invocation, positionals), ({ backups }) =>
     backups.create({ timeoutMs }),
   );
   output.result(backup, () => printBackups([backup], output));
 }
 
 async function list(invocation: Invocation): Promise<number> {
-  const { words, flags, output } = invocation;
+  const { positionals, flags, output } = invocation;
   const from = flags.text('from');
-  const target = targetOf(invocation, words);
+  const target = targetOf(invocation, positionals);
   const { timeoutMs } = target;
   const problems: string[] = [];
   let backups: BackupEntry[];
   if (from === undefined)
     backups = await withClient(target, (db) => db.backups.list({ timeoutMs }));
-  else if (words.length > 0) throw new UsageError('pass either --from or a cluster URL, not both');
+  else if (positionals.length > 0)
+    throw new UsageError('pass either --from or a cluster URL, not both');
   else {
     const store = openServerStore(from, { patienceMs: timeoutMs });
     backups = (await listChains(store, undefined, problems)).map(describeChain);
@@ -116,9 +117,10 @@ async function list(invocation: Invocation): Promise<number> {
 }
 
 async function status(invocation: Invocation): Promise<number> {
-  const { words, output } = invocation;
-  const { backup, node } = await withClient(targetOf(invocation, words), (db, { timeoutMs }) =>
-    db.status({ timeoutMs }),
+  const { positionals, output } = invocation;
+  const { backup, node } = await withClient(
+    targetOf(invocation, positionals),
+    (db, { timeoutMs }) => db.status({ timeoutMs }),
   );
   if (backup === undefined) {
     throw new QuorliteError('NOT_SUPPORTED', `node ${node} is not configured for backups`, {
@@ -131,7 +133,7 @@ async function status(invocation: Invocation): Promise<number> {
 
 async function download(invocation: Invocation): Promise<void> {
   const { flags, output } = invocation;
-  const [file, ...urls] = invocation.words;
+  const [file, ...urls] = invocation.positionals;
   if (file === undefined || /^https?:/.test(file)) {
     throw new UsageError('FILE is missing', 'quorlite backup download FILE');
   }
@@ -146,7 +148,7 @@ async function download(invocation: Invocation): Promise<void> {
   });
 }
 
-async function keygen({ words: [file], output }: Invocation): Promise<void> {
+async function keygen({ positionals: [file], output }: Invocation): Promise<void> {
   if (file === undefined) throw new UsageError('FILE is missing', 'quorlite backup keygen FILE');
   const identity = await (await loadAge()).generateX25519Identity();
   const publicKey = await recipientOf(identity);

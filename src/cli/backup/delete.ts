@@ -19,19 +19,23 @@ const KEPT_BECAUSE = {
 export const deleteCommand: Command = {
   name: 'delete',
   summary: 'Delete one backup, or everything that only earlier points in time need',
-  words: '[NAME] [URL…]',
+  argumentSyntax: '[NAME] [URL…]',
   flags: {
     before: {
       type: 'text',
-      shape: 'TIME',
+      placeholder: 'TIME',
       help: 'Delete what only points before TIME need, such as 2027-01-31T02:55Z or "7d ago"',
     },
-    'before-index': { type: 'integer', shape: 'INDEX', help: 'Like --before, for a log index' },
+    'before-index': {
+      type: 'integer',
+      placeholder: 'INDEX',
+      help: 'Like --before, for a log index',
+    },
     cluster: {
       type: 'text',
-      shape: 'ID',
+      placeholder: 'ID',
       help: 'With --before: delete only the backups of this cluster',
-      fallback: 'this cluster and those that it was restored from',
+      defaultText: 'this cluster and those that it was restored from',
     },
     'dry-run': { type: 'boolean', help: 'Show what would be deleted without deleting it' },
     force: { type: 'boolean', help: 'Allow deleting the last restorable backup' },
@@ -41,11 +45,11 @@ export const deleteCommand: Command = {
     },
     from: {
       type: 'text',
-      shape: 'DIR|s3://…',
+      placeholder: 'DIR|s3://…',
       help: 'Delete from this backup location directly instead of asking a cluster',
     },
     ...CONNECTION_FLAGS,
-    timeout: { ...CONNECTION_FLAGS['timeout']!, fallback: '1 hour for a running cluster' },
+    timeout: { ...CONNECTION_FLAGS['timeout']!, defaultText: '1 hour for a running cluster' },
   },
   details: `NAME is a backup as shown by quorlite backup list. With --before, every backed-up point from TIME on stays restorable.
 Deleted backups cannot be recovered, so preview the command with --dry-run.
@@ -59,8 +63,8 @@ ${URL_DETAILS}`,
 };
 
 async function run(invocation: Invocation): Promise<void> {
-  const { flags, words, output } = invocation;
-  const name = words[0]?.includes(':') ? undefined : words[0];
+  const { flags, positionals, output } = invocation;
+  const name = positionals[0]?.includes(':') ? undefined : positionals[0];
   const request = {
     name,
     before: flags.text('before'),
@@ -74,7 +78,7 @@ async function run(invocation: Invocation): Promise<void> {
     throw new UsageError(
       'nothing was deleted: pass exactly one of NAME, --before and --before-index',
     );
-  const urls = words.slice(name === undefined ? 0 : 1);
+  const urls = positionals.slice(name === undefined ? 0 : 1);
   const result = await send(invocation, urls, request).catch((error: unknown) => {
     if (!(error instanceof QuorliteError)) throw error;
     const hint = error.hint

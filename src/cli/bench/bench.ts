@@ -42,7 +42,7 @@ const INSERT = 'INSERT INTO _bench (ts, name) VALUES (?, ?)';
 const SELECT = 'SELECT id, ts, name FROM _bench WHERE id = ?';
 
 export const benchCommand: Definition = {
-  words: '[URL…]',
+  argumentSyntax: '[URL…]',
   flags: {
     http: {
       type: 'boolean',
@@ -51,33 +51,37 @@ export const benchCommand: Definition = {
     concurrency: {
       type: 'text',
       short: 'c',
-      shape: 'N,N,…',
+      placeholder: 'N,N,…',
       help: 'Numbers of concurrent operations to test',
-      fallback: '1,4,16,64,256',
+      defaultText: '1,4,16,64,256',
     },
-    seconds: { type: 'text', shape: 'N', help: 'Duration of each run', fallback: '3' },
+    seconds: { type: 'text', placeholder: 'N', help: 'Duration of each run', defaultText: '3' },
     workloads: {
       type: 'text',
-      shape: 'NAME,…',
+      placeholder: 'NAME,…',
       help: workloads(1)
         .map(({ name }) => name)
         .join(', '),
-      fallback: 'all',
+      defaultText: 'all',
     },
-    rows: { type: 'integer', help: 'Rows per transaction in the txn workload', fallback: '25000' },
+    rows: {
+      type: 'integer',
+      help: 'Rows per transaction in the txn workload',
+      defaultText: '25000',
+    },
     embedded: {
       type: 'boolean',
       help: 'Start a three-node cluster and measure an embedded client on its leader',
     },
     sync: {
       type: 'text',
-      shape: KEY_SYNTAX.sync.shape,
+      placeholder: KEY_SYNTAX.sync.shape,
       help: 'Sync mode of the --embedded cluster',
-      fallback: 'durable',
+      defaultText: 'durable',
     },
     'data-dir': {
       type: 'text',
-      shape: 'DIR',
+      placeholder: 'DIR',
       help: 'Parent directory for the data of the --embedded cluster',
     },
     keep: { type: 'boolean', help: 'Keep the _bench table after the benchmark' },
@@ -134,7 +138,7 @@ async function bench(invocation: Invocation): Promise<number> {
   }
   const where = flags.on('embedded')
     ? {}
-    : { url: databaseTargetOf(invocation, invocation.words).urls[0] };
+    : { url: databaseTargetOf(invocation, invocation.positionals).urls[0] };
   output.result({ ...where, results }, () => output.line(legend(connection.transport)));
   return results.some(({ errors }) => errors > 0) ? ExitCode.failed : ExitCode.ok;
 }
@@ -148,15 +152,15 @@ function readSeconds(text: string): number {
 }
 
 async function open(invocation: Invocation): Promise<BenchConnection> {
-  const { flags, words, output } = invocation;
-  const target = databaseTargetOf(invocation, words);
+  const { flags, positionals, output } = invocation;
+  const target = databaseTargetOf(invocation, positionals);
   if (!flags.on('embedded')) {
     if (flags.text('sync') !== undefined || flags.text('data-dir') !== undefined) {
       throw new UsageError('--sync and --data-dir require --embedded');
     }
     return flags.on('http') ? openHttpConnection(target) : openSocketConnection(target);
   }
-  if (flags.on('http') || words.length > 0) {
+  if (flags.on('http') || positionals.length > 0) {
     throw new UsageError(
       '--embedded starts its own cluster and cannot be combined with --http or a URL',
     );

@@ -81,23 +81,23 @@ function unusedVariables(env: { readonly [name: string]: string | undefined }): 
 
 export const devCommand: Definition = {
   flags: {
-    nodes: { type: 'integer', help: 'Number of nodes', fallback: '3' },
+    nodes: { type: 'integer', help: 'Number of nodes', defaultText: '3' },
     port: {
       type: 'integer',
       help: 'Port of node 1; the other nodes use the following ports',
-      fallback: '4001',
+      defaultText: '4001',
     },
     'data-dir': {
       type: 'text',
-      shape: 'DIR',
+      placeholder: 'DIR',
       help: 'Parent of the data directories',
-      fallback: './data/dev',
+      defaultText: './data/dev',
     },
     log: {
       type: 'text',
-      shape: 'LEVEL,FORMAT',
+      placeholder: 'LEVEL,FORMAT',
       help: 'Log level and format of the nodes',
-      fallback: 'warn,pretty',
+      defaultText: 'warn,pretty',
     },
     tls: AUTO_TLS_FLAG,
     ...SHARED_FLAGS,

@@ -27,7 +27,7 @@ import {
 } from './machine.ts';
 
 export const doctorCommand: Definition = {
-  words: '[URL…]',
+  argumentSyntax: '[URL…]',
   flags: {
     cluster: { type: 'boolean', help: 'Check the cluster at QUORLITE_URL' },
     ...NODE_FLAGS,
@@ -50,8 +50,8 @@ Makes no lasting changes. Exits with code 1 if a check fails.`,
 const TONES: { readonly [S in CheckStatus]: Tone } = { ok: 'good', warn: 'warn', fail: 'bad' };
 
 async function doctor(invocation: Invocation): Promise<number> {
-  const { flags, words, output } = invocation;
-  const isOfCluster = words.length > 0 || flags.on('cluster');
+  const { flags, positionals, output } = invocation;
+  const isOfCluster = positionals.length > 0 || flags.on('cluster');
   const findings = await (isOfCluster ? examineCluster : examineMachine)(invocation);
   const ok = findings.every(({ status }) => status !== 'fail');
   output.result({ ok, checks: findings }, () => {
@@ -67,7 +67,7 @@ async function doctor(invocation: Invocation): Promise<number> {
 }
 
 async function examineCluster(invocation: Invocation): Promise<Finding[]> {
-  const { flags, words } = invocation;
+  const { flags, positionals } = invocation;
   const stray = Object.keys(NODE_FLAGS).find(
     (name) => !(name in CONNECTION_FLAGS) && flags.text(name) !== undefined,
   );
@@ -75,7 +75,7 @@ async function examineCluster(invocation: Invocation): Promise<Finding[]> {
     throw new UsageError(
       `--${stray} configures a local node and cannot be combined with a cluster URL or --cluster`,
     );
-  const target = targetOf(invocation, words);
+  const target = targetOf(invocation, positionals);
   try {
     const cluster = await survey(await createNodeRequest(target), target.urls);
     return [...checkCluster(cluster), ...(await checkDatabases(cluster, target))];

@@ -39,6 +39,6 @@ export function withFlags(message: string): string {
 function specOf({ kind, help }: OptionSpec): FlagSpec {
   if (kind === 'switch') return { type: 'boolean', help };
   return typeof kind === 'string'
-    ? { type: 'text', shape: SHAPES[kind], help }
+    ? { type: 'text', placeholder: SHAPES[kind], help }
     : { type: 'text', choices: kind, help };
 }

@@ -13,7 +13,7 @@ import { IMPORT_FLAGS, optionsOfFlags } from './flags.ts';
 import { importPath } from './run.ts';
 
 export const importCommand: Definition = {
-  words: 'FILE [URL…]',
+  argumentSyntax: 'FILE [URL…]',
   flags: {
     ...IMPORT_FLAGS,
     discard: {
@@ -21,7 +21,7 @@ export const importCommand: Definition = {
       help: 'Discard an unfinished import instead of importing; takes no FILE',
     },
     ...DATABASE_FLAGS,
-    timeout: { ...DATABASE_FLAGS['timeout']!, fallback: '60000' },
+    timeout: { ...DATABASE_FLAGS['timeout']!, defaultText: '60000' },
   },
   details: `The import is atomic. If it is interrupted, run the same command again to resume it.
 FILE may be compressed with gzip. Use - for standard input.
@@ -38,13 +38,13 @@ ${URL_DETAILS}`,
 };
 
 async function run(invocation: Invocation): Promise<void> {
-  const { flags, words, output } = invocation;
+  const { flags, positionals, output } = invocation;
   const timeoutMs = flags.integer('timeout');
   const options = optionsOfFlags(flags);
   if (flags.on('discard')) {
     if (Object.keys(options).length > 0)
       throw new UsageError('--discard cannot be combined with import options');
-    const discarded = await withClient(databaseTargetOf(invocation, words), (client) =>
+    const discarded = await withClient(databaseTargetOf(invocation, positionals), (client) =>
       client.discardImport({ timeoutMs }),
     );
     output.result({ discarded }, () =>
@@ -52,7 +52,7 @@ async function run(invocation: Invocation): Promise<void> {
     );
     return;
   }
-  const [path, ...urls] = words;
+  const [path, ...urls] = positionals;
   if (path === undefined || /^(https?|wss?):\/\//.test(path))
     throw new UsageError(
       'the first argument must be the file to import',

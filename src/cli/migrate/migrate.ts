@@ -58,9 +58,9 @@ const MAX_CONCURRENCY = 256;
 const FOLDER: FlagSpecs = {
   dir: {
     type: 'text',
-    shape: 'DIR',
+    placeholder: 'DIR',
     help: 'Directory of the NUMBER_NAME.sql files',
-    fallback: DEFAULT_FOLDER,
+    defaultText: DEFAULT_FOLDER,
   },
 };
 const FLAGS: FlagSpecs = {
@@ -68,7 +68,7 @@ const FLAGS: FlagSpecs = {
   ...DATABASE_FLAGS,
   timeout: {
     ...DATABASE_FLAGS['timeout']!,
-    fallback: `10000, ${MIGRATION_MS} for running migrations`,
+    defaultText: `10000, ${MIGRATION_MS} for running migrations`,
   },
 };
 const TO: FlagSpecs = { to: { type: 'integer', help: 'Number of the last migration to include' } };
@@ -77,17 +77,17 @@ const COMMANDS: readonly Command[] = [
   {
     name: 'new',
     summary: 'Create the next migration file',
-    words: 'NAME',
-    joinsWords: true,
+    argumentSyntax: 'NAME',
+    joinsArguments: true,
     flags: FOLDER,
     examples: ['quorlite migrate new add_users'],
-    async run({ flags, words, output }) {
-      const path = await newMigration(flags.text('dir') ?? DEFAULT_FOLDER, words.join(' '));
+    async run({ flags, positionals, output }) {
+      const path = await newMigration(flags.text('dir') ?? DEFAULT_FOLDER, positionals.join(' '));
       output.result({ path }, () => output.line(path));
     },
   },
   {
-    words: '[URL…]',
+    argumentSyntax: '[URL…]',
     name: 'status',
     summary: 'Show which migrations are applied, pending or changed',
     flags: {
@@ -110,7 +110,7 @@ const COMMANDS: readonly Command[] = [
     },
   },
   {
-    words: '[URL…]',
+    argumentSyntax: '[URL…]',
     name: 'check',
     summary: 'Dry-run the pending migrations on a copy of the database',
     flags: {
@@ -130,7 +130,7 @@ const COMMANDS: readonly Command[] = [
     },
   },
   {
-    words: '[URL…]',
+    argumentSyntax: '[URL…]',
     name: 'up',
     summary: 'Apply the pending migrations to one or many databases, or rehearse them on a fork',
     flags: {
@@ -147,7 +147,7 @@ const COMMANDS: readonly Command[] = [
       concurrency: {
         type: 'integer',
         help: 'With --prefix: number of databases that are migrated concurrently',
-        fallback: String(CONCURRENCY),
+        defaultText: String(CONCURRENCY),
       },
     },
     details: `${URL_DETAILS}
@@ -164,7 +164,7 @@ With --rehearse or --prefix, the word "up" is optional.`,
     run: up,
   },
   {
-    words: '[URL…]',
+    argumentSyntax: '[URL…]',
     name: 'baseline',
     summary: 'Record migrations as applied without running them',
     flags: { ...FLAGS, ...TO },
@@ -201,7 +201,7 @@ async function atCluster(
   run: (job: Job, client: Client, target: Target) => Promise<number | void>,
   to?: null,
 ): Promise<number | void> {
-  const target = databaseTargetOf(invocation, invocation.words);
+  const target = databaseTargetOf(invocation, invocation.positionals);
   const files = await filesOf(invocation, to);
   return withClient(target, async (client, { timeoutMs, waitForLongWrites }) => {
     const compared = compare(files, await readApplied(client, { timeoutMs, waitForLongWrites }));
@@ -244,9 +244,12 @@ async function rehearseOne(job: Job, client: Client, target: Target): Promise<nu
 
 /** Validates `--prefix`. */
 function selectionOf(invocation: Invocation, pattern: string): { target: Target; prefix: string } {
-  const { flags, words } = invocation;
-  const target = targetOf(invocation, words);
-  if (flags.text('database') !== undefined || (words.length > 0 && target.database !== undefined))
+  const { flags, positionals } = invocation;
+  const target = targetOf(invocation, positionals);
+  if (
+    flags.text('database') !== undefined ||
+    (positionals.length > 0 && target.database !== undefined)
+  )
     throw new UsageError('--prefix cannot be combined with --database or the URL of a database');
   // An unset shell variable must not select every database.
   if (pattern === '' || !/^[\w.@-]*\*?$/.test(pattern))

@@ -37,22 +37,22 @@ import {
 const { at: _at, index: _index, ...LOCATION_FLAGS } = SOURCE_FLAGS;
 
 export const logCommand: Definition = {
-  words: '[URL…]',
+  argumentSyntax: '[URL…]',
   flags: {
     grep: {
       type: 'text',
-      shape: 'TEXT',
+      placeholder: 'TEXT',
       help: 'Show only statements whose SQL contains TEXT, ignoring case; not a regular expression',
     },
     since: {
       type: 'text',
-      shape: 'TIME',
+      placeholder: 'TIME',
       help: 'Earliest time, such as 2027-01-31T02:55Z or "1h ago"',
     },
-    until: { type: 'text', shape: 'TIME', help: 'Latest time' },
-    'min-index': { type: 'integer', shape: 'INDEX', help: 'Lowest log index' },
-    'max-index': { type: 'integer', shape: 'INDEX', help: 'Highest log index' },
-    limit: { type: 'integer', help: 'Show the newest N log entries that match', fallback: '20' },
+    until: { type: 'text', placeholder: 'TIME', help: 'Latest time' },
+    'min-index': { type: 'integer', placeholder: 'INDEX', help: 'Lowest log index' },
+    'max-index': { type: 'integer', placeholder: 'INDEX', help: 'Highest log index' },
+    limit: { type: 'integer', help: 'Show the newest N log entries that match', defaultText: '20' },
     values: { type: 'boolean', help: 'Show the values of bound parameters' },
     ...LOCATION_FLAGS,
     ...DATABASE_FLAG,
@@ -149,9 +149,9 @@ async function inStore(invocation: Invocation, search: BackupLogSearch): Promise
 }
 
 async function inCluster(invocation: Invocation, search: BackupLogSearch): Promise<Found> {
-  const { flags, words } = invocation;
+  const { flags, positionals } = invocation;
   refuseLocalFlags(flags);
-  const selected = databaseTargetOf(invocation, words);
+  const selected = databaseTargetOf(invocation, positionals);
   const target = withoutDatabase(selected);
   const key = keyOf(flags);
   const { backup, matches, next } = await inNodeLog(

@@ -45,7 +45,7 @@ const FOLDER_FLAGS = ['if-empty', 'move-aside', 'with-tokens', 'without-webhooks
 export const restoreCommand: Command = {
   name: 'restore',
   summary: 'Restore a backup to a point in time, into a data directory or a running cluster',
-  words: '[URL…]',
+  argumentSyntax: '[URL…]',
   flags: {
     ...SOURCE_FLAGS,
     ...DATABASE_FLAG,
@@ -61,7 +61,7 @@ export const restoreCommand: Command = {
     'with-tokens': {
       type: 'boolean',
       help: 'Without a URL: keep the API tokens, including those revoked since the restore point',
-      fallback: 'backup.restoreTokens, or else drop them',
+      defaultText: 'backup.restoreTokens, or else drop them',
     },
     'without-webhooks': {
       type: 'boolean',
@@ -70,12 +70,12 @@ export const restoreCommand: Command = {
     yes: { type: 'boolean', help: 'Confirm replacing ALL data of the database at URL' },
     table: {
       type: 'text',
-      shape: 'NAME,…',
+      placeholder: 'NAME,…',
       help: 'Restore only these tables, with their indexes and triggers, into the running cluster at URL',
     },
     as: {
       type: 'text',
-      shape: 'NAME,…',
+      placeholder: 'NAME,…',
       help: 'With --table: restore the tables under these names, without their triggers',
     },
     replace: { type: 'boolean', help: 'With --table: replace tables that exist' },
@@ -101,20 +101,20 @@ With a URL and --table, restores only those tables. Other tables are unchanged, 
     'quorlite restore http://127.0.0.1:4001 --at 2027-01-31T02:55Z --table orders --as orders_before',
   ],
   run(invocation) {
-    const { words, flags } = invocation;
+    const { positionals, flags } = invocation;
     const tables = flags.text('table');
     const stray = ['as', 'replace', 'allow-dangling'].find(
       (name) => flags.text(name) !== undefined,
     );
     if (stray !== undefined && tables === undefined)
       throw new UsageError(`nothing was changed: --${stray} applies only with --table`);
-    if (words.some((word) => /^(s3:|[^:]*$)/.test(word))) {
+    if (positionals.some((word) => /^(s3:|[^:]*$)/.test(word))) {
       throw new UsageError(
         'nothing was changed: the argument is not the URL of a running cluster',
         'pass the backup location with --from, and several tables as --table a,b',
       );
     }
-    if (words.length > 0)
+    if (positionals.length > 0)
       return tables === undefined ? intoCluster(invocation) : tablesIntoCluster(invocation, tables);
     if (flags.on('yes') || tables !== undefined) {
       const flag = tables === undefined ? '--yes' : '--table';
@@ -156,7 +156,7 @@ async function intoCluster(invocation: Invocation): Promise<void> {
 }
 
 async function tablesIntoCluster(invocation: Invocation, tables: string): Promise<void> {
-  const { flags, output, words } = invocation;
+  const { flags, output, positionals } = invocation;
   const options = {
     database: databaseOf(invocation, false),
     tables: namesIn(tables),
@@ -185,7 +185,7 @@ async function tablesIntoCluster(invocation: Invocation, tables: string): Promis
     if (result.undo === null) return;
     const replaced = result.tables.filter(({ action }) => action === 'replace');
     const names = shellWord(replaced.map(({ name }) => name).join());
-    const source = [...words, ...databaseWords(invocation, options.database)];
+    const source = [...positionals, ...databaseWords(invocation, options.database)];
     const command = `${restoreCommandFor(invocation, source)} --index ${result.undo.index}`;
     output.line(oneLine(`to undo   ${command} --table ${names} --replace`));
   });

@@ -37,30 +37,34 @@ const PROGRESS_MS = 2000;
 export const SOURCE_FLAGS: FlagSpecs = {
   from: {
     type: 'text',
-    shape: 'DIR|s3://…',
+    placeholder: 'DIR|s3://…',
     help: 'Backup location',
-    fallback: "the node's backup destination",
+    defaultText: "the node's backup destination",
   },
   at: {
     type: 'text',
-    shape: 'TIME',
+    placeholder: 'TIME',
     help: 'Use the last state at or before TIME, such as 2027-01-31T02:55Z or "10m ago"',
-    fallback: 'the latest',
+    defaultText: 'the latest',
   },
   index: {
     type: 'integer',
-    shape: 'INDEX',
+    placeholder: 'INDEX',
     help: 'Use the state just after the log entry at INDEX was applied',
   },
   cluster: {
     type: 'text',
-    shape: 'ID',
+    placeholder: 'ID',
     help: 'Cluster ID, if the location holds backups of several clusters',
   },
-  key: { type: 'text', shape: 'FILE|env:NAME', help: 'Private key that decrypts the backups' },
+  key: {
+    type: 'text',
+    placeholder: 'FILE|env:NAME',
+    help: 'Private key that decrypts the backups',
+  },
   ...nodeFlagsShowing('config', 'data-dir', 'engine', 'extra-engines'),
   ...CONNECTION_FLAGS,
-  timeout: { ...CONNECTION_FLAGS['timeout']!, fallback: '1 hour for a running cluster' },
+  timeout: { ...CONNECTION_FLAGS['timeout']!, defaultText: '1 hour for a running cluster' },
 };
 
 export const DATABASE_FLAG: FlagSpecs = { database: DATABASE_FLAGS['database']! };
@@ -83,10 +87,10 @@ export function pointOf(flags: Flags): RestorePoint {
 
 /** The database that the flag, the environment or the URL selects, unless it is `main`. Throws `UsageError`. */
 export function databaseOf(invocation: Invocation, isLocal: boolean): string | undefined {
-  const { flags, env, words } = invocation;
+  const { flags, env, positionals } = invocation;
   const name = isLocal
     ? (flags.text('database') ?? (env['QUORLITE_DATABASE'] || undefined))
-    : databaseTargetOf(invocation, words).database;
+    : databaseTargetOf(invocation, positionals).database;
   return name === undefined || name === MAIN ? undefined : asUsage(() => databaseNameIn(name));
 }
 
@@ -156,8 +160,8 @@ export async function inTemporaryFolder<T>(
 }
 
 /** Whether a command that defaults to a cluster reads a backup location instead. */
-export function readsLocally({ words, flags }: Invocation): boolean {
-  return words.length === 0 && ['from', 'config', 'backup'].some((name) => flags.text(name));
+export function readsLocally({ positionals, flags }: Invocation): boolean {
+  return positionals.length === 0 && ['from', 'config', 'backup'].some((name) => flags.text(name));
 }
 
 /** The start of a `restore` command with this invocation's connection and key, but no secret. */
@@ -177,10 +181,10 @@ export function askCluster<T>(
   ask: (backups: Backups, request: VerifyRequest & CallOptions) => Promise<T>,
   localFlags: readonly string[] = [],
 ): Promise<T> {
-  const { flags, words } = invocation;
+  const { flags, positionals } = invocation;
   refuseLocalFlags(flags, localFlags);
   const request = { ...pointOf(flags), key: keyOf(flags), timeoutMs: flags.integer('timeout') };
-  return whenReady(withoutDatabase(targetOf(invocation, words)), ({ backups }) =>
+  return whenReady(withoutDatabase(targetOf(invocation, positionals)), ({ backups }) =>
     ask(backups, request),
   );
 }

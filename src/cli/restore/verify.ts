@@ -18,7 +18,7 @@ import {
 export const verifyCommand: Command = {
   name: 'verify',
   summary: 'Verify a backup by replaying it and comparing the result with the recorded hash',
-  words: '[URL…]',
+  argumentSyntax: '[URL…]',
   flags: SOURCE_FLAGS,
   details: `With --from or --config, runs locally in a temporary directory and needs no cluster. Otherwise the node at URL
 runs it. A successful verification of the latest backup is recorded at the backup location, and the metric

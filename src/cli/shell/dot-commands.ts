@@ -186,17 +186,18 @@ async function help(shell: Shell): Promise<void> {
 }
 
 async function dump(shell: Shell, args: readonly string[], signal?: AbortSignal): Promise<void> {
-  const { words } = parseFlags(args, {});
-  const tables = words.length > 0 ? words : undefined;
+  const { positionals } = parseFlags(args, {});
+  const tables = positionals.length > 0 ? positionals : undefined;
   await printExport(exported(shell, { format: 'sql', tables, signal }), shell.output);
 }
 
 async function backup(shell: Shell, args: readonly string[], signal?: AbortSignal): Promise<void> {
-  const { words, flags } = parseFlags(args, {
+  const { positionals, flags } = parseFlags(args, {
     force: { type: 'boolean', help: 'Overwrite an existing file' },
   });
   // `sqlite3` accepts a database name first.
-  const [path, surplus] = words.length === 2 && words[0] === 'main' ? words.slice(1) : words;
+  const [path, surplus] =
+    positionals.length === 2 && positionals[0] === 'main' ? positionals.slice(1) : positionals;
   if (!path || surplus !== undefined) {
     throw new UsageError('.backup takes one file', 'names with spaces need quotes');
   }
@@ -208,12 +209,12 @@ async function runImport(
   args: readonly string[],
   signal?: AbortSignal,
 ): Promise<void> {
-  const { words, flags } = parseFlags(args, {
+  const { positionals, flags } = parseFlags(args, {
     ...IMPORT_FLAGS,
     csv: { type: 'boolean', help: 'Read the file as CSV' },
   });
   let options = optionsOfFlags(flags);
-  const [path, table = options.table, surplus] = words;
+  const [path, table = options.table, surplus] = positionals;
   if (!path || path === '-' || surplus !== undefined) {
     throw new UsageError(
       '.import takes a file and, for CSV, a table name',

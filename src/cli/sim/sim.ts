@@ -25,23 +25,23 @@ const LINE = 110;
 
 export const simCommand: Definition = {
   flags: {
-    seed: { type: 'integer', shape: 'N', help: 'Run one seed and print a detailed report' },
+    seed: { type: 'integer', placeholder: 'N', help: 'Run one seed and print a detailed report' },
     seeds: {
       type: 'integer',
-      shape: 'N',
+      placeholder: 'N',
       help: 'Number of seeds to run',
-      fallback: `${DEFAULT_SEEDS}`,
+      defaultText: `${DEFAULT_SEEDS}`,
     },
-    minutes: { type: 'integer', shape: 'N', help: 'Run seeds for this many minutes' },
-    from: { type: 'integer', shape: 'N', help: 'First seed of a campaign', fallback: '1' },
+    minutes: { type: 'integer', placeholder: 'N', help: 'Run seeds for this many minutes' },
+    from: { type: 'integer', placeholder: 'N', help: 'First seed of a campaign', defaultText: '1' },
     kind: {
       type: 'text',
       choices: ['node', 'core'],
       help: 'Simulate only full nodes or only Raft cores',
-      fallback: 'node for odd seeds, core for even seeds',
+      defaultText: 'node for odd seeds, core for even seeds',
     },
-    workloads: { type: 'text', shape: 'A,B', help: 'Use only these workloads' },
-    faults: { type: 'text', shape: 'A,B', help: 'Inject only these faults, or none' },
+    workloads: { type: 'text', placeholder: 'A,B', help: 'Use only these workloads' },
+    faults: { type: 'text', placeholder: 'A,B', help: 'Inject only these faults, or none' },
     log: {
       type: 'boolean',
       help: 'Print faults and node logs to stderr; requires --seed and full nodes',

@@ -37,21 +37,21 @@ const LEAVE = ['?7h', '?25h', '?1049l'].map(controlSequence).join('');
 const CLEAR = ['H', 'J'].map(controlSequence).join('');
 
 export const topCommand: Definition = {
-  words: '[URL…]',
+  argumentSyntax: '[URL…]',
   flags: {
     ...CONNECTION_FLAGS,
-    timeout: { ...CONNECTION_FLAGS['timeout']!, fallback: String(TIMEOUT_MS) },
+    timeout: { ...CONNECTION_FLAGS['timeout']!, defaultText: String(TIMEOUT_MS) },
     interval: {
       type: 'integer',
-      shape: 'MS',
+      placeholder: 'MS',
       help: 'Refresh interval',
-      fallback: String(INTERVAL_MS),
+      defaultText: String(INTERVAL_MS),
     },
     count: {
       type: 'integer',
       short: 'n',
       help: 'Exit after this many refreshes',
-      fallback: 'until you press q on a terminal, otherwise 1',
+      defaultText: 'until you press q on a terminal, otherwise 1',
     },
   },
   details: `${URL_DETAILS}\nSlow queries are shown only with admin rights. With --json, each refresh prints one line.`,
@@ -60,14 +60,14 @@ export const topCommand: Definition = {
 };
 
 async function top(invocation: Invocation): Promise<number> {
-  const { flags, words, output } = invocation;
+  const { flags, positionals, output } = invocation;
   const intervalMs = flags.integer('interval') ?? INTERVAL_MS;
   const count = flags.integer('count') ?? (output.terminal && !output.json ? Infinity : 1);
   if (intervalMs < 100 || intervalMs > 3_600_000)
     throw new UsageError('--interval must be from 100 to 3600000 ms');
   if (count < 1) throw new UsageError('--count must be at least 1');
   const target = {
-    ...targetOf(invocation, words),
+    ...targetOf(invocation, positionals),
     timeoutMs: flags.integer('timeout') ?? TIMEOUT_MS,
   };
   const request = await createNodeRequest(target);

@@ -45,10 +45,14 @@ const COLUMNS = `
   FROM pragma_table_xinfo(?1) WHERE hidden <> 1 ORDER BY cid`;
 
 export const typesCommand: Definition = {
-  words: '[URL…]',
+  argumentSyntax: '[URL…]',
   flags: {
     ...DATABASE_FLAGS,
-    out: { type: 'text', shape: 'FILE', help: 'Write to this file instead of standard output' },
+    out: {
+      type: 'text',
+      placeholder: 'FILE',
+      help: 'Write to this file instead of standard output',
+    },
     decode: { type: 'boolean', help: 'Generate row types for a client with decode: true' },
     bigint: { type: 'boolean', help: "Generate row types for a client with integers: 'bigint'" },
     vectors: {
@@ -62,8 +66,8 @@ export const typesCommand: Definition = {
 };
 
 async function types(invocation: Invocation): Promise<void> {
-  const { flags, words, output } = invocation;
-  const target = databaseTargetOf(invocation, words);
+  const { flags, positionals, output } = invocation;
+  const target = databaseTargetOf(invocation, positionals);
   const columns = await withClient(target, (db) => readColumns(db, target.timeoutMs, output));
   const source = declarations(columns, {
     decode: flags.on('decode'),

@@ -28,7 +28,7 @@ export const NO_RESULT: ExecuteResult<SqlValue[]> = {
 };
 
 /** An interactive transaction on the cluster. */
-export interface Transaction<Result, Context = void> {
+export interface AttachedTransaction<Result, Context = void> {
   run(bound: Bound, context: Context): Promise<Result>;
   /** Resolves to the result of COMMIT, if it has one. */
   commit(context: Context): Promise<Result | void>;
@@ -42,7 +42,7 @@ export interface Transaction<Result, Context = void> {
 /** `Context` is passed from each call to the methods that reach the cluster, for example the request that it serves. */
 export abstract class SqliteConnection<Result extends StatementResult, Context = void> {
   readonly state: ConnectionState = new ConnectionState();
-  #transaction: Transaction<Result, Context> | null = null;
+  #transaction: AttachedTransaction<Result, Context> | null = null;
   /** The savepoints of a transaction begun by SAVEPOINT, which commits when the first is released. Otherwise null. */
   #savepoints: string[] | null = null;
 
@@ -155,7 +155,7 @@ export abstract class SqliteConnection<Result extends StatementResult, Context =
     }
   }
 
-  protected attach(transaction: Transaction<Result, Context>): void {
+  protected attach(transaction: AttachedTransaction<Result, Context>): void {
     this.#transaction = transaction;
     this.state.enterTransaction();
   }
@@ -229,7 +229,7 @@ export abstract class SqliteConnection<Result extends StatementResult, Context =
     return 'name' in kind ? (this.#savepoints?.lastIndexOf(foldCase(kind.name)) ?? -1) : -1;
   }
 
-  #detach(): Transaction<Result, Context> | null {
+  #detach(): AttachedTransaction<Result, Context> | null {
     const transaction = this.#transaction;
     this.#transaction = null;
     this.#savepoints = null;

@@ -202,7 +202,7 @@ class OpenTransaction implements InteractiveTransaction {
     checkOptions('commit', options, ['timeoutMs', 'waitForLongWrites', 'signal']);
     const limits = this.#limits(options);
     this.#wasClosed = true;
-    if (this.#exposesIds && !options?.[RETURNED]) this.#handle.rowIds?.fix();
+    if (this.#exposesIds && !options?.[RETURNED]) this.#handle.rowIds?.freeze();
     if (this.#watch === undefined || this.#watch.isClear) {
       void this.#watch?.finish();
       return { index: await this.#handle.commit(limits) };

@@ -133,7 +133,7 @@ export class TransactionHandle {
     const given = (slow ? FLAG_SLOW : 0) | (this.isSticky ? FLAG_STICKY : 0);
     const isLocked = locks && mode === 'concurrent';
     const { action, flags } = beginOf(isLocked ? 'immediate' : mode, given);
-    if (isLocked) this.rowIds?.fix();
+    if (isLocked) this.rowIds?.freeze();
     await this.#enqueue(NEVER, async () => {
       const results = await this.#runStep(action, limits, flags);
       // A cluster that is restored from a backup can have a lower level than before.
@@ -182,7 +182,7 @@ export class TransactionHandle {
    */
   commit(limits: CallLimits): Promise<number> {
     // The application has yet to get the results of running statements.
-    if (this.#inFlight > 0) this.rowIds?.fix();
+    if (this.#inFlight > 0) this.rowIds?.freeze();
     // The ticket ensures that the results of all statements come from the transaction that commits.
     const mayOverlap = (): boolean => this.ticket !== 0 && this.#mayHaveWritten && !this.#hasSignal;
     return this.#enqueue(mayOverlap, async () => {
@@ -190,7 +190,7 @@ export class TransactionHandle {
       if (this.#steps === 0) return 0;
       const earlier = this.#inFlight > 1 ? this.#started : null;
       const mayLog = earlier !== null || this.#state === State.writing;
-      const unread = this.rowIds?.release() ? this.rowIds : null;
+      const unread = this.rowIds?.allowRenumbering() ? this.rowIds : null;
       const flags = unread ? FLAG_UNREAD_IDS : 0;
       this.#commit = this.#send(mayLog ? COMMIT_CODE : STEP_CODE, 'commit', limits, flags);
       const outcome = await this.#commit;

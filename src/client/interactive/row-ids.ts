@@ -15,39 +15,39 @@ const INSPECT = Symbol.for('nodejs.util.inspect.custom');
 export class RowIds {
   /** By result, in statement order. */
   readonly #ids = new Map<StatementResult, RowId>();
-  #areFixed = false;
+  #areFrozen = false;
   #areKnown = true;
 
   add(results: readonly StatementResult[]): void {
-    if (this.#areFixed) return;
+    if (this.#areFrozen) return;
     for (const result of results)
       if (result.lastInsertRowid !== 0) this.#ids.set(result, result.lastInsertRowid);
-    if (this.#ids.size > IDS_MAX) this.fix();
+    if (this.#ids.size > IDS_MAX) this.freeze();
   }
 
   /** Makes the commit conflict unless every id stays the same. */
-  fix(): void {
-    this.#areFixed = true;
+  freeze(): void {
+    this.#areFrozen = true;
   }
 
   /** Returns a function that reads the id of `result`, or null if that id cannot change. */
   expose(result: StatementResult): (() => RowId) | null {
-    if (this.#areFixed || !this.#ids.has(result)) return null;
+    if (this.#areFrozen || !this.#ids.has(result)) return null;
     return () => {
       if (!this.#areKnown) throw notKnown();
-      this.fix();
+      this.freeze();
       return this.#ids.get(result)!;
     };
   }
 
-  /** Returns whether the commit may change the ids. */
-  release(): boolean {
-    if (this.#areFixed || this.#ids.size === 0) return false;
+  /** Lets the commit change the ids, which are then unknown until `settle`. Returns false if they are frozen, or there are none. */
+  allowRenumbering(): boolean {
+    if (this.#areFrozen || this.#ids.size === 0) return false;
     this.#areKnown = false;
     return true;
   }
 
-  /** Takes the outcome of the commit that `release` allowed to change the ids. */
+  /** Takes the outcome of the commit that `allowRenumbering` allowed to change the ids. */
   settle(outcome: CommandOutcome): void {
     this.#areKnown = outcome.ok || outcome.error.outcome === 'not-applied';
     if (!outcome.ok || outcome.result.type !== 'statements') return;

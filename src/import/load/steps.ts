@@ -3,7 +3,7 @@
 import { isRowidName } from '../../sql/implicit-rowids.ts';
 import { foldCase } from '../../sql/names.ts';
 import { badRequest } from '../../util/error.ts';
-import { objectKey, type RowsStep, STAGED, type Step } from '../../wire/import-steps.ts';
+import { type ImportStep, objectKey, type RowsStep, STAGED } from '../../wire/import-steps.ts';
 import type { Part, RowBlock } from '../blocks.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 import { ForeignKeysPragma } from '../plan/foreign-keys.ts';
@@ -17,7 +17,7 @@ const PERSISTENT_PRAGMAS = /^(user_version|application_id)$/;
 
 export interface RoutedStep {
   readonly route: 'staged' | 'deferred';
-  readonly step: Step;
+  readonly step: ImportStep;
   readonly rows: number;
 }
 

@@ -30,7 +30,7 @@ interface BootstrapNode {
   >;
   readonly peers: Pick<PeerDirectory, 'all'>;
   readonly requests: PeerRequests;
-  readonly memory: NodeIdentity;
+  readonly storedIdentity: NodeIdentity;
   readonly identity: Identity;
 }
 
@@ -141,7 +141,8 @@ export class Bootstrap {
         founder: identity.replica,
       };
       this.#promised.clear();
-      if (!this.#node.memory.save({ ...identity, promise: JSON.stringify(promise) })) return;
+      if (!this.#node.storedIdentity.save({ ...identity, promise: JSON.stringify(promise) }))
+        return;
     }
     const missing = partners.filter((peer) => !this.#promised.has(peer.hello.replica));
     if (missing.length === 0) {
@@ -181,7 +182,7 @@ export class Bootstrap {
    */
   promise(promised: Promised): boolean {
     const identity = this.#node.identity;
-    return this.#node.memory.save({ ...identity, promise: JSON.stringify(promised) });
+    return this.#node.storedIdentity.save({ ...identity, promise: JSON.stringify(promised) });
   }
 }
 

@@ -72,7 +72,7 @@ interface JoiningNode {
   readonly peers: Pick<PeerDirectory, 'all' | 'connected'>;
   readonly disk: Pick<DiskGuard, 'advertised'>;
   readonly requests: PeerRequests;
-  readonly memory: NodeIdentity;
+  readonly storedIdentity: NodeIdentity;
   readonly identity: Identity;
   readonly watchers: Watchers;
   readonly pristine: boolean;
@@ -144,7 +144,7 @@ export class Joining {
     const entries = this.#firstEntries(members);
     const hardState = { term: 1, vote: 0, commit: entries.length };
     logger.info('bootstrapping cluster', { cluster: formatId(cluster), members: members.length });
-    if (!node.memory.save({ ...node.identity, cluster })) return;
+    if (!node.storedIdentity.save({ ...node.identity, cluster })) return;
     this.#writing = true;
     const write = { token: 0, hardState, entries, mustSync: true };
     storage.log.append(write, (error) => {

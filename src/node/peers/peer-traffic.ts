@@ -90,10 +90,10 @@ interface TrafficNode {
   readonly lag: LagMeter;
   readonly transfers: TransferWatch;
   readonly disk: DiskGuard;
-  readonly arrival: CatchUp;
+  readonly catchUp: CatchUp;
   readonly requests: PeerRequests;
   readonly statements: { handle(request: StatementsRequest): StatementList };
-  readonly memory: NodeIdentity;
+  readonly storedIdentity: NodeIdentity;
   readonly identity: Identity;
   readonly backups: BackupPart | undefined;
   readonly pristine: boolean;
@@ -273,9 +273,9 @@ export class PeerTraffic {
 
   /** Updates lag and leader liveness from a message. */
   #notePeer(from: ReplicaId, frame: NodeFrame & { kind: 'raft' }): void {
-    const { arrival, lag, lostMajority, replica } = this.#node;
+    const { catchUp, lag, lostMajority, replica } = this.#node;
     const { raft, stateMachine } = replica;
-    if (frame.leaderLag >= 0) arrival.heard(frame.commit);
+    if (frame.leaderLag >= 0) catchUp.heard(frame.commit);
     // A peer in another term may already follow another leader.
     if (frame.message.term !== raft.term) return;
     if (raft.role === 'leader') {
@@ -301,7 +301,7 @@ export class PeerTraffic {
     const engine = node.peers.connected(from)?.peer.hello.engine;
     if (engine === undefined) return false;
     node.replica.stateMachine.setEngine(engine);
-    return node.memory.save({ ...node.identity, cluster, engine });
+    return node.storedIdentity.save({ ...node.identity, cluster, engine });
   }
 
   /**

@@ -16,7 +16,7 @@ interface NotReadyNode {
   readonly replica: Pick<Replica, 'raft' | 'replay' | 'stateMachine'>;
   readonly peers: Pick<PeerDirectory, 'byNode'>;
   readonly disk: Pick<DiskGuard, 'isPaused' | 'problem'>;
-  readonly arrival: CatchUp;
+  readonly catchUp: CatchUp;
   readonly volatile: VolatilePart | null;
   readonly pristine: boolean;
   readonly removedAt: LogIndex | null;
@@ -34,7 +34,7 @@ export function notReadyReason(node: NotReadyNode, refusal: string): string {
   if (replay !== null) return `replaying the log: ${replay.applied} of ${replay.entries} entries`;
   const missing = node.pristine
     ? node.joining.waiting()
-    : node.arrival.missing(raft, stateMachine.applied.index);
+    : node.catchUp.missing(raft, stateMachine.applied.index);
   if (missing === '') return node.volatile?.waiting ?? '';
   const problem = node.peering?.installer.problem;
   return [

@@ -60,7 +60,7 @@ interface CheckpointerNode {
     | 'throttleApplying'
   >;
   readonly timeouts: LinkTimeouts;
-  readonly memory: NodeIdentity;
+  readonly storedIdentity: NodeIdentity;
   now(): number;
 }
 
@@ -328,7 +328,7 @@ export class Checkpointer {
     this.#scratchThen = limits.pageCacheBytes === 0 ? 0 : this.#scratch();
     this.#compact();
     this.upkeep.merge();
-    this.#node.memory.savePeers();
+    this.#node.storedIdentity.savePeers();
     logger.debug('checkpoint', { index, bytes: snapshots.bytes });
     done(null, { index, bytes: snapshots.bytes });
     const again = this.#queued;

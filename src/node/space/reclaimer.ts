@@ -24,7 +24,7 @@ const POLL_MS = 50;
 const ENTRY_BYTES = 256;
 
 type Done = (error: QuorliteError | null) => void;
-type Step = (next: (error: Error | null) => void) => void;
+type ReclaimPhase = (next: (error: Error | null) => void) => void;
 
 /** What `Reclaimer` needs from its node. */
 interface ReclaimerNode {
@@ -141,8 +141,8 @@ export class Reclaimer {
   /** Frees disk space. Unless `isThorough`, the base is rewritten only if that frees enough. */
   run(isThorough: boolean, done: Done): void {
     const { checkpointer } = this.#node;
-    const repeat: Step = (next) => checkpointer.repeat(next);
-    const rewrite: Step = (next) => {
+    const repeat: ReclaimPhase = (next) => checkpointer.repeat(next);
+    const rewrite: ReclaimPhase = (next) => {
       const { liveBytes, superseded } = this.#measure();
       if (isThorough || superseded > (SETTLED_SHARE / 2) * liveBytes) {
         checkpointer.upkeep.merge(liveBytes, (error) =>
@@ -159,7 +159,7 @@ export class Reclaimer {
   }
 
   /** Runs each step when no checkpoint or merge is in progress, until one fails. */
-  #runSteps(steps: readonly Step[], done: Done): void {
+  #runSteps(steps: readonly ReclaimPhase[], done: Done): void {
     const { replica, options } = this.#node;
     const [step, ...rest] = steps;
     if (replica.stopped) done(new QuorliteError('SHUTTING_DOWN', 'this node has stopped'));

@@ -11,13 +11,13 @@ const BY_STATE: readonly string[] = ['NOT_SUPPORTED', 'SQL_NOT_ALLOWED', 'ENTRY_
 /** What `isPremature` needs from its node. */
 interface PrematureNode {
   readonly replica: Pick<Replica, 'raft' | 'stateMachine'>;
-  readonly arrival: CatchUp;
+  readonly catchUp: CatchUp;
 }
 
 /** Whether the rejected request might be accepted once the node has caught up. */
-export function isPremature({ replica, arrival }: PrematureNode, { code }: QuorliteError): boolean {
+export function isPremature({ replica, catchUp }: PrematureNode, { code }: QuorliteError): boolean {
   if (!BY_STATE.includes(code)) return false;
   const { raft, stateMachine } = replica;
   const { index, term } = stateMachine.applied;
-  return term !== raft.term || arrival.missing(raft, index) !== '';
+  return term !== raft.term || catchUp.missing(raft, index) !== '';
 }

@@ -6,7 +6,12 @@
 import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { foldCase } from '../../sql/names.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
-import { type Publish, type StatementStep, type Step, stepsIn } from '../../wire/import-steps.ts';
+import {
+  type ImportStep,
+  type Publish,
+  type StatementStep,
+  stepsIn,
+} from '../../wire/import-steps.ts';
 import { isCrash } from '../database/errors.ts';
 import type { CommandContext } from '../database/executor.ts';
 import { checkForeignKeys } from '../database/foreign-keys.ts';
@@ -43,7 +48,10 @@ export function* runDeferred(
   }
 }
 
-function* runSteps(context: CommandContext, steps: Iterable<Step>): Sliced<Map<string, number>> {
+function* runSteps(
+  context: CommandContext,
+  steps: Iterable<ImportStep>,
+): Sliced<Map<string, number>> {
   const counts = new Map<string, number>();
   const into: Inserter = {
     prefix: '',
@@ -79,7 +87,7 @@ function enforce(context: CommandContext, on: boolean): void {
 }
 
 /** Loads one slice at a time. */
-function* storedSteps(sql: Trusted): Generator<Step> {
+function* storedSteps(sql: Trusted): Generator<ImportStep> {
   for (let after = 0; ; ) {
     const pieces = sql.run<[number, Uint8Array]>(
       `SELECT slice, bytes FROM ${DEFERRED} WHERE slice = (SELECT min(slice) FROM ${DEFERRED} WHERE slice > ?) ORDER BY piece`,

@@ -8,8 +8,8 @@ import type { Random } from '../../../src/runtime/virtual/random.ts';
 import {
   encodeImportRequest,
   type ImportRequest,
+  type ImportStep,
   STEP,
-  type Step,
 } from '../../../src/wire/import-steps.ts';
 import type { CommandOutcome } from '../../../src/wire/result.ts';
 import { applyNext, openTestMachine, raiseLevel, rowsOf, run } from '../../kit/entries.ts';
@@ -22,7 +22,7 @@ function requestsOf(random: Random): ImportRequest[] {
   const id = 'one';
   const rows = any.some(random, 3, () => [any.value(random), any.value(random)], 1);
   const [block] = blocksOf({ kind: 'rows', table: 't', columns: null, rows, lines: [] });
-  const bytesOf = (step: Step): Uint8Array => written((out) => STEP.write(out, step));
+  const bytesOf = (step: ImportStep): Uint8Array => written((out) => STEP.write(out, step));
   const staged = bytesOf({ ...block!, type: 'rows', columns: [], unused: [] });
   const deferred = bytesOf({ type: 'statement', sql: 'UPDATE t SET a = 1', line: 2 });
   const schema = [{ type: 'statement', sql: 'CREATE TABLE t (a, b)', line: 1 }] as const;

@@ -16,8 +16,8 @@ import {
   encodeImportRequest,
   IMPORT_REQUEST,
   type ImportRequest,
+  type ImportStep,
   STEP,
-  type Step,
   stepsIn,
 } from '../../../src/wire/import-steps.ts';
 import { readLongOutcome } from '../../../src/wire/long-result.ts';
@@ -263,7 +263,7 @@ const importRequest = roundTrip<ImportRequest>('wire/import-request', {
   trials: 800,
 });
 
-const importSteps = roundTrip<Step[]>('wire/import-steps', {
+const importSteps = roundTrip<ImportStep[]>('wire/import-steps', {
   make: (random) => [
     { type: 'statement', sql: any.text(random), line: any.count(random) },
     {

@@ -82,7 +82,7 @@ export const TRANSACTIONS: readonly Mutant[] = [
   {
     name: 'serial order: a row id that was read may change',
     file: 'src/client/interactive/row-ids.ts',
-    find: 'throw notKnown();\n      this.fix();',
+    find: 'throw notKnown();\n      this.freeze();',
     put: 'throw notKnown();\n',
     runs: nodes({ workloads: ['serial'] }),
   },
