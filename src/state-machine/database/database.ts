@@ -7,32 +7,29 @@
  *
  * From feature level 3 on, a command that reaches a hard limit is *deferred*. It returns as a *long* command, with the
  * budget of the leader's trial run (`trial.ts`), and then runs on a fresh spilling writer. From level 4 on, fuel is
- * one more limit (`fuel.ts`).
+ * one more limit (`fuel.ts`). `budgets.ts` computes the limits, and `vacuum.ts` runs VACUUM.
  */
 import {
-  type Budget,
   type Engine,
   interruptedError,
   isOutOfFuel,
   SqlError,
   type StatementWatch,
 } from '../../../wasm/engine.ts';
-import { hardStepLimit, PREPARE_BYTES } from '../../../wasm/limits.ts';
 import type { PageStore } from '../../../wasm/page-store.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { malformed } from '../../wire/bytes.ts';
-import { Op, operationIsSlow } from '../../wire/operation.ts';
+import { Op } from '../../wire/operation.ts';
 import type { CommandOutcome, OperationResult } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
 import type { Capture } from '../capture/capture.ts';
 import { runConnectionLog } from '../connection/run-log.ts';
 import { type AdmittedEntry, Verdict } from '../sessions/admission.ts';
 import { deferred, postponed } from '../sessions/deferral.ts';
-import { ordinaryCpuBudget } from '../settings/cpu-budget.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
-import { runToCompletion, type Sliced, type TimeSlicer } from '../time-slicing.ts';
+import type { Sliced, TimeSlicer } from '../time-slicing.ts';
 import { runBatch } from './batch.ts';
-import { withDoubleQuotes } from './double-quotes.ts';
+import { Budgets } from './budgets.ts';
 import { EntryTransaction, type FinishedCommand } from './entry-transaction.ts';
 import { isCrash, isLimit, OffloadRequired, PartFailed, publicError } from './errors.ts';
 import { CommandContext, type CommandModules, runExecute, runLongExecute } from './executor.ts';
@@ -46,19 +43,12 @@ import type { Maintenance } from './sql-text.ts';
 import type { TableMarks } from './table-marks.ts';
 import { runTxn } from './txn.ts';
 import { runUpload } from './upload.ts';
-import { vacuum } from './vacuum.ts';
+import { runVacuum, VACUUM_PAGES } from './vacuum.ts';
 
 /** An entry of this size goes straight to a thread, if there is one. */
 export const LONG_ENTRY_BYTES: number = 4 * 1024 * 1024;
-/** A database with more pages is vacuumed and optimized in a thread, if there is one. */
-const VACUUM_PAGES = 256;
-
-/** From feature level 3 on, the VACUUM of a database with more pages is deferred without an attempt. */
-const ORDINARY_VACUUM_PAGES = 2048;
 /** A statement of this size is compiled and run in two slices. */
 const LONG_BYTES = 16_384;
-/** Steps that one statement may take on the event loop if a thread is available: about 10 to 30 ms. */
-export const LOOP_STEPS = 200;
 /**
  * Limit on the statements that are rerun because others in the batch rolled back the transaction.
  * The number is quadratic otherwise.
@@ -87,7 +77,7 @@ export class Database {
   /** The largest number of steps that any attempt has taken, or that its fuel amounts to. A trial reads it from its own instance. */
   mostSteps = 0;
   readonly #transaction: EntryTransaction;
-  readonly #budget: { -readonly [K in keyof Budget]: Budget[K] } = { steps: 0, memoryBytes: 0 };
+  readonly #budgets: Budgets;
   readonly #partialFailures = new PartialFailures();
   #admission: AdmittedEntry | null = null;
   /** Whether this entry changed the schema or the statistics. */
@@ -122,6 +112,7 @@ export class Database {
     this.#transaction = new EntryTransaction(engine, store, this.context, settings, (past) =>
       this.#runAgain(past),
     );
+    this.#budgets = new Budgets(this.context, this.#transaction);
   }
 
   /** Takes effect from the next entry. */
@@ -355,7 +346,7 @@ export class Database {
     context.skip = skip;
     context.canonical = canonical;
     context.isRedo = false;
-    writer.beginCommand(this.#budgetOf(ordinal, canonical));
+    writer.beginCommand(this.#budgets.ofCommand(this.#admission!, ordinal, canonical, this.watch));
   }
 
   #succeeded(
@@ -436,34 +427,6 @@ export class Database {
         op satisfies never;
         throw malformed(`operation ${op}`);
     }
-  }
-
-  #budgetOf(ordinal: number, canonical: boolean): Budget {
-    const { starts, input, long } = this.#admission!;
-    const { softSteps, hardSteps, slowSteps, cpuMs } = this.context.settings;
-    const body = input.bytes;
-    const start = starts[ordinal]!;
-    const budget = this.#budget;
-    // From feature level 3 on, the flag matters only to a leader without threads.
-    const slow = this.context.level < Since.longWrites && operationIsSlow(body, start);
-    if (long) budget.steps = long.steps;
-    else if (slow) budget.steps = canonical ? hardStepLimit(slowSteps) : slowSteps;
-    else budget.steps = canonical ? hardSteps : softSteps;
-    budget.pages = long?.pages;
-    if (cpuMs > 0 && !long) {
-      const { steps, pages } = ordinaryCpuBudget(this.context.settings, canonical);
-      budget.steps = Math.min(budget.steps, steps);
-      budget.pages = pages;
-    }
-    budget.memoryBytes = this.#transaction.memoryLeft(canonical);
-    budget.prepareBytes = canonical ? PREPARE_BYTES.hard : PREPARE_BYTES.soft;
-    const mayOffload = this.context.mayOffload && !canonical;
-    budget.statementSteps = mayOffload ? LOOP_STEPS : Infinity;
-    budget.watch = mayOffload ? this.context.slicer : this.watch;
-    const { fuel, writer } = this.#transaction;
-    budget.fuel = this.context.level >= Since.fuel ? fuel.limit(writer, long) : undefined;
-    budget.statementFuel = budget.statementSteps * LONG_FUEL_PER_STEP;
-    return budget;
   }
 
   /** Whether a failed command rolled back the transaction or left changed rows. */
@@ -552,12 +515,7 @@ export class Database {
   #flush(): void {
     const { writer, fuel } = this.#transaction;
     fuel.endPass();
-    writer.beginCommand({
-      steps: Infinity,
-      memoryBytes: Infinity,
-      fuel: fuel.limit(writer, this.#admission!.long),
-      statementFuel: this.context.mayOffload ? LOOP_STEPS * LONG_FUEL_PER_STEP : Infinity,
-    });
+    writer.beginCommand(this.#budgets.ofCommit(this.#admission!));
     try {
       flushVirtualTables(writer);
     } finally {
@@ -619,42 +577,18 @@ export class Database {
   }
 
   #vacuum(admission: AdmittedEntry): void {
-    const { index, mayOffload } = this.context;
-    if (this.#mayDefer && this.store.pageCount > ORDINARY_VACUUM_PAGES) {
-      const limit = new QuorliteError('TRANSACTION_TOO_LARGE', 'VACUUM is a long write');
-      admission.outcomes[0] = { ok: false, index, error: deferred(limit) };
-      return;
-    }
-    if (mayOffload && this.store.pageCount > VACUUM_PAGES) throw new OffloadRequired();
-    this.#schemaChanged = true;
-    admission.outcomes[0] = vacuum({
+    const hasRun = runVacuum({
+      admission,
+      context: this.context,
       transaction: this.#transaction,
       store: this.store,
-      index,
-      memoryBytes: this.context.settings.hardMemoryBytes,
-      spills: admission.long !== null,
-      attempt: (canonical) => this.#attemptVacuum(canonical),
+      mayDefer: this.#mayDefer,
+      budget: (canonical) => this.#budgets.ofCommand(admission, 0, canonical, this.watch),
+      run: () => this.#run(0),
+      endCommand: () => this.#endCommand(),
+      failureOf: (error) => this.#failureOf(error),
     });
-  }
-
-  #attemptVacuum(canonical: boolean): OperationResult {
-    const { writer, host } = this.#transaction;
-    host.entropy.start(0);
-    const isLong = this.#admission!.long !== null;
-    // VACUUM copies rows without evaluating expressions, so its steps and pages bound its time.
-    const budget = { ...this.#budgetOf(0, canonical || isLong), fuel: undefined };
-    writer.beginCommand(isLong ? budget : { ...budget, memoryBytes: Infinity });
-    try {
-      const copy = (): OperationResult => runToCompletion(this.#run(0));
-      const run = (): OperationResult =>
-        this.context.level >= Since.storedDoubleQuotes ? withDoubleQuotes(writer, copy) : copy();
-      return this.context.level >= Since.vacuumKeepsRowids ? writer.keepingRowids(run) : run();
-    } catch (error) {
-      // The first attempt of a long command is already canonical.
-      throw isLimit(error) && (canonical || isLong) ? this.#failureOf(error) : error;
-    } finally {
-      this.#endCommand();
-    }
+    if (hasRun) this.#schemaChanged = true;
   }
 
   /** Takes effect from the next entry. */

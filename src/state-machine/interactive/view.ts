@@ -21,7 +21,7 @@ import { ByteReader } from '../../wire/bytes.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
 import { transactionEnded } from '../../wire/transaction-steps.ts';
-import { LOOP_STEPS } from '../database/database.ts';
+import { LOOP_STEPS } from '../database/budgets.ts';
 import { awaitWriter } from '../database/entry-transaction.ts';
 import { isCrash, isLimit, publicError } from '../database/errors.ts';
 import { CommandContext, type CommandModules, EntryHost } from '../database/executor.ts';

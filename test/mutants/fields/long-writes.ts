@@ -52,9 +52,9 @@ export const LONG_WRITES: readonly Mutant[] = [
   },
   {
     name: 'a write with few steps may use any amount of fuel',
-    file: 'src/state-machine/database/database.ts',
-    find: 'fuel.limit(writer, long)',
-    put: 'Infinity',
+    file: 'src/state-machine/database/budgets.ts',
+    find: '? fuel.limit(writer, long)',
+    put: '? Infinity',
     runs: CALM,
   },
   {

@@ -76,7 +76,7 @@ export const UPGRADES: readonly Mutant[] = [
   },
   {
     name: 'VACUUM renumbers rows at level 4',
-    file: 'src/state-machine/database/database.ts',
+    file: 'src/state-machine/database/vacuum.ts',
     find: 'writer.keepingRowids(run)',
     put: 'run()',
     runs: nodes({ workloads: ['random-sql'], faults: [] }),
