@@ -27,10 +27,20 @@ const CRITICAL_LOG_BYTES = 4 * 1024 * 1024;
 /** Minimum interval between leadership transfers. */
 const TRANSFER_MS = 10_000;
 
+/** What `DiskGuard` needs from its node. */
 interface GuardedNode {
-  readonly options: PartOptions;
+  readonly options: Pick<PartOptions, 'limits' | 'logger' | 'storage' | 'transport'>;
   readonly self: ReplicaId;
-  readonly replica: Replica;
+  readonly replica: Pick<
+    Replica,
+    | 'applying'
+    | 'isApplyStalled'
+    | 'isExecutingLongWrite'
+    | 'proposals'
+    | 'raft'
+    | 'stateMachine'
+    | 'withRaft'
+  >;
   readonly peers: PeerDirectory;
   now(): number;
 }
