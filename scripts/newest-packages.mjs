@@ -59,7 +59,7 @@ function manifestOf(folder) {
 }
 
 function run(command, args, folder = '.') {
-  execFileSync(command, args, { cwd: join(copy, folder), env, stdio: ['ignore', 'ignore', 2] });
+  execFileSync(command, args, { cwd: join(copy, folder), env, stdio: ['ignore', 2, 2] });
 }
 
 function copyWorkingTree() {

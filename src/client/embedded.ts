@@ -6,7 +6,6 @@ import { type Export, openExport, readForm } from '../dump/export.ts';
 import { askBackups, isDatabaseBackupRequest } from '../node/ask-backups.ts';
 import type { NodeService, QueryRequest, QueryStream } from '../node/contract.ts';
 import { inDatabase } from '../node/in-database.ts';
-import type { ExportRequest } from '../node/reads/fresh-export.ts';
 import { belongsToMain, operationBytes } from '../node/writes/encode-command.ts';
 import type { Platform } from '../platform/contract.ts';
 import { asQuorliteError, type Outcome, type QuorliteError } from '../util/error.ts';

@@ -478,8 +478,7 @@ export class Node implements NodeParts {
     this.#campaignAlone();
   }
 
-  /** The identity is saved before the replica counts towards quorums again. */
-  /** Ends `recovering`: stores that durably, and announces it to peers. */
+  /** Ends `recovering`, and announces it to peers. The identity is saved before the replica counts towards quorums again. */
   recovered(delayTicks = 0): void {
     this.recovering = false;
     const { storage, platform } = this.options;

@@ -9,7 +9,6 @@ import type { NodeService } from '../../node/contract.ts';
 import type { Monitor } from '../../node/metrics/monitor.ts';
 import type { TrialJournal } from '../../node/part-options.ts';
 import type { NodeStorage } from '../../node/recovery/recover.ts';
-import { runningOnMember } from '../../node/running-statements.ts';
 import { openInspectedNode } from '../../node/service.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { Logger } from '../../platform/logger.ts';
@@ -86,7 +85,7 @@ export function openObjectNode(options: ObjectNodeOptions): ObjectNode {
     raft: transport,
     wakeConsistency: mayHibernate ? 'linearizable' : null,
     isCurrent: () => isCurrent(core),
-    runningStatements: () => runningOnMember(inside).length,
+    runningStatements: () => inside.statements.handle({}).statements.length,
     entriesToReplay: () => core.status().index - (parts.storage.snapshots.newest?.index ?? 0),
   });
 }
