@@ -1,5 +1,8 @@
 // Opens and closes nodes and clients. Deno's sanitizers, or Node's list of active resources, find what is left.
 import { deepStrictEqual, rejects } from 'node:assert';
+import { once } from 'node:events';
+import { createConnection, createServer } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, startNode } from 'quorlite';
 
 const LONG = 'WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c LIMIT 200000)';
@@ -70,6 +73,30 @@ const CASES = {
     await withServer({}, (url) => use((db = connect(url))));
     await db.close();
   },
+  'a client that waits for a lock on a frozen server': () =>
+    withServer({}, async (url) => {
+      const pairs = [];
+      const relay = createServer((near) => {
+        const far = createConnection(new URL(url).port, '127.0.0.1');
+        near.pipe(far).pipe(near);
+        pairs.push([near, far].map((socket) => socket.on('error', () => {})));
+      });
+      await once(relay.listen(0, '127.0.0.1'), 'listening');
+      const db = connect(`http://127.0.0.1:${relay.address().port}`, { followLeader: false });
+      await use(db);
+      relay.close();
+      // The relay keeps its sockets open and no longer reads them. They do not count as pending.
+      for (const [near, far] of pairs) {
+        near.unpipe(far).pause().unref();
+        far.unpipe(near).destroy();
+      }
+      const leading = rejects(db.lead('job', () => {}));
+      await sleep(1100);
+      await db.close();
+      await leading;
+      if ('Deno' in globalThis)
+        await Promise.all(pairs.map(([near]) => once(near.destroy(), 'close')));
+    }),
   'an observer': () =>
     withServer({}, async (url) => {
       const node = await startNode({ observe: [url], dataDir: 'data/observer', log });
@@ -110,7 +137,7 @@ for (const [name, run] of Object.entries(CASES)) {
   await run();
   // Pipes are the standard streams. The module loader closes its files in the background.
   let left = process.getActiveResourcesInfo().filter((kind) => !/Pipe|TTY|CloseReq/.test(kind));
-  // Node's `fetch` and `WebSocket` finish a connection attempt even after an abort.
+  // Node's `fetch` finishes a connection attempt even after an abort.
   if (name === LAST) left = left.filter((kind) => !/TCPSocket|Connect/.test(kind));
   deepStrictEqual({ name, left }, { name, left: [] });
 }

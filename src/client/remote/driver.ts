@@ -6,7 +6,7 @@ import { ByteWriter } from '../../wire/bytes.ts';
 import type { ExportForm } from '../../wire/export-format.ts';
 import { STEP_CODE } from '../../wire/operation.ts';
 import { type StreamMethod, writeQueryStatement } from '../../wire/stream/requests.ts';
-import { aborted, onAbort } from '../abort.ts';
+import { aborted, clientClosed, onAbort } from '../abort.ts';
 import type { CallLimits, Driver, DriverQuery, DriverStream, Freshness } from '../driver.ts';
 import { POLL_MARGIN_MS } from '../modules/retry-wait.ts';
 import { JsonCall, type ReadBody, ReadCall, WriteCall } from './calls.ts';
@@ -24,6 +24,7 @@ export function createRemoteDriver(
   clock: ClientClock,
   streamCreditBytes: number,
 ): Driver {
+  const pauses = new Pauses(clock.timers);
   let shared = new ByteWriter(SHARED_BYTES);
 
   /** Encodes at the time of the call, so that later changes by the caller have no effect. */
@@ -145,10 +146,13 @@ export function createRemoteDriver(
     backup: (request, limits) =>
       json('backup', request, /^(create|flush|list|read)$/.test(request.op), limits),
     snapshot: (limits) => json<{ index: number }>('snapshot', {}, true, limits),
-    pause: (ms, signal) => pause(clock.timers, ms, signal),
+    pause: (ms, signal) => pauses.pause(ms, signal),
     monotonicMs: () => clock.monotonicMs(),
     random: () => randomFraction(clock.entropy),
-    close: () => dispatcher.close(),
+    close() {
+      pauses.close();
+      return dispatcher.close();
+    },
   };
 }
 
@@ -158,25 +162,35 @@ function notResumed(error: QuorliteError): QuorliteError {
   return isGone ? connectionLost(error, 'not-applied') : error;
 }
 
-function pause(
-  timers: ClientClock['timers'],
-  ms: number,
-  signal: AbortSignal | undefined,
-): Promise<void> {
-  return new Promise((resolve, reject) => {
-    if (signal?.aborted) {
-      reject(aborted(signal, 'not-applied'));
-      return;
-    }
-    const stop = signal
-      ? onAbort(signal, () => {
-          timers.cancel(timer);
-          reject(aborted(signal, 'not-applied'));
-        })
-      : undefined;
-    const timer = timers.after(ms, () => {
-      stop?.();
-      resolve();
+/** The pauses of one client. Closing it rejects them, so that no timer outlives it. */
+class Pauses {
+  readonly #timers: ClientClock['timers'];
+  readonly #pending = new Set<(error: QuorliteError) => void>();
+  #isClosed = false;
+
+  constructor(timers: ClientClock['timers']) {
+    this.#timers = timers;
+  }
+
+  pause(ms: number, signal: AbortSignal | undefined): Promise<void> {
+    return new Promise((resolve, reject) => {
+      if (signal?.aborted) throw aborted(signal, 'not-applied');
+      if (this.#isClosed) throw clientClosed('not-applied');
+      const finish = (error?: QuorliteError): void => {
+        this.#pending.delete(finish);
+        stop?.();
+        if (error === undefined) return resolve();
+        this.#timers.cancel(timer);
+        reject(error);
+      };
+      const stop = signal && onAbort(signal, () => finish(aborted(signal, 'not-applied')));
+      const timer = this.#timers.after(ms, () => finish());
+      this.#pending.add(finish);
     });
-  });
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const finish of this.#pending) finish(clientClosed('not-applied'));
+  }
 }

@@ -3,15 +3,19 @@ import { WebSocket } from 'ws';
 import type { WebSocketConstructor } from '../../client/remote/websocket.ts';
 import { requireNetPermission } from '../../util/permissions.ts';
 import { trackClosingSocket } from './closing.ts';
+import { variable } from './system.ts';
+
+const PROXY_VARIABLES = ['HTTP_PROXY', 'HTTPS_PROXY', 'http_proxy', 'https_proxy'];
 
 /**
- * Uses the native `WebSocket`, with two exceptions that use `ws`. Node 20 has none. Deno's
- * splits a message over 1 KB in two, and delays the second part until the first is acknowledged,
- * which costs 40 ms.
+ * Uses `ws`, except on Bun. Deno's native `WebSocket` splits a message over 1 KB in two, and delays the second part until
+ * the first is acknowledged, which costs 40 ms. That of Node.js cannot be terminated, so a frozen server would keep the
+ * process from exiting. It is used only with a configured proxy, which `ws` would bypass.
  */
 export function findWebSocket(): WebSocketConstructor {
-  const isDeno = process.versions['deno'] !== undefined;
-  const Base = isDeno ? WebSocket : (globalThis.WebSocket ?? WebSocket);
+  const { bun, deno } = process.versions;
+  const isNative = bun !== undefined || (deno === undefined && PROXY_VARIABLES.some(variable));
+  const Base = (isNative && globalThis.WebSocket) || WebSocket;
   return managedWebSocket((url) => new Base(url) as WebSocket);
 }
 
