@@ -7,6 +7,7 @@
  * objects cached in `globalThis` still query through it.
  */
 import { createRequire } from 'node:module';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../../client/contract.ts';
 import type { InteractiveTransaction } from '../../client/interactive/contract.ts';
 import { isLoss } from '../../client/modules/lease.ts';
@@ -15,7 +16,7 @@ import type { CallOptions } from '../../client/statements.ts';
 
 const GENERATION = Symbol.for('quorlite.hot-generation');
 const MARKER = 'quorlite:hot-generation';
-/** How long the new code waits for the release of the old code's locks. */
+/** How long the new code waits for the release of the old code's locks, which continues afterwards. */
 const RELEASE_MS = 1000;
 const DONE = { done: true, value: undefined } as const;
 
@@ -44,10 +45,11 @@ export class HotScope {
     return this.#reload.signal.aborted;
   }
 
-  /** Resolves when the locks are released. */
+  /** Resolves when the locks are released, or after `RELEASE_MS`. */
   async end(): Promise<void> {
     this.#reload.abort();
-    await Promise.all(Array.from(this.#cleanups, (cleanUp) => cleanUp()));
+    const released = Promise.all(Array.from(this.#cleanups, (cleanUp) => cleanUp()));
+    await Promise.race([released, sleep(RELEASE_MS, undefined, { ref: false })]);
     this.#cleanups.clear();
   }
 
@@ -130,7 +132,7 @@ export class HotScope {
 
   /** The reload releases the lock even if its holder ignores `lock.signal`. */
   #hold(lock: Lock): Lock {
-    const release = (): Promise<void> => lock.release({ timeoutMs: RELEASE_MS });
+    const release = (): Promise<void> => lock.release();
     if (this.hasEnded) void release();
     else this.#cleanups.add(release);
     lock.signal.addEventListener('abort', () => {
