@@ -98,6 +98,8 @@ try {
   copyWorkingTree();
   symlinkSync(join(root, RUNTIMES), join(copy, RUNTIMES));
   for (const [folder, names] of Object.entries(NEWEST)) installNewest(folder, names.split(' '));
+  // The guides also name Drizzle 1.0, which is not yet the `latest` version.
+  run('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund'], 'test/orms/drizzle-1');
   nestOwnDependencies('src');
   run(node, ['scripts/build.mjs']);
   nestOwnDependencies('dist');

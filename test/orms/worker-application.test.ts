@@ -46,7 +46,6 @@ test.skipIf(!existsSync(MINIFLARE)).each(VERSIONS)(
     mkdirSync(modules, { recursive: true });
     for (const name of DEPENDENCIES) symlinkSync(join(OWN, name), join(modules, name));
     symlinkSync(join(orm, 'drizzle-orm'), join(modules, 'drizzle-orm'));
-    // A linked package would find the drizzle-orm of this repository.
     // A linked package would import the drizzle-orm of this repository, so it is copied.
     for (const part of ['package.json', 'dist'])
       cpSync(join(ROOT, part), join(modules, 'quorlite', part), { recursive: true });
