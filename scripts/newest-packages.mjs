@@ -51,6 +51,8 @@ const copy = mkdtempSync(join(tmpdir(), 'quorlite-newest-'));
 const env = {
   ...process.env,
   NEWEST_PACKAGES: '1',
+  // npm looks for its global settings beside Node.js, so it would miss a registry or CA under Node.js 24.
+  npm_config_globalconfig: execFileSync('npm', ['config', 'get', 'globalconfig']).toString().trim(),
   PATH: [dirname(realpathSync(node)), process.env.PATH].join(delimiter),
 };
 
