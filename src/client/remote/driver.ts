@@ -179,9 +179,9 @@ class Pauses {
       const finish = (error?: QuorliteError): void => {
         this.#pending.delete(finish);
         stop?.();
-        if (error === undefined) return resolve();
         this.#timers.cancel(timer);
-        reject(error);
+        if (error === undefined) resolve();
+        else reject(error);
       };
       const stop = signal && onAbort(signal, () => finish(aborted(signal, 'not-applied')));
       const timer = this.#timers.after(ms, () => finish());
