@@ -6,7 +6,6 @@
  * interrupted call that has no truthful result never settles. The client stays open, because requests in flight and
  * objects cached in `globalThis` still query through it.
  */
-import { createRequire } from 'node:module';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../../client/contract.ts';
 import type { InteractiveTransaction } from '../../client/interactive/contract.ts';
@@ -27,7 +26,8 @@ const DONE = { done: true, value: undefined } as const;
 export function hotGeneration(): number | null {
   if (!process.execArgv.includes('--hot')) return null;
   const global = globalThis as { [GENERATION]?: number };
-  const { cache } = createRequire(process.execPath);
+  // Not imported by name, which would collide with the banner that the Node.js guide gives an ESM bundle.
+  const { cache } = process.getBuiltinModule('module').createRequire(process.execPath);
   if (!(MARKER in cache)) {
     cache[MARKER] = { exports: {} } as never;
     global[GENERATION] = (global[GENERATION] ?? 0) + 1;
