@@ -533,7 +533,7 @@ describe('serve', () => {
     const node = start(['serve', '--id', '1', '--nodes', nodes, '--data-dir', dataDir]);
     const waiting = new Promise<void>((resolve) => {
       createInterface({ input: node.stderr! }).on('line', (line) => {
-        if (/(found|bootstrap)-with/i.test(line)) resolve();
+        if (/waiting for node 2, 3 to bootstrap/.test(line)) resolve();
       });
     });
     await waiting;
