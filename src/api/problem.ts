@@ -85,9 +85,9 @@ export function refusalOf(
 ): Response {
   const retry = eventSourceRetry(request.method, request.headers.get('accept'), error);
   if (retry) return new Response(retry.body, retry);
+  if (error.code !== 'NOT_FOUND') return problemResponse(error);
   // A missing database has no list of origins. Without this header, a web page would see only a CORS failure.
-  const headers = error.code === 'NOT_FOUND' ? { 'access-control-allow-origin': '*' } : {};
-  return problemResponse(error, { headers });
+  return problemResponse(error, { headers: { 'access-control-allow-origin': '*' } });
 }
 
 /**
