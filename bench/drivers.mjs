@@ -2,7 +2,7 @@
  * Measures `quorlite/better-sqlite3` beside better-sqlite3 on a file in WAL mode with `synchronous = FULL`. Three instances
  * of one application are the cluster, with read leases. It needs Node.js 22 or later.
  *
- *     npm run build && npm ci --ignore-scripts --prefix test/drivers
+ *     npm run build && npm ci --ignore-scripts --prefix test/compat/drivers
  *     node bench/drivers.mjs [read|batch|single|application]… [--seconds 2] [--rounds 5]
  *
  * - `read`: point reads by primary key.

@@ -12,10 +12,10 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import { REGIONS, SlowLink } from '../test/support/slow-link.mjs';
 import { median } from './closed-loop.mjs';
 import { freePort } from './free-port.mjs';
 import { report, scratch, urlOf } from './network/kit.mjs';
-import { REGIONS, SlowLink } from './slow-link.mjs';
 
 const IDS = [1, 2, 3];
 const { values: flags, positionals } = parseArgs({

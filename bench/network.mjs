@@ -8,11 +8,11 @@
  * a built checkout for loopback to compare with. Profiles run concurrently.
  */
 import { parseArgs } from 'node:util';
+import { PROFILES } from '../test/support/slow-link.mjs';
 import { backupDownload, bulk, firstSync, loopback, outbox } from './network/clients.mjs';
 import { compareWithKernel } from './network/kernel.mjs';
 import { attempt } from './network/kit.mjs';
 import { importAndJoin, regionalWrites } from './network/regions.mjs';
-import { PROFILES } from './slow-link.mjs';
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,

@@ -1,5 +1,5 @@
 /**
- * The latency of a second token while a restricted read token runs the scenarios of `test/overload` against the same
+ * The latency of a second token while a restricted read token runs the scenarios of `test/integration/overload` against the same
  * node, which has the default limits. The second token sends a request every 5 ms whether or not the previous one has
  * returned, so a pause of the node counts for every request that it delays. As a control for CPU contention, the greedy
  * client also runs against another node.
@@ -14,7 +14,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { connect } from '../dist/node/client.js';
 import { DEFAULT_LIMITS } from '../dist/src/config/limits.js';
-import { ROWS, TABLE } from '../test/overload/payloads.mjs';
+import { ROWS, TABLE } from '../test/integration/overload/payloads.mjs';
 import { median } from './closed-loop.mjs';
 import { startNodes } from './cluster.mjs';
 
@@ -27,7 +27,7 @@ const { values } = parseArgs({
 });
 const SECRET = 'the-secret-of-this-bench';
 const INTERVAL_MS = 5;
-const GREEDY_CLIENT = new URL('../test/overload/greedy-client.mjs', import.meta.url);
+const GREEDY_CLIENT = new URL('../test/integration/overload/greedy-client.mjs', import.meta.url);
 
 async function startNode() {
   const { urls, end } = await startNodes([1], { more: ['--secret-api', SECRET] });

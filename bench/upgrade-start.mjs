@@ -12,7 +12,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { startNodes } from './cluster.mjs';
 
 const rounds = Number(process.argv[2] ?? 5);
-const ARCHIVE = join(import.meta.dirname, '..', 'test', 'upgrade', 'stored', '2b30a75.tar.gz');
+const ARCHIVE = join(import.meta.dirname, '../test/compat/upgrade/stored/2b30a75.tar.gz');
 const STORED = {
   'one node, with a checkpoint': ['single'],
   'one node that was killed': ['killed'],

@@ -1,5 +1,5 @@
 /**
- * Runs the targets of `test/fuzz` in a supervised thread with a bounded heap, so that hangs, memory
+ * Runs the targets of `test/integration/fuzz` in a supervised thread with a bounded heap, so that hangs, memory
  * exhaustion and uncaught errors become findings.
  */
 import { once } from 'node:events';
@@ -32,7 +32,7 @@ const SOURCES = {
 
 /** Bundles `entry`, which calls `serve`, and starts its thread. */
 export async function openSupervisor({
-  entry = 'test/fuzz/targets.ts',
+  entry = 'test/integration/fuzz/targets.ts',
   heapMb = 512,
   hangMs = () => HANG_MS,
 } = {}) {

@@ -20,25 +20,25 @@ import { delimiter, dirname, join } from 'node:path';
 /** The packages that the docs install or import without a version, by the directory from which the tests load them. */
 const NEWEST = {
   '.': 'hono @hono/node-server drizzle-orm kysely vite esbuild ws svelte vue @types/react',
-  'test/bindings': 'react react-dom @types/react-dom',
-  'test/orms': 'drizzle-kit',
-  'test/protocols': '@libsql/client',
-  'test/sqlite3': 'knex sequelize typeorm',
+  'test/compat/bindings': 'react react-dom @types/react-dom',
+  'test/compat/orms': 'drizzle-kit',
+  'test/compat/protocols': '@libsql/client',
+  'test/compat/sqlite3': 'knex sequelize typeorm',
 };
 /** Parts of the paths of test files. */
 const SAMPLE_TESTS = [
   'guide.test.ts',
-  'test/docs/snippets',
-  'test/package/examples',
+  'test/integration/docs/snippets',
+  'test/compat/package/examples',
   'test/runtimes/browser-esbuild',
   'test/runtimes/browser-vite',
   'test/runtimes/mounted',
-  'test/orms/drizzle.test',
-  'test/orms/runtimes',
-  'test/orms/worker-application',
+  'test/compat/orms/drizzle.test',
+  'test/compat/orms/runtimes',
+  'test/compat/orms/worker-application',
 ];
 /** Files of which only the tests with "guide" in their name run. */
-const MIXED_TESTS = ['test/protocols/hrana/clients', 'test/sqlite3/orms'];
+const MIXED_TESTS = ['test/compat/protocols/hrana/clients', 'test/compat/sqlite3/orms'];
 
 const root = join(import.meta.dirname, '..');
 const RUNTIMES = 'test/runtimes/node_modules';
@@ -101,7 +101,7 @@ try {
   symlinkSync(join(root, RUNTIMES), join(copy, RUNTIMES));
   for (const [folder, names] of Object.entries(NEWEST)) installNewest(folder, names.split(' '));
   // The guides also name Drizzle 1.0, which is not yet the `latest` version.
-  run('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund'], 'test/orms/drizzle-1');
+  run('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund'], 'test/compat/orms/drizzle-1');
   nestOwnDependencies('src');
   run(node, ['scripts/build.mjs']);
   nestOwnDependencies('dist');

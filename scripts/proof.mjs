@@ -1,5 +1,5 @@
 /**
- * `npm run proof`: applies each mutant in `test/mutants`, and checks that the simulator detects it.
+ * `npm run proof`: applies each mutant in `test/integration/mutants`, and checks that the simulator detects it.
  */
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
@@ -9,7 +9,7 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 // Node.js 20 cannot run TypeScript. The bundle is placed where it can resolve esbuild.
 const outfile = join(root, 'node_modules', '.cache', 'proof.mjs');
 await build({
-  entryPoints: [join(root, 'test', 'mutants', 'proof.ts')],
+  entryPoints: [join(root, 'test/integration/mutants/proof.ts')],
   outfile,
   bundle: true,
   platform: 'node',

@@ -1,5 +1,5 @@
 /**
- * Runs real nodes on Node.js, Deno and Bun under load and faults (`test/soak`), until a round fails
+ * Runs real nodes on Node.js, Deno and Bun under load and faults (`test/campaigns/soak`), until a round fails
  * or the time is up. The directory of a failed round is preserved and printed.
  *
  *     --minutes N        start no new round after this time (default: 60, or one round with --seed)
@@ -26,7 +26,7 @@ const plan = {
   workloads: flags.workloads?.split(','),
 };
 const env = { ...process.env, SOAK: JSON.stringify(plan) };
-const args = [VITEST, 'run', 'test/soak/soak.test.ts', '--reporter=verbose'];
+const args = [VITEST, 'run', 'test/campaigns/soak/soak.test.ts', '--reporter=verbose'];
 spawn(process.execPath, args, { cwd: ROOT, env, stdio: 'inherit' }).once('exit', (code) => {
   process.exitCode = code ?? 1;
 });

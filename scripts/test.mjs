@@ -1,13 +1,13 @@
 /**
- * Runs test tiers: `node scripts/test.mjs [TIER…] [--slowest] [--verbose]`. The default tier is `core`, and `all` selects every
+ * Runs test tiers: `node scripts/test.mjs [TIER…] [--verbose] [--record]`. The default tier is `core`, and `all` selects every
  * tier. Installs what the tiers need, builds, runs their checks and tests, lists the skipped tests, and prints
- * `N passed, N failed, N skipped`. `--slowest` also lists the slowest test files, and `--verbose` every file.
+ * `N passed, N failed, N skipped`. `--verbose` lists every file, and `--record` saves their durations.
  * `--built` skips the build, for a run that directly follows another.
  */
 import { spawn } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, relative } from 'node:path';
+import { join, relative, sep } from 'node:path';
 import { parseArgs } from 'node:util';
 import {
   drift,
@@ -22,13 +22,16 @@ import {
 const TSC = 'node_modules/typescript/bin/tsc';
 const BIOME = 'node_modules/@biomejs/biome/bin/biome';
 const VITEST = 'node_modules/vitest/vitest.mjs';
+const SLOW_UNIT_TESTS = '.slow.test.ts';
+const DURATIONS = 'test/durations.json';
 
 /**
  * `packages` are directories with their own lock file. `checks` run concurrently before the tests, and `campaigns` one
- * by one after them; each counts as one test. vitest.config.ts assigns the test files to the tiers.
+ * by one after them; each counts as one test. A tier's tests are in `test/TIER`, and in the paths that contain one of `also`.
  */
 const TIERS = {
   core: {
+    also: ['src/', 'wasm/'],
     checks: {
       types: [TSC, '-p', 'tsconfig.json'],
       'types of portable code': [TSC, '-p', 'tsconfig.shared.json'],
@@ -37,28 +40,29 @@ const TIERS = {
     },
   },
   integration: {
-    packages: ['test/runtimes', 'test/engines', 'test/operations'],
-    checks: { 'types of test/operations': [TSC, '-p', 'test/operations'] },
+    also: [SLOW_UNIT_TESTS],
+    packages: ['test/runtimes', 'test/integration/engines', 'test/integration/operations'],
+    checks: { 'types of test/integration/operations': [TSC, '-p', 'test/integration/operations'] },
   },
-  runtimes: { packages: ['test/runtimes', 'test/engines'] },
+  runtimes: { packages: ['test/runtimes', 'test/integration/engines'] },
   compat: {
     packages: [
       'test/runtimes',
-      'test/orms',
-      'test/orms/drizzle-1',
-      'test/orms/oldest',
-      'test/protocols',
-      'test/tools',
-      'test/sqlite3',
-      'test/drivers',
-      'test/bindings',
-      'test/bindings/oldest',
-      'test/vector-stores',
+      'test/compat/orms',
+      'test/compat/orms/drizzle-1',
+      'test/compat/orms/oldest',
+      'test/compat/protocols',
+      'test/compat/tools',
+      'test/compat/sqlite3',
+      'test/compat/drivers',
+      'test/compat/bindings',
+      'test/compat/bindings/oldest',
+      'test/compat/vector-stores',
       'scripts/api-docs',
     ],
     checks: {
       // Each further thread or project would check the imported sources again.
-      'types of the compat tests': [TSC, '-p', 'test/tsconfig.compat.json', '--singleThreaded'],
+      'types of the compat tests': [TSC, '-p', 'test/compat/tsconfig.json', '--singleThreaded'],
       'API reference': ['scripts/api-docs/generate.mjs', '--check'],
       'bundle sizes': ['scripts/sizes.mjs'],
     },
@@ -67,10 +71,10 @@ const TIERS = {
   campaigns: {
     packages: [
       'test/runtimes',
-      'test/engines',
-      'test/frameworks',
-      'test/sqlite3',
-      'test/drivers',
+      'test/integration/engines',
+      'test/campaigns/frameworks',
+      'test/compat/sqlite3',
+      'test/compat/drivers',
       'scripts/site',
     ],
     campaigns: {
@@ -85,7 +89,6 @@ const TIERS = {
 };
 /** Together, these tiers hold every test that the runtime support table is generated from. */
 const SUPPORT_TIERS = ['integration', 'runtimes'];
-const SLOWEST_FILES = 25;
 
 const totals = { passed: 0, failed: 0, skipped: 0 };
 
@@ -147,8 +150,9 @@ async function runTests(tiers) {
     '--reporter=json',
     `--outputFile.json=${file}`,
   ];
-  const projects = tiers.map((tier) => `--project=${tier}`);
-  const ok = await run('tests', [VITEST, 'run', ...projects, ...reporters], { live: true });
+  const filters = tiers.flatMap((tier) => [`test/${tier}/`, ...(TIERS[tier].also ?? [])]);
+  if (!filters.includes(SLOW_UNIT_TESTS)) filters.push(`--exclude=**/*${SLOW_UNIT_TESTS}`);
+  const ok = await run('tests', [VITEST, 'run', ...filters, ...reporters], { live: true });
   try {
     const report = JSON.parse(readFileSync(file, 'utf8'));
     totals.passed += report.numPassedTests;
@@ -179,15 +183,15 @@ function checkSupportTable(report) {
   print(`${differences.length === 0 ? 'ok    ' : 'FAILED'} runtime support table`);
 }
 
-function listSlowest({ testResults }) {
-  const files = testResults.map(({ name, startTime, endTime }) => ({
-    name,
-    ms: endTime - startTime,
-  }));
-  print('\nSlowest files:');
-  for (const { name, ms } of files.sort((a, b) => b.ms - a.ms).slice(0, SLOWEST_FILES)) {
-    print(`${(ms / 1000).toFixed(1).padStart(6)} s ${relative('.', name)}`);
+/** Saves the seconds of each file that took at least one, slowest first. Files of other tiers keep their entries. */
+function recordDurations({ testResults }) {
+  const seconds = JSON.parse(readFileSync(DURATIONS, 'utf8'));
+  for (const { name, startTime, endTime } of testResults) {
+    seconds[relative('.', name).replaceAll(sep, '/')] = Math.round((endTime - startTime) / 1000);
   }
+  const entries = Object.entries(seconds).filter(([path, value]) => value > 0 && existsSync(path));
+  entries.sort((a, b) => b[1] - a[1]);
+  writeFileSync(DURATIONS, `${JSON.stringify(Object.fromEntries(entries), null, 2)}\n`);
 }
 
 /** The results of a file's tests, and of the file itself if it failed to load or a hook failed. */
@@ -216,7 +220,7 @@ function listTests({ testResults }, title, matches) {
 const { values: flags, positionals } = parseArgs({
   options: {
     built: { type: 'boolean' },
-    slowest: { type: 'boolean' },
+    record: { type: 'boolean' },
     verbose: { type: 'boolean' },
   },
   allowPositionals: true,
@@ -243,7 +247,7 @@ if (report !== null) {
   if (isNodeOfTheTable() && SUPPORT_TIERS.every((name) => selected.includes(name))) {
     checkSupportTable(report);
   }
-  if (flags.slowest) listSlowest(report);
+  if (flags.record) recordDurations(report);
   const skippedTitle = 'Skipped as not applicable, or for a missing tool (see CONTRIBUTING.md):';
   listTests(report, skippedTitle, (status) => status !== 'passed' && status !== 'failed');
   listTests(report, 'Failed:', (status) => status === 'failed');

@@ -4,11 +4,11 @@
  *     npm run build && npx vitest run --config bench/applications/vitest.config.mjs [-t strapi]
  */
 import { test } from 'vitest';
-import { DRIVERS, Instance, install } from '../../test/applications/application.ts';
-import { directus } from '../../test/applications/directus.ts';
-import { strapi } from '../../test/applications/strapi.ts';
-import { ProcessCluster, patientClient } from '../../test/kit/process-cluster.ts';
-import { realSqlite3 } from '../../test/sqlite3/native.ts';
+import { DRIVERS, Instance, install } from '../../test/campaigns/applications/application.ts';
+import { directus } from '../../test/campaigns/applications/directus.ts';
+import { strapi } from '../../test/campaigns/applications/strapi.ts';
+import { realSqlite3 } from '../../test/support/native-sqlite3.ts';
+import { ProcessCluster, patientClient } from '../../test/support/process-cluster.ts';
 import { median } from '../closed-loop.mjs';
 import { report } from '../network/kit.mjs';
 

@@ -6,8 +6,8 @@ import { buffer } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { connect, startNode } from '../../dist/node/index.js';
+import { SlowLink } from '../../test/support/slow-link.mjs';
 import { freePort } from '../free-port.mjs';
-import { SlowLink } from '../slow-link.mjs';
 import {
   attempt,
   beside,

@@ -6,8 +6,8 @@ import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { SlowLink } from '../../test/support/slow-link.mjs';
 import { MAIN } from '../cluster.mjs';
-import { SlowLink } from '../slow-link.mjs';
 
 const root = mkdtempSync(join(process.env.BENCH_DIR ?? tmpdir(), 'quorlite-network-'));
 const children = [];

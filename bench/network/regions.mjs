@@ -6,8 +6,8 @@ import { createConnection, createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '../../dist/node/index.js';
+import { REGIONS, SlowLink } from '../../test/support/slow-link.mjs';
 import { freePort } from '../free-port.mjs';
-import { REGIONS, SlowLink } from '../slow-link.mjs';
 import {
   beside,
   describeTransfer,

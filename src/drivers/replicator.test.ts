@@ -1,7 +1,7 @@
 /** Tests the transactions of the drivers' core against a node, beside other writers. */
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
-import { openTestConnection, TestFile } from '../../test/kit/driver-files.ts';
 import { seeds } from '../../test/support/campaign.ts';
+import { openTestConnection, TestFile } from '../../test/support/driver-files.ts';
 import { defineFunction } from '../../wasm/local/functions.ts';
 import { startNode } from '../runtime/node/start-node.ts';
 import type { RunningNode } from '../runtime/servers/running-node.ts';

@@ -1,7 +1,7 @@
 /** The flow layer on modelled links. All times are virtual. */
 import { deflateSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
-import { FlowWorld, noise } from '../../test/kit/flow-pair.ts';
+import { FlowWorld, noise } from '../../test/support/flow-pair.ts';
 import { RENEW } from '../wire/modules/locks/operations.ts';
 import { Op } from '../wire/operation.ts';
 import { framesOf } from '../wire/stream/frame-splitter.ts';

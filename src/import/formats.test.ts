@@ -423,7 +423,9 @@ describe('JSON', () => {
 
 describe('Excel workbooks', () => {
   function saved(name: string): Uint8Array {
-    return readFileSync(new URL(`../../test/import/workbooks/${name}.xlsx`, import.meta.url));
+    return readFileSync(
+      new URL(`../../test/integration/import/workbooks/${name}.xlsx`, import.meta.url),
+    );
   }
 
   function workbookOf(rows: string, strings: string = ''): Promise<Uint8Array> {

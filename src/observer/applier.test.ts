@@ -3,7 +3,7 @@
  * resent.
  */
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { entryOf, execute, openTestMachine, rowsOf } from '../../test/kit/entries.ts';
+import { entryOf, execute, openTestMachine, rowsOf } from '../../test/support/entries.ts';
 import type { Platform } from '../platform/contract.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
 import type { Entry } from '../wire/entry.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { CommandHost, limits } from '../../test/conformance/engine-support.ts';
+import { CommandHost, limits } from '../../test/support/conformance/engine-support.ts';
 import { loadSqliteEngine } from '../../wasm/load/node.ts';
 import { createMemoryPageStore } from '../../wasm/page-store/memory.ts';
 import { frozenClockEngine } from './frozen-clock-engine.ts';

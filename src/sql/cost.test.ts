@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { list, MANY_NAMES } from '../../test/kit/large-sql.ts';
+import { list, MANY_NAMES } from '../../test/support/large-sql.ts';
 import { hasTooManyNames, withoutLists } from './cost.ts';
 
 test.each(Object.keys(MANY_NAMES))('too many names: %s', (kind) => {

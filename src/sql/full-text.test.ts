@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { seededChooser } from '../../test/kit/trio.ts';
+import { seededChooser } from '../../test/support/trio.ts';
 import { SqlError } from '../../wasm/engine.ts';
 import { DEFAULT_ENGINE_LIMITS } from '../../wasm/limits.ts';
 import { loadSqliteEngine } from '../../wasm/load/node.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { openTestMachine, rowsOf, run } from '../../test/kit/entries.ts';
+import { openTestMachine, rowsOf, run } from '../../test/support/entries.ts';
 import { hasImplicitRowid } from './implicit-rowids.ts';
 
 test('implicit rowids are recognized as by SQLite', () => {

@@ -1,8 +1,8 @@
 /** Compares the tokenizer and the statement splitter with the real engine, on seeded random text. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { CommandHost, limits } from '../../test/conformance/engine-support.ts';
-import { engineUnderTest } from '../../test/kit/engine.ts';
+import { CommandHost, limits } from '../../test/support/conformance/engine-support.ts';
+import { engineUnderTest } from '../../test/support/engine.ts';
 import { SqlError } from '../../wasm/engine.ts';
 import { createMemoryPageStore } from '../../wasm/page-store/memory.ts';
 import { endOfStatement, findEndOfStatement } from './statements.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { engineUnderTest } from '../../test/kit/engine.ts';
+import { engineUnderTest } from '../../test/support/engine.ts';
 import {
   applyNext,
   execute,
@@ -7,7 +7,7 @@ import {
   openTestMachine,
   rowsOf,
   run,
-} from '../../test/kit/entries.ts';
+} from '../../test/support/entries.ts';
 import { EntryKind, makeEntry } from '../wire/entry.ts';
 import { EMPTY_MEMBERSHIP } from '../wire/membership.ts';
 import { openStateMachine } from './state-machine.ts';

@@ -5,7 +5,7 @@ import {
   execute,
   MemoryCheckpoint,
   openTestMachine,
-} from '../../test/kit/entries.ts';
+} from '../../test/support/entries.ts';
 import { EntryKind, makeEntry } from '../wire/entry.ts';
 import { encodeLevelChange, FEATURE_LEVELS } from '../wire/feature-level.ts';
 import { EMPTY_MEMBERSHIP } from '../wire/membership.ts';

@@ -11,7 +11,7 @@ import {
   rowsOf,
   run,
   TEST_WALL,
-} from '../../test/kit/entries.ts';
+} from '../../test/support/entries.ts';
 import type { Operation } from '../wire/operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
 import type { Params, SqlInput } from '../wire/value.ts';

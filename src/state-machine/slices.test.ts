@@ -8,7 +8,7 @@ import {
   rowsOf,
   run,
   type TestCommand,
-} from '../../test/kit/entries.ts';
+} from '../../test/support/entries.ts';
 import type { Operation } from '../wire/operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
 import type { StateMachine } from './contract.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { applyNext, execute, openTestMachine, rowsOf, run } from '../../test/kit/entries.ts';
+import { applyNext, execute, openTestMachine, rowsOf, run } from '../../test/support/entries.ts';
 
 describe('apply', () => {
   it('runs statements and reads them', () => {

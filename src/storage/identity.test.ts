@@ -3,7 +3,7 @@ import {
   A_PRISTINE_IDENTITY as FIRST,
   A_MEMBERS_IDENTITY as SECOND,
   testIdentityStore,
-} from '../../test/conformance/identity-store.ts';
+} from '../../test/support/conformance/identity-store.ts';
 import { createFaultyFolder, SimulatedCrash } from './faulty-folder.ts';
 import { createIdentityStore, createMemoryIdentityStore } from './identity.ts';
 import { createMemoryFolder } from './memory-folder.ts';

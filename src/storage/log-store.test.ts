@@ -1,5 +1,5 @@
-import { type LogStoreHome, testLogStore } from '../../test/conformance/log-store.ts';
-import { diskFolder } from '../../test/kit/disk-folder.ts';
+import { type LogStoreHome, testLogStore } from '../../test/support/conformance/log-store.ts';
+import { diskFolder } from '../../test/support/disk-folder.ts';
 import { createNodePlatform } from '../runtime/servers/platform.ts';
 import type { LogStore, SyncMode } from './contract.ts';
 import { createFileLogStore } from './file-log/file-log.ts';

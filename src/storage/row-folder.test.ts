@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { testIdentityStore } from '../../test/conformance/identity-store.ts';
-import { testSnapshotStore } from '../../test/conformance/snapshot-store.ts';
-import { RowDatabase } from '../../test/kit/row-storage.ts';
+import { testIdentityStore } from '../../test/support/conformance/identity-store.ts';
+import { testSnapshotStore } from '../../test/support/conformance/snapshot-store.ts';
+import { RowDatabase } from '../../test/support/row-storage.ts';
 import type { FileFolder } from '../platform/files.ts';
 import { createSnapshotStore } from './checkpoint/snapshot-store.ts';
 import { createIdentityStore } from './identity.ts';

@@ -1,6 +1,12 @@
 import { expect, test } from 'vitest';
-import { entries, shape, testLogStore, wait, write } from '../../test/conformance/log-store.ts';
-import { RowDatabase } from '../../test/kit/row-storage.ts';
+import {
+  entries,
+  shape,
+  testLogStore,
+  wait,
+  write,
+} from '../../test/support/conformance/log-store.ts';
+import { RowDatabase } from '../../test/support/row-storage.ts';
 import { ROW_PART_BYTES } from './limits.ts';
 import { createRowLogStore } from './row-log.ts';
 

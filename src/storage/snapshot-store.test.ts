@@ -1,8 +1,8 @@
 import {
   type SnapshotStoreHome,
   testSnapshotStore,
-} from '../../test/conformance/snapshot-store.ts';
-import { diskFolder } from '../../test/kit/disk-folder.ts';
+} from '../../test/support/conformance/snapshot-store.ts';
+import { diskFolder } from '../../test/support/disk-folder.ts';
 import { createSnapshotStore } from './checkpoint/snapshot-store.ts';
 import { createMemoryFolder } from './memory-folder.ts';
 

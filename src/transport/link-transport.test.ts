@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { testTransport } from '../../test/conformance/transport.ts';
-import { virtualMedium } from '../../test/conformance/virtual-medium.ts';
-import { TRANSPORT_LIMITS } from '../../test/kit/connection-limits.ts';
+import { testTransport } from '../../test/support/conformance/transport.ts';
+import { virtualMedium } from '../../test/support/conformance/virtual-medium.ts';
+import { TRANSPORT_LIMITS } from '../../test/support/connection-limits.ts';
 import type { TimerHandle, Timers } from '../platform/contract.ts';
 import type { Dialer } from '../platform/links.ts';
 import { silentLogger } from '../platform/logger.ts';

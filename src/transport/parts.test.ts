@@ -1,7 +1,7 @@
 /** Fragmentation for a peer whose runtime limits the message size. */
 
 import { expect, test } from 'vitest';
-import { TRANSPORT_LIMITS } from '../../test/kit/connection-limits.ts';
+import { TRANSPORT_LIMITS } from '../../test/support/connection-limits.ts';
 import { silentLogger } from '../platform/logger.ts';
 import { createVirtualWorld } from '../runtime/virtual/world.ts';
 import type { Hello, Peer, Transport } from './contract.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { TRANSPORT_LIMITS } from '../../test/kit/connection-limits.ts';
+import { TRANSPORT_LIMITS } from '../../test/support/connection-limits.ts';
 import { createVirtualWorld, type VirtualWorld } from '../runtime/virtual/world.ts';
 import { RedialTarget, redialPause } from './redial.ts';
 

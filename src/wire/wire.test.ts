@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { anyText } from '../../test/kit/any-text.ts';
+import { anyText } from '../../test/support/any-text.ts';
 import { quickText } from '../runtime/servers/fast-utf8.ts';
 import { runToCompletion } from '../state-machine/time-slicing.ts';
 import { ERROR_CODES, QuorliteError } from '../util/error.ts';

@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { startNode } from '../../src/exports/index.ts';
-import { findProgram } from '../runtimes/browser-driver.ts';
+import { findProgram } from '../support/browser-driver.ts';
 import { ensureBuilt } from '../support/build.ts';
-import { ROOT } from '../tidy/source.ts';
+import { ROOT } from '../support/source.ts';
 import { writeNumbers } from './workload.ts';
 
 const QEMU = findProgram('qemu-aarch64');

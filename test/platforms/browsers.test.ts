@@ -4,13 +4,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { startNode } from '../../src/exports/index.ts';
-import { eventually, freePorts } from '../kit/process-cluster.ts';
-import type { DrivenBrowser, DrivenPage } from '../runtimes/browser-driver.ts';
-import { type FileServer, ISOLATED, serveFiles } from '../runtimes/chromium.ts';
-import { FIREFOX, launchFirefox } from '../runtimes/firefox.ts';
-import { passStorageSuites } from '../runtimes/storage-suites.ts';
-import { launchWebKit, WEBKIT } from '../runtimes/webkit.ts';
+import type { DrivenBrowser, DrivenPage } from '../support/browser-driver.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
+import { type FileServer, ISOLATED, serveFiles } from '../support/chromium.ts';
+import { FIREFOX, launchFirefox } from '../support/firefox.ts';
+import { eventually, freePorts } from '../support/process-cluster.ts';
+import { passStorageSuites } from '../support/storage-suites.ts';
+import { launchWebKit, WEBKIT } from '../support/webkit.ts';
 
 const BROWSERS = [
   { name: 'Firefox', program: FIREFOX, launch: () => launchFirefox({ isPrivate: false }) },

@@ -1,7 +1,7 @@
 /** Node.js for Windows under Wine, which emulates Windows' paths, file sharing rules and processes. */
 import { createHash } from 'node:crypto';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { freePorts, ProcessCluster, patientClient } from '../kit/process-cluster.ts';
+import { freePorts, ProcessCluster, patientClient } from '../support/process-cluster.ts';
 import { HAS_WINE, Wine } from './wine.ts';
 import { writeNumbers } from './workload.ts';
 
@@ -14,9 +14,9 @@ const SUITES = [
   'src/storage/snapshot-store',
   'src/storage/page-backing/file',
   'src/runtime/node/start-node',
-  'test/offline/node',
-  'test/faults/kill',
-  'test/faults/damaged',
+  'test/integration/offline/node',
+  'test/core/cluster/kill',
+  'test/integration/faults/damaged',
 ];
 
 describe.skipIf(!HAS_WINE)('Windows under Wine', { timeout: 1_800_000 }, () => {

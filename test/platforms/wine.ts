@@ -14,10 +14,10 @@ import {
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { onTestFailed, onTestFinished } from 'vitest';
-import { eventually } from '../kit/process-cluster.ts';
-import { findProgram } from '../runtimes/browser-driver.ts';
+import { findProgram } from '../support/browser-driver.ts';
 import { ensureBuilt } from '../support/build.ts';
-import { ROOT } from '../tidy/source.ts';
+import { eventually } from '../support/process-cluster.ts';
+import { ROOT } from '../support/source.ts';
 
 const NODE_VERSION = '22.22.2';
 const DOWNLOAD = join(ROOT, 'node_modules', '.cache', `windows-node-${NODE_VERSION}`);

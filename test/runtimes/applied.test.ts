@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
-import { fencedBlocks } from '../docs/blocks.ts';
-import { eventually, freePorts, patientClient } from '../kit/process-cluster.ts';
-import { serverRuntime } from '../kit/runtimes.ts';
+import { fencedBlocks } from '../support/doc-blocks.ts';
+import { eventually, freePorts, patientClient } from '../support/process-cluster.ts';
+import { serverRuntime } from '../support/runtimes.ts';
 import { startProgram } from './program-kit.ts';
 import { WORKER_HOSTS } from './worker-hosts.ts';
 

@@ -1,6 +1,5 @@
 /** Tests that tabs which share a database are notified of each other's writes. */
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { fencedBlocks } from '../docs/blocks.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
 import {
   type BrowserPage,
@@ -10,7 +9,8 @@ import {
   NO_CHROMIUM,
   type RunningBrowser,
   serveFiles,
-} from './chromium.ts';
+} from '../support/chromium.ts';
+import { fencedBlocks } from '../support/doc-blocks.ts';
 
 const SECONDS = 1000;
 const INSERT = 'node.client.execute("INSERT INTO notes (text) VALUES (\'hello\')")';

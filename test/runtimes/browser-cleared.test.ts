@@ -6,7 +6,6 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { eventually } from '../kit/process-cluster.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
 import {
   type BrowserPage,
@@ -16,7 +15,8 @@ import {
   launchProfile,
   NO_CHROMIUM,
   serveFiles,
-} from './chromium.ts';
+} from '../support/chromium.ts';
+import { eventually } from '../support/process-cluster.ts';
 
 describe.skipIf(NO_CHROMIUM !== null)(`cleared data in Chromium ${NO_CHROMIUM ?? ''}`, () => {
   let files: FileServer;

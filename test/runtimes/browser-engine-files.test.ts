@@ -22,7 +22,7 @@ import {
   NO_CHROMIUM,
   type RunningBrowser,
   serveFiles,
-} from './chromium.ts';
+} from '../support/chromium.ts';
 
 const RELEASED_NAMES = ['sqlite3-hot.wasm', 'sqlite3-cold.wasm', 'trampolines.wasm'];
 const URLS = {

@@ -4,16 +4,16 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { fencedBlocks } from '../docs/blocks.ts';
 import { ensureBuilt } from '../support/build.ts';
-import { ROOT } from '../tidy/source.ts';
 import {
   type FileServer,
   launchChromium,
   NO_CHROMIUM,
   type RunningBrowser,
   serveFiles,
-} from './chromium.ts';
+} from '../support/chromium.ts';
+import { fencedBlocks } from '../support/doc-blocks.ts';
+import { ROOT } from '../support/source.ts';
 
 const blocks = fencedBlocks('docs/guides/browser.md');
 

@@ -3,8 +3,6 @@ import { readFileSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { startNode } from '../../src/exports/index.ts';
-import { freePorts } from '../kit/process-cluster.ts';
-import { proves } from '../kit/proves.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
 import {
   type BrowserPage,
@@ -14,7 +12,9 @@ import {
   NO_CHROMIUM,
   type RunningBrowser,
   serveFiles,
-} from './chromium.ts';
+} from '../support/chromium.ts';
+import { freePorts } from '../support/process-cluster.ts';
+import { proves } from '../support/proves.ts';
 
 const COMMANDS = [
   'CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT NOT NULL, size REAL, raw BLOB)',

@@ -1,9 +1,6 @@
 /** Tests web pages as observers and as plain clients of a cluster of servers. */
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { ClusterStatus } from '../../src/node/contract.ts';
-import { type GuardedCluster, startGuardedCluster, TOKEN } from '../kit/guarded-cluster.ts';
-import { eventually } from '../kit/process-cluster.ts';
-import { proves } from '../kit/proves.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
 import {
   type BrowserPage,
@@ -13,7 +10,10 @@ import {
   NO_CHROMIUM,
   type RunningBrowser,
   serveFiles,
-} from './chromium.ts';
+} from '../support/chromium.ts';
+import { type GuardedCluster, startGuardedCluster, TOKEN } from '../support/guarded-cluster.ts';
+import { eventually } from '../support/process-cluster.ts';
+import { proves } from '../support/proves.ts';
 
 const TIMEOUT_MS = 60_000;
 interface Failure {

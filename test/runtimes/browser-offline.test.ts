@@ -4,8 +4,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { fencedBlocks } from '../docs/blocks.ts';
-import { eventually } from '../kit/process-cluster.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
 import {
   type BrowserPage,
@@ -15,7 +13,9 @@ import {
   NO_CHROMIUM,
   type RunningBrowser,
   serveFiles,
-} from './chromium.ts';
+} from '../support/chromium.ts';
+import { fencedBlocks } from '../support/doc-blocks.ts';
+import { eventually } from '../support/process-cluster.ts';
 
 /** The block of the guide that has `part` in it. */
 function blockWith(part: string): string {

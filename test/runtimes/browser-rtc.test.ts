@@ -1,6 +1,5 @@
 /** Tests a WebRTC cluster of browsers that share only a signalling channel. */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { proves } from '../kit/proves.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
 import {
   type BrowserPage,
@@ -9,7 +8,8 @@ import {
   NO_CHROMIUM,
   type RunningBrowser,
   serveFiles,
-} from './chromium.ts';
+} from '../support/chromium.ts';
+import { proves } from '../support/proves.ts';
 
 const NODES = { 1: 'http://kitchen.rtc', 2: 'http://hall.rtc', 3: 'http://office.rtc' };
 const SECRET = 'the Raft secret of this suite';

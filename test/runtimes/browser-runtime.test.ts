@@ -1,20 +1,20 @@
 /** The suite that every runtime passes, in Chromium: with a profile on disk, and a browser that is killed. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startNode } from '../../src/exports/index.ts';
+import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
+import { ciOrCampaign } from '../support/campaign.ts';
+import { NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
+import { forgetLog, metricOf } from '../support/compact-log.ts';
 import {
   exportHash,
   readAll,
   runWorkload,
   testRuntime,
   type WorkloadResult,
-} from '../conformance/runtime.ts';
-import { forgetLog, metricOf } from '../kit/compact-log.ts';
-import { freePorts } from '../kit/process-cluster.ts';
-import { proves } from '../kit/proves.ts';
-import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
-import { ciOrCampaign } from '../support/campaign.ts';
+} from '../support/conformance/runtime.ts';
+import { freePorts } from '../support/process-cluster.ts';
+import { proves } from '../support/proves.ts';
 import { type BrowserPlace, type BrowserRuntimeNode, browserNode } from './browser-kit.ts';
-import { NO_CHROMIUM, serveFiles } from './chromium.ts';
 
 /** Time for a test that starts a browser several times, on a machine that is busy with others. */
 const TIMEOUT_MS = 120_000;

@@ -3,10 +3,10 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { proves } from '../kit/proves.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
-import { launchChromium, launchProfile, NO_CHROMIUM, serveFiles } from './chromium.ts';
-import { passStorageSuites } from './storage-suites.ts';
+import { launchChromium, launchProfile, NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
+import { proves } from '../support/proves.ts';
+import { passStorageSuites } from '../support/storage-suites.ts';
 
 describe.skipIf(NO_CHROMIUM !== null)(`storage in Chromium ${NO_CHROMIUM ?? ''}`, () => {
   test('log, checkpoints, identity and pages pass their suites', {

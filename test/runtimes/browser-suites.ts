@@ -14,10 +14,10 @@ import { openOpfsFolder } from '../../src/runtime/browser/storage/opfs-files.ts'
 import { createSnapshotStore } from '../../src/storage/checkpoint/snapshot-store.ts';
 import { createFileLogStore } from '../../src/storage/file-log/file-log.ts';
 import { createIdentityStore } from '../../src/storage/identity.ts';
-import { testIdentityStore } from '../conformance/identity-store.ts';
-import { testLogStore } from '../conformance/log-store.ts';
-import { testPagesInPrivateFiles } from '../conformance/private-files.ts';
-import { testSnapshotStore } from '../conformance/snapshot-store.ts';
+import { testIdentityStore } from '../support/conformance/identity-store.ts';
+import { testLogStore } from '../support/conformance/log-store.ts';
+import { testPagesInPrivateFiles } from '../support/conformance/private-files.ts';
+import { testSnapshotStore } from '../support/conformance/snapshot-store.ts';
 import { runAll } from './vitest-in-browser.ts';
 
 const FOLDERS = 90;

@@ -1,6 +1,5 @@
 /** Reads in threads in Chromium: in pages that are isolated, from the page's own thread and from the node's worker. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { proves } from '../kit/proves.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
 import {
   type BrowserPage,
@@ -9,7 +8,8 @@ import {
   NO_CHROMIUM,
   type RunningBrowser,
   serveFiles,
-} from './chromium.ts';
+} from '../support/chromium.ts';
+import { proves } from '../support/proves.ts';
 
 /** One row, after a single step that counts so far. */
 const counting = (to: number): string => `SELECT count(*) FROM (

@@ -14,11 +14,16 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { fencedBlocks } from '../docs/blocks.ts';
-import { eventually, freePorts } from '../kit/process-cluster.ts';
 import { ensureBuilt } from '../support/build.ts';
-import { ROOT } from '../tidy/source.ts';
-import { launchChromium, NO_CHROMIUM, type RunningBrowser, serveFiles } from './chromium.ts';
+import {
+  launchChromium,
+  NO_CHROMIUM,
+  type RunningBrowser,
+  serveFiles,
+} from '../support/chromium.ts';
+import { fencedBlocks } from '../support/doc-blocks.ts';
+import { eventually, freePorts } from '../support/process-cluster.ts';
+import { ROOT } from '../support/source.ts';
 
 const VITE = join(ROOT, 'node_modules', '.bin', 'vite');
 

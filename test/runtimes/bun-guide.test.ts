@@ -3,11 +3,11 @@ import { appendFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
 import { startNode } from '../../src/runtime/node/start-node.ts';
-import { App } from '../frameworks/app.ts';
-import { samples, writeFiles } from '../frameworks/samples.ts';
-import { freePorts } from '../kit/process-cluster.ts';
-import { serverRuntime } from '../kit/runtimes.ts';
 import { ensureBuilt } from '../support/build.ts';
+import { samples, writeFiles } from '../support/doc-samples.ts';
+import { App } from '../support/framework-app.ts';
+import { freePorts } from '../support/process-cluster.ts';
+import { serverRuntime } from '../support/runtimes.ts';
 import { emptyProject } from './program-kit.ts';
 
 const bun = serverRuntime('bun');

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
-import { serverRuntime } from '../kit/runtimes.ts';
+import { serverRuntime } from '../support/runtimes.ts';
 
 const MODULE = fileURLToPath(
   new URL('../../src/runtime/servers/lock-bun-windows.ts', import.meta.url),

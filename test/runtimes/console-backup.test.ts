@@ -3,11 +3,11 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { fencedBlocks } from '../docs/blocks.ts';
 import { BROWSER_FOLDER } from '../support/build.ts';
-import { serveFiles } from './chromium.ts';
+import { serveFiles } from '../support/chromium.ts';
+import { INSTALLED, type Page, WAIT_MS } from '../support/demo-kit.ts';
+import { fencedBlocks } from '../support/doc-blocks.ts';
 import { type Console, looksGood, startConsole } from './console-kit.ts';
-import { INSTALLED, type Page, WAIT_MS } from './demo-kit.ts';
 
 describe.skipIf(!INSTALLED)(
   'files in a browser (needs the packages of test/runtimes)',

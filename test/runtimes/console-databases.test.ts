@@ -1,8 +1,8 @@
 /** Tests the console of a cluster with many databases. */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { keepPicture } from './accessibility.ts';
+import { keepPicture } from '../support/accessibility.ts';
+import { INSTALLED, type Page, WAIT_MS } from '../support/demo-kit.ts';
 import { type Console, looksGood, personAt, signIn, startConsole, TOKEN } from './console-kit.ts';
-import { INSTALLED, type Page, WAIT_MS } from './demo-kit.ts';
 
 describe.skipIf(!INSTALLED)(
   'databases in the console (needs the packages of test/runtimes)',

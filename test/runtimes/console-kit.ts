@@ -4,9 +4,15 @@
  */
 import { expect, vi } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
-import { ProcessCluster, patientClient } from '../kit/process-cluster.ts';
-import { keepPicture, violations } from './accessibility.ts';
-import { type Browser, type Locator, launchBrowser, type Page, WAIT_MS } from './demo-kit.ts';
+import { keepPicture, violations } from '../support/accessibility.ts';
+import {
+  type Browser,
+  type Locator,
+  launchBrowser,
+  type Page,
+  WAIT_MS,
+} from '../support/demo-kit.ts';
+import { ProcessCluster, patientClient } from '../support/process-cluster.ts';
 
 /** The token that signs in to the console. */
 export const TOKEN = 'a token of this test';

@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { INSTALLED, type Page, WAIT_MS } from '../support/demo-kit.ts';
 import { type Console, looksGood, personAt, startConsole } from './console-kit.ts';
-import { INSTALLED, type Page, WAIT_MS } from './demo-kit.ts';
 
 /** Text that must stay text, in a page and in a path. */
 const ODD = 'a/b?<img src=x>#%2F & 😀';

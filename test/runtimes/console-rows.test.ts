@@ -1,8 +1,8 @@
 /** The console's table browser: rows and schema, changed while other clients write too. */
 import { readFileSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { INSTALLED, type Page, WAIT_MS } from '../support/demo-kit.ts';
 import { type Console, looksGood, personAt, startConsole } from './console-kit.ts';
-import { INSTALLED, type Page, WAIT_MS } from './demo-kit.ts';
 
 const ODD = '"a ""b""?; <i>"';
 const WIDE = Array.from({ length: 300 }, (_, i) => `c${i} DEFAULT ${i}`);

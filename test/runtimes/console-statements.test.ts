@@ -1,7 +1,7 @@
 /** Tests the console's list of running statements, on nodes that run them in threads. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { INSTALLED, type Page, WAIT_MS } from '../support/demo-kit.ts';
 import { type Console, looksGood, personAt, startConsole } from './console-kit.ts';
-import { INSTALLED, type Page, WAIT_MS } from './demo-kit.ts';
 
 const ENDLESS = 'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)';
 const LONG = { timeoutMs: 4 * WAIT_MS };

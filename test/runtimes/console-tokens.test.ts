@@ -4,8 +4,8 @@
  */
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import type { TokenOptions } from '../../src/client/modules/tokens.ts';
+import { INSTALLED, type Page, WAIT_MS } from '../support/demo-kit.ts';
 import { type Console, looksGood, personAt, signIn, startConsole } from './console-kit.ts';
-import { INSTALLED, type Page, WAIT_MS } from './demo-kit.ts';
 
 describe.skipIf(!INSTALLED)(
   'tokens in the console (needs the packages of test/runtimes)',

@@ -1,8 +1,8 @@
 /** The console as a person uses it: signs in, runs SQL, looks into tables, log and metrics, changes the members, takes copies. */
 import { readFileSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { INSTALLED, type Page, WAIT_MS } from '../support/demo-kit.ts';
 import { type Console, looksGood, personAt, signIn, startConsole, TOKEN } from './console-kit.ts';
-import { INSTALLED, type Page, WAIT_MS } from './demo-kit.ts';
 
 const button = (name: string): string => `role=button[name="${name}"]`;
 

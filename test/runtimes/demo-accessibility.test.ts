@@ -3,7 +3,7 @@
  * reduced motion.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { keepPicture, violations } from './accessibility.ts';
+import { keepPicture, violations } from '../support/accessibility.ts';
 import {
   type Demo,
   INSTALLED,
@@ -14,7 +14,7 @@ import {
   touchingLabels,
   until,
   WAIT_MS,
-} from './demo-kit.ts';
+} from '../support/demo-kit.ts';
 
 const PHONE = { viewport: { width: 390, height: 844 }, isMobile: true, hasTouch: true };
 

@@ -1,7 +1,7 @@
 /** The demo's device in offline mode in a browser: on a wide screen, a low one and a phone. */
 import { expect, onTestFinished, test } from 'vitest';
-import { keepPicture, violations } from './accessibility.ts';
-import { INSTALLED, showsLog, startDemo, WAIT_MS } from './demo-kit.ts';
+import { keepPicture, violations } from '../support/accessibility.ts';
+import { INSTALLED, showsLog, startDemo, WAIT_MS } from '../support/demo-kit.ts';
 
 const SCREENS = [
   [1440, 900, 'light'],

@@ -6,8 +6,15 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, extname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { ROOT } from '../tidy/source.ts';
-import { type Demo, INSTALLED, type Page, runSql, startDemo, WAIT_MS } from './demo-kit.ts';
+import {
+  type Demo,
+  INSTALLED,
+  type Page,
+  runSql,
+  startDemo,
+  WAIT_MS,
+} from '../support/demo-kit.ts';
+import { ROOT } from '../support/source.ts';
 
 const BASE = '/some/sub%20path/';
 const TYPES: Record<string, string> = {

@@ -12,7 +12,7 @@ import {
   stillPicture,
   until,
   WAIT_MS,
-} from './demo-kit.ts';
+} from '../support/demo-kit.ts';
 
 /** The source URL that this build links to. */
 const SOURCE = 'https://example.org/quorlite/blob/main';

@@ -4,7 +4,6 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { builtDemo } from '../support/build.ts';
-import { ROOT } from '../tidy/source.ts';
 import {
   type BrowserPage,
   type BrowserProfile,
@@ -12,7 +11,8 @@ import {
   NO_CHROMIUM,
   type RunningBrowser,
   serveFiles,
-} from './chromium.ts';
+} from '../support/chromium.ts';
+import { ROOT } from '../support/source.ts';
 
 const WAIT_MS = 90_000;
 const PATIENCE = { timeout: 30_000 };

@@ -1,6 +1,6 @@
 /** The tour of the demo, chapter by chapter, as a person walks it. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { type Demo, INSTALLED, type Page, startDemo, until, WAIT_MS } from './demo-kit.ts';
+import { type Demo, INSTALLED, type Page, startDemo, until, WAIT_MS } from '../support/demo-kit.ts';
 
 /** The actions of each chapter in order, with the event that must precede the next step. */
 const CHAPTERS: readonly {

@@ -9,7 +9,7 @@ import {
   startDemo,
   stillPicture,
   WAIT_MS,
-} from './demo-kit.ts';
+} from '../support/demo-kit.ts';
 
 /** How long the worker stays silent after a pause request, as on a busy machine. */
 const SILENCE_MS = 600;

@@ -9,7 +9,7 @@ import { createWebSocketDialer } from '../../src/runtime/node/links.ts';
 import { createNodePlatform } from '../../src/runtime/servers/platform.ts';
 import { transportLimits } from '../../src/transport/limits.ts';
 import { createLinkTransport } from '../../src/transport/link-transport.ts';
-import { MESSAGE_LIMITS } from '../kit/connection-limits.ts';
+import { MESSAGE_LIMITS } from '../support/connection-limits.ts';
 import { peerHello } from './peer-hello.ts';
 
 const transport = createLinkTransport({

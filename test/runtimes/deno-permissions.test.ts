@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, describe, expect, test } from 'vitest';
-import { fencedBlocks } from '../docs/blocks.ts';
-import { MAIN, ProcessCluster } from '../kit/process-cluster.ts';
-import { serverRuntime } from '../kit/runtimes.ts';
-import { ROOT } from '../tidy/source.ts';
+import { fencedBlocks } from '../support/doc-blocks.ts';
+import { MAIN, ProcessCluster } from '../support/process-cluster.ts';
+import { serverRuntime } from '../support/runtimes.ts';
+import { ROOT } from '../support/source.ts';
 
 const runtime = serverRuntime('deno');
 /** Up to `run`, without its flags. */

@@ -4,10 +4,10 @@ import { once } from 'node:events';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { fencedBlocks } from '../docs/blocks.ts';
-import { freePorts } from '../kit/process-cluster.ts';
-import { serverRuntime } from '../kit/runtimes.ts';
 import { ensureBuilt } from '../support/build.ts';
+import { fencedBlocks } from '../support/doc-blocks.ts';
+import { freePorts } from '../support/process-cluster.ts';
+import { serverRuntime } from '../support/runtimes.ts';
 import { emptyProject } from './program-kit.ts';
 
 /** Becomes the command, with a pseudo-terminal as its standard streams. A child copies the output and kills it at a prompt. */

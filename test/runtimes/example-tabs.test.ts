@@ -4,8 +4,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
-import { ROOT } from '../tidy/source.ts';
-import { launchChromium, NO_CHROMIUM, type RunningBrowser, serveFiles } from './chromium.ts';
+import {
+  launchChromium,
+  NO_CHROMIUM,
+  type RunningBrowser,
+  serveFiles,
+} from '../support/chromium.ts';
+import { ROOT } from '../support/source.ts';
 
 describe.skipIf(NO_CHROMIUM !== null)(`the example of tabs ${NO_CHROMIUM ?? ''}`, () => {
   let browser: RunningBrowser;

@@ -1,6 +1,6 @@
 /**
  * `reuse` across copies of the package on every server runtime, and the samples of the frameworks guide without the
- * frameworks. `test/frameworks` runs them in the real ones.
+ * frameworks. `test/campaigns/frameworks` runs them in the real ones.
  */
 import { execFile } from 'node:child_process';
 import {
@@ -20,12 +20,12 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { VERSION } from '../../src/runtime/version.ts';
-import { App } from '../frameworks/app.ts';
-import { DATABASE_MODULES, samples, writeFiles } from '../frameworks/samples.ts';
-import { freePorts } from '../kit/process-cluster.ts';
-import { SERVER_RUNTIMES, type ServerRuntime, serverRuntime } from '../kit/runtimes.ts';
 import { ensureBuilt } from '../support/build.ts';
-import { ROOT } from '../tidy/source.ts';
+import { DATABASE_MODULES, samples, writeFiles } from '../support/doc-samples.ts';
+import { App } from '../support/framework-app.ts';
+import { freePorts } from '../support/process-cluster.ts';
+import { SERVER_RUNTIMES, type ServerRuntime, serverRuntime } from '../support/runtimes.ts';
+import { ROOT } from '../support/source.ts';
 
 const timeout = 120_000;
 let scratch = '';

@@ -2,17 +2,19 @@
 import { readFileSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { AWKWARD, NO_SQLITE } from '../export/kit.ts';
-import { expectEqual, fileWith } from '../import/kit.ts';
-import { ProcessCluster, patientClient } from '../kit/process-cluster.ts';
-import { quorliteOn, serverRuntime } from '../kit/runtimes.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
+import { NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
+import { AWKWARD, NO_SQLITE } from '../support/exports.ts';
+import { expectEqual, fileWith } from '../support/imports.ts';
+import { ProcessCluster, patientClient } from '../support/process-cluster.ts';
+import { quorliteOn, serverRuntime } from '../support/runtimes.ts';
+import { MISSING_WORKERD, WorkerdProcess } from '../support/workerd-kit.ts';
 import { browserNode } from './browser-kit.ts';
-import { NO_CHROMIUM, serveFiles } from './chromium.ts';
-import { MISSING_WORKERD, WorkerdProcess } from './workerd-kit.ts';
 
 const SQL = `PRAGMA encoding = 'UTF-16be'; ${AWKWARD}`;
-const WORKBOOK = readFileSync(new URL('../import/workbooks/xlsxwriter.xlsx', import.meta.url));
+const WORKBOOK = readFileSync(
+  new URL('../integration/import/workbooks/xlsxwriter.xlsx', import.meta.url),
+);
 const WINDOWS_1252 = Buffer.from('name\nM\xfcller \x80\n', 'latin1');
 const PADDED_MEMBERS = Uint8Array.of(...gzipSync('a,b\n1,2\n'), 0, 0, ...gzipSync('3,4\n'));
 

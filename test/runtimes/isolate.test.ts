@@ -4,8 +4,8 @@ import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'v
 import { WebSocket } from 'ws';
 import type { Client } from '../../src/client/contract.ts';
 import { type ConnectOptions, connect } from '../../src/runtime/connect.ts';
-import { eventually } from '../kit/process-cluster.ts';
-import { MISSING_WORKERD, strictProfile, WorkerdProcess } from './workerd-kit.ts';
+import { eventually } from '../support/process-cluster.ts';
+import { MISSING_WORKERD, strictProfile, WorkerdProcess } from '../support/workerd-kit.ts';
 
 const MIB = 1024 * 1024;
 const CACHE_BYTES = 2 * MIB;

@@ -1,13 +1,13 @@
 /** Statements that exceed the ordinary step and memory budgets, on each server runtime. */
 import { expect, onTestFinished, test } from 'vitest';
-import { ProcessCluster, patientClient } from '../kit/process-cluster.ts';
-import { quorliteOn, SERVER_RUNTIMES, serverRuntime } from '../kit/runtimes.ts';
 import { ciOrCampaign } from '../support/campaign.ts';
+import { ProcessCluster, patientClient } from '../support/process-cluster.ts';
+import { quorliteOn, SERVER_RUNTIMES, serverRuntime } from '../support/runtimes.ts';
 
 const MIB = 1024 * 1024;
 const ROWS = 150_000;
 
-// test/unit/large-statements.test.ts covers Node.js.
+// test/integration/threads/large-statements.test.ts covers Node.js.
 const OTHERS = [serverRuntime('deno'), serverRuntime('bun')];
 
 for (const runtime of ciOrCampaign(OTHERS, [...SERVER_RUNTIMES])) {

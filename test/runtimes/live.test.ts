@@ -4,11 +4,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { startNode } from '../../src/runtime/node/start-node.ts';
-import { fencedBlocks } from '../docs/blocks.ts';
-import { nextRows } from '../kit/live.ts';
-import { patientClient } from '../kit/process-cluster.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
-import { type BrowserPage, launchChromium, NO_CHROMIUM, serveFiles } from './chromium.ts';
+import { type BrowserPage, launchChromium, NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
+import { fencedBlocks } from '../support/doc-blocks.ts';
+import { nextRows } from '../support/live.ts';
+import { patientClient } from '../support/process-cluster.ts';
 import { WORKER_HOSTS } from './worker-hosts.ts';
 
 const TABLE = 'CREATE TABLE IF NOT EXISTS notes (id INTEGER PRIMARY KEY, text TEXT)';

@@ -9,10 +9,10 @@ import { createWebSocketDialer } from '../../src/runtime/node/links.ts';
 import { createNodePlatform } from '../../src/runtime/servers/platform.ts';
 import { FrameKind } from '../../src/transport/frames.ts';
 import { createLinkTransport } from '../../src/transport/link-transport.ts';
-import { TRANSPORT_LIMITS } from '../kit/connection-limits.ts';
-import { ProcessCluster, patientClient } from '../kit/process-cluster.ts';
-import { quorliteOn, serverRuntime } from '../kit/runtimes.ts';
-import { ROOT } from '../tidy/source.ts';
+import { TRANSPORT_LIMITS } from '../support/connection-limits.ts';
+import { ProcessCluster, patientClient } from '../support/process-cluster.ts';
+import { quorliteOn, serverRuntime } from '../support/runtimes.ts';
+import { ROOT } from '../support/source.ts';
 import { peerHello } from './peer-hello.ts';
 
 const MIB = 1024 * 1024;

@@ -6,8 +6,8 @@ import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
-import { fencedBlocks } from '../docs/blocks.ts';
-import { ROOT } from '../tidy/source.ts';
+import { fencedBlocks } from '../support/doc-blocks.ts';
+import { ROOT } from '../support/source.ts';
 import { MISSING_MINIFLARE, MiniflareWorker } from './miniflare-kit.ts';
 
 const SECONDS = 1000;

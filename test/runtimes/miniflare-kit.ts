@@ -5,8 +5,8 @@ import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { WebSocket } from 'ws';
-import { freePorts } from '../kit/process-cluster.ts';
-import { bundleWorker, type WorkerHost, type WorkerOptions } from './workerd-kit.ts';
+import { freePorts } from '../support/process-cluster.ts';
+import { bundleWorker, type WorkerHost, type WorkerOptions } from '../support/workerd-kit.ts';
 
 /** Why these tests cannot run here, or ''. */
 export const MISSING_MINIFLARE: string = existsSync(

@@ -1,9 +1,9 @@
 /** Tests the Worker in miniflare: persistence, databases larger than memory, and memory limits. */
 import { existsSync } from 'node:fs';
 import { afterEach, describe, expect, test } from 'vitest';
-import { patientClient } from '../kit/process-cluster.ts';
-import { proves } from '../kit/proves.ts';
 import { ensureBuilt } from '../support/build.ts';
+import { patientClient } from '../support/process-cluster.ts';
+import { proves } from '../support/proves.ts';
 import { MISSING_MINIFLARE, MiniflareWorker } from './miniflare-kit.ts';
 
 const SECONDS = 1000;

@@ -5,10 +5,10 @@
 import { once } from 'node:events';
 import { afterEach, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
-import { fencedBlocks } from '../docs/blocks.ts';
-import { freePorts, patientClient } from '../kit/process-cluster.ts';
-import { proves } from '../kit/proves.ts';
-import { serverRuntime } from '../kit/runtimes.ts';
+import { fencedBlocks } from '../support/doc-blocks.ts';
+import { freePorts, patientClient } from '../support/process-cluster.ts';
+import { proves } from '../support/proves.ts';
+import { serverRuntime } from '../support/runtimes.ts';
 import { startProgram } from './program-kit.ts';
 
 const undo: (() => unknown)[] = [];

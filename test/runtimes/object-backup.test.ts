@@ -3,9 +3,9 @@ import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { listChains } from '../../src/backup/format/catalog.ts';
 import { type BackupBucket, R2Store } from '../../src/backup/stores/r2.ts';
-import { CREATE, INSERT, replayed } from '../backup/kit.ts';
-import { expectStore } from '../backup/store-contract.ts';
-import { eventually, patientClient } from '../kit/process-cluster.ts';
+import { CREATE, INSERT, replayed } from '../support/backups.ts';
+import { expectStore } from '../support/conformance/backup-store.ts';
+import { eventually, patientClient } from '../support/process-cluster.ts';
 import { MISSING_MINIFLARE, MiniflareWorker } from './miniflare-kit.ts';
 
 async function started(options: object, sleepMs = 200, className = 'BackedUp') {

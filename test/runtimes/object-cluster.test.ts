@@ -5,10 +5,10 @@ import { afterEach, describe, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import type { RunningNode } from '../../src/runtime/servers/running-node.ts';
-import { exportHash } from '../conformance/runtime.ts';
-import { forgetLog, metricOf } from '../kit/compact-log.ts';
-import { eventually, freePorts, patientClient } from '../kit/process-cluster.ts';
-import { proves } from '../kit/proves.ts';
+import { forgetLog, metricOf } from '../support/compact-log.ts';
+import { exportHash } from '../support/conformance/runtime.ts';
+import { eventually, freePorts, patientClient } from '../support/process-cluster.ts';
+import { proves } from '../support/proves.ts';
 import { WORKER_HOSTS } from './worker-hosts.ts';
 
 const TIMEOUT_MS = 150_000;

@@ -4,10 +4,10 @@
 import { describe, expect, type TestContext, test } from 'vitest';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import type { RunningNode } from '../../src/runtime/servers/running-node.ts';
-import { eventually, freePorts, patientClient } from '../kit/process-cluster.ts';
-import { proves } from '../kit/proves.ts';
+import { eventually, freePorts, patientClient } from '../support/process-cluster.ts';
+import { proves } from '../support/proves.ts';
+import type { WorkerHost, WorkerOptions } from '../support/workerd-kit.ts';
 import { WORKER_HOSTS, type WorkerHosting } from './worker-hosts.ts';
-import type { WorkerHost, WorkerOptions } from './workerd-kit.ts';
 
 const SECONDS = 1000;
 /**

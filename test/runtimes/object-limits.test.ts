@@ -6,14 +6,14 @@ import { describe, expect, type TestContext, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { connectSql } from '../../src/client/remote/sql-client.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
-import { EXPENSIVE } from '../kit/expensive-sql.ts';
-import { eventually, freePorts, patientClient } from '../kit/process-cluster.ts';
+import { EXPENSIVE } from '../support/expensive-sql.ts';
+import { eventually, freePorts, patientClient } from '../support/process-cluster.ts';
 import {
   MISSING_WORKERD,
   strictProfile,
   WorkerdProcess,
   type WorkerOptions,
-} from './workerd-kit.ts';
+} from '../support/workerd-kit.ts';
 
 const timeout = 120_000;
 /** The scaled-down CPU limit. It allows a write 5,000 steps. */

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Finding } from '../../src/cli/doctor/finding.ts';
 import { runHere } from '../support/cli.ts';
-import { MISSING_WORKERD, WorkerdProcess } from './workerd-kit.ts';
+import { MISSING_WORKERD, WorkerdProcess } from '../support/workerd-kit.ts';
 
 const LIST = "[{ id: 1, name: 't', sql: 'CREATE TABLE t (v)' }]";
 const NAMED = "{ '20260131120000_t': 'CREATE TABLE t (v)' }";

@@ -4,8 +4,8 @@
  */
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { expect, onTestFinished, test } from 'vitest';
-import { patientClient } from '../kit/process-cluster.ts';
-import { insert, numbers } from '../restore/kit.ts';
+import { patientClient } from '../support/process-cluster.ts';
+import { insert, numbers } from '../support/restores.ts';
 import { MISSING_MINIFLARE, MiniflareWorker } from './miniflare-kit.ts';
 
 test.skipIf(MISSING_MINIFLARE !== '')(

@@ -13,11 +13,8 @@ import {
   onTestFinished,
   test,
 } from 'vitest';
-import { SlowLink } from '../../bench/slow-link.mjs';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import type { RunningNode } from '../../src/runtime/servers/running-node.ts';
-import { TOKEN } from '../kit/guarded-cluster.ts';
-import { freePorts } from '../kit/process-cluster.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
 import {
   type BrowserPage,
@@ -28,7 +25,10 @@ import {
   NO_CHROMIUM,
   type RunningBrowser,
   serveFiles,
-} from './chromium.ts';
+} from '../support/chromium.ts';
+import { TOKEN } from '../support/guarded-cluster.ts';
+import { freePorts } from '../support/process-cluster.ts';
+import { SlowLink } from '../support/slow-link.mjs';
 
 /** `tally` has no key, so a write that is applied twice shows as a second row. */
 const SCHEMA = 'CREATE TABLE todos (id TEXT PRIMARY KEY); CREATE TABLE tally (tab TEXT, n INTEGER)';

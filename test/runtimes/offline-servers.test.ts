@@ -1,14 +1,14 @@
-/** Tests offline mode on the other server runtimes; `test/offline/node.test.ts` covers Node 20. */
+/** Tests offline mode on the other server runtimes; `test/integration/offline/node.test.ts` covers Node 20. */
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { startNode } from '../../src/runtime/node/start-node.ts';
-import { freePorts } from '../kit/process-cluster.ts';
-import { SERVER_RUNTIMES } from '../kit/runtimes.ts';
 import { ensureBuilt } from '../support/build.ts';
-import { ROOT } from '../tidy/source.ts';
+import { freePorts } from '../support/process-cluster.ts';
+import { SERVER_RUNTIMES } from '../support/runtimes.ts';
+import { ROOT } from '../support/source.ts';
 
 const IDS = 'SELECT id FROM todos ORDER BY rowid';
 

@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, type TestContext, test } from 'vitest';
 import { WebSocket } from 'ws';
-import { fencedBlocks } from '../docs/blocks.ts';
-import { eventually, patientClient } from '../kit/process-cluster.ts';
-import { MISSING_WORKERD, WorkerdProcess } from './workerd-kit.ts';
+import { fencedBlocks } from '../support/doc-blocks.ts';
+import { eventually, patientClient } from '../support/process-cluster.ts';
+import { MISSING_WORKERD, WorkerdProcess } from '../support/workerd-kit.ts';
 
 const ENTRY = 'test/runtimes/sleeping-worker.ts';
 /** workerd evicts an object ten seconds after its node has stopped, and a request would postpone that. */

@@ -1,7 +1,7 @@
 /** Tests an application's own Worker, whose object controls the lifetime of its embedded node. */
 import { afterEach, describe, expect, test } from 'vitest';
-import { patientClient } from '../kit/process-cluster.ts';
-import { proves } from '../kit/proves.ts';
+import { patientClient } from '../support/process-cluster.ts';
+import { proves } from '../support/proves.ts';
 import { WORKER_HOSTS } from './worker-hosts.ts';
 
 const TIMEOUT_MS = 90_000;

@@ -3,10 +3,10 @@ import { execFile } from 'node:child_process';
 import { copyFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { fencedBlocks } from '../docs/blocks.ts';
-import { freePorts } from '../kit/process-cluster.ts';
-import { serverRuntime } from '../kit/runtimes.ts';
 import { ensureBuilt } from '../support/build.ts';
+import { fencedBlocks } from '../support/doc-blocks.ts';
+import { freePorts } from '../support/process-cluster.ts';
+import { serverRuntime } from '../support/runtimes.ts';
 import { emptyProject } from './program-kit.ts';
 
 // Bun has no way to list what is pending.

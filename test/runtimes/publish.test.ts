@@ -4,8 +4,8 @@ import { cpSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
-import { serverRuntime } from '../kit/runtimes.ts';
-import { ROOT } from '../tidy/source.ts';
+import { serverRuntime } from '../support/runtimes.ts';
+import { ROOT } from '../support/source.ts';
 
 const FILES = ['src', 'wasm', 'package.json', 'deno.json', 'README.md', 'LICENSE', 'CHANGELOG.md'];
 

@@ -3,17 +3,17 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe } from 'vitest';
-import { testReaderThreads } from '../conformance/reader-threads.ts';
-import { ProcessCluster, patientClient } from '../kit/process-cluster.ts';
-import { quorliteOn, SERVER_RUNTIMES } from '../kit/runtimes.ts';
 import { ciOrCampaign } from '../support/campaign.ts';
+import { testReaderThreads } from '../support/conformance/reader-threads.ts';
+import { ProcessCluster, patientClient } from '../support/process-cluster.ts';
+import { quorliteOn, SERVER_RUNTIMES } from '../support/runtimes.ts';
 
 for (const runtime of SERVER_RUNTIMES) {
   describe.skipIf(runtime.missing !== '')(`${runtime.name} ${runtime.missing}`, () => {
     testReaderThreads(runtime.name, {
       timeoutMs: 120_000,
       column: runtime.column,
-      // test/unit/reader-threads.test.ts runs the whole suite on Node.js.
+      // test/integration/threads/reader-threads.test.ts runs the whole suite on Node.js.
       isBrief: ciOrCampaign(runtime.name.startsWith('node'), false),
       async create(limits) {
         const folder = mkdtempSync(join(tmpdir(), 'quorlite-limits-'));

@@ -6,11 +6,16 @@ import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { fencedBlocks } from '../docs/blocks.ts';
-import { freePorts } from '../kit/process-cluster.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
-import { ROOT } from '../tidy/source.ts';
-import { launchChromium, NO_CHROMIUM, type RunningBrowser, serveFiles } from './chromium.ts';
+import {
+  launchChromium,
+  NO_CHROMIUM,
+  type RunningBrowser,
+  serveFiles,
+} from '../support/chromium.ts';
+import { fencedBlocks } from '../support/doc-blocks.ts';
+import { freePorts } from '../support/process-cluster.ts';
+import { ROOT } from '../support/source.ts';
 
 /** The block of the guide that has `part` in it, with a port that is free here. */
 function blockWith(part: string, port: number): string {

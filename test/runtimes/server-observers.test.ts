@@ -1,21 +1,21 @@
 /**
- * Tests observers on the other server runtimes; `test/cluster/observer.test.ts` covers Node 20.
+ * Tests observers on the other server runtimes; `test/integration/cluster/observer.test.ts` covers Node 20.
  * Each replicates the same server, is killed, and resumes.
  */
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
-import { exportHash } from '../conformance/runtime.ts';
-import { engineUnderTest } from '../kit/engine.ts';
+import { exportHash } from '../support/conformance/runtime.ts';
+import { engineUnderTest } from '../support/engine.ts';
 import {
   freePorts,
   type NodeProcess,
   ProcessCluster,
   patientClient,
-} from '../kit/process-cluster.ts';
-import { proves } from '../kit/proves.ts';
-import { quorliteOn, SERVER_RUNTIMES, type ServerRuntime } from '../kit/runtimes.ts';
-import { MISSING_WORKERD, WorkerdProcess } from './workerd-kit.ts';
+} from '../support/process-cluster.ts';
+import { proves } from '../support/proves.ts';
+import { quorliteOn, SERVER_RUNTIMES, type ServerRuntime } from '../support/runtimes.ts';
+import { MISSING_WORKERD, WorkerdProcess } from '../support/workerd-kit.ts';
 
 interface Observer {
   readonly url: string;

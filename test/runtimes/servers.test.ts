@@ -3,18 +3,23 @@ import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, describe, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
+import { ciOrCampaign } from '../support/campaign.ts';
+import { forgetLog, metricOf } from '../support/compact-log.ts';
 import {
   exportHash,
   type RuntimeNode,
   runWorkload,
   testRuntime,
   type WorkloadResult,
-} from '../conformance/runtime.ts';
-import { forgetLog, metricOf } from '../kit/compact-log.ts';
-import { eventually, ProcessCluster, patientClient } from '../kit/process-cluster.ts';
-import { proves } from '../kit/proves.ts';
-import { quorliteOn, SERVER_RUNTIMES, type ServerRuntime, serverRuntime } from '../kit/runtimes.ts';
-import { ciOrCampaign } from '../support/campaign.ts';
+} from '../support/conformance/runtime.ts';
+import { eventually, ProcessCluster, patientClient } from '../support/process-cluster.ts';
+import { proves } from '../support/proves.ts';
+import {
+  quorliteOn,
+  SERVER_RUNTIMES,
+  type ServerRuntime,
+  serverRuntime,
+} from '../support/runtimes.ts';
 
 /** Time for a test that starts processes several times, on a machine that is busy with others. */
 const TIMEOUT_MS = 120_000;

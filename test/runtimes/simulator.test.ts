@@ -16,11 +16,11 @@ import { simulate } from '../../src/simulator/simulate.ts';
 import { swarmOf } from '../../src/simulator/simulate-nodes.ts';
 import type { Swarm } from '../../src/simulator/swarm.ts';
 import { loadSqliteEngine, trampolinesPath } from '../../wasm/load/node.ts';
-import { quorliteOn, SERVER_RUNTIMES } from '../kit/runtimes.ts';
 import { ensureBuilt } from '../support/build.ts';
 import { ciOrCampaign } from '../support/campaign.ts';
-import { launchChromium, NO_CHROMIUM, serveFiles } from './chromium.ts';
-import { MISSING_WORKERD, WorkerdProcess } from './workerd-kit.ts';
+import { launchChromium, NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
+import { quorliteOn, SERVER_RUNTIMES } from '../support/runtimes.ts';
+import { MISSING_WORKERD, WorkerdProcess } from '../support/workerd-kit.ts';
 
 const TIMEOUT_MS = 900_000;
 

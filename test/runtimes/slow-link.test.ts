@@ -6,14 +6,14 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
-import { SlowLink } from '../../bench/slow-link.mjs';
 import { connect } from '../../src/runtime/servers/connect.ts';
-import { freePorts, NodeProcess } from '../kit/process-cluster.ts';
-import { quorliteOn, serverRuntime } from '../kit/runtimes.ts';
 import { ensureBuilt } from '../support/build.ts';
-import { type BrowserPage, launchChromium, NO_CHROMIUM, serveFiles } from './chromium.ts';
+import { type BrowserPage, launchChromium, NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
+import { freePorts, NodeProcess } from '../support/process-cluster.ts';
+import { quorliteOn, serverRuntime } from '../support/runtimes.ts';
+import { SlowLink } from '../support/slow-link.mjs';
+import { MISSING_WORKERD, WorkerdProcess } from '../support/workerd-kit.ts';
 import { transfer, VALUE_BYTES } from './slow-link-program.ts';
-import { MISSING_WORKERD, WorkerdProcess } from './workerd-kit.ts';
 
 type Transfer = (url: string, isRandom: boolean) => Promise<unknown>;
 

@@ -7,11 +7,11 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { build } from 'esbuild';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
-import { freePorts } from '../kit/process-cluster.ts';
-import { SERVER_RUNTIMES } from '../kit/runtimes.ts';
-import { MINIFLARE, useProject } from '../orms/cluster.ts';
-import { ROOT } from '../tidy/source.ts';
-import { launchChromium, NO_CHROMIUM, serveFiles } from './chromium.ts';
+import { launchChromium, NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
+import { MINIFLARE, useProject } from '../support/orm-cluster.ts';
+import { freePorts } from '../support/process-cluster.ts';
+import { SERVER_RUNTIMES } from '../support/runtimes.ts';
+import { ROOT } from '../support/source.ts';
 
 const USE = `import { createDriver } from 'quorlite/sqlite3';
 export function use(client) {

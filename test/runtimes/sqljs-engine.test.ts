@@ -5,14 +5,14 @@
 import { afterEach, beforeAll, describe, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
-import { exportHash, runWorkload, type WorkloadResult } from '../conformance/runtime.ts';
-import { forgetLog, metricOf } from '../kit/compact-log.ts';
-import { eventually, ProcessCluster, patientClient } from '../kit/process-cluster.ts';
-import { proves } from '../kit/proves.ts';
-import { quorliteOn, serverRuntime } from '../kit/runtimes.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
+import { NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
+import { forgetLog, metricOf } from '../support/compact-log.ts';
+import { exportHash, runWorkload, type WorkloadResult } from '../support/conformance/runtime.ts';
+import { eventually, ProcessCluster, patientClient } from '../support/process-cluster.ts';
+import { proves } from '../support/proves.ts';
+import { quorliteOn, serverRuntime } from '../support/runtimes.ts';
 import { browserNode } from './browser-kit.ts';
-import { NO_CHROMIUM, serveFiles } from './chromium.ts';
 import { WORKER_HOSTS } from './worker-hosts.ts';
 
 const TIMEOUT_MS = 120_000;

@@ -11,17 +11,17 @@ import type { Client } from '../../src/client/contract.ts';
 import { connectSql } from '../../src/client/remote/sql-client.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { connect } from '../../src/runtime/servers/connect.ts';
-import { samples, writeFiles } from '../frameworks/samples.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
+import { launchChromium, NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
 import { runHere } from '../support/cli.ts';
-import { ROOT } from '../tidy/source.ts';
-import { launchChromium, NO_CHROMIUM, serveFiles } from './chromium.ts';
+import { samples, writeFiles } from '../support/doc-samples.ts';
+import { ROOT } from '../support/source.ts';
 import {
   bundleWorker,
   MISSING_WORKERD,
   WorkerdProcess,
   type WorkerOptions,
-} from './workerd-kit.ts';
+} from '../support/workerd-kit.ts';
 
 const SECRET = 'a secret of sixteen characters';
 const MISSING = {

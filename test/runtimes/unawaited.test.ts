@@ -5,13 +5,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buildSync } from 'esbuild';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { SERVER_RUNTIMES } from '../kit/runtimes.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
-import { ROOT } from '../tidy/source.ts';
-import { launchChromium, NO_CHROMIUM, serveFiles } from './chromium.ts';
-import { FIREFOX, launchFirefox } from './firefox.ts';
-import { launchWebKit, WEBKIT } from './webkit.ts';
-import { MISSING_WORKERD, WorkerdProcess } from './workerd-kit.ts';
+import { launchChromium, NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
+import { FIREFOX, launchFirefox } from '../support/firefox.ts';
+import { SERVER_RUNTIMES } from '../support/runtimes.ts';
+import { ROOT } from '../support/source.ts';
+import { launchWebKit, WEBKIT } from '../support/webkit.ts';
+import { MISSING_WORKERD, WorkerdProcess } from '../support/workerd-kit.ts';
 
 const SLOW = { timeout: 120_000 };
 const ON_WORKERD = `

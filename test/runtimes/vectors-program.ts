@@ -1,7 +1,7 @@
 /** A vector workload whose results must be equal on every runtime. */
 import type { Engine } from '../../wasm/engine.ts';
 import { workspace } from '../../wasm/vector/kernels.ts';
-import { blobOf, VectorDatabase, vectorSource } from '../kit/vectors.ts';
+import { blobOf, VectorDatabase, vectorSource } from '../support/vectors.ts';
 
 const TYPES = [
   ['F32_BLOB', 'vector32'],

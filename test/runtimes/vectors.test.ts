@@ -7,12 +7,12 @@ import { buildSync } from 'esbuild';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { INSTRUMENTED_SQLITE } from '../../scripts/instrumented-sqlite.mjs';
 import { loadSqliteEngine, trampolinesPath } from '../../wasm/load/node.ts';
-import { proves } from '../kit/proves.ts';
-import { SERVER_RUNTIMES } from '../kit/runtimes.ts';
-import { ROOT } from '../tidy/source.ts';
-import { launchChromium, NO_CHROMIUM, serveFiles } from './chromium.ts';
+import { launchChromium, NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
+import { proves } from '../support/proves.ts';
+import { SERVER_RUNTIMES } from '../support/runtimes.ts';
+import { ROOT } from '../support/source.ts';
+import { MISSING_WORKERD, WorkerdProcess } from '../support/workerd-kit.ts';
 import { runVectors } from './vectors-program.ts';
-import { MISSING_WORKERD, WorkerdProcess } from './workerd-kit.ts';
 
 const FEATURE = 'Identical results and database';
 const PROGRAM = `

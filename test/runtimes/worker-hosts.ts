@@ -1,11 +1,12 @@
 /** The hosts that run Durable Objects on this machine. */
-import { MISSING_MINIFLARE, MiniflareWorker } from './miniflare-kit.ts';
+
 import {
   MISSING_WORKERD,
   WorkerdProcess,
   type WorkerHost,
   type WorkerOptions,
-} from './workerd-kit.ts';
+} from '../support/workerd-kit.ts';
+import { MISSING_MINIFLARE, MiniflareWorker } from './miniflare-kit.ts';
 
 export interface WorkerHosting {
   /** Its column of the support table. */

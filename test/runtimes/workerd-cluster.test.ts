@@ -7,9 +7,9 @@ import { afterEach, describe, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import type { ClusterStatus } from '../../src/node/contract.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
-import { eventually, freePorts, patientClient } from '../kit/process-cluster.ts';
-import { proves } from '../kit/proves.ts';
-import { MISSING_WORKERD, WorkerdProcess } from './workerd-kit.ts';
+import { eventually, freePorts, patientClient } from '../support/process-cluster.ts';
+import { proves } from '../support/proves.ts';
+import { MISSING_WORKERD, WorkerdProcess } from '../support/workerd-kit.ts';
 
 const SECONDS = 1000;
 const SECRET_RAFT = 'secret-of-the-nodes-1';

@@ -1,14 +1,14 @@
 /** The suite of every runtime on Durable Objects: on plain workerd with its disk, and through miniflare. */
 import { describe } from 'vitest';
 import { startNode } from '../../src/runtime/node/start-node.ts';
+import { ciOrCampaign } from '../support/campaign.ts';
 import {
   type RuntimeNode,
   runWorkload,
   testRuntime,
   type WorkloadResult,
-} from '../conformance/runtime.ts';
-import { patientClient } from '../kit/process-cluster.ts';
-import { ciOrCampaign } from '../support/campaign.ts';
+} from '../support/conformance/runtime.ts';
+import { patientClient } from '../support/process-cluster.ts';
 import { WORKER_HOSTS } from './worker-hosts.ts';
 
 const TIMEOUT_MS = 120_000;

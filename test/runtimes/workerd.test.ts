@@ -6,14 +6,14 @@ import { gzipSync } from 'node:zlib';
 import { afterEach, describe, expect, test } from 'vitest';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { loadSqliteEngine } from '../../wasm/load/node.ts';
-import { patientClient } from '../kit/process-cluster.ts';
-import { proves } from '../kit/proves.ts';
+import { patientClient } from '../support/process-cluster.ts';
+import { proves } from '../support/proves.ts';
 import {
   BUNDLE_FILES,
   MISSING_WORKERD,
   WorkerdProcess,
   type WorkerOptions,
-} from './workerd-kit.ts';
+} from '../support/workerd-kit.ts';
 
 const SECONDS = 1000;
 const BUNDLE_BYTES_MAX = 1_000_000;

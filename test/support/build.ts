@@ -2,8 +2,8 @@
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { ROOT } from '../tidy/source.ts';
 import { acquire } from './lock.ts';
+import { ROOT } from './source.ts';
 
 /** The bundles for browsers, once `ensureBuilt` was called. */
 export const BROWSER_FOLDER: string = join(ROOT, 'dist', 'browser');

@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline';
 import type { TextStream } from '../../src/cli/output.ts';
 import { quorliteCommand } from '../../src/cli/quorlite.ts';
 import { runCommandLine } from '../../src/cli/run.ts';
-import { ROOT } from '../tidy/source.ts';
+import { ROOT } from './source.ts';
 
 /** The built command. */
 export const COMMAND: string = join(ROOT, 'dist', 'node', 'quorlite.js');

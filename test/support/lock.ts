@@ -1,7 +1,7 @@
 /** Locks between the processes that run test files. */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ROOT } from '../tidy/source.ts';
+import { ROOT } from './source.ts';
 
 /** Blocks until this process holds the lock `name`. Returns the function that releases it. */
 export function acquire(name: string): () => void {

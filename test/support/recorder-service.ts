@@ -1,6 +1,6 @@
 /**
  * A mock node service that records requests and returns preset results, for tests of API routing,
- * validation and encoding. `test/conformance/http.ts` tests database behaviour against real nodes.
+ * validation and encoding. `test/support/conformance/http.ts` tests database behaviour against real nodes.
  */
 import type {
   AdminRequest,

@@ -10,7 +10,7 @@ import {
   failure,
   generator,
   limits,
-} from '../../test/conformance/engine-support.ts';
+} from '../../test/support/conformance/engine-support.ts';
 import type { Budget, Engine, EngineLimits, SqlValue } from '../engine.ts';
 import { loadSqliteEngine } from '../load/node.ts';
 import { loadSqljsEngine } from '../load/sqljs-node.ts';

@@ -8,7 +8,7 @@ import {
   failure,
   generator,
   limits,
-} from '../../test/conformance/engine-support.ts';
+} from '../../test/support/conformance/engine-support.ts';
 import type { Writer } from '../engine.ts';
 import { loadSqliteEngine } from '../load/node.ts';
 import { createMemoryPageStore } from '../page-store/memory.ts';

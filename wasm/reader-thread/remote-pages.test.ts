@@ -8,7 +8,7 @@ import {
   joinedEnds,
   memoryStore,
   volumeStore,
-} from '../../test/kit/thread-pages.ts';
+} from '../../test/support/thread-pages.ts';
 import { OverlayPages } from '../page-store/overlay.ts';
 import { PAGE_SIZE, type PageStore, type Pin } from '../page-store.ts';
 import type { PageRequest } from './protocol.ts';

@@ -9,7 +9,7 @@ import {
   memoryStore,
   transactionStore,
   volumeStore,
-} from '../../test/kit/thread-pages.ts';
+} from '../../test/support/thread-pages.ts';
 import { createMemoryPageStore } from '../page-store/memory.ts';
 import { PAGE_SIZE, type PageStore } from '../page-store.ts';
 import type { PageRequest } from './protocol.ts';

@@ -1,4 +1,4 @@
-import { testEngine } from '../../test/conformance/engine.ts';
+import { testEngine } from '../../test/support/conformance/engine.ts';
 import { loadSqliteEngine } from '../load/node.ts';
 import { createMemoryPageStore, restoreMemoryPageStore } from '../page-store/memory.ts';
 

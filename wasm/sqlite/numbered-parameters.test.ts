@@ -1,7 +1,7 @@
 /** Compiling thousands of named parameters as numbered ones has no visible effect. */
 import { describe, expect, test } from 'vitest';
-import { AMPLE, CommandHost, limits } from '../../test/conformance/engine-support.ts';
-import { engineUnderTest } from '../../test/kit/engine.ts';
+import { AMPLE, CommandHost, limits } from '../../test/support/conformance/engine-support.ts';
+import { engineUnderTest } from '../../test/support/engine.ts';
 import type { SqlError, Writer } from '../engine.ts';
 import { PREPARE_BYTES } from '../limits.ts';
 import { createMemoryPageStore } from '../page-store/memory.ts';

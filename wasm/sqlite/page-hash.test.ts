@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { CommandHost, limits } from '../../test/conformance/engine-support.ts';
-import { playOne, workload } from '../../test/conformance/engine-workload.ts';
+import { CommandHost, limits } from '../../test/support/conformance/engine-support.ts';
+import { playOne, workload } from '../../test/support/conformance/engine-workload.ts';
 import { loadSqliteEngine, readSqliteModules } from '../load/node.ts';
 import { createMemoryPageStore } from '../page-store/memory.ts';
 import { PAGE_SIZE } from '../page-store.ts';

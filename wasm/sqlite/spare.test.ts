@@ -1,6 +1,6 @@
 /** The next writer reuses a closed writer's memory, because a Durable Object cannot hold two. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { CommandHost, limits } from '../../test/conformance/engine-support.ts';
+import { CommandHost, limits } from '../../test/support/conformance/engine-support.ts';
 import { SPARE_BYTES_MAX } from '../limits.ts';
 import { loadSqliteEngine } from '../load/node.ts';
 import { createMemoryPageStore } from '../page-store/memory.ts';

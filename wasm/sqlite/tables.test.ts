@@ -1,7 +1,7 @@
 /** The tables collected during compilation are the same on cold and warm connections. */
 import { expect, test } from 'vitest';
-import { CommandHost, limits } from '../../test/conformance/engine-support.ts';
-import { engineUnderTest } from '../../test/kit/engine.ts';
+import { CommandHost, limits } from '../../test/support/conformance/engine-support.ts';
+import { engineUnderTest } from '../../test/support/engine.ts';
 import type { Writer } from '../engine.ts';
 import { createMemoryPageStore } from '../page-store/memory.ts';
 

@@ -2,7 +2,12 @@
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { afterEach, expect, test, vi } from 'vitest';
-import { all, CommandHost, command, limits } from '../../test/conformance/engine-support.ts';
+import {
+  all,
+  CommandHost,
+  command,
+  limits,
+} from '../../test/support/conformance/engine-support.ts';
 import { createMemoryPageStore } from '../page-store/memory.ts';
 import { createSqljsEngine } from './engine.ts';
 

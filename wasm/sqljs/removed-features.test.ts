@@ -1,6 +1,11 @@
 /** FTS3 is compiled into sql.js's build, but must be unreachable. */
 import { describe, expect, test } from 'vitest';
-import { all, CommandHost, failure, limits } from '../../test/conformance/engine-support.ts';
+import {
+  all,
+  CommandHost,
+  failure,
+  limits,
+} from '../../test/support/conformance/engine-support.ts';
 import type { SqlValue } from '../engine.ts';
 import { loadSqljsEngine } from '../load/sqljs-node.ts';
 import { createMemoryPageStore } from '../page-store/memory.ts';

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import createWabt from 'wabt';
-import { blobOf, DATA_SETS, vectorSource } from '../../test/kit/vectors.ts';
+import { blobOf, DATA_SETS, vectorSource } from '../../test/support/vectors.ts';
 import { codeOf, setQuery } from './code.ts';
 import { distance } from './distance.ts';
 import { fromBlob } from './format.ts';

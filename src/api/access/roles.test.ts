@@ -1,8 +1,8 @@
 /** The rights that operations and routes require. */
 
 import { describe, expect, test } from 'vitest';
-import { operationBytes } from '../../../test/kit/entries.ts';
 import { createAskedApi } from '../../../test/support/api-by-path.ts';
+import { operationBytes } from '../../../test/support/entries.ts';
 import { gateWith } from '../../../test/support/gates.ts';
 import { createRecorder, post } from '../../../test/support/recorder-service.ts';
 import type { Role } from '../../wire/module-operation.ts';

@@ -1,8 +1,8 @@
 /** Compares Hrana's analysis of statements with SQLite's. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { all, CommandHost, limits } from '../../../test/conformance/engine-support.ts';
-import { engineUnderTest } from '../../../test/kit/engine.ts';
+import { all, CommandHost, limits } from '../../../test/support/conformance/engine-support.ts';
+import { engineUnderTest } from '../../../test/support/engine.ts';
 import { createMemoryPageStore } from '../../../wasm/page-store/memory.ts';
 import { bind, parametersOf } from '../../client/connection/parameters.ts';
 import { kindOf } from '../../client/connection/statement-kind.ts';

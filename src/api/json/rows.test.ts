@@ -1,7 +1,7 @@
 /** All row encoders agree, and long results yield to the event loop. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { anyText } from '../../../test/kit/any-text.ts';
+import { anyText } from '../../../test/support/any-text.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { jsonObjects, jsonRows, rowsText } from './rows.ts';
 import { bodyOf, type JsonText } from './streaming.ts';

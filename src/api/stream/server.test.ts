@@ -1,7 +1,7 @@
 /** Tests the stream server against misbehaving clients, over in-memory links. */
 
 import { beforeEach, describe, expect, test } from 'vitest';
-import { STREAM_LIMITS } from '../../../test/kit/connection-limits.ts';
+import { STREAM_LIMITS } from '../../../test/support/connection-limits.ts';
 import { gateWith } from '../../../test/support/gates.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';

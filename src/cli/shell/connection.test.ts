@@ -1,6 +1,6 @@
 /** The transaction of the shell's prompt. */
 import { expect, test } from 'vitest';
-import { runningCluster } from '../../../test/kit/running-cluster.ts';
+import { runningCluster } from '../../../test/support/running-cluster.ts';
 import { ShellConnection } from './connection.ts';
 
 const SETTINGS = {

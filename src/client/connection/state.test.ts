@@ -1,6 +1,6 @@
 /** Counters restored by `ConnectionState`, at each feature level. */
 import { expect, onTestFinished, test } from 'vitest';
-import { applyNext, openTestMachine, raiseLevel } from '../../../test/kit/entries.ts';
+import { applyNext, openTestMachine, raiseLevel } from '../../../test/support/entries.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import { ConnectionState, plain } from './state.ts';
 

@@ -1,7 +1,7 @@
 import { defineRelations, eq } from 'drizzle-orm-1';
 import { integer, sqliteTable, text } from 'drizzle-orm-1/sqlite-core';
 import { expect, expectTypeOf, onTestFinished, test } from 'vitest';
-import { nextRows } from '../../../test/kit/live.ts';
+import { nextRows } from '../../../test/support/live.ts';
 import { drizzle } from '../../exports/drizzle-v1.ts';
 import { startNode } from '../../runtime/node/start-node.ts';
 import type { LiveQuery } from './contract.ts';

@@ -10,7 +10,7 @@ import {
   ParseJSONResultsPlugin,
 } from 'kysely';
 import { afterAll, beforeAll, beforeEach, describe, expect, expectTypeOf, test } from 'vitest';
-import { nextRows } from '../../../test/kit/live.ts';
+import { nextRows } from '../../../test/support/live.ts';
 import { drizzle } from '../../adapters/drizzle/database.ts';
 import { QuorliteDialect } from '../../adapters/kysely/dialect.ts';
 import { startNode } from '../../runtime/node/start-node.ts';

@@ -2,8 +2,8 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
-import { run, TEST_WALL } from '../../../test/kit/entries.ts';
-import { testThreads } from '../../../test/kit/reader-threads.ts';
+import { run, TEST_WALL } from '../../../test/support/entries.ts';
+import { testThreads } from '../../../test/support/reader-threads.ts';
 import type { Engine } from '../../../wasm/engine.ts';
 import { loadSqliteEngine } from '../../../wasm/load/node.ts';
 import { loadSqljsEngine } from '../../../wasm/load/sqljs-node.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { entryOf, execute } from '../../../test/kit/entries.ts';
+import { entryOf, execute } from '../../../test/support/entries.ts';
 import type { Raft } from '../../raft/contract.ts';
 import { type Entry, EntryKind, makeEntry } from '../../wire/entry.ts';
 import { encodeMembershipEntry } from '../../wire/membership-encoding.ts';

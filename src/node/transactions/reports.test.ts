@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { fakeSnapshot, holderOf, pendingWrite, requestOf } from '../../../test/kit/holders.ts';
+import { fakeSnapshot, holderOf, pendingWrite, requestOf } from '../../../test/support/holders.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { encodeStatement, FLAG_LOCK_ONLY } from '../../wire/transaction-steps.ts';
 import type { ActiveDatabase, Holder, Transaction } from './holder.ts';

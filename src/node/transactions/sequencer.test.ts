@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { pendingWrite } from '../../../test/kit/holders.ts';
+import { pendingWrite } from '../../../test/support/holders.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { PIPELINE_MAX } from '../../wire/transaction-steps.ts';
 import { Sequencer } from './sequencer.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { fakeSnapshot, pendingWrite } from '../../../test/kit/holders.ts';
+import { fakeSnapshot, pendingWrite } from '../../../test/support/holders.ts';
 import { WriteLock } from './write-lock.ts';
 
 interface Named {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { type Change, changeRequest, rowOf } from '../../../test/kit/volatile.ts';
+import { type Change, changeRequest, rowOf } from '../../../test/support/volatile.ts';
 import { createVirtualWorld } from '../../runtime/virtual/world.ts';
 import { runToCompletion } from '../../state-machine/time-slicing.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';

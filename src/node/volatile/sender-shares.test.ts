@@ -1,7 +1,7 @@
 /** Tests that the databases of a cluster do not displace each other's volatile retry results. */
 import { describe, expect, test } from 'vitest';
-import { entryOf } from '../../../test/kit/entries.ts';
-import { changeRequest, rowOf } from '../../../test/kit/volatile.ts';
+import { entryOf } from '../../../test/support/entries.ts';
+import { changeRequest, rowOf } from '../../../test/support/volatile.ts';
 import { createVirtualWorld } from '../../runtime/virtual/world.ts';
 import { setResult } from '../../state-machine/modules/cache/rules.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';

@@ -11,8 +11,8 @@ import {
   type TransportHost,
   type TransportMedium,
   testTransport,
-} from '../../../test/conformance/transport.ts';
-import { TRANSPORT_LIMITS } from '../../../test/kit/connection-limits.ts';
+} from '../../../test/support/conformance/transport.ts';
+import { TRANSPORT_LIMITS } from '../../../test/support/connection-limits.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
 import { silentLogger } from '../../platform/logger.ts';
 import { createLinkTransport } from '../../transport/link-transport.ts';

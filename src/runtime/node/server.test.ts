@@ -2,7 +2,7 @@ import { createServer } from 'node:http';
 import { type AddressInfo, connect, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
-import { MESSAGE_LIMITS } from '../../../test/kit/connection-limits.ts';
+import { MESSAGE_LIMITS } from '../../../test/support/connection-limits.ts';
 import { gateOf } from '../../../test/support/gates.ts';
 import { createRecorder, post, type Recorder } from '../../../test/support/recorder-service.ts';
 import { createOriginPolicy } from '../../api/access/origins.ts';

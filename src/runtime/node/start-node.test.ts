@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { freePorts } from '../../../test/kit/process-cluster.ts';
+import { freePorts } from '../../../test/support/process-cluster.ts';
 import type { RunningNode } from '../servers/running-node.ts';
 import { startNode } from './start-node.ts';
 

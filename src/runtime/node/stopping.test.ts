@@ -1,6 +1,6 @@
 /** A graceful shutdown of the leader under load causes one planned election and no failed call. */
 import { afterEach, expect, test } from 'vitest';
-import { freePorts } from '../../../test/kit/process-cluster.ts';
+import { freePorts } from '../../../test/support/process-cluster.ts';
 import type { LogFields, Logger } from '../../platform/logger.ts';
 import { connect } from '../servers/connect.ts';
 import type { RunningNode } from '../servers/running-node.ts';

@@ -11,7 +11,7 @@ import {
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { beforeEach, expect, test } from 'vitest';
-import { diskFolder } from '../../../test/kit/disk-folder.ts';
+import { diskFolder } from '../../../test/support/disk-folder.ts';
 import type { FileFolder } from '../../platform/files.ts';
 import { removeEntry, renameEntryAsync } from './directory-entries.ts';
 

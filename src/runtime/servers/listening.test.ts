@@ -1,7 +1,7 @@
 /** Checks that the Bun and Deno servers make before binding, so they can run on Node. */
 
 import { describe, expect, test } from 'vitest';
-import { MESSAGE_LIMITS } from '../../../test/kit/connection-limits.ts';
+import { MESSAGE_LIMITS } from '../../../test/support/connection-limits.ts';
 import { createOriginPolicy } from '../../api/access/origins.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import { listenBun } from '../bun/server.ts';

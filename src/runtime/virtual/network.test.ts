@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { bytes, connectedPair, Ear } from '../../../test/kit/virtual-pair.ts';
+import { bytes, connectedPair, Ear } from '../../../test/support/virtual-pair.ts';
 import type { LinkEvents } from '../../platform/links.ts';
 import { createVirtualWorld } from './world.ts';
 

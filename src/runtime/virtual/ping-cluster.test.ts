@@ -4,7 +4,7 @@
  */
 
 import { describe, expect, test } from 'vitest';
-import { TRANSPORT_LIMITS } from '../../../test/kit/connection-limits.ts';
+import { TRANSPORT_LIMITS } from '../../../test/support/connection-limits.ts';
 import { silentLogger } from '../../platform/logger.ts';
 import {
   type Hello,

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { bytes, connectedPair } from '../../../test/kit/virtual-pair.ts';
+import { bytes, connectedPair } from '../../../test/support/virtual-pair.ts';
 import { createVirtualWorld } from './world.ts';
 
 describe('time', () => {

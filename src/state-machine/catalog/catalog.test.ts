@@ -12,7 +12,7 @@ import {
   rowsOf,
   run,
   type TestCommand,
-} from '../../../test/kit/entries.ts';
+} from '../../../test/support/entries.ts';
 import { EMPTY_MEMBERSHIP } from '../../wire/membership.ts';
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 import { ADD, GET } from '../../wire/modules/counters.ts';

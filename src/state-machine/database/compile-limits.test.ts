@@ -1,6 +1,6 @@
 /** The limits on compiling, for writes at each feature level and for reads on the event loop. */
 import { describe, expect, test } from 'vitest';
-import { engineUnderTest } from '../../../test/kit/engine.ts';
+import { engineUnderTest } from '../../../test/support/engine.ts';
 import {
   applyNext,
   execute,
@@ -9,9 +9,9 @@ import {
   raiseLevel,
   rowsOf,
   run,
-} from '../../../test/kit/entries.ts';
-import { doubling, list, MANY_NAMES, manyCtes } from '../../../test/kit/large-sql.ts';
-import { Trio } from '../../../test/kit/trio.ts';
+} from '../../../test/support/entries.ts';
+import { doubling, list, MANY_NAMES, manyCtes } from '../../../test/support/large-sql.ts';
+import { Trio } from '../../../test/support/trio.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import { type Operation, STEP_CODE } from '../../wire/operation.ts';
 import { writeStep } from '../../wire/transaction-steps.ts';

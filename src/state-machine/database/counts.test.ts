@@ -1,6 +1,6 @@
 /** Each statement reports its own rowid and row count, whether it runs alone or with others. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { engineUnderTest } from '../../../test/kit/engine.ts';
+import { engineUnderTest } from '../../../test/support/engine.ts';
 import {
   applyNext,
   execute,
@@ -8,7 +8,7 @@ import {
   raiseLevel,
   resultOf,
   run,
-} from '../../../test/kit/entries.ts';
+} from '../../../test/support/entries.ts';
 import type { OperationResult, StatementResult } from '../../wire/result.ts';
 import type { StateMachine } from '../contract.ts';
 

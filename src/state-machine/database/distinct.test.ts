@@ -10,7 +10,7 @@ import {
   operationBytes,
   raiseLevel,
   run,
-} from '../../../test/kit/entries.ts';
+} from '../../../test/support/entries.ts';
 import type { Operation } from '../../wire/operation.ts';
 import type { StateMachine } from '../contract.ts';
 

@@ -2,8 +2,8 @@
  * A guard covers every underlying table, including those that SQLite's authorizer does not report.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { engineUnderTest } from '../../../test/kit/engine.ts';
-import { Trio } from '../../../test/kit/trio.ts';
+import { engineUnderTest } from '../../../test/support/engine.ts';
+import { Trio } from '../../../test/support/trio.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 
 const SCHEMA = `CREATE TABLE t (id, w); CREATE TABLE u (id); CREATE TABLE docs (w); CREATE TABLE other (id);

@@ -1,7 +1,7 @@
 /** The work for a script is linear in its length. */
 import { describe, expect, it } from 'vitest';
-import { applyNext, openTestMachine, run } from '../../../test/kit/entries.ts';
-import { charactersReadBy } from '../../../test/kit/text-work.ts';
+import { applyNext, openTestMachine, run } from '../../../test/support/entries.ts';
+import { charactersReadBy } from '../../../test/support/text-work.ts';
 import type { Operation } from '../../wire/operation.ts';
 
 const FEW = 50;

@@ -1,6 +1,6 @@
 /** SQLite allows almost any character in a parameter of the form `$name(…)`. */
 import { expect, onTestFinished, test } from 'vitest';
-import { applyNext, execute, openTestMachine, raiseLevel } from '../../../test/kit/entries.ts';
+import { applyNext, execute, openTestMachine, raiseLevel } from '../../../test/support/entries.ts';
 
 test.each([
   [2, { ok: true }],

@@ -1,6 +1,6 @@
 /** Schema changes, statistics and migrations must not make three replicas diverge or stop. */
 import { afterEach, describe, expect, it } from 'vitest';
-import { execute } from '../../../test/kit/entries.ts';
+import { execute } from '../../../test/support/entries.ts';
 import {
   expectAlive,
   select,
@@ -9,8 +9,8 @@ import {
   start,
   startWith,
   trio,
-} from '../../../test/kit/poison.ts';
-import { Trio } from '../../../test/kit/trio.ts';
+} from '../../../test/support/poison.ts';
+import { Trio } from '../../../test/support/trio.ts';
 import { hardStepLimit } from '../../../wasm/limits.ts';
 
 afterEach(() => trio.close());

@@ -1,7 +1,13 @@
 /** Common PRAGMAs are emulated identically in reads and writes, or rejected with a hint. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { engineUnderTest } from '../../../test/kit/engine.ts';
-import { applyNext, execute, openTestMachine, raiseLevel, run } from '../../../test/kit/entries.ts';
+import { engineUnderTest } from '../../../test/support/engine.ts';
+import {
+  applyNext,
+  execute,
+  openTestMachine,
+  raiseLevel,
+  run,
+} from '../../../test/support/entries.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { StateMachine } from '../contract.ts';
 import { pragmaAt } from './pragmas.ts';

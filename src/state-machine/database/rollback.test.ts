@@ -10,7 +10,7 @@ import {
   resultOf,
   rowsOf,
   run,
-} from '../../../test/kit/entries.ts';
+} from '../../../test/support/entries.ts';
 import type { StateMachine } from '../contract.ts';
 
 let machine: StateMachine;

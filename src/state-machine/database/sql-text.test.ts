@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { operationBytes } from '../../../test/kit/entries.ts';
-import { randomStatements } from '../../../test/kit/random-script.ts';
+import { operationBytes } from '../../../test/support/entries.ts';
+import { randomStatements } from '../../../test/support/random-script.ts';
 import type { Operation } from '../../wire/operation.ts';
 import { needsOwnEntry } from '../validation/own-entry.ts';
 import {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { applyNext, execute, openTestMachine, rowsOf, run } from '../../../test/kit/entries.ts';
+import { applyNext, execute, openTestMachine, rowsOf, run } from '../../../test/support/entries.ts';
 import { FLAG_REPEATS_SQL } from '../../wire/operation.ts';
 
 const INSERT = 'INSERT INTO t VALUES (?)';

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { engineUnderTest } from '../../../test/kit/engine.ts';
+import { engineUnderTest } from '../../../test/support/engine.ts';
 import {
   applyNext,
   applyOne,
@@ -9,7 +9,7 @@ import {
   resultOf,
   rowsOf,
   run,
-} from '../../../test/kit/entries.ts';
+} from '../../../test/support/entries.ts';
 import type { Operation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import type { StateMachine } from '../contract.ts';

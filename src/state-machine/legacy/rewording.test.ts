@@ -2,9 +2,15 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { applyNext, execute, openTestMachine, raiseLevel, run } from '../../../test/kit/entries.ts';
-import { literalsOf } from '../../../test/kit/literals.ts';
-import { ROOT, readSource } from '../../../test/tidy/source.ts';
+import {
+  applyNext,
+  execute,
+  openTestMachine,
+  raiseLevel,
+  run,
+} from '../../../test/support/entries.ts';
+import { literalsOf } from '../../../test/support/literals.ts';
+import { ROOT, readSource } from '../../../test/support/source.ts';
 import { explain } from '../../node/reports/explain.ts';
 import { type ErrorCode, QuorliteError } from '../../util/error.ts';
 import { CREATE } from '../../wire/modules/tokens.ts';
@@ -15,7 +21,7 @@ import { COMMON_RULES, HINT_RULES, MESSAGE_RULES, type Rule, reword } from './re
 
 /** The literals of stored errors, by source file. Add to it when you add one. Never edit or remove an entry. */
 const PINNED: { readonly [path: string]: readonly string[] } = JSON.parse(
-  readFileSync(join(ROOT, 'test/kit/stored-wording.json'), 'utf8'),
+  readFileSync(join(ROOT, 'test/support/stored-wording.json'), 'utf8'),
 );
 
 function call(sql: string, ...params: SqlInput[]): Operation {

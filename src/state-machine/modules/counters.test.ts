@@ -12,7 +12,7 @@ import {
   resultOf,
   rowsOf,
   run,
-} from '../../../test/kit/entries.ts';
+} from '../../../test/support/entries.ts';
 import { EMPTY_MEMBERSHIP } from '../../wire/membership.ts';
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 import { ADD, DELETE, GET, LIST, SET } from '../../wire/modules/counters.ts';

@@ -12,7 +12,7 @@ import {
   raiseLevel,
   resultOf,
   rowsOf,
-} from '../../../test/kit/entries.ts';
+} from '../../../test/support/entries.ts';
 import { EMPTY_MEMBERSHIP } from '../../wire/membership.ts';
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 import { fencingStatement, HOLD } from '../../wire/modules/locks/fencing.ts';

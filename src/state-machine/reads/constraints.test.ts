@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { applyNext, execute, openTestMachine, run } from '../../../test/kit/entries.ts';
+import { applyNext, execute, openTestMachine, run } from '../../../test/support/entries.ts';
 import { explain } from '../../node/reports/explain.ts';
 import type { SchemaSource } from '../contract.ts';
 

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { engineUnderTest } from '../../../test/kit/engine.ts';
-import { applyNext, entryOf, execute, run, TEST_WALL } from '../../../test/kit/entries.ts';
+import { engineUnderTest } from '../../../test/support/engine.ts';
+import { applyNext, entryOf, execute, run, TEST_WALL } from '../../../test/support/entries.ts';
 import { type EngineHost, SqlError } from '../../../wasm/engine.ts';
 import type { ReadRequest, StateMachine } from '../contract.ts';
 import { openStateMachine } from '../state-machine.ts';

@@ -9,7 +9,7 @@ import {
   openTestMachine,
   raiseLevel,
   type TestCommand,
-} from '../../../test/kit/entries.ts';
+} from '../../../test/support/entries.ts';
 import { hardStepLimit } from '../../../wasm/limits.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { KEY_HASH_BYTES } from '../../wire/command.ts';

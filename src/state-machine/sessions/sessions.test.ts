@@ -9,8 +9,8 @@ import {
   operationBytes,
   rowsOf,
   type TestCommand,
-} from '../../../test/kit/entries.ts';
-import { Trio } from '../../../test/kit/trio.ts';
+} from '../../../test/support/entries.ts';
+import { Trio } from '../../../test/support/trio.ts';
 import type { IdempotencyKey } from '../../wire/command.ts';
 import { EMPTY_MEMBERSHIP } from '../../wire/membership.ts';
 import type { Operation } from '../../wire/operation.ts';

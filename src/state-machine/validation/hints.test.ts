@@ -1,6 +1,6 @@
 /** SQLite errors that suggest no remedy get a hint, in writes and in reads. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { applyNext, execute, openTestMachine, run } from '../../../test/kit/entries.ts';
+import { applyNext, execute, openTestMachine, run } from '../../../test/support/entries.ts';
 import { explain } from '../../node/reports/explain.ts';
 import type { QuorliteError } from '../../util/error.ts';
 import type { CommandOutcome } from '../../wire/result.ts';

@@ -1,6 +1,6 @@
 /** Validation before an operation is proposed. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { openTestMachine, operationBytes, raiseLevel } from '../../../test/kit/entries.ts';
+import { openTestMachine, operationBytes, raiseLevel } from '../../../test/support/entries.ts';
 import type { StateMachine } from '../contract.ts';
 
 let machine: StateMachine;

@@ -1,9 +1,9 @@
 /** Compares checkpoints with tiered merges against a simple model. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { transfer, World } from '../../../test/conformance/snapshot-store.ts';
-import { Later, opened } from '../../../test/kit/checkpoint-runs.ts';
-import { change, worldChanges } from '../../../test/kit/world-changes.ts';
+import { Later, opened } from '../../../test/support/checkpoint-runs.ts';
+import { transfer, World } from '../../../test/support/conformance/snapshot-store.ts';
+import { change, worldChanges } from '../../../test/support/world-changes.ts';
 import type { CheckpointContent, SnapshotStore } from '../contract.ts';
 import { createMemoryFolder } from '../memory-folder.ts';
 

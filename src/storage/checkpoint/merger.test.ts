@@ -1,9 +1,9 @@
 /** Background merges that run while checkpoints are written. */
 import fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { expectHolds, transfer, World } from '../../../test/conformance/snapshot-store.ts';
-import { Later, opened } from '../../../test/kit/checkpoint-runs.ts';
-import { change, worldChanges } from '../../../test/kit/world-changes.ts';
+import { Later, opened } from '../../../test/support/checkpoint-runs.ts';
+import { expectHolds, transfer, World } from '../../../test/support/conformance/snapshot-store.ts';
+import { change, worldChanges } from '../../../test/support/world-changes.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { SnapshotStore } from '../contract.ts';
 import { createFaultyFolder } from '../faulty-folder.ts';

@@ -3,8 +3,8 @@
  * fallback.
  */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { expectHolds, World } from '../../../test/conformance/snapshot-store.ts';
-import { Later } from '../../../test/kit/checkpoint-runs.ts';
+import { Later } from '../../../test/support/checkpoint-runs.ts';
+import { expectHolds, World } from '../../../test/support/conformance/snapshot-store.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { SnapshotStore } from '../contract.ts';
 import { createFaultyFolder } from '../faulty-folder.ts';

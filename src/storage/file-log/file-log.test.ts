@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { entries, shape, write } from '../../../test/conformance/log-store.ts';
+import { entries, shape, write } from '../../../test/support/conformance/log-store.ts';
 import { ManualTime } from '../../../test/support/manual-time.ts';
 import type { FileFolder, FileHandle } from '../../platform/files.ts';
 import type { LogStore, SyncMode } from '../contract.ts';

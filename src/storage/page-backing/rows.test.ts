@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { suitePageHash, testPageStore } from '../../../test/conformance/page-store.ts';
-import { RowDatabase } from '../../../test/kit/row-storage.ts';
+import { suitePageHash, testPageStore } from '../../../test/support/conformance/page-store.ts';
+import { RowDatabase } from '../../../test/support/row-storage.ts';
 import {
   copyIntoCachedPageStore,
   createCachedPageStore,

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { anyText } from '../../../test/kit/any-text.ts';
+import { anyText } from '../../../test/support/any-text.ts';
 import { parseJson } from '../../api/json/parse.ts';
 import { decodeBase64, encodeBase64 } from '../../util/base64.ts';
 import type { SqlValue } from '../value.ts';

@@ -5,7 +5,7 @@ import type { CheckpointMeta, SnapshotStore } from '../../../src/storage/contrac
 import { createMemoryFolder } from '../../../src/storage/memory-folder.ts';
 import { openFileBacking } from '../../../src/storage/page-backing/file.ts';
 import { EMPTY_MEMBERSHIP } from '../../../src/wire/membership.ts';
-import { suitePageHash } from '../../../test/conformance/page-store.ts';
+import { suitePageHash } from '../../../test/support/conformance/page-store.ts';
 import { PAGE_SIZE, type PageImages, type PageStore, type Pin } from '../../page-store.ts';
 import { createCachedPageStore, openCachedPageStore } from './store.ts';
 

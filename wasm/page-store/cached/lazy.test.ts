@@ -13,8 +13,8 @@ import { crc32c } from '../../../src/util/crc32c.ts';
 import { QuorliteError } from '../../../src/util/error.ts';
 import { ByteReader, ByteWriter } from '../../../src/wire/bytes.ts';
 import { EMPTY_MEMBERSHIP } from '../../../src/wire/membership.ts';
-import { generator } from '../../../test/conformance/engine-support.ts';
-import { Later } from '../../../test/kit/checkpoint-runs.ts';
+import { Later } from '../../../test/support/checkpoint-runs.ts';
+import { generator } from '../../../test/support/conformance/engine-support.ts';
 import { PAGE_SIZE, type PageHasher, type PageStore, type Pin } from '../../page-store.ts';
 import { createCachedPageStore, openCachedPageStore } from './store.ts';
 

@@ -1,7 +1,7 @@
 /** Several stores over one page cache, as the Durable Objects of an isolate have. */
 import { expect, test } from 'vitest';
-import { generator } from '../../../test/conformance/engine-support.ts';
-import { suitePageHash } from '../../../test/conformance/page-store.ts';
+import { generator } from '../../../test/support/conformance/engine-support.ts';
+import { suitePageHash } from '../../../test/support/conformance/page-store.ts';
 import { PAGE_SIZE, type PageBacking, type PageStore } from '../../page-store.ts';
 import { Frames } from './frames.ts';
 import { createCachedPageStore } from './store.ts';

@@ -1,6 +1,6 @@
 import { createMemoryFolder } from '../../../src/storage/memory-folder.ts';
 import { openFileBacking } from '../../../src/storage/page-backing/file.ts';
-import { suitePageHash, testPageStore } from '../../../test/conformance/page-store.ts';
+import { suitePageHash, testPageStore } from '../../../test/support/conformance/page-store.ts';
 import { PAGE_SIZE } from '../../page-store.ts';
 import { copyIntoCachedPageStore, createCachedPageStore } from './store.ts';
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { operationBytes } from '../../../../test/kit/entries.ts';
+import { operationBytes } from '../../../../test/support/entries.ts';
 import type { LogFields } from '../../../platform/logger.ts';
 import { QuorliteError } from '../../../util/error.ts';
 import { SET } from '../../../wire/modules/webhooks.ts';

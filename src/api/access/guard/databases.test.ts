@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { entryOf, execute, openTestMachine, run } from '../../../../test/kit/entries.ts';
+import { entryOf, execute, openTestMachine, run } from '../../../../test/support/entries.ts';
 import type { NodeService } from '../../../node/contract.ts';
 import type { Holder } from '../contract.ts';
 import { DatabaseAccess } from './databases.ts';

@@ -1,6 +1,6 @@
 /** How the leader reacts to a receiver's responses, in virtual time. */
 import { describe, expect, test } from 'vitest';
-import { drive, ServedCluster } from '../../../../test/kit/virtual-clients.ts';
+import { drive, ServedCluster } from '../../../../test/support/virtual-clients.ts';
 import type { Client } from '../../../client/contract.ts';
 import type { ChangeEvent } from '../../../client/modules/changes/contract.ts';
 import type { WebhookEntry } from '../../../client/modules/webhooks.ts';

@@ -1,7 +1,7 @@
 /** Webhook requests over HTTP, verified by the official Standard Webhooks library. */
 import { randomBytes } from 'node:crypto';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { type Receiver, startReceiver } from '../../../../test/kit/receiver.ts';
+import { type Receiver, startReceiver } from '../../../../test/support/receiver.ts';
 import { type Client, startNode } from '../../../exports/index.ts';
 import { createNodePlatform } from '../../../runtime/servers/platform.ts';
 import { post } from './post.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { testPagesInPrivateFiles } from '../../../../test/conformance/private-files.ts';
-import { PrivateFiles } from '../../../../test/kit/fake-opfs.ts';
+import { testPagesInPrivateFiles } from '../../../../test/support/conformance/private-files.ts';
+import { PrivateFiles } from '../../../../test/support/fake-opfs.ts';
 import { FileError, type FileFolder } from '../../../platform/files.ts';
 import { openOpfsFolder } from './opfs-files.ts';
 

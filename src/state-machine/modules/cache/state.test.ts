@@ -13,7 +13,7 @@ import {
   resultOf,
   rowsOf,
   run,
-} from '../../../../test/kit/entries.ts';
+} from '../../../../test/support/entries.ts';
 import { EMPTY_MEMBERSHIP } from '../../../wire/membership.ts';
 import { type CacheChange, cacheCall, GET, KEYS, SET } from '../../../wire/modules/cache.ts';
 import type { CallStatement, Operation, Statement } from '../../../wire/operation.ts';

@@ -16,8 +16,8 @@ import {
   rowsOf,
   run,
   TEST_WALL,
-} from '../../../../test/kit/entries.ts';
-import { eventsBehind } from '../../../../test/kit/feed-reader.ts';
+} from '../../../../test/support/entries.ts';
+import { eventsBehind } from '../../../../test/support/feed-reader.ts';
 import type { Change } from '../../../client/modules/changes/client.ts';
 import { decodePage } from '../../../client/modules/changes/decode.ts';
 import { CHANGES } from '../../../wire/modules/changes/operations.ts';

@@ -13,7 +13,7 @@ import {
   operationBytes,
   raiseLevel,
   resultOf,
-} from '../../../../test/kit/entries.ts';
+} from '../../../../test/support/entries.ts';
 import { EMPTY_MEMBERSHIP } from '../../../wire/membership.ts';
 import type { ModuleOperation } from '../../../wire/module-operation.ts';
 import {

@@ -12,7 +12,7 @@ import {
   MemoryCheckpoint,
   openTestMachine,
   raiseLevel,
-} from '../../../../test/kit/entries.ts';
+} from '../../../../test/support/entries.ts';
 import { EMPTY_MEMBERSHIP } from '../../../wire/membership.ts';
 import { EVENTS, LIST, publishCall } from '../../../wire/modules/topics/operations.ts';
 import type { Operation, Statement } from '../../../wire/operation.ts';

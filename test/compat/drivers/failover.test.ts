@@ -1,0 +1,119 @@
+/** Tests a synchronous driver as a client of three processes that fail under its open transactions. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { expect, onTestFinished, test } from 'vitest';
+import { ProcessCluster, patientClient } from '../../support/process-cluster.ts';
+
+const DRIVER = join(import.meta.dirname, '../../../dist/node/better-sqlite3.js');
+/** Runs each line as a statement, and prints its result or error. */
+const PROGRAM = `
+  const db = new (require(${JSON.stringify(DRIVER)}))('app.db');
+  require('node:readline').createInterface(process.stdin).on('line', (sql) => {
+    try {
+      const statement = db.prepare(sql);
+      console.log(JSON.stringify(statement.reader ? statement.pluck().all() : statement.run()));
+    } catch ({ code, outcome, message }) {
+      console.log(JSON.stringify({ code, outcome, message, inTransaction: db.inTransaction }));
+    }
+  });`;
+
+async function open(timeoutMs: number) {
+  const cluster = await ProcessCluster.create(3);
+  onTestFinished(() => cluster.dispose());
+  await cluster.start();
+  const env = {
+    ...process.env,
+    QUORLITE_URL: cluster.urls.join(),
+    QUORLITE_TIMEOUT_MS: `${timeoutMs}`,
+  };
+  const child = spawn(process.execPath, ['-e', PROGRAM], { cwd: cluster.directory, env });
+  onTestFinished(async () => {
+    child.stdin.end();
+    expect(await once(child, 'exit')).toEqual([0, null]);
+  });
+  const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
+  async function run(sql: string) {
+    child.stdin.write(`${sql}\n`);
+    return JSON.parse((await lines.next()).value);
+  }
+  await cluster.leader();
+  for (const table of ['t', 'other'])
+    expect(await run(`CREATE TABLE ${table} (id INTEGER PRIMARY KEY, v)`)).toHaveProperty(
+      'changes',
+    );
+  const client = patientClient(cluster.urls);
+  onTestFinished(() => client.close());
+  return { cluster, run, other: client.database('app.db') };
+}
+
+test('an open transaction continues on the new leader, unless its results have changed', async () => {
+  const { cluster, run, other } = await open(60_000);
+  await run('BEGIN');
+  const seen = await run('INSERT INTO t (v) VALUES (random() % 1000000) RETURNING v');
+  await (await cluster.leader()).stop('SIGKILL');
+  await other.execute("INSERT INTO other (v) VALUES ('between')");
+  expect(await run("INSERT INTO t (v) VALUES ('after')")).toEqual({
+    changes: 1,
+    lastInsertRowid: 2,
+  });
+  expect(await run('COMMIT')).toHaveProperty('changes');
+  expect(await other.queryColumn('SELECT v FROM t')).toEqual([...seen, 'after']);
+
+  await cluster.start();
+  await run('BEGIN IMMEDIATE');
+  expect(await run('SELECT count(*) FROM t')).toEqual([2]);
+  await run('DELETE FROM other');
+  await (await cluster.leader()).stop('SIGKILL');
+  await other.execute("INSERT INTO t (v) VALUES ('between')");
+  expect(await run('COMMIT')).toMatchObject({
+    code: 'SQLITE_BUSY_SNAPSHOT',
+    outcome: 'not-applied',
+    inTransaction: false,
+  });
+  expect(await run('SELECT v FROM other')).toEqual(['between']);
+}, 120_000);
+
+test('a commit that the leader has received before its death applies once', async () => {
+  const { cluster, run, other } = await open(60_000);
+  const leader = await cluster.leader();
+  const followers = cluster.nodes.filter((node) => node !== leader);
+  const logged = async (): Promise<number> =>
+    (await leader.status())!.members.find(({ id }) => id === leader.id)!.matchIndex!;
+  await run('BEGIN');
+  await run('INSERT INTO t (v) VALUES (1)');
+  const before = await logged();
+  // They find the entry in their sockets when they continue.
+  for (const follower of followers) follower.signal('SIGSTOP');
+  const committing = run('COMMIT');
+  await expect.poll(logged).toBeGreaterThan(before);
+  await leader.stop('SIGKILL');
+  for (const follower of followers) follower.signal('SIGCONT');
+  expect(await committing).toHaveProperty('changes');
+  expect(await other.queryColumn('SELECT v FROM t')).toEqual([1]);
+}, 120_000);
+
+test('without a majority, calls fail and say whether they applied', async () => {
+  const { cluster, run } = await open(5000);
+  await run('BEGIN');
+  await run('INSERT INTO t (v) VALUES (1)');
+  const leader = await cluster.leader();
+  for (const node of cluster.nodes) if (node !== leader) await node.stop('SIGKILL');
+  const commit = await run('COMMIT');
+  // That depends on whether the leader had stepped down before the commit arrived.
+  expect([
+    ['SQLITE_IOERR', 'unknown'],
+    ['SQLITE_BUSY', 'not-applied'],
+  ]).toContainEqual([commit.code, commit.outcome]);
+  expect(commit.message).toMatch(/may or may not have been applied|nothing was applied/);
+  expect(await run('INSERT INTO t (v) VALUES (2)')).toMatchObject({
+    code: 'SQLITE_BUSY',
+    outcome: 'not-applied',
+    inTransaction: false,
+  });
+  await cluster.start();
+  const possible = commit.outcome === 'unknown' ? [[], [1]] : [[]];
+  await expect.poll(async () => Array.isArray(await run('SELECT v FROM t'))).toBe(true);
+  expect(possible).toContainEqual(await run('SELECT v FROM t'));
+}, 120_000);

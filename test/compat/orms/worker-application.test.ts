@@ -1,0 +1,130 @@
+/** The complete application of the Workers guide, built by drizzle-kit and Wrangler, on workerd. */
+import { execFile } from 'node:child_process';
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { delimiter, dirname, join } from 'node:path';
+import { promisify } from 'node:util';
+import { expect, onTestFinished, test } from 'vitest';
+import { migrate } from '../../../src/adapters/drizzle/migrator.ts';
+import { isBuiltWithTypes } from '../../support/build.ts';
+import { fencedBlocks } from '../../support/doc-blocks.ts';
+import { samples, writeFiles } from '../../support/doc-samples.ts';
+import { MINIFLARE, MODULES, useProject } from '../../support/orm-cluster.ts';
+import { freePorts, patientClient } from '../../support/process-cluster.ts';
+import { ROOT } from '../../support/source.ts';
+
+const GUIDE = 'docs/guides/workers.md';
+const FILES = samples(['wrangler.jsonc', 'tsconfig.json', 'schema.ts', 'index.ts'], GUIDE);
+const OWN = join(ROOT, 'node_modules');
+const NEW_MODULES = join(import.meta.dirname, 'drizzle-1', 'node_modules');
+const { dependencies } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+const DEPENDENCIES = new Set([
+  'hono',
+  ...Object.keys(dependencies).map((name) => name.split('/')[0]!),
+]);
+const VERSIONS = [
+  { version: '0.45', orm: OWN, kit: MODULES, entry: 'quorlite/drizzle' },
+  { version: '1.0', orm: NEW_MODULES, kit: NEW_MODULES, entry: 'quorlite/drizzle/v1' },
+];
+
+const project = useProject(0);
+
+/** The guide's shell block that contains `part`, without `npx`. */
+function commands(part: string): string {
+  const { code } = fencedBlocks(GUIDE).find(
+    (one) => one.language === 'sh' && one.code.includes(part),
+  )!;
+  return code.replaceAll('npx ', '');
+}
+
+test.skipIf(!existsSync(MINIFLARE)).each(VERSIONS)(
+  'the application migrates, serves and exports with Drizzle $version',
+  { timeout: 300_000 },
+  async ({ version, orm, kit, entry }) => {
+    const folder = join(project.folder, version);
+    const modules = join(folder, 'node_modules');
+    mkdirSync(modules, { recursive: true });
+    for (const name of DEPENDENCIES) symlinkSync(join(OWN, name), join(modules, name));
+    symlinkSync(join(orm, 'drizzle-orm'), join(modules, 'drizzle-orm'));
+    // A linked package would import the drizzle-orm of this repository, so it is copied.
+    for (const part of ['package.json', 'dist'])
+      cpSync(join(ROOT, part), join(modules, 'quorlite', part), { recursive: true });
+    writeFiles(folder, {
+      ...FILES,
+      'index.ts': FILES['index.ts']!.replace('quorlite/drizzle', entry),
+    });
+    const [port] = await freePorts(1);
+    const url = `http://localhost:${port}`;
+    const bins = [kit, dirname(MINIFLARE), OWN].map((path) => join(path, '.bin'));
+    const env = {
+      ...process.env,
+      PATH: [dirname(process.execPath), ...bins, process.env['PATH']].join(delimiter),
+      HOME: folder,
+      WRANGLER_SEND_METRICS: 'false',
+      CLOUDFLARE_CF_FETCH_ENABLED: 'false',
+    };
+    async function shell(script: string): Promise<string> {
+      const quorlite = `quorlite() { node ${join(ROOT, 'dist/node/quorlite.js')} "$@"; }`;
+      const args = ['-ec', `${quorlite}\n${script.replaceAll('http://localhost:8787', url)}`];
+      const result = promisify(execFile)('bash', args, { cwd: folder, env });
+      return (await result.catch((error) => Promise.reject(new Error(error + error.stdout))))
+        .stdout;
+    }
+    const [generate, secret, types, check] = commands('drizzle-kit generate').split('\n');
+    // The types must not depend on .dev.vars, which a checkout lacks.
+    const typeCheck = orm === OWN && isBuiltWithTypes() ? [types, check] : [];
+    await shell([generate, ...typeCheck, secret].join('\n'));
+    const token = readFileSync(join(folder, '.dev.vars'), 'utf8').trim().split('=')[1];
+
+    const { Miniflare } = createRequire(import.meta.url)(MINIFLARE);
+    let workerd: { ready: Promise<URL>; dispose(): Promise<void> } | undefined;
+    onTestFinished(() => workerd?.dispose());
+    async function deploy(): Promise<void> {
+      await shell('wrangler deploy --dry-run --outdir out');
+      await workerd?.dispose();
+      const out = join(folder, 'out');
+      const parts = readdirSync(out).filter((name) => /\.(wasm|sql)$/.test(name));
+      workerd = new Miniflare({
+        host: '127.0.0.1',
+        port,
+        cf: false,
+        compatibilityDate: '2026-04-01',
+        bindings: { QUORLITE_LOG: 'error', QUORLITE_SECRET_API: token },
+        modulesRoot: out,
+        modules: [
+          { type: 'ESModule', path: join(out, 'index.js') },
+          ...parts.map((name) => ({
+            type: name.endsWith('.sql') ? 'Text' : 'CompiledWasm',
+            path: join(out, name),
+          })),
+        ],
+        durableObjects: { QUORLITE: { className: 'Database', useSQLite: true } },
+        durableObjectsPersist: join(folder, 'data'),
+      });
+      await workerd!.ready;
+    }
+    async function addColumns(columns: string): Promise<void> {
+      writeFiles(folder, { 'schema.ts': FILES['schema.ts']!.replace('});', `${columns} });`) });
+      await shell(generate!);
+    }
+
+    await deploy();
+    expect(await shell(commands('/notes -d'))).toBe('{"id":1,"text":"Buy milk"}');
+
+    // The adapter and the object each apply one more migration, and neither repeats one of the other.
+    const $client = patientClient(`${url}/db`, { token });
+    onTestFinished(() => $client.close());
+    const source = { migrationsFolder: join(folder, 'drizzle') };
+    await addColumns('a: integer().default(1)');
+    expect((await migrate({ $client }, source)).applied).toHaveLength(1);
+    await addColumns('a: integer().notNull().default(1)');
+    await deploy();
+    expect(await (await fetch(`${url}/notes`)).json()).toEqual([{ id: 1, text: 'Buy milk', a: 1 }]);
+    expect(await $client.queryValue('SELECT count(*) FROM __drizzle_migrations')).toBe(3);
+    expect(await migrate({ $client }, source)).toEqual({ applied: [] });
+
+    await shell(commands('quorlite export'));
+    expect(readFileSync(join(folder, 'notes.db'), 'latin1')).toMatch(/^SQLite format 3.*Buy milk/s);
+    expect((await fetch(`${url}/db/v1/export`)).status).toBe(401);
+  },
+);

@@ -1,0 +1,375 @@
+/**
+ * Follows the README of each project in `examples/`, with the packed package. Only the ports and the tarball's path are
+ * replaced. CI installs the oldest versions that an example admits, and scripts/newest-packages.mjs the newest.
+ */
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { delimiter, join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { keepPicture } from '../../support/accessibility.ts';
+import { ensureBuilt } from '../../support/build.ts';
+import {
+  type BrowserPage,
+  type BrowserProfile,
+  launchChromium,
+  NO_CHROMIUM,
+} from '../../support/chromium.ts';
+import { fencedBlocks } from '../../support/doc-blocks.ts';
+import { outputMismatch } from '../../support/expected-output.ts';
+import { eventually, freePorts } from '../../support/process-cluster.ts';
+import { serverRuntime } from '../../support/runtimes.ts';
+import { ROOT } from '../../support/source.ts';
+
+const exec = promisify(execFile);
+const timeout = 240_000;
+const PORTS = /\b[34]00[0-3]\b/g;
+const IS_NEWEST = process.env['NEWEST_PACKAGES'] !== undefined;
+const env = {
+  ...process.env,
+  npm_config_prefer_offline: String(!IS_NEWEST),
+  npm_config_audit: 'false',
+  DENO_NO_UPDATE_CHECK: '1',
+  WRANGLER_SEND_METRICS: 'false',
+  CLOUDFLARE_CF_FETCH_ENABLED: 'false',
+  // Last, so that it supplies Bun and Deno but not Node.js.
+  PATH: [process.env['PATH'], join(ROOT, 'test/runtimes/node_modules/.bin')].join(delimiter),
+};
+
+let scratch = '';
+let tarball = '';
+const started: App[] = [];
+
+beforeAll(async () => {
+  ensureBuilt();
+  scratch = mkdtempSync(join(tmpdir(), 'quorlite-examples-'));
+  await exec('npm', ['pack', '--ignore-scripts', '--pack-destination', scratch], { cwd: ROOT });
+  tarball = join(scratch, readdirSync(scratch)[0]!);
+  await exec('tar', ['-xzf', tarball, 'package/examples'], { cwd: scratch });
+});
+afterEach(() => Promise.all(started.splice(0).map((app) => app.stop('SIGKILL'))));
+afterAll(() => rmSync(scratch, { recursive: true, force: true }));
+
+/** A long-running command in its own process group. */
+class App {
+  output = '';
+  readonly #child: ChildProcess;
+  readonly #exit: Promise<number | null>;
+
+  constructor(command: string, cwd: string) {
+    this.#child = spawn('sh', ['-c', `exec ${command}`], { cwd, env, detached: true });
+    this.#exit = new Promise((resolve) => this.#child.once('exit', resolve));
+    for (const stream of [this.#child.stdout!, this.#child.stderr!]) {
+      stream.on('data', (chunk) => (this.output += chunk));
+    }
+    started.push(this);
+  }
+
+  get isRunning(): boolean {
+    return this.#child.exitCode === null && this.#child.signalCode === null;
+  }
+
+  async listening(): Promise<void> {
+    await eventually(() => /Listening on|Ready on/.test(this.output) || !this.isRunning);
+    expect(this.isRunning, this.output).toBe(true);
+  }
+
+  stop(signal: NodeJS.Signals): Promise<number | null> {
+    if (this.isRunning) process.kill(-this.#child.pid!, signal);
+    return this.#exit;
+  }
+}
+
+function pinOldestVersions(cwd: string): void {
+  const file = join(cwd, 'package.json');
+  writeFileSync(file, readFileSync(file, 'utf8').replace(/"\^([\d.]+)[^"]*"/g, '"$1"'));
+}
+
+/** Prints the installed versions, and fails if a range in package.json excludes the newest one. */
+async function expectNewestVersions(cwd: string): Promise<void> {
+  process.stdout.write((await exec('npm', ['ls'], { cwd, env })).stdout);
+  // The command exits with 1 if it lists a package.
+  const { stdout } = await exec('npm', ['outdated'], { cwd, env }).catch((error) => error);
+  expect(stdout, "widen the ranges in the example's package.json").toBe('');
+}
+
+async function openExample(name: string) {
+  const cwd = join(scratch, 'package/examples', name);
+  if (IS_NEWEST) onTestFinished(() => expectNewestVersions(cwd));
+  else pinOldestVersions(cwd);
+  const free = await freePorts(8);
+  const withPorts = (text: string) =>
+    text.replace(PORTS, (port) => String(free[(port[0] === '4' ? 4 : 0) + Number(port[3])]));
+  for (const file of readdirSync(cwd).filter((one) => /\.[jt]sx?$/.test(one))) {
+    writeFileSync(join(cwd, file), withPorts(readFileSync(join(cwd, file), 'utf8')));
+  }
+  const shell = async (code: string) => (await exec('sh', ['-ec', code], { cwd, env })).stdout;
+  return {
+    blocks: fencedBlocks(`examples/${name}/README.md`).map(({ code }) =>
+      withPorts(code).replace('/path/to/quorlite.tgz', tarball),
+    ),
+    start: (command: string) => new App(command, cwd),
+    url: (port: number) => withPorts(`http://127.0.0.1:${port}`),
+    shell,
+    /** The top-level names that `git add .` would add. */
+    async unignored() {
+      const status = await shell('git init -q && git status --porcelain');
+      return status
+        .trim()
+        .split('\n')
+        .map((line) => line.slice(3));
+    },
+    async check(code: string) {
+      expect(outputMismatch({ language: 'sh', code }, await shell(code))).toBe(null);
+    },
+  };
+}
+
+for (const runtime of ['bun', 'deno'] as const) {
+  const { missing } = serverRuntime(runtime);
+  test.skipIf(missing)(`${runtime}-hono-drizzle ${missing}`, { timeout }, async () => {
+    const example = await openExample(`${runtime}-hono-drizzle`);
+    const [install, start] = example.blocks[0]!.split('\n');
+    await example.shell(install!);
+    const app = example.start(start!);
+    await app.listening();
+    await example.check(example.blocks[1]!);
+    const todos = `${example.url(3000)}/todos`;
+    expect((await fetch(todos, { method: 'POST', body: '{' })).status).toBe(400);
+    expect((await fetch(`${todos}/2/done`, { method: 'POST' })).status).toBe(404);
+    expect(await app.stop('SIGINT'), app.output).toBe(0);
+
+    await example.start(start!).listening();
+    expect(await (await fetch(todos)).json()).toEqual([
+      { id: 1, title: 'Try Quorlite', done: true },
+    ]);
+  });
+}
+
+test('worker-per-tenant', { timeout }, async () => {
+  const example = await openExample('worker-per-tenant');
+  const commands = example.blocks[0]!.split('\n');
+  await example.shell(commands.slice(0, -1).join('\n'));
+  const app = example.start(commands.at(-1)!);
+  await app.listening();
+  await example.check(example.blocks[1]!);
+  for (const login of ['ann:local-bob', 'nobody:', ':']) {
+    const init = { method: 'POST', headers: { authorization: `Basic ${btoa(login)}` } };
+    expect((await fetch(`${example.url(3000)}/token`, init)).status).toBe(401);
+  }
+  if (NO_CHROMIUM === null) await followTenants(example.url(3000));
+  // The README's last request is refused without its body being read.
+  expect(app.output).not.toContain("Can't read from request stream");
+  expect((await example.unignored()).filter((name) => name[0] === '.')).toEqual(['.gitignore']);
+  expect(await example.shell('cat .gitignore')).toBe(
+    readFileSync(join(ROOT, 'examples/worker-per-tenant/.gitignore'), 'utf8'),
+  );
+  if (NO_CHROMIUM !== null) return;
+  await resolveHolds(example.url(3000), app, async () => {
+    await example.shell('rm -r .wrangler');
+    await example.start(commands.at(-1)!).listening();
+  });
+});
+
+async function signIn(page: BrowserPage, user: string): Promise<BrowserPage> {
+  await page.locator('[name=user]').fill(user);
+  await page.locator('[name=password]').fill(`local-${user}`);
+  await page.locator('#sign-in button').click();
+  return page;
+}
+
+async function newPage(device: BrowserProfile, url: string): Promise<BrowserPage> {
+  const page = await device.newPage();
+  await page.goto(url);
+  return page;
+}
+
+async function addNote(page: BrowserPage, text: string): Promise<void> {
+  await page.locator('[name=text]').fill(text);
+  await page.locator('#add button').click();
+}
+
+function textsOf(page: BrowserPage, selector: string) {
+  const script = `[...document.querySelectorAll('${selector}')].map((e) => e.textContent)`;
+  return expect.poll(() => page.evaluate(script), { timeout: 30_000 });
+}
+
+/** Two devices have pending notes when the Worker's data is reset. One sends its note, and the other discards it. */
+async function resolveHolds(url: string, worker: App, reset: () => Promise<void>): Promise<void> {
+  const browser = await launchChromium();
+  onTestFinished(() => browser.close());
+  const open = async () => signIn(await newPage(await browser.newContext(), url), 'ann');
+  const [sender, discarder] = [await open(), await open()];
+  const pages = [sender, discarder];
+  for (const page of pages) await textsOf(page, '#notes li').toContain('Hello');
+  await worker.stop('SIGKILL');
+  await addNote(sender, 'Sent');
+  await addNote(discarder, 'Discarded');
+  for (const page of pages) await textsOf(page, '#state').toEqual(['Offline, 1 pending']);
+
+  await reset();
+  await textsOf(sender, '#problem').toEqual([
+    expect.stringMatching(/^there is no database with this name \(check the name/),
+  ]);
+  for (const page of pages) {
+    await page.reload();
+    await signIn(page, 'ann');
+    await textsOf(page, '#held:not([hidden])').toEqual([expect.stringMatching(/was replaced/)]);
+    await textsOf(page, '#state').toEqual(['Online, 1 pending']);
+  }
+  await addNote(sender, 'Refused');
+  await textsOf(sender, '#problem').toEqual([expect.stringMatching(/is held.*sync\.resume/)]);
+  await keepPicture(sender as never, 'held outbox');
+
+  await sender.locator('#resume').click();
+  await discarder.locator('#discard').click();
+  await textsOf(discarder, '#unsaved li').toEqual([expect.stringMatching(/^Not saved: Discarded/)]);
+  await discarder.locator('#unsaved button').click();
+  await textsOf(sender, '#state').toEqual(['Online, 0 pending']);
+  await addNote(discarder, 'New');
+  for (const page of pages) {
+    await textsOf(page, '#notes li').toEqual(['Sent', 'New']);
+    await textsOf(page, '#held:not([hidden]), #unsaved li, #problem:not(:empty)').toEqual([]);
+  }
+}
+
+/** One user has two devices, and shares one of them with another user. Each sees only their own notes. */
+async function followTenants(url: string): Promise<void> {
+  const browser = await launchChromium();
+  try {
+    const [laptop, phone] = [await browser.newContext(), await browser.newContext()];
+    const shows = (page: BrowserPage, text: string) =>
+      page.waitForFunction(`document.querySelector('#notes').textContent === '${text}'`);
+    const open = async (device: BrowserProfile, user: string) =>
+      signIn(await newPage(device, url), user);
+    const ann = await open(laptop, 'ann');
+    await shows(ann, 'Hello');
+    const [annsPhone, bob] = [await open(phone, 'ann'), await open(laptop, 'bob')];
+    for (const page of [annsPhone, bob]) await addNote(page, '<b>');
+    for (const page of [ann, annsPhone]) await shows(page, 'Hello<b>');
+    await shows(bob, '<b>');
+
+    const refusal = await bob.evaluate(`(async () => {
+      const { memory, startNode } = await import('/quorlite/quorlite.js');
+      const headers = { authorization: 'Basic ' + btoa('bob:local-bob') };
+      const token = await (await fetch('/token', { method: 'POST', headers })).text();
+      const { client } = await startNode({ observe: ['${url}/db/ann'], token, storage: memory('other') });
+      const errorOf = (options) => client.query('SELECT * FROM notes', [], options).catch((error) => error.message);
+      return [await errorOf({}), await errorOf({ consistency: 'stale', timeoutMs: 1000 })];
+    })()`);
+    expect(refusal).toEqual([expect.stringMatching(/JWT/), expect.stringMatching(/no data yet/)]);
+  } finally {
+    await browser.close();
+  }
+}
+
+test.skipIf(NO_CHROMIUM !== null)(`offline-todos ${NO_CHROMIUM ?? ''}`, { timeout }, async () => {
+  const example = await openExample('offline-todos');
+  const [install, ignore, startDatabase] = example.blocks[0]!.split('\n');
+  const [migrate, build, preview] = example.blocks[1]!.split('\n');
+  await example.shell(`${install}\n${ignore}`);
+  const isUp = (url: string) => eventually(async () => (await fetch(url).catch(() => null))?.ok);
+  const servers = [example.start(startDatabase!)];
+  await isUp(`${example.url(4001)}/readyz`);
+  await example.shell(`${migrate}\n${build}\n${join(ROOT, 'node_modules/.bin/tsc')}`);
+  servers.push(example.start(preview!));
+  await isUp(example.url(3000));
+
+  const browser = await launchChromium();
+  onTestFinished(() => browser.close());
+  async function add(page: BrowserPage, title: string): Promise<void> {
+    await page.locator('[name=title]').fill(title);
+    await page.evaluate("document.querySelector('form').requestSubmit()");
+    await textsOf(page, 'label').toContain(title);
+  }
+  async function open(title: string): Promise<BrowserPage> {
+    const page = await (await browser.newContext()).newPage();
+    await page.goto(example.url(3000));
+    await page.evaluate('navigator.serviceWorker.ready.then(() => null)');
+    await add(page, title);
+    return page;
+  }
+  const [ann, bob] = [await open('Buy milk'), await open('Pay the rent')];
+  for (const page of [ann, bob]) {
+    await textsOf(page, 'label').toEqual(['Buy milk', 'Pay the rent']);
+    await textsOf(page, '[role=status]').toEqual(['Online, 0 waiting to sync']);
+  }
+
+  async function stop(...apps: App[]): Promise<void> {
+    await Promise.all(apps.map((app) => app.stop('SIGTERM')));
+    await eventually(async () => (await fetch(example.url(4001)).catch(() => null)) === null);
+  }
+  await stop(...servers);
+  await ann.locator('label:has-text("Pay the rent") [type=checkbox]').click();
+  await add(ann, 'Water the fern');
+  await bob.locator('label:has-text("Buy milk") [value=Delete]').click();
+  await add(bob, 'Book a train');
+  for (const page of [ann, bob]) {
+    await add(page, 'Call Eve');
+    await textsOf(page, '[role=status]').toEqual(['Offline, 3 waiting to sync']);
+    await page.reload();
+    await textsOf(page, '[role=status]').toEqual(['Offline, 3 waiting to sync']);
+  }
+  await textsOf(ann, 'label').toEqual(['Buy milk', 'Call Eve', 'Pay the rent', 'Water the fern']);
+  await textsOf(bob, 'label').toEqual(['Book a train', 'Call Eve', 'Pay the rent']);
+
+  const database = example.start(startDatabase!);
+  const losers: BrowserPage[] = [];
+  for (const page of [ann, bob]) {
+    await textsOf(page, '[role=status]').toEqual([expect.stringMatching(/^Online, 0 waiting/)]);
+    const status = await page.evaluate("document.querySelector('[role=status]').textContent");
+    if (status !== 'Online, 0 waiting to sync') losers.push(page);
+    await textsOf(page, 'label').toEqual([
+      'Book a train',
+      'Call Eve',
+      'Pay the rent',
+      'Water the fern',
+    ]);
+    await textsOf(page, ':checked + span').toEqual(['Pay the rent']);
+  }
+  expect(losers).toHaveLength(1);
+  const loser = losers[0]!;
+  await textsOf(loser, '[role=status]').toEqual(['Online, 0 waiting to sync, 1 not saved']);
+  await textsOf(loser, '[role=alert]').toHaveLength(1);
+  await loser.reload();
+  await textsOf(loser, '[role=alert]').toEqual([expect.stringMatching(/UNIQUE.*Call Eve/)]);
+  await keepPicture(loser as never, 'offline todos');
+  await loser.locator('[value=Dismiss]').click();
+  await textsOf(loser, '[role=alert]').toEqual([]);
+
+  await stop(database);
+  await add(ann, 'Sent');
+  await add(bob, 'Discarded');
+  await example.shell('rm -r data');
+  example.start(startDatabase!);
+  await isUp(`${example.url(4001)}/readyz`);
+  await example.shell(migrate!);
+  await ann.locator('[value="Send anyway"]').click();
+  await bob.locator('[value=Discard]').click();
+  for (const page of [ann, bob]) await textsOf(page, 'label').toEqual(['Sent']);
+  await textsOf(bob, '[role=alert]').toEqual([expect.stringMatching(/^Not saved.*Discarded/)]);
+  expect((await example.unignored()).filter((name) => name.endsWith('/'))).toEqual(['migrations/']);
+});
+
+test('embedded-cluster', { timeout }, async () => {
+  const example = await openExample('embedded-cluster');
+  await example.shell(example.blocks[0]!);
+  const commands = example.blocks[1]!.split('\n');
+  const apps = commands.map(example.start);
+  await Promise.all(apps.map((app) => app.listening()));
+  await example.check(example.blocks[2]!);
+
+  const jobHolder = () =>
+    eventually(() => apps.find((app) => app.isRunning && app.output.includes('cleanup job')));
+  const visit = async (at: number) =>
+    (await fetch(`${example.url(3001 + at)}/visits`, { method: 'POST' })).json();
+  const killed = apps.indexOf(await jobHolder());
+  await apps[killed]!.stop('SIGKILL');
+  const successor = apps.indexOf(await jobHolder());
+  expect(await visit(successor)).toEqual({ instance: successor + 1, visits: 3 });
+
+  await example.start(commands[killed]!).listening();
+  expect(await visit(killed)).toEqual({ instance: killed + 1, visits: 4 });
+  expect(await apps[successor]!.stop('SIGTERM'), apps[successor]!.output).toBe(0);
+});

@@ -1,0 +1,37 @@
+/** The source maps of the built bundles point at the right source lines, although the build edits esbuild's output. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { SourceMap } from 'node:module';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { ensureBuilt } from '../../support/build.ts';
+import { ROOT } from '../../support/source.ts';
+
+const ERROR_CODE = /(?<=\(\s*)"(BAD_REQUEST|NOT_READY|CORRUPT|SHUTTING_DOWN)"/g;
+
+test.each(['node', 'browser'])('error codes in dist/%s map to their source lines', (name) => {
+  ensureBuilt();
+  const folder = join(ROOT, 'dist', name);
+  const wrong: string[] = [];
+  let checked = 0;
+  for (const file of readdirSync(folder).filter((one) => one.endsWith('.js'))) {
+    const text = readFileSync(join(folder, file), 'utf8');
+    expect(text.trimEnd().split('\n').at(-1)).toBe(`//# sourceMappingURL=${file}.map`);
+    const payload = JSON.parse(readFileSync(join(folder, `${file}.map`), 'utf8'));
+    const map = new SourceMap(payload);
+    for (const [line, code] of text.split('\n').entries()) {
+      for (const match of code.matchAll(ERROR_CODE)) {
+        const entry = map.findEntry(line, match.index) as {
+          originalSource: string;
+          originalLine: number;
+        };
+        const source = readFileSync(join(folder, entry.originalSource), 'utf8');
+        if (!source.split('\n')[entry.originalLine]!.includes(match[1]!)) {
+          wrong.push(`${file}:${line + 1}:${match.index}`);
+        }
+        checked++;
+      }
+    }
+  }
+  expect(wrong).toEqual([]);
+  expect(checked).toBeGreaterThan(50);
+});

@@ -1,0 +1,348 @@
+/** Data directories and backups that earlier releases wrote: each opens, with everything that it held then. */
+import { execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import type { Client } from '../../../src/client/contract.ts';
+import { startNode } from '../../../src/exports/index.ts';
+import { FEATURE_LEVELS } from '../../../src/wire/feature-level.ts';
+import type { SqlValue } from '../../../src/wire/value.ts';
+import { ensureBuilt } from '../../support/build.ts';
+import { ciOrCampaign } from '../../support/campaign.ts';
+import { eventually, MAIN, ProcessCluster, patientClient } from '../../support/process-cluster.ts';
+import { RELEASED_LEVELS, RELEASES } from '../../support/released.ts';
+import { expectDatabasesKept } from './databases.ts';
+
+/** The rows of each query, with bytes as `x'…'` and large integers as digits and an `n`. */
+interface Queries {
+  readonly [sql: string]: readonly { readonly [column: string]: unknown }[];
+}
+
+/** The expected content of one data directory. Release 0.1 has only `sql`. */
+interface Expected {
+  readonly sql: Queries;
+  readonly kept?: { readonly token: string; readonly feedAfter: number };
+  readonly features?: { readonly [name: string]: unknown };
+  readonly level3?: {
+    readonly kept: { readonly editor: string };
+    /** Queries, and the state of other features under lower-case names. */
+    readonly found: Queries;
+  };
+}
+
+const SECRET_API = 'released-data-api-secret';
+const SECRETS = ['--secret-api', SECRET_API, '--secret-raft', 'released-data-raft-secret'];
+/** Stored topic events and changes expire after a year, so the processes run on a clock that starts shortly after they were written. */
+const SHIFT_MS = Date.parse('2026-12-30') - Date.now();
+const CLOCK = `const now = Date.now; Date.now = () => now() + ${SHIFT_MS};`;
+const COMMAND = [
+  process.execPath,
+  '--import',
+  `data:text/javascript,${encodeURIComponent(CLOCK)}`,
+  MAIN,
+];
+
+function plain(value: SqlValue): unknown {
+  if (typeof value === 'bigint') return `${value}n`;
+  if (value instanceof Uint8Array) return `x'${Buffer.from(value).toString('hex')}'`;
+  return value;
+}
+
+async function expectRows(client: Client, queries: Queries): Promise<void> {
+  for (const [sql, rows] of Object.entries(queries)) {
+    const shown = (await client.query(sql)).map((row) =>
+      Object.fromEntries(Object.entries(row).map(([name, value]) => [name, plain(value)])),
+    );
+    expect(shown, sql).toEqual(rows);
+  }
+}
+
+/** The state of the modules, in the form of `expected.json`. */
+async function featuresOf(client: Client, feedAfter: number): Promise<object> {
+  const cache = client.cache('json');
+  const long = (await cache.get('long')) as string;
+  const date = new Date('2026-01-02T03:04:05.678Z');
+  const lock = await client.lock('fence');
+  await lock.release();
+  const topic = [];
+  for await (const { value } of client.listen('orders', { after: 0 }))
+    if (topic.push(value) === 3) break;
+  const feed = [];
+  for await (const { changes } of client.changes({ after: feedAfter }))
+    if (feed.push(changes) === 2) break;
+  return {
+    counters: [await client.counter('hits').get(), String(await client.counter('big').get())],
+    cache: [
+      await cache.get('ü k'),
+      [...((await client.cache('bytes').get('b')) as Uint8Array)],
+      createHash('sha1').update(long).digest('hex'),
+    ],
+    topic,
+    groups: (await client.groups()).map(({ waiting }) => waiting),
+    feed,
+    fed: await client.query('SELECT * FROM fed'),
+    date: await client.query('SELECT id FROM fed WHERE v = ?', [date]),
+    webhooks: (await client.webhooks.list()).map(({ name, tables }) => [name, tables]),
+    tokens: (await client.tokens.list()).map(({ name }) => name),
+    fenceGrew: lock.token > 1,
+  };
+}
+
+async function expectLevel3(client: Client, { level3 }: Expected): Promise<void> {
+  if (level3 === undefined) return;
+  const { settings, editor, structured, webhook, ...queries } = level3.found;
+  await expectRows(client, queries);
+  expect(await client.settings.get()).toMatchObject(settings!);
+  const cache = client.cache('structured', { encoding: 'structured' });
+  expect(await cache.get('s')).toEqual({
+    at: new Date(0),
+    set: new Set([2n ** 62n]),
+    map: new Map([['a', NaN]]),
+    floats: Float32Array.of(1.5),
+  });
+}
+
+/** Starts a node on a copy of each data directory, and waits for the newest feature level. */
+async function startOn(
+  directories: readonly string[],
+  flags: readonly string[] = [],
+): Promise<[Client, string[], ProcessCluster]> {
+  const commands = directories.map(() => COMMAND);
+  const cluster = await ProcessCluster.create(directories.length, [...SECRETS, ...flags], commands);
+  const client = patientClient(cluster.urls, { token: SECRET_API });
+  onTestFinished(async () => {
+    await client.close();
+    await cluster.dispose();
+  });
+  for (const [i, directory] of directories.entries()) {
+    cpSync(directory, cluster.nodes[i]!.dataDir, { recursive: true });
+  }
+  await cluster.start();
+  await eventually(
+    async () => (await client.cluster.status()).features?.level === FEATURE_LEVELS[1],
+  );
+  return [client, cluster.urls, cluster];
+}
+
+function unpack(release: string): string {
+  const folder = mkdtempSync(join(tmpdir(), 'quorlite-stored-'));
+  const archive = join(import.meta.dirname, 'stored', `${release}.tar.gz`);
+  execFileSync('tar', ['-xzf', archive, '-C', folder]);
+  return folder;
+}
+
+/** Restores the backup in `folder`, checks it against the hash that the release recorded, and returns the data directory. */
+function restoreBackup(folder: string, minIndex: number): string {
+  const restored = join(folder, 'restored');
+  const source = ['--from', join(folder, 'backups'), '--key', join(folder, 'backup.key')];
+  const target = ['--data-dir', restored, '--without-webhooks', '--with-tokens', '--json'];
+  const args = [...COMMAND.slice(1), 'restore', ...source, ...target];
+  const report = JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' }));
+  expect(report.index).toBeGreaterThanOrEqual(minIndex);
+  expect(report.verifiedIndex).toBe(report.index);
+  return restored;
+}
+
+describe.each(RELEASES)('data stored by %s', (release) => {
+  const isFirst = RELEASED_LEVELS[release] === 1;
+  let folder: string;
+
+  beforeAll(() => {
+    ensureBuilt();
+    folder = unpack(release);
+  });
+
+  afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+  function expectedOf(name: string): Expected {
+    const all = JSON.parse(readFileSync(join(folder, 'expected.json'), 'utf8'));
+    return isFirst ? { sql: all } : all[name];
+  }
+
+  const cases: [string, string, string[]][] = [
+    ['one node, with a checkpoint', 'single', ['']],
+    ['one node that was killed', 'killed', ['']],
+  ];
+  // rolling.test.ts also opens the directories of three nodes of each release.
+  if (ciOrCampaign(release === RELEASES.at(-1), true))
+    cases.push(['three nodes, with a slow command behind everything', 'cluster', ['1', '2', '3']]);
+
+  test.each(cases)('%s', { timeout: 120_000 }, async (_, name, nodes) => {
+    const { sql, kept, features, level3 } = expectedOf(name);
+    const [client, urls] = await startOn(nodes.map((node) => join(folder, name, node)));
+    await expectRows(client, sql);
+    if (kept === undefined) return;
+    expect(await featuresOf(client, kept.feedAfter)).toEqual(features);
+    const reader = patientClient(urls, { token: kept.token });
+    onTestFinished(() => reader.close());
+    expect(await reader.query('SELECT * FROM fed')).toHaveLength(3);
+    await expect(reader.query('SELECT * FROM people')).rejects.toMatchObject({ code: 'FORBIDDEN' });
+    if (level3 === undefined) return;
+    await expectLevel3(client, expectedOf(name));
+    const webhooks = await client.webhooks.list();
+    expect(webhooks.map(({ maxBodyBytes }) => maxBodyBytes)).toEqual(level3.found['webhook']);
+    const { rights, begin, limits } = (await client.tokens.list())[0]!;
+    expect([rights, begin, limits?.writeSteps]).toEqual(level3.found['editor']);
+    const editor = patientClient(urls, { token: level3.kept.editor });
+    onTestFinished(() => editor.close());
+    const inserted = await editor.execute("INSERT INTO tickets (who) VALUES ('upgraded')");
+    expect(inserted.lastInsertRowid).toBe(
+      Number(level3.found['SELECT * FROM sqlite_sequence']![0]!['seq']) + 1,
+    );
+  });
+
+  test('it can be forked, and its tokens open only main', { timeout: 120_000 }, async () => {
+    const { sql, kept } = expectedOf('single');
+    const [client, urls, cluster] = await startOn([join(folder, 'single')]);
+    await expectDatabasesKept(cluster, client);
+    const fork = client.database('forked');
+    for (const db of [client, fork]) {
+      await db.execute('DROP TABLE own');
+      await expectRows(db, sql);
+    }
+    if (kept === undefined) return;
+    expect(await fork.counter('hits').get()).toBe(41);
+    const reader = patientClient(urls, { token: kept.token });
+    onTestFinished(() => reader.close());
+    expect(await reader.query('SELECT * FROM fed')).toHaveLength(3);
+    await expect(reader.database('forked').query('SELECT * FROM fed')).rejects.toMatchObject({
+      code: 'NOT_FOUND',
+    });
+  });
+
+  if (isFirst) return;
+
+  test('the log of an encrypted backup replays to the hash that the release recorded', {
+    timeout: 120_000,
+  }, async () => {
+    const [client] = await startOn([restoreBackup(folder, 45)]);
+    await expectRows(client, expectedOf('single').sql);
+    expect([await client.counter('hits').get(), await client.cache('json').get('ü k')]).toEqual([
+      41,
+      { user: 'ada', n: [1, 2] },
+    ]);
+    await expectLevel3(client, expectedOf('single'));
+  });
+
+  if (RELEASED_LEVELS[release] === 2) return;
+
+  test('a log that switches its engine', { timeout: 120_000 }, async () => {
+    const [client] = await startOn([join(folder, 'switched')], ['--extra-engines', 'sqljs']);
+    expect((await client.cluster.status()).engines?.current).toMatch(/^sqlite\//);
+    await expectRows(client, {
+      'SELECT v FROM t': [{ v: 'on sqljs' }],
+      "SELECT v FROM f('sqlite')": [{ v: 'on sqlite' }],
+    });
+  });
+
+  test('a device shows its unsent and rejected writes offline, and then uploads each once', {
+    timeout: 120_000,
+  }, async () => {
+    const { rows, pending, rejected } = expectedOf('device') as unknown as Queries;
+    const todos = { 'SELECT * FROM todos ORDER BY id': rows! };
+    const [client, urls] = await startOn([join(folder, 'killed')]);
+    const { now } = Date;
+    const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + SHIFT_MS);
+    onTestFinished(() => clock.mockRestore());
+    let isSignedIn = false;
+    const device = await startNode({
+      observe: urls,
+      offline: true,
+      dataDir: join(folder, 'device'),
+      log: 'silent',
+      token() {
+        if (!isSignedIn) throw new Error('not signed in');
+        return SECRET_API;
+      },
+    });
+    onTestFinished(() => device.shutdown());
+    const { sync } = device.client;
+    const statementsOf = (writes: Awaited<ReturnType<typeof sync.pending>>) =>
+      writes.map(({ statements }) =>
+        statements.map(({ sql, params }) => [
+          sql,
+          Array.isArray(params) ? params.map(plain) : params,
+        ]),
+      );
+    await expectRows(device.client, todos);
+    expect(statementsOf(await sync.pending())).toEqual(pending);
+    isSignedIn = true;
+    await expect.poll(() => sync.status()).toMatchObject({ pending: 0, held: null });
+    expect(statementsOf(await sync.rejected())).toEqual(rejected);
+    await expectRows(client, todos);
+    await expectRows(device.client, todos);
+  });
+});
+
+describe('named databases and drivers of release 0.4', { timeout: 120_000 }, () => {
+  const ORDERS = 'SELECT count(*) AS n, sha256(group_concat(item)) AS h FROM orders';
+  let unpacked: string;
+  let folder: string;
+
+  beforeAll(() => {
+    ensureBuilt();
+    unpacked = unpack('d56d9884');
+    folder = join(unpacked, 'level4');
+  });
+
+  afterAll(() => rmSync(unpacked, { recursive: true, force: true }));
+
+  function expectedOf(name: string) {
+    const all = JSON.parse(readFileSync(join(folder, 'expected.json'), 'utf8'));
+    if (name.startsWith('driver')) return all[name];
+    const { names, lease, acme, 'acme.preview': preview, gone, ...queries } = all[name].all;
+    return { ...all[name].kept, names, lease, acme, preview, gone, queries };
+  }
+
+  test.each(['single', 'killed', 'backups'])('%s', async (name) => {
+    const isBackup = name === 'backups';
+    const { token, stale, names, lease, acme, preview, gone, queries } = expectedOf(
+      isBackup ? 'single' : name,
+    );
+    const [client, urls] = await startOn([
+      isBackup ? restoreBackup(folder, 20) : join(folder, name),
+    ]);
+    const databases = await client.databases.list();
+    expect(
+      databases.map(({ name, limits }) => [
+        name,
+        limits.maxBytes ?? null,
+        limits.writeSteps ?? null,
+      ]),
+    ).toEqual(names);
+    expect(await client.settings.get()).toMatchObject({ readLeaseMs: lease });
+    await expectRows(client.database('app.db'), queries);
+    expect(await client.database('gone').query('SELECT * FROM sqlite_schema')).toEqual(gone);
+
+    const [tenant, former] = [token, stale].map((one) => patientClient(urls, { token: one }));
+    onTestFinished(async () => void (await Promise.all([tenant!.close(), former!.close()])));
+    for (const [database, [orders, visits, cached]] of [
+      ['acme', acme],
+      ['acme.preview', preview],
+    ]) {
+      const db = tenant!.database(database);
+      await expectRows(db, { [ORDERS]: orders });
+      expect(await db.counter('visits').get()).toBe(visits);
+      expect((await db.cache('c').get('k')) ?? null).toEqual(cached);
+    }
+    // This token is for an earlier database of the same name.
+    await expect(former!.database('gone').query('SELECT 1')).rejects.toMatchObject({
+      code: 'NOT_FOUND',
+    });
+  });
+
+  test.each(['driver', 'driver-killed'])('the working directory %s', (name) => {
+    const program = `
+      import Database from ${JSON.stringify(new URL('../../../dist/node/better-sqlite3.js', import.meta.url))};
+      const db = new Database('app.db');
+      const found = ${JSON.stringify(Object.keys(expectedOf('single').queries))}.map((sql) => db.prepare(sql).all());
+      const { lastInsertRowid } = db.prepare("INSERT INTO parent (name) VALUES ('upgraded')").run();
+      console.log(JSON.stringify([found, lastInsertRowid]));`;
+    const cwd = join(folder, name);
+    writeFileSync(join(cwd, 'program.mjs'), program);
+    const output = execFileSync(process.execPath, ['program.mjs'], { cwd, encoding: 'utf8' });
+    expect(JSON.parse(output)).toEqual([JSON.parse(expectedOf(name)), 301]);
+  });
+});

@@ -1,0 +1,206 @@
+/** Pipelined steps of interactive transactions, over a link that the test delays, reorders, duplicates and cuts. */
+import { expect, test } from 'vitest';
+import { type ClientParts, ClientTransactions } from '../../../src/client/interactive/begin.ts';
+import { TransactionHandle } from '../../../src/client/interactive/handle.ts';
+import { QuorliteError } from '../../../src/util/error.ts';
+import { ByteWriter } from '../../../src/wire/bytes.ts';
+import type { CommandOutcome } from '../../../src/wire/result.ts';
+import {
+  decodeStep,
+  PIPELINE_MAX,
+  State,
+  stepOutcome,
+  transactionEnded,
+} from '../../../src/wire/transaction-steps.ts';
+import { codeOf } from '../../support/access.ts';
+import { runningCluster } from '../../support/running-cluster.ts';
+
+const LIMITS = { timeoutMs: 10_000, signal: undefined };
+const LOST: CommandOutcome = { ok: false, index: 0, error: new QuorliteError('TIMEOUT', 'lost') };
+
+interface Sent {
+  readonly action: string;
+  /** Delivers the step to the leader, and returns its outcome without passing it on. */
+  deliver(): Promise<CommandOutcome>;
+  respond(outcome: CommandOutcome): void;
+}
+
+async function open(mode: 'immediate' | 'concurrent' = 'concurrent') {
+  const { cluster, pass } = runningCluster('pipelining');
+  const db = cluster.connect([1, 2, 3]);
+  await db.execute('CREATE TABLE t (v UNIQUE)');
+  const sent: Sent[] = [];
+  const handle = new TransactionHandle(
+    (write, { timeoutMs }, respond) => {
+      const out = new ByteWriter();
+      write(out);
+      const operation = out.view();
+      const deliver = () =>
+        new Promise<CommandOutcome>((done) =>
+          cluster.leader()!.service.write({ operation, timeoutMs }, done),
+        );
+      sent.push({ action: decodeStep(operation).action, deliver, respond });
+    },
+    'the transaction',
+    { isSupported: true, inFlight: 0 },
+  );
+  handle.beginWithFirst(() => ({ mode }), LIMITS);
+  const exchange = (step: Sent) => step.deliver().then(step.respond);
+  return {
+    db,
+    handle,
+    sent,
+    pass,
+    exchange,
+    insert: (v: number) => handle.run({ sql: 'INSERT INTO t VALUES (?)', params: [v] }, LIMITS),
+    values: () => db.queryColumn('SELECT v FROM t ORDER BY rowid'),
+    /** Delivers the steps that were sent, and returns their actions. */
+    async roundTrip(order: (steps: Sent[]) => Sent[] = (steps) => steps) {
+      const steps = sent.splice(0);
+      await Promise.all(order([...steps]).map(exchange));
+      await pass(1);
+      return steps.map(({ action }) => action);
+    },
+  };
+}
+
+test('the begin travels with the first statement, and the commit with the last', async () => {
+  const { handle, sent, insert, values, roundTrip } = await open();
+  expect(sent).toEqual([]);
+  const first = insert(1);
+  expect(await roundTrip()).toEqual(['deferred', 'statement']);
+  await first;
+  const rest = [insert(2), insert(1), insert(3), handle.commit(LIMITS)].map(codeOf);
+  expect(await roundTrip((steps) => steps.reverse())).toEqual([
+    'statement',
+    'statement',
+    'statement',
+    'commit',
+  ]);
+  expect(await Promise.all(rest)).toEqual(['OK', 'SQL_CONSTRAINT', 'OK', 'OK']);
+  expect(await values()).toEqual([1, 2, 3]);
+});
+
+test('a transaction without statements sends nothing', async () => {
+  const { handle, sent } = await open('immediate');
+  await handle.commit(LIMITS);
+  expect(sent).toEqual([]);
+});
+
+test('a long run of statements keeps its order and a bounded window', async () => {
+  const { handle, insert, values, roundTrip } = await open('immediate');
+  const all = Array.from({ length: 100 }, (_, n) => n);
+  const done = Promise.all([...all.map(insert), handle.commit(LIMITS)]);
+  const sizes: number[] = [];
+  while (sizes.at(-1) !== 0) sizes.push((await roundTrip()).length);
+  await done;
+  expect(sizes).toEqual([PIPELINE_MAX, PIPELINE_MAX, PIPELINE_MAX, 6, 0]);
+  expect(await values()).toEqual(all);
+});
+
+test('a statement that overtakes the begin is sent again', async () => {
+  const { handle, insert, values, roundTrip } = await open();
+  const done = Promise.all([insert(1), insert(2)]);
+  await roundTrip((steps) => steps.reverse());
+  expect([await roundTrip(), await roundTrip()]).toEqual([['statement'], ['statement']]);
+  await done;
+  await Promise.all([handle.commit(LIMITS), roundTrip()]);
+  expect(await values()).toEqual([1, 2]);
+});
+
+test('steps that are resent after their responses were lost run once', async () => {
+  const { handle, sent, insert, values, roundTrip } = await open();
+  const inserted = Promise.all([insert(1), insert(2), insert(3)]);
+  await Promise.all(sent.map((step) => step.deliver()));
+  await roundTrip();
+  expect((await inserted).map(([one]) => one!.lastInsertRowid)).toEqual([1, 2, 3]);
+  await Promise.all([handle.commit(LIMITS), roundTrip()]);
+  expect(await values()).toEqual([1, 2, 3]);
+});
+
+test('a commit does not pass a statement that never reached the leader', async () => {
+  const { handle, sent, insert, values, roundTrip, exchange, pass } = await open();
+  await Promise.all([insert(1), roundTrip()]);
+  const calls = [insert(2), handle.commit(LIMITS)].map((call) => call.catch((error) => error));
+  const [statement, commit] = sent.splice(0);
+  void exchange(commit!);
+  statement!.respond(LOST);
+  await pass(100);
+  expect(await roundTrip()).toEqual(['rollback']);
+  expect(await Promise.all(calls)).toMatchObject([
+    { code: 'TIMEOUT', outcome: 'not-applied' },
+    { code: 'TRANSACTION_ENDED', outcome: 'not-applied' },
+  ]);
+  expect(await values()).toEqual([]);
+});
+
+test('a statement whose result is lost does not claim that nothing was applied if the commit succeeded', async () => {
+  const { handle, sent, insert, values, roundTrip, exchange } = await open();
+  await Promise.all([insert(1), roundTrip()]);
+  const [lost, committed] = [insert(2).catch((error) => error), handle.commit(LIMITS)];
+  const [statement, commit] = sent.splice(0);
+  await statement!.deliver();
+  await exchange(commit!);
+  await exchange(statement!);
+  await roundTrip();
+  expect(await lost).toMatchObject({ code: 'RESULT_NOT_KEPT', outcome: 'unknown' });
+  expect(await committed).toBeGreaterThan(0);
+  expect(await values()).toEqual([1, 2]);
+});
+
+test('a result from a duplicate of the transaction on the next leader is rejected', async () => {
+  const { db, handle, sent, insert, exchange } = await open();
+  const result = codeOf(insert(1));
+  const [begin, statement] = sent.splice(0);
+  await exchange(begin!);
+  await db.cluster.transfer();
+  await begin!.deliver();
+  await exchange(statement!);
+  expect([await result, handle.isOpen]).toEqual(['TRANSACTION_ENDED', false]);
+});
+
+test('the first statement reports why the begin failed', async () => {
+  const { sent, insert, roundTrip } = await open();
+  const result = codeOf(insert(1));
+  sent.shift()!.respond({ ...LOST, error: new QuorliteError('RATE_LIMITED', 'too many') });
+  await roundTrip();
+  expect(await result).toBe('RATE_LIMITED');
+});
+
+test('a callback does not run again while its pipelined commit may succeed', async () => {
+  const tick = () => new Promise((resolve) => setTimeout(resolve));
+  const results = [{ rowsAffected: 1, lastInsertRowid: 0 }];
+  const write: ClientParts['driver']['write'] = (encode, _, respond) => {
+    const out = new ByteWriter();
+    encode(out);
+    const { action, number } = decodeStep(out.view());
+    // The second statement is resent after the commit has closed the transaction.
+    const response =
+      number === 3
+        ? { state: State.ended, ticket: 0, results: transactionEnded('it is gone') }
+        : { state: State.writing, ticket: 7, results };
+    if (action !== 'commit') void tick().then(() => respond(stepOutcome(response)));
+    else
+      void tick()
+        .then(tick)
+        .then(() => respond({ ok: true, index: 9, result: { type: 'done' } }));
+  };
+  const transactions = new ClientTransactions({
+    driver: { write, random: Math.random },
+    dates: { params: () => undefined },
+    callLimits: () => LIMITS,
+  } as unknown as ClientParts);
+  let runs = 0;
+  const done = transactions.run(
+    async (tx) => {
+      runs++;
+      await tx.execute('DELETE FROM t');
+      void Promise.allSettled([tx.execute('DELETE FROM t'), tx.commit()]);
+      await tick();
+      throw new Error('its own error');
+    },
+    { mode: 'concurrent' },
+  );
+  await expect(done).rejects.toThrow('its own error');
+  expect(runs).toBe(1);
+});

@@ -1,0 +1,157 @@
+/** Generates the documentation tables between `<!-- table: NAME -->` and `<!-- end -->`. */
+
+import { ROUTES } from '../../../src/api/app.ts';
+import { COMMON_FLAGS, type FlagSpecs } from '../../../src/cli/command.ts';
+import { CONNECTION_FLAGS } from '../../../src/cli/connection.ts';
+import { flagDescription, flagTitle } from '../../../src/cli/help.ts';
+import { DOT_COMMANDS } from '../../../src/cli/shell/dot-commands.ts';
+import { environmentName, flagName, KEY_SYNTAX } from '../../../src/config/key-syntax.ts';
+import { CONFIG_KEY_NAMES, type ConfigKey } from '../../../src/config/keys.ts';
+import { type LimitName, NODE_LIMITS } from '../../../src/config/limits.ts';
+import { LIMIT_HELP } from '../../../src/config/limits-help.ts';
+import { resolveConfig } from '../../../src/config/resolve.ts';
+import { formatBytes, parseAmount } from '../../../src/config/units.ts';
+import { NAME_WORK_MAX } from '../../../src/sql/cost.ts';
+import { SETTINGS, type SettingName } from '../../../src/state-machine/settings/settings.ts';
+import {
+  COLUMNS_MAX,
+  COMPOUND_TERMS_MAX,
+  EXPRESSION_DEPTH_MAX,
+  GENERATED_COLUMNS_MAX,
+  GENERATED_DEPTH_MAX,
+  NAMED_PARAMETERS_MAX,
+  TRIGGERS_MAX,
+} from '../../../wasm/limits.ts';
+
+/** Text that is already in code font, a flag, a name with an underscore or a star, or a name in camel case. */
+const FLAG_OR_IDENTIFIER =
+  /`[^`]*`|(?<![\w-])--?[a-z][a-z-]*|\b\w*_\w+(?:\.sql)?|\w+\*|\b[a-z]+[A-Z]\w+/g;
+
+/** Cells of one line. */
+export type Row = readonly string[];
+
+/** The tables by name, heading first. */
+export const TABLES: { readonly [name: string]: () => readonly Row[] } = {
+  configuration: () => [
+    ['Key', 'Flag', 'Environment variable', 'Value', 'Default', 'Description'],
+    ...CONFIG_KEY_NAMES.map((key) => {
+      const { shape, help, flagAlias = flagName(key) } = KEY_SYNTAX[key];
+      const names = [key, `--${flagAlias}`, environmentName(key), shape].map(code);
+      return [...names, defaultOf(key), withCode(help)];
+    }),
+  ],
+  commonFlags: () => flagRows(COMMON_FLAGS),
+  connectionFlags: () => flagRows(CONNECTION_FLAGS),
+  dotCommands: () => [
+    ['Command', 'Description'],
+    ...Object.values(DOT_COMMANDS).map(({ usage, help }) => [code(usage), withCode(help)]),
+  ],
+  routes: () => [
+    ['Request', 'Description'],
+    ...ROUTES.map(({ method, path, summary }) => {
+      return [code(`${method} ${path}`), summary];
+    }),
+  ],
+  limits: () => [
+    ['Limit', 'Default', 'Minimum', 'Maximum', 'Description'],
+    ...(Object.keys(NODE_LIMITS) as LimitName[]).map((name) => {
+      const { default: value, min, max, unit } = NODE_LIMITS[name];
+      const help = LIMIT_HELP[name];
+      return [code(name), ...[value, min, max].map((one) => amount(one, unit)), help];
+    }),
+  ],
+  settings: () => [
+    ['Setting', 'Default', 'Minimum', 'Maximum', 'Description'],
+    ...(Object.keys(SETTINGS) as SettingName[]).map((name) => {
+      const { default: value, atBootstrap, min, max, help } = SETTINGS[name];
+      const [old, ...range] = [value, min, max].map((one) => amount(one, unitOf(name)));
+      const initial =
+        atBootstrap === undefined
+          ? old!
+          : `${amount(atBootstrap, unitOf(name))} (${old} if upgraded)`;
+      return [code(name), initial, ...range, help];
+    }),
+  ],
+  sql: () => [
+    ['Limit', 'Maximum'],
+    ['Expression depth', plain(EXPRESSION_DEPTH_MAX)],
+    ['Columns in a table, a result or a GROUP BY clause', plain(COLUMNS_MAX)],
+    ['Terms in a compound SELECT (UNION, EXCEPT, INTERSECT)', plain(COMPOUND_TERMS_MAX)],
+    ['Named parameters in a statement', plain(NAMED_PARAMETERS_MAX)],
+    ['Different names in a statement × total length of its names', plain(NAME_WORK_MAX)],
+    ['Triggers and foreign key actions that one statement can fire', plain(TRIGGERS_MAX)],
+    ['Generated columns in a table', plain(GENERATED_COLUMNS_MAX)],
+    ['Expression depth in a table with generated columns', plain(GENERATED_DEPTH_MAX)],
+  ],
+};
+
+/** A table of flags, heading first. */
+export function flagRows(flags: FlagSpecs): Row[] {
+  const rows = Object.entries(flags).map(([name, spec]) => [
+    code(flagTitle(name, spec).trim()),
+    withCode(flagDescription(name, spec)),
+  ]);
+  return [['Flag', 'Description'], ...rows];
+}
+
+/** Help text with its flags and identifiers in code font. */
+export function withCode(help: string): string {
+  return help.replace(FLAG_OR_IDENTIFIER, (match) => (match.startsWith('`') ? match : code(match)));
+}
+
+/** The default of a key; empty if it has none or depends on other keys. */
+function defaultOf(key: ConfigKey): string {
+  if (key === 'sync') return code('durable');
+  if (key === 'dataDir') return code('./data/node-<id>');
+  if (key === 'checkpoint') {
+    const { bytes, ms } = resolveConfig({}).checkpoint;
+    return `${formatBytes(bytes)}, ${duration(ms)}`;
+  }
+  const value = resolveConfig({})[key];
+  return typeof value === 'object' || value === undefined || value === ''
+    ? ''
+    : code(String(value));
+}
+
+/** A table as Markdown. */
+export function markdown(rows: readonly Row[]): string {
+  const [heading, ...rest] = rows;
+  const lines = [heading!, heading!.map(() => '---'), ...rest];
+  return lines.map((cells) => `| ${cells.map(escaped).join(' | ')} |`).join('\n');
+}
+
+function escaped(cell: string): string {
+  return cell.replaceAll('|', '\\|');
+}
+
+function code(text: string): string {
+  return `\`${text}\``;
+}
+
+function unitOf(name: string): string {
+  if (/Bytes$/.test(name)) return 'bytes';
+  return /Ms$/.test(name) ? 'ms' : 'count';
+}
+
+function amount(value: number, unit: string): string {
+  if (unit === 'bytes') return exactBytes(value);
+  return unit === 'ms' ? duration(value) : plain(value);
+}
+
+/** A rounded limit would be rejected when a reader copies it. */
+function exactBytes(bytes: number): string {
+  const forms = [formatBytes(bytes), `${bytes / 2 ** 20} MiB`, `${bytes / 2 ** 10} KiB`];
+  const isExact = (text: string): boolean =>
+    /^\d+(\.\d)? /.test(text) && parseAmount(text, 'bytes') === bytes;
+  return forms.find(isExact) ?? `${bytes} B`;
+}
+
+function duration(ms: number): string {
+  if (ms >= 3_600_000 && ms % 3_600_000 === 0) return `${ms / 3_600_000} h`;
+  if (ms >= 60_000 && ms % 60_000 === 0) return `${ms / 60_000} min`;
+  return ms >= 1000 && ms % 1000 === 0 ? `${ms / 1000} s` : `${ms} ms`;
+}
+
+function plain(value: number): string {
+  return String(value).replace(/\B(?=(\d{3})+$)/g, ',');
+}

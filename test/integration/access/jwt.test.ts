@@ -1,0 +1,182 @@
+/** Authentication with JWTs from an identity provider. */
+
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { jwksVerifier } from '../../../src/api/access/credentials/jwks.ts';
+import type { NodeConfig } from '../../../src/config/node-config.ts';
+import { connect, startNode } from '../../../src/exports/index.ts';
+import type { NodeService } from '../../../src/node/contract.ts';
+import { silentLogger } from '../../../src/platform/logger.ts';
+import { all, ask, codeOf, SECRET, secured } from '../../support/access.ts';
+import { gateOf } from '../../support/gates.ts';
+import { Provider } from '../../support/jwt-provider.ts';
+import { eventually } from '../../support/process-cluster.ts';
+import { runningCluster } from '../../support/running-cluster.ts';
+
+const NODE = {
+  storage: 'memory',
+  listen: '127.0.0.1:0',
+  log: 'silent',
+  secretApi: SECRET,
+} as const;
+
+async function start(more: NodeConfig = {}) {
+  const provider = new Provider();
+  onTestFinished(() => provider.close());
+  const node = await startNode({ ...NODE, jwt: await provider.listen(), ...more });
+  onTestFinished(() => node.shutdown());
+  await node.client.execute('CREATE TABLE t (a)');
+  const status = async (jwt: string) => (await ask(node.url, jwt, '/v1/whoami')).status;
+  return { provider, url: node.url, status };
+}
+
+test('a JWT must be signed by the provider for this node, and stay within the rights that the node allows', async () => {
+  const { provider, status } = await start();
+  const right = provider.issue();
+  expect(await status(right)).toBe(200);
+  const wrong = [
+    ...[
+      { iss: 'x' },
+      { aud: 'x' },
+      { exp: Date.now() / 1000 - 1 },
+      { exp: undefined },
+      { nbf: 4e9 },
+      { sub: 7 },
+      { scope: 'openid' },
+      { scope: 'quorlite:admin' },
+      { quorlite: { rights: ['read'], table: ['t'] } },
+    ].map((claims) => provider.issue(claims)),
+    ...[{ alg: 'none' }, { alg: 'HS256' }, { kid: 'x' }].map((header) =>
+      provider.issue({}, header),
+    ),
+    new Provider().issue(),
+    provider.issue({ sub: 'bob' }).replace(/[^.]+$/, right.split('.')[2]!),
+  ];
+  expect(await Promise.all(wrong.map(status))).toEqual(wrong.map(() => 401));
+});
+
+test('key fetches from an unavailable provider are throttled, and a new key is fetched', async () => {
+  const { provider, status } = await start();
+  provider.isAway = true;
+  for (let n = 0; n < 30; n++) expect(await status(provider.issue())).toBe(503);
+  expect(provider.requests).toBeLessThan(16);
+  provider.isAway = false;
+  await eventually(async () => (await status(provider.issue())) === 200);
+  provider.rotate('RS256');
+  await eventually(async () => (await status(provider.issue())) === 200);
+});
+
+test('the last good keys outlast an outage for staleKeysMs, with a warning', async () => {
+  const provider = new Provider();
+  onTestFinished(() => provider.close());
+  const verify = jwksVerifier({ ...(await provider.listen()), staleKeysMs: '30m' });
+  const warnings: unknown[] = [];
+  const logger = { ...silentLogger, warn: (_: string, fields: unknown) => warnings.push(fields) };
+  const check = (jwt = provider.issue()) => codeOf(verify(jwt, logger));
+  const pass = (minutes: number) => vi.advanceTimersByTime(minutes * 60_000);
+  vi.useFakeTimers({ toFake: ['Date', 'performance'] });
+  onTestFinished(() => void vi.useRealTimers());
+
+  expect(await check()).toBe('OK');
+  provider.isAway = true;
+  pass(11);
+  expect([await check(), await check()]).toEqual(['OK', 'OK']);
+  expect(warnings).toMatchObject([{ keysLeftMs: 29 * 60_000 }]);
+  expect(await check(new Provider().issue())).toBe('UNAUTHENTICATED');
+  expect(await check(provider.issue({}, { kid: 'new' }))).toBe('NOT_READY');
+  pass(28);
+  expect(await check()).toBe('OK');
+  pass(2);
+  expect(await check()).toBe('NOT_READY');
+  provider.isAway = false;
+  pass(1);
+  expect(await check()).toBe('OK');
+  // A reachable provider withdraws a key within the ordinary TTL.
+  provider.withdrawKeys();
+  pass(11);
+  expect(await check()).toBe('UNAUTHENTICATED');
+});
+
+test('a node logs that its provider is unavailable', async () => {
+  const events: string[] = [];
+  const { provider, status } = await start({
+    log: { ...silentLogger, warn: (event) => events.push(event) },
+  });
+  provider.isAway = true;
+  await status(provider.issue());
+  expect(events).toContain('identity provider unavailable');
+});
+
+test("audienceClaim accepts Cognito's access tokens, and only then", async () => {
+  const provider = new Provider();
+  onTestFinished(() => provider.close());
+  const jwt = await provider.listen();
+  const cognito = await start({ jwt: { ...jwt, audienceClaim: 'client_id' } });
+  const ordinary = await start({ jwt });
+  const access = { aud: undefined, client_id: 'db', token_use: 'access', scope: 'quorlite/read' };
+  const tokens = [access, { ...access, client_id: 'other' }, {}].map((one) => provider.issue(one));
+  expect(await Promise.all(tokens.map(cognito.status))).toEqual([200, 401, 401]);
+  expect(await Promise.all(tokens.map(ordinary.status))).toEqual([401, 401, 200]);
+});
+
+test('forged JWTs do not block valid ones, and a connection has one slot in the verification queue', async () => {
+  const provider = new Provider();
+  onTestFinished(() => provider.close());
+  const config = await provider.listen();
+  const forger = new Provider();
+  const gate = gateOf({} as NodeService, {
+    secret: SECRET,
+    jwt: { ...config, rights: ['read'], claim: 'quorlite', verify: jwksVerifier(config) },
+  });
+  const admit = async (jwt: string, connection?: object) => gate.admit(jwt, connection);
+  const forged = Array.from({ length: 600 }, () => codeOf(admit(forger.issue())));
+  const connection = {};
+  const valid = [1, 2].map(() => codeOf(admit(provider.issue(), connection)));
+  expect(await Promise.all(valid)).toEqual(['OK', 'OVERLOADED']);
+  expect(new Set(await Promise.all(forged))).toEqual(new Set(['UNAUTHENTICATED', 'RATE_LIMITED']));
+  expect(await codeOf(admit(provider.issue(), connection))).toBe('OK');
+});
+
+test('a connection closes when its JWT expires', async () => {
+  const { provider, url } = await start();
+  const db = connect(url, { token: provider.issue() });
+  onTestFinished(() => db.close());
+  await db.query('SELECT 1');
+  const ended = codeOf(all(db.listen('news')));
+  const later = vi.spyOn(Date, 'now').mockReturnValue(Date.now() + 3_601_000);
+  onTestFinished(() => later.mockRestore());
+  expect(await ended).toBe('UNAUTHENTICATED');
+});
+
+test('at feature level 1 no scope is written to the log', async () => {
+  const { provider, url } = await start({ featureLevel: 1 });
+  const jwt = provider.issue({ quorlite: { rights: ['write'], tables: ['t'] } });
+  expect((await ask(url, jwt, '/v1/query', { sql: 'SELECT * FROM t' })).status).toBe(200);
+  expect((await ask(url, jwt, '/v1/execute', { sql: 'DELETE FROM t' })).status).toBe(501);
+  expect((await ask(url, SECRET, '/v1/tokens', { name: 'a', rights: ['read'] })).status).toBe(501);
+});
+
+test('a client does not send a JWT unencrypted', async () => {
+  const { cluster } = await secured('plain');
+  await expect(
+    cluster.connect([1], { token: new Provider().issue() }).query('SELECT 1'),
+  ).rejects.toThrow('a JWT needs https');
+});
+
+test.each([
+  [{ audience: undefined }, 'audience'],
+  [{ jwksUrl: 'ftp://127.0.0.1/' }, 'https'],
+  [{ isuer: 'x' }, 'issuer'],
+  [{ rights: ['root'] }, 'rights'],
+  [{ audienceClaim: 'iss' }, 'audienceClaim'],
+  [{ staleKeysMs: '8d' }, 'staleKeysMs'],
+  [{ staleKeysMs: -1 }, 'staleKeysMs'],
+])('the jwt option rejects %j', async (more: object, reason) => {
+  const jwt = { jwksUrl: 'http://127.0.0.1:1/', issuer: 'a', audience: 'b', ...more };
+  await expect(startNode({ ...NODE, jwt })).rejects.toThrow(reason);
+});
+
+test('an API secret that looks like a JWT still works unencrypted', async () => {
+  const token = new Provider().issue();
+  const { cluster } = runningCluster('lookalike', { token });
+  expect(await cluster.connect([1], { token }).queryValue('SELECT 1')).toBe(1);
+});

@@ -1,0 +1,220 @@
+/** Clients and observers whose `token` is a function, against a real node with short-lived JWTs. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import type { Client } from '../../../src/client/contract.ts';
+import { overHttp } from '../../../src/client/remote/http-driver.ts';
+import { connectSql, type SqlClient } from '../../../src/client/remote/sql-client.ts';
+import { connect, startNode } from '../../../src/exports/index.ts';
+import type { RunningNode } from '../../../src/runtime/servers/running-node.ts';
+import type { TokenFunction } from '../../../src/wire/access/token-format.ts';
+import { codeOf, SECRET } from '../../support/access.ts';
+import { Provider } from '../../support/jwt-provider.ts';
+import { eventually } from '../../support/process-cluster.ts';
+
+const NODE = { storage: 'memory', listen: '127.0.0.1:0', log: 'silent' } as const;
+const LIFE_MS = 2_000;
+const provider = new Provider();
+const closers: (() => Promise<unknown>)[] = [];
+let node: RunningNode;
+let tables = 0;
+
+beforeAll(async () => {
+  const jwt = { ...(await provider.listen()), rights: ['write', 'observe'] as const };
+  node = await startNode({ ...NODE, secretApi: SECRET, jwt });
+  await node.client.ready();
+});
+afterAll(async () => {
+  await Promise.all(closers.map((close) => close()));
+  await node.shutdown();
+  provider.close();
+});
+
+function issue(claims: object = {}, lifeMs = LIFE_MS): string {
+  const iat = Date.now() / 1000;
+  const scope = 'quorlite:write quorlite:observe';
+  return provider.issue({ scope, iat, exp: iat + lifeMs / 1000, ...claims });
+}
+
+/** A token that the client cannot renew in time, because its `iat` promises an hour. */
+function surprising(claims: object = {}): string {
+  return issue({ ...claims, exp: Date.now() / 1000 - 1, iat: Date.now() / 1000 - 3600 });
+}
+
+async function newTable(): Promise<string> {
+  const name = `t${++tables}`;
+  await node.client.execute(`CREATE TABLE ${name} (n)`);
+  return name;
+}
+
+function count(table: string): Promise<unknown> {
+  return node.client.queryValue(`SELECT count(*) FROM ${table}`);
+}
+
+function closing<T extends { close(): Promise<void> }>(client: T): T {
+  closers.push(() => client.close());
+  return client;
+}
+
+function http(token: TokenFunction, send: typeof fetch = fetch): Client {
+  const transport: typeof overHttp = (options) => overHttp({ ...options, fetch: send });
+  return closing(connect(node.url, { token, webSocket: false, http: transport }));
+}
+
+function sql(token: TokenFunction, send: typeof fetch = fetch): SqlClient {
+  return closing(connectSql(node.url, { token, fetch: send }));
+}
+
+function webSocket(token: TokenFunction): Client {
+  return closing(connect(node.url, { token }));
+}
+
+async function observer(token: TokenFunction): Promise<RunningNode> {
+  const started = await startNode({ ...NODE, observe: [node.url], token });
+  closers.push(() => started.shutdown());
+  return started;
+}
+
+describe.concurrent.each([
+  ['WebSocket', webSocket],
+  ['HTTP', http],
+  ['observer', async (token: TokenFunction) => (await observer(token)).client],
+] as const)('%s', (_, open) => {
+  /** With `isLate`, the function returns its old token until a node has refused it. */
+  test.for([false, true])(
+    'writes, a live query, a subscription and a lock outlast two tokens (late: %s)',
+    async (isLate, { expect }) => {
+      const [table, issued] = [await newTable(), [] as string[]];
+      const db = await open(({ refused }) => {
+        if (!isLate || refused || issued.length === 0) issued.push(issue());
+        return issued.at(-1)!;
+      });
+      await db.ready();
+      const live = db.live<{ n: number }>(`SELECT count(*) AS n FROM ${table}`);
+      await live.next();
+      const lock = await db.lock(table, { ttlMs: 6_000 });
+      const events = db.listen(table, { after: 0 });
+      const event = events.next();
+      const transaction = await db.begin({ mode: 'readonly' });
+      let written = 0;
+      while (issued.length < 3 || written === 0 || !isExpired(issued[1]!)) {
+        const insert = () => db.execute(`INSERT INTO ${table} VALUES (1)`);
+        written += (await Promise.all([insert(), insert(), insert()])).length;
+        // A node rolls back a transaction whose token expires before it has seen the next one.
+        if (!isLate) expect(await transaction.queryValue('SELECT 1')).toBe(1);
+        await sleep(40);
+      }
+      if (isLate)
+        await expect(transaction.query('SELECT 1')).rejects.toMatchObject({
+          code: 'TRANSACTION_ENDED',
+        });
+      else await transaction.commit();
+      expect(await count(table)).toBe(written);
+      for await (const [row] of live) if (row!.n === written) break;
+      await db.notify(table, 'still here');
+      expect((await event).done).toBe(false);
+      await events.return?.();
+      expect(lock.signal.aborted).toBe(false);
+      await lock.release();
+    },
+  );
+});
+
+function isExpired(token: string): boolean {
+  const { exp } = JSON.parse(Buffer.from(token.split('.')[1]!, 'base64url').toString());
+  return Date.now() > exp * 1000 + 1_200;
+}
+
+describe.concurrent.each([
+  ['WebSocket', webSocket],
+  ['HTTP', http],
+  ['SQL', sql],
+] as const)('%s', (_, open) => {
+  test('concurrent calls share the renewal of a refused token', async ({ expect }) => {
+    const table = await newTable();
+    const token = vi.fn<TokenFunction>(async ({ refused }) =>
+      refused ? issue({}, 600_000) : surprising(),
+    );
+    const db = open(token);
+    const insert = () => db.execute(`INSERT INTO ${table} VALUES (1)`);
+    await Promise.all(Array.from({ length: 5 }, insert));
+    expect([await count(table), token.mock.calls.length]).toEqual([5, 2]);
+  });
+
+  const stale = surprising();
+  test.for<[string, TokenFunction]>([
+    ['throws', () => Promise.reject(new Error('logged out'))],
+    ['hangs', () => new Promise(() => {})],
+    ['returns an expired token', () => stale],
+  ])(
+    'a function that %s fails the call, and the client recovers',
+    async ([, broken], { expect }) => {
+      const token = vi.fn(broken);
+      const db = open(token);
+      await expect(db.execute('SELECT 1', [], { timeoutMs: 1500 })).rejects.toMatchObject({
+        code: 'UNAUTHENTICATED',
+        outcome: 'not-applied',
+        retryable: true,
+      });
+      expect(token.mock.calls.length).toBeLessThan(8);
+      token.mockImplementation(() => issue({}, 600_000));
+      expect(await db.queryValue('SELECT 1')).toBe(1);
+    },
+  );
+});
+
+describe.concurrent.each([
+  ['HTTP', http],
+  ['SQL', sql],
+] as const)('%s: a write whose response is lost until its token has expired', (_, open) => {
+  test.for([
+    ['the same user', {}, 'OK'],
+    ['another user', { sub: 'bob' }, 'FORBIDDEN unknown'],
+    ['other rights', { scope: 'quorlite:write' }, 'FORBIDDEN unknown'],
+  ] as const)('is applied once if the next token has %s', async ([, next, result], { expect }) => {
+    const table = await newTable();
+    let isLost = false;
+    const send: typeof fetch = async (url, init) => {
+      const response = await fetch(url, init);
+      if (isLost || !Buffer.from(init!.body as never).includes('INSERT')) return response;
+      await response.arrayBuffer();
+      isLost = true;
+      await sleep(LIFE_MS + 100);
+      throw new TypeError('fetch failed');
+    };
+    const db = open(() => (isLost ? issue(next, 600_000) : issue()), send);
+    const outcome = await db.execute(`INSERT INTO ${table} VALUES (1)`).then(
+      () => 'OK',
+      (error) => `${error.code} ${error.outcome}`,
+    );
+    expect([outcome, await count(table)]).toEqual([result, 1]);
+  });
+});
+
+test("a client and an observer refuse another user's token, and resume with their own user's", async () => {
+  const table = await newTable();
+  let sub = 'ada';
+  const token = () => issue({ sub });
+  const [db, replica] = [webSocket(token), await observer(token)];
+  await Promise.all([db.ready(), replica.client.ready()]);
+  sub = 'bob';
+  await eventually(async () => replica.observing!.state().feeder === null);
+  await eventually(async () => (await codeOf(db.query('SELECT 1'))) === 'FORBIDDEN');
+  const insert = `INSERT INTO ${table} VALUES (1)`;
+  const codes = [db, replica.client].map((one) => codeOf(one.execute(insert)));
+  expect([await Promise.all(codes), await count(table)]).toEqual([['FORBIDDEN', 'FORBIDDEN'], 0]);
+  sub = 'ada';
+  await Promise.all([db.execute(insert), replica.client.execute(insert)]);
+  expect(await count(table)).toBe(2);
+});
+
+test('a client moves to the next stored token after a revocation', async () => {
+  const create = (name: string) => node.client.tokens.create(name, { rights: ['write'] });
+  let { token } = await create('first');
+  const db = webSocket(() => token);
+  const insert = `INSERT INTO ${await newTable()} VALUES (1)`;
+  await db.execute(insert);
+  ({ token } = await create('second'));
+  await node.client.tokens.revoke('first');
+  await db.query('SELECT 1');
+  expect((await db.execute(insert)).lastInsertRowid).toBe(2);
+});

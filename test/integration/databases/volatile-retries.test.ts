@@ -1,0 +1,47 @@
+/** Retries of volatile writes beside a busy tenant, through a remote client. */
+import { expect, test, vi } from 'vitest';
+import type { CommandOutcome } from '../../../src/wire/result.ts';
+import { runningCluster } from '../../support/running-cluster.ts';
+import { changeRequest } from '../../support/volatile.ts';
+
+const [A, B] = [1, 2];
+
+test("a retry applies once after another database's 100,000 idempotency keys", async () => {
+  const { cluster, pass } = runningCluster('volatile-retries');
+  const leader = cluster.leader()!;
+  const admin = cluster.embedded(leader.id);
+  for (const name of ['a', 'b']) await admin.databases.create(name);
+  const db = cluster.connect([1, 2, 3], { timeoutMs: 120_000 });
+  const cache = db.database('b').cache<string>('c', { volatile: true });
+  await cache.set('k', 'old');
+
+  // The node that serves the client applies the swap, but never responds.
+  const applied = new Promise<number>((resolve) => {
+    for (const { id, service } of cluster.alive) {
+      const write = service.write.bind(service);
+      vi.spyOn(service, 'write').mockImplementation((request, done) =>
+        write(request, request.database === B ? () => resolve(id) : done),
+      );
+    }
+  });
+  const swapped = cache.swap('k', 'new');
+  const server = cluster.opened(await applied);
+  vi.restoreAllMocks();
+
+  const request = { ...changeRequest({ key: 'k', set: 1 }), database: A };
+  const hash = new Uint8Array(16);
+  for (let round = 0; round < 50; round++) {
+    const writes = Array.from({ length: 2000 }, (_, i) => {
+      const key = { scope: '', key: `${round} ${i}`, hash };
+      return new Promise<CommandOutcome>((done) => leader.service.write({ ...request, key }, done));
+    });
+    expect((await Promise.all(writes)).every(({ ok }) => ok)).toBe(true);
+  }
+  // Eviction runs with the first entry of each second.
+  await pass(1000);
+  await admin.database('a').cache('c', { volatile: true }).set('k', 2);
+
+  server.process.kill();
+  expect(await swapped).toMatchObject({ previous: 'old', version: 2 });
+  await db.close();
+}, 120_000);

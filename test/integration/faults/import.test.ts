@@ -1,0 +1,90 @@
+/** Imports on real processes: a leader that dies, a disk that fills, nodes of an older release. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import type { Client } from '../../../src/client/contract.ts';
+import { run } from '../../support/cli.ts';
+import { exportHash } from '../../support/conformance/runtime.ts';
+import { numbers } from '../../support/exports.ts';
+import { atShare, bigDump, bytes, names, refusal, values } from '../../support/imports.ts';
+import { eventually, ProcessCluster, patientClient } from '../../support/process-cluster.ts';
+import { RELEASES, releasedCommand } from '../../support/released.ts';
+import { canMount, mountSmallDisk } from '../../support/small-disk.ts';
+
+const TIMEOUT_MS = 120_000;
+
+async function clusterOf(
+  ...given: Parameters<typeof ProcessCluster.create>
+): Promise<ProcessCluster> {
+  const cluster = await ProcessCluster.create(...given);
+  onTestFinished(() => cluster.dispose());
+  return cluster;
+}
+
+function clientOf(urls: string | string[]): Client {
+  const client = patientClient(urls, { followLeader: Array.isArray(urls) });
+  onTestFinished(() => client.close());
+  return client;
+}
+
+test('an import survives a leader crash: each row is imported once, and all replicas are equal', {
+  timeout: TIMEOUT_MS,
+}, async () => {
+  const cluster = await clusterOf(3);
+  await cluster.start();
+  const leader = await cluster.leader();
+  const db = clientOf(cluster.urls);
+  const { tables } = await db.import(
+    bigDump(40_000),
+    atShare(0.3, () => leader.signal('SIGKILL')),
+  );
+  expect(tables).toMatchObject([{ rows: 40_000, loaded: 40_000 }]);
+  await leader.ended;
+  // Without threads, and with another cache than the others.
+  await leader.start({ args: ['--limits', 'readerThreads=0'] });
+  await db.settings.set({ changeMs: 60_000 });
+  const script = `CREATE TABLE big (a); CREATE VIRTUAL TABLE f USING fts5(a); INSERT INTO f VALUES ('a');
+    ${numbers(50_000)} INSERT INTO big SELECT random() FROM n;`;
+  await db.import(bytes(script), { existing: 'replace' });
+  expect(await values(db, 'SELECT count(a) FROM big')).toEqual([50_000]);
+  const hashes = await Promise.all(cluster.urls.map((url) => exportHash(clientOf(url))));
+  expect(new Set(hashes).size).toBe(1);
+});
+
+test.skipIf(!canMount())(
+  'an import onto a full disk publishes nothing, and the same command resumes it (needs user namespaces)',
+  { timeout: TIMEOUT_MS },
+  async () => {
+    const cluster = await clusterOf(1);
+    const node = cluster.nodes[0]!;
+    const disk = await mountSmallDisk(node.dataDir, 100);
+    onTestFinished(disk.close);
+    await node.start({ through: disk.through });
+    const file = join(cluster.directory, 'big.sql');
+    const row = `INSERT INTO big VALUES ('${'x'.repeat(100_000)}');\n`;
+    writeFileSync(file, `CREATE TABLE big (a);\n${row.repeat(400)}`);
+    const failed = await run(['import', file, node.url, '--timeout', '4000']);
+    expect(failed.stderr).toContain('nothing was imported yet: run the same import again');
+    await eventually(() => /ENOSPC|disk is full/i.test(node.output));
+
+    await node.stop('SIGKILL');
+    disk.resize(400);
+    await node.start({ through: disk.through });
+    const db = clientOf(node.url);
+    expect(await names(db)).not.toContain('big');
+    expect((await run(['import', file, node.url])).stdout).toMatch(
+      /imported 400 rows \(\d+ by an earlier attempt\)/,
+    );
+    expect(await values(db, 'SELECT sum(length(a)) FROM big')).toEqual([40_000_000]);
+  },
+);
+
+test('an import is rejected while a node of 0.1 is a member', { timeout: TIMEOUT_MS }, async () => {
+  const cluster = await clusterOf(2, [], [releasedCommand(RELEASES[0]!)]);
+  await cluster.start();
+  for (const url of cluster.urls) {
+    expect(await refusal(clientOf(url).import(bigDump(1)))).toContain(
+      'NOT_SUPPORTED import needs Quorlite 0.2 or newer on all nodes',
+    );
+  }
+});

@@ -1,0 +1,25 @@
+/** From the names in a mutant's entry to options of the simulator. */
+import { FAULTS } from '../../../src/simulator/faults/registry.ts';
+import type { SimulateOptions } from '../../../src/simulator/simulate.ts';
+import { WORKLOADS } from '../../../src/simulator/workloads/registry.ts';
+import type { Runs } from './mutant.ts';
+
+/** Throws for a name that the simulator does not know. */
+export function narrowing({
+  kind,
+  workloads,
+  faults,
+  swarm,
+}: Runs): Omit<SimulateOptions, 'engine'> {
+  return { kind, swarm, workloads: named(WORKLOADS, workloads), faults: named(FAULTS, faults) };
+}
+
+/** In the order of `all`, as `quorlite sim` has them. */
+function named<T extends { readonly name: string }>(
+  all: readonly T[],
+  names: readonly string[] | undefined,
+): readonly T[] {
+  const unknown = names?.find((name) => !all.some((one) => one.name === name));
+  if (unknown !== undefined) throw new Error(`the simulator knows no "${unknown}"`);
+  return all.filter(({ name }) => names?.includes(name) ?? true);
+}

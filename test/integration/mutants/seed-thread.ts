@@ -1,0 +1,11 @@
+/** The thread in which one build of the simulator runs the seeds that it is sent. */
+import { parentPort } from 'node:worker_threads';
+import { simulate } from '../../../src/simulator/simulate.ts';
+import { loadSqliteEngine } from '../../../wasm/load/node.ts';
+import type { Runs } from './mutant.ts';
+import { narrowing } from './narrowing.ts';
+
+parentPort!.on('message', async ({ seed, runs }: { seed: number; runs: Runs }) => {
+  const { failure } = await simulate(seed, { ...narrowing(runs), engine: loadSqliteEngine() });
+  parentPort!.postMessage(failure);
+});

@@ -1,0 +1,92 @@
+/** `quorlite migrate` against a process. */
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { run, runHere } from '../../support/cli.ts';
+import { clientOf, clusterOf } from './kit.ts';
+
+async function project(args: readonly string[] = []) {
+  const cluster = await clusterOf(1, args);
+  await cluster.start();
+  const [dir, TMPDIR] = ['migrations', 'tmp'].map((name) => join(cluster.directory, name)) as [
+    string,
+    string,
+  ];
+  for (const folder of [dir, TMPDIR]) mkdirSync(folder);
+  const where = ['--dir', dir, ...cluster.urls];
+  const migrate = (...words: string[]) => runHere(['migrate', ...words, ...where]);
+  return {
+    cluster,
+    dir,
+    TMPDIR,
+    migrate,
+    db: clientOf(cluster.urls),
+    write: (name: string, sql: string) => writeFileSync(join(dir, name), sql),
+    check: (...words: string[]) =>
+      run(['migrate', 'check', ...words, ...where], { env: { TMPDIR } }),
+    states: async () => (await migrate('status', '--json')).stdout.match(/(?<="state": ")[^"]+/g),
+  };
+}
+
+test('migrate creates a file, dry-runs it on real rows, applies it and detects drift', async () => {
+  const { dir, TMPDIR, db, migrate, write, check, states } = await project();
+  expect((await runHere(['migrate', 'new', '../Add users', '--dir', dir])).stdout).toBe(
+    `${dir}/0001_add_users.sql\n`,
+  );
+  expect((await migrate('up')).stderr).toContain('contains no statements');
+  write('0001_add_users.sql', 'CREATE TABLE users (email);');
+  write('0002_unique.sql', 'CREATE TABLE other (a);\nCREATE UNIQUE INDEX one ON users (email);');
+  expect((await migrate('up', '--to', '9')).code).toBe(2);
+  expect((await migrate('up', '--to', '1')).stdout).toBe(
+    'applied 1 add_users\nthe database is at migration 1\n',
+  );
+
+  await db.execute("INSERT INTO users VALUES ('a'), ('a')");
+  expect((await check('--empty')).stdout).toContain('2 pending; the dry run succeeded');
+  expect(await check()).toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/0002_unique.sql:2.*UNIQUE/),
+  });
+  await db.execute('DELETE FROM users WHERE rowid = 2');
+  expect((await check()).code).toBe(0);
+  expect(readdirSync(TMPDIR)).toEqual([]);
+  expect(await states()).toEqual(['applied', 'pending']);
+
+  write('0005_row.sql', 'INSERT INTO other VALUES (1)');
+  expect(await Promise.all([migrate('up'), migrate('up')])).toMatchObject([
+    { code: 0 },
+    { code: 0 },
+  ]);
+  expect(await db.query('SELECT * FROM other')).toHaveLength(1);
+  expect((await migrate('up')).stdout).toBe('the database is at migration 5\n');
+
+  write('0001_add_users.sql', '\ufeff-- laid out anew\r\nCREATE TABLE users (\r\n  email\r\n);');
+  write('0002_unique.sql', 'SELECT 1');
+  write('0003_branch.sql', 'SELECT 1');
+  rmSync(join(dir, '0005_row.sql'));
+  write('0006_next.sql', 'SELECT 1');
+  expect((await migrate('up')).stderr).toContain(
+    '0002_unique.sql was changed after it was applied',
+  );
+  expect(await states()).toEqual(['applied', 'changed', 'late', 'no file', 'pending']);
+  expect((await migrate('status')).code).toBe(1);
+}, 90_000);
+
+test('a baseline runs no SQL, even on log replay, and needs feature level 2', async () => {
+  const { cluster, dir, db, migrate, write } = await project();
+  const old = await project(['--feature-level', '1']);
+  for (const one of [db, old.db]) await one.batch('CREATE TABLE t (a); INSERT INTO t VALUES (1)');
+  for (const one of [write, old.write]) one('1_init.sql', 'DROP TABLE t; CREATE TABLE t (a)');
+  expect((await old.migrate('baseline', '--to', '1')).stderr).toContain('needs feature level 2');
+  await expect(
+    old.db.migrate([{ id: 1, name: 'init', sql: 'BASELINE;DROP TABLE t' }]),
+  ).rejects.toThrow(/syntax/);
+
+  write('2_more.sql', 'INSERT INTO t VALUES (2)');
+  expect((await migrate('baseline')).code).toBe(2);
+  expect((await migrate('baseline', '--to', '1')).stdout).toContain('recorded 1 init');
+  await cluster.stop('SIGKILL');
+  await cluster.start();
+  expect((await db.migrate(dir)).applied).toEqual([{ id: 2, name: 'more' }]);
+  expect(await db.query('SELECT a FROM t')).toEqual([{ a: 1 }, { a: 2 }]);
+}, 60_000);

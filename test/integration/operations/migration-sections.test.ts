@@ -1,0 +1,188 @@
+/** Migrations with Up and Down sections, and the number 0, through every entry point. */
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import * as d1 from '../../../src/exports/d1.ts';
+import * as drizzle from '../../../src/exports/drizzle.ts';
+import * as prisma from '../../../src/exports/prisma.ts';
+import { startNode } from '../../../src/runtime/node/start-node.ts';
+import { connect } from '../../../src/runtime/servers/connect.ts';
+import type { RunningNode } from '../../../src/runtime/servers/running-node.ts';
+import { ByteWriter } from '../../../src/wire/bytes.ts';
+import { type Migration, writeOperation } from '../../../src/wire/operation.ts';
+import { runHere } from '../../support/cli.ts';
+
+const GOOSE = '-- +goose Up\nCREATE TABLE notes (body);\n\n-- +goose Down\nDROP TABLE notes;\n';
+const DBMATE = '-- migrate:up\nINSERT INTO notes VALUES (1)\n-- migrate:down\nDELETE FROM notes\n';
+const UNSUPPORTED = '-- +goose Up\n-- +goose ENVSUB ON\nCREATE TABLE notes (body);';
+
+function temporaryFolder(): string {
+  const folder = mkdtempSync(join(tmpdir(), 'quorlite-sections-'));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  return folder;
+}
+
+async function start(featureLevel: number, dataDir?: string): Promise<RunningNode> {
+  const storage = dataDir === undefined ? { storage: 'memory' as const } : { dataDir };
+  const node = await startNode({ ...storage, featureLevel, listen: '127.0.0.1:0', log: 'silent' });
+  onTestFinished(() => node.shutdown());
+  await node.client.ready();
+  await expect
+    .poll(() => node.service.status().features?.level, { timeout: 20_000 })
+    .toBe(featureLevel);
+  return node;
+}
+
+function numbered(first: number, ...scripts: string[]): Migration[] {
+  return scripts.map((sql, i) => ({ id: first + i, name: `m${i}`, sql }));
+}
+
+function folderOf(migrations: readonly Migration[]): string {
+  const folder = join(temporaryFolder(), 'migrations');
+  mkdirSync(folder);
+  for (const { id, name, sql } of migrations)
+    writeFileSync(join(folder, `000${id}_${name}.sql`), sql);
+  return folder;
+}
+
+function command(node: RunningNode, migrations: readonly Migration[], ...words: string[]) {
+  return runHere(['migrate', ...words, '--json', '--dir', folderOf(migrations), node.url]);
+}
+
+async function states(node: RunningNode, migrations: readonly Migration[]): Promise<string[]> {
+  const { stdout } = await command(node, migrations, 'status');
+  return JSON.parse(stdout).migrations.map(({ state }: { state: string }) => state);
+}
+
+function tables(node: RunningNode): Promise<string[]> {
+  return node.client.queryColumn("SELECT name FROM sqlite_schema WHERE name = 'notes'");
+}
+
+type EntryPoint = (node: RunningNode, migrations: Migration[]) => Promise<unknown>;
+
+/** Sends the operation unchecked, as the clients of earlier releases do. */
+const earlierClient: EntryPoint = (node, migrations) => {
+  const out = new ByteWriter();
+  writeOperation(out, { op: 'migrate', migrations });
+  return new Promise((resolve, reject) => {
+    node.service.write({ operation: out.view(), timeoutMs: 20_000 }, (outcome) =>
+      outcome.ok ? resolve(outcome) : reject(outcome.error),
+    );
+  });
+};
+
+const NATIVE: { readonly [name: string]: EntryPoint } = {
+  'a list': (node, migrations) => node.client.migrate(migrations),
+  'a folder': (node, migrations) => {
+    const db = connect(node.url);
+    return db.migrate(folderOf(migrations)).finally(() => db.close());
+  },
+  HTTP: async (node, migrations) => {
+    const response = await fetch(`${node.url}/v1/migrate`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ migrations }),
+    });
+    const body = await response.json();
+    if (!response.ok) throw body;
+  },
+};
+
+const ADAPTERS: { readonly [name: string]: EntryPoint } = {
+  D1: (node, migrations) => d1.migrate(node.client, { migrations }),
+  Prisma: (node, migrations) => prisma.migrate(node.client, { migrations }),
+  Drizzle: (node, migrations) =>
+    drizzle.migrate(drizzle.drizzle(node.client), {
+      journal: { entries: migrations.map(({ id, name }, idx) => ({ idx, when: id, tag: name })) },
+      migrations: Object.fromEntries(migrations.map(({ sql }, idx) => [`m000${idx}`, sql])),
+    }),
+};
+
+test.each([
+  ...Object.entries({ ...NATIVE, ...ADAPTERS, earlierClient }).map((one) => [...one, 3] as const),
+  ...Object.entries(ADAPTERS).map((one) => [...one, 2] as const),
+])('%s applies only Up sections, once (%#)', async (_, migrate, level) => {
+  const node = await start(level);
+  await expect(migrate(node, numbered(0, UNSUPPORTED))).rejects.toMatchObject({
+    code: 'BAD_REQUEST',
+  });
+  expect(await tables(node)).toEqual([]);
+  await migrate(node, numbered(0, GOOSE, DBMATE));
+  await migrate(node, numbered(0, GOOSE, DBMATE));
+  expect(await node.client.queryColumn('SELECT body FROM notes')).toEqual([1]);
+});
+
+test('the number 0 is out of order once another migration is applied', async () => {
+  const node = await start(3);
+  await node.client.migrate(numbered(1, GOOSE));
+  const migrations = numbered(0, 'SELECT 1', GOOSE);
+  await expect(node.client.migrate(migrations)).rejects.toMatchObject({
+    code: 'MIGRATION_MISMATCH',
+  });
+  expect(await states(node, migrations)).toEqual(['late', 'applied']);
+});
+
+describe('quorlite migrate', () => {
+  test('checks and applies only Up sections', async () => {
+    const node = await start(3);
+    const migrations = numbered(0, GOOSE, DBMATE);
+    expect(await states(node, migrations)).toEqual(['pending', 'pending']);
+    for (const words of [['check', '--empty'], ['up', '--to', '0'], ['check'], ['up']])
+      expect(await command(node, migrations, ...words)).toMatchObject({ code: 0 });
+    expect(await node.client.queryColumn('SELECT body FROM notes')).toEqual([1]);
+    expect(await states(node, migrations)).toEqual(['applied', 'applied']);
+  });
+
+  test('refuses an unsupported directive, except in a baseline', async () => {
+    const node = await start(3);
+    const migrations = numbered(0, UNSUPPORTED);
+    expect(await states(node, migrations)).toEqual(['invalid']);
+    for (const words of [['status'], ['check', '--empty'], ['check'], ['up']])
+      expect(await command(node, migrations, ...words)).toMatchObject({ code: 1 });
+    expect(await command(node, migrations, 'baseline', '--to', '0')).toMatchObject({ code: 0 });
+    expect(await node.client.migrate(migrations)).toEqual({ applied: [], current: 0 });
+    expect(await tables(node)).toEqual([]);
+  });
+});
+
+describe.each([1, 2])('at feature level %i', (level) => {
+  test('pending files that need level 3 are refused before anything is applied', async () => {
+    const node = await start(level);
+    const first = 'CREATE TABLE notes (body)';
+    for (const [migrations, code] of [
+      [numbered(1, first, DBMATE), 'NOT_SUPPORTED'],
+      [numbered(0, first), 'NOT_SUPPORTED'],
+      [numbered(1, first, UNSUPPORTED), 'BAD_REQUEST'],
+    ] as const) {
+      for (const migrate of Object.values(NATIVE))
+        await expect(migrate(node, migrations)).rejects.toMatchObject({
+          code,
+          outcome: 'not-applied',
+        });
+      for (const word of ['check', 'up'])
+        expect(await command(node, migrations, word)).toMatchObject({ code: 1 });
+    }
+    expect(await tables(node)).toEqual([]);
+    await node.client.migrate(numbered(1, `-- migrate:up\n${first}\n-- migrate:down`));
+    expect(await tables(node)).toEqual(['notes']);
+  });
+
+  test('log entries keep their effect, and recorded files match before and after an upgrade', async () => {
+    const dataDir = join(temporaryFolder(), 'data');
+    const migrations = numbered(1, GOOSE);
+    async function expectRecorded(node: RunningNode): Promise<void> {
+      expect(await tables(node)).toEqual([]);
+      expect(await states(node, migrations)).toEqual(['applied']);
+      for (const migrate of Object.values(NATIVE)) await migrate(node, migrations);
+    }
+    const old = await start(level, dataDir);
+    await expect(earlierClient(old, numbered(0, GOOSE))).rejects.toMatchObject({
+      code: 'MIGRATION_MISMATCH',
+    });
+    await earlierClient(old, migrations);
+    await expectRecorded(old);
+    await old.shutdown();
+    await expectRecorded(await start(3, dataDir));
+  }, 60_000);
+});

@@ -1,0 +1,138 @@
+/**
+ * Tests that many long reads on one connection run with limited concurrency, while other clients
+ * are served.
+ */
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { type AddressInfo, connect as connectSocket } from 'node:net';
+import { getRequestListener } from '@hono/node-server';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { DEFAULT_LIMITS } from '../../../src/config/limits.ts';
+import { startNode } from '../../../src/runtime/node/start-node.ts';
+import { connect } from '../../../src/runtime/servers/connect.ts';
+import type { RunningNode } from '../../../src/runtime/servers/running-node.ts';
+
+/** Takes several slices and gives few rows. */
+const LONG =
+  'WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c LIMIT 400000) SELECT x FROM c WHERE x % 20000 = 0';
+const READS = 12;
+
+let node: RunningNode;
+
+beforeAll(async () => {
+  // Without threads, a row must arrive within a quarter of this, even on a stalled machine.
+  const electionMs = 20_000;
+  node = await startNode({ listen: '127.0.0.1:0', storage: 'memory', log: 'silent', electionMs });
+  await node.client.ready();
+});
+afterAll(() => node.shutdown());
+
+function metric(name: string): number {
+  return node.service.metrics().find((one) => one.name === `quorlite_${name}`)!.value;
+}
+
+/** Reads of another client, one after the other, until `isDone`; gives how many, and the most long ones that ran. */
+async function readBeside(isDone: () => boolean): Promise<{ short: number; running: number }> {
+  const other = connect(node.url);
+  let short = 0;
+  let running = 0;
+  while (!isDone()) {
+    await other.queryOne('SELECT 1 AS one', [], { consistency: 'stale' });
+    short++;
+    running = Math.max(running, metric('reads_running'));
+  }
+  await other.close();
+  return { short, running };
+}
+
+function expectFair({
+  short,
+  running,
+}: {
+  readonly short: number;
+  readonly running: number;
+}): void {
+  expect(running).toBeGreaterThan(0);
+  expect(running).toBeLessThanOrEqual(DEFAULT_LIMITS.maxClientReads);
+  expect(short).toBeGreaterThan(READS);
+  expect([metric('reads_running'), metric('reads_queued')]).toEqual([0, 0]);
+}
+
+test('a loop of awaited reads does not starve timers and sockets', async () => {
+  let turns = 0;
+  const timer = setInterval(() => turns++, 1);
+  const until = performance.now() + 300;
+  while (performance.now() < until) {
+    await node.client.query('SELECT 1', [], { consistency: 'stale' });
+  }
+  clearInterval(timer);
+  expect(turns).toBeGreaterThan(3);
+});
+
+test('long reads over the client protocol do not starve other clients', async () => {
+  const greedy = connect(node.url, { timeoutMs: 60_000 });
+  await greedy.ready();
+  let done = false;
+  const reads = Array.from({ length: READS }, () =>
+    greedy.query(LONG, [], { consistency: 'stale' }),
+  );
+  const all = Promise.all(reads).finally(() => {
+    done = true;
+  });
+  const beside = await readBeside(() => done);
+  for (const rows of await all) expect(rows).toHaveLength(20);
+  await greedy.close();
+  expectFair(beside);
+}, 60_000);
+
+async function pipelineTo(url: string): Promise<void> {
+  const { hostname, port } = new URL(url);
+  const body = JSON.stringify({ sql: LONG, consistency: 'stale', timeoutMs: 60_000 });
+  const head = `POST /v1/query HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\ncontent-length: ${body.length}\r\n\r\n`;
+  const socket = connectSocket(Number(port), hostname);
+  let answers = '';
+  socket.setEncoding('utf8').on('data', (text: string) => {
+    answers += text;
+  });
+  socket.write(`${head}${body}`.repeat(READS));
+  const statuses = (): string[] => answers.match(/HTTP\/1\.1 \d+/g) ?? [];
+  const beside = await readBeside(() => statuses().length === READS && answers.endsWith('}'));
+  socket.destroy();
+  expect(new Set(statuses())).toEqual(new Set(['HTTP/1.1 200']));
+  expectFair(beside);
+}
+
+test(
+  'long reads pipelined over HTTP do not starve other clients',
+  () => pipelineTo(node.url),
+  60_000,
+);
+
+test('long reads pipelined to a mounted node do not starve other clients', async () => {
+  const server = createServer(getRequestListener(node.fetch, { overrideGlobalObjects: false }));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  await pipelineTo(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+}, 60_000);
+
+test.each<[string, (port: number) => unknown]>([
+  ['Deno', (port) => ({ remoteAddr: { hostname: '127.0.0.1', port } })],
+  ['Bun', (port) => ({ requestIP: () => ({ address: '127.0.0.1', port }) })],
+])(
+  'each connection that %s identifies is limited to its share',
+  async (_, besideOf) => {
+    const body = JSON.stringify({ sql: LONG, consistency: 'stale', timeoutMs: 60_000 });
+    const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body };
+    let done = false;
+    const asked = Array.from({ length: READS }, (_, i) =>
+      node.fetch(new Request(`${node.url}/v1/query`, init), besideOf(i === 0 ? 1 : 2)),
+    );
+    const all = Promise.all(asked).finally(() => {
+      done = true;
+    });
+    const { running } = await readBeside(() => done);
+    expect((await all).every(({ ok }) => ok)).toBe(true);
+    expect(running).toBeLessThanOrEqual(DEFAULT_LIMITS.maxClientReads + 1);
+  },
+  60_000,
+);

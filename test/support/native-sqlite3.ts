@@ -1,0 +1,37 @@
+/** Loads the packages of this directory, and compiles the addon of the real `sqlite3` package, which is not downloaded. */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { existsSync, mkdirSync, readdirSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { dirname, join } from 'node:path';
+
+export const MODULES = join(import.meta.dirname, '../compat/sqlite3/node_modules');
+export const load = createRequire(new URL('../compat/sqlite3/', import.meta.url));
+
+const HEADERS = join(dirname(process.execPath), '..', 'include', 'node');
+
+/** Why the addon cannot be compiled, or ''. */
+export const NO_ADDON =
+  process.platform === 'linux' &&
+  existsSync(join(HEADERS, 'node_api.h')) &&
+  spawnSync('g++', ['--version']).status === 0
+    ? ''
+    : '(needs Linux, g++ and the headers of Node.js)';
+
+/** The first call compiles it without optimisation, which takes a tenth of the time that node-gyp needs. */
+export function realSqlite3() {
+  const root = join(MODULES, 'sqlite3');
+  const cwd = join(root, 'build');
+  if (!existsSync(join(cwd, 'node_sqlite3.node'))) {
+    const filesOf = (folder: string, suffix: string): string[] =>
+      readdirSync(join(root, folder))
+        .filter((name) => name.endsWith(suffix))
+        .map((name) => join(root, folder, name));
+    mkdirSync(cwd, { recursive: true });
+    execFileSync('tar', ['xzf', ...filesOf('deps', '.tar.gz'), '--strip-components=1'], { cwd });
+    const flags = '-w -shared -fPIC -DNAPI_VERSION=6 -DNAPI_DISABLE_CPP_EXCEPTIONS=1'.split(' ');
+    const includes = ['.', HEADERS, join(MODULES, 'node-addon-api')].map((path) => `-I${path}`);
+    const sources = [...filesOf('src', '.cc'), '-x', 'c', 'sqlite3.c'];
+    execFileSync('g++', [...flags, ...includes, '-o', 'node_sqlite3.node', ...sources], { cwd });
+  }
+  return load('sqlite3');
+}

@@ -1,0 +1,57 @@
+/** A virtual cluster with a to-do schema, and a device that has its data. */
+import { onTestFinished } from 'vitest';
+import type { ObserverOptions } from '../../src/observer/contract.ts';
+import { keepDriving, type ServedClusterOptions } from './virtual-clients.ts';
+import { VirtualDevice } from './virtual-devices.ts';
+import { RestoringCluster } from './virtual-restores.ts';
+
+export const ADD = 'INSERT INTO todos (id, title) VALUES (?, ?)';
+export const IDS = 'SELECT id FROM todos ORDER BY rowid';
+export const INCREMENT = 'UPDATE tally SET n = n + 1';
+export const TALLY = 'SELECT n FROM tally';
+
+const SCHEMA = `CREATE TABLE todos (id TEXT PRIMARY KEY, title TEXT NOT NULL, done INTEGER NOT NULL DEFAULT 0);
+  CREATE TABLE tally (n); INSERT INTO tally VALUES (0)`;
+
+export async function withCluster(options: ServedClusterOptions = {}) {
+  const cluster = new RestoringCluster(1, options);
+  onTestFinished(keepDriving(cluster.world));
+  const server = cluster.connect([1, 2, 3], options.token ? { token: options.token } : {});
+  await server.batch(SCHEMA);
+  async function addDevice(given: Partial<ObserverOptions> = {}): Promise<VirtualDevice> {
+    const device = new VirtualDevice(cluster, given);
+    await device.ready();
+    return device;
+  }
+  const pass = (ms: number) => new Promise<void>((resolve) => cluster.world.after(ms, resolve));
+  return { cluster, server, addDevice, pass };
+}
+
+export async function withDevice(
+  options: ServedClusterOptions = {},
+  given: Partial<ObserverOptions> = {},
+) {
+  const parts = await withCluster(options);
+  const device = await parts.addDevice(given);
+  return { ...parts, device, db: device.node.client, sync: device.node.sync };
+}
+
+export async function offlineWith(schema: string, level = 4) {
+  const parts = await withDevice({ featureLevel: { 1: level, 2: level, 3: level } });
+  const { device } = parts;
+  await device.node.online.batch(schema);
+  await device.disconnect();
+  async function upload(): Promise<unknown[]> {
+    device.reconnect();
+    await device.synced();
+    return (await device.node.sync.rejected()).map(({ error }) => error);
+  }
+  return { ...parts, upload };
+}
+
+export function errorOf(work: Promise<unknown>): Promise<unknown> {
+  return work.then(
+    () => null,
+    (error) => error,
+  );
+}
