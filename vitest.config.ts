@@ -30,6 +30,8 @@ export default defineConfig({
     setupFiles: ['test/support/property-seed.ts'],
     // Files share their worker's loaded modules, so a test must restore any global that it changes.
     isolate: false,
+    // Transforming the sources takes longer than most test files.
+    experimental: { fsModuleCache: true },
     testTimeout: 30_000,
     // Hooks build, install and delete packages, which can take minutes on a busy disk.
     hookTimeout: 600_000,
