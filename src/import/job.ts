@@ -146,7 +146,7 @@ export class Job {
     const { cluster, options } = this.#parts;
     const plan = this.#plan;
     this.#reportProgress('checking');
-    this.#staged = await countStaged(cluster, plan);
+    this.#staged = await countStaged(cluster, plan, this.#begin.isFromFile === true);
     if (options.allowDangling) return;
     this.#checksKeysLater = plan.followsKeysPragma || (await refersToDeferred(cluster, plan));
     if (!this.#checksKeysLater) await checkForeignKeys(cluster, plan);

@@ -7,6 +7,7 @@ import { existsSync, readdirSync, realpathSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Client } from '../../client/contract.ts';
 import type { ImportFile, ImportOptions } from '../../client/import-contract.ts';
+import { watchForWriters } from '../../runtime/servers/file-in-use.ts';
 import { type OpenFile, openFile, spool } from '../../runtime/servers/import-files.ts';
 import { speedUpBytes } from '../../runtime/servers/storage.ts';
 import { whyUnreadable } from '../../runtime/servers/text-file.ts';
@@ -35,12 +36,17 @@ export async function importPath(
     return importFile(context, piped, options).finally(piped.close);
   }
   if (existsSync(join(path, SCHEMA_FILE))) return importFolder(context, path, options);
+  const expectUnchanged = watchForWriters(existsSync(path) ? targetOf(path) : path);
   const file = await readable(path);
   let wal: OpenFile | undefined;
   try {
     await refuseHotJournal(path);
     wal = await openSidecar(path, '-wal');
-    await importFile(context, file, { ...options, wal: wal ?? new Uint8Array(0) });
+    await importFile(context, file, { ...options, wal: wal ?? new Uint8Array(0) }, expectUnchanged);
+  } catch (error) {
+    // A file that is being written can look damaged.
+    if (error instanceof QuorliteError && error.outcome === 'not-applied') expectUnchanged();
+    throw error;
   } finally {
     await Promise.all([file.close(), wal?.close()]);
   }
@@ -51,6 +57,7 @@ export async function importFile(
   { client, output }: ImportContext,
   file: ImportFile,
   options: ImportOptions,
+  beforePublishing?: () => void,
 ): Promise<void> {
   const report = new Report(output, options.tableFiles ? dirname(file.name) : file.name, options);
   speedUpBytes();
@@ -59,7 +66,10 @@ export async function importFile(
       await client.import(file, {
         ...options,
         onPlan: (plan) => report.plan(plan),
-        onProgress: (progress) => report.progress(progress),
+        onProgress(progress) {
+          if (progress.phase === 'publishing') beforePublishing?.();
+          report.progress(progress);
+        },
       }),
     );
   } catch (error) {
@@ -97,10 +107,13 @@ function readable(path: string): Promise<OpenFile> {
   });
 }
 
-/** Opens a WAL or journal file. SQLite stores them next to the target of a symlink. */
+/** SQLite stores its WAL and journal next to the target of a symlink. */
+function targetOf(path: string): string {
+  return path.startsWith('/dev/fd/') || path === '/dev/stdin' ? path : realpathSync(path);
+}
+
 async function openSidecar(path: string, suffix: string): Promise<OpenFile | undefined> {
-  const other =
-    (path.startsWith('/dev/fd/') || path === '/dev/stdin' ? path : realpathSync(path)) + suffix;
+  const other = targetOf(path) + suffix;
   return existsSync(other) ? readable(other) : undefined;
 }
 

@@ -5,7 +5,7 @@
 
 import { foldCase, quotedName } from '../../sql/names.ts';
 import { Tokens } from '../../sql/tokenizer.ts';
-import { QuorliteError } from '../../util/error.ts';
+import { badRequest, QuorliteError } from '../../util/error.ts';
 import { objectKey, STAGED, STAGED_SCHEMA } from '../../wire/import-steps.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { ClusterClient } from '../cluster-client.ts';
@@ -21,6 +21,7 @@ type KeyColumn = [id: number, parent: string, from: string, to: string | null];
 export async function countStaged(
   cluster: ClusterClient,
   plan: Plan,
+  isFromFile: boolean,
 ): Promise<Map<string, number>> {
   const counts = new Map<string, number>();
   for (const [table, { name, plainRows, mayMerge }] of plan.survey.tallies) {
@@ -31,7 +32,15 @@ export async function countStaged(
     }
     counts.set(table, count);
     const definition = plan.survey.objects.get(objectKey('table', table))?.sql ?? '';
-    if (count === plainRows || mayMerge || new Tokens(definition).pass('ON', 'CONFLICT')) continue;
+    if (count === plainRows || mayMerge) continue;
+    if (new Tokens(definition).pass('ON', 'CONFLICT')) {
+      // SQLite would drop the same rows of a script, but it reads all rows of a file.
+      if (!isFromFile) continue;
+      throw badRequest(
+        `table ${name} would lose ${plainRows - count} of its ${plainRows} rows, because they violate a constraint with ON CONFLICT`,
+        "find them with sqlite3's PRAGMA integrity_check, and correct them",
+      );
+    }
     throw new QuorliteError(
       'CORRUPT',
       `table ${name} has ${plainRows} rows in the input, but ${count} were loaded`,

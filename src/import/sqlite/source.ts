@@ -47,6 +47,7 @@ export async function openSqlite(
   const pages = await Pages.open(file, wal);
   const notes: string[] = [];
   if (pages.log !== null) notes.push(`${wal!.name} has committed changes, which are included`);
+  else if (wal?.size) notes.push(`${wal.name} has no valid commit, and is ignored`);
   else if (wal === undefined && pages.header.getUint8(HEADER.journalMode) === WAL_MODE) {
     notes.push(
       `${file.name} is in WAL mode: commits that are still in its -wal file are not imported`,

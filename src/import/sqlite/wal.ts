@@ -18,17 +18,17 @@ export interface CommittedLog {
 
 type Sums = [number, number];
 
-/** Returns null without a commit. Throws `BAD_REQUEST` unless it is a WAL of this page size. */
+/**
+ * Returns null without a commit. As in SQLite, that includes a file without a valid header, which a power failure can
+ * leave. Throws `BAD_REQUEST` for a WAL of another page size.
+ */
 export async function readWal(file: ImportFile, pageSize: number): Promise<CommittedLog | null> {
   if (file.size <= HEADER_BYTES) return null;
   const header = viewOf(await file.read(0, HEADER_BYTES));
   const isLittle = header.getUint32(0) === MAGIC;
   let sums = summed([0, 0], header, 0, 24, isLittle);
-  if (
-    (header.getUint32(0) & ~1) !== MAGIC ||
-    header.getUint32(8) !== pageSize ||
-    !holds(sums, header, 24)
-  ) {
+  if ((header.getUint32(0) & ~1) !== MAGIC || !holds(sums, header, 24)) return null;
+  if (header.getUint32(8) !== pageSize) {
     throw badRequest(
       `${file.name} is not a write-ahead log of this database`,
       'move it away to import the database without the commits that it may hold',

@@ -101,6 +101,45 @@ describe.skipIf(NO_SQLITE)('a SQLite file', () => {
     expect(await values(db, 'SELECT * FROM t')).toEqual([1]);
   });
 
+  test('ignores a -wal file without a valid header, as SQLite does', async () => {
+    const file = fileWith(
+      'PRAGMA journal_mode = WAL; CREATE TABLE t (a); INSERT INTO t VALUES (1)',
+    );
+    writeFileSync(`${file}-wal`, new Uint8Array(8272));
+    const { db, ok } = await nodeWith();
+    expect(await ok('import', file)).toContain('is ignored');
+    expect(await values(db, 'SELECT * FROM t')).toEqual([1]);
+  });
+
+  test.each(['DELETE', 'WAL'])('in %s mode is refused if a program writes to it', async (mode) => {
+    const file = fileWith(
+      `PRAGMA journal_mode = ${mode}; CREATE TABLE t (a); INSERT INTO t VALUES (1)`,
+    );
+    const { db, cli, ok } = await nodeWith();
+    // The import waits for this lock after it has read the whole file.
+    const blocker = await db.begin({ mode: 'immediate' });
+    await blocker.execute('SELECT 1');
+    const importing = cli('import', file);
+    await expect
+      .poll(async () => (await db.statements.list()).statements[0]?.waitingWriters)
+      .toBe(1);
+    sqlite3(file, '.dbconfig no_ckpt_on_close on\nUPDATE t SET a = 2;');
+    await blocker.rollback();
+    expect((await importing).stderr).toContain('another program wrote');
+    expect(await names(db)).toEqual([]);
+    await ok('import', file);
+    expect(await values(db, 'SELECT * FROM t')).toEqual([2]);
+  });
+
+  test('is refused if ON CONFLICT would drop one of its rows', async () => {
+    const { db } = await nodeWith();
+    const file = bytesWith(`CREATE TABLE t (a); INSERT INTO t VALUES (1), (NULL);
+.dbconfig defensive off
+      PRAGMA writable_schema = ON; UPDATE sqlite_schema SET sql = 'CREATE TABLE t (a NOT NULL ON CONFLICT IGNORE)';`);
+    expect(await refusal(db.import(file))).toContain('would lose 1 of its 2 rows');
+    expect(await names(db)).toEqual([]);
+  });
+
   test('with objects that need extensions reports them by name', async () => {
     const file =
       fileWith(`CREATE TABLE t (a); CREATE VIRTUAL TABLE old USING fts4(a); CREATE VIEW v AS SELECT sha3(a) FROM t;

@@ -1,6 +1,7 @@
 /** Reads a local SQLite file as SQLite would after recovery, without changing it or its journals. */
 import { statSync } from 'node:fs';
 import type { ImportFile } from '../../../client/import-contract.ts';
+import { watchForWriters } from '../../../runtime/servers/file-in-use.ts';
 import { type OpenFile, openFile } from '../../../runtime/servers/import-files.ts';
 import { QuorliteError } from '../../../util/error.ts';
 
@@ -22,6 +23,8 @@ const SQLITE_NOTADB = 26;
 export interface LocalFile {
   readonly file: ImportFile;
   readonly wal: ImportFile | undefined;
+  /** Throws if another program has written to it since it was opened. */
+  expectUnchanged(): void;
   close(): Promise<void>;
 }
 
@@ -39,6 +42,7 @@ export function sizeOf(path: string): number | null {
 export async function openLocalFile(path: string): Promise<LocalFile | null> {
   // SQLite ignores the journals of an empty file, and treats a file of one byte as empty.
   if ((sizeOf(path) ?? 0) <= 1) return null;
+  const expectUnchanged = watchForWriters(path);
   const opened: OpenFile[] = [];
   const close = async (): Promise<void> =>
     void (await Promise.all(opened.map((one) => one.close())));
@@ -61,9 +65,10 @@ export async function openLocalFile(path: string): Promise<LocalFile | null> {
         sqliteErrno: SQLITE_NOTADB,
       });
     }
-    return { file, wal: await open(`${path}-wal`), close };
+    return { file, wal: await open(`${path}-wal`), expectUnchanged, close };
   } catch (error) {
     await close();
+    expectUnchanged();
     throw error;
   }
 }

@@ -8,7 +8,7 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../../../client/contract.ts';
-import type { ImportPlan } from '../../../client/import-contract.ts';
+import type { ImportPlan, ImportProgress } from '../../../client/import-contract.ts';
 import type { Counter } from '../../../client/modules/counters.ts';
 import type { Lock } from '../../../client/modules/locks/client.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../../../util/error.ts';
@@ -59,6 +59,8 @@ export class Provisioner {
       try {
         wasImported = await this.#prepare(request, state, local);
       } catch (error) {
+        // A file that is being written can look damaged.
+        local?.expectUnchanged();
         throw explained(asQuorliteError(error, 'not-applied'), request, state, local !== null);
       } finally {
         await local?.close();
@@ -179,7 +181,8 @@ export class Provisioner {
     return true;
   }
 
-  async #import(name: string, state: State, { file, wal }: LocalFile): Promise<true> {
+  async #import(name: string, state: State, local: LocalFile): Promise<true> {
+    const { file, wal } = local;
     const { databases } = this.#client;
     // Each attempt has its own, so that one that has lost the lock cannot disturb the next.
     const target =
@@ -195,9 +198,13 @@ export class Provisioner {
       raiseLimits: true,
       restart: true,
       onPlan: refuseOmissions,
+      onProgress({ phase }: ImportProgress): void {
+        if (phase === 'publishing') local.expectUnchanged();
+      },
     } as const;
     await this.#client.database(target).import(file, options);
     if (target !== name) {
+      local.expectUnchanged();
       await databases.fork(target, name, this.#limits);
       await this.#dropStaging(name).catch(() => {});
     } else await this.#attemptsOf(name).delete(this.#limits);
