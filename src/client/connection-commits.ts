@@ -1,13 +1,16 @@
 /** The write lock and the commit of a drop-in driver. They are not part of the public client. */
 import { must } from '../util/assert.ts';
-import { amendError, type ErrorCode, type QuorliteError } from '../util/error.ts';
+import { amendError, type ErrorCode, QuorliteError } from '../util/error.ts';
 import type { LogIndex } from '../wire/entry.ts';
 import { COMMIT_CODE, STEP_CODE } from '../wire/operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
 import {
   encodeStatement,
+  FLAG_EXCLUSIVE,
   FLAG_KEEP_ALIVE,
+  FLAG_KEEP_LOCK,
   FLAG_LOCK_ONLY,
+  FLAG_SHORT_WAIT,
   State,
   type Step,
   stepResponseOf,
@@ -40,40 +43,52 @@ export interface CommitOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** A database's write lock. It is kept alive until it is released or lost. */
+/** A database's write lock. It is kept alive until it is released or lost, also through a leader change. */
 export interface HeldLock {
   /** Covers every write that precedes the lock. The local replica may not have applied it yet. */
   readonly index: LogIndex;
+  /** An exclusive lock has no time limit but its database's. Below feature level 5, no lock is exclusive. */
+  readonly isExclusive: boolean;
+  /** Continues on another client of the same database, with the same credentials. */
+  moveTo(client: Client): void;
   /** Does not wait. It does nothing after a commit. */
   release(): void;
 }
 
 /** Waits in the queue of the write lock, also through a leader change. Its errors have the outcome `not-applied`. */
-export function lockWrites(client: Client, options: CommitOptions): Promise<HeldLock> {
+export function lockWrites(
+  client: Client,
+  options: CommitOptions & { readonly isExclusive?: boolean },
+): Promise<HeldLock> {
   const driver = driverOf(client);
-  return withRetries(driver, options, (limits) => new Lock(driver).acquire(limits));
+  const flags = FLAG_LOCK_ONLY | (options.isExclusive ? FLAG_EXCLUSIVE : 0);
+  return withRetries(driver, options, (limits) => new Lock(driver).acquire(flags, limits));
 }
 
 /**
- * Applies an encoded `ConnectionLog` exactly once, and releases `lock` in any case. With the lock, it goes ahead of the
- * waiting writers. If the lock is null or was lost, it is an ordinary write, but a new leader prefers it to those of other
- * drivers if it had one.
+ * Applies an encoded `ConnectionLog` exactly once. It releases `lock` in any case, unless that is exclusive and `keepsLock`
+ * is set. With the lock, it goes ahead of the waiting writers. If an exclusive lock was lost, it throws `LOCK_LOST`, and
+ * with any other it is then an ordinary write. Without a lock, it throws `LOCK_HELD` if another writer keeps that for
+ * long, because a timeout would leave its outcome unknown.
  */
-export function commitConnection(
+export async function commitConnection(
   client: Client,
   operation: Uint8Array,
-  lock: HeldLock | null,
-  options: CommitOptions,
+  given: HeldLock | null,
+  options: CommitOptions & { readonly keepsLock?: boolean },
 ): Promise<{ readonly index: LogIndex }> {
   const driver = driverOf(client);
-  return withRetries(driver, options, async (limits) => {
-    const outcome = await (lock instanceof Lock ? lock : new Lock(driver)).commit(
-      operation,
-      limits,
+  const keepsLock = options.keepsLock === true && given?.isExclusive === true;
+  given?.moveTo(client);
+  const lockOf = (): Lock => (given instanceof Lock ? given : new Lock(driver));
+  try {
+    return await withRetries(driver, options, (limits) =>
+      lockOf().commit(operation, keepsLock, limits),
     );
-    if (!outcome.ok) throw outcome.error;
-    return { index: outcome.index };
-  });
+  } finally {
+    // The commit may not have reached the leader.
+    if (!keepsLock) given?.release();
+  }
 }
 
 function driverOf(client: Client): Driver {
@@ -103,9 +118,10 @@ async function withRetries<T>(
 /** An immediate transaction without statements. */
 class Lock implements HeldLock {
   index: LogIndex = 0;
+  isExclusive = false;
   /** False once it is released, committed or known to be lost. */
   #isHeld = true;
-  readonly #driver: Driver;
+  #driver: Driver;
   readonly #id: string;
   #ticket = 0;
 
@@ -114,8 +130,8 @@ class Lock implements HeldLock {
     this.#id = [0, 1, 2].map(() => driver.random().toString(36).slice(2, 8)).join('');
   }
 
-  async acquire(limits: CallLimits): Promise<this> {
-    const outcome = await this.#send(STEP_CODE, 'immediate', limits, { flags: FLAG_LOCK_ONLY });
+  async acquire(flags: number, limits: CallLimits): Promise<this> {
+    const outcome = await this.#send(STEP_CODE, 'immediate', limits, { flags });
     if (!outcome.ok) {
       // The request may still be in the queue.
       this.release();
@@ -125,6 +141,7 @@ class Lock implements HeldLock {
     if ('code' in results) throw results;
     this.#ticket = ticket;
     this.index = outcome.index;
+    this.isExclusive = results[0]?.lastInsertRowid === 1;
     // An older leader returns no limit, and refuses the commit anyway.
     const idleMs = results[0]?.rowsAffected;
     if (idleMs) this.#keepAlive(Math.ceil(idleMs / KEEP_ALIVES)).catch(() => {});
@@ -146,19 +163,40 @@ class Lock implements HeldLock {
     }
   }
 
+  moveTo(client: Client): void {
+    this.#driver = driverOf(client);
+  }
+
   release(): void {
     if (!this.#isHeld) return;
     this.#isHeld = false;
     void this.#send(STEP_CODE, 'rollback', RELEASE);
   }
 
-  async commit(operation: Uint8Array, limits: CallLimits): Promise<CommandOutcome> {
+  async commit(
+    operation: Uint8Array,
+    keepsLock: boolean,
+    limits: CallLimits,
+  ): Promise<{ readonly index: LogIndex }> {
+    const isUnlocked = this.#ticket === 0;
+    const exclusive = (this.isExclusive ? FLAG_EXCLUSIVE : 0) | (keepsLock ? FLAG_KEEP_LOCK : 0);
+    const flags = isUnlocked ? FLAG_SHORT_WAIT : exclusive;
     // Keep-alives continue while a large operation is in transit.
-    const outcome = await this.#send(COMMIT_CODE, 'commit', limits, { operation });
-    this.#isHeld = false;
-    // The commit may not have reached the leader.
-    if (!outcome.ok && this.#ticket !== 0) void this.#send(STEP_CODE, 'rollback', RELEASE);
-    return outcome;
+    const outcome = await this.#send(COMMIT_CODE, 'commit', limits, { operation, flags });
+    if (outcome.ok) {
+      this.#isHeld &&= keepsLock;
+      return { index: outcome.index };
+    }
+    const { error } = outcome;
+    if (flags === 0 || error.code !== 'TRANSACTION_ENDED') throw error;
+    if (isUnlocked)
+      throw new QuorliteError('LOCK_HELD', 'another writer holds the write lock', {
+        outcome: error.outcome,
+      });
+    throw new QuorliteError('LOCK_LOST', `the exclusive lock was lost (${error.message})`, {
+      outcome: error.outcome,
+      hint: 'another connection may have held it meanwhile',
+    });
   }
 
   #send(

@@ -6,6 +6,8 @@ import type { Task } from './task.ts';
 export interface Snapshot {
   /** The newest log index at which the database is known to have these pages. */
   readonly index: LogIndex;
+  /** The index of the last write that changed the pages, or a later one. */
+  readonly changedAt: LogIndex;
   /** The cluster's clock at that index. */
   readonly wallMs: number;
   /** The index of the last change of the schema or the planner's statistics. */
@@ -21,8 +23,16 @@ export interface Snapshot {
   release(): void;
 }
 
-/** The database's write lock. It only prevents conflicts, so losing it in a failover is not an error. */
+export interface LockOptions {
+  /** How long to wait for the lock, if that is longer than the driver's timeout. */
+  readonly waitMs: number;
+  readonly isExclusive: boolean;
+}
+
+/** The database's write lock. Unless it is exclusive, it only prevents conflicts, and losing it is not an error. */
 export interface WriteLock {
+  /** False in a cluster below feature level 5, whatever was requested. */
+  readonly isExclusive: boolean;
   /** Includes every write that precedes the lock. */
   readonly snapshot: Snapshot;
   /** Does not wait. It does nothing after a commit. */
@@ -39,13 +49,13 @@ export interface ClusterFile {
   isCurrent(): boolean;
   /** A snapshot that includes every acknowledged write. */
   refresh(): Task<Snapshot>;
-  /** Waits for the write lock for the driver's timeout, or for `waitMs` if that is longer. */
-  lock(waitMs: number): Task<WriteLock>;
+  lock(options: LockOptions): Task<WriteLock>;
   /**
-   * Applies an encoded `ConnectionLog` exactly once, and releases `lock` in any case. Returns a snapshot that includes the
-   * commit. Throws `CONFLICT` if the database changed after the log's base index. It takes over the buffer of `operation`.
+   * Applies an encoded `ConnectionLog` exactly once, and returns its index. It takes over the buffer of `operation`, and
+   * releases `lock` in any case, unless `keepsLock` keeps an exclusive one. Throws `CONFLICT` if the database changed after
+   * the log's base index, `LOCK_HELD` if it has no lock and another writer keeps that, and `LOCK_LOST`.
    */
-  commit(operation: Uint8Array, lock: WriteLock | null): Task<Snapshot>;
+  commit(operation: Uint8Array, lock: WriteLock | null, keepsLock: boolean): Task<LogIndex>;
   /** Runs a statement that must be sent alone, such as VACUUM. */
   maintain(sql: string): Task<Snapshot>;
   /** Called once for each time that the file was opened. */

@@ -8,7 +8,7 @@ import { rewriteLimitedWrite } from '../../wasm/sqlite/limited-writes.ts';
 import { foldCase } from '../sql/names.ts';
 import { firstTokens, tokensOf } from '../sql/tokenizer.ts';
 import { notReplicable } from './errors.ts';
-import { type FilePragmas, isEmulated } from './pragmas.ts';
+import { type FilePragmas, isEmulated, setsKey } from './pragmas.ts';
 
 /** `write` changes the main database. `local` changes TEMP or attached memory databases, or the pending foreign keys. */
 export type Kind =
@@ -31,6 +31,8 @@ export class Facts {
   pragma: { name: string; value: string | null; database: string | null } | null = null;
   isAttach = false;
   inserts = false;
+  /** Whether the application's authorizer has changed it with `SQLITE_IGNORE`. */
+  isAltered = false;
   /** Whether it writes to the schema table, by itself or as DDL. */
   writesSchema = false;
   /** The databases and tables that it writes. */
@@ -51,6 +53,10 @@ export interface Compiled {
   readonly facts: Facts;
   /** Whether it is an INSERT, UPDATE or DELETE. */
   readonly changesRows: boolean;
+  /** Whether it is BEGIN EXCLUSIVE. */
+  readonly isExclusive: boolean;
+  /** Whether the connection may keep its effect after a rollback: statistics, or an option of FTS5. */
+  readonly outlivesRollback: boolean;
   /** The `Compiler.epoch` at which `kind` and `facts` were true, or -1 if it must be compiled for each run. */
   readonly epoch: number;
   /** The number of the application's functions when `refuseLocalObjects` accepted this write, or -1. */
@@ -76,6 +82,8 @@ export class Compiler {
   pragmas = 0;
   /** Whether a statement has created a TEMP object or attached a database. */
   hasLocalSchemas = false;
+  /** Whether LIKE may have had another meaning earlier. */
+  hasChangedLike = false;
   readonly #local: LocalDatabase;
   /** Null for a memory database. */
   readonly #filePragmas: FilePragmas | null;
@@ -93,7 +101,7 @@ export class Compiler {
     let { statement, length, names } = this.#compileWith(facts, text);
     if (statement === null) return { compiled: null, length };
     const sql = text.slice(0, length).toWellFormed();
-    const [verb = ''] = firstTokens(sql.replace(/^[\s;]+/, ''), 0, 1);
+    const [verb = '', second] = firstTokens(sql.replace(/^[\s;]+/, ''), 0, 2);
     let kind = kindOf(statement, facts, verb);
     let substitute: string | null = null;
     if (facts.pragma && !statement.isExplain && isEmulated(facts.pragma, this.#filePragmas)) {
@@ -107,12 +115,34 @@ export class Compiler {
       statement.finalize();
       statement = this.#local.compile(substitute).statement!;
     }
-    const epoch = substitute === null ? this.epoch : -1;
-    const changesRows = CHANGES_ROWS.test(verb);
-    return {
-      compiled: { sql, statement, kind, facts, changesRows, epoch, checkedNames: -1, names },
-      length,
+    const compiled: Compiled = {
+      sql,
+      statement,
+      kind,
+      facts,
+      changesRows: CHANGES_ROWS.test(verb),
+      isExclusive: kind === 'begin' && second === 'EXCLUSIVE',
+      outlivesRollback: verb === 'ANALYZE' || (facts.inserts && /\brank\b/i.test(sql)),
+      epoch: substitute === null ? this.epoch : -1,
+      checkedNames: -1,
+      names,
     };
+    return { compiled, length };
+  }
+
+  setAuthorizer(authorizer: Authorizer | null): void {
+    this.epoch++;
+    this.#local.setApplicationAuthorizer(
+      authorizer &&
+        ((action, ...names) => {
+          const result = authorizer(action, ...names);
+          const facts = this.#facts;
+          // For a DELETE, it only makes SQLite delete the rows one by one.
+          if (facts !== null && result === IGNORE && action !== ACTION.DELETE)
+            facts.isAltered = true;
+          return result;
+        }),
+    );
   }
 
   /** Also compiles UPDATE and DELETE with LIMIT, which this build of SQLite lacks. */
@@ -180,7 +210,12 @@ export class Compiler {
         const pragma = { name: foldCase(first!), value: second, database };
         // Virtual tables run these two for themselves.
         if (second === null && /^(?:data_version|page_size)$/.test(pragma.name)) break;
+        if (this.#filePragmas !== null && setsKey(pragma)) {
+          this.#local.fail(encryptionRefusal());
+          return DENY;
+        }
         facts.pragma ??= pragma;
+        this.hasChangedLike ||= pragma.name === 'case_sensitive_like';
         if (second !== null) this.pragmas++;
         if (isEmulated(pragma, this.#filePragmas)) return IGNORE;
       }
@@ -209,4 +244,10 @@ export function attachRefusal(): SqliteFailure {
     'ATTACH of a file',
     'no statement spans two databases of the cluster; open that file with a second connection',
   );
+}
+
+function encryptionRefusal(): SqliteFailure {
+  const message =
+    'Quorlite does not encrypt a database with PRAGMA key, so nothing was applied: remove the key, and encrypt the disks of the nodes';
+  return new SqliteFailure('SQLITE_AUTH', message, { outcome: 'not-applied' });
 }

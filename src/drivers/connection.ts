@@ -3,7 +3,7 @@ import { randomFillSync } from 'node:crypto';
 import { closeSync, fstatSync, fsyncSync, openSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { EngineHost } from '../../wasm/engine.ts';
-import { CONFIG, LocalDatabase } from '../../wasm/local/database.ts';
+import { type Authorizer, CONFIG, LocalDatabase } from '../../wasm/local/database.ts';
 import { SqliteFailure } from '../../wasm/local/errors.ts';
 import { LocalPages } from '../../wasm/local/pages.ts';
 import { PAGE_SIZE, readPages } from '../../wasm/page-store.ts';
@@ -62,9 +62,14 @@ export class DriverConnection implements Connection, StatementOwner {
     local.config(CONFIG.trustedSchema, true);
     local.x['sqlite3_busy_timeout']!(local.db, options.busyTimeoutMs);
     if (readOnly && opened === null) local.rows('PRAGMA query_only = ON');
-    this.compiler = new Compiler(local, opened && new FilePragmas(opened.file, opened.path));
+    const pragmas = opened && new FilePragmas(opened.file, opened.path);
+    this.compiler = new Compiler(local, pragmas);
     this.replicator =
-      opened && new Replicator(local, this.compiler, opened.file, { ...opened, readOnly });
+      opened && new Replicator(local, this.compiler, { ...opened, readOnly, pragmas: pragmas! });
+  }
+
+  setAuthorizer(authorizer: Authorizer | null): void {
+    this.compiler.setAuthorizer(authorizer);
   }
 
   get inTransaction(): boolean {

@@ -4,7 +4,7 @@
  *
  * Methods throw `SqliteFailure`. An exception from an application's callback is rethrown unchanged.
  */
-import type { LocalDatabase } from '../../wasm/local/database.ts';
+import type { Authorizer, LocalDatabase } from '../../wasm/local/database.ts';
 import type { ColumnOrigin } from '../../wasm/local/statement.ts';
 import type { BoundValue, SqlValue } from '../wire/value.ts';
 
@@ -35,6 +35,7 @@ export interface Connection {
   /** Runs a script up to its first error. `before` is called with each statement. */
   exec(sql: string, before?: (statement: Statement) => void): void;
   execAsync(sql: string, before?: (statement: Statement) => void): Promise<void>;
+  setAuthorizer(authorizer: Authorizer | null): void;
   /** The database as a SQLite file, in pieces from one snapshot. It includes the writes of an open transaction. */
   serialize(schema?: string): { readonly bytes: number; readonly chunks: Generator<Uint8Array> };
   /** Rolls back an open transaction, and finalizes all statements. */
@@ -73,6 +74,8 @@ export interface Statement {
    */
   next(bigints: boolean): SqlValue[] | undefined;
   reset(): void;
+  /** Resets the started statement if the garbage collector frees `owner` before its last row was read. */
+  resetAfter(owner: object): void;
   /** Optional, because a statement is also freed by garbage collection. */
   finalize(): void;
 }

@@ -7,6 +7,7 @@ type CodeName = `SQLITE_${string}`;
 /** SQLite's nearest equivalents of the errors that do not come from SQLite. */
 const EQUIVALENTS: { readonly [code in ErrorCode]?: CodeName } = {
   CONFLICT: 'SQLITE_BUSY_SNAPSHOT',
+  LOCK_LOST: 'SQLITE_IOERR',
   SNAPSHOT_TOO_OLD: 'SQLITE_ABORT',
   SQL_NOT_ALLOWED: 'SQLITE_AUTH',
   SQL_READ_ONLY: 'SQLITE_READONLY',

@@ -23,6 +23,7 @@ interface TempObject {
 
 /** Tables that describe the connection instead of the database. */
 const OF_CONNECTION = ['sqlite_temp_master', 'pragma_table_list', 'pragma_function_list'];
+const ROWID_NAMES = ['_rowid_', 'rowid', 'oid'];
 
 export function callsApplication(local: LocalDatabase, { facts }: Compiled): boolean {
   for (const name of local.applicationNames)
@@ -53,6 +54,12 @@ export function refuseLocalObjects(local: LocalDatabase, { facts, changesRows }:
     local.rows(
       `SELECT 1 FROM ${schema}.sqlite_schema WHERE ${condition} AND name = ${quotedText(name)} COLLATE NOCASE`,
     ).length > 0;
+  if (facts.isAltered) {
+    throw notReplicable(
+      'a write that the authorizer changes with SQLITE_IGNORE',
+      'leave those columns out of the statement, or return SQLITE_DENY',
+    );
+  }
   const inSchema = local.applicationNames.size > 0 ? schemaFunctions(local, facts) : null;
   for (const name of local.applicationNames) {
     const isCalled = facts.functions.has(name) || inSchema!.has(name);
@@ -83,9 +90,12 @@ export function copyTempObjects(
   local: LocalDatabase,
   sql: string,
   copied: TempCopies,
+  hasChangedLike: boolean,
 ): { statements: CopyStatement[]; copies: TempCopies } {
   const objects = local
-    .rows('SELECT type, name, tbl_name, sql FROM temp.sqlite_schema WHERE sql NOT NULL')
+    .rows(
+      'SELECT type, name, tbl_name, sql FROM temp.sqlite_schema WHERE sql NOT NULL ORDER BY rowid',
+    )
     .map(([type, name, table, sql]) => ({ type, name, table, sql }) as TempObject);
   const statements: CopyStatement[] = [];
   const copies = new Map(copied);
@@ -100,6 +110,13 @@ export function copyTempObjects(
         if (foldCase(table) !== token || type === 'trigger') continue;
         if (type !== 'index') copies.set(token, `DROP ${type} IF EXISTS temp.${quotedName(name)}`);
         if (type === 'view') texts.push(object.sql);
+        // Replicas compute stored columns again, with the current setting.
+        if (hasChangedLike && type === 'table' && /\bLIKE\b.*\bSTORED\b/is.test(object.sql)) {
+          throw notReplicable(
+            `after PRAGMA case_sensitive_like, a write that uses the TEMP table ${name}`,
+            'replace its stored generated column with an ordinary one',
+          );
+        }
         copyObject(local, object, statements);
       }
     }
@@ -115,11 +132,14 @@ function copyObject(local: LocalDatabase, object: TempObject, into: CopyStatemen
   into.push({ sql: type === 'index' ? sql : sql.replace('CREATE ', 'CREATE TEMP '), values: [] });
   if (type !== 'table') return;
   const table = `temp.${quotedName(name)}`;
-  const names = local
-    .rows(`SELECT name FROM pragma_table_xinfo(${quotedText(name)}, 'temp') WHERE hidden = 0`)
-    .map(([column]) => quotedName(column as string));
+  const declared = local.rows(
+    `SELECT name, hidden FROM pragma_table_xinfo(${quotedText(name)}, 'temp')`,
+  ) as [string, bigint][];
+  const names = declared.flatMap(([column, hidden]) => (hidden ? [] : quotedName(column)));
+  // If columns hide all three names, no statement can read the row id.
+  const rowid = ROWID_NAMES.find((one) => declared.every(([column]) => foldCase(column) !== one));
   const hasRowid = `SELECT 1 FROM pragma_table_list(${quotedText(name)}) WHERE schema = 'temp' AND NOT wr`;
-  const columns = local.rows(hasRowid).length > 0 ? ['_rowid_', ...names] : names;
+  const columns = rowid && local.rows(hasRowid).length > 0 ? [rowid, ...names] : names;
   let rawRows: SqlValue[][] | undefined;
   for (const [at, row] of local.rows(`SELECT ${columns} FROM ${table} NOT INDEXED`).entries()) {
     const marks = columns.map(() => '?');

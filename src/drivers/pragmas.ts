@@ -9,7 +9,7 @@ interface Pragma {
   readonly database: string | null;
 }
 
-/** Values that are stored and reported, but have no effect. The first is the default. */
+/** The values of each mode, with the default first. The journal mode is reported, but has no effect. */
 const MODES: { readonly [name: string]: readonly string[] } = {
   journal_mode: ['delete', 'truncate', 'persist', 'memory', 'wal', 'off'],
   locking_mode: ['normal', 'exclusive'],
@@ -20,6 +20,11 @@ const FIXED =
   /^(?:page_size|auto_vacuum|encoding|default_cache_size|automatic_index|analysis_limit|count_changes)$/;
 /** WAL mode is a property of the file. */
 const walFiles = new WeakSet<object>();
+
+/** Whether the PRAGMA asks SQLCipher or a similar extension to encrypt the file. SQLite itself would ignore it. */
+export function setsKey({ name, value }: Pragma): boolean {
+  return /^(?:hex|text)?(?:re)?key$/.test(name) && Boolean(value);
+}
 
 /** Whether SQLite must not run the PRAGMA. */
 export function isEmulated({ name, value, database }: Pragma, file: FilePragmas | null): boolean {
@@ -40,6 +45,11 @@ export class FilePragmas {
   constructor(file: object, path: string) {
     this.#file = file;
     this.#path = path;
+  }
+
+  /** Whether the connection keeps the write lock after its first write. */
+  get keepsLock(): boolean {
+    return this.#modes.get('locking_mode') === 'exclusive';
   }
 
   /** Applies an emulated PRAGMA. Returns a query for its result, or null if it has none. */

@@ -276,6 +276,20 @@ describe('a single write', () => {
     expect(await stored()).toEqual([1, 2]);
   });
 
+  test('counts its own rows, whatever FTS5 writes at the commit', async () => {
+    const plain = openTestConnection(null);
+    await plain.exec(SCHEMA);
+    const seen = [];
+    for (const { exec, all } of [db, plain]) {
+      await exec(`
+        CREATE VIRTUAL TABLE words USING fts5 (v);
+        CREATE TRIGGER added AFTER INSERT ON t BEGIN INSERT INTO words VALUES (new.v); END;
+        INSERT INTO t (v) VALUES ('a'), ('b'), ('c')`);
+      seen.push(await all('SELECT changes(), last_insert_rowid()'));
+    }
+    expect(seen).toEqual([[[3, 3]], [[3, 3]]]);
+  });
+
   test('lets an open cursor finish', async () => {
     await db.exec('INSERT INTO t (v) VALUES (1), (2), (3)');
     const cursor = await db.start('SELECT v FROM t');
@@ -356,6 +370,136 @@ describe('a single write', () => {
     await expect(db.exec(sql)).rejects.toThrow('cannot be replicated');
     expect(file.commits).toBe(0);
   });
+});
+
+describe('a write under an open cursor', () => {
+  const OUTDATED = { codeName: 'SQLITE_BUSY_SNAPSHOT' };
+
+  beforeEach(() => db.exec('INSERT INTO t (v) VALUES (100), (200), (300)'));
+
+  test.each([
+    'INSERT INTO other VALUES (1)',
+    'BEGIN; INSERT INTO other VALUES (1); COMMIT',
+    'BEGIN IMMEDIATE; INSERT INTO other VALUES (1); COMMIT',
+  ])("fails after another connection's commit, until the cursor closes: %s", async (write) => {
+    // Only the second cursor has been read into memory by an earlier write.
+    for (const ownWrites of [0, 2]) {
+      const cursor = await db.start('SELECT v FROM t');
+      cursor.next(false);
+      for (let left = ownWrites; left > 0; left--) await db.exec(write);
+      await node.client.execute('UPDATE t SET v = v + 1');
+      for (const _ of ['first', 'retry']) {
+        await expect(db.exec(write)).rejects.toMatchObject(OUTDATED);
+        if (db.connection.inTransaction) await db.exec('ROLLBACK');
+      }
+      cursor.reset();
+      await db.exec(write);
+    }
+    expect(await stored('SELECT count(*) FROM other')).toEqual([4]);
+  });
+
+  test('fails if the cursor has outlived its transaction', async () => {
+    await db.exec('BEGIN');
+    const cursor = await db.start('SELECT v FROM t');
+    await db.exec('COMMIT');
+    await node.client.execute('UPDATE t SET v = v + 1');
+    await expect(db.exec('DELETE FROM t')).rejects.toMatchObject(OUTDATED);
+    while (cursor.next(false));
+    await db.exec('DELETE FROM t');
+  });
+
+  test('is not committed after the lock was lost to a writer', async () => {
+    await db.start('SELECT v FROM t');
+    await db.exec('BEGIN IMMEDIATE; INSERT INTO other VALUES (1)');
+    file.loseLock();
+    await node.client.execute('UPDATE t SET v = v + 1');
+    await expect(db.exec('COMMIT')).rejects.toMatchObject(OUTDATED);
+  });
+});
+
+describe('an exclusive lock', () => {
+  const LOST = { codeName: 'SQLITE_IOERR', outcome: 'not-applied' };
+  const isLocked = () =>
+    node.client.execute('INSERT INTO other VALUES (1)', [], { timeoutMs: 200 }).then(
+      () => false,
+      ({ code }) => code === 'TIMEOUT',
+    );
+
+  test.each(['', 'INSERT INTO t (v) VALUES (1)'])('must last until the commit: %s', async (sql) => {
+    await db.exec(`BEGIN EXCLUSIVE; ${sql}`);
+    file.loseLock();
+    await expect(db.exec('COMMIT')).rejects.toMatchObject(LOST);
+    expect([db.connection.inTransaction, await stored()]).toEqual([false, []]);
+    await db.exec(`BEGIN EXCLUSIVE; ${sql}; COMMIT`);
+  });
+
+  test('is kept by locking_mode from the first write, until the mode is normal', async () => {
+    await db.exec(`
+      PRAGMA locking_mode = EXCLUSIVE; INSERT INTO t (v) VALUES (1);
+      BEGIN; INSERT INTO t (v) VALUES (2); ROLLBACK; BEGIN; INSERT INTO t (v) VALUES (3); COMMIT; VACUUM`);
+    expect([file.locks, await isLocked()]).toEqual([1, true]);
+    file.loseLock();
+    await expect(db.exec('INSERT INTO t (v) VALUES (4)')).rejects.toMatchObject(LOST);
+    await db.exec('INSERT INTO t (v) VALUES (5); PRAGMA locking_mode = NORMAL');
+    await node.client.execute('INSERT INTO t (v) VALUES (6)');
+    expect(await stored()).toEqual([1, 3, 5, 6]);
+  });
+});
+
+describe('what replicas could not repeat', () => {
+  async function expectStoredAsSeen(write: string) {
+    await db.exec(write);
+    const seen = (await db.all('SELECT v FROM other')).flat();
+    await db.exec('COMMIT');
+    expect(await stored('SELECT v FROM other')).toEqual(seen);
+  }
+
+  test("is refused: an authorizer's SQLITE_IGNORE", async () => {
+    await db.exec('INSERT INTO t (v) VALUES (1)');
+    const prepared = (await db.connection.prepareAsync('UPDATE t SET id = 5, v = 2')).statement!;
+    db.connection.setAuthorizer((_action, _table, column) => (column === 'v' ? 2 : 0));
+    await expect(prepared.startAsync([])).rejects.toThrow('SQLITE_IGNORE');
+    await expect(db.exec('INSERT INTO other SELECT v FROM t')).rejects.toThrow('SQLITE_IGNORE');
+    expect(await db.all('SELECT id, v FROM t')).toEqual([[1, null]]);
+    await db.exec('UPDATE t SET id = 7');
+  });
+
+  test.each(["key = 'secret'", "main.rekey('secret')", "hexkey = '00'"])(
+    'is refused: PRAGMA %s',
+    async (pragma) => {
+      await expect(db.exec(`PRAGMA ${pragma}`)).rejects.toThrow('does not encrypt');
+      await db.exec("PRAGMA key = ''");
+    },
+  );
+
+  test('is refused: a stored column of a TEMP table after its LIKE has changed', async () => {
+    await db.exec(`
+      CREATE TEMP TABLE names (name, matches AS (name LIKE 'A') STORED); INSERT INTO names VALUES ('a');
+      INSERT INTO other SELECT matches FROM names; PRAGMA case_sensitive_like = ON`);
+    await expect(db.exec('INSERT INTO other SELECT matches FROM names')).rejects.toThrow('TEMP');
+  });
+
+  test('is copied exactly: hidden row ids and indexes of a TEMP table', () =>
+    expectStoredAsSeen(`
+      CREATE TEMP TABLE copy (_rowid_); CREATE INDEX temp.i ON copy (_rowid_); INSERT INTO copy (oid, _rowid_) VALUES (7, 1);
+      PRAGMA reverse_unordered_selects = ON; BEGIN; INSERT INTO other SELECT oid FROM copy`));
+
+  test('is forgotten: statistics that were rolled back', () =>
+    expectStoredAsSeen(`
+      CREATE TABLE jobs (id INTEGER PRIMARY KEY, queue, ready);
+      CREATE INDEX by_queue ON jobs (queue, id DESC); CREATE INDEX by_ready ON jobs (ready); ANALYZE;
+      WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1000) INSERT INTO jobs SELECT i, i % 100, 1 FROM n;
+      BEGIN; SAVEPOINT s; ANALYZE; ROLLBACK TO s;
+      INSERT INTO other SELECT id FROM jobs WHERE queue = 1 AND ready = 1 LIMIT 1`));
+
+  test.each(['ROLLBACK; BEGIN', 'ROLLBACK TO s'])(
+    'is forgotten: an option of FTS5 after %s',
+    (rollback) =>
+      expectStoredAsSeen(`
+        CREATE VIRTUAL TABLE words USING fts5 (a, b); INSERT INTO words VALUES ('x', 'y'), ('y', 'y');
+        BEGIN; SAVEPOINT s; INSERT INTO words (words, rank) VALUES ('rank', 'bm25(10, 1)'); ${rollback};
+        INSERT INTO other SELECT rank FROM words('x')`),
+  );
 });
 
 const STATEMENTS = `

@@ -3,15 +3,18 @@
  * commits, and moves an open transaction to a newer snapshot when another writer has come first.
  */
 import type { LocalDatabase } from '../../wasm/local/database.ts';
+import { ByteWriter } from '../wire/bytes.ts';
 import { encodeConnectionLog, Setting } from '../wire/connection-log.ts';
+import type { LogIndex } from '../wire/entry.ts';
+import { writeOperation } from '../wire/operation.ts';
 import type { BoundValue, SqlValue } from '../wire/value.ts';
-import type { ClusterFile, Snapshot, WriteLock } from './cluster-file.ts';
+import type { ClusterFile, Snapshot } from './cluster-file.ts';
 import type { Compiled, Compiler } from './compiler.ts';
 import { databaseLocked, isClusterError, notReplicable } from './errors.ts';
-import { readSettings } from './pragmas.ts';
+import { Holdings } from './holdings.ts';
+import { type FilePragmas, readSettings } from './pragmas.ts';
 import type { Task } from './task.ts';
 import { allRows, LocalTransaction, mayBeFail, type StatementRun } from './transaction.ts';
-import { type WriterQueue, writerQueueOf } from './writer-queue.ts';
 
 /** A commit under the lock conflicts only if the lock was lost, so few attempts are ever needed. */
 const ATTEMPTS_MAX = 20;
@@ -20,12 +23,20 @@ const CONTENDED_MS = 2000;
 
 /** A read that has rows left. */
 export interface Cursor {
-  /** Reads the remaining rows into memory, and closes the cursor. */
+  /** Reads the remaining rows into memory, so that it needs no snapshot. */
   drain(): void;
 }
 
 /** A statement that is compiled again if what it does may have changed. */
 export type Source = () => Compiled;
+
+export interface ReplicatorOptions {
+  readonly file: ClusterFile;
+  readonly pragmas: FilePragmas;
+  readonly readOnly: boolean;
+  /** Whether a deferred transaction takes the lock before its first read. */
+  readonly locksReads: boolean;
+}
 
 export class Replicator {
   /** The open transaction. A single write runs in one too. */
@@ -35,18 +46,21 @@ export class Replicator {
   readonly #local: LocalDatabase;
   readonly #compiler: Compiler;
   readonly #file: ClusterFile;
-  readonly #queue: WriterQueue;
+  readonly #pragmas: FilePragmas;
+  readonly #holdings: Holdings;
   readonly #isReadOnly: boolean;
-  /** Whether a deferred transaction takes the lock before its first read. */
   readonly #locksReads: boolean;
+  /** The cursors that read `#held`. */
   readonly #cursors = new Set<Cursor>();
-  /** The snapshot of the open transaction or cursors. */
-  #held: Snapshot | null = null;
-  /** Whether `#held` was current at some time since they began. */
+  /**
+   * All open cursors, also drained ones, each with the index up to which no other connection has written since it began.
+   * Null for those of the open transaction, which compares their rows when it is replayed.
+   */
+  readonly #currentUpTo = new Map<Cursor, LogIndex | null>();
+  /** Whether `#held` was current at some time since the open transaction or cursors began. */
   #isFresh = false;
-  /** Whether the queue has admitted this connection. */
+  /** Whether the open transaction or single write has this thread's turn to write. */
   #isWriter = false;
-  #lock: WriteLock | null = null;
   /** The cookie of the schema that SQLite has loaded, or null if that may be another one than the cluster's. */
   #cookie: number | null = null;
   /** ANALYZE leaves the cookie as it is, but a write must have the same plan here as on the replicas. */
@@ -56,18 +70,24 @@ export class Replicator {
   /** The count of PRAGMAs and option changes when `#settings` and `#busyTimeoutMs` were read, or -1 to read them again. */
   #settingsAt = -1;
 
-  constructor(
-    local: LocalDatabase,
-    compiler: Compiler,
-    file: ClusterFile,
-    options: { readonly readOnly: boolean; readonly locksReads: boolean },
-  ) {
+  constructor(local: LocalDatabase, compiler: Compiler, options: ReplicatorOptions) {
     this.#local = local;
     this.#compiler = compiler;
-    this.#file = file;
-    this.#queue = writerQueueOf(file);
+    this.#file = options.file;
+    this.#pragmas = options.pragmas;
+    this.#holdings = new Holdings(this, options.file);
     this.#isReadOnly = options.readOnly;
     this.#locksReads = options.locksReads && !options.readOnly;
+  }
+
+  /** The snapshot of the open transaction or cursors. */
+  get #held(): Snapshot | null {
+    return this.#holdings.snapshot;
+  }
+
+  /** Whether `locking_mode = EXCLUSIVE` keeps the lock between transactions. */
+  get #keepsLock(): boolean {
+    return this.#holdings.lock?.isExclusive === true && this.#pragmas.keepsLock;
   }
 
   /** Shows the newest known schema to the compiler. */
@@ -94,6 +114,7 @@ export class Replicator {
   /** Registers a read that is about to run. Returns its record, if it is part of a transaction. */
   open(cursor: Cursor, compiled: Compiled, values: readonly BoundValue[]): StatementRun | null {
     this.#cursors.add(cursor);
+    this.#currentUpTo.set(cursor, this.transaction === null ? this.#held!.index : null);
     // A read in a callback belongs to the statement that calls it.
     return this.transaction === null || this.#local.depth > 0 ? null : this.#add(compiled, values);
   }
@@ -103,13 +124,16 @@ export class Replicator {
     this.transaction?.addRejected(sql, this.#readSettings());
   }
 
-  close(cursor: Cursor): void {
+  /** With `isDrained`, the application has not reached its end yet. */
+  close(cursor: Cursor, isDrained: boolean): void {
     this.#cursors.delete(cursor);
+    if (!isDrained) this.#currentUpTo.delete(cursor);
     this.settle();
   }
 
-  /** Gives up the snapshot, unless a transaction or cursor needs it. */
+  /** Gives up the snapshot, unless a transaction or cursor needs it, and a lock that `locking_mode` no longer keeps. */
   settle(): void {
+    if (this.#holdings.lock !== null && !this.#isWriter) this.#unlock();
     if (this.transaction === null && this.#cursors.size === 0) this.#hold(null);
     else if (this.#local.pages.failure !== null && this.#local.depth === 0) this.#end();
   }
@@ -136,7 +160,7 @@ export class Replicator {
       return this.#runStep(source(), values);
     }
     if (kind === 'begin' || kind === 'savepoint') {
-      yield* this.#begin(!statement.readonly && !this.#isReadOnly);
+      yield* this.#begin(!statement.readonly && !this.#isReadOnly, compiled.isExclusive);
       return this.#runStep(compiled, values);
     }
     if (kind === 'write' && !this.#isReadOnly) return yield* this.#writeAlone(source, values);
@@ -165,15 +189,18 @@ export class Replicator {
   /** Releases everything. The caller closes the local connection. */
   dispose(): void {
     this.#cursors.clear();
-    this.#release();
-    this.#file.close();
+    this.transaction = null;
+    this.#holdings.close();
   }
 
-  *#begin(takesLock: boolean): Task<void> {
+  *#begin(takesLock: boolean, isExclusive: boolean): Task<void> {
     try {
-      if (takesLock) yield* this.#becomeWriter();
-      else if (this.#held === null) this.#hold(this.#file.latest);
+      if (takesLock) {
+        yield* this.#becomeWriter(isExclusive);
+        this.#expectCurrentCursors();
+      } else if (this.#held === null) this.#hold(this.#file.latest);
     } catch (error) {
+      this.#unlock();
       this.settle();
       throw error;
     }
@@ -191,7 +218,15 @@ export class Replicator {
     return this.transaction!.add(compiled, values, wallMs, this.#readSettings());
   }
 
+  /** As in SQLite, no write may follow from the rows of a cursor that another connection's commit has outdated. */
+  #expectCurrentCursors(): void {
+    for (const index of this.#currentUpTo.values())
+      if (index !== null && index < this.#held!.changedAt)
+        throw databaseLocked('SQLITE_BUSY_SNAPSHOT');
+  }
+
   #runStep(compiled: Compiled, values: readonly BoundValue[]): SqlValue[][] {
+    if (compiled.kind === 'write' && this.#currentUpTo.size > 0) this.#expectCurrentCursors();
     try {
       return this.transaction!.run(compiled, this.#add(compiled, values));
     } finally {
@@ -211,32 +246,39 @@ export class Replicator {
 
   *#enterQueue(): Task<void> {
     this.#readSettings();
-    yield* this.#queue.enter(this.#busyTimeoutMs);
+    yield* this.#holdings.enterQueue(this.#busyTimeoutMs);
     this.#isWriter = true;
   }
 
   /** Takes the lock, and moves to its snapshot. If that fails, an open transaction continues as a reader. */
-  *#becomeWriter(): Task<void> {
+  *#becomeWriter(isExclusive: boolean = false): Task<void> {
     if (this.#isWriter) return;
     yield* this.#enterQueue();
     try {
-      yield* this.#takeLock();
+      yield* this.#takeLock(isExclusive);
     } catch (error) {
       this.#unlock();
       throw error;
     }
   }
 
-  *#takeLock(): Task<void> {
-    this.#lock = yield* this.#queue.replicate(this.#file.lock(this.#busyTimeoutMs));
-    this.#advance(this.#lock.snapshot);
+  *#takeLock(isExclusive: boolean = false): Task<void> {
+    const holdings = this.#holdings;
+    if (holdings.lock !== null) {
+      this.#advance(this.#file.isCurrent() ? this.#file.latest : yield* this.#file.refresh());
+      return;
+    }
+    const options = {
+      waitMs: this.#busyTimeoutMs,
+      isExclusive: isExclusive || this.#pragmas.keepsLock,
+    };
+    holdings.lock = yield* holdings.queue.replicate(this.#file.lock(options));
+    this.#advance(holdings.lock.snapshot);
   }
 
   #unlock(): void {
-    this.#lock?.release();
-    this.#lock = null;
-    if (this.#isWriter) this.#queue.leave();
     this.#isWriter = false;
+    if (!this.#keepsLock) this.#holdings.unlock();
   }
 
   /** Runs a write outside a transaction. Its result is not returned before the commit, so a conflict only repeats it. */
@@ -246,8 +288,11 @@ export class Replicator {
     yield* this.#enterQueue();
     try {
       for (let attempt = 1; ; attempt++) {
-        if (performance.now() < this.#queue.contendedUntil) yield* this.#takeLock();
-        else if (!this.tryRead()) yield* this.#queue.replicate(this.read());
+        const { queue } = this.#holdings;
+        if (this.#pragmas.keepsLock || performance.now() < queue.contendedUntil)
+          yield* this.#takeLock();
+        else if (!this.tryRead()) yield* queue.replicate(this.read());
+        this.#expectCurrentCursors();
         local.rows('BEGIN');
         this.#open();
         this.isImplicit = true;
@@ -273,7 +318,11 @@ export class Replicator {
         }
         if (local.hasViolatedKeys) local.rows('COMMIT');
         if (yield* this.#send(attempt)) {
+          const { changes, lastInsertRowid } = local;
           this.#commitLocally();
+          // FTS5 writes its pending rows at the commit. In autocommit mode, SQLite counts the statement's rows after that.
+          if (local.changes !== changes)
+            local.setCounters({ changes, lastInsertRowid, totalChanges: local.totalChanges });
           return finish();
         }
         this.#rollBack();
@@ -290,7 +339,10 @@ export class Replicator {
     // SQLite refuses this commit, and the transaction stays open.
     if (this.#local.hasViolatedKeys) return allRows(compiled, []);
     try {
-      for (let attempt = 1; !(yield* this.#send(attempt)); attempt++) yield* this.#takeLock();
+      for (let attempt = 1; !(yield* this.#send(attempt)); attempt++) {
+        yield* this.#takeLock();
+        this.#expectCurrentCursors();
+      }
       this.#commitLocally();
       return [];
     } finally {
@@ -302,27 +354,48 @@ export class Replicator {
   #commitLocally(): void {
     try {
       this.#local.rows('COMMIT');
+      this.transaction!.outlivesRollback = false;
     } catch (error) {
       // The cluster has the writes, so the application must not take them for failed.
       if (this.transaction!.log.length === 0) throw error;
     }
   }
 
-  /** Sends the transaction's writes. Returns false after a conflict. */
+  /** Sends the transaction's writes. Returns false if they must run again, under the lock. */
   *#send(attempt: number): Task<boolean> {
     const { log: statements, seed } = this.transaction!;
-    if (statements.length === 0) return true;
-    const operation = encodeConnectionLog({ base: this.#held!.index, seed, statements });
-    const lock = this.#lock;
-    this.#lock = null;
+    const isExclusive = this.#holdings.lock?.isExclusive === true;
+    // An exclusive transaction may guard other work, so it must learn whether it has had the lock throughout.
+    if (statements.length === 0 && (!isExclusive || this.isImplicit)) return true;
     try {
-      yield* this.#queue.replicate(this.#file.commit(operation, lock));
+      const log = encodeConnectionLog({ base: this.#held!.index, seed, statements });
+      const index = yield* this.#replicate(log);
+      // A commit without writes has not checked them.
+      if (statements.length > 0)
+        for (const cursor of this.#currentUpTo.keys()) this.#currentUpTo.set(cursor, index);
       return true;
     } catch (error) {
-      const isConflict = isClusterError(error) && error.code === 'CONFLICT';
-      if (!isConflict || attempt === ATTEMPTS_MAX) throw error;
-      this.#queue.contendedUntil = performance.now() + CONTENDED_MS;
+      if (!isClusterError(error) || error.outcome !== 'not-applied') throw error;
+      const isContended = error.code === 'CONFLICT' || error.code === 'LOCK_HELD';
+      if (!isContended || isExclusive || attempt === ATTEMPTS_MAX) throw error;
+      this.#holdings.queue.contendedUntil = performance.now() + CONTENDED_MS;
       return false;
+    }
+  }
+
+  *#replicate(operation: Uint8Array): Task<LogIndex> {
+    const holdings = this.#holdings;
+    const { lock } = holdings;
+    const keepsLock = this.#keepsLock;
+    if (!keepsLock) holdings.lock = null;
+    try {
+      return yield* holdings.queue.replicate(this.#file.commit(operation, lock, keepsLock));
+    } catch (error) {
+      if (keepsLock && isClusterError(error) && error.code === 'LOCK_LOST') {
+        lock!.release();
+        holdings.lock = null;
+      }
+      throw error;
     }
   }
 
@@ -331,7 +404,12 @@ export class Replicator {
     if (this.#held !== null || this.#isReadOnly) return allRows(compiled, []);
     yield* this.#enterQueue();
     try {
-      yield* this.#queue.replicate(this.#file.maintain('VACUUM'));
+      if (this.#keepsLock) {
+        // An ordinary write would wait for this connection's own lock.
+        const out = new ByteWriter();
+        writeOperation(out, { op: 'execute', sql: 'VACUUM' });
+        yield* this.#replicate(out.take());
+      } else yield* this.#holdings.queue.replicate(this.#file.maintain('VACUUM'));
       return [];
     } finally {
       this.#unlock();
@@ -378,7 +456,8 @@ export class Replicator {
 
   #rollBack(): void {
     const local = this.#local;
-    if (this.transaction?.hasChangedSchema || local.pages.failure !== null) this.#cookie = null;
+    const { hasChangedSchema, outlivesRollback } = this.transaction ?? {};
+    if (hasChangedSchema || outlivesRollback || local.pages.failure !== null) this.#cookie = null;
     // A rollback reads no page, and the next snapshot replaces what was read.
     const { failure } = local.pages;
     local.pages.failure = null;
@@ -399,6 +478,8 @@ export class Replicator {
   }
 
   #release(): void {
+    for (const [cursor, index] of this.#currentUpTo)
+      if (index === null) this.#currentUpTo.set(cursor, this.#held?.index ?? 0);
     this.transaction = null;
     this.isImplicit = false;
     this.#unlock();
@@ -406,9 +487,7 @@ export class Replicator {
   }
 
   #hold(snapshot: Snapshot | null): void {
-    snapshot?.retain();
-    this.#held?.release();
-    this.#held = snapshot;
+    this.#holdings.hold(snapshot);
     this.#isFresh = false;
     if (snapshot !== null && this.transaction === null) this.#show(snapshot);
   }

@@ -19,6 +19,7 @@ export interface StatementOwner {
 }
 
 const NO_VALUES: readonly BoundValue[] = [];
+const abandoned = new FinalizationRegistry<Statement>((statement) => statement.reset());
 
 export class DriverStatement implements Statement, Cursor {
   readonly sql: string;
@@ -37,6 +38,9 @@ export class DriverStatement implements Statement, Cursor {
   #step: StatementRun | null = null;
   #changesBefore = 0;
   #rowsRead = 0;
+  /** Whether the rows of a read are buffered. The application still has a cursor. */
+  #isDrained = false;
+  #hasOwner = false;
 
   constructor(owner: StatementOwner, compiled: Compiled) {
     this.#owner = owner;
@@ -186,7 +190,9 @@ export class DriverStatement implements Statement, Cursor {
   }
 
   drain(): void {
+    if (this.#state === 'closed') return;
     const rows: SqlValue[][] = [];
+    this.#isDrained = true;
     try {
       for (let row = this.next(true); row !== undefined; row = this.next(true)) rows.push(row);
     } catch (error) {
@@ -197,6 +203,10 @@ export class DriverStatement implements Statement, Cursor {
 
   reset(): void {
     this.#buffered = this.#failure = null;
+    if (this.#isDrained) {
+      this.#isDrained = false;
+      this.#close();
+    }
     if (this.#state === 'closed') return;
     // A cursor can see the writes that follow its start, so a replay then compares all its rows.
     const { transaction } = this.#owner.replicator ?? {};
@@ -209,7 +219,18 @@ export class DriverStatement implements Statement, Cursor {
     this.#state = 'closed';
     this.#step = null;
     this.#compiled.statement.reset();
-    this.#owner.replicator?.close(this);
+    const { replicator } = this.#owner;
+    if (this.#hasOwner && !this.#isDrained) {
+      abandoned.unregister(this);
+      this.#hasOwner = false;
+    }
+    replicator?.close(this, this.#isDrained);
+  }
+
+  resetAfter(owner: object): void {
+    if (this.#state === 'closed' || this.#hasOwner) return;
+    this.#hasOwner = true;
+    abandoned.register(owner, this, this);
   }
 
   finalize(): void {

@@ -56,6 +56,8 @@ export class LocalTransaction {
   log: LoggedStatement[] = [];
   /** Whether it has run anything but row changes and reads, so that the connection's schema may differ from the cluster's. */
   hasChangedSchema = false;
+  /** Whether the connection must load the schema again after a rollback, because replicas will lack a statement's effect. */
+  outlivesRollback = false;
   /** The number of statements that were not reads. */
   changes = 0;
   /** Whether the application has received a result that depends on the snapshot. */
@@ -170,7 +172,8 @@ export class LocalTransaction {
       this.log.length = logLength;
       this.#copies = copies;
       this.#areCopiesStale = areCopiesStale;
-      if (this.hasChangedSchema) this.#compiler.epoch++;
+      if (this.outlivesRollback) this.#local.reloadSchema();
+      if (this.hasChangedSchema || this.outlivesRollback) this.#compiler.epoch++;
     }
     if (kind === 'local' && !compiled.changesRows) this.#compiler.epoch++;
     return rows;
@@ -193,6 +196,7 @@ export class LocalTransaction {
       local.rows('RELEASE quorlite_flush');
       local.setCounters(counters);
     }
+    this.outlivesRollback ||= compiled.outlivesRollback;
     const before = local.totalChanges;
     let rows: SqlValue[][];
     try {
@@ -235,7 +239,12 @@ export class LocalTransaction {
       this.#copies = NO_COPIES;
       this.#areCopiesStale = false;
     }
-    const { statements, copies } = copyTempObjects(this.#local, step.sql, this.#copies);
+    const { statements, copies } = copyTempObjects(
+      this.#local,
+      step.sql,
+      this.#copies,
+      this.#compiler.hasChangedLike,
+    );
     for (const { sql, values } of statements) this.#logOwn(copying, sql, values);
     this.#copies = copies;
     this.#enter(step);

@@ -46,7 +46,20 @@ export function shutdownNode(node: ShutdownNode, done: (error: Error | null) => 
   node.shuttingDown = true;
   node.watchers.changed();
   const close = (): void => node.checkpointer.last(() => end(node, done));
-  handOver(node, () => drain(node, () => (node.backups ? node.backups.last(close) : close())));
+  const finish = (): void => drain(node, () => (node.backups ? node.backups.last(close) : close()));
+  recordLocks(node, () => handOver(node, finish));
+}
+
+/** Lets the drivers keep their write locks under the next leader. */
+function recordLocks(node: ShutdownNode, next: () => void): void {
+  const { clock, timers } = node.options.platform;
+  const until = clock.monotonicMs() + DRAIN_MS + 3 * node.timeouts.quorumRttMs;
+  const poll = (): void => {
+    const { proposals, stopped } = node.replica;
+    if (stopped || proposals.gate?.recordLocks() !== false || clock.monotonicMs() >= until) next();
+    else timers.after(POLL_MS, poll);
+  };
+  poll();
 }
 
 /** Transfers leadership, if this node leads and another voter is connected. Calls `next` once. */

@@ -349,6 +349,8 @@ export interface StateMachine {
   };
   /** Index of the last entry that may have changed `table`. */
   tableChangedAt(table: string): LogIndex;
+  /** From feature level 4: index of the last entry that may have changed any SQL data. */
+  lastChangedAt(): LogIndex;
   /**
    * The lower-case tables that a read of `sql` touches. For an EXPLAIN: '' and the tables that the
    * statement would write.

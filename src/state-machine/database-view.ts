@@ -302,6 +302,10 @@ class DatabaseView implements StateMachine {
     return { pin: store.pin(), settings: settings.current, tables: tables.all() };
   }
 
+  lastChangedAt(): LogIndex {
+    return this.#state.tables.lastChangedAt;
+  }
+
   tableChangedAt(table: string): LogIndex {
     return this.#state.tables.changedAt(table);
   }

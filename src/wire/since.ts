@@ -100,3 +100,8 @@ export const readLeases = 4;
 export const connectionLogs = 4;
 /** VACUUM, and the import of a SQLite file, accept a schema with double-quoted strings. */
 export const storedDoubleQuotes = 4;
+
+// Release 0.5
+
+/** The write lock of a drop-in driver is recorded in the log, and may be exclusive. */
+export const durableWriteLocks = 5;

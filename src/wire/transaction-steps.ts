@@ -49,6 +49,15 @@ export const FLAG_CONCURRENT = 4;
  */
 export const FLAG_LOCK_ONLY = 4;
 /**
+ * Flag of a begin with `FLAG_LOCK_ONLY`: the lock is exempt from the node's `transactionMs`. The leader confirms that with 1
+ * as `lastInsertRowid`. Flag of its commit: it fails if the lock was lost.
+ */
+export const FLAG_EXCLUSIVE = 32;
+/** Flag of a commit with `FLAG_EXCLUSIVE`: the lock is not released. Such a commit may carry an `execute`, for VACUUM. */
+export const FLAG_KEEP_LOCK = 16;
+/** Flag of a driver's commit without a lock: it fails with `TRANSACTION_ENDED` instead of waiting long for another holder. */
+export const FLAG_SHORT_WAIT = 64;
+/**
  * Flag of a statement or commit: it runs after the step with the previous number, and a statement may lack the ticket. In a
  * begin it asks whether every node supports that, which the leader confirms with one empty result.
  */
@@ -103,6 +112,11 @@ export function markDistant(bytes: Uint8Array): void {
   const { action, statement, flags } = decodeStep(bytes);
   if (!statement && action !== 'commit' && action !== 'rollback')
     bytes[bytes.length - 1] = flags | FLAG_DISTANT;
+}
+
+/** A copy of an encoded begin. */
+export function withoutExclusive(bytes: Uint8Array): Uint8Array {
+  return bytes.with(-1, bytes.at(-1)! & ~FLAG_EXCLUSIVE);
 }
 
 export function isLockOnly(action: Step['action'] | TransactionMode, flags: number): boolean {
@@ -160,7 +174,9 @@ export function decodeStep(bytes: Uint8Array): Step {
   const flags = input.u8();
   const hasSql = action === 'statement' || action === 'script';
   const statement = hasSql ? input.raw(input.remaining) : undefined;
-  if (bytes[0] === COMMIT_CODE && bytes[input.at] === Op.connection)
+  const code = bytes[input.at];
+  const isCarried = code === Op.connection || (code === Op.execute && flags & FLAG_KEEP_LOCK);
+  if (bytes[0] === COMMIT_CODE && isCarried)
     return { action, id, ticket, number, flags, operation: input.raw(input.remaining) };
   input.finish();
   return { action, id, ticket, number, flags, statement };

@@ -2,7 +2,7 @@
 
 import type { HeldLock } from '../../src/client/connection-commits.ts';
 import { commitConnection, lockWrites } from '../../src/client/connection-commits.ts';
-import type { Snapshot, WriteLock } from '../../src/drivers/cluster-file.ts';
+import type { LockOptions, Snapshot, WriteLock } from '../../src/drivers/cluster-file.ts';
 import { DriverConnection } from '../../src/drivers/connection.ts';
 import { waitFor } from '../../src/drivers/task.ts';
 import type { RunningNode } from '../../src/runtime/servers/running-node.ts';
@@ -63,6 +63,7 @@ export class TestFile {
       epoch: pin.epoch,
       isExpired: false,
       wallMs: machine.wall,
+      changedAt: machine.lastChangedAt(),
       schemaIndex: machine.tableChangedAt(''),
       pageCount: pin.pageCount,
       page(page: number) {
@@ -91,20 +92,32 @@ export class TestFile {
     return task(() => this.#fresh());
   }
 
-  lock() {
+  lock({ isExclusive }: LockOptions) {
     this.locks++;
     return task(async () => {
-      const held = await lockWrites(this.#node.client, LIMITS);
+      const held = await lockWrites(this.#node.client, { ...LIMITS, isExclusive });
       this.loseLock = () => held.release();
-      return { held, snapshot: await this.#fresh(), release: () => held.release() };
+      const snapshot = await this.#fresh();
+      return { held, snapshot, isExclusive: held.isExclusive, release: () => held.release() };
     });
   }
 
-  commit(operation: Uint8Array, lock: (WriteLock & { held?: HeldLock }) | null) {
+  commit(
+    operation: Uint8Array,
+    lock: (WriteLock & { held?: HeldLock }) | null,
+    keepsLock: boolean,
+  ) {
     this.commits++;
     return task(async () => {
-      await commitConnection(this.#node.client, operation, lock?.held ?? null, LIMITS);
-      return this.#fresh();
+      const options = { ...LIMITS, keepsLock };
+      const { index } = await commitConnection(
+        this.#node.client,
+        operation,
+        lock?.held ?? null,
+        options,
+      );
+      await this.#fresh();
+      return index;
     });
   }
 

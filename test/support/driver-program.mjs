@@ -38,9 +38,10 @@ function logOf(snapshot, sql) {
 
 function* writing(file, sqlFor) {
   for (;;) {
-    const lock = yield* file.lock(0);
+    const lock = yield* file.lock({ waitMs: 0 });
     try {
-      return yield* file.commit(logOf(lock.snapshot, sqlFor(lock.snapshot)), lock);
+      yield* file.commit(logOf(lock.snapshot, sqlFor(lock.snapshot)), lock);
+      return file.latest;
     } catch (error) {
       if (error.code !== 'CONFLICT') throw error;
     }

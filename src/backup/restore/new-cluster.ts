@@ -16,6 +16,7 @@ import { restore } from '../../state-machine/modules/restore/state.ts';
 import { tokens } from '../../state-machine/modules/tokens.ts';
 import { epochs, NO_EPOCH } from '../../state-machine/modules/volatile.ts';
 import { webhooks } from '../../state-machine/modules/webhooks.ts';
+import { writeLocks } from '../../state-machine/modules/write-locks.ts';
 import type { IdentityStore, LogStore } from '../../storage/contract.ts';
 import { MAIN_ID } from '../../wire/databases.ts';
 import type { LogIndex } from '../../wire/entry.ts';
@@ -59,6 +60,7 @@ export async function bootstrapFromReplay(
     if (options.withoutWebhooks) dropAll(database, webhooks);
   }
   if (!options.withTokens) dropAll(machine, tokens);
+  dropAll(machine, writeLocks);
   const identity = successorIdentity({ cluster: Number.parseInt(report.cluster, 16) }, platform);
   const membership = soleVoter({ replica: identity.replica, node, url });
   const cut = machine.cut(snapshots.newest!.index, membership);

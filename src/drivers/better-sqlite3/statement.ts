@@ -142,6 +142,7 @@ export class Statement<P extends unknown[] = unknown[], R = unknown, D = unknown
       if (isDone) return finish();
       try {
         if (unstarted !== null) this.#start(unstarted);
+        this.#core.resetAfter(this);
         unstarted = null;
         const values = this.#core.next(this.#bigints);
         return values === undefined ? finish() : { value: this.#row(values), done: false };

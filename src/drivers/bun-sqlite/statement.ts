@@ -84,6 +84,7 @@ export class Statement<R = unknown, P extends unknown[] = AnyArguments> {
   /** Reads rows on demand. Running the statement again invalidates the iterator. */
   *iterate(...args: P): IterableIterator<R> {
     this.#start(args);
+    this.#core.resetAfter(this);
     const run = this.#run;
     try {
       for (let values: SqlValue[] | undefined; (values = this.#next(this.#bigints)); ) {

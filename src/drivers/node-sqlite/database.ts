@@ -198,10 +198,10 @@ export class DatabaseSync {
   /** Sets the function that permits or denies each action of a statement when it is compiled. Null removes it. */
   setAuthorizer(callback: Authorizer | null): void {
     const handle = this.#handle;
-    const { local } = handle.open;
+    const connection = handle.open;
     if (callback !== null && typeof callback !== 'function')
       throw invalidType('The "callback" argument must be a function or null.');
-    local.setApplicationAuthorizer(callback && checkedAuthorizer(handle, callback));
+    connection.setAuthorizer(callback && checkedAuthorizer(handle, callback));
   }
 
   /** Turns SQLite's defensive mode on or off. */

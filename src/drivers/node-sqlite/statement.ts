@@ -150,6 +150,7 @@ export class StatementSync {
         if (isDone) return iteratorResult(null);
         if (run !== this.#run) throw invalidState('iterator was invalidated');
         const values = this.#next();
+        this.#core.resetAfter(this);
         isDone = values === undefined;
         return iteratorResult(values ? this.#row(values) : null);
       },

@@ -2,6 +2,7 @@
 import type { MessagePort } from 'node:worker_threads';
 import type { ErrorCode, ErrorDetails } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
+import type { LockOptions } from '../cluster-file.ts';
 import type { Environment } from '../names.ts';
 
 export interface Settings {
@@ -67,8 +68,13 @@ export type Request =
 /** Its response is a `SnapshotUpdate`. */
 export type SnapshotRequest =
   | { readonly op: 'latest' | 'refresh' }
-  | { readonly op: 'lock'; readonly lock: number; readonly waitMs: number }
-  | { readonly op: 'commit'; readonly lock: number | null; readonly operation: Uint8Array }
+  | ({ readonly op: 'lock'; readonly lock: number } & LockOptions)
+  | {
+      readonly op: 'commit';
+      readonly lock: number | null;
+      readonly keepsLock: boolean;
+      readonly operation: Uint8Array;
+    }
   | { readonly op: 'maintain'; readonly sql: string };
 
 export interface PageRange {
@@ -92,11 +98,16 @@ export interface SnapshotUpdate {
   readonly index: LogIndex;
   readonly wallMs: number;
   readonly schemaIndex: LogIndex;
+  readonly changedAt: LogIndex;
   readonly pageCount: number;
   /** The pages that differ from the version of the previous update. Null if any may. */
   readonly changed: readonly number[] | null;
   /** The content of the first of those pages. */
   readonly bytes: Uint8Array | null;
+  /** The result of `lock`. */
+  readonly isExclusive?: boolean;
+  /** The result of `commit`. */
+  readonly committedAt?: LogIndex;
 }
 
 export interface SentError extends ErrorDetails {

@@ -28,6 +28,7 @@ function openSource(cachePages: number) {
       index: 0,
       wallMs: 0,
       schemaIndex: 0,
+      changedAt: 0,
       stamp: 0,
       changed: null,
       bytes: null,

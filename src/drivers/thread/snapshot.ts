@@ -28,6 +28,7 @@ export class ThreadSnapshot implements Snapshot {
   readonly pageCount: number;
   readonly schemaIndex: LogIndex;
   index: LogIndex;
+  changedAt: LogIndex;
   wallMs: number;
   references = 0;
   readonly #source: PageSource;
@@ -40,13 +41,14 @@ export class ThreadSnapshot implements Snapshot {
 
   constructor(
     source: PageSource,
-    { version, pageCount, schemaIndex, index, wallMs }: SnapshotUpdate,
+    { version, pageCount, schemaIndex, index, changedAt, wallMs }: SnapshotUpdate,
   ) {
     this.#source = source;
     this.version = version;
     this.pageCount = pageCount;
     this.schemaIndex = schemaIndex;
     this.index = index;
+    this.changedAt = changedAt;
     this.wallMs = wallMs;
   }
 

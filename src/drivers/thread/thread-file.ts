@@ -1,6 +1,7 @@
 /** `ClusterFile` on the calling thread: the snapshots that it has received, and whether the newest is current. */
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
-import type { ClusterFile, Snapshot, WriteLock } from '../cluster-file.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import type { ClusterFile, LockOptions, Snapshot, WriteLock } from '../cluster-file.ts';
 import { type Pending, type Task, waitFor } from '../task.ts';
 import { type Link, monotonicMs } from './link.ts';
 import type { CachedPages, PageCache } from './page-cache.ts';
@@ -49,7 +50,7 @@ export class ThreadFile implements ClusterFile, PageSource {
     this.name = name;
   }
 
-  open(request: OpenRequest): Task<Snapshot> {
+  open(request: OpenRequest): Task<unknown> {
     const file = this.#id;
     return waitFor(
       this.#link.call({ op: 'open', file, shared: this.#shared, ...request }, this.#adopt),
@@ -89,10 +90,14 @@ export class ThreadFile implements ClusterFile, PageSource {
     return this.#newest({ op: 'refresh' });
   }
 
-  *lock(waitMs: number): Task<WriteLock> {
+  *lock(options: LockOptions): Task<WriteLock> {
     const id = ++lastId;
+    const { isExclusive = false } = yield* waitFor(
+      this.#update({ op: 'lock', lock: id, ...options }),
+    );
     const lock: WriteLock = {
-      snapshot: yield* this.#newest({ op: 'lock', lock: id, waitMs }),
+      snapshot: this.#latest,
+      isExclusive,
       release: () => {
         if (this.#locks.delete(lock)) this.#link.notify({ op: 'unlock', lock: id });
       },
@@ -101,10 +106,11 @@ export class ThreadFile implements ClusterFile, PageSource {
     return lock;
   }
 
-  commit(operation: Uint8Array, lock: WriteLock | null): Task<Snapshot> {
+  *commit(operation: Uint8Array, lock: WriteLock | null, keepsLock: boolean): Task<LogIndex> {
     const id = (lock && this.#locks.get(lock)) ?? null;
-    if (lock !== null) this.#locks.delete(lock);
-    return this.#newest({ op: 'commit', lock: id, operation });
+    if (lock !== null && !keepsLock) this.#locks.delete(lock);
+    const request = { op: 'commit', lock: id, keepsLock, operation } as const;
+    return (yield* waitFor(this.#update(request))).committedAt!;
   }
 
   maintain(sql: string): Task<Snapshot> {
@@ -117,7 +123,7 @@ export class ThreadFile implements ClusterFile, PageSource {
     return this.#latest;
   }
 
-  #update(request: SnapshotRequest): Pending<Snapshot> {
+  #update(request: SnapshotRequest): Pending<SnapshotUpdate> {
     return this.#link.call(
       { ...request, file: this.#id, released: this.#takeUnused() },
       this.#adopt,
@@ -134,7 +140,7 @@ export class ThreadFile implements ClusterFile, PageSource {
     return versions;
   }
 
-  readonly #adopt = (update: SnapshotUpdate): Snapshot => {
+  readonly #adopt = (update: SnapshotUpdate): SnapshotUpdate => {
     if (update.version !== this.version) {
       if (this.version !== 0) this.#older.add(this.#latest);
       this.version = update.version;
@@ -145,7 +151,7 @@ export class ThreadFile implements ClusterFile, PageSource {
     this.#latest.wallMs = update.wallMs;
     this.#stamp = update.stamp;
     this.#readExpiry(monotonicMs());
-    return this.#latest;
+    return update;
   };
 
   #replacePages({ changed, bytes, version }: SnapshotUpdate): void {

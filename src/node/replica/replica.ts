@@ -39,6 +39,7 @@ import { ReadLeases, type ReadLeasesOptions } from '../read-leases/read-leases.t
 import { ReadGate } from '../reads/read-gate.ts';
 import type { ThreadPool } from '../reads/thread-pool.ts';
 import { runSliced } from '../run-sliced.ts';
+import { lockRecords } from '../transactions/lock-records.ts';
 import type { WriteName } from '../writes/pending-write.ts';
 import { Proposals } from '../writes/proposals.ts';
 import type { ProposalsOptions } from '../writes/proposals-options.ts';
@@ -536,8 +537,18 @@ export class Replica {
       const { clock } = this.#options.platform;
       if (hasNewLeader && !isAlone && state.term > 1) this.succeededAt = clock.monotonicMs();
       this.proposals.lead(newStamper(clock, raft, stateMachine, isAlone, this.#idle.ms));
+      // Waiting writes are routed before the entries of earlier leaders are applied, which may have further records.
+      this.#restoreLocks();
+      if (stateMachine.applied.index < raft.lastIndex)
+        this.applyWaiters.wait(raft.lastIndex, () => this.#restoreLocks());
     }
     this.#options.hooks.roleChanged(state);
+  }
+
+  #restoreLocks(): void {
+    const { proposals, raft, stateMachine } = this;
+    if (raft.role === 'leader' && (proposals.gate !== null || lockRecords(stateMachine).size > 0))
+      proposals.openGate().restoreLocks();
   }
 
   #newPacer(): Pacer {

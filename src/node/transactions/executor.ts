@@ -12,6 +12,7 @@ import type { PendingWrite } from '../writes/pending-write.ts';
 import { type Commit, restamp } from './commit.ts';
 import type { ActiveDatabase, Holder, Request, Transaction } from './holder.ts';
 import type { Host } from './host.ts';
+import { recordLock } from './lock-records.ts';
 import { LongWrites, overWriteSteps } from './long-writes.ts';
 import { type Effect, type Input, Transitions } from './transitions.ts';
 import { Views } from './views.ts';
@@ -51,6 +52,7 @@ export class Executor {
       mustConfirmTokens: hooks.confirmTokens !== undefined,
       hasLongWrites: () =>
         replica.stateMachine.level >= Since.longWrites && engine().capabilities.stepLimit,
+      isShuttingDown: () => host.shuttingDown,
     });
   }
 
@@ -89,6 +91,18 @@ export class Executor {
         proposals.enqueue(effect.write);
         // If the operation is deferred, a write that had been let through would overtake it and make it conflict.
         this.#whenDrained(machine.database.id, () => this.end(holder, null));
+        break;
+      case 'proposeKeepingLock':
+        effect.discarded?.pages.close();
+        proposals.enqueue(effect.write);
+        break;
+      case 'record':
+        recordLock(this.#host, machine.database.id, effect.lock, (outcome) => {
+          this.send(
+            holder,
+            outcome.ok ? { type: 'recorded' } : { type: 'end', why: outcome.error },
+          );
+        });
         break;
       case 'proposeUnlocked':
         proposals.route(effect.write);

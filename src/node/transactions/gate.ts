@@ -13,8 +13,10 @@ import { type DatabaseId, databaseDeleted } from '../../wire/databases.ts';
 import { COMMIT_CODE, isStep, runsSql, STEP_CODE } from '../../wire/operation.ts';
 import {
   decodeStep,
+  FLAG_EXCLUSIVE,
   FLAG_KEEP_ALIVE,
   FLAG_PIPELINED,
+  FLAG_SHORT_WAIT,
   isLockOnly,
   type Step,
   transactionEnded,
@@ -38,8 +40,10 @@ import {
   newHolder,
   RANDOM_BYTES,
   type Request,
+  restoredLock,
 } from './holder.ts';
 import type { Host } from './host.ts';
+import { forgetLock, lockRecords } from './lock-records.ts';
 import { Reports } from './reports.ts';
 import { outcomeOf, snapshotTooOld } from './transitions.ts';
 
@@ -52,19 +56,25 @@ const MAX_FINISHED = 1024;
 /** Steps run synchronously for at most this long. Otherwise an in-process client would starve the event loop. */
 const SLICE_MS = 5;
 /**
- * A driver that held the write lock under the previous leader may have returned row ids to its application. A new leader
+ * A driver whose lock the previous leader had not recorded yet may have returned row ids to its application. A new leader
  * lets it commit first, by delaying the other drivers for this long.
  */
 const SUCCESSION_MS = 300;
+/** See `FLAG_SHORT_WAIT`. */
+const SHORT_WAIT_MS = 500;
+/** How often a driver's step checks whether the recorded locks are known. */
+const RESTORE_POLL_MS = 10;
 
-/** A commit whose transcript is being proposed. */
+/** A commit whose transcript or operation is being proposed. */
 interface Proposal {
   /** The command that the client sent. */
   readonly original: Uint8Array;
-  /** Null if the transaction was lost. */
+  /** Null for a driver's operation, or if the transaction was lost. */
   readonly commit: Commit | null;
   /** The value of `SqlOrder.count` while this is the newest SQL write. */
-  readonly ordinal: number;
+  readonly ordinal?: number;
+  /** When a driver's operation stops waiting for another holder. */
+  readonly waitsUntil?: number;
 }
 
 export interface GateHooks extends Pick<ExecutorHooks, 'confirmTokens'> {
@@ -86,13 +96,23 @@ export class TransactionGate implements WriteGate {
   #usedAt: number;
   /** Arrival time of the first step in this event-loop tick, or null. */
   #sliceStart: number | null = null;
+  /** Whether the records of earlier leaders may have a lock that is not restored yet. */
+  #mayLackLocks: boolean;
+  #isClosed = false;
 
   constructor(host: Host, { unused, confirmTokens }: GateHooks) {
     this.#host = host;
     this.#unused = unused;
+    this.#mayLackLocks = confirmTokens === undefined;
     this.#executor = new Executor(host, {
-      ended: ({ id, ticket }, why) => this.#ended(id, ticket, why),
-      replaced: (holder) => this.#holders.set(holder.id, holder),
+      ended: (holder, why) => {
+        this.#forget(holder);
+        this.#ended(holder.id, holder.ticket, why);
+      },
+      replaced: (holder) => {
+        this.#forget(this.#holders.get(holder.id)!);
+        this.#holders.set(holder.id, holder);
+      },
       propose: (request, commit) => this.#propose(request, commit),
       confirmTokens,
     });
@@ -134,7 +154,7 @@ export class TransactionGate implements WriteGate {
 
   /** What this gate knows of a transaction. */
   stateOf(database: DatabaseId, id: string): 'open' | 'ended' | undefined {
-    const key = `${database}:${id}`;
+    const key = keyOf(database, id);
     return this.#holders.has(key) ? 'open' : this.#ends.has(key) ? 'ended' : undefined;
   }
 
@@ -149,7 +169,7 @@ export class TransactionGate implements WriteGate {
     else {
       try {
         const step = decodeStep(command.body);
-        this.#step({ write, command, step: { ...step, id: `${write.database}:${step.id}` } });
+        this.#step({ write, command, step: { ...step, id: keyOf(write.database, step.id) } });
       } catch (error) {
         this.#executor.conclude(write, asQuorliteError(error, 'not-applied'));
       }
@@ -169,8 +189,13 @@ export class TransactionGate implements WriteGate {
   #step(request: Request): void {
     const { write, command, step } = request;
     const { id, ticket, action, flags, operation } = step;
-    const { proposals, stateMachine, succeededAt } = this.#host.replica;
+    const { proposals, stateMachine } = this.#host.replica;
     const executor = this.#executor;
+    const delayMs = this.#delayOf(step);
+    if (delayMs > 0) {
+      this.#host.options.platform.timers.after(delayMs, () => proposals.route(write));
+      return;
+    }
     if (this.#holders.get(id)?.machine.isDeleted)
       executor.end(this.#holders.get(id)!, databaseDeleted());
     const named = this.#holders.get(id);
@@ -178,22 +203,17 @@ export class TransactionGate implements WriteGate {
     // A client that sends a statement without the ticket checks the ticket in the response.
     const mayLackTicket = (flags & FLAG_PIPELINED) !== 0 && ticket === 0 && action !== 'commit';
     const isMeant = named?.ticket === ticket || (mayLackTicket && named?.steps.isPipelined);
-    const holder = isMeant && named?.scope === scope ? named : undefined;
+    const holder = isMeant && accepts(named!, request) ? named : undefined;
     // The node that accepted the step may not know of a revocation yet. A commit is checked when it is applied.
     if (scope && action !== 'commit' && action !== 'rollback')
       stateMachine.modules?.admitScope(scope, stateMachine.elapsed);
     if (holder) holder.steps.origin = write.origin;
-    const leftMs = succeededAt + SUCCESSION_MS - this.#usedAt;
     if (flags & FLAG_KEEP_ALIVE) {
       if (holder) executor.send(holder, { type: 'heard' });
       proposals.answer(write, outcomeOf(holder, []));
       return;
     }
-    if (leftMs > 0 && ticket === 0 && (operation || isLockOnly(action, flags))) {
-      this.#host.options.platform.timers.after(leftMs, () => proposals.route(write));
-      return;
-    }
-    if (operation) write.command = encodeCommand(command, operation, command.scope, command);
+    if (operation && (holder || !(flags & FLAG_EXCLUSIVE))) this.#putOperation(request, operation);
     if (action === 'rollback') {
       // The begin may still be pending, or arrive later.
       if (named) executor.end(named, null);
@@ -207,6 +227,58 @@ export class TransactionGate implements WriteGate {
       proposals.answer(write, outcomeOf(undefined, isEarly ? [] : (this.#why(step) ?? gone())));
     } else if (named) executor.send(named, { type: 'step', request });
     else this.#begin(request);
+  }
+
+  /** A new leader delays the steps of drivers until it knows who holds the lock. */
+  #delayOf({ ticket, action, flags, operation }: Step): number {
+    const isOfDriver = operation !== undefined || isLockOnly(action, flags);
+    if (!isOfDriver && !(flags & FLAG_KEEP_ALIVE)) return 0;
+    if (this.#mayLackLocks) this.restoreLocks();
+    const leftMs = this.#host.replica.succeededAt + SUCCESSION_MS - this.#usedAt;
+    if (isOfDriver && ticket === 0 && leftMs > 0) return leftMs;
+    return this.#mayLackLocks ? RESTORE_POLL_MS : 0;
+  }
+
+  restoreLocks(): void {
+    if (!this.#mayLackLocks) return;
+    const { stateMachine, raft } = this.#host.replica;
+    const records = lockRecords(stateMachine);
+    this.#mayLackLocks = stateMachine.applied.term < raft.term;
+    for (const holder of [...this.#holders.values()]) {
+      const isRecorded = records.get(holder.machine.database.id)?.id === holder.id;
+      if (holder.kind === 'lock' && holder.isRestored && !isRecorded)
+        this.#executor.end(holder, null);
+    }
+    for (const [id, record] of records) {
+      if (this.#holders.has(record.id)) continue;
+      const machine = stateMachine.databases.get(id);
+      const database = machine && this.#executor.activate(machine);
+      if (machine && database && !database.lock.isHeld && !this.#ends.has(record.id)) {
+        const claim = new Claim(ownerOf(record.id));
+        const lock = restoredLock(record, { machine, database, claim, arrivedAt: this.#usedAt });
+        database.lock.replaceHolder(lock);
+        this.#add(lock, 'restored');
+      } else if (!this.#mayLackLocks) forgetLock(this.#host, id, record.id);
+    }
+  }
+
+  recordLocks(): boolean {
+    const holders = [...this.#holders.values()];
+    for (const holder of holders) this.#executor.send(holder, { type: 'record' });
+    return holders.every((holder) => holder.kind !== 'lock' || holder.record !== 'pending');
+  }
+
+  /** The records of a closed gate are for the next leader. */
+  #forget(holder: Holder): void {
+    if (holder.kind !== 'lock' || this.#isClosed) return;
+    if (holder.record === 'pending' || holder.record === 'stored')
+      forgetLock(this.#host, holder.machine.database.id, holder.id);
+  }
+
+  #add(holder: Holder, type: 'begin' | 'restored'): void {
+    this.#holders.set(holder.id, holder);
+    holder.database.holders++;
+    this.#executor.send(holder, { type });
   }
 
   #begin(request: Request): void {
@@ -238,10 +310,7 @@ export class TransactionGate implements WriteGate {
     const random = new Uint8Array(RANDOM_BYTES);
     platform.entropy.fill(random);
     const times = { arrivedAt: this.#usedAt, maxIdleMs: limits.transactionIdleMs };
-    const holder = newHolder(request, { machine, database, claim, ...times }, random);
-    this.#holders.set(holder.id, holder);
-    database.holders++;
-    this.#executor.send(holder, { type: 'begin' });
+    this.#add(newHolder(request, { machine, database, claim, ...times }, random), 'begin');
   }
 
   /** Unless the transaction is known to have failed here, only the log can show whether an earlier attempt committed. */
@@ -249,7 +318,7 @@ export class TransactionGate implements WriteGate {
     const { write, command, step } = request;
     const why = this.#why(step);
     // A driver's operation checks its own base, so it needs no lock.
-    if (step.operation) this.#host.replica.proposals.route(write);
+    if (step.operation && !(step.flags & FLAG_EXCLUSIVE)) this.#host.replica.proposals.route(write);
     else if (why !== null || command.body[0] !== COMMIT_CODE) throw why ?? gone();
     else this.#propose(request, null);
   }
@@ -288,6 +357,12 @@ export class TransactionGate implements WriteGate {
     else database.long.postpone(write);
   }
 
+  #putOperation({ write, command, step }: Request, operation: Uint8Array): void {
+    const waitsUntil = step.flags & FLAG_SHORT_WAIT ? this.#usedAt + SHORT_WAIT_MS : Infinity;
+    this.#commits.set(write, { original: commandBytes(write), commit: null, waitsUntil });
+    write.command = encodeCommand(command, operation, command.scope, command);
+  }
+
   #putTranscript(write: PendingWrite, command: Command, commit: Commit | null): void {
     const operation = commit === null ? LOST_TRANSCRIPT : encodeCommit(commit, this.#host.replica);
     write.command = encodeCommand(command, operation, command.scope, command);
@@ -314,9 +389,19 @@ export class TransactionGate implements WriteGate {
     this.#executor.dropIdle(now - LINGER_MS);
     this.#suspects.clear();
     for (const database of this.#databases) this.#checkWrites(database, now);
-    for (const write of this.#commits.keys()) if (write.done === null) this.#commits.delete(write);
+    for (const [write, { waitsUntil = Infinity }] of this.#commits) {
+      if (write.done === null) this.#commits.delete(write);
+      else if (now > waitsUntil) this.#stopWaiting(write);
+    }
     this.#timer = this.#host.options.platform.timers.after(CHECK_MS, () => this.#check());
     if (this.#holders.size === 0 && now - this.#usedAt > LINGER_MS) this.#unused();
+  }
+
+  /** The refusal goes through the log, because another attempt of the write may have been applied, or may still arrive. */
+  #stopWaiting(write: PendingWrite): void {
+    if (!this.#executor.databases.get(write.database)?.lock.withdraw(write)) return;
+    this.#putTranscript(write, decodeCommand(commandBytes(write)), null);
+    this.#host.replica.proposals.enqueue(write);
   }
 
   #checkHolder(holder: Holder): void {
@@ -325,8 +410,9 @@ export class TransactionGate implements WriteGate {
     // Its statement or result may be crossing a slow link between nodes.
     if (timeouts.movingLink(holder.steps.origin)?.bytesPerSecond)
       this.#executor.send(holder, { type: 'heard' });
+    const outlivesNode = holder.kind === 'lock' && holder.record !== 'unsupported';
     const why =
-      shuttingDown && holder.state.name !== 'beginning'
+      shuttingDown && holder.state.name !== 'beginning' && !outlivesNode
         ? transactionEnded('the node that runs it is shutting down')
         : this.#executor.tokenError(holder.scope);
     this.#executor.send(holder, { type: 'check', why });
@@ -363,7 +449,9 @@ export class TransactionGate implements WriteGate {
   }
 
   close(why?: QuorliteError): PendingWrite[] {
-    // Restore the original commands. With a transcript, the next leader would mix this leader's timestamps into its own.
+    this.#isClosed = true;
+    // Restore the original commands. With a transcript, the next leader would mix this leader's timestamps into its own,
+    // and a bare operation would wait for the lock of its own driver.
     for (const [write, { original }] of this.#commits) write.command = original;
     this.#host.options.platform.timers.cancel(this.#timer);
     const writes = this.#databases.flatMap(({ long, lock }) => [...long.close(), ...lock.close()]);
@@ -379,11 +467,21 @@ export class TransactionGate implements WriteGate {
   }
 }
 
-/** The token in the prefix that `ownedStep` gave an id. With auditing, the API secret gets a prefix too. */
-function ownerOf(id: string): string {
-  const [prefix, length] = /^\d+:(\d+) /.exec(id) ?? [];
-  const owner = prefix ? id.slice(prefix.length, prefix.length + Number(length)) : ADMIN;
-  return owner === 'api' || owner === 'local' ? ADMIN : owner;
+/** Whether a step with the holder's id and ticket may reach it. A restored lock has no scope, and runs no statement. */
+function accepts(holder: Holder, { command, step }: Request): boolean {
+  if (holder.kind !== 'lock' || !holder.isRestored) return holder.scope === (command.scope ?? '');
+  return step.statement === undefined || (step.flags & FLAG_KEEP_ALIVE) !== 0;
+}
+
+/** Removes the prefix that `ownedStep` gives an administrator's ids, because a driver may move to an embedded client. */
+function keyOf(database: DatabaseId, id: string): string {
+  return `${database}:${id.replace(/^(?:0 |3 api|5 local)/, '')}`;
+}
+
+/** The token in the prefix that `ownedStep` gave an id. */
+function ownerOf(key: string): string {
+  const [prefix, length] = /^\d+:(\d+) /.exec(key) ?? [];
+  return prefix ? key.slice(prefix.length, prefix.length + Number(length)) : ADMIN;
 }
 
 function gone(): QuorliteError {

@@ -3,6 +3,7 @@
 import type { StateMachine } from '../../state-machine/contract.ts';
 import type { Recorded } from '../../state-machine/interactive/transcript.ts';
 import type { Progress } from '../../state-machine/interactive/view-contract.ts';
+import type { LockRecord } from '../../state-machine/modules/write-locks.ts';
 import { type Command, SEED_BYTES } from '../../wire/command.ts';
 import { FLAG_SLOW } from '../../wire/operation.ts';
 import * as Since from '../../wire/since.ts';
@@ -16,6 +17,8 @@ import type { Snapshot, WriteLock } from './write-lock.ts';
 
 /** The holder of a bare lock sends keep-alives, so silence means that its process has died. */
 const LOCK_IDLE_MS = 2000;
+/** A restored lock's idle limit. Its driver must first find the new leader. */
+const RESTORED_IDLE_MS = 5000;
 /** A holder's seed and ticket. */
 export const RANDOM_BYTES: number = SEED_BYTES + 6;
 
@@ -102,12 +105,24 @@ abstract class Common {
 export class BareLock extends Common {
   readonly kind = 'lock';
   readonly mode = 'immediate';
-  /** For the transaction that replaces it if a statement arrives. */
-  readonly terms: Terms;
+  /** For the transaction that replaces it if a statement arrives. Null if it was restored from its record. */
+  readonly terms: Terms | null;
+  readonly isExclusive: boolean;
+  /** The state of its replicated record. Below feature level 5, it cannot have one. */
+  record: 'unsupported' | 'none' | 'pending' | 'stored';
+  /** Whether it has outlasted a commit. */
+  isKept: boolean = false;
 
-  constructor(identity: Identity, terms: Terms) {
+  constructor(identity: Identity, terms: Terms | null, isExclusive: boolean) {
     super(identity);
+    const isSupported = identity.machine.level >= Since.durableWriteLocks;
     this.terms = terms;
+    this.isExclusive = isExclusive && isSupported;
+    this.record = terms === null ? 'stored' : isSupported ? 'none' : 'unsupported';
+  }
+
+  get isRestored(): boolean {
+    return this.terms === null;
   }
 }
 
@@ -162,7 +177,18 @@ export function newHolder(begin: Request, given: Admission, random: Uint8Array):
     seed: random.slice(0, SEED_BYTES),
     budget: { slow: has(FLAG_SLOW), isBrief: has(Steps.FLAG_BRIEF), maxSteps: limit },
   };
-  return isBare ? new BareLock(identity, terms) : new Transaction(identity, terms);
+  if (isBare) return new BareLock(identity, terms, has(Steps.FLAG_EXCLUSIVE));
+  return new Transaction(identity, terms);
+}
+
+/** The bare lock that an earlier leader granted. */
+export function restoredLock(
+  { id, ticket, isExclusive }: LockRecord,
+  given: Omit<Admission, 'maxIdleMs'>,
+): BareLock {
+  const steps = new Sequencer(null, 1, false);
+  const identity = { ...given, id, ticket, scope: '', steps, maxIdleMs: RESTORED_IDLE_MS };
+  return new BareLock(identity, null, isExclusive);
 }
 
 interface ViewNotes {

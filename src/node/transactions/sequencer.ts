@@ -25,10 +25,11 @@ export class Sequencer {
   /** Small responses to the recent pipelined steps, by number. */
   readonly #recent = new Map<number, CommandOutcome>();
 
-  constructor(begin: PendingWrite, number: number, isPipelined: boolean) {
+  /** `begin` is null if an earlier leader received it. */
+  constructor(begin: PendingWrite | null, number: number, isPipelined: boolean) {
     this.isPipelined = isPipelined;
-    this.origin = begin.origin;
-    this.start(number, [begin]);
+    this.origin = begin?.origin ?? 0;
+    this.start(number, begin === null ? [] : [begin]);
   }
 
   /** Whether a client still waits for the newest step. */

@@ -8,6 +8,9 @@
  *
  *     idle -> [confirmingToken] -> [awaitingSnapshot] -> running -> idle
  *     idle or running -> awaitingLock -> running           when it needs the write lock
+ *
+ * A bare lock is recorded in the log once it has lasted a while, and an exclusive one before its begin is answered. The
+ * next leader restores it as `idle`. A commit that keeps the lock leaves it `idle` too.
  */
 
 import type { NodeLimits } from '../../config/limits.ts';
@@ -26,6 +29,7 @@ import { COMMIT_CODE, FLAG_DISTINCT } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
 import {
+  FLAG_KEEP_LOCK,
   FLAG_PIPELINED,
   FLAG_UNREAD_IDS,
   State,
@@ -49,12 +53,16 @@ const DRAFT_MAX = { bytes: 1024 * 1024, reruns: 1024 } as const;
 const SLOW_BYTES_PER_MS = 32;
 /** The results of a begin that confirm `FLAG_PIPELINED`. */
 const PIPELINES: Answer = [{ rowsAffected: 0, lastInsertRowid: 0 }];
+/** The age at which a bare lock is recorded. Most are released earlier, and need no further log entry. */
+const RECORD_MS = 100;
 /** Timeout and polling interval for other nodes to resend their waiting steps (`#revoke`). */
 const RECALL = { ms: 1000, lookMs: 10 } as const;
 
 export type Input =
   /** `heard`: its client is alive. `woke` follows the effect `sleep`, and `tokenConfirmed` follows `confirmToken`. */
   | { type: 'begin' | 'heard' | 'woke' | 'tokenConfirmed' }
+  /** For a bare lock. `record` asks for its record now, and `recorded` follows the effect `record`. */
+  | { type: 'record' | 'recorded' | 'restored' }
   /** A statement, a commit, or a duplicate of the begin. */
   | { type: 'step'; request: Request }
   | { type: 'snapshotTaken'; snapshot: Snapshot }
@@ -80,8 +88,10 @@ export type Effect =
   | { type: 'sleep'; ms: number }
   /** Proposes the transcript, and is followed by `end`. */
   | { type: 'propose'; request: Request; commit: Commit; isKept: boolean }
-  /** Proposes a driver's operation: ahead of the lock's queue and followed by `end`, or as an ordinary write. */
+  /** Proposes a driver's operation ahead of the lock's queue, or as an ordinary write. `end` follows `proposeLocked`. */
   | { type: 'proposeLocked' | 'proposeUnlocked'; write: PendingWrite }
+  | { type: 'proposeKeepingLock'; write: PendingWrite; discarded: Snapshot | null }
+  | { type: 'record'; lock: BareLock }
   /** Completes a commit without a log entry: immediately, or once a quorum has confirmed the leader. */
   | { type: 'conclude' | 'confirm'; write: PendingWrite; index: number; error?: QuorliteError }
   | { type: 'logRevocation'; why: QuorliteError }
@@ -94,6 +104,7 @@ export interface Facts {
   readonly mustConfirmTokens: boolean;
   /** Whether writes may run long. A step budget then stops an endless statement, and `transactionMs` does not. */
   hasLongWrites(): boolean;
+  isShuttingDown(): boolean;
 }
 
 export class Transitions {
@@ -134,8 +145,19 @@ export class Transitions {
         return input.mustYield ? [{ type: 'sleep', ms: 0 }] : this.#useLock(holder);
       case 'woke':
         return this.#useLock(holder);
-      case 'check':
-        return this.#revoke(holder, input.why ?? this.#overdue(holder));
+      case 'check': {
+        const why = input.why ?? this.#overdue(holder);
+        if (why !== null) return this.#revoke(holder, why);
+        return state.name === 'idle' && now - holder.begunAt >= RECORD_MS ? record(holder) : [];
+      }
+      case 'record':
+        return state.name === 'idle' ? record(holder) : [];
+      case 'recorded':
+        assert(holder.kind === 'lock', 'only a bare lock has a record');
+        holder.record = 'stored';
+        return state.name === 'beginning' ? this.#useLock(holder) : [];
+      case 'restored':
+        return this.#begun(holder);
       case 'end':
         return this.#end(holder, input.why, input.isCurrent);
     }
@@ -155,9 +177,10 @@ export class Transitions {
 
   #begun(holder: Holder): Effect[] {
     holder.begunAt = this.#now;
-    if (holder.kind === 'lock')
-      return this.#idle(holder, [{ rowsAffected: holder.maxIdleMs, lastInsertRowid: 0 }]);
-    return this.#idle(holder, holder.steps.isPipelined ? PIPELINES : []);
+    if (holder.kind !== 'lock')
+      return this.#idle(holder, holder.steps.isPipelined ? PIPELINES : []);
+    const { maxIdleMs, isExclusive } = holder;
+    return this.#idle(holder, [{ rowsAffected: maxIdleMs, lastInsertRowid: Number(isExclusive) }]);
   }
 
   #step(holder: Holder, request: Request): Effect[] {
@@ -254,6 +277,8 @@ export class Transitions {
       const why = transactionEnded('the client disconnected while waiting for the write lock');
       return this.#end(holder, why);
     }
+    if (holder.kind === 'lock' && holder.record === 'none')
+      if (holder.isExclusive || this.#facts.isShuttingDown()) return record(holder);
     if (holder.kind === 'lock' || state.name !== 'awaitingLock') return this.#begun(holder);
     if (!database.sqlOrder.hasWriteAfter(state.readAt)) return this.#run(holder);
     return [{ type: 'restamp', transaction: holder }, ...this.#run(holder)];
@@ -297,6 +322,13 @@ export class Transitions {
   #commitOperation(holder: Holder, request: Request): Effect[] {
     if (holder.kind !== 'lock' || holder.state.name !== 'idle')
       return [{ type: 'proposeUnlocked', write: request.write }];
+    if (holder.isExclusive && request.step.flags & FLAG_KEEP_LOCK) {
+      // Its snapshot would retain the old version of every page that it writes.
+      const discarded = holder.snapshot;
+      holder.snapshot = null;
+      holder.isKept = true;
+      return [{ type: 'proposeKeepingLock', write: request.write, discarded }];
+    }
     holder.state = { name: 'committing', request };
     // A late duplicate of the begin now waits for the end.
     holder.steps.start(holder.steps.newest, []);
@@ -305,9 +337,13 @@ export class Transitions {
 
   #overdue(holder: Holder): QuorliteError | null {
     const { state, steps, maxIdleMs, begunAt, machine } = holder;
-    const { transactionIdleMs, transactionMs } = this.#facts.limits;
+    const { transactionIdleMs } = this.#facts.limits;
+    const isExclusive = holder.kind === 'lock' && holder.isExclusive;
+    const transactionMs = isExclusive ? Infinity : this.#facts.limits.transactionMs;
     if (state.name === 'beginning') return null;
     if (state.name === 'idle' && this.#now - state.since > maxIdleMs) {
+      if (holder.kind === 'lock')
+        return transactionEnded(`its driver sent no keep-alive for ${maxIdleMs} ms`);
       const note = maxIdleMs > transactionIdleMs ? ', doubled for a distant client' : '';
       return transactionEnded(
         `it was idle for ${maxIdleMs} ms (limit transactionIdleMs${note})`,
@@ -335,8 +371,7 @@ export class Transitions {
    * lock until it times out. A revocation therefore returns all forwarded steps that wait. Those with a live client are
    * resent, and keep their place in the queue.
    */
-  #revoke(holder: Holder, why: QuorliteError | null): Effect[] {
-    if (why === null) return [];
+  #revoke(holder: Holder, why: QuorliteError): Effect[] {
     if (!holder.holdsLock) return this.#end(holder, why);
     const waiting = holder.database.lock.waiters.flatMap(({ steps }) => steps.waiting);
     const writes = waiting.filter(({ deadline }) => deadline === Infinity);
@@ -405,9 +440,15 @@ function awaitLock(transaction: Transaction, work: Work): Effect[] {
   return [{ type: 'acquireLock', discarded: snapshot }];
 }
 
+function record(holder: Holder): Effect[] {
+  if (holder.kind !== 'lock' || holder.record !== 'none') return [];
+  holder.record = 'pending';
+  return [{ type: 'record', lock: holder }];
+}
+
 /** Clients of release 0.3 also set `FLAG_LOCK_ONLY` when a concurrent transaction is retried under the lock. */
 function replace(lock: BareLock, request: Request): Effect[] {
-  const transaction = new Transaction(lock, lock.terms);
+  const transaction = new Transaction(lock, must(lock.terms));
   transaction.state = lock.state;
   transaction.begunAt = lock.begunAt;
   transaction.snapshot = lock.snapshot;
@@ -420,7 +461,9 @@ export function outcomeOf(holder: Holder | undefined, results: Answer): CommandO
   if (holder === undefined || holder.state.name === 'ended')
     return stepOutcome({ state: State.ended, ticket: 0, results });
   const state = holder.kind === 'transaction' && holder.needsLog ? State.writing : State.reading;
-  return stepOutcome({ state, ticket: holder.ticket, results }, holder.snapshot?.index);
+  const isRestored = holder.kind === 'lock' && holder.isRestored;
+  const index = isRestored ? holder.machine.applied.index : holder.snapshot?.index;
+  return stepOutcome({ state, ticket: holder.ticket, results }, index);
 }
 
 /** Whether the first keyword shows that the statement writes. The view detects other writes. */

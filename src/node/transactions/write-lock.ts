@@ -33,7 +33,13 @@ export interface LockDeps<Holder> {
   granted(holder: Holder, inherited: Snapshot | null, hasWaited: boolean): void;
 }
 
-export class WriteLock<Holder extends { readonly kind: 'transaction' | 'lock' }> {
+interface Holding {
+  readonly kind: 'transaction' | 'lock';
+  /** It keeps the lock after its commits, so one that becomes a long write must run under it. */
+  readonly isKept?: boolean;
+}
+
+export class WriteLock<Holder extends Holding> {
   readonly #deps: LockDeps<Holder>;
   /** In arrival order. */
   #queue = new Map<Holder | PendingWrite, Holder | { kind: 'write'; write: PendingWrite }>();
@@ -42,6 +48,8 @@ export class WriteLock<Holder extends { readonly kind: 'transaction' | 'lock' }>
   #chain = 0;
   /** The callback of `reserve`, until `unreserve`. */
   #reserved: (() => void) | null = null;
+  /** Whether the reservation did not wait for the holder. */
+  #isShared = false;
 
   constructor(deps: LockDeps<Holder>) {
     this.#deps = deps;
@@ -82,6 +90,11 @@ export class WriteLock<Holder extends { readonly kind: 'transaction' | 'lock' }>
     this.#queue.set(write, { kind: 'write', write });
   }
 
+  /** Removes a plain write from the queue, if it waits for a transaction or a driver. */
+  withdraw(write: PendingWrite): boolean {
+    return this.#holder !== null && this.#reserved === null && this.#queue.delete(write);
+  }
+
   acquire(holder: Holder): void {
     if (this.isHeld) this.#queue.set(holder, holder);
     else this.#grant(holder, null, false);
@@ -97,12 +110,13 @@ export class WriteLock<Holder extends { readonly kind: 'transaction' | 'lock' }>
    */
   reserve(granted: () => void): void {
     this.#reserved = granted;
-    if (this.#holder === null) this.#deps.whenDrained(granted);
+    this.#isShared = this.#holder?.isKept === true;
+    if (this.#holder === null || this.#isShared) this.#deps.whenDrained(granted);
   }
 
   unreserve(): void {
     this.#reserved = null;
-    this.#pass(null);
+    if (this.#holder === null) this.#pass(null);
   }
 
   /** Removes a finished holder. Its snapshot is closed, or passed on if it `isCurrent`: equal to what the log will produce. */
@@ -118,7 +132,7 @@ export class WriteLock<Holder extends { readonly kind: 'transaction' | 'lock' }>
   #pass(inherited: Snapshot | null): void {
     this.#holder = null;
     if (this.#reserved !== null) {
-      this.#deps.whenDrained(this.#reserved);
+      if (!this.#isShared) this.#deps.whenDrained(this.#reserved);
       return;
     }
     for (const [key, next] of this.#queue) {

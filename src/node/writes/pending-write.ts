@@ -98,6 +98,10 @@ export interface WriteGate {
   has(database: DatabaseId): boolean;
   /** Takes over a write that must wait, or a step of a transaction. */
   take(write: PendingWrite): void;
+  /** Gives the write locks that earlier leaders have recorded back to their drivers. */
+  restoreLocks(): void;
+  /** Records the write locks of all drivers for the next leader. Returns whether that is complete. */
+  recordLocks(): boolean;
   /** Aborts all transactions, and returns the writes that are still held. */
   close(): PendingWrite[];
 }

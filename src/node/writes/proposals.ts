@@ -329,7 +329,7 @@ export class Proposals {
       this.#requeue(write);
       this.#options.wake();
     } else if (this.#isForGate(body[0]!, write.database)) {
-      (this.#gate ??= this.#options.openGate!()).take(write);
+      this.openGate().take(write);
     } else this.enqueue(write, body);
   }
 
@@ -452,8 +452,7 @@ export class Proposals {
     if (this.#applyingRequeued) return;
     // This attempt has had no effect, and never will.
     write.attempts--;
-    if (this.#isLeader && !this.#closed)
-      (this.#gate ??= this.#options.openGate!()).defer(write, isDeferred(outcome));
+    if (this.#isLeader && !this.#closed) this.openGate().defer(write, isDeferred(outcome));
     else this.#requeue(write);
   }
 
@@ -542,6 +541,11 @@ export class Proposals {
       const outcome = write.attempts > 0 ? 'unknown' : 'not-applied';
       this.answer(write, failedOutcome('LEADER_CHANGED', 'the leader changed', outcome));
     }
+  }
+
+  /** Leader only. */
+  openGate(): WriteGate {
+    return (this.#gate ??= this.#options.openGate!());
   }
 
   /** Aborts all interactive transactions. */

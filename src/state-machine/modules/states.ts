@@ -11,6 +11,7 @@ import { tokens } from './tokens.ts';
 import { topics } from './topics/state.ts';
 import { epochs } from './volatile.ts';
 import { webhooks } from './webhooks.ts';
+import { writeLocks } from './write-locks.ts';
 
 /** The cast erases each module's record type. */
 export const MODULES: readonly AnyModule[] = [
@@ -24,4 +25,5 @@ export const MODULES: readonly AnyModule[] = [
   tokens,
   restore,
   databases,
+  writeLocks,
 ] as unknown as AnyModule[];

@@ -14,6 +14,7 @@ import { GROUP_OPERATIONS } from './topics/group-operations.ts';
 import { TOPIC_OPERATIONS } from './topics/operations.ts';
 import { EPOCH_OPERATIONS } from './volatile.ts';
 import { WEBHOOK_OPERATIONS } from './webhooks.ts';
+import { WRITE_LOCK_OPERATIONS } from './write-locks.ts';
 
 /** A code is never reused. */
 const MODULE_OPERATIONS: readonly ModuleOperation[] = [
@@ -30,17 +31,15 @@ const MODULE_OPERATIONS: readonly ModuleOperation[] = [
   ...RESTORE_OPERATIONS,
   ...DATABASE_OPERATIONS,
   ...VOLATILE_OPERATIONS,
+  ...WRITE_LOCK_OPERATIONS,
 ];
 
 const KNOWN = new Map<number | string, ModuleOperation>();
 for (const one of MODULE_OPERATIONS) KNOWN.set(one.code, one).set(one.name, one);
 
-const SECRET_CODES = new Set(
-  [...WEBHOOK_OPERATIONS, ...TOKEN_OPERATIONS, ...DATABASE_OPERATIONS].map(({ code }) => code),
-);
-const CLUSTER_CODES = new Set(
-  [...TOKEN_OPERATIONS, ...DATABASE_OPERATIONS, ...EPOCH_OPERATIONS].map(({ code }) => code),
-);
+const SECRET_OF_CLUSTER = [...TOKEN_OPERATIONS, ...DATABASE_OPERATIONS, ...WRITE_LOCK_OPERATIONS];
+const SECRET_CODES = new Set([...SECRET_OF_CLUSTER, ...WEBHOOK_OPERATIONS].map(({ code }) => code));
+const CLUSTER_CODES = new Set([...SECRET_OF_CLUSTER, ...EPOCH_OPERATIONS].map(({ code }) => code));
 
 /** Whether an operation acts on the whole cluster. Such a command belongs to `main`. */
 export function isClusterOperation(code: number): boolean {

@@ -48,31 +48,22 @@ async function open(timeoutMs: number) {
   return { cluster, run, other: client.database('app.db') };
 }
 
-test('an open transaction continues on the new leader, unless its results have changed', async () => {
+test('an open transaction keeps its lock on the new leader', async () => {
   const { cluster, run, other } = await open(60_000);
-  await run('BEGIN');
+  await run('BEGIN EXCLUSIVE');
   const seen = await run('INSERT INTO t (v) VALUES (random() % 1000000) RETURNING v');
   await (await cluster.leader()).stop('SIGKILL');
-  await other.execute("INSERT INTO other (v) VALUES ('between')");
+  const waiting = other.execute("INSERT INTO t (v) VALUES ('waiting')");
+  await expect
+    .poll(async () => (await other.statements.list()).statements)
+    .toContainEqual(expect.objectContaining({ waitingWriters: 1 }));
   expect(await run("INSERT INTO t (v) VALUES ('after')")).toEqual({
     changes: 1,
     lastInsertRowid: 2,
   });
   expect(await run('COMMIT')).toHaveProperty('changes');
-  expect(await other.queryColumn('SELECT v FROM t')).toEqual([...seen, 'after']);
-
-  await cluster.start();
-  await run('BEGIN IMMEDIATE');
-  expect(await run('SELECT count(*) FROM t')).toEqual([2]);
-  await run('DELETE FROM other');
-  await (await cluster.leader()).stop('SIGKILL');
-  await other.execute("INSERT INTO t (v) VALUES ('between')");
-  expect(await run('COMMIT')).toMatchObject({
-    code: 'SQLITE_BUSY_SNAPSHOT',
-    outcome: 'not-applied',
-    inTransaction: false,
-  });
-  expect(await run('SELECT v FROM other')).toEqual(['between']);
+  await waiting;
+  expect(await other.queryColumn('SELECT v FROM t')).toEqual([...seen, 'after', 'waiting']);
 }, 120_000);
 
 test('a commit that the leader has received before its death applies once', async () => {
@@ -81,7 +72,8 @@ test('a commit that the leader has received before its death applies once', asyn
   const followers = cluster.nodes.filter((node) => node !== leader);
   const logged = async (): Promise<number> =>
     (await leader.status())!.members.find(({ id }) => id === leader.id)!.matchIndex!;
-  await run('BEGIN');
+  // The lock's record is then in the log already.
+  await run('BEGIN EXCLUSIVE');
   await run('INSERT INTO t (v) VALUES (1)');
   const before = await logged();
   // They find the entry in their sockets when they continue.

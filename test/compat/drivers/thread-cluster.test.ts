@@ -88,7 +88,7 @@ test('a client reads the writes of others, and leaves no copy behind', async () 
   // The lock file, the open database, and sixteen idle ones at most.
   await eventually(() => readdirSync(join(cwd, 'tmp', copies()[0]!)).length <= 18);
 
-  await app.run('self.lock = block(self.file.lock(0))');
+  await app.run('self.lock = block(self.file.lock({ waitMs: 0 }))');
   cluster.nodes[0]!.signal('SIGSTOP');
   const commit = `block(self.file.commit(logOf(self.lock.snapshot, 'PRAGMA user_version = 5'), self.lock))`;
   expect(await app.failure(commit)).toMatchObject({ outcome: 'unknown' });

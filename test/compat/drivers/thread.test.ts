@@ -86,7 +86,9 @@ test('an unchanged database keeps its snapshot, and a stale commit conflicts', a
   });
   // Closing a file frees its lock.
   expect(
-    await app.run(`block(self.file.lock(0)); self.file.close(); return increment(open('app.db'))`),
+    await app.run(
+      `block(self.file.lock({ waitMs: 0 })); self.file.close(); return increment(open('app.db'))`,
+    ),
   ).toBe(3);
 });
 
@@ -199,4 +201,47 @@ test('processes and threads share a data directory, and outlive its owner', asyn
   expect(await (owner === second ? third : second).run('return increment(self.file)')).toBe(
     total + 2,
   );
+});
+
+test('a process keeps its lock when it takes the data directory over', async () => {
+  const cwd = scratchDirectory();
+  const [owner, holder] = [1, 2].map(() => new DriverProcess({ cwd })) as [
+    DriverProcess,
+    DriverProcess,
+  ];
+  await owner.run(`increment(open('app.db'))`);
+  await holder.run(`self.file = open('app.db');
+    self.lock = block(self.file.lock({ waitMs: 0, isExclusive: true }));
+    self.log = logOf(self.lock.snapshot, 'PRAGMA user_version = 10')`);
+  expect(await owner.end()).toBe(0);
+  // Only the owner reads without a message.
+  await eventually(() => holder.run('current(self.file); return self.file.isCurrent()'));
+  const rival = new DriverProcess({ cwd });
+  await rival.run(`self.file = open('app.db')`);
+  const counted = rival.run('return increment(self.file)');
+  await holder.run('pause(300); block(self.file.commit(self.log, self.lock, false))');
+  expect(await counted).toBe(11);
+});
+
+test('the garbage collector releases the lock of a connection, and the snapshot of an iterator', async () => {
+  const driver = JSON.stringify(new URL('../../../dist/node/node-sqlite.js', import.meta.url));
+  const app = new DriverProcess({
+    cwd: scratchDirectory(),
+    command: [process.execPath, '--expose-gc'],
+  });
+  await app.run(`
+    const { DatabaseSync } = await import(${driver});
+    [self.writer, self.reader] = [1, 2].map(() => new DatabaseSync('app.db'));
+    self.writer.exec('CREATE TABLE t (v); INSERT INTO t VALUES (1), (2)');
+    self.reader.prepare('SELECT v FROM t').iterate().next();
+    new DatabaseSync('app.db').exec('BEGIN; INSERT INTO t VALUES (100)')`);
+  expect(await app.failure(`self.writer.exec('INSERT INTO t VALUES (3)')`)).toMatchObject({
+    errcode: 5,
+  });
+  await eventually(() =>
+    app.run(`gc(); self.writer.exec('INSERT INTO t VALUES (3)'); return true`).catch(() => false),
+  );
+  await expect
+    .poll(() => app.run(`gc(); return self.reader.prepare('SELECT sum(v) AS n FROM t').get().n`))
+    .toBe(6);
 });

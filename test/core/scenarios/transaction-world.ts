@@ -2,11 +2,12 @@
  * The transitions of transactions and one real write lock, driven by the commands of a transcript. It prints every
  * change of state and every effect. The transcript supplies the results of effects, apart from those of the lock.
  *
- *     set level=3 | follower | noLongWrites              before the first begin
- *     begin A MODE|lock [pipelined] [forwarded] [token]  repeating it sends a duplicate
+ *     set level=N | follower | noLongWrites              before the first begin
+ *     set shuttingDown
+ *     begin A MODE|lock|exclusive [pipelined] [forwarded] [token]      repeating it sends a duplicate
  *     statement A NUMBER SQL
- *     commit A NUMBER [unreadIds] | operation A | rollback A | heard A | disconnect A
- *     snapshot A | token A | wake A | expire A
+ *     commit A NUMBER [unreadIds] | operation A [keep] | rollback A | heard A | disconnect A
+ *     snapshot A | token A | wake A | expire A | recorded A
  *     ran A [wrote] [clock] [needsLock] [fails] [bytes=N]
  *     left A [kept] [slow]
  *     write | apply | reserve | unreserve                a plain write, the log, and long writes
@@ -102,6 +103,7 @@ export class TransactionWorld {
     else if (verb === 'expire') (holder.snapshot as FakeSnapshot).pages.isExpired = true;
     else if (verb === 'rollback') this.#send(holder, { type: 'end', why: null });
     else if (verb === 'heard') this.#send(holder, { type: 'heard' });
+    else if (verb === 'recorded') this.#send(holder, { type: 'recorded' });
     else if (verb === 'wake') this.#send(holder, { type: 'woke' });
     else if (verb === 'token') this.#send(holder, { type: 'tokenConfirmed' });
     else if (verb === 'snapshot')
@@ -115,8 +117,11 @@ export class TransactionWorld {
   #begin(id: string, [mode, ...words]: string[]): void {
     const flags = words.includes('pipelined') ? Steps.FLAG_PIPELINED : 0;
     const fields =
-      mode === 'lock'
-        ? Steps.beginOf('immediate', Steps.FLAG_LOCK_ONLY)
+      mode === 'lock' || mode === 'exclusive'
+        ? Steps.beginOf(
+            'immediate',
+            Steps.FLAG_LOCK_ONLY | (mode === 'lock' ? 0 : Steps.FLAG_EXCLUSIVE),
+          )
         : Steps.beginOf(mode as Steps.TransactionMode, flags);
     const request = requestOf({ id, ...fields }, words.includes('token') ? 'token' : '');
     if (words.includes('forwarded')) request.write.deadline = Infinity;
@@ -127,7 +132,7 @@ export class TransactionWorld {
   }
 
   get #level(): number {
-    return this.#settings.has('level=3') ? 3 : 4;
+    return [3, 5].find((level) => this.#settings.has(`level=${level}`)) ?? 4;
   }
 
   #snapshot(): FakeSnapshot {
@@ -150,6 +155,7 @@ export class TransactionWorld {
       limits: LIMITS,
       mustConfirmTokens: this.#settings.has('follower'),
       hasLongWrites: () => !this.#settings.has('noLongWrites'),
+      isShuttingDown: () => this.#settings.has('shuttingDown'),
     });
     const before = holder.state.name;
     const effects = this.#transitions.apply(holder, input, this.#now);
@@ -161,7 +167,7 @@ export class TransactionWorld {
   #execute(holder: Holder, effect: Effect): void {
     const { lock } = this.#database;
     const line = `${holder.id} ${effect.type} ${detailsOf(effect)}`.trimEnd();
-    if (effect.type === 'propose' || effect.type === 'proposeLocked') this.#enqueue(line);
+    if (/^propose(Locked|KeepingLock)?$/.test(effect.type)) this.#enqueue(line);
     else this.#out.push(line);
     if (effect.type === 'respond') for (const write of effect.writes) write.done = null;
     else if (effect.type === 'acquireLock') lock.acquire(holder);
@@ -184,8 +190,11 @@ function stepOf({ id, steps }: Holder, verb: string, [text = '2', ...words]: str
     const statement = Steps.encodeStatement(words.join(' '), undefined);
     return requestOf({ ...step, action: 'statement', statement });
   }
-  if (verb === 'operation')
-    return requestOf({ ...step, action: 'commit', operation: Uint8Array.of(Op.connection) });
+  if (verb === 'operation') {
+    const operation = Uint8Array.of(Op.connection);
+    const flags = text === 'keep' ? Steps.FLAG_EXCLUSIVE | Steps.FLAG_KEEP_LOCK : 0;
+    return requestOf({ id, action: 'commit', flags, operation });
+  }
   if (verb !== 'commit') throw new Error(`unknown command: ${verb}`);
   const unread = words.includes('unreadIds') ? Steps.FLAG_UNREAD_IDS : 0;
   return requestOf({ ...step, action: 'commit', flags: flags | unread });

@@ -35,6 +35,17 @@ describe('with tenants', () => {
     return client;
   }
 
+  test.each<[Partial<TokenOptions>, boolean]>([
+    [{}, true],
+    [{ rights: ['edit'] }, false],
+    [{ tables: ['mine'] }, false],
+  ])('only a write token for all tables gets an exclusive lock: %j', async (grant, isExclusive) => {
+    const client = (await clientOf(grant)).database('acme');
+    const lock = await lockWrites(client, { ...WAIT, isExclusive: true });
+    lock.release();
+    expect(lock.isExclusive).toBe(isExclusive);
+  });
+
   test('a write token may use every setting, but only in its own database', async () => {
     const client = await clientOf();
     const edit =

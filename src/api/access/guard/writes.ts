@@ -8,6 +8,7 @@ import { ADMIN } from '../../../node/pools.ts';
 import { operationBytes } from '../../../node/writes/encode-command.ts';
 import { QuorliteError } from '../../../util/error.ts';
 import { editsOnly, hasRight } from '../../../wire/access/grant.ts';
+import { tableScopeOf } from '../../../wire/access/scope.ts';
 import { ByteReader, ByteWriter } from '../../../wire/bytes.ts';
 import type { DatabaseId } from '../../../wire/databases.ts';
 import { releaseOf } from '../../../wire/feature-level.ts';
@@ -30,7 +31,12 @@ import {
 } from '../../../wire/operation.ts';
 import { type CommandOutcome, failureOf, type OperationResult } from '../../../wire/result.ts';
 import * as Since from '../../../wire/since.ts';
-import { decodeStep, isLockOnly, ownedStep } from '../../../wire/transaction-steps.ts';
+import {
+  decodeStep,
+  isLockOnly,
+  ownedStep,
+  withoutExclusive,
+} from '../../../wire/transaction-steps.ts';
 import { MAX_LARGE_UPLOAD_WRITES, readUploadedWrite, UPLOAD_HEAD } from '../../../wire/upload.ts';
 import { readParams } from '../../../wire/value.ts';
 import type { ResultTable } from '../../json/response-budget.ts';
@@ -200,7 +206,12 @@ function admitWrite(guard: Guard, operation: Uint8Array): void {
 function admitStep(guard: Guard, step: Uint8Array): Uint8Array {
   const { action, flags, statement, operation } = decodeStep(step);
   if (operation) admitWrite(guard, operation);
-  if (isLockOnly(action, flags)) guard.needs('edit');
+  if (isLockOnly(action, flags)) {
+    guard.needs('edit');
+    // An exclusive lock can stop all writes indefinitely, so a token that may write only some gets an ordinary one.
+    const mayExclude = hasRight(guard.grant, 'write') && !tableScopeOf(guard.grant);
+    if (!mayExclude) step = withoutExclusive(step);
+  }
   const mayWrite = hasRight(guard.grant, 'edit');
   // A rollback releases the lock even if the token is no longer valid.
   if (action !== 'rollback') guard.needs('read');

@@ -16,7 +16,7 @@ import { Provisioner } from './provision.ts';
 import { hasCode, withRetries } from './retry.ts';
 import { ServedFile } from './served-file.ts';
 
-/** How often the files are checked for snapshots that the replica has expired. */
+/** How often the files are checked for snapshots that the replica has expired, and the locks for a new host. */
 const CHECK_MS = 250;
 /** A timer cannot wait much longer. */
 const MAX_WAIT_MS = 2_000_000_000;
@@ -29,7 +29,6 @@ type Finish = () => unknown;
 interface FileLock {
   readonly lock: HeldLock;
   readonly file: ServedFile;
-  readonly replica: LocalReplica;
 }
 
 export class Requests {
@@ -47,7 +46,13 @@ export class Requests {
     this.#hosts = new Hosts(settings);
     setInterval(() => {
       for (const file of this.#files.values()) file.checkReadable();
+      // The keep-alives must continue after this process has taken over the data directory.
+      for (const held of this.#locks.values()) this.#followHost(held).catch(() => {});
     }, CHECK_MS);
+  }
+
+  async #followHost({ lock, file }: FileLock): Promise<void> {
+    lock.moveTo((await file.replicaOn(await this.#hosts.current())).client);
   }
 
   async handle({ id, isAsync, sentAt, request }: Envelope): Promise<void> {
@@ -124,7 +129,12 @@ export class Requests {
   }
 
   #advance(file: ServedFile, request: SnapshotRequest): Promise<Finish> {
-    if ('operation' in request || 'sql' in request) return this.#tryAdvance(file, request);
+    if ('sql' in request) return this.#tryAdvance(file, request);
+    if ('operation' in request) {
+      return this.#tryAdvance(file, request).finally(() => {
+        if (request.lock !== null && !request.keepsLock) this.#unlock(request.lock);
+      });
+    }
     // A replica that stops meanwhile is replaced, as when its database is deleted and created again.
     return withRetries(this.#timeoutMs, () => this.#tryAdvance(file, request));
   }
@@ -138,11 +148,11 @@ export class Requests {
         await this.#whenFresh(replica, null);
         return () => file.update(replica);
       case 'lock':
-        return this.#lock(file, replica, request.lock, request.waitMs);
+        return this.#lock(file, replica, request);
       default: {
         const index = await this.#write(replica, request).catch(explainWrite);
         await this.#whenFresh(replica, index).catch(afterWrite);
-        return () => attempt(() => file.update(replica), afterWrite);
+        return () => attempt(() => ({ ...file.update(replica), committedAt: index }), afterWrite);
       }
     }
   }
@@ -156,23 +166,21 @@ export class Requests {
   async #lock(
     file: ServedFile,
     replica: LocalReplica,
-    id: number,
-    waitMs: number,
+    { lock: id, waitMs, isExclusive }: Extract<SnapshotRequest, { op: 'lock' }>,
   ): Promise<Finish> {
     const timeoutMs = Math.min(Math.max(this.#timeoutMs, waitMs), MAX_WAIT_MS);
     // A leader that has been replaced may still grant the lock, and a transaction that only reads sends no commit.
     const confirming = this.#whenFresh(replica, null).catch((error: unknown) => error);
-    const lock = await lockWrites(replica.client, { timeoutMs, waitForLongWrites: true }).catch(
-      explainWrite,
-    );
-    this.#locks.set(id, { lock, file, replica });
+    const options = { timeoutMs, waitForLongWrites: true, isExclusive };
+    const lock = await lockWrites(replica.client, options).catch(explainWrite);
+    this.#locks.set(id, { lock, file });
     const fail = (error: unknown): never => {
       this.#unlock(id);
       throw error;
     };
     if ((await confirming) !== undefined) await this.#whenFresh(replica, null).catch(fail);
     await this.#whenFresh(replica, lock.index).catch(fail);
-    return () => attempt(() => file.update(replica), fail);
+    return () => attempt(() => ({ ...file.update(replica), isExclusive: lock.isExclusive }), fail);
   }
 
   #unlock(id: number): void {
@@ -187,13 +195,10 @@ export class Requests {
     const limits = { timeoutMs: this.#timeoutMs, waitForLongWrites: true };
     if (request.op === 'maintain')
       return (await replica.client.execute(request.sql, [], limits)).index;
-    const id = request.lock ?? 0;
-    const held = this.#locks.get(id);
-    // The lock of an earlier host is useless.
-    const lock = held?.replica === replica ? held.lock : null;
-    if (lock === null) this.#unlock(id);
-    this.#locks.delete(id);
-    return (await commitConnection(replica.client, request.operation, lock, limits)).index;
+    const { operation, keepsLock } = request;
+    const lock = this.#locks.get(request.lock ?? 0)?.lock ?? null;
+    return (await commitConnection(replica.client, operation, lock, { ...limits, keepsLock }))
+      .index;
   }
 }
 

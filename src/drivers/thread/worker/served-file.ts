@@ -85,6 +85,7 @@ export class ServedFile implements LeaseReader {
       index: machine.applied.index,
       wallMs: machine.wall,
       schemaIndex: machine.tableChangedAt(''),
+      changedAt: machine.lastChangedAt(),
     };
   }
 
