@@ -7,6 +7,7 @@ import type { SqlClient } from '../client/remote/sql-client.ts';
 import { createRun } from '../client/run.ts';
 import type { Consistency } from '../node/contract.ts';
 import { mayRead } from '../sql/may-read.ts';
+import { DEADLINE_OPTIONS } from '../util/deadline.ts';
 import { amendError, badRequest, QuorliteError } from '../util/error.ts';
 import type { Statement } from '../wire/operation.ts';
 import { MODES, type TransactionMode } from '../wire/transaction-steps.ts';
@@ -80,7 +81,7 @@ export function checkAdapterOptions(
   options: AdapterOptions,
   own: readonly string[],
 ): void {
-  checkOptions(what, options, [...own, 'consistency', 'timeoutMs', 'waitForLongWrites', 'slow']);
+  checkOptions(what, options, [...own, 'consistency', ...DEADLINE_OPTIONS, 'slow']);
   freshness(options);
   if (options.timeoutMs !== undefined) createCallLimits(options.timeoutMs);
   if (MODES.includes(options.transactionMode ?? 'immediate')) return;

@@ -1,5 +1,6 @@
 /** Selects a request's database by the path prefix `/databases/NAME`, or by libSQL's header `x-namespace`. */
 import type { NodeService } from '../node/contract.ts';
+import { restarting } from '../util/deadline.ts';
 import { badRequest, QuorliteError } from '../util/error.ts';
 import {
   type DatabaseId,
@@ -63,7 +64,7 @@ export function resolveName(
     if (name === undefined || name === (service.databaseName ?? MAIN)) resolve(MAIN_ID);
     else if (service.findDatabase === undefined) reject(noSuchDatabase(name));
     else {
-      service.findDatabase(name, { timeoutMs, waitForLongWrites: true }, (error, id) =>
+      service.findDatabase(name, restarting(timeoutMs), (error, id) =>
         error ? reject(error) : resolve(id!),
       );
     }

@@ -3,6 +3,7 @@
  */
 import type { Consistency } from '../node/contract.ts';
 import type { ExportRequest } from '../node/reads/fresh-export.ts';
+import type { Deadline } from '../util/deadline.ts';
 import { integer, isObject, object, oneOf, refuse, type Shape, text } from '../wire/json/shape.ts';
 import type { Call } from './context.ts';
 import { digits } from './responses.ts';
@@ -29,10 +30,10 @@ export const consistencyShape: Shape<Consistency> = {
 
 const indexShape = integer('Wait until this node has applied this log index');
 
+type FreshnessFields = Partial<Omit<ExportRequest, keyof Deadline | 'client' | 'owner'>>;
+
 /** The consistency options of an export, which `call` frames carry as JSON. */
-export const freshnessShape: Shape<
-  Partial<Omit<ExportRequest, 'timeoutMs' | 'waitForLongWrites' | 'client' | 'owner'>>
-> = object<Partial<Omit<ExportRequest, 'timeoutMs' | 'waitForLongWrites' | 'client' | 'owner'>>>(
+export const freshnessShape: Shape<FreshnessFields> = object<FreshnessFields>(
   {
     consistency: consistencyShape,
     minIndex: indexShape,

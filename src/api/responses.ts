@@ -3,7 +3,8 @@
  * cancellation.
  */
 import { NODE_LIMITS } from '../config/limits.ts';
-import type { Callback, ClusterSummary, WriteRequest } from '../node/contract.ts';
+import type { Callback, ClusterSummary } from '../node/contract.ts';
+import type { Deadline } from '../util/deadline.ts';
 import { badRequest, QuorliteError } from '../util/error.ts';
 import { described, integer, type JsonSchema, type Shape } from '../wire/json/shape.ts';
 import type { ApiContext, Call } from './context.ts';
@@ -102,15 +103,12 @@ export function timeoutOf(
   throw badRequest(`timeoutMs must be at most ${maxRequestTimeoutMs}`);
 }
 
-/** The timeout fields of a request to the node. */
-export type Timeout = Pick<WriteRequest, 'timeoutMs' | 'waitForLongWrites'>;
-
 /** Like `timeoutOf`. The default restarts while a long write runs, or data moves over a slow link between nodes. */
 export function restartingTimeoutOf(
   call: Call<unknown>,
   requested: number | undefined,
   factor: number = 1,
-): Timeout {
+): Deadline {
   return {
     timeoutMs: timeoutOf(call, requested, factor),
     waitForLongWrites: requested === undefined,

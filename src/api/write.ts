@@ -2,6 +2,7 @@
 
 import type { WriteRequest } from '../node/contract.ts';
 import { ADMIN } from '../node/pools.ts';
+import type { Deadline } from '../util/deadline.ts';
 import { badRequest, QuorliteError } from '../util/error.ts';
 import { ByteWriter } from '../wire/bytes.ts';
 import { KEY_HASH_BYTES } from '../wire/command.ts';
@@ -18,7 +19,7 @@ import {
   type LongTexts,
   writeInSlices,
 } from './long-write.ts';
-import { type Timeout, untilDone } from './responses.ts';
+import { untilDone } from './responses.ts';
 
 export const MAX_KEY_LENGTH = 255;
 /** Allowance for the bytes between long values. */
@@ -26,7 +27,7 @@ const SPARE_BYTES = 16 * 1024;
 /** Time for a client to repeat a request whose connection has closed. */
 const RESEND_MS = 1_000;
 
-type WriteLimits = Timeout & Pick<WriteRequest, 'maxSteps'>;
+type WriteLimits = Deadline & Pick<WriteRequest, 'maxSteps'>;
 
 export interface Written<T extends OperationResult['type']> {
   readonly index: number;
@@ -97,7 +98,7 @@ export function submit(
 async function toRequest(
   call: Call<unknown>,
   operation: Operation,
-  { timeoutMs, waitForLongWrites, maxSteps }: WriteLimits,
+  limits: WriteLimits,
   step: number,
 ): Promise<WriteRequest> {
   const { headers } = call.request;
@@ -106,13 +107,7 @@ async function toRequest(
   const isLong = hasManyLists(operation);
   const texts = !isLong && isLongBody(headers) ? await encodeLongTexts(call.api, operation) : null;
   if (key === null && !isLong) {
-    return {
-      operation: (out) => writeWith(texts, out, operation),
-      code,
-      timeoutMs,
-      waitForLongWrites,
-      maxSteps,
-    };
+    return { operation: (out) => writeWith(texts, out, operation), code, ...limits };
   }
   const out = new ByteWriter(256);
   if (isLong) await writeInSlices(call.api, out, operation);
@@ -120,14 +115,7 @@ async function toRequest(
   const bytes = out.view();
   // Passed as a function, so that the node does not validate the bytes again.
   const encoded = (to: ByteWriter): void => to.raw(bytes);
-  return {
-    operation: encoded,
-    code,
-    key: await keyOf(call, bytes, step),
-    timeoutMs,
-    waitForLongWrites,
-    maxSteps,
-  };
+  return { operation: encoded, code, key: await keyOf(call, bytes, step), ...limits };
 }
 
 /**

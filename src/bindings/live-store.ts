@@ -4,6 +4,7 @@ import type { Client, Sql } from '../client/contract.ts';
 import type { LiveQuery } from '../client/live/contract.ts';
 import { compileOrmQuery, identityOf, isOrmQuery } from '../client/live/orm-query.ts';
 import { asClientError } from '../client/local-error.ts';
+import { DEADLINE_OPTIONS } from '../util/deadline.ts';
 import type { QuorliteError } from '../util/error.ts';
 import type { LiveQueryOptions, LiveState, QuorliteState } from './contract.ts';
 import { Store } from './store.ts';
@@ -23,8 +24,7 @@ const OPTIONS = [
   'minIndex',
   'integers',
   'decode',
-  'timeoutMs',
-  'waitForLongWrites',
+  ...DEADLINE_OPTIONS,
 ];
 
 /** What a component asks for in one render. Requests with the same `provider` and `identity` share a subscription. */

@@ -1,10 +1,11 @@
 /** `quorlite cluster`: shows the cluster's status and changes its membership. */
 
 import { setTimeout } from 'node:timers/promises';
-import type { CallOptions, Client, MemberOptions } from '../client/contract.ts';
+import type { Client, MemberOptions } from '../client/contract.ts';
 import { readNodes } from '../config/key-syntax.ts';
 import { checkNodes } from '../config/validators.ts';
 import type { ClusterStatus, MemberStatus } from '../node/contract.ts';
+import { deadlineOf } from '../util/deadline.ts';
 import { QuorliteError } from '../util/error.ts';
 import { healthLine } from './backup/report.ts';
 import {
@@ -143,7 +144,7 @@ ${URL_DETAILS}`,
 async function status(invocation: Invocation): Promise<number> {
   const target = targetOf(invocation, invocation.positionals);
   const clusterStatus = await withClient(target, (client) =>
-    client.cluster.status(options(target)),
+    client.cluster.status(deadlineOf(target)),
   );
   printStatus(await withProgress(clusterStatus, target), invocation.output);
   return clusterStatus.leader === null ? ExitCode.noQuorum : ExitCode.ok;
@@ -180,7 +181,7 @@ async function changeMember(
   const { flags, output } = invocation;
   const target = targetOf(invocation, urls);
   const dryRun = flags.on('dry-run');
-  const given = { ...options(target), force: flags.on('force'), dryRun };
+  const given = { ...deadlineOf(target), force: flags.on('force'), dryRun };
   const after = await changeCluster(target, (client) => change(client, given));
   if (!dryRun) return printStatus(after, output);
   const ids = new Set(after.members.filter(({ voter }) => voter).map(({ id }) => id));
@@ -216,7 +217,7 @@ async function transfer(invocation: Invocation): Promise<void> {
   const urls = to === null ? invocation.positionals : invocation.positionals.slice(1);
   const target = targetOf(invocation, urls);
   const after = await changeCluster(target, (client) =>
-    client.cluster.transfer(to ?? undefined, options(target)),
+    client.cluster.transfer(to ?? undefined, deadlineOf(target)),
   );
   printStatus(after, invocation.output);
 }
@@ -229,7 +230,7 @@ async function switchEngine(invocation: Invocation): Promise<void> {
   const target = targetOf(invocation, urls);
   const dryRun = flags.on('dry-run');
   const after = await changeCluster(target, (client) =>
-    client.cluster.switchEngine(engine, { ...options(target), dryRun }),
+    client.cluster.switchEngine(engine, { ...deadlineOf(target), dryRun }),
   );
   if (!dryRun) printStatus(after, output);
   else
@@ -255,10 +256,6 @@ function changeCluster(
       }
     }
   });
-}
-
-function options({ timeoutMs, waitForLongWrites }: Target): CallOptions {
-  return { timeoutMs, waitForLongWrites };
 }
 
 function memberNumber(word: string | undefined): number | null {

@@ -7,6 +7,7 @@ import { resolveTls } from '../config/tls.ts';
 import type { TlsConfig } from '../config/tls-config.ts';
 import { readSecret } from '../runtime/servers/config.ts';
 import type { Tls } from '../runtime/tls/tls.ts';
+import { type Deadline, resolveDeadline } from '../util/deadline.ts';
 import { badRequest } from '../util/error.ts';
 import { databaseNameIn, MAIN } from '../wire/databases.ts';
 import type { FlagSpecs, Invocation } from './command.ts';
@@ -47,14 +48,12 @@ const DATABASE_PATH = /(?<!\/)\/databases\/[^/]+$/;
 export const URL_DETAILS = `URL… is one or more nodes of the cluster. It defaults to QUORLITE_URL (comma-separated), then to
 http://127.0.0.1:4001.`;
 
-export interface Target {
+/** Its deadline waits for long writes unless `--timeout` is given. */
+export interface Target extends Deadline {
   readonly urls: readonly string[];
   /** The database that all `urls` select, if they end in `/databases/NAME`. */
   readonly database?: string | undefined;
   readonly token: string | undefined;
-  readonly timeoutMs: number;
-  /** True without `--timeout`. */
-  readonly waitForLongWrites?: boolean | undefined;
   /** Absent: trust the runtime's certificate authorities. */
   readonly tls?: TlsConfig | undefined;
 }
@@ -77,8 +76,7 @@ export function targetOf({ flags, env }: Invocation, positionals: readonly strin
     urls: checked,
     database,
     token: reference === undefined ? undefined : readSecret(reference, 'token'),
-    timeoutMs: flags.integer('timeout') ?? 10_000,
-    waitForLongWrites: flags.integer('timeout') === undefined,
+    ...resolveDeadline({ timeoutMs: flags.integer('timeout') }, 10_000),
     tls,
   };
 }

@@ -3,6 +3,7 @@
 import type { CallOptions, Client } from '../client/contract.ts';
 import type { DatabaseLimitChanges } from '../client/modules/databases.ts';
 import { formatBytes, parseAmount, unitsHint } from '../config/units.ts';
+import { deadlineOf } from '../util/deadline.ts';
 import { didYouMean } from '../util/did-you-mean.ts';
 import { amendError } from '../util/error.ts';
 import {
@@ -189,8 +190,7 @@ function ask<T>(
   body: (client: Client, calls: CallOptions) => Promise<T>,
 ): Promise<T> {
   const target = withoutDatabase(targetOf(invocation, urls));
-  const { timeoutMs, waitForLongWrites } = target;
-  return withClient(target, (client) => body(client, { timeoutMs, waitForLongWrites }));
+  return withClient(target, (client) => body(client, deadlineOf(target)));
 }
 
 function nameIn(word: string | undefined, placeholder: string): string {

@@ -5,6 +5,7 @@ import type { Client } from '../client/contract.ts';
 import { readForm } from '../dump/options.ts';
 import { foldCase } from '../sql/names.ts';
 import { isVectorIndex, VECTOR_INDEXES } from '../sql/vector-index.ts';
+import { deadlineOf } from '../util/deadline.ts';
 import { MAIN } from '../wire/databases.ts';
 import {
   EXPORT_FORMATS,
@@ -88,16 +89,15 @@ async function runExport(invocation: Invocation): Promise<void> {
   }
   const consistency = parseConsistency(flags.text('consistency') ?? 'linearizable');
   const target = databaseTargetOf(invocation, urls);
-  const { timeoutMs, waitForLongWrites } = target;
   const dataDir = flags.text('data-dir');
   if (dataDir !== undefined && urls.length > 0)
     throw new UsageError('--data-dir cannot be combined with URLs');
   const run = async (client: Client): Promise<void> => {
-    const chunks = client.export({ ...form, consistency, timeoutMs, waitForLongWrites });
+    const chunks = client.export({ ...form, consistency, ...deadlineOf(target) });
     if (path === '-') await printExport(chunks, output);
     else
       await saveExport(chunks, { path, folder: form.folder, replace: flags.on('force') }, output);
-    for (const index of await omittedIndexes(client, form, timeoutMs)) {
+    for (const index of await omittedIndexes(client, form, target.timeoutMs)) {
       output.note(
         `the vector index ${index} is exported only as a view with its definition; quorlite import rebuilds it`,
       );

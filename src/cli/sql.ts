@@ -1,6 +1,7 @@
 /** `quorlite sql`: runs the interactive shell or a script. */
 
 import { existsSync } from 'node:fs';
+import { deadlineOf } from '../util/deadline.ts';
 import type { Definition, Invocation } from './command.ts';
 import { DATABASE_FLAGS, databaseTargetOf, URL_DETAILS, withClient } from './connection.ts';
 import type { Output } from './output.ts';
@@ -79,7 +80,7 @@ async function sql(invocation: Invocation): Promise<number> {
     slow: flags.on('slow'),
   };
   return withClient(target, async (client) => {
-    const limits = { timeoutMs: target.timeoutMs, waitForLongWrites: target.waitForLongWrites };
+    const limits = deadlineOf(target);
     const connection = new ShellConnection(client, settings, limits);
     const shell: Shell = {
       client,

@@ -3,6 +3,7 @@
  * `BAD_REQUEST`.
  */
 import type { Consistency, MemberChangeFlags } from '../node/contract.ts';
+import { DEADLINE_OPTIONS } from '../util/deadline.ts';
 import { badRequest } from '../util/error.ts';
 import type { Params } from '../wire/value.ts';
 import type { CallLimits, DriverQuery, Freshness } from './driver.ts';
@@ -12,7 +13,10 @@ export const DEFAULT_TIMEOUT_MS = 10_000;
 /** The longest delay that timers support on all runtimes: about 24 days. */
 const MAX_TIMEOUT_MS = 2_147_483_647;
 
-/** Resolves the signal and timeout of a call. */
+/** The names in `CallOptions`. */
+export const CALL_OPTIONS: readonly string[] = [...DEADLINE_OPTIONS, 'signal'];
+
+/** Resolves the signal and deadline of a call. */
 export type FillLimits = (options: CallOptions | undefined) => CallLimits;
 
 /** `clientMs` is the client's `timeoutMs` option. Only a timeout that the user did not set waits for long writes. */

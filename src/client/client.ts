@@ -6,6 +6,7 @@
 import type { BackupRequest } from '../node/backup-contract.ts';
 import type { ClusterStatus, MemberRequest } from '../node/contract.ts';
 import { repeatWhileCatchingUp } from '../util/catching-up.ts';
+import { resolveDeadline } from '../util/deadline.ts';
 import { badRequest } from '../util/error.ts';
 import { databaseNameIn } from '../wire/databases.ts';
 import { download } from './backup-download.ts';
@@ -233,8 +234,7 @@ function assemble(transport: Driver, shared: Shared, root?: Root): Client {
 }
 
 function slowLimits(options: CallOptions = {}): CallOptions {
-  const { signal, timeoutMs, waitForLongWrites = timeoutMs === undefined } = options;
-  return { signal, timeoutMs: timeoutMs ?? BACKUP_TIMEOUT_MS, waitForLongWrites };
+  return { signal: options.signal, ...resolveDeadline(options, BACKUP_TIMEOUT_MS) };
 }
 
 /** Sends a request that reads whole backups. Its times travel as strings. */

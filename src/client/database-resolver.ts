@@ -1,6 +1,7 @@
 /** Resolves the database names of one embedded client or one connection, and keeps the order of the calls that wait. */
 
-import type { FreshRequest, NodeService } from '../node/contract.ts';
+import type { NodeService } from '../node/contract.ts';
+import { type Deadline, deadlineOf, startCountdown } from '../util/deadline.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../util/error.ts';
 import { type DatabaseId, databaseDeleted, MAIN, MAIN_ID } from '../wire/databases.ts';
 import type { DatabaseRef } from '../wire/stream/requests.ts';
@@ -29,14 +30,10 @@ export class DatabaseResolver {
   }
 
   /** Returns null if the call has already started or failed. Otherwise returns a function that drops it without a callback. */
-  resolve(
-    { name, id }: DatabaseRef,
-    { timeoutMs, waitForLongWrites }: Pick<FreshRequest, 'timeoutMs' | 'waitForLongWrites'>,
-    call: Resolving,
-  ): (() => void) | null {
+  resolve({ name, id }: DatabaseRef, deadline: Deadline, call: Resolving): (() => void) | null {
     const service = this.#service;
     const queue = this.#waiting.get(name) ?? new Set();
-    let deadline: number | undefined;
+    let leftMs: (() => number) | undefined;
     const leave = (): boolean => {
       if (!queue.delete(waiter)) return false;
       if (queue.size === 0) this.#waiting.delete(name);
@@ -49,8 +46,7 @@ export class DatabaseResolver {
         try {
           if ((service.databaseId ?? database) !== database) throw holdsOneDatabase(name);
           if (id && id !== database) throw database > id ? databaseDeleted() : lagging(name);
-          const left = deadline === undefined ? timeoutMs : Math.ceil(deadline - this.#now());
-          call.start(database, Math.max(1, left));
+          call.start(database, leftMs?.() ?? deadline.timeoutMs);
         } catch (error) {
           call.fail(asQuorliteError(error));
         }
@@ -64,11 +60,11 @@ export class DatabaseResolver {
     };
     this.#waiting.set(name, queue.add(waiter));
     if (service.findDatabase)
-      waiter.cancel = service.findDatabase(name, { timeoutMs, waitForLongWrites }, done);
+      waiter.cancel = service.findDatabase(name, deadlineOf(deadline), done);
     else if (name === (service.databaseName ?? MAIN)) done(null, MAIN_ID);
     else done(holdsOneDatabase(name), null);
     if (!queue.has(waiter)) return null;
-    if (!waitForLongWrites) deadline = this.#now() + timeoutMs;
+    leftMs = startCountdown(deadline, this.#now);
     return leave;
   }
 }

@@ -12,6 +12,7 @@ import type {
   NodeService,
 } from '../node/contract.ts';
 import type { StatementList, StatementsRequest } from '../node/statements-contract.ts';
+import type { Deadline } from '../util/deadline.ts';
 import type { QuorliteError } from '../util/error.ts';
 import type { ByteWriter } from '../wire/bytes.ts';
 import type { DatabaseId } from '../wire/databases.ts';
@@ -21,12 +22,9 @@ import type { DatabaseRef } from '../wire/stream/requests.ts';
 import type { Params, SqlValue } from '../wire/value.ts';
 import type { CacheChoice } from './live/contract.ts';
 
-/** The signal and timeout of a call, with defaults applied. */
-export interface CallLimits {
+/** The signal and deadline of a call, with defaults applied. */
+export interface CallLimits extends Deadline {
   readonly signal: AbortSignal | undefined;
-  readonly timeoutMs: number;
-  /** The timeout restarts for as long as a long write runs. */
-  readonly waitForLongWrites?: boolean | undefined;
   /** The span of the call, as a W3C `traceparent`, optionally followed by a space and a `tracestate`. */
   readonly trace?: string | undefined;
   /** Overrides the driver's database. A driver that cannot reach it must reject the call. */

@@ -8,6 +8,7 @@ import type { NodeService, QueryRequest, QueryStream } from '../node/contract.ts
 import { inDatabase } from '../node/in-database.ts';
 import { belongsToMain, operationBytes } from '../node/writes/encode-command.ts';
 import type { Platform } from '../platform/contract.ts';
+import { deadlineOf } from '../util/deadline.ts';
 import { asQuorliteError, type Outcome, type QuorliteError } from '../util/error.ts';
 import type { DatabaseId } from '../wire/databases.ts';
 import type { ExportForm } from '../wire/export-format.ts';
@@ -138,11 +139,7 @@ export function createEmbeddedDriver(service: NodeService, platform: Platform): 
     limits: CallLimits,
     form: ExportForm,
   ): AsyncGenerator<Uint8Array, void, undefined> {
-    const request = {
-      ...freshness,
-      timeoutMs: limits.timeoutMs,
-      waitForLongWrites: limits.waitForLongWrites,
-    };
+    const request = { ...freshness, ...deadlineOf(limits) };
     const source = await callIn<Export>(limits, 'not-applied', (bound, finish) =>
       openExport(bound, request, readForm(form), finish),
     );

@@ -7,6 +7,7 @@
  */
 
 import { Tokens } from '../sql/tokenizer.ts';
+import { hardLimitMs, startCountdown } from '../util/deadline.ts';
 import { badRequest, QuorliteError } from '../util/error.ts';
 import type { Statement } from '../wire/operation.ts';
 import type { Params } from '../wire/value.ts';
@@ -52,14 +53,11 @@ export function createTransactions(
     options?: WriteOptions & DecodeOptions,
   ): Promise<T> {
     const given = callLimits(options);
-    const { signal, timeoutMs, waitForLongWrites } = given;
+    const { signal } = given;
     if (signal?.aborted) throw aborted(signal, 'not-applied');
-    // If any of the calls may wait for a long write, each has its own timeout.
-    const deadline = waitForLongWrites ? Infinity : driver.monotonicMs() + timeoutMs;
-    function limits(): CallLimits {
-      if (waitForLongWrites) return given;
-      return { signal, timeoutMs: Math.max(1, Math.ceil(deadline - driver.monotonicMs())) };
-    }
+    const deadline = driver.monotonicMs() + hardLimitMs(given);
+    const leftMs = startCountdown(given, () => driver.monotonicMs());
+    const limits = (): CallLimits => ({ ...given, timeoutMs: leftMs() });
     for (let attempt = 1; ; attempt++) {
       const attempted = new Attempt(driver, limits, ({ columns, rows }) =>
         toObjects(columns, rows, integers, options?.decode),

@@ -3,6 +3,7 @@ import type { Client } from '../client/contract.ts';
 import type { CallLimits, Driver } from '../client/driver.ts';
 import type { ImportOptions } from '../client/import-contract.ts';
 import { statementsOf } from '../client/results.ts';
+import { resolveDeadline } from '../util/deadline.ts';
 import { amendError, QuorliteError } from '../util/error.ts';
 import { releaseOf } from '../wire/feature-level.ts';
 import {
@@ -47,11 +48,7 @@ export class ClusterClient implements Target {
   constructor(client: Client, driver: Driver, { signal, timeoutMs }: ImportOptions) {
     this.#client = client;
     this.#driver = driver;
-    this.#limits = {
-      signal,
-      timeoutMs: timeoutMs ?? TIMEOUT_MS,
-      waitForLongWrites: timeoutMs === undefined,
-    };
+    this.#limits = { signal, ...resolveDeadline({ timeoutMs }, TIMEOUT_MS) };
   }
 
   monotonicMs(): number {

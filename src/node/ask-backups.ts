@@ -1,7 +1,9 @@
 /** Passes backup requests to a node. */
+
+import type { Deadline } from '../util/deadline.ts';
 import { QuorliteError } from '../util/error.ts';
 import type { BackupRequest } from './backup-contract.ts';
-import type { Callback, NodeService, WriteRequest } from './contract.ts';
+import type { Callback, NodeService } from './contract.ts';
 
 /** Replaces a default timeout. The S3 client and each write detect a stall by themselves. */
 const TRANSFER_MS = 86_400_000;
@@ -15,7 +17,7 @@ export function isDatabaseBackupRequest({ op }: { readonly op?: unknown }): bool
 export function askBackups<T>(
   { backups, databaseId }: NodeService,
   request: BackupRequest,
-  { timeoutMs, waitForLongWrites }: Pick<WriteRequest, 'timeoutMs' | 'waitForLongWrites'>,
+  { timeoutMs, waitForLongWrites }: Deadline,
   done: Callback<T>,
 ): void {
   if (!backups) throw new QuorliteError('NOT_SUPPORTED', 'this node has no backup configured');

@@ -6,6 +6,7 @@
 import type { SchemaSource, StateMachine } from '../state-machine/contract.ts';
 import type { DatabaseExport } from '../state-machine/reads/export.ts';
 import type { DateForm } from '../util/date-text.ts';
+import type { Deadline } from '../util/deadline.ts';
 import type { ErrorCode, QuorliteError } from '../util/error.ts';
 import type { ByteWriter } from '../wire/bytes.ts';
 import type { IdempotencyKey } from '../wire/command.ts';
@@ -33,7 +34,7 @@ import type { Watchers } from './watchers.ts';
 export type Consistency = 'linearizable' | 'session' | 'stale' | { readonly maxLagMs: number };
 
 /** Without `session` and `key`, the write is deduplicated by the node's own session. */
-export interface WriteRequest {
+export interface WriteRequest extends Deadline {
   /** Default: `main`. */
   readonly database?: DatabaseId | undefined;
   /** The operation, encoded, or a function that encodes it (it may throw `BAD_REQUEST`). */
@@ -54,13 +55,6 @@ export interface WriteRequest {
   readonly scope?: string | undefined;
   /** Lowers the step budget of the write's trial run, if it turns out to be long. */
   readonly maxSteps?: number | undefined;
-  /**
-   * After this long the write fails with `TIMEOUT`, whose outcome says whether it may still take
-   * effect.
-   */
-  readonly timeoutMs: number;
-  /** The timeout restarts for as long as a long write runs. */
-  readonly waitForLongWrites?: boolean | undefined;
   /** It comes from a token without the `admin` right, and may not use the reserve of the write queue. */
   readonly isOfToken?: boolean | undefined;
 }
@@ -72,7 +66,7 @@ export interface ReadClient {
 }
 
 /** The required consistency of a read, and how long to wait for it. */
-export interface FreshRequest {
+export interface FreshRequest extends Deadline {
   readonly consistency: Consistency;
   /** The read waits until this index is applied locally. */
   readonly minIndex?: LogIndex | undefined;
@@ -81,9 +75,6 @@ export interface FreshRequest {
    * `CLUSTER_MISMATCH`.
    */
   readonly history?: string | undefined;
-  readonly timeoutMs: number;
-  /** The timeout restarts for as long as this node applies a long entry. */
-  readonly waitForLongWrites?: boolean | undefined;
   /** The token whose share of the node's pools the read uses. Default: `ADMIN`. */
   readonly owner?: string | undefined;
 }

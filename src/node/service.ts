@@ -6,6 +6,7 @@
 import { randomId } from '../platform/contract.ts';
 import type { SchemaSource, StateMachine } from '../state-machine/contract.ts';
 import type { DurableCaches } from '../state-machine/modules/cache/state.ts';
+import { deadlineOf, startCountdown } from '../util/deadline.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../util/error.ts';
 import { KEY_HASH_BYTES } from '../wire/command.ts';
 import {
@@ -215,8 +216,7 @@ class Service implements NodeService {
   }
 
   #writeWhenFresh(given: WriteRequest, done: (outcome: CommandOutcome) => void): () => void {
-    const { timeoutMs, waitForLongWrites } = given;
-    const deadline = this.now() + timeoutMs;
+    const leftMs = startCountdown(given, () => this.now());
     // Copy the bytes, because the frame's buffer is reused.
     const operation = operationBytes(given.operation).slice();
     let abort: (() => void) | undefined;
@@ -224,22 +224,10 @@ class Service implements NodeService {
       abort = () => {};
       done({ ok: false, index: 0, error: amendError(error, { outcome: 'not-applied' }) });
     };
-    const leave = this.whenFresh(
-      { consistency: 'linearizable', timeoutMs, waitForLongWrites },
-      (error) => {
-        if (error) refuse(error);
-        else
-          abort = this.write(
-            {
-              ...given,
-              operation,
-              timeoutMs: waitForLongWrites ? timeoutMs : deadline - this.now(),
-            },
-            done,
-            false,
-          );
-      },
-    );
+    const leave = this.whenFresh({ consistency: 'linearizable', ...deadlineOf(given) }, (error) => {
+      if (error) refuse(error);
+      else abort = this.write({ ...given, operation, timeoutMs: leftMs() }, done, false);
+    });
     return () => {
       leave();
       if (abort) abort();

@@ -23,6 +23,7 @@ import type {
   QueryStream,
   WriteRequest,
 } from '../node/contract.ts';
+import { deadlineOf } from '../util/deadline.ts';
 import { asQuorliteError, QuorliteError } from '../util/error.ts';
 import { type ByteReader, ByteWriter } from '../wire/bytes.ts';
 import type { LogIndex } from '../wire/entry.ts';
@@ -138,16 +139,12 @@ export class ClusterClient {
     return this.#submit(call, { timeoutMs });
   }
 
-  #submit(
-    call: Call,
-    { timeoutMs, waitForLongWrites, trace }: Omit<CallLimits, 'signal'>,
-  ): () => void {
+  #submit(call: Call, limits: Omit<CallLimits, 'signal'>): () => void {
     const controller = new AbortController();
     this.#dispatcher.submit(call, {
       signal: controller.signal,
-      timeoutMs,
-      waitForLongWrites,
-      trace,
+      ...deadlineOf(limits),
+      trace: limits.trace,
     });
     return () => controller.abort();
   }

@@ -130,11 +130,3 @@ export function isSlow(link: LinkStatus | null): boolean {
   if (link === null) return false;
   return link.rttMs >= SLOW_RTT_MS || (link.bytesPerSecond ?? Infinity) < SLOW_BYTES_PER_SECOND;
 }
-
-/** The time after which a request fails even if its download progresses. */
-export function deadlineMs(request: {
-  readonly timeoutMs: number;
-  readonly waitForLongWrites?: boolean | undefined;
-}): number {
-  return request.waitForLongWrites ? Infinity : request.timeoutMs;
-}

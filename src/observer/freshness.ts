@@ -4,10 +4,10 @@
  */
 import type { FreshRequest } from '../node/contract.ts';
 import type { TimerHandle, Timers } from '../platform/contract.ts';
+import { hardLimitMs } from '../util/deadline.ts';
 import { QuorliteError } from '../util/error.ts';
 import type { LogIndex } from '../wire/entry.ts';
 import type { FeedPosition } from '../wire/stream/observe.ts';
-import { deadlineMs } from './download.ts';
 import { ASK_AGAIN_MS, POSITION_MS } from './limits.ts';
 import type { Observer } from './observer.ts';
 
@@ -52,7 +52,7 @@ export class Freshness {
         this.#positionMs - elapsedMs,
         request.timeoutMs * (request.waitForLongWrites ? 1 : share),
       );
-    const stopTimer = observer.download.timeout(idleMs, share * deadlineMs(request), () => {
+    const stopTimer = observer.download.timeout(idleMs, share * hardLimitMs(request), () => {
       if (observer.catchUp.isUsable) return release();
       this.#held.delete(release);
       const what = `this observer has no data yet: ${observer.waiting()}`;
@@ -160,7 +160,7 @@ export class Freshness {
       );
       withdraw = () => timers.cancel(again);
     };
-    const stopTimer = observer.download.timeout(idleMs, deadlineMs(request), () =>
+    const stopTimer = observer.download.timeout(idleMs, hardLimitMs(request), () =>
       onPosition(null),
     );
     this.#asked.add(onPosition);

@@ -35,6 +35,7 @@ import type { StatementList, StatementsRequest } from '../node/statements-contra
 import { Watchers } from '../node/watchers.ts';
 import { codeOf } from '../node/writes/encode-command.ts';
 import type { TimerHandle } from '../platform/contract.ts';
+import { deadlineOf, hardLimitMs } from '../util/deadline.ts';
 import { QuorliteError } from '../util/error.ts';
 import { type DatabaseId, MAIN, MAIN_ID } from '../wire/databases.ts';
 import type { LogIndex } from '../wire/entry.ts';
@@ -50,7 +51,7 @@ import type {
   ObserverService,
   ObserverState,
 } from './contract.ts';
-import { deadlineMs, isMoving, isSlow } from './download.ts';
+import { isMoving, isSlow } from './download.ts';
 import { Freshness } from './freshness.ts';
 import { ASK_MS, FEED_LIMITS, SHUTDOWN_MS } from './limits.ts';
 import { Observer, type ObserverDeps } from './observer.ts';
@@ -287,7 +288,7 @@ class Service implements ObserverService, ObserverDeps {
   write(request: WriteRequest, done: (outcome: CommandOutcome) => void): () => void {
     // A step is not logged: its index only orders later `session` reads.
     const isStep = codeOf(request) === STEP_CODE;
-    const deadline = this.#now + deadlineMs(request);
+    const deadline = this.#now + hardLimitMs(request);
     return this.#cluster.write(request, (outcome) => {
       this.#saw(outcome.index);
       if (outcome.ok && !isStep) this.#observer.wrote(outcome.index);
@@ -349,8 +350,8 @@ class Service implements ObserverService, ObserverDeps {
     run: (request: QueryRequest) => () => void,
   ): () => void {
     let stop: () => void = () => {};
-    const { consistency, minIndex, history, timeoutMs, waitForLongWrites, owner } = request;
-    const fresh = { consistency, minIndex, history, timeoutMs, waitForLongWrites, owner };
+    const { consistency, minIndex, history, owner } = request;
+    const fresh = { consistency, minIndex, history, owner, ...deadlineOf(request) };
     const leave = this.whenFresh(fresh, (error) => {
       if (error) done(error, null);
       else stop = run({ ...request, consistency: 'stale' });

@@ -15,6 +15,7 @@ import { Watchers } from '../node/watchers.ts';
 import type { ObserverFollower, ObserverInside, ObserverOptions } from '../observer/contract.ts';
 import type { FileFolder } from '../platform/files.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
+import { type Deadline, deadlineOf } from '../util/deadline.ts';
 import { asQuorliteError, QuorliteError } from '../util/error.ts';
 import { hexOf } from '../util/hex.ts';
 import { releaseOf } from '../wire/feature-level.ts';
@@ -147,13 +148,13 @@ export class Device implements ObserverFollower {
   }
 
   /** Calls `run` once the overlay has data, usually synchronously. Returns a cancel function. */
-  whenReady(timeoutMs: number, run: Done, waitForLongWrites?: boolean): () => void {
+  whenReady(deadline: Deadline, run: Done): () => void {
     if (this.failure !== null || (this.#overlay.base !== null && this.#observer.hasData)) {
       run(this.failure);
       return () => {};
     }
     let isWanted = true;
-    const request = { consistency: 'stale', timeoutMs, waitForLongWrites } as const;
+    const request = { consistency: 'stale', ...deadlineOf(deadline) } as const;
     const leave = this.#observer.whenFresh(request, (error) => {
       if (error !== null) return run(error);
       this.#observer.machine.betweenEntries(() => {
@@ -305,14 +306,13 @@ export class Device implements ObserverFollower {
   }
 
   /** Like `whenReady`. Before the outbox changes its user, the replica must show what the previous one has sent. */
-  whenResumable(timeoutMs: number, run: Done, waitForLongWrites?: boolean): () => void {
-    if (this.held === null || !this.#isOtherUser)
-      return this.whenReady(timeoutMs, run, waitForLongWrites);
+  whenResumable(deadline: Deadline, run: Done): () => void {
+    if (this.held === null || !this.#isOtherUser) return this.whenReady(deadline, run);
     let leave: (() => void) | undefined;
-    const request = { consistency: 'linearizable', timeoutMs, waitForLongWrites } as const;
+    const request = { consistency: 'linearizable', ...deadlineOf(deadline) } as const;
     const stop = this.#observer.whenFresh(request, (error) => {
       if (error !== null) run(error);
-      else leave = this.whenReady(timeoutMs, run);
+      else leave = this.whenReady({ timeoutMs: deadline.timeoutMs }, run);
     });
     return () => {
       stop();

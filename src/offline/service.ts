@@ -2,6 +2,7 @@
 import type { Callback, NodeService, QueryRequest, QueryResult } from '../node/contract.ts';
 import type { ObserverService } from '../observer/contract.ts';
 import type { FileFolder } from '../platform/files.ts';
+import type { Deadline } from '../util/deadline.ts';
 import { amendError, asQuorliteError, badRequest, QuorliteError } from '../util/error.ts';
 import { encode, type Layout } from '../wire/layout.ts';
 import { encodeOutcome } from '../wire/result.ts';
@@ -32,8 +33,7 @@ type Handlers = {
   readonly [K in keyof Calls]: (
     argument: Calls[K][0],
     done: Callback<Calls[K][1]>,
-    timeoutMs: number,
-    waitForLongWrites: boolean | undefined,
+    deadline: Deadline,
   ) => (() => void) | undefined;
 };
 
@@ -107,17 +107,15 @@ export class OfflineService {
           history: undefined,
         });
     };
-    const leave = this.#device.whenReady(request.timeoutMs, start, request.waitForLongWrites);
+    const leave = this.#device.whenReady(request, start);
     return () => {
       leave();
       stop?.();
     };
   }
 
-  #call(
-    { sql, params, timeoutMs, waitForLongWrites }: QueryRequest,
-    done: Callback<QueryResult>,
-  ): () => void {
+  #call(request: QueryRequest, done: Callback<QueryResult>): () => void {
+    const { sql, params } = request;
     const name = sql.slice(CALL_PREFIX.length) as keyof Calls;
     const finish: Callback<unknown> = (error, value) => {
       if (error !== null) return done(error, null);
@@ -134,7 +132,7 @@ export class OfflineService {
       if (this.#device.failure !== null) throw this.#device.failure;
       // The argument is copied, because a frame's buffer is reused.
       const argument = decode(CALLS[name][0] as Layout<never>, bytes.slice());
-      return this.#handlers[name](argument, finish, timeoutMs, waitForLongWrites) ?? (() => {});
+      return this.#handlers[name](argument, finish, request) ?? (() => {});
     } catch (error) {
       done(asQuorliteError(error), null);
       return () => {};
@@ -142,8 +140,8 @@ export class OfflineService {
   }
 
   readonly #handlers: Handlers = {
-    queue: (argument, done, timeoutMs) => this.#queue(argument, done, timeoutMs),
-    watch: (argument, done, timeoutMs) => this.#watch(argument, done, timeoutMs),
+    queue: (argument, done, { timeoutMs }) => this.#queue(argument, done, timeoutMs),
+    watch: (argument, done, { timeoutMs }) => this.#watch(argument, done, timeoutMs),
     list: ({ list, after }, done) => void done(null, this.#list(list, after)),
     dismiss: ({ id }, done) => {
       const { outbox } = this.#device;
@@ -151,11 +149,10 @@ export class OfflineService {
       this.#device.flush((error) => done(error, {}));
       return undefined;
     },
-    resume: (_, done, timeoutMs, waitForLongWrites) =>
+    resume: (_, done, deadline) =>
       this.#device.whenResumable(
-        timeoutMs,
+        deadline,
         this.#durably(done, () => this.#device.resume() ?? {}),
-        waitForLongWrites,
       ),
     discard: ({ through }, done) => {
       this.#device.discard(through);
@@ -199,7 +196,7 @@ export class OfflineService {
       throw new QuorliteError('TIMEOUT', message, { outcome: 'unknown', retryable: false });
     }
     return device.whenReady(
-      timeoutMs,
+      { timeoutMs },
       this.#durably(done, () => earlier() ?? device.queue(writes)),
     );
   }

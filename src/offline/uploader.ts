@@ -5,6 +5,7 @@
 import { backoff } from '../client/remote/limits.ts';
 import type { ObserverInside } from '../observer/contract.ts';
 import type { TimerHandle, Timers } from '../platform/contract.ts';
+import { restarting } from '../util/deadline.ts';
 import { amendError, type ErrorCode, type QuorliteError } from '../util/error.ts';
 import { REPORT_AFTER_MS, wholePercent } from '../util/progress.ts';
 import { ByteWriter } from '../wire/bytes.ts';
@@ -178,17 +179,14 @@ export class Uploader {
     let stop = (): void => {};
     const cancel = (): void => stop();
     this.#cancel = cancel;
-    stop = observer.send(
-      { operation: out.view(), timeoutMs: TIMEOUT_MS, waitForLongWrites: true },
-      (outcome) => {
-        if (this.#cancel !== cancel) return;
-        this.#cancel = null;
-        if (!outcome.ok && out.length > UPLOAD_BYTES.usual)
-          this.#ceiling = Math.min(this.#ceiling, out.length / 2);
-        this.#resize(out.length, now() - sentAt, outcome.ok);
-        this.#ended(writes, outcome, rejection !== null);
-      },
-    );
+    stop = observer.send({ operation: out.view(), ...restarting(TIMEOUT_MS) }, (outcome) => {
+      if (this.#cancel !== cancel) return;
+      this.#cancel = null;
+      if (!outcome.ok && out.length > UPLOAD_BYTES.usual)
+        this.#ceiling = Math.min(this.#ceiling, out.length / 2);
+      this.#resize(out.length, now() - sentAt, outcome.ok);
+      this.#ended(writes, outcome, rejection !== null);
+    });
   }
 
   #resize(bytes: number, elapsedMs: number, isOk: boolean): void {

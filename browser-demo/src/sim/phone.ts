@@ -70,7 +70,7 @@ export class Phone {
     const read = { sql: NEWEST, consistency: 'stale', timeoutMs: TIMEOUT_MS } as const;
     device.reads.onApplied(
       () =>
-        device.whenReady(TIMEOUT_MS, (error) => {
+        device.whenReady({ timeoutMs: TIMEOUT_MS }, (error) => {
           if (error === null)
             device.reads.query(read, (_, result) => (this.#rows = todosIn(result?.rows ?? [])));
         }),
@@ -84,7 +84,7 @@ export class Phone {
     const failed = (why: string): void => this.#report(`the phone cannot add “${title}”: ${why}`);
     const out = new ByteWriter();
     writeOperation(out, { op: 'execute', sql: ADD, params: [title] });
-    device?.whenReady(TIMEOUT_MS, (error) => {
+    device?.whenReady({ timeoutMs: TIMEOUT_MS }, (error) => {
       if (error !== null) return failed(error.message);
       const [encoded] = device.queue([{ key: String(++this.#writes), operation: out.view() }]);
       const outcome = decodeOutcome(encoded!);

@@ -20,6 +20,7 @@ import { asBuffer, withBuffers } from '../../runtime/buffers.ts';
 import { MIGRATION_TIMEOUT_MS } from '../../runtime/migrators/ledger.ts';
 import { quotedName } from '../../sql/names.ts';
 import { firstTokens } from '../../sql/tokenizer.ts';
+import { restarting } from '../../util/deadline.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import type { TransactionMode } from '../../wire/transaction-steps.ts';
 import type { SqlInput, SqlValue } from '../../wire/value.ts';
@@ -42,11 +43,7 @@ const ROLLBACK = 'rollback';
 /** Longer than a transaction, because a renewal may wait for that transaction's write lock. */
 const MIGRATION_LEASE_MS = 60_000;
 /** Migrations ignore the dialect's options: they must see all committed data, and may run long. */
-const MIGRATING: AdapterOptions = {
-  slow: true,
-  timeoutMs: MIGRATION_TIMEOUT_MS,
-  waitForLongWrites: true,
-};
+const MIGRATING: AdapterOptions = { slow: true, ...restarting(MIGRATION_TIMEOUT_MS) };
 
 type Signal = AbortSignal | undefined;
 

@@ -8,6 +8,7 @@ import type { CallLimits } from '../../client/driver.ts';
 import type { Consistency, QueryRequest, QueryStream } from '../../node/contract.ts';
 import { refuseLongStatement } from '../../state-machine/database/sql-text.ts';
 import { tableBytes } from '../../state-machine/sessions/result-sizes.ts';
+import type { Deadline } from '../../util/deadline.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../../util/error.ts';
 import type { Column, StatementResult } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
@@ -15,7 +16,7 @@ import type { SqlValue } from '../../wire/value.ts';
 import type { Call } from '../context.ts';
 import { hasColumns, ResponseBudget } from '../json/response-budget.ts';
 import { readOnce } from '../read.ts';
-import { restartingTimeoutOf, type Timeout, untilDone } from '../responses.ts';
+import { restartingTimeoutOf, untilDone } from '../responses.ts';
 import { TimeSlice } from '../time-slice.ts';
 import { write } from '../write.ts';
 import type { Stmt } from './requests.ts';
@@ -158,7 +159,7 @@ export class Executor {
     return { ...this.timeout(this.changesSchema), signal: undefined };
   }
 
-  timeout(slow: boolean = false): Timeout {
+  timeout(slow: boolean = false): Deadline {
     return restartingTimeoutOf(this.call, undefined, slow ? SLOW_FACTOR : 1);
   }
 
@@ -175,12 +176,6 @@ export class Executor {
   }
 
   #query({ sql, params }: Bound, consistency: Consistency = 'linearizable'): QueryRequest {
-    return {
-      sql,
-      params,
-      consistency,
-      timeoutMs: this.timeout().timeoutMs,
-      waitForLongWrites: true,
-    };
+    return { sql, params, consistency, ...this.timeout() };
   }
 }

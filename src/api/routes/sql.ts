@@ -111,8 +111,8 @@ const queryBody = bodyShape(['sql'], {
 async function query(call: Call<BodyOf<typeof queryBody>>): Promise<ApiResponse> {
   const { sql, params, minIndex, history, format, consistency = 'linearizable' } = call.body;
   refuseLong(call, sql);
-  const { timeoutMs, waitForLongWrites } = restartingTimeoutOf(call, call.body.timeoutMs);
-  const request = { sql, params, consistency, minIndex, history, timeoutMs, waitForLongWrites };
+  const timeout = restartingTimeoutOf(call, call.body.timeoutMs);
+  const request = { sql, params, consistency, minIndex, history, ...timeout };
   const { columns, rows, index, lagMs } = await readOnce(call, request);
   await refuseOversized(call, [{ columns, rows }], format, 'not-applied');
   const shown = rowsText(columns, rows, format, 'not-applied');

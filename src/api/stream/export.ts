@@ -2,6 +2,7 @@
 import { type Export, openExport } from '../../dump/export.ts';
 import { readForm } from '../../dump/options.ts';
 import type { ExportRequest } from '../../node/reads/fresh-export.ts';
+import { deadlineOf } from '../../util/deadline.ts';
 import { asQuorliteError } from '../../util/error.ts';
 import type { ExportForm } from '../../wire/export-format.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
@@ -150,9 +151,10 @@ export function createExportStream(
   requests: OpenRequests,
   request: number,
   bytes: number,
-  { method, argument, timeoutMs, waitForLongWrites, credit }: DecodedCall,
+  call: DecodedCall,
   client: ConnectedClient,
 ): StartedRequest {
+  const { method, argument, credit } = call;
   const {
     consistency = 'linearizable',
     minIndex = 0,
@@ -167,8 +169,7 @@ export function createExportStream(
     consistency: 'linearizable' as const,
     ...fresh,
     history: history || undefined,
-    timeoutMs,
-    waitForLongWrites,
+    ...deadlineOf(call),
     client,
   };
   const isResumable = method === 'resumableExport';

@@ -5,6 +5,7 @@ import type { QueryRequest, WriteRequest } from '../../node/contract.ts';
 import { inDatabase } from '../../node/in-database.ts';
 import { runSliced } from '../../node/run-sliced.ts';
 import { belongsToMain } from '../../node/writes/encode-command.ts';
+import type { Deadline } from '../../util/deadline.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { type ByteReader, ByteWriter, malformed } from '../../wire/bytes.ts';
 import { type DatabaseId, MAIN } from '../../wire/databases.ts';
@@ -21,10 +22,11 @@ import { FLAG_TRANSCRIPT, isStep, Op } from '../../wire/operation.ts';
 import { type CommandOutcome, writeOutcome } from '../../wire/result.ts';
 import { writeConstraintTrailer } from '../../wire/stream/constraint-trailer.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
-import { type DatabaseRef, RESTARTS } from '../../wire/stream/requests.ts';
+import type { DatabaseRef } from '../../wire/stream/requests.ts';
 import {
   type DecodedCall,
   type DecodedQuery,
+  decodeDeadline,
   readCall,
   readDatabaseOfWrite,
   readQuery,
@@ -58,7 +60,7 @@ const LONG_BODY_BYTES = 256 * 1024;
 const SMALL_BYTES = 256;
 
 /** An `observe` frame has no timeout of its own. */
-const OBSERVE_WAIT = { timeoutMs: 10_000 } as const;
+const OBSERVE_WAIT: Deadline = { timeoutMs: 10_000 };
 
 /** A placeholder until the service has returned the cancel function. */
 function nothing(): void {}
@@ -134,12 +136,12 @@ export class Requests implements OpenRequests {
     request: number,
     bytes: number,
     database: DatabaseRef,
-    wait: Pick<WriteRequest, 'timeoutMs' | 'waitForLongWrites'>,
+    deadline: Deadline,
     start: (database: DatabaseId, timeoutMs: number) => void,
   ): boolean {
     const { service, platform } = this.context;
     this.#resolver ??= new DatabaseResolver(service, () => platform.clock.monotonicMs());
-    const cancel = this.#resolver.resolve(database, wait, {
+    const cancel = this.#resolver.resolve(database, deadline, {
       start: (id, timeoutMs) => {
         if (this.#running.delete(request)) this.#bytes -= bytes;
         start(id, timeoutMs);
@@ -217,12 +219,12 @@ export class Requests implements OpenRequests {
     if (operation[0] === Op.txn && operation[1]! & FLAG_TRANSCRIPT) throw malformed('a transcript');
     if (id !== 0 && sequence === 0) throw malformed('sequence 0');
     const session = id === 0 ? undefined : { id, sequence, acknowledged };
-    const timeoutMs = this.#timeout(requestedMs);
+    const { timeoutMs, waitForLongWrites } = this.#deadline(requestedMs);
     const write = {
       operation,
       session,
       timeoutMs,
-      waitForLongWrites: requestedMs >= RESTARTS,
+      waitForLongWrites,
       trace,
       database: undefined as DatabaseId | undefined,
     };
@@ -286,6 +288,7 @@ export class Requests implements OpenRequests {
   }
 
   #query(request: number, bytes: number, query: DecodedQuery): void {
+    const { timeoutMs, waitForLongWrites } = this.#deadline(query.timeoutMs);
     const read: QueryRequest = {
       sql: query.sql,
       params: query.params,
@@ -295,8 +298,8 @@ export class Requests implements OpenRequests {
       consistency: query.consistency,
       minIndex: query.minIndex || undefined,
       history: query.history || undefined,
-      timeoutMs: this.#timeout(query.timeoutMs),
-      waitForLongWrites: query.timeoutMs >= RESTARTS,
+      timeoutMs,
+      waitForLongWrites,
       client: this.#connection,
       maxRows: query.stream ? Number.POSITIVE_INFINITY : query.maxRows || undefined,
       maxBytes: query.stream ? Number.POSITIVE_INFINITY : query.maxBytes || undefined,
@@ -355,11 +358,7 @@ export class Requests implements OpenRequests {
 
   #call(request: number, bytes: number, input: ByteReader, end: number): void {
     const decoded = readCall(input, end);
-    const call = {
-      ...decoded,
-      timeoutMs: this.#timeout(decoded.timeoutMs),
-      waitForLongWrites: decoded.timeoutMs >= RESTARTS,
-    };
+    const call = { ...decoded, ...this.#deadline(decoded.timeoutMs) };
     const database = this.#databaseOf(call.database);
     if (database === undefined || !usesDatabase(call)) {
       this.#startCall(this, request, bytes, call);
@@ -403,9 +402,10 @@ export class Requests implements OpenRequests {
     stream.start();
   }
 
-  #timeout(requestedMs: number): number {
-    if (requestedMs >= RESTARTS) this.#hasRestarts = true;
-    return Math.min(Math.max(requestedMs % RESTARTS, 1), this.context.limits.timeoutMs);
+  #deadline(encoded: number): Deadline {
+    const deadline = decodeDeadline(encoded, this.context.limits.timeoutMs);
+    if (deadline.waitForLongWrites) this.#hasRestarts = true;
+    return deadline;
   }
 
   #hold(request: number, running: RunningRequest): void {

@@ -6,6 +6,7 @@ import { fingerprintOf, loadAge, recipientOf } from '../../backup/format/encrypt
 import { formatBytes } from '../../config/units.ts';
 import type { BackupEntry } from '../../node/backup-contract.ts';
 import { openServerStore } from '../../runtime/servers/backup-store.ts';
+import { deadlineOf } from '../../util/deadline.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { type Command, type Definition, ExitCode, type Invocation } from '../command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS, whenReady, withClient } from '../connection.ts';
@@ -138,7 +139,7 @@ async function download(invocation: Invocation): Promise<void> {
     throw new UsageError('FILE is missing', 'quorlite backup download FILE');
   }
   const target = targetOf(invocation, urls);
-  const options = { timeoutMs: target.timeoutMs, waitForLongWrites: target.waitForLongWrites };
+  const options = deadlineOf(target);
   await withClient(target, async ({ backups }) => {
     const name = flags.text('name') ?? (await backups.flush(options)).name;
     const bytes = await writeNewFile(file, backups.download(name, options));

@@ -7,6 +7,7 @@ import type { CallOptions } from '../../client/contract.ts';
 import { migrateFiles } from '../../runtime/servers/migration-folder.ts';
 import type { MigrationFile } from '../../runtime/servers/read-migrations.ts';
 import { oneLine } from '../../util/control-characters.ts';
+import { restarting } from '../../util/deadline.ts';
 import { amendError, asQuorliteError, type QuorliteError } from '../../util/error.ts';
 import { REHEARSAL_PREFIX } from '../../wire/databases.ts';
 import { ExitCode } from '../command.ts';
@@ -140,9 +141,7 @@ class Rollout {
 
   async #attempt(task: Task): Promise<void> {
     const { options: last, isRehearsal } = this.#plan;
-    const options = this.#isLastAttempt(task)
-      ? last
-      : { ...last, timeoutMs: task.timeoutMs, waitForLongWrites: true };
+    const options = this.#isLastAttempt(task) ? last : { ...last, ...restarting(task.timeoutMs) };
     const client = this.#cluster.client.database(task.database);
     try {
       const pending = this.#pendingAfter(await readApplied(client, options));

@@ -13,6 +13,7 @@ import { whyUnreadable } from '../../runtime/servers/text-file.ts';
 import { BASELINE } from '../../sql/migration-sections.ts';
 import { SETTINGS } from '../../state-machine/settings/settings.ts';
 import { oneLine } from '../../util/control-characters.ts';
+import { type Deadline, deadlineOf, resolveDeadline } from '../../util/deadline.ts';
 import { amendError, badRequest, QuorliteError } from '../../util/error.ts';
 import { MAIN } from '../../wire/databases.ts';
 import * as Since from '../../wire/since.ts';
@@ -203,15 +204,14 @@ async function atCluster(
 ): Promise<number | void> {
   const target = databaseTargetOf(invocation, invocation.positionals);
   const files = await filesOf(invocation, to);
-  return withClient(target, async (client, { timeoutMs, waitForLongWrites }) => {
-    const compared = compare(files, await readApplied(client, { timeoutMs, waitForLongWrites }));
+  return withClient(target, async (client) => {
+    const compared = compare(files, await readApplied(client, deadlineOf(target)));
     return run({ ...invocation, files, compared }, client, target);
   });
 }
 
-function callOptions({ flags }: Invocation): CallOptions & { readonly timeoutMs: number } {
-  const timeoutMs = flags.integer('timeout');
-  return { timeoutMs: timeoutMs ?? MIGRATION_MS, waitForLongWrites: timeoutMs === undefined };
+function callOptions({ flags }: Invocation): Deadline {
+  return resolveDeadline({ timeoutMs: flags.integer('timeout') }, MIGRATION_MS);
 }
 
 async function up(invocation: Invocation): Promise<number | void> {
@@ -287,8 +287,7 @@ async function upMany(invocation: Invocation, pattern: string): Promise<number |
 }
 
 function clusterOf({ output }: Invocation, client: Client, target: Target): Cluster {
-  const { timeoutMs, waitForLongWrites } = target;
-  return { client, output, calls: { timeoutMs, waitForLongWrites } };
+  return { client, output, calls: deadlineOf(target) };
 }
 
 async function status(job: Job): Promise<number> {

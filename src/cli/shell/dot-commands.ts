@@ -1,6 +1,7 @@
 /** The SQL shell's dot commands, such as `.tables`, `.schema`, `.mode` and `.read`. */
 
 import type { ExportOptions } from '../../client/contract.ts';
+import { deadlineOf } from '../../util/deadline.ts';
 import { didYouMean } from '../../util/did-you-mean.ts';
 import { printExport, saveExport } from '../export-files.ts';
 import { IMPORT_FLAGS, optionsOfFlags } from '../import/flags.ts';
@@ -239,14 +240,7 @@ async function runImport(
   await importPath(shell, path, { ...options, table, signal });
 }
 
-function exported(
-  { client, settings, timeoutMs, waitForLongWrites }: Shell,
-  options: ExportOptions,
-): AsyncIterable<Uint8Array> {
-  return client.export({
-    ...options,
-    consistency: settings.consistency,
-    timeoutMs,
-    waitForLongWrites,
-  });
+function exported(shell: Shell, options: ExportOptions): AsyncIterable<Uint8Array> {
+  const { consistency } = shell.settings;
+  return shell.client.export({ ...options, consistency, ...deadlineOf(shell) });
 }

@@ -2,6 +2,7 @@
 
 import type { Client, ExecuteResult } from '../../client/contract.ts';
 import { mayRead } from '../../sql/may-read.ts';
+import type { Deadline } from '../../util/deadline.ts';
 import { jsonOf } from '../../wire/json/values.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { Output } from '../output.ts';
@@ -9,14 +10,12 @@ import type { ShellConnection, ShellSettings } from './connection.ts';
 import { formatRows, isHumanFormat, type ResultRows } from './format.ts';
 import type { Tally } from './tally.ts';
 
-export interface Shell {
+/** Its deadline applies to each request. */
+export interface Shell extends Deadline {
   readonly client: Client;
   readonly output: Output;
   readonly settings: ShellSettings;
   readonly connection: ShellConnection;
-  /** Timeout of each request. */
-  readonly timeoutMs: number;
-  readonly waitForLongWrites?: boolean | undefined;
   /** Set in a script, where writes are counted instead of reported individually. */
   readonly tally: Tally | null;
   /** The stack of running script files, outermost first. */

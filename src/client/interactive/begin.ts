@@ -5,7 +5,7 @@ import { amendError, badRequest, type QuorliteError } from '../../util/error.ts'
 import { MODES } from '../../wire/transaction-steps.ts';
 import type { Params, SqlValue } from '../../wire/value.ts';
 import { aborted, clientClosed, onAbort } from '../abort.ts';
-import { checkOptions, type FillLimits, statementText } from '../call-options.ts';
+import { CALL_OPTIONS, checkOptions, type FillLimits, statementText } from '../call-options.ts';
 import type { CallOptions, ExecuteResult, IntegerMode, Sql } from '../contract.ts';
 import type { Dates } from '../dates.ts';
 import { decodeRows } from '../decode.ts';
@@ -18,22 +18,8 @@ import { ATTEMPTS, Contention, MANAGED, type Managed, RETURNED, type Returned } 
 import { RowIds, withLazyRowId } from './row-ids.ts';
 import { StatementWatch } from './statement-watch.ts';
 
-const BEGIN_OPTIONS: readonly string[] = [
-  'mode',
-  'slow',
-  'decode',
-  'timeoutMs',
-  'waitForLongWrites',
-  'signal',
-];
-const STATEMENT_OPTIONS: readonly string[] = [
-  'format',
-  'integers',
-  'decode',
-  'timeoutMs',
-  'waitForLongWrites',
-  'signal',
-];
+const BEGIN_OPTIONS: readonly string[] = ['mode', 'slow', 'decode', ...CALL_OPTIONS];
+const STATEMENT_OPTIONS: readonly string[] = ['format', 'integers', 'decode', ...CALL_OPTIONS];
 
 export interface ClientParts {
   readonly driver: Driver;
@@ -199,7 +185,7 @@ class OpenTransaction implements InteractiveTransaction {
   readonly release = (name: string): Promise<void> => this.#control('RELEASE', name);
 
   readonly commit = async (options?: CallOptions & Returned): Promise<{ index: number }> => {
-    checkOptions('commit', options, ['timeoutMs', 'waitForLongWrites', 'signal']);
+    checkOptions('commit', options, CALL_OPTIONS);
     const limits = this.#limits(options);
     this.#wasClosed = true;
     if (this.#exposesIds && !options?.[RETURNED]) this.#handle.rowIds?.freeze();

@@ -4,6 +4,7 @@
  */
 import type { NodeService } from '../../node/contract.ts';
 import { mayRead } from '../../sql/may-read.ts';
+import { deadlineOf } from '../../util/deadline.ts';
 import { amendError, QuorliteError } from '../../util/error.ts';
 import { hexOf } from '../../util/hex.ts';
 import { COMMIT_CODE, FLAG_DISTINCT, FLAG_SLOW, STEP_CODE } from '../../wire/operation.ts';
@@ -353,8 +354,8 @@ function isUnknown(response: StepResponse | QuorliteError): boolean {
  */
 export function handleOver(service: Pick<NodeService, 'write'>): TransactionHandle {
   const handle = new TransactionHandle(
-    (operation, { timeoutMs, waitForLongWrites }, done, code) =>
-      service.write({ operation, code, timeoutMs, waitForLongWrites }, done),
+    (operation, limits, done, code) =>
+      service.write({ operation, code, ...deadlineOf(limits) }, done),
     hexOf(crypto.getRandomValues(new Uint8Array(12))),
   );
   handle.isSticky = true;

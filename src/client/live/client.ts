@@ -2,7 +2,7 @@
 
 import type { Params, SqlValue } from '../../wire/value.ts';
 import { clientClosed } from '../abort.ts';
-import { checkOptions, driverQuery, type FillLimits } from '../call-options.ts';
+import { CALL_OPTIONS, checkOptions, driverQuery, type FillLimits } from '../call-options.ts';
 import type { Client, IntegerMode, LiveOptions, OrmLiveOptions, Sql } from '../contract.ts';
 import { pinnedDriver } from '../database-driver.ts';
 import type { Dates } from '../dates.ts';
@@ -14,16 +14,7 @@ import { compileOrmQuery, isOrmQuery, mapResults } from './orm-query.ts';
 import { encodeParams } from './query-cache.ts';
 
 /** The options of every live query. */
-const OPTIONS = [
-  'key',
-  'onStale',
-  'consistency',
-  'minIndex',
-  'integers',
-  'timeoutMs',
-  'waitForLongWrites',
-  'signal',
-];
+const OPTIONS = ['key', 'onStale', 'consistency', 'minIndex', 'integers', ...CALL_OPTIONS];
 
 type Results<T> = AsyncGenerator<LiveRows<T>, undefined>;
 

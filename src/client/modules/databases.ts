@@ -5,7 +5,7 @@ import { badRequest } from '../../util/error.ts';
 import { type DatabaseInfo, type DatabaseLimits, databaseNameIn } from '../../wire/databases.ts';
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 import { CREATE, DELETE, FORK, LIST, SET_LIMITS } from '../../wire/modules/databases.ts';
-import { checkOptions } from '../call-options.ts';
+import { CALL_OPTIONS, checkOptions } from '../call-options.ts';
 import type { ModuleCalls } from '../module-calls.ts';
 import type { CallOptions, FreshnessOptions } from '../statements.ts';
 
@@ -84,7 +84,6 @@ export interface Databases {
   list(options?: ListDatabasesOptions): Promise<DatabaseInfo[]>;
 }
 
-const CALL_OPTIONS = ['timeoutMs', 'waitForLongWrites', 'signal'];
 /** The largest result page that a node returns. */
 const PAGE_SIZE = 1000;
 

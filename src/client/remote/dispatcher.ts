@@ -13,7 +13,7 @@ import { writeOperation } from '../../wire/operation.ts';
 import { readError } from '../../wire/result.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
 import type { StreamWelcome } from '../../wire/stream/handshake.ts';
-import { RESTARTS } from '../../wire/stream/requests.ts';
+import { encodeTimeout } from '../../wire/stream/requests.ts';
 import { aborted, clientClosed, onAbort } from '../abort.ts';
 import { databaseOfUrls } from '../database-url.ts';
 import type { CallLimits } from '../driver.ts';
@@ -261,7 +261,7 @@ export class Dispatcher implements Dispatching {
     const { frames } = connection;
     frames.begin(call.frame, call.id);
     call.send(frames, {
-      timeoutMs: nodeTimeoutMs(left) + (connection.waits && call.restartMs > 0 ? RESTARTS : 0),
+      timeoutMs: encodeTimeout(nodeTimeoutMs(left), connection.waits && call.restartMs > 0),
       index: this.#index,
       database: call.database,
       history: this.#router.history,

@@ -13,6 +13,7 @@ import type { Raft, ReadGrant } from '../../raft/contract.ts';
 import type { ReadRequest } from '../../state-machine/contract.ts';
 import type { DatabaseRecord } from '../../state-machine/modules/databases.ts';
 import { ThreadRequired } from '../../state-machine/reads/prepare.ts';
+import { restartMs } from '../../util/deadline.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { refuseLoneSurrogates, SQL_TEXT } from '../../wire/bytes.ts';
 import { MAIN_ID } from '../../wire/databases.ts';
@@ -250,7 +251,7 @@ export class ReadGate {
       database: namedMachine(deps, database)?.database,
       since,
       deadline: since + Math.min(request.timeoutMs, maxWaitMs),
-      restartMs: mayWaitLong && request.waitForLongWrites ? request.timeoutMs : 0,
+      restartMs: mayWaitLong ? restartMs(request) : 0,
       detour: mayWaitLong
         ? done && { method: method!, request: request as QueryRequest, done }
         : undefined,

@@ -10,6 +10,7 @@ import type { Store } from '../../state-machine/modules/cache/store/store.ts';
 import { andThen } from '../../state-machine/modules/key-paging.ts';
 import { SETTINGS } from '../../state-machine/settings/settings.ts';
 import type { Identity } from '../../storage/contract.ts';
+import { restartMs } from '../../util/deadline.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { malformed } from '../../wire/bytes.ts';
 import type { CommandHeader } from '../../wire/command.ts';
@@ -173,8 +174,8 @@ export class VolatileCaches implements VolatilePart {
       throw overloaded('too many reads are waiting on this node', 'maxPendingReads');
     } else {
       replica.wake();
-      const restartMs = request.waitForLongWrites ? request.timeoutMs : 0;
-      stop = replica.reads.add(replica.clock.now() + request.timeoutMs, restartMs, (refused) => {
+      const deadline = replica.clock.now() + request.timeoutMs;
+      stop = replica.reads.add(deadline, restartMs(request), (refused) => {
         if (refused) done(refused, null);
         else stop = this.#read(request, answer);
       });

@@ -2,7 +2,7 @@
  * Applies the output of `drizzle-kit generate`, and maintains `__drizzle_migrations` as Drizzle's
  * own migrators do. The format of the files, not the installed drizzle-orm, selects the table's layout.
  */
-import { checkOptions } from '../../client/call-options.ts';
+import { CALL_OPTIONS, checkOptions } from '../../client/call-options.ts';
 import type { CallOptions } from '../../client/contract.ts';
 import { quotedName } from '../../sql/names.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
@@ -35,15 +35,7 @@ export type DrizzleMigrations = CallOptions & { readonly migrationsTable?: strin
     | { readonly journal?: Journal; readonly migrations: { readonly [key: string]: string } }
   );
 
-const OPTIONS = [
-  'migrationsFolder',
-  'migrationsTable',
-  'journal',
-  'migrations',
-  'timeoutMs',
-  'waitForLongWrites',
-  'signal',
-];
+const OPTIONS = ['migrationsFolder', 'migrationsTable', 'journal', 'migrations', ...CALL_OPTIONS];
 /** Ends a statement, even without a semicolon. */
 const BREAKPOINT = '--> statement-breakpoint';
 const JOURNAL = 'meta/_journal.json';

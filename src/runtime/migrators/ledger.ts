@@ -3,10 +3,11 @@
  * servers start concurrently. The tool's own table determines what is pending, so an imported
  * database resumes where it was.
  */
-import { checkOptions } from '../../client/call-options.ts';
+import { CALL_OPTIONS, checkOptions } from '../../client/call-options.ts';
 import type { CallOptions, Client } from '../../client/contract.ts';
 import { sectionError, upSectionOf } from '../../sql/migration-sections.ts';
 import { quotedName } from '../../sql/names.ts';
+import { resolveDeadline } from '../../util/deadline.ts';
 import { amendError, badRequest, isClientError } from '../../util/error.ts';
 import { hexOf } from '../../util/hex.ts';
 import type { SqlValue } from '../../wire/value.ts';
@@ -57,8 +58,9 @@ export interface Ledger<F extends MigrationFile> {
 export async function applyPending<F extends MigrationFile>(
   client: MigrationClient,
   ledger: Ledger<F>,
-  { signal, timeoutMs, waitForLongWrites = timeoutMs === undefined }: CallOptions,
+  options: CallOptions,
 ): Promise<Migrated> {
+  const { signal } = options;
   const applied: string[] = [];
   for (let taken = 0; ; ) {
     // The order matters: a process that applies a file after the first read takes this id, which
@@ -76,8 +78,7 @@ export async function applyPending<F extends MigrationFile>(
     try {
       const result = await client.migrate([migration], {
         signal,
-        timeoutMs: timeoutMs ?? MIGRATION_TIMEOUT_MS,
-        waitForLongWrites,
+        ...resolveDeadline(options, MIGRATION_TIMEOUT_MS),
       });
       if (result.applied.length > 0) applied.push(name);
     } catch (error) {
@@ -147,14 +148,7 @@ export function filesOf(
   own: readonly string[],
   readFolder: (folder: string) => MigrationFile[],
 ): readonly MigrationFile[] {
-  checkOptions('migrate', source, [
-    'migrationsFolder',
-    'migrations',
-    ...own,
-    'timeoutMs',
-    'waitForLongWrites',
-    'signal',
-  ]);
+  checkOptions('migrate', source, ['migrationsFolder', 'migrations', ...own, ...CALL_OPTIONS]);
   if (source && 'migrationsFolder' in source) return readFolder(source.migrationsFolder);
   const files = source?.migrations;
   const isFile = (file: MigrationFile): boolean =>

@@ -7,12 +7,13 @@ import {
 } from '../../client/migration-level.ts';
 import { checkMigrations } from '../../client/writes.ts';
 import type { NodeService } from '../../node/contract.ts';
+import { restarting } from '../../util/deadline.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { type Migration, writeOperation } from '../../wire/operation.ts';
 import { applyDrizzle, type DrizzleMigrations, readDrizzle } from '../migrators/drizzle.ts';
 import type { ObjectNode } from './object-server.ts';
 
-const LIMITS = { timeoutMs: 10_000, waitForLongWrites: true } as const;
+const LIMITS = restarting(10_000);
 
 /** Applies the pending migrations. With none pending it only reads: writes are billed, and would schedule a backup. */
 export type Migrator = (node: ObjectNode) => Promise<void>;

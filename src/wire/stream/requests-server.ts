@@ -1,5 +1,6 @@
 /** The server's side of the requests in `stream-requests.ts`. */
 
+import type { Deadline } from '../../util/deadline.ts';
 import { type ByteReader, type ByteWriter, malformed } from '../bytes.ts';
 import { databaseNameIn } from '../databases.ts';
 import { writeColumns, writeRows } from '../result.ts';
@@ -13,6 +14,7 @@ import {
   FLAG_TABLES,
   LEVEL_MAX_LAG,
   LEVELS,
+  RESTARTS,
   type StreamQuery,
   type StreamResult,
   TRACE_MARK,
@@ -95,10 +97,16 @@ export function writeResultHead(out: ByteWriter, result: StreamResult): void {
   writeColumns(out, result.columns);
 }
 
-export interface DecodedCall {
+/** Reads the timeout field of a request, and limits it to `maxMs`. */
+export function decodeDeadline(encoded: number, maxMs: number): Deadline {
+  return {
+    timeoutMs: Math.min(Math.max(encoded % RESTARTS, 1), maxMs),
+    waitForLongWrites: encoded >= RESTARTS,
+  };
+}
+
+export interface DecodedCall extends Deadline {
   readonly method: string;
-  readonly timeoutMs: number;
-  readonly waitForLongWrites?: boolean | undefined;
   readonly credit: number;
   /** JSON text. */
   readonly argument: string;

@@ -15,6 +15,11 @@ import { finishFrame } from './stream.ts';
  */
 export const RESTARTS: number = 2 ** 32;
 
+/** The timeout field of a request. `decodeDeadline` reads it. */
+export function encodeTimeout(timeoutMs: number, restarts: boolean): number {
+  return restarts ? timeoutMs + RESTARTS : timeoutMs;
+}
+
 /** The database of a request. */
 export interface DatabaseRef {
   /** On the wire, '' is the database of the connection's URL. */

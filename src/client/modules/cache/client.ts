@@ -14,7 +14,7 @@ import {
 import { checkEncoding, readContent, writeContent } from '../../../wire/modules/content.ts';
 import type { StatementResult } from '../../../wire/result.ts';
 import type { SqlInput, SqlValue } from '../../../wire/value.ts';
-import { checkOptions } from '../../call-options.ts';
+import { CALL_OPTIONS, checkOptions } from '../../call-options.ts';
 import type { Driver } from '../../driver.ts';
 import type { ModuleCalls } from '../../module-calls.ts';
 import type { CallOptions, ReadOptions } from '../../statements.ts';
@@ -72,14 +72,7 @@ export function createCaches(
         change(SET, options, () => {
           const params: SqlInput[] = [cache, key, encode(value)];
           if (options || previous) {
-            checkOptions('set', options, [
-              'ttlMs',
-              'keepTtl',
-              'onlyIf',
-              'timeoutMs',
-              'waitForLongWrites',
-              'signal',
-            ]);
+            checkOptions('set', options, ['ttlMs', 'keepTtl', 'onlyIf', ...CALL_OPTIONS]);
             const { ttlMs = null, onlyIf, keepTtl = false } = options ?? {};
             params.push(ttlMs, conditionOf(onlyIf), keepTtl, previous);
           }
@@ -110,7 +103,7 @@ export function createCaches(
         change(DELETE, options, () => [cache, key, conditionOf(options?.onlyIf)]),
       clear: (options) => change(CLEAR, options, () => [cache]),
       async getOrSet(key, make, options) {
-        checkOptions('getOrSet', options, ['ttlMs', 'timeoutMs', 'waitForLongWrites', 'signal']);
+        checkOptions('getOrSet', options, ['ttlMs', ...CALL_OPTIONS]);
         const filling: Filling<T> = {
           reserve: (call) => change(RESERVE_KEY, call, () => [cache, key]),
           async store(value, version) {

@@ -10,7 +10,7 @@ import type { ListOptions } from '../../../wire/module-operation.ts';
 import type { HeldLock } from '../../../wire/modules/locks/fencing.ts';
 import { ACQUIRE, LIST, RELEASE, RENEW } from '../../../wire/modules/locks/operations.ts';
 import { aborted, clientClosed } from '../../abort.ts';
-import { checkOptions } from '../../call-options.ts';
+import { CALL_OPTIONS, checkOptions } from '../../call-options.ts';
 import type { Driver } from '../../driver.ts';
 import type { ModuleCalls } from '../../module-calls.ts';
 import { NestedSet } from '../../nested-set.ts';
@@ -21,15 +21,7 @@ import { isHeld, LEAVE_TIMEOUT_MS, waitInQueue } from './wait-in-queue.ts';
 
 /** How long closing a client waits for its locks to be released. */
 const CLOSE_MS = 1000;
-const LEAD_OPTIONS = [
-  'ttlMs',
-  'maxHoldMs',
-  'owner',
-  'permits',
-  'timeoutMs',
-  'waitForLongWrites',
-  'signal',
-];
+const LEAD_OPTIONS = ['ttlMs', 'maxHoldMs', 'owner', 'permits', ...CALL_OPTIONS];
 
 /** Options for `db.lock` and `db.semaphore`. */
 export interface LockOptions extends CallOptions {
