@@ -5,6 +5,7 @@
 import type { Consistency, MemberChangeFlags } from '../node/contract.ts';
 import { DEADLINE_OPTIONS } from '../util/deadline.ts';
 import { badRequest } from '../util/error.ts';
+import { bytesOf } from '../wire/parameter-input.ts';
 import type { Params } from '../wire/value.ts';
 import type { CallLimits, DriverQuery, Freshness } from './driver.ts';
 import type { CallOptions, FreshnessOptions, QueryOptions, Sql } from './statements.ts';
@@ -76,16 +77,20 @@ export function driverQuery(
   return { sql, params: copyParams(params), consistency, minIndex, tables: false, cache };
 }
 
-/** A read may bind its parameters after a wait, when the caller has already changed them. */
-function copyParams(params: Params | undefined): Params | undefined {
-  if (Array.isArray(params)) return params.map(copyValue);
-  if (!params || Object.getPrototypeOf(params) !== Object.prototype) return params;
-  return Object.fromEntries(Object.entries(params).map(([name, one]) => [name, copyValue(one)]));
+/** For parameters that are bound or encoded after a wait, when the caller may have changed them. Invalid ones stay invalid. */
+export function copyParams<P extends Params<unknown> | undefined>(params: P): P {
+  if (Array.isArray(params)) return params.map(copyValue) as P;
+  if (typeof params !== 'object' || params === null) return params;
+  return Object.fromEntries(
+    Object.entries(params).map(([name, one]) => [name, copyValue(one)]),
+  ) as P;
 }
 
-function copyValue<V>(value: V): V | Uint8Array | Float32Array {
-  if (value instanceof Uint8Array) return new Uint8Array(value);
-  return value instanceof Float32Array ? value.slice() : value;
+function copyValue(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null) return value;
+  if (value instanceof Date) return new Date(value);
+  const bytes = bytesOf(value);
+  return bytes === null ? value : new Uint8Array(bytes);
 }
 
 const FRESHEST: Freshness = { consistency: 'linearizable', minIndex: undefined };

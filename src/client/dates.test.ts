@@ -40,6 +40,23 @@ describe('dates', () => {
     );
   });
 
+  test('parameters are copied while the format is fetched', async () => {
+    const bytes = Uint8Array.of(1);
+    const [plain, list] = [[1], [1]];
+    const params = cluster({}).dates.params([date, bytes], limits);
+    const statements = cluster({}).dates.statements(
+      [
+        { sql: 'a', params: [date] },
+        { sql: 'b', params: plain },
+        { sql: 'c', many: [list] },
+      ],
+      limits,
+    );
+    bytes[0] = plain[0] = list[0] = 2;
+    expect(await params).toEqual([date.toISOString(), Uint8Array.of(1)]);
+    expect(await statements).toMatchObject([{}, { params: [1] }, { many: [[1]] }]);
+  });
+
   test('parameters without a Date need no request', () => {
     const { dates, asked: requests } = cluster();
     const params: Params = [1, 'a', null];

@@ -5,6 +5,7 @@
 import { type DateForm, dateText } from '../util/date-text.ts';
 import type { Statement } from '../wire/operation.ts';
 import { holdsDate, mapParams, type Params } from '../wire/value.ts';
+import { copyParams } from './call-options.ts';
 import type { CallLimits, Driver, DriverQuery } from './driver.ts';
 
 function paramsIn<P extends Params<unknown> | undefined>(params: P, form: DateForm): P {
@@ -15,6 +16,8 @@ function paramsIn<P extends Params<unknown> | undefined>(params: P, form: DateFo
     return isDate ? dateText(value, form) : value;
   }) as P;
 }
+
+type Convert = <P extends Params<unknown> | undefined>(params: P) => P;
 
 function hasDateParams({ params, many }: Statement): boolean {
   return holdsDate(params) || (Array.isArray(many) && many.some(holdsDate));
@@ -34,7 +37,7 @@ export class Dates {
    */
   params<P extends Params<unknown> | undefined>(params: P, limits: CallLimits): P | Promise<P> {
     if (!holdsDate(params)) return params;
-    return this.#inForm((form) => paramsIn(params, form), limits);
+    return this.#inForm((convert) => convert(params), limits);
   }
 
   /** Like `params`, for the statements of a transaction. */
@@ -44,21 +47,22 @@ export class Dates {
   ): readonly Statement[] | Promise<readonly Statement[]> {
     if (!statements.some(hasDateParams)) return statements;
     return this.#inForm(
-      (form) =>
+      (convert) =>
         statements.map((one) => ({
           ...one,
-          params: paramsIn(one.params, form),
-          many: one.many?.map((list) => paramsIn(list, form)),
+          params: convert(one.params),
+          many: one.many?.map((list) => convert(list)),
         })),
       limits,
     );
   }
 
   /** Synchronous once the format is known, so that calls keep their order. */
-  #inForm<T>(write: (form: DateForm) => T, limits: CallLimits): T | Promise<T> {
-    if (this.#form !== null) return write(this.#form);
-    const iso = write('iso');
-    const sqlite = write('sqlite');
+  #inForm<T>(write: (convert: Convert) => T, limits: CallLimits): T | Promise<T> {
+    const known = this.#form;
+    if (known !== null) return write((params) => paramsIn(params, known));
+    const iso = write((params) => paramsIn(copyParams(params), 'iso'));
+    const sqlite = write((params) => paramsIn(copyParams(params), 'sqlite'));
     return this.#fetchForm(limits).then((form) => (form === 'iso' ? iso : sqlite));
   }
 

@@ -12,7 +12,7 @@ import { badRequest, QuorliteError } from '../util/error.ts';
 import type { Statement } from '../wire/operation.ts';
 import type { Params } from '../wire/value.ts';
 import { aborted } from './abort.ts';
-import { type FillLimits, statementText } from './call-options.ts';
+import { copyParams, type FillLimits, statementText } from './call-options.ts';
 import type {
   Client,
   DecodeOptions,
@@ -77,6 +77,12 @@ export function createTransactions(
 }
 
 function nothing(): void {}
+
+/** A write is sent at the commit, and a read may wait for the first one. */
+function copyStatement(text: string | Sql, given?: Params): ReturnType<typeof statementText> {
+  const { sql, params } = statementText(text, given);
+  return { sql, params: copyParams(params) };
+}
 
 type Run<T> = { readonly ok: true; readonly value: T } | { readonly ok: false; error: unknown };
 
@@ -157,7 +163,7 @@ class Attempt implements Transaction {
 
   execute(text: string | Sql, params?: Params): void {
     this.#check();
-    this.#writes.push(statementText(text, params));
+    this.#writes.push(copyStatement(text, params));
   }
 
   #check(): void {
@@ -168,7 +174,7 @@ class Attempt implements Transaction {
   /** Nodes cannot see the buffered writes, so a read that would miss one is rejected. */
   async #read(text: string | Sql, params: Params | undefined): Promise<DriverResult> {
     const before = this.#writes.slice();
-    const result = await this.#readNow(statementText(text, params));
+    const result = await this.#readNow(copyStatement(text, params));
     if (before.length === 0) return result;
     const table = await this.#written.among(result.tables ?? [], before, this.#limits());
     if (table === undefined) return result;

@@ -60,7 +60,7 @@ import { handOver, shutdownNode } from './shutdown.ts';
 import { Compaction } from './space/compaction.ts';
 import type { CompactionReport, CompactRequest } from './space/contract.ts';
 import type { StatementList, StatementsRequest } from './statements-contract.ts';
-import { codeOf, operationBytes } from './writes/encode-command.ts';
+import { codeOf, copyOperation, operationBytes } from './writes/encode-command.ts';
 import { isPremature } from './writes/premature.ts';
 
 /** Opens the storage, recovers and starts. Throws `CORRUPT`, `STORAGE_FAILED`, `CONFIG_INVALID`. */
@@ -217,8 +217,7 @@ class Service implements NodeService {
 
   #writeWhenFresh(given: WriteRequest, done: (outcome: CommandOutcome) => void): () => void {
     const leftMs = startCountdown(given, () => this.now());
-    // Copy the bytes, because the frame's buffer is reused.
-    const operation = operationBytes(given.operation).slice();
+    const operation = copyOperation(given.operation);
     let abort: (() => void) | undefined;
     const refuse = (error: QuorliteError): void => {
       abort = () => {};

@@ -23,9 +23,10 @@ import type {
   QueryStream,
   WriteRequest,
 } from '../node/contract.ts';
+import { copyOperation, operationBytes } from '../node/writes/encode-command.ts';
 import { deadlineOf } from '../util/deadline.ts';
 import { asQuorliteError, QuorliteError } from '../util/error.ts';
-import { type ByteReader, ByteWriter } from '../wire/bytes.ts';
+import type { ByteReader } from '../wire/bytes.ts';
 import type { LogIndex } from '../wire/entry.ts';
 import { STEP_CODE } from '../wire/operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
@@ -94,7 +95,7 @@ export class ClusterClient {
     let bytes: Uint8Array;
     try {
       if (key !== undefined) throw keysUnsupported();
-      bytes = operation instanceof Uint8Array ? operation.slice() : encode(operation);
+      bytes = copyOperation(operation);
     } catch (error) {
       done({ ok: false, index: 0, error: asQuorliteError(error, 'not-applied') });
       return () => {};
@@ -187,15 +188,9 @@ function keysUnsupported(): QuorliteError {
   });
 }
 
-function encode(write: (out: ByteWriter) => void): Uint8Array {
-  const out = new ByteWriter(256);
-  write(out);
-  return out.take();
-}
-
 function readBody(request: QueryRequest, stream: boolean): ReadBody {
   const { sql, call, params, consistency, minIndex = 0, maxRows, maxBytes } = request;
-  const statement = encode((out) => writeQueryStatement(out, sql, params));
+  const statement = operationBytes((out) => writeQueryStatement(out, sql, params));
   const query = {
     stream,
     tables: request.tables === true,

@@ -29,6 +29,12 @@ export function operationBytes(operation: WriteRequest['operation']): Uint8Array
   return out.take();
 }
 
+/** For a write that is sent later: its caller may change its parameters, or reuse its buffer, in the meantime. */
+export function copyOperation(operation: WriteRequest['operation']): Uint8Array {
+  // The `slice` of a Node.js Buffer would not copy.
+  return typeof operation === 'function' ? operationBytes(operation) : new Uint8Array(operation);
+}
+
 /** The operation code of a request, or 0 if it is unknown until the request is encoded. */
 export function codeOf({ operation, code }: WriteRequest): number {
   return code ?? (typeof operation === 'function' ? 0 : operation[0]!);

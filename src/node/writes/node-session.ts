@@ -14,8 +14,8 @@ import type { CommandOutcome } from '../../wire/result.ts';
 import type { WriteRequest } from '../contract.ts';
 import type { PartOptions } from '../part-options.ts';
 import type { Replica } from '../replica/replica.ts';
-import { databaseOf, NO_SESSION, operationBytes } from './encode-command.ts';
-import type { PendingWrite, SessionCursor } from './pending-write.ts';
+import { copyOperation, databaseOf, NO_SESSION } from './encode-command.ts';
+import { bodyOf, type PendingWrite, type SessionCursor } from './pending-write.ts';
 import { writeTimeout } from './write-errors.ts';
 
 /** Maximum writes that wait for the session to open. */
@@ -167,11 +167,8 @@ export class NodeSession {
   #wait(request: WriteRequest, done: Done, handle: WriteHandle): void {
     if (this.#waiting.length >= MAX_WAITING) throw overloaded('writes are waiting for a leader');
     const deadline = this.#node.now() + request.timeoutMs;
-    // Encoded now, because the caller may change its parameters during the wait.
-    const { operation } = request;
-    if (typeof operation === 'function')
-      request = { ...request, operation: operationBytes(operation) };
-    this.#waiting.push({ request, deadline, done, handle });
+    const operation = copyOperation(request.operation);
+    this.#waiting.push({ request: { ...request, operation }, deadline, done, handle });
     this.#openMore();
   }
 
@@ -262,7 +259,8 @@ export class NodeSession {
       return;
     }
     handle.write = null;
-    this.#trySubmit({ ...request, timeoutMs }, done, handle);
+    // The bytes of the first attempt, because the caller may have changed its parameters since.
+    this.#trySubmit({ ...request, operation: bodyOf(write), timeoutMs }, done, handle);
   }
 }
 

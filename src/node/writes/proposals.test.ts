@@ -4,14 +4,14 @@ import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import type { Clock } from '../../platform/contract.ts';
 import type { Raft } from '../../raft/contract.ts';
 import { QuorliteError } from '../../util/error.ts';
-import { ByteReader } from '../../wire/bytes.ts';
+import { ByteReader, type ByteWriter } from '../../wire/bytes.ts';
 import { readBatchHeader, readCommand } from '../../wire/command.ts';
 import { type EntryKind, entryPayload, stampEntry } from '../../wire/entry.ts';
 import { readOperation, writeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
-import { encodeCommand, NO_SESSION } from './encode-command.ts';
+import { encodeCommand, NO_SESSION, operationBytes } from './encode-command.ts';
 import { NodeSession, type SessionNode } from './node-session.ts';
-import type { PendingWrite } from './pending-write.ts';
+import { bodyOf, type PendingWrite } from './pending-write.ts';
 import { Proposals } from './proposals.ts';
 import { Stamper } from './timestamps.ts';
 
@@ -345,7 +345,12 @@ test('the leader also omits repeated SQL of forwarded writes', () => {
   expect(leader.texts).toEqual(['xxx', null, null, 'xxxx', null, 'xxx', 'xxxx']);
 });
 
-test('a write whose node session expired waits for a new session until its timeout', () => {
+/** A `NodeSession` on a leader. `apply` completes the only write of an entry, and returns its operation. */
+function sessionStage(): {
+  stage: Stage;
+  session: NodeSession;
+  apply(outcome: CommandOutcome): unknown;
+} {
   const stage = new Stage();
   const session = new NodeSession({
     now: () => stage.now,
@@ -355,20 +360,60 @@ test('a write whose node session expired waits for a new session until its timeo
     },
     replica: { proposals: stage.proposals, stateMachine: { settings: () => ({}) } },
   } as unknown as SessionNode);
-  function apply(outcome: CommandOutcome): void {
+  function apply(outcome: CommandOutcome): unknown {
     stage.flush();
-    stage.proposals.answer(stage.proposals.takeWaiters(outcome.index, 1)![0]!, outcome);
+    const write = stage.proposals.takeWaiters(outcome.index, 1)![0]!;
+    stage.proposals.answer(write, outcome);
+    return readOperation(new ByteReader(bodyOf(write)));
   }
-  const heard: CommandOutcome[] = [];
   stage.lead();
+  return { stage, session, apply };
+}
+
+const DONE = { ok: true, result: { type: 'done' } } as const;
+const EXPIRED = { ok: false, error: new QuorliteError('SESSION_EXPIRED', 'gone') } as const;
+
+test('a write whose node session expired waits for a new session until its timeout', () => {
+  const { stage, session, apply } = sessionStage();
+  const heard: CommandOutcome[] = [];
   session.write(
     { operation: (out) => writeOperation(out, { op: 'execute', sql: 'x' }), timeoutMs: 100 },
     (outcome) => heard.push(outcome),
   );
-  apply({ ok: true, index: 1, result: { type: 'done' } });
-  apply({ ok: false, index: 2, error: new QuorliteError('SESSION_EXPIRED', 'gone') });
+  apply({ ...DONE, index: 1 });
+  apply({ ...EXPIRED, index: 2 });
   expect(heard).toEqual([]);
   stage.now = 100;
   session.expire(true);
   expect(heard).toMatchObject([{ error: { code: 'TIMEOUT', outcome: 'not-applied' } }]);
+});
+
+describe.each(['a function', 'a Buffer'])('an operation that is passed as %s', (form) => {
+  /** Writes the parameter 1, and then changes it. */
+  function writeAndChange(session: NodeSession): void {
+    const params = [1];
+    const encode = (out: ByteWriter): void =>
+      writeOperation(out, { op: 'execute', sql: 'x', params });
+    const bytes = Buffer.from(operationBytes(encode));
+    session.write({ operation: form === 'a Buffer' ? bytes : encode, timeoutMs: 100 }, () => {});
+    params[0] = 2;
+    bytes.set(operationBytes(encode));
+  }
+
+  test("keeps its parameters while it waits for the node's session", () => {
+    const { session, apply } = sessionStage();
+    writeAndChange(session);
+    apply({ ...DONE, index: 1 });
+    expect(apply({ ...DONE, index: 2 })).toMatchObject({ sql: 'x', params: [1] });
+  });
+
+  test("keeps its parameters when it is retried after the node's session expired", () => {
+    const { session, apply } = sessionStage();
+    session.open();
+    apply({ ...DONE, index: 1 });
+    writeAndChange(session);
+    apply({ ...EXPIRED, index: 2 });
+    apply({ ...DONE, index: 3 });
+    expect(apply({ ...DONE, index: 4 })).toMatchObject({ sql: 'x', params: [1] });
+  });
 });

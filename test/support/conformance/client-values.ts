@@ -256,5 +256,24 @@ export function testClientValues(fixture: ClientFixture): void {
       named.bytes[0] = 3;
       expect(await Promise.all(reads)).toEqual([2, '01']);
     });
+
+    test('a buffered transaction keeps the parameters of each call', async () => {
+      const { client } = fixture;
+      const table = await fixture.table('v');
+      const bytes = Uint8Array.of(0);
+      const params = Object.assign(Object.create(null), { bytes: bytes.buffer });
+      const rows = await client.transaction(async (tx) => {
+        const reads = [1, 2].map((n) => {
+          bytes[0] = n;
+          const read = tx.queryOne('SELECT hex(:bytes) AS v', params);
+          tx.execute(`INSERT INTO ${table} VALUES (hex(:bytes))`, params);
+          return read;
+        });
+        bytes[0] = 3;
+        return Promise.all(reads);
+      });
+      expect(rows).toEqual([{ v: '01' }, { v: '02' }]);
+      expect(await client.query(`SELECT v FROM ${table} ORDER BY rowid`)).toEqual(rows);
+    });
   });
 }
