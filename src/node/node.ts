@@ -79,7 +79,8 @@ export class Node implements NodeParts {
   readonly lag: LagMeter = new LagMeter(() => this.options.platform.clock);
   readonly timeouts: LinkTimeouts;
   readonly transfers: TransferWatch = new TransferWatch(this);
-  readonly #preloads = new EntryPreloads(this, () => this.replica.wake());
+  /** Created when the first peer connects. */
+  #preloads: EntryPreloads | undefined;
   readonly #priority = new LeaderPriority(this);
   readonly catchUp: CatchUp = new CatchUp();
   readonly checkpointer: Checkpointer;
@@ -281,6 +282,7 @@ export class Node implements NodeParts {
         installer: new SnapshotInstaller(this),
       };
       this.peering = { ...snapshots, traffic: new PeerTraffic(this, snapshots) };
+      this.#preloads = new EntryPreloads(this, () => this.replica.wake());
     }
     const { replica, node, recovering } = peer.hello;
     const known = this.peers.connected(replica) !== undefined;
@@ -371,7 +373,7 @@ export class Node implements NodeParts {
         this.peering?.traffic.forward(leader, writes, areRenewals) === true,
       slowLink: () => this.transfers.slowLink || (this.volatile?.slowLink ?? ''),
       isBehind: () => this.transfers.isBehind,
-      preloads: this.#preloads,
+      preloads: () => this.#preloads,
       openGate: () =>
         new TransactionGate(this, { unused: () => this.replica.proposals.closeGate() }),
       takeLocally: (write, body) => this.localTransactions.take(write, body),
@@ -403,7 +405,7 @@ export class Node implements NodeParts {
     if (state.role === 'candidate') this.elections++;
     this.lag.reset();
     this.#priority.reset();
-    this.#preloads.discard();
+    this.#preloads?.discard();
     this.#leader = logRole(this, state, this.#leader);
     if (state.role !== 'leader') {
       this.peering?.sender.stop();
@@ -507,7 +509,7 @@ export class Node implements NodeParts {
     if (this.peering) {
       this.timeouts.tick();
       const { raft, proposals } = this.replica;
-      this.transfers.tick(raft, proposals.isPreloading ? this.#preloads.missing : null);
+      this.transfers.tick(raft, proposals.isPreloading ? this.#preloads!.missing : null);
     }
     this.replica.leases.tick(this.readLeaseMs, !this.disk.isCritical);
     this.replica.tick(count);

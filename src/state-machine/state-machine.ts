@@ -153,8 +153,11 @@ class ReplicatedStateMachine implements MachineCore {
       // New readers pick up the new statistics.
       if (schemaChanged) state.reads.pool.retire();
       state.isApplying = false;
-      catalog.entries.add(admission.database, index);
-      catalog.changed(state);
+      // Until a second database is created, the catalog tracks nothing.
+      if (catalog.main.store.hasTable) {
+        catalog.entries.add(admission.database, index);
+        catalog.changed(state);
+      }
     }
 
     admission.settle();

@@ -10,7 +10,7 @@ import * as Since from '../../wire/since.ts';
 import * as Steps from '../../wire/transaction-steps.ts';
 import type { Claim } from '../pools.ts';
 import type { PendingWrite } from '../writes/pending-write.ts';
-import type { SqlOrder } from '../writes/sql-order.ts';
+import type { SqlOrder } from '../writes/write-queues.ts';
 import type { LongWrites } from './long-writes.ts';
 import { Sequencer } from './sequencer.ts';
 import type { Snapshot, WriteLock } from './write-lock.ts';

@@ -17,8 +17,8 @@ export interface ProposalsOptions extends ForwardingOptions {
   openGate?(): WriteGate;
   /** Offers a step of a transaction to this node first. Returns whether it was taken. */
   takeLocally?(write: PendingWrite, body: Uint8Array): boolean;
-  /** Absent if the group has no leases. */
-  readonly preloads?: BatchPreloads;
+  /** Absent if the group has no leases. Returns undefined until a peer has connected. */
+  preloads?(): BatchPreloads | undefined;
   /** Schedules an iteration of the replica's loop. */
   wake(): void;
   /** Schedules a later iteration. Returns false instead if a tick comes first. */

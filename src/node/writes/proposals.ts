@@ -213,14 +213,16 @@ export class Proposals {
     this.isIdle = false;
     if (own) own.sequence++;
     if (request.waitForLongWrites) write.restartMs = request.timeoutMs;
-    write.isRenewal = isRenewal(code);
+    const isSql = runsSql(code);
+    write.isRenewal = !isSql && isRenewal(code);
     write.builder = builder;
     write.start = start;
     write.end = builder.bytes;
     write.textAt = builder.textAt;
     // A follower forwards the writes of all databases in arrival order.
     const isForwarded = database !== MAIN_ID && !this.#isLeader;
-    if (isForwarded || this.#isForGate(code, database) || this.queues.isRedirected(code)) {
+    const isRedirected = !isSql && this.queues.isRedirected(code);
+    if (isForwarded || isRedirected || this.#isForGate(code, database)) {
       batches.takeOut(batch, write);
       this.route(write, write.command!.subarray(bodyAt - start));
     } else {

@@ -14,7 +14,6 @@ import { type Batch, Batches } from './batches.ts';
 import { FairShare, Usage } from './fair-share.ts';
 import type { Backlog, PendingWrite } from './pending-write.ts';
 import type { ProposalsOptions } from './proposals-options.ts';
-import { SqlOrder } from './sql-order.ts';
 
 /** A queue is dropped after it was unused for a whole interval. */
 const SWEEP_MS = 5000;
@@ -22,6 +21,29 @@ const SWEEP_MS = 5000;
 const RESERVED_ROUNDS = 2;
 /** Bounds the entry of a database with `writeSteps` whose writes suddenly become expensive. */
 const LIMITED_WRITES = { contended: 4, alone: 32 } as const;
+
+/** Tracks where a queue's newest SQL write is, so that a transaction can tell whether it was overtaken. */
+export class SqlOrder {
+  /** The number of SQL writes that were queued for the log. */
+  count = 0;
+  /** No SQL write is in a later entry. Infinity while one may be queued. */
+  #lastIndex: number = 0;
+
+  queued(): void {
+    this.count++;
+    this.#lastIndex = Infinity;
+  }
+
+  /** The queue is empty, and the log ends at `index`. */
+  drained(index: LogIndex): void {
+    if (this.#lastIndex === Infinity) this.#lastIndex = index;
+  }
+
+  /** It may err towards true. `index` must cover the entries of earlier leaders. */
+  hasWriteAfter(index: LogIndex): boolean {
+    return this.#lastIndex > index;
+  }
+}
 
 export class WriteQueue implements Backlog {
   readonly database: DatabaseId;
@@ -166,7 +188,7 @@ export class WriteQueues {
       }
       batches.limitFirst(maxWrites);
     }
-    const batch = batches.nextToPropose(this.#options.preloads, unsentBytes);
+    const batch = batches.nextToPropose(this.#options.preloads?.(), unsentBytes);
     if (batches.isPreloading) this.#preloading = queue;
     return batch;
   }

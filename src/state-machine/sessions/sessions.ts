@@ -250,7 +250,7 @@ export class Session {
     if (sequence - this.base >= this.#ring.length) this.#grow(sequence - this.base + 1);
     this.#ring[sequence & (this.#ring.length - 1)] = slot;
     if (slot === undefined) this.#databases?.delete(sequence);
-    else if (typeof slot === 'object' && isUnresolved(slot)) {
+    else if (typeof slot === 'object' && !slot.ok && isUnresolved(slot)) {
       const database = this.databaseAt(sequence);
       const from = (this.#unresolvedFrom ??= new Map());
       from.set(database, Math.min(from.get(database) ?? Infinity, sequence));

@@ -21,7 +21,7 @@ import {
 } from '../../../src/node/transactions/transitions.ts';
 import { WriteLock } from '../../../src/node/transactions/write-lock.ts';
 import type { PendingWrite } from '../../../src/node/writes/pending-write.ts';
-import { SqlOrder } from '../../../src/node/writes/sql-order.ts';
+import { SqlOrder } from '../../../src/node/writes/write-queues.ts';
 import type { ViewResult } from '../../../src/state-machine/interactive/view-contract.ts';
 import { must } from '../../../src/util/assert.ts';
 import { QuorliteError } from '../../../src/util/error.ts';
