@@ -237,6 +237,7 @@ export class Admission implements AdmittedEntry {
 
   /** The error for an operation that a node must not put in this entry. */
   #misplaced(op: number): QuorliteError | undefined {
+    if (runsSql(op)) return undefined;
     if (this.database !== MAIN_ID && isClusterOperation(op))
       return malformed('a cluster operation outside the main database');
     if (
