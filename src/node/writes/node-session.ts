@@ -15,7 +15,7 @@ import type { WriteRequest } from '../contract.ts';
 import type { PartOptions } from '../part-options.ts';
 import type { Replica } from '../replica/replica.ts';
 import { copyOperation, databaseOf, NO_SESSION } from './encode-command.ts';
-import { bodyOf, type PendingWrite, type SessionCursor } from './pending-write.ts';
+import { type PendingWrite, type SessionCursor, submittedBodyOf } from './pending-write.ts';
 import { writeTimeout } from './write-errors.ts';
 
 /** Maximum writes that wait for the session to open. */
@@ -260,7 +260,7 @@ export class NodeSession {
     }
     handle.write = null;
     // The bytes of the first attempt, because the caller may have changed its parameters since.
-    this.#trySubmit({ ...request, operation: bodyOf(write), timeoutMs }, done, handle);
+    this.#trySubmit({ ...request, operation: submittedBodyOf(write), timeoutMs }, done, handle);
   }
 }
 

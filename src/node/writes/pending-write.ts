@@ -55,6 +55,8 @@ export interface PendingWrite {
   textAt: number;
   /** The self-contained encoding, once it has been needed. */
   command: Uint8Array | null;
+  /** The first `command` of a local write that bypassed its batch. The gate replaces that of a commit. */
+  submitted: Uint8Array | null;
   /** Request id while it is forwarded, 0 otherwise. */
   forwardedAs: number;
   /** Monotonic time at which it is forwarded again. */
@@ -117,6 +119,11 @@ export function commandBytes(write: PendingWrite): Uint8Array {
 /** The encoded operation. */
 export function bodyOf(write: PendingWrite): Uint8Array {
   return decodeCommand(commandBytes(write)).body;
+}
+
+/** The operation as its caller encoded it. */
+export function submittedBodyOf(write: PendingWrite): Uint8Array {
+  return decodeCommand(write.submitted ?? commandBytes(write)).body;
 }
 
 /** Identifies a write across its attempts: database, session, sequence number, and the scope and text of its idempotency key. */

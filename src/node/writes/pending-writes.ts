@@ -65,6 +65,7 @@ export class PendingWrites {
       end: 0,
       textAt: 0,
       command: null,
+      submitted: null,
       forwardedAs: 0,
       resendAt: 0,
       bytes,

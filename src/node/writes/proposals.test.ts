@@ -7,11 +7,11 @@ import { QuorliteError } from '../../util/error.ts';
 import { ByteReader, type ByteWriter } from '../../wire/bytes.ts';
 import { readBatchHeader, readCommand } from '../../wire/command.ts';
 import { type EntryKind, entryPayload, stampEntry } from '../../wire/entry.ts';
-import { readOperation, writeOperation } from '../../wire/operation.ts';
+import { COMMIT_CODE, Op, readOperation, writeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { encodeCommand, NO_SESSION, operationBytes } from './encode-command.ts';
 import { NodeSession, type SessionNode } from './node-session.ts';
-import { bodyOf, type PendingWrite } from './pending-write.ts';
+import { bodyOf, type PendingWrite, type WriteGate } from './pending-write.ts';
 import { Proposals } from './proposals.ts';
 import { Stamper } from './timestamps.ts';
 
@@ -30,6 +30,8 @@ class Stage {
   readonly frames: { id: number; command: Uint8Array }[][] = [];
   readonly outcomes = new Map<number, CommandOutcome>();
   readonly proposals: Proposals;
+  /** The operations that the gate took. It proposes a tick in place of each, as a real one proposes a transcript. */
+  readonly gated: number[][] = [];
   #sequence = 0;
 
   constructor(limits: Partial<typeof DEFAULT_LIMITS> = {}) {
@@ -48,6 +50,14 @@ class Stage {
         return true;
       },
       whenApplied: (_, run) => run(),
+      openGate: () => {
+        const take = (write: PendingWrite): void => {
+          this.gated.push([...bodyOf(write)]);
+          write.command = encodeCommand(NO_SESSION, Uint8Array.of(Op.tick));
+          this.proposals.enqueue(write);
+        };
+        return { take, holds: () => false } as unknown as WriteGate;
+      },
     });
   }
 
@@ -386,6 +396,16 @@ test('a write whose node session expired waits for a new session until its timeo
   stage.now = 100;
   session.expire(true);
   expect(heard).toMatchObject([{ error: { code: 'TIMEOUT', outcome: 'not-applied' } }]);
+});
+
+test('a commit whose node session expired is retried as a commit, and not as its transcript', () => {
+  const { stage, session, apply } = sessionStage();
+  const commit = [COMMIT_CODE, 1];
+  session.write({ operation: Uint8Array.from(commit), timeoutMs: 100 }, () => {});
+  apply({ ...DONE, index: 1 });
+  apply({ ...EXPIRED, index: 2 });
+  apply({ ...DONE, index: 3 });
+  expect(stage.gated).toEqual([commit, commit]);
 });
 
 describe.each(['a function', 'a Buffer'])('an operation that is passed as %s', (form) => {

@@ -224,6 +224,7 @@ export class Proposals {
     const isRedirected = !isSql && this.queues.isRedirected(code);
     if (isForwarded || isRedirected || this.#isForGate(code, database)) {
       batches.takeOut(batch, write);
+      write.submitted = write.command;
       this.route(write, write.command!.subarray(bodyAt - start));
     } else {
       batches.enter(batch, write, slow, alone);
