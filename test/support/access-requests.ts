@@ -125,6 +125,16 @@ export const HTTP: readonly Row[] = [
   ...hranaRows('write+', CREATE),
 ];
 
+/**
+ * Divides `HTTP` among `parts` credentials that must all be refused. Each part has `/v1/whoami` and the event streams,
+ * which accept more kinds of credentials than other routes.
+ */
+export function partOfRoutes(part: number, parts: number): readonly Row[] {
+  return HTTP.filter(
+    ([, route], at) => at % parts === part % parts || /whoami|live|changes|events/.test(route),
+  );
+}
+
 export function named<T>(value: T, name: string): T {
   return value && JSON.parse(JSON.stringify(value).replaceAll('NAME', name));
 }
@@ -208,10 +218,14 @@ export async function observe(url: string, token: string | null): Promise<string
 }
 
 /** Presents a credential of another database to every route, in the header and in the URL. */
-export async function expectRefusedEverywhere(url: string, token: string): Promise<void> {
+export async function expectRefusedEverywhere(
+  url: string,
+  token: string,
+  routes: readonly Row[] = HTTP,
+): Promise<void> {
   const check = (what: string, response: string): void =>
     expect.soft(verdictOf(response), `${what}: ${response.slice(0, 200)}`).toBe('not let in');
-  for (const [need, route, body] of named(HTTP, 'mine')) {
+  for (const [need, route, body] of named(routes, 'mine')) {
     if (need === 'nothing') continue;
     check(route, await overHttp(url, token, route, body));
     const inUrl = `${route}${route.includes('?') ? '&' : '?'}access_token=`;

@@ -5,7 +5,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, onTestFinished } from 'vitest';
+import { expect } from 'vitest';
 import { type Base, openBase } from '../../src/backup/format/base.ts';
 import { listChains } from '../../src/backup/format/catalog.ts';
 import { readLog } from '../../src/backup/format/log.ts';
@@ -16,6 +16,7 @@ import { openStateMachine } from '../../src/state-machine/state-machine.ts';
 import { createSnapshotStore } from '../../src/storage/checkpoint/snapshot-store.ts';
 import { createMemoryFolder } from '../../src/storage/memory-folder.ts';
 import { engineUnderTest } from './engine.ts';
+import { CURRENT_TEST, type TestHooks } from './test-hooks.ts';
 
 /** The test table. Its rows depend on the clock and on random numbers. */
 export const CREATE =
@@ -23,9 +24,9 @@ export const CREATE =
 export const INSERT = 'INSERT INTO t (a) VALUES (?)';
 
 /** Creates a temporary directory that is removed after the test. */
-export function scratch(): string {
+export function scratch(hooks: TestHooks = CURRENT_TEST): string {
   const folder = mkdtempSync(join(tmpdir(), 'quorlite-backup-'));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
+  hooks.onTestFinished(() => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
   return folder;
 }
 
@@ -33,9 +34,10 @@ export function scratch(): string {
 export async function nodeWith(
   backup: BackupConfig | undefined,
   dataDir: string = scratch(),
+  hooks: TestHooks = CURRENT_TEST,
 ): Promise<RunningNode> {
   const node = await startNode({ backup, dataDir, log: 'silent' });
-  onTestFinished(() => node.shutdown());
+  hooks.onTestFinished(() => node.shutdown());
   await node.client.execute(CREATE);
   return node;
 }
@@ -59,25 +61,30 @@ export async function replayed(
     readHost: { wallMs: Date.now, monotonicMs: Date.now, random: () => {} },
     maxPageBytes: 2 ** 28,
   });
-  onTestFinished(() => machine.close());
-  expect(machine.databases.hash()).toBe(hash);
-  for await (const { records } of readLog(store, codec, base)) {
-    for (const record of records) {
-      expect(await new Promise((resolve) => machine.apply(record.entry, null, resolve))).toBe(null);
-      expect(machine.wall).toBe(record.wall);
-      hash = record.hash;
-      if (hash !== '') expect(machine.databases.hash()).toBe(hash);
+  try {
+    expect(machine.databases.hash()).toBe(hash);
+    for await (const { records } of readLog(store, codec, base)) {
+      for (const record of records) {
+        expect(await new Promise((resolve) => machine.apply(record.entry, null, resolve))).toBe(
+          null,
+        );
+        expect(machine.wall).toBe(record.wall);
+        hash = record.hash;
+        if (hash !== '') expect(machine.databases.hash()).toBe(hash);
+      }
     }
+    expect(hash).not.toBe('');
+    const rows: never[][] = [];
+    const cursor = machine.openRead({
+      sql: 'SELECT a FROM t',
+      deadlineMs: Infinity,
+      maxRows: Infinity,
+      maxBytes: Infinity,
+    });
+    while (!cursor.next(rows, 1000, 1000));
+    cursor.close();
+    return rows.flat();
+  } finally {
+    machine.close();
   }
-  expect(hash).not.toBe('');
-  const rows: never[][] = [];
-  const cursor = machine.openRead({
-    sql: 'SELECT a FROM t',
-    deadlineMs: Infinity,
-    maxRows: Infinity,
-    maxBytes: Infinity,
-  });
-  while (!cursor.next(rows, 1000, 1000));
-  cursor.close();
-  return rows.flat();
 }

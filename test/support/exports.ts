@@ -56,6 +56,7 @@ export async function nodeWith(sql: string = ''): Promise<TestNode> {
   const node = await startNode({
     dataDir: scratch()(),
     log: 'silent',
+    sync: 'os',
     listen: '127.0.0.1:0',
     // A node from the sources has no threads, so a quarter of this limits a check of a whole table.
     electionMs: 20_000,

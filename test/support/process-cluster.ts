@@ -277,12 +277,12 @@ export class ProcessCluster {
       return new NodeProcess(i + 1, url, dataDir, [...own, ...args], commands[i]);
     });
     const cluster = new ProcessCluster(nodes, directory);
-    cluster.#tellWhenFailed();
+    cluster.printOutputOnFailure();
     return cluster;
   }
 
-  /** Prints the nodes' output if the test fails. Has no effect on a cluster created in a hook. */
-  #tellWhenFailed(): void {
+  /** Prints the nodes' output if the running test fails. Has no effect in `beforeAll`. */
+  printOutputOnFailure(): void {
     try {
       onTestFailed(() => {
         for (const { id, output } of [...this.nodes, ...this.#guests]) {

@@ -5,10 +5,11 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import { onTestFailed, onTestFinished } from 'vitest';
+import { onTestFinished } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { ended } from './cli.ts';
 import { eventually, OWN_RUNTIME, patientClient } from './process-cluster.ts';
+import { CURRENT_TEST, type TestHooks } from './test-hooks.ts';
 
 /** A running `quorlite proxy`. */
 export interface ProxyProcess {
@@ -23,13 +24,14 @@ export interface ProxyProcess {
 export async function launchProxy(
   args: readonly string[],
   [program, ...words]: readonly string[] = OWN_RUNTIME,
+  hooks: TestHooks = CURRENT_TEST,
 ): Promise<ProxyProcess> {
   const listen = args.includes('--listen') ? [] : ['--listen', '127.0.0.1:0'];
   const child = spawn(program!, [...words, 'proxy', '--exit-with-parent', ...listen, ...args]);
   let output = '';
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (output += text));
-  onTestFinished(() => void child.kill('SIGKILL'));
-  onTestFailed(() => void process.stderr.write(`--- proxy\n${output}\n`));
+  hooks.onTestFinished(() => void child.kill('SIGKILL'));
+  hooks.onTestFailed(() => void process.stderr.write(`--- proxy\n${output}\n`));
   const says = (pattern: RegExp): Promise<RegExpExecArray> =>
     eventually(() => {
       if (child.exitCode !== null) throw new Error(`the proxy has ended:\n${output}`);
@@ -45,8 +47,9 @@ export async function startProxy(
   urls: readonly string[],
   flags: readonly string[] = [],
   command?: readonly string[],
+  hooks?: TestHooks,
 ): Promise<ProxyProcess> {
-  const proxy = await launchProxy([...urls, ...flags], command);
+  const proxy = await launchProxy([...urls, ...flags], command, hooks);
   for (const url of urls) await proxy.says(new RegExp(`node ready.*${url}"`));
   return proxy;
 }

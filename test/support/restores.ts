@@ -32,7 +32,13 @@ export class Site {
   ): Promise<RunningNode> {
     const pace = backup?.continuous === false ? { cron: 'off' } : { interval: '1h' };
     const backups = backup && { backup: { to: this.backups, ...pace, ...backup } };
-    const node = await startNode({ dataDir: this.path(name), log: 'silent', ...backups, ...more });
+    const node = await startNode({
+      dataDir: this.path(name),
+      log: 'silent',
+      sync: 'os',
+      ...backups,
+      ...more,
+    });
     onTestFinished(() => node.shutdown());
     await node.client.ready();
     return node;

@@ -30,9 +30,11 @@ import {
   observe,
   overHranaSocket,
   overHttp,
+  partOfRoutes,
   SELECT,
   verdictOf,
 } from '../../support/access-requests.ts';
+import { ciOrCampaign } from '../../support/campaign.ts';
 import { Provider } from '../../support/jwt-provider.ts';
 import { ProcessCluster, patientClient } from '../../support/process-cluster.ts';
 import { startProxy } from '../../support/proxies.ts';
@@ -64,6 +66,16 @@ const KINDS = {
   admin: [...WRITER, 'observe', 'admin'],
   secret: [...WRITER, 'observe', 'admin'],
 } as const satisfies Record<string, readonly Need[]>;
+
+/** Credentials that fail authentication. In CI they share the routes, while `none` tries all of them. */
+const INVALID: readonly string[] = [
+  'wrong',
+  'forged',
+  'revoked',
+  'expired',
+  'ticket',
+  'foreignJwt',
+];
 
 /** The frames `query`, `write` and `call`. A function that takes a name runs for both names. */
 const FRAMES: readonly (readonly [Need, (db: Client, name: string) => Promise<unknown>])[] = [
@@ -197,7 +209,9 @@ test('every route has a row', () => {
 
 test.each(Object.keys(KINDS) as (keyof typeof KINDS)[])('%s', async (kind) => {
   const token = tokens[kind];
-  for (const [need, route, body] of HTTP) {
+  const part = INVALID.indexOf(kind);
+  const routes = part < 0 ? HTTP : partOfRoutes(part, ciOrCampaign(INVALID.length, 1));
+  for (const [need, route, body] of routes) {
     await hold(kind, need, route, JSON.stringify([route, body]).includes('NAME'), (name) =>
       overHttp(url, token, named(route, name), named(body, name)),
     );
@@ -255,9 +269,15 @@ test.each(['member', 'observer', 'proxy'])(
     if (role === 'observer') other = await startAlike({ observe: [other], token: SECRET });
     if (role === 'proxy') other = (await startProxy([other], [])).url;
     expect(await liveStatus(other, await ticketOf(other, SECRET))).toBe(200);
-    await expectRefusedEverywhere(other, tokens.admin!);
-    for (const token of [SECRET, tokens.jwt!, tokens.admin!])
-      await expectRefusedEverywhere(other, await ticketOf(url, token));
+    const tickets = [SECRET, tokens.jwt!, tokens.admin!].map((token) => ticketOf(url, token));
+    const foreign = [tokens.admin!, ...(await Promise.all(tickets))];
+    for (const [part, token] of foreign.entries()) {
+      await expectRefusedEverywhere(
+        other,
+        token,
+        partOfRoutes(part, ciOrCampaign(foreign.length, 1)),
+      );
+    }
   },
   120_000,
 );

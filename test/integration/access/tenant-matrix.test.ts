@@ -6,7 +6,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { ask, codeOf, liveStatus, SECRET, ticketOf } from '../../support/access.ts';
-import { expectRefusedEverywhere } from '../../support/access-requests.ts';
+import { expectRefusedEverywhere, partOfRoutes } from '../../support/access-requests.ts';
 import { Provider } from '../../support/jwt-provider.ts';
 import { patientClient } from '../../support/process-cluster.ts';
 import { ROOT } from '../../support/source.ts';
@@ -17,6 +17,7 @@ function workerSource(jwt: object): string {
   const path = (name: string) => JSON.stringify(join(ROOT, `src/exports/${name}.ts`));
   return `${tenantRoutes('quorlite/worker')}
     import { QuorliteNode as Base } from 'quorlite/worker';
+import { ciOrCampaign } from '../../support/campaign.ts';
     import { jwks } from ${path('jwt')};
     import { enableLibsql } from ${path('libsql')};
     import { enableRqlite } from ${path('rqlite')};
@@ -77,7 +78,7 @@ describe.skipIf(MISSING_WORKERD)(`tenants ${MISSING_WORKERD}`, { timeout: 120_00
       else expect((await ask(url, token, '/v1/whoami')).status).toBe(200);
     }
 
-    test.each(Object.entries(CREDENTIALS))('refuses %s', async (_, credentialOf) => {
+    test.each(Object.entries(CREDENTIALS))('refuses %s', async (kind, credentialOf) => {
       const own = await create();
       const token = await credentialOf(own);
       await expectValid(own, token);
@@ -86,7 +87,9 @@ describe.skipIf(MISSING_WORKERD)(`tenants ${MISSING_WORKERD}`, { timeout: 120_00
       const db = patientClient(other.url, { token });
       expect(await codeOf(db.query('SELECT 1'))).toBe('UNAUTHENTICATED');
       await db.close();
-      await expectRefusedEverywhere(other.url, token);
+      const kinds = Object.keys(CREDENTIALS);
+      const routes = partOfRoutes(kinds.indexOf(kind), ciOrCampaign(kinds.length, 1));
+      await expectRefusedEverywhere(other.url, token, routes);
     });
 
     test('continues no transaction or libSQL stream, even for the same user', async () => {

@@ -8,7 +8,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { onTestFinished } from 'vitest';
+import { CURRENT_TEST, type TestHooks } from '../../support/test-hooks.ts';
 
 const REGION = 'test-1';
 /** Small, so that listings are paginated. */
@@ -64,14 +64,14 @@ export class FaultyS3 {
   #uploads = 0;
   readonly #archived = new Set<string>();
 
-  static async start(): Promise<FaultyS3> {
+  static async start(hooks: TestHooks = CURRENT_TEST): Promise<FaultyS3> {
     const s3 = new FaultyS3();
     const server = createServer((request, response) => {
       s3.#serve(request, response).catch(() => response.destroy());
     });
     await once(server.listen(0, '127.0.0.1'), 'listening');
     s3.url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-    onTestFinished(() => server.close().closeAllConnections());
+    hooks.onTestFinished(() => server.close().closeAllConnections());
     return s3;
   }
 

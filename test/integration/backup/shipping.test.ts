@@ -4,8 +4,9 @@
  */
 import { randomBytes } from 'node:crypto';
 import { cpSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, type TestContext, test, vi } from 'vitest';
 import { collect } from '../../../src/backup/async-helpers.ts';
 import { listChains } from '../../../src/backup/format/catalog.ts';
 import { putObject } from '../../../src/backup/format/object.ts';
@@ -14,16 +15,19 @@ import { BackupLag } from '../../../src/backup/shipping/lag.ts';
 import { type BackupConfig, type Client, startNode } from '../../../src/exports/index.ts';
 import { createServerCodec, openServerStore } from '../../../src/runtime/servers/backup-store.ts';
 import { INSERT, nodeWith, replayed, scratch } from '../../support/backups.ts';
+import { LOAD_PAUSE_MS } from '../../support/campaign.ts';
 import { eventually } from '../../support/process-cluster.ts';
 import { FaultyS3 } from './faulty-s3.ts';
 
 const PATIENT = { timeoutMs: 25_000 };
 
-async function onS3(more: Partial<BackupConfig> = {}) {
-  const s3 = await FaultyS3.start();
+vi.setConfig({ testTimeout: 90_000 });
+
+async function onS3(t: TestContext, more: Partial<BackupConfig> = {}) {
+  const s3 = await FaultyS3.start(t);
   const config = { to: s3.to('p'), cron: 'off', ...s3.keys, ...more };
-  const dataDir = scratch();
-  const node = await nodeWith(config, dataDir);
+  const dataDir = scratch(t);
+  const node = await nodeWith(config, dataDir, t);
   await node.client.backups.flush(PATIENT);
   return { s3, config, dataDir, node, db: node.client, store: openServerStore(config.to, s3.keys) };
 }
@@ -40,15 +44,18 @@ async function shipped(db: Client, value: number): Promise<void> {
   );
 }
 
-test('full backups taken during writes all replay to the same state, including modules and settings', async () => {
-  const { db, store } = await onS3({ interval: 10 });
+test('full backups taken during writes all replay to the same state, including modules and settings', async (t) => {
+  const { db, store } = await onS3(t, { interval: 10 });
   const values: number[] = [];
   for (const round of [1, 2, 3]) {
     let copy: unknown;
     void db.backups.create().then((entry) => (copy = entry));
     await db.counter('visits').add(round);
     await db.settings.set({ changeMs: round * 60_000 });
-    while (copy === undefined) await db.execute(INSERT, [values.push(values.length + 1)]);
+    while (copy === undefined) {
+      await db.execute(INSERT, [values.push(values.length + 1)]);
+      await sleep(LOAD_PAUSE_MS);
+    }
   }
   await shipped(db, 0);
   const chains = await listChains(store);
@@ -58,68 +65,8 @@ test('full backups taken during writes all replay to the same state, including m
   expect(await metric(db, 'lag_ms')).toBe(0);
 });
 
-test('shutdown uploads the last writes, and startup uploads those that were missed', async () => {
-  const { node, db, store, config, dataDir } = await onS3({ interval: '1h' });
-  await db.execute(INSERT, [1]);
-  await node.shutdown();
-  expect(await replayed(store)).toEqual([1]);
-  const without = await nodeWith(undefined, dataDir);
-  await without.client.execute(INSERT, [2]);
-  await without.client.snapshot();
-  await expect(without.client.backups.list()).rejects.toMatchObject({ code: 'NOT_SUPPORTED' });
-  await without.shutdown();
-  await (await nodeWith(config, dataDir)).shutdown();
-  expect(await replayed(store)).toEqual([1, 2]);
-});
-
-test('cron alone takes full backups only after changes, and uploads no log', async () => {
-  const { s3, db, store } = await onS3({ continuous: false, cron: '* * * * * *' });
-  await shipped(db, 1);
-  const { nextCopyAt, copiedAt } = (await db.status()).backup!;
-  await eventually(async () => (await db.status()).backup!.nextCopyAt !== nextCopyAt);
-  expect((await db.status()).backup).toMatchObject({ copiedAt, copying: false });
-  expect(await replayed(store)).toEqual([1]);
-  expect([...s3.objects.keys()].filter((key) => key.includes('/log/'))).toEqual([]);
-});
-
-test('either private key decrypts a backup, and no other does; new keys start a new backup', async () => {
-  const identities = await Promise.all([1, 2, 3].map(generateX25519Identity));
-  const publicKey = await Promise.all(identities.slice(0, 2).map(identityToRecipient));
-  const { s3, node, store, config, dataDir } = await onS3();
-  await node.shutdown();
-  const { client: db } = await nodeWith({ ...config, publicKey }, dataDir);
-  const { name } = await db.backups.flush(PATIENT);
-  await shipped(db, 1);
-  const [plain, sealed] = await db.backups.list();
-  expect([plain!.keys.length, sealed!.keys.length]).toEqual([0, 2]);
-  const bodies = [...s3.objects].filter(([key]) => key.includes(name) && !key.endsWith('head'));
-  expect([...new Set(bodies.map(([, bytes]) => `${bytes}`.split('\n')[1]))]).toEqual([
-    'age-encryption.org/v1',
-  ]);
-  for (const one of identities.slice(0, 2))
-    expect(await replayed(store, { identities: [one] })).toEqual([1]);
-  await expect(replayed(store)).rejects.toThrow('no private key was given');
-  await expect(replayed(store, { identities: [identities[2]!] })).rejects.toThrow(sealed!.keys[0]);
-});
-
-test('an S3 outage raises an alarm without blocking writes, and the backup then catches up without a gap', async () => {
-  const { s3, db, store } = await onS3({ interval: 10 });
-  s3.fault = () => 'cut';
-  await db.execute(INSERT, [1]);
-  await eventually(async () => (await metric(db, 'ok')) === 0);
-  await db.execute(INSERT, [2]);
-  const { backup } = await db.status();
-  expect(backup!.problem).toMatch(/s3:\/\/backups\/p at .* failed/);
-  expect(backup!.lagMs).toBeGreaterThan(0);
-  expect(JSON.stringify(backup)).not.toContain(s3.keys.secretAccessKey);
-  s3.failNext('answer lost', 'SlowDown', '500');
-  await shipped(db, 3);
-  expect((await db.backups.list()).length).toBe(1);
-  expect(await replayed(store)).toEqual([1, 2, 3]);
-});
-
-test('an outage that overflows the spool tenfold uses bounded memory, starts a new backup and retains the old one', async () => {
-  const { s3, db, store } = await onS3({ interval: 10, spoolBytes: '1MiB' });
+test('an outage that overflows the spool tenfold uses bounded memory, starts a new backup and retains the old one', async (t) => {
+  const { s3, db, store } = await onS3(t, { interval: 10, spoolBytes: '1MiB' });
   await shipped(db, 1);
   s3.fault = () => '500';
   for (let i = 0; i < 100; i++) {
@@ -137,8 +84,8 @@ test('an outage that overflows the spool tenfold uses bounded memory, starts a n
   expect((await replayed(store)).length).toBe(102);
 });
 
-test('a full backup requested during an outage captures the state when the store returns', async () => {
-  const { s3, db, store } = await onS3({ interval: '1h', spoolBytes: '1MiB' });
+test('a full backup requested during an outage captures the state when the store returns', async (t) => {
+  const { s3, db, store } = await onS3(t, { interval: '1h', spoolBytes: '1MiB' });
   const overflow = async () => {
     for (let i = 0; i < 15; i++)
       await db.execute('INSERT INTO t (a, luck) VALUES (2, ?)', [new Uint8Array(100_000)]);
@@ -158,62 +105,8 @@ test('a full backup requested during an outage captures the state when the store
   expect(later.map(({ bases }) => bases[0]!.index)).toEqual([index]);
 });
 
-test('a full backup with interrupted uploads is not listed until it is complete', async () => {
-  const { s3, db, store } = await onS3();
-  await db.execute(INSERT, [1]);
-  s3.fault = ({ key }) => (key.includes('/parts/') ? 'cut' : undefined);
-  await expect(db.backups.create()).rejects.toMatchObject({
-    code: 'STORAGE_FAILED',
-    outcome: 'unknown',
-  });
-  expect((await db.backups.list())[0]!.copies.length).toBe(1);
-  s3.failNext();
-  const base = await eventually(async () => (await listChains(store))[0]!.bases[1]);
-  expect(await replayed(store, { base })).toEqual([1]);
-});
-
-test('stale listings hide no data from the next leader or from a restore', async () => {
-  const { s3, node, db, store, config, dataDir } = await onS3({ interval: 10 });
-  s3.lists = () => false;
-  for (const value of [1, 2]) await shipped(db, value);
-  await node.shutdown();
-  await shipped((await nodeWith(config, dataDir)).client, 3);
-  expect(await replayed(store)).toEqual([1, 2, 3]);
-  s3.lists = (key) => /[02468]$/.test(key);
-  expect(await replayed(store)).toEqual([1, 2, 3]);
-  s3.lists = () => true;
-  expect((await listChains(store)).length).toBe(1);
-});
-
-test.each(['honoured', 'ignored'] as const)(
-  'a cloned data directory with the same backup path forks the backup, where conditional writes are %s',
-  async (conditions) => {
-    const { s3, node, store, config, dataDir } = await onS3({ interval: '1h' });
-    await node.shutdown();
-    s3.conditions = conditions;
-    const folders = [dataDir, scratch()];
-    cpSync(dataDir, folders[1]!, { recursive: true });
-    const twins = [];
-    for (const folder of folders) {
-      const twin = await startNode({ backup: config, dataDir: folder, log: 'silent' });
-      onTestFinished(() => twin.shutdown());
-      await twin.client.backups.flush(PATIENT);
-      twins.push(twin.client);
-    }
-    for (const [i, db] of [...twins.entries(), ...twins.entries()]) {
-      await db.execute(INSERT, [i]);
-      await db.backups.flush(PATIENT);
-    }
-    const ends = (await listChains(store)).map(({ bases }) => replayed(store, { base: bases[0] }));
-    expect((await Promise.all(ends)).sort()).toEqual([
-      [0, 0],
-      [1, 1],
-    ]);
-  },
-);
-
-test('a conflicting log piece from another writer starts a new backup', async () => {
-  const { s3, db, store } = await onS3({ interval: 10 });
+test('a conflicting log piece from another writer starts a new backup', async (t) => {
+  const { s3, db, store } = await onS3(t, { interval: 10 });
   const { name, index } = await db.backups.flush(PATIENT);
   const key = pieceKey(name, index + 1);
   await putObject(store, key, { first: index + 1, index: index + 1, wall: 0, crc: 1 });
@@ -223,8 +116,8 @@ test('a conflicting log piece from another writer starts a new backup', async ()
   expect(await replayed(store)).toEqual([1]);
 });
 
-test('an emptied bucket gets a new full backup', async () => {
-  const { s3, db, store } = await onS3({ interval: 10 });
+test('an emptied bucket gets a new full backup', async (t) => {
+  const { s3, db, store } = await onS3(t, { interval: 10 });
   s3.objects.clear();
   let writes = 0;
   while (!s3.objects.has('p/newest')) await db.execute(INSERT, [writes++]);
@@ -232,8 +125,8 @@ test('an emptied bucket gets a new full backup', async () => {
   expect((await replayed(store)).length).toBe(writes);
 });
 
-test('concurrent downloads are limited, and an abandoned one frees its slot', async () => {
-  const { db } = await onS3();
+test('concurrent downloads are limited, and an abandoned one frees its slot', async (t) => {
+  const { db } = await onS3(t);
   const { name } = await db.backups.flush(PATIENT);
   await expect(collect(db.backups.download('../p'))).rejects.toMatchObject({ code: 'NOT_FOUND' });
   await expect(collect(db.backups.download(7 as never))).rejects.toThrow('name must be a string');
@@ -252,8 +145,8 @@ test('a backup lag of up to a day is never underreported', () => {
   expect(lag.measure(86_401_000, 86_400, 86_400)).toBe(0);
 });
 
-test('a delayed upload that overwrites a log piece is detected', async () => {
-  const { db, store } = await onS3({ interval: 10 });
+test('a delayed upload that overwrites a log piece is detected', async (t) => {
+  const { db, store } = await onS3(t, { interval: 10 });
   await shipped(db, 1);
   const { name, bases } = (await listChains(store))[0]!;
   const first = bases[0]!.piece;
@@ -272,3 +165,119 @@ test('a disk error within a part fails the part instead of storing it truncated'
     'unreadable',
   );
 });
+
+// These tests mostly wait for a schedule or for the pauses between retries.
+
+test.concurrent('shutdown uploads the last writes, and startup uploads those that were missed', async (t) => {
+  const { node, db, store, config, dataDir } = await onS3(t, { interval: '1h' });
+  await db.execute(INSERT, [1]);
+  await node.shutdown();
+  expect(await replayed(store)).toEqual([1]);
+  const without = await nodeWith(undefined, dataDir, t);
+  await without.client.execute(INSERT, [2]);
+  await without.client.snapshot();
+  await expect(without.client.backups.list()).rejects.toMatchObject({ code: 'NOT_SUPPORTED' });
+  await without.shutdown();
+  await (await nodeWith(config, dataDir, t)).shutdown();
+  expect(await replayed(store)).toEqual([1, 2]);
+});
+
+test.concurrent('cron alone takes full backups only after changes, and uploads no log', async (t) => {
+  const { s3, db, store } = await onS3(t, { continuous: false, cron: '* * * * * *' });
+  await shipped(db, 1);
+  const { nextCopyAt, copiedAt } = (await db.status()).backup!;
+  await eventually(async () => (await db.status()).backup!.nextCopyAt !== nextCopyAt);
+  expect((await db.status()).backup).toMatchObject({ copiedAt, copying: false });
+  expect(await replayed(store)).toEqual([1]);
+  expect([...s3.objects.keys()].filter((key) => key.includes('/log/'))).toEqual([]);
+});
+
+test.concurrent('either private key decrypts a backup, and no other does; new keys start a new backup', async (t) => {
+  const identities = await Promise.all([1, 2, 3].map(generateX25519Identity));
+  const publicKey = await Promise.all(identities.slice(0, 2).map(identityToRecipient));
+  const { s3, node, store, config, dataDir } = await onS3(t);
+  await node.shutdown();
+  const { client: db } = await nodeWith({ ...config, publicKey }, dataDir, t);
+  const { name } = await db.backups.flush(PATIENT);
+  await shipped(db, 1);
+  const [plain, sealed] = await db.backups.list();
+  expect([plain!.keys.length, sealed!.keys.length]).toEqual([0, 2]);
+  const bodies = [...s3.objects].filter(([key]) => key.includes(name) && !key.endsWith('head'));
+  expect([...new Set(bodies.map(([, bytes]) => `${bytes}`.split('\n')[1]))]).toEqual([
+    'age-encryption.org/v1',
+  ]);
+  for (const one of identities.slice(0, 2))
+    expect(await replayed(store, { identities: [one] })).toEqual([1]);
+  await expect(replayed(store)).rejects.toThrow('no private key was given');
+  await expect(replayed(store, { identities: [identities[2]!] })).rejects.toThrow(sealed!.keys[0]);
+});
+
+test.concurrent('an S3 outage raises an alarm without blocking writes, and the backup then catches up without a gap', async (t) => {
+  const { s3, db, store } = await onS3(t, { interval: 10 });
+  s3.fault = () => 'cut';
+  await db.execute(INSERT, [1]);
+  await eventually(async () => (await metric(db, 'ok')) === 0);
+  await db.execute(INSERT, [2]);
+  const { backup } = await db.status();
+  expect(backup!.problem).toMatch(/s3:\/\/backups\/p at .* failed/);
+  expect(backup!.lagMs).toBeGreaterThan(0);
+  expect(JSON.stringify(backup)).not.toContain(s3.keys.secretAccessKey);
+  s3.failNext('answer lost', 'SlowDown', '500');
+  await shipped(db, 3);
+  expect((await db.backups.list()).length).toBe(1);
+  expect(await replayed(store)).toEqual([1, 2, 3]);
+});
+
+test.concurrent('a full backup with interrupted uploads is not listed until it is complete', async (t) => {
+  const { s3, db, store } = await onS3(t);
+  await db.execute(INSERT, [1]);
+  s3.fault = ({ key }) => (key.includes('/parts/') ? 'cut' : undefined);
+  await expect(db.backups.create()).rejects.toMatchObject({
+    code: 'STORAGE_FAILED',
+    outcome: 'unknown',
+  });
+  expect((await db.backups.list())[0]!.copies.length).toBe(1);
+  s3.failNext();
+  const base = await eventually(async () => (await listChains(store))[0]!.bases[1]);
+  expect(await replayed(store, { base })).toEqual([1]);
+});
+
+test.concurrent('stale listings hide no data from the next leader or from a restore', async (t) => {
+  const { s3, node, db, store, config, dataDir } = await onS3(t, { interval: 10 });
+  s3.lists = () => false;
+  for (const value of [1, 2]) await shipped(db, value);
+  await node.shutdown();
+  await shipped((await nodeWith(config, dataDir, t)).client, 3);
+  expect(await replayed(store)).toEqual([1, 2, 3]);
+  s3.lists = (key) => /[02468]$/.test(key);
+  expect(await replayed(store)).toEqual([1, 2, 3]);
+  s3.lists = () => true;
+  expect((await listChains(store)).length).toBe(1);
+});
+
+test.concurrent.for(['honoured', 'ignored'] as const)(
+  'a cloned data directory with the same backup path forks the backup, where conditional writes are %s',
+  async (conditions, t) => {
+    const { s3, node, store, config, dataDir } = await onS3(t, { interval: '1h' });
+    await node.shutdown();
+    s3.conditions = conditions;
+    const folders = [dataDir, scratch(t)];
+    cpSync(dataDir, folders[1]!, { recursive: true });
+    const twins = [];
+    for (const folder of folders) {
+      const twin = await startNode({ backup: config, dataDir: folder, log: 'silent' });
+      t.onTestFinished(() => twin.shutdown());
+      await twin.client.backups.flush(PATIENT);
+      twins.push(twin.client);
+    }
+    for (const [i, db] of [...twins.entries(), ...twins.entries()]) {
+      await db.execute(INSERT, [i]);
+      await db.backups.flush(PATIENT);
+    }
+    const ends = (await listChains(store)).map(({ bases }) => replayed(store, { base: bases[0] }));
+    expect((await Promise.all(ends)).sort()).toEqual([
+      [0, 0],
+      [1, 1],
+    ]);
+  },
+);

@@ -165,7 +165,7 @@ describe('an unreachable node', () => {
 describe('config', () => {
   test('init writes secrets that check accepts and show hides', async () => {
     const file = join(folder, 'a.toml');
-    const made = await run([
+    const made = await runHere([
       'config',
       'init',
       file,
@@ -181,8 +181,8 @@ describe('config', () => {
     expect(secrets).toHaveLength(2);
     expect(new Set(secrets).size).toBe(2);
 
-    expect((await run(['config', 'check', file])).stdout).toBe('ok node 2 of 3\n');
-    const shown = await run(['config', 'show', file, '--json'], { env: { QUORLITE_SYNC: 'os' } });
+    expect((await runHere(['config', 'check', file])).stdout).toBe('ok node 2 of 3\n');
+    const shown = await runHere(['config', 'show', file, '--json'], { QUORLITE_SYNC: 'os' });
     for (const secret of secrets) expect(shown.stdout).not.toContain(secret);
     const json = JSON.parse(shown.stdout) as { [key: string]: { value: unknown; origin: string } };
     expect(json['listen']).toEqual({ value: '127.0.0.1:4002', origin: 'default' });
@@ -190,14 +190,14 @@ describe('config', () => {
     expect(json['id']!.origin).toMatch(/a\.toml:\d+$/);
     expect(json['secretApi']!.value).toMatch(/^\(set/);
     for (const secret of secrets) {
-      const { stdout } = await run(['config', 'show', file]);
+      const { stdout } = await runHere(['config', 'show', file]);
       expect(stdout).not.toContain(secret);
       expect(stdout).toMatch(/^limits\.maxBodyBytes +33554432 /m);
     }
   });
 
   test('every line that init comments out is accepted with its default', async () => {
-    const { stdout } = await run(['config', 'init', '--stdout']);
+    const { stdout } = await runHere(['config', 'init', '--stdout']);
     const text = stdout
       .replace(/^# (\w+ = )/gm, '$1')
       .replace(
@@ -206,7 +206,7 @@ describe('config', () => {
       );
     const file = join(folder, 'all.toml');
     writeFileSync(file, text);
-    expect(await run(['config', 'check', file])).toMatchObject({ code: 0, stderr: '' });
+    expect(await runHere(['config', 'check', file])).toMatchObject({ code: 0, stderr: '' });
   });
 
   test.each(['--bootstrap-with', '--found-with'])('%s sets foundWith', async (flag) => {
@@ -221,12 +221,12 @@ describe('config', () => {
 
   test('init does not replace a file', async () => {
     const file = join(folder, 'b.toml');
-    await run(['config', 'init', file]);
+    await runHere(['config', 'init', file]);
     const before = readFileSync(file, 'utf8');
-    const again = await run(['config', 'init', file]);
+    const again = await runHere(['config', 'init', file]);
     expect(again.stderr).toMatch(/exists\n {2}add --force/);
     expect(readFileSync(file, 'utf8')).toBe(before);
-    expect((await run(['config', 'init', file, '--force'])).code).toBe(0);
+    expect((await runHere(['config', 'init', file, '--force'])).code).toBe(0);
     expect(readFileSync(file, 'utf8')).not.toBe(before);
   });
 
@@ -237,7 +237,7 @@ describe('config', () => {
     const flags = ['--secret-raft', `file:${secret}`, '--secret-api', 'env:MY_SECRET'];
     const good = await run([...args, ...flags], { env: { MY_SECRET: 'a'.repeat(16) } });
     expect(good).toMatchObject({ code: 0, stderr: '' });
-    expect((await run([...args, ...flags])).stderr).toMatch(/variable is not set/);
+    expect((await runHere([...args, ...flags])).stderr).toMatch(/variable is not set/);
     const short = await run([...args, ...flags], { env: { MY_SECRET: 'hush' } });
     expect(short.stderr).toMatch(/at least 16 characters/);
     expect(short.stderr).not.toMatch(/hush/);

@@ -16,7 +16,15 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { isFree } from '../../../src/cli/dev/ports.ts';
 import { FEATURE_LEVELS } from '../../../src/wire/feature-level.ts';
 import { ensureBuilt } from '../../support/build.ts';
-import { COMMAND, ended, lineOf, run, start } from '../../support/cli.ts';
+import {
+  COMMAND,
+  type CommandResult,
+  ended,
+  lineOf,
+  run,
+  runHere,
+  start,
+} from '../../support/cli.ts';
 import { freePorts, patientClient } from '../../support/process-cluster.ts';
 import { ROOT } from '../../support/source.ts';
 
@@ -118,6 +126,13 @@ describe('dev', () => {
     expect(await ended(cluster)).toBe(0);
   });
 
+  /** Runs a script in the shell, without the process that standard input would need. */
+  function runFile(text: string, ...flags: string[]): Promise<CommandResult> {
+    const file = join(folder, 'script.sql');
+    writeFileSync(file, text);
+    return runHere(['sql', urls[0]!, '-f', file, ...flags]);
+  }
+
   test('the curl line that it prints works', async () => {
     const match = /^curl -s (\S+) -H '([^:]+): ([^']+)' -d '(.*)'$/.exec(curl)!;
     const [, url, name, value, body] = match;
@@ -131,7 +146,7 @@ describe('dev', () => {
   test('sql -c: writes and reads, at any node, in every format', async () => {
     const script =
       "CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT); INSERT INTO users (name) VALUES ('ada'), ('bob')";
-    const wrote = await run(['sql', urls[1]!, '-c', script]);
+    const wrote = await runHere(['sql', urls[1]!, '-c', script]);
     expect(wrote.code).toBe(0);
     expect(wrote.stderr).toMatch(/^2 rows changed, log index \d+$/m);
     const formats: readonly (readonly [string, string])[] = [
@@ -142,11 +157,13 @@ describe('dev', () => {
     ];
     for (const [format, stdout] of formats) {
       const args = ['sql', urls[2]!, '--format', format, '-c', 'SELECT * FROM users'];
-      expect(await run(args)).toEqual({ code: 0, stdout, stderr: '' });
+      expect(await runHere(args)).toEqual({ code: 0, stdout, stderr: '' });
     }
     const stale = ['sql', ...urls, '--consistency', 'maxLagMs=60000', '--json', '-c'];
-    expect((await run([...stale, 'SELECT count(*) AS n FROM users'])).stdout).toBe('[{"n":2}]\n');
-    const written = await run([
+    expect((await runHere([...stale, 'SELECT count(*) AS n FROM users'])).stdout).toBe(
+      '[{"n":2}]\n',
+    );
+    const written = await runHere([
       'sql',
       urls[0]!,
       '--json',
@@ -168,7 +185,7 @@ describe('dev', () => {
     expect(stderr).toMatch(/^ {4}FORM users;\n {4}\^$/m);
     expect(code).toBe(1);
     const constraint = ['sql', urls[0]!, '--json', '-c', "INSERT INTO users VALUES (1, 'again')"];
-    const refused = await run(constraint);
+    const refused = await runHere(constraint);
     expect(JSON.parse(refused.stderr)).toMatchObject({
       error: { code: 'SQL_CONSTRAINT', outcome: 'not-applied' },
     });
@@ -218,28 +235,33 @@ describe('dev', () => {
       '.counter "a b" set 9223372036854775807',
       '.counter "a b"',
     ];
-    const { code, stdout } = await run(['sql', urls[0]!, '--format', 'csv'], {
-      input: input.join('\n'),
-    });
+    const { code, stdout } = await runFile(input.join('\n'), '--format', 'csv');
     const most = '{"$int":"9223372036854775807"}';
     expect(stdout).toBe(
       `value\n0\nvalue,changed\n5,1\nvalue,changed\n5,0\n[{"value":${most},"changed":1}]\n[{"value":${most}}]\n`,
     );
     expect(code).toBe(0);
-    const list = await run(['sql', urls[0]!, '-c', '.counters a "after=a a"', '--format', 'csv']);
+    const list = await runHere([
+      'sql',
+      urls[0]!,
+      '-c',
+      '.counters a "after=a a"',
+      '--format',
+      'csv',
+    ]);
     expect(list.stdout).toBe('name,value\na b,9223372036854775807\n');
-    const two = await run(['sql', urls[0]!, '-c', '.counters a b']);
+    const two = await runHere(['sql', urls[0]!, '-c', '.counters a b']);
     expect([two.code, two.stderr]).toEqual([2, expect.stringContaining('.counters [PREFIX]')]);
-    const one = await run(['sql', urls[0]!, '-c', '.counter "a b" delete', '--format', 'csv']);
+    const one = await runHere(['sql', urls[0]!, '-c', '.counter "a b" delete', '--format', 'csv']);
     expect(one.stdout).toBe('value,changed\n0,1\n');
-    const wrong = await run(['sql', urls[0]!, '-c', '.counter x add many']);
+    const wrong = await runHere(['sql', urls[0]!, '-c', '.counter x add many']);
     expect([wrong.code, wrong.stderr]).toEqual([2, expect.stringContaining('.counter NAME')]);
   });
 
   test('a lock taken in the shell is held until the shell exits or the lock is released', async () => {
     const client = patientClient(urls);
     const { token } = await client.lock('a b', { owner: 'a <test>' });
-    const held = await run(['sql', urls[0]!, '-c', '.lock "a b" waitMs=0']);
+    const held = await runHere(['sql', urls[0]!, '-c', '.lock "a b" waitMs=0']);
     expect([held.code, held.stderr]).toEqual([1, expect.stringContaining('held by "a <test>"')]);
     const input = [`.unlock "a b" ${token}`, '.lock "a b" waitMs=0 owner=me', '.locks a'];
     const { code, stdout } = await run(['sql', urls[0]!, '--format', 'json'], {
@@ -254,33 +276,35 @@ describe('dev', () => {
     expect(code).toBe(0);
     await (await client.lock('a b', { waitMs: 0 })).release();
     await client.close();
-    const wrong = await run(['sql', urls[0]!, '-c', '.lock x waitMs=soon']);
+    const wrong = await runHere(['sql', urls[0]!, '-c', '.lock x waitMs=soon']);
     expect([wrong.code, wrong.stderr]).toEqual([2, expect.stringContaining('.lock KEY')]);
   });
 
   test('the shell publishes to, lists and listens to topics', async () => {
     const input = [`.notify "a b" '{"n": "<b>"}'`, '.notify "a b" 2', '.topics a'];
-    const sent = await run(['sql', urls[0]!, '--format', 'json'], { input: input.join('\n') });
+    const sent = await runFile(input.join('\n'), '--format', 'json');
     const [first, second, list] = sent.stdout.trim().split('\n');
     expect(JSON.parse(list!)).toEqual([
       { topic: 'a b', events: 2, oldest: Number(first), newest: Number(second) },
     ]);
-    const heard = await run(['sql', urls[0]!, '-c', '.listen "a b" after=0 count=2']);
+    const heard = await runHere(['sql', urls[0]!, '-c', '.listen "a b" after=0 count=2']);
     expect([heard.code, heard.stdout]).toEqual([0, `${first} {"n":"<b>"}\n${second} 2\n`]);
     const member = '.listen "a b" group=g count=1';
-    const shared = await run(['sql', urls[0]!, '--format', 'json'], {
-      input: [member, member, '.groups a', '.ungroup "a b" g'].join('\n'),
-    });
+    const shared = await runFile(
+      [member, member, '.groups a', '.ungroup "a b" g'].join('\n'),
+      '--format',
+      'json',
+    );
     const group = '[{"topic":"a b","group":"g","waiting":0,"taken":0,"gaps":0}]';
     expect(shared.stdout).toBe(`${heard.stdout}${group}\ndeleted\n`);
     for (const wrong of ['.ungroup x', '.notify x {', '.listen x after=soon']) {
-      const { code, stderr } = await run(['sql', urls[0]!, '-c', wrong]);
+      const { code, stderr } = await runHere(['sql', urls[0]!, '-c', wrong]);
       expect([code, stderr]).toEqual([2, expect.stringContaining(wrong.split(' ')[0]!)]);
     }
   });
 
   test('a live query in the shell', async () => {
-    const sql = (text: string) => run(['sql', urls[0]!, '--format', 'json', '-c', text]);
+    const sql = (text: string) => runHere(['sql', urls[0]!, '--format', 'json', '-c', text]);
     await sql('CREATE TABLE followed (n)');
     let isOver = false;
     const following = sql('.live "SELECT count(*) AS n FROM followed" count=2').finally(() => {
@@ -306,7 +330,7 @@ describe('dev', () => {
       `.cache "a b" delete 'k 1'`,
       '.cache "a b" clear',
     ].join('\n');
-    const { code, stdout } = await run(['sql', urls[0]!, '--format', 'json'], { input });
+    const { code, stdout } = await runFile(input, '--format', 'json');
     const answers = stdout
       .trim()
       .split('\n')
@@ -327,7 +351,7 @@ describe('dev', () => {
     ]);
     expect(code).toBe(0);
     for (const words of ['x', 'x get', 'x set k', 'x set k {', 'x set k 1 ttl=5', 'x clear k']) {
-      const wrong = await run(['sql', urls[0]!, '-c', `.cache ${words}`]);
+      const wrong = await runHere(['sql', urls[0]!, '-c', `.cache ${words}`]);
       expect([wrong.code, wrong.stderr]).toEqual([2, expect.stringContaining('.cache NAME')]);
     }
   });
@@ -364,7 +388,7 @@ describe('dev', () => {
       expect(shown).toMatch(/inside 1.*ROLLBACK to leave it.*committed, log index.*no COMMIT/s);
       const script = `BEGIN; SAVEPOINT a; DELETE FROM typed; ROLLBACK TO a; INSERT INTO typed VALUES (5); COMMIT;
       SELECT n FROM typed ORDER BY n`;
-      const { stdout } = await run(['sql', urls[0]!, '-c', script, '--format', 'csv']);
+      const { stdout } = await runHere(['sql', urls[0]!, '-c', script, '--format', 'csv']);
       expect(stdout.trim().split(/\s+/)).toEqual(['n', '3', '5', '6']);
     },
   );
@@ -385,7 +409,7 @@ describe('dev', () => {
   });
 
   test('cluster status and transfer', async () => {
-    const before = await run(['cluster', 'status', urls[0]!, '--json']);
+    const before = await runHere(['cluster', 'status', urls[0]!, '--json']);
     const status = JSON.parse(before.stdout) as {
       leader: number;
       members: { id: number; voter: boolean }[];
@@ -393,16 +417,16 @@ describe('dev', () => {
     expect(status.members.map(({ id }) => id)).toEqual([1, 2, 3]);
     expect(status.members.every(({ voter }) => voter)).toBe(true);
     const to = (status.leader % 3) + 1;
-    const moved = await run(['cluster', 'transfer', String(to), ...urls, '--json']);
+    const moved = await runHere(['cluster', 'transfer', String(to), ...urls, '--json']);
     expect(moved).toMatchObject({ code: 0, stderr: '' });
     expect(JSON.parse(moved.stdout)).toMatchObject({ leader: to });
-    expect((await run(['cluster', 'status', urls[1]!])).stdout).toMatch(
+    expect((await runHere(['cluster', 'status', urls[1]!])).stdout).toMatch(
       new RegExp(`leader node ${to} .*\nfeature level ${FEATURE_LEVELS[1]}\n`),
     );
   });
 
   test('settings are shown, validated and changed on all nodes', async () => {
-    const changed = await run([
+    const changed = await runHere([
       'settings',
       'resultRows=5000',
       'valueBytes=1MiB',
@@ -410,15 +434,17 @@ describe('dev', () => {
       '--json',
     ]);
     expect(JSON.parse(changed.stdout)).toMatchObject({ resultRows: 5000, valueBytes: 1_048_576 });
-    const other = await run(['cluster', 'settings', urls[2]!, '--json']);
+    const other = await runHere(['cluster', 'settings', urls[2]!, '--json']);
     expect(other.code).toBe(0);
-    expect((await run(['settings', 'resultRows=0', urls[0]!])).code).toBe(2);
+    expect((await runHere(['settings', 'resultRows=0', urls[0]!])).code).toBe(2);
   });
 
   test('bench runs every workload over every transport', async () => {
     const flags = ['--seconds', '0.2', '--rows', '500', '-c', '2', '--json'];
     for (const transport of [[urls[0]!], [urls[0]!, '--http'], ['--embedded', '--sync', 'os']]) {
-      const { code, stdout, stderr } = await run(['bench', ...flags, ...transport]);
+      // An embedded cluster measures its whole process.
+      const command = transport.includes('--embedded') ? run : runHere;
+      const { code, stdout, stderr } = await command(['bench', ...flags, ...transport]);
       // With --embedded, nodes may log warnings about a slow machine to stderr.
       expect(stderr).not.toMatch(/^\{"error"|^error/m);
       const { results } = JSON.parse(stdout) as {
@@ -456,7 +482,7 @@ describe('dev', () => {
       expect(txn!.bytesSent).toBeGreaterThan(500 * 2);
       expect(code).toBe(0);
     }
-    const tables = await run(['sql', urls[0]!], { input: '.tables\n' });
+    const tables = await runFile('.tables\n');
     expect(tables.stdout).not.toMatch(/_bench/);
   }, 60_000);
 
@@ -464,7 +490,7 @@ describe('dev', () => {
     const nodes = urls.map((url, i) => `${i + 1}=${url}`).join(',');
     const dataDir = join(folder, 'dev', 'node-1');
     const flags = ['--id', '1', '--nodes', nodes, '--data-dir', dataDir];
-    const { code, stdout } = await run(['doctor', ...flags]);
+    const { code, stdout } = await runHere(['doctor', ...flags]);
     expect(stdout).toMatch(/warn {2}lock/);
     expect(stdout).toMatch(/warn {2}port .*by a running Quorlite node/);
     expect(stdout).toMatch(/ok {4}node 2 /);
@@ -481,7 +507,14 @@ describe('serve', () => {
         node,
         /^ready (http:\/\/127\.0\.0\.1:\d+) node=1 role=leader term=\d+$/,
       );
-      const { code, stdout } = await run(['sql', ready[1]!, '--format', 'csv', '-c', statement]);
+      const { code, stdout } = await runHere([
+        'sql',
+        ready[1]!,
+        '--format',
+        'csv',
+        '-c',
+        statement,
+      ]);
       expect(code).toBe(0);
       if (statement.startsWith('SELECT')) expect(stdout).toBe('a\n7\n');
       node.kill('SIGTERM');
@@ -499,12 +532,10 @@ describe('serve', () => {
     createInterface({ input: node.stderr! }).on('line', (line) => logs.push(line));
     const url = (await lineOf(node, /^ready (\S+)/))[1]!;
     const args = ['sql', url, '-c', 'SELECT 1', '--timeout', '5000'];
-    const refused = await run(args);
+    const refused = await runHere(args);
     expect(refused.stderr).toMatch(/UNAUTHENTICATED.*\n.*--token/);
     expect(refused.code).toBe(1);
-    expect((await run([...args, '--token', 'env:SECRET'], { env: { SECRET: secret } })).code).toBe(
-      0,
-    );
+    expect((await run([...args, '--token', 'env:SECRET'], { env: { SECRET: secret } })).code).toBe(0);
     expect((await run(args, { env: { QUORLITE_TOKEN: secret } })).code).toBe(0);
     node.kill('SIGTERM');
     expect(await ended(node)).toBe(0);

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { startNode } from '../../../src/runtime/node/start-node.ts';
 import { connect } from '../../../src/runtime/servers/connect.ts';
 import type { RunningNode } from '../../../src/runtime/servers/running-node.ts';
+import { ciOrCampaign } from '../../support/campaign.ts';
 import { type ClientUnderTest, testClient } from '../../support/conformance/client.ts';
 import { engineUnderTest } from '../../support/engine.ts';
 import { freePorts, ProcessCluster } from '../../support/process-cluster.ts';
@@ -58,7 +59,8 @@ async function embedded(): Promise<ClientUnderTest> {
 }
 
 testClient('remote, three processes', remote);
-// Engine differences affect both kinds of client equally, so the second engine tests only one.
-if (engineUnderTest().id.name === 'sqlite') {
+// In CI, the embedded client runs this suite in virtual time and on an observer. Engine differences
+// affect both kinds of client equally, so the second engine tests only one.
+if (ciOrCampaign(false, engineUnderTest().id.name === 'sqlite')) {
   testClient('embedded, three nodes of one process', embedded);
 }

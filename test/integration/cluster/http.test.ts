@@ -3,6 +3,7 @@
  * secrets, which forwards requests to the leader.
  */
 import { startNode } from '../../../src/runtime/node/start-node.ts';
+import { ciOrCampaign } from '../../support/campaign.ts';
 import { testHttpApi } from '../../support/conformance/http.ts';
 import { HttpCaller, type HttpTarget } from '../../support/conformance/http-support.ts';
 import { engineUnderTest } from '../../support/engine.ts';
@@ -23,7 +24,7 @@ async function alone(): Promise<HttpTarget> {
 }
 
 async function follower(): Promise<HttpTarget> {
-  const cluster = await ProcessCluster.create(3, SECRETS);
+  const cluster = await ProcessCluster.create(3, [...SECRETS, '--sync', 'os']);
   await cluster.start();
   const target = (url: string): HttpTarget => {
     return { url, token: TOKEN, close: () => cluster.dispose() };
@@ -33,5 +34,5 @@ async function follower(): Promise<HttpTarget> {
   return target(cluster.nodes.find(({ id }) => id !== leader)!.url);
 }
 
-testHttpApi('one node, without a token', alone);
+if (ciOrCampaign(false, true)) testHttpApi('one node, without a token', alone);
 testHttpApi('at a follower, with a token', follower);

@@ -2,7 +2,9 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { LOAD_PAUSE_MS } from '../../support/campaign.ts';
 import { eventually, ProcessCluster, patientClient } from '../../support/process-cluster.ts';
 
 const DEADLINE_MS = 3000;
@@ -44,6 +46,7 @@ test('a long read causes no election and does not block writes', { timeout: 60_0
       const { rows } = await reader.queryRaw('SELECT count(*) FROM t');
       expect(rows[0]![0]).toBeGreaterThanOrEqual(written);
       if (++ticks % 20 === 0) expect((await client.cluster.status()).leader).toBe(leader.id);
+      await sleep(LOAD_PAUSE_MS);
     }
     await expect(reading).rejects.toMatchObject({ code: 'SQL_TIMEOUT' });
     const after = await client.cluster.status();

@@ -1,18 +1,8 @@
 /** Long writes through every entry point of a cluster of processes, with small step budgets. */
-import { execFile } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { promisify } from 'node:util';
-import {
-  afterAll,
-  beforeAll,
-  beforeEach,
-  expect,
-  onTestFailed,
-  onTestFinished,
-  test,
-} from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { Connection } from '../../../src/adapters/connection.ts';
 import { DEFAULT_TIMEOUT_MS } from '../../../src/client/call-options.ts';
 import type { Client } from '../../../src/client/contract.ts';
@@ -21,10 +11,11 @@ import { connectSql } from '../../../src/client/remote/sql-client.ts';
 import { connect } from '../../../src/runtime/servers/connect.ts';
 import type { TokenLimits } from '../../../src/wire/access/grant.ts';
 import { hardStepLimit } from '../../../wasm/limits.ts';
+import { ciOrCampaign } from '../../support/campaign.ts';
+import { runHere } from '../../support/cli.ts';
 import {
   eventually,
   freePorts,
-  MAIN,
   type NodeProcess,
   ProcessCluster,
   patientClient,
@@ -67,8 +58,11 @@ async function post(
   return response.json();
 }
 
-const cli = (...words: string[]) =>
-  promisify(execFile)(process.execPath, [MAIN, ...words, '--token', SECRET]);
+async function cli(...words: string[]): Promise<void> {
+  const { code, stderr } = await runHere([...words, '--token', SECRET]);
+  expect(code, stderr).toBe(0);
+}
+
 const untilLongWrite = (isRunning: boolean) =>
   eventually(async () => ((await admin.status()).longWrite === true) === isRunning);
 const failureOf = (call: Promise<unknown>) => call.catch((error) => error);
@@ -94,9 +88,7 @@ beforeAll(async () => {
   await observer.start();
 });
 beforeEach(async () => {
-  onTestFailed(() => {
-    for (const { id, output } of cluster.nodes) process.stderr.write(`--- node ${id}\n${output}\n`);
-  });
+  cluster.printOutputOnFailure();
   await admin.settings.set(SETTINGS);
   await admin.execute('DELETE FROM t');
 });
@@ -261,7 +253,9 @@ test('replicas that apply a long write serve its result, and a follower may be k
   const [survivor, victim] = followers as [NodeProcess, NodeProcess];
   const readers = [survivor, observer].map(({ url }) => clientAt(url));
   await Promise.all(readers.map((reader) => reader.query(VALUES)));
-  const writing = clientAt(leader.url).execute(insertAfter(8_000_000, 'long'));
+  // Each replica takes seconds to apply it.
+  const rows = ciOrCampaign(2_500_000, 8_000_000);
+  const writing = clientAt(leader.url).execute(insertAfter(rows, 'long'));
   await untilLongWrite(true);
   const { index } = await writing;
   await victim.stop('SIGKILL');

@@ -1,6 +1,8 @@
 /** Every node of a cluster of processes stays responsive during a long write. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
+import { ciOrCampaign } from '../../support/campaign.ts';
 import { ProcessCluster, patientClient } from '../../support/process-cluster.ts';
 
 let cluster: ProcessCluster;
@@ -28,7 +30,7 @@ test.each<[string, number, (client: Client) => Promise<unknown>]>([
     1,
     (client) =>
       client.execute(
-        `WITH RECURSIVE c (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < 3000000)
+        `WITH RECURSIVE c (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c WHERE x < ${ciOrCampaign(1_500_000, 3_000_000)})
           INSERT INTO t (n) SELECT count(*) FROM c`,
         [],
         { slow: true },
@@ -53,6 +55,7 @@ test.each<[string, number, (client: Client) => Promise<unknown>]>([
     async function read(which: number): Promise<void> {
       while (running) {
         if ((await count(clients[which]!, 'stale')) === before && running) meanwhile[which]!++;
+        await sleep(ciOrCampaign(5, 0));
       }
     }
     await Promise.all(clients.map((_client, which) => read(which)));

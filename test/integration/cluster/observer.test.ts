@@ -27,7 +27,8 @@ function observe(
 }
 
 async function underTest(): Promise<ClientUnderTest> {
-  const cluster = await startGuardedCluster();
+  // The suite simulates no power loss, so its many small writes can skip fsync.
+  const cluster = await startGuardedCluster({ sync: 'os' });
   const observer = await observe(cluster, 'observer', { listen: '127.0.0.1:0', secretApi: TOKEN });
   const client = observer.client;
   // The second client connects to the observer as it would to a member.

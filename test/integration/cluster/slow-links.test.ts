@@ -1,7 +1,7 @@
 /** Remote clients on slow links, with real sockets. The tests count bytes and connections, not time. */
 import { randomBytes } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, type TestContext, test } from 'vitest';
 import { connect, startNode } from '../../../src/exports/index.ts';
 import { eventually, freePorts } from '../../support/process-cluster.ts';
 import { startProxy } from '../../support/proxies.ts';
@@ -14,18 +14,25 @@ const BLOB = randomBytes(1_500_000);
 const INSERT = 'INSERT INTO t VALUES (?)';
 /** Behaves like the default timeout, and is shorter than the transfer. */
 const RESTARTING = { timeoutMs: 2500, waitForLongWrites: true };
+const PATIENT = { timeout: 90_000 };
 
-const proxyOf = async (url: string) => (await startProxy([url])).url;
+async function proxyOf(t: TestContext, url: string, command?: readonly string[]): Promise<string> {
+  return (await startProxy([url], [], command, t)).url;
+}
+
 const ROUTES = {
-  direct: { isNodeFar: true, urlOf: async (_: SlowLink, url: string) => url },
+  direct: { isNodeFar: true, urlOf: async (_t: TestContext, _: SlowLink, url: string) => url },
   'before a proxy': {
     isNodeFar: false,
-    urlOf: async (link: SlowLink, url: string) => link.relay(await proxyOf(url)),
+    urlOf: async (t: TestContext, link: SlowLink, url: string) => link.relay(await proxyOf(t, url)),
   },
-  'after a proxy': { isNodeFar: true, urlOf: (_: SlowLink, url: string) => proxyOf(url) },
+  'after a proxy': {
+    isNodeFar: true,
+    urlOf: (t: TestContext, _: SlowLink, url: string) => proxyOf(t, url),
+  },
 };
 
-async function open(route = ROUTES.direct, profile: object = SLOW, options = {}) {
+async function open(t: TestContext, route = ROUTES.direct, profile: object = SLOW, options = {}) {
   const [port] = await freePorts(1);
   const link = new SlowLink(profile);
   const url = `http://127.0.0.1:${port}`;
@@ -38,8 +45,8 @@ async function open(route = ROUTES.direct, profile: object = SLOW, options = {})
     log: 'silent',
   });
   await node.client.execute('CREATE TABLE t (b)');
-  const db = connect(await route.urlOf(link, advertise), { followLeader: false, ...options });
-  onTestFinished(async () => {
+  const db = connect(await route.urlOf(t, link, advertise), { followLeader: false, ...options });
+  t.onTestFinished(async () => {
     await db.close();
     await link.close();
     await node.shutdown();
@@ -52,9 +59,10 @@ async function open(route = ROUTES.direct, profile: object = SLOW, options = {})
   return { db, link, node, advertise, isStored };
 }
 
-describe.each(Object.entries(ROUTES))('a slow link %s', (_, route) => {
-  test('large calls outlast their timeout, are sent once, and let small calls pass', async () => {
-    const { db, link, isStored } = await open(route);
+// The tests that only wait for their links run concurrently. Those that keep this process busy would delay them.
+describe.concurrent.each(Object.entries(ROUTES))('a slow link %s', PATIENT, (_, route) => {
+  test('large calls outlast their timeout, are sent once, and let small calls pass', async (t) => {
+    const { db, link, isStored } = await open(t, route);
     const write = db.execute(INSERT, [BLOB], RESTARTING);
     await eventually(() => link.bytesUp > 100_000);
     expect(await db.query('SELECT count(*) AS n FROM t')).toEqual([{ n: 0 }]);
@@ -67,9 +75,9 @@ describe.each(Object.entries(ROUTES))('a slow link %s', (_, route) => {
     expect(link.bytesUp + link.bytesDown).toBeLessThan(2.2 * BLOB.length);
   });
 
-  test.each([true, false])('an export resumes after a cut; WebSocket: %s', async (webSocket) => {
+  test.for([true, false])('an export resumes after a cut; WebSocket: %s', async (webSocket, t) => {
     const options = webSocket ? {} : { webSocket };
-    const { db, link, node } = await open(route, { ...SLOW, bitsPerSecond: 16e6 }, options);
+    const { db, link, node } = await open(t, route, { ...SLOW, bitsPerSecond: 16e6 }, options);
     await node.client.execute(INSERT, [BLOB]);
     const expected = await buffer(node.client.export());
     const chunks: Uint8Array[] = [];
@@ -81,8 +89,8 @@ describe.each(Object.entries(ROUTES))('a slow link %s', (_, route) => {
     expect(Buffer.concat(chunks).equals(expected)).toBe(true);
   });
 
-  test('a write and a read resume after a cut', async () => {
-    const { db, link, isStored } = await open(route, { ...SLOW, bitsPerSecond: 8e6 });
+  test('a write and a read resume after a cut', async (t) => {
+    const { db, link, isStored } = await open(t, route, { ...SLOW, bitsPerSecond: 8e6 });
     void eventually(() => link.bytesUp > 0.6 * BLOB.length).then(() => link.cut());
     await db.execute(INSERT, [BLOB]);
     void eventually(() => link.bytesDown > 0.6 * BLOB.length).then(() => link.cut());
@@ -92,8 +100,89 @@ describe.each(Object.entries(ROUTES))('a slow link %s', (_, route) => {
   });
 });
 
-test('a row stream fails at a cut, and its error says how to continue', async () => {
-  const { db, link } = await open(ROUTES.direct, {});
+describe.concurrent('timeouts', PATIENT, () => {
+  describe('a proxy far from its node', () => {
+    test('a timeout names the link between them', async (t) => {
+      const { db } = await open(t, ROUTES['after a proxy'], { bitsPerSecond: 1e6, rttMs: 600 });
+      await expect(db.execute(INSERT, [BLOB], { timeoutMs: 4000 })).rejects.toMatchObject({
+        code: 'TIMEOUT',
+        message: expect.stringMatching(/slow link \(.*\d{3} ms per round trip/),
+      });
+    });
+
+    test('a login may exceed connectMs, and a cut does not take the node out of use', async (t) => {
+      const { advertise, link } = await open(t, ROUTES.direct, {});
+      link.set({ rttMs: 800 });
+      const proxy = await startProxy([advertise], [], undefined, t);
+      // The challenge takes three round trips.
+      const db = connect(proxy.url, { limits: { connectMs: 2350 }, timeoutMs: 30_000 });
+      t.onTestFinished(() => db.close());
+      await db.query('SELECT 1');
+      const { bytesUp } = link;
+      // A probe has reached the node, and its response is in flight.
+      await eventually(() => link.bytesUp > bytesUp + 50);
+      link.cut();
+      await db.query('SELECT 1');
+      expect(proxy.output()).not.toContain('node down');
+    });
+  });
+
+  test('an explicit timeout is a deadline, names the link, and stops the transfer', async (t) => {
+    const { db, link } = await open(t);
+    await expect(db.execute(INSERT, [BLOB], { timeoutMs: 1000 })).rejects.toMatchObject({
+      code: 'TIMEOUT',
+      message: expect.stringContaining('slow link'),
+    });
+    await db.execute(INSERT, [1]);
+    expect(await db.query('SELECT b FROM t')).toEqual([{ b: 1 }]);
+    expect(link.bytesUp).toBeLessThan(BLOB.length);
+  });
+
+  test('a result that changes with each attempt does not restart its timeout forever', async (t) => {
+    const { db } = await open(t, ROUTES.direct, { ...SLOW, cutEveryMs: 900 });
+    await expect(db.query('SELECT randomblob(3e6) AS b', [], RESTARTING)).rejects.toMatchObject({
+      outcome: 'not-applied',
+    });
+  });
+
+  test('a lock is renewed during an upload that exceeds its TTL', async (t) => {
+    const { db } = await open(t);
+    const lock = await db.lock('job', { ttlMs: 2500 });
+    await db.execute(INSERT, [BLOB]);
+    expect(lock.signal.aborted).toBe(false);
+  });
+
+  test('a transaction is not idle while its statement is in transit', async (t) => {
+    const { db } = await open(t, ROUTES.direct, { ...SLOW, bitsPerSecond: 2e6 });
+    const tx = await db.begin({ mode: 'immediate' });
+    await tx.execute(INSERT, [BLOB]);
+    await tx.commit();
+    expect(await db.query('SELECT length(b) AS n FROM t')).toEqual([{ n: BLOB.length }]);
+  });
+
+  test('a listener receives an update that takes longer than its poll', async (t) => {
+    const { db, link, node } = await open(t, ROUTES.direct, { ...SLOW, bitsPerSecond: 1.5e6 });
+    const live = db.live('SELECT b FROM t', [], { timeoutMs: 1500 });
+    await live.next();
+    await node.client.execute(INSERT, [BLOB]);
+    expect((await live.next()).value).toHaveLength(1);
+    expect(link.bytesDown).toBeLessThan(1.2 * BLOB.length);
+    await live.return?.();
+  });
+
+  test('a slow handshake does not use up the default timeout', async (t) => {
+    const { node } = await open(t, ROUTES.direct, {});
+    const far = new SlowLink({ rttMs: 600 });
+    const db = connect(await far.relay(node.url!));
+    t.onTestFinished(() => db.close().then(() => far.close()));
+    // Four round trips to log in, and one each for the session and the write.
+    const written = await db.execute(INSERT, [1], { ...RESTARTING, timeoutMs: 3500 });
+    expect(written.rowsAffected).toBe(1);
+  });
+});
+
+test('a row stream fails at a cut, and its error says how to continue', async (t) => {
+  const { db, link } = await open(t, ROUTES.direct, {});
   const rows = db.stream(
     'WITH RECURSIVE s (i) AS (SELECT 1 UNION ALL SELECT i FROM s) SELECT i FROM s',
   );
@@ -107,8 +196,8 @@ test('a row stream fails at a cut, and its error says how to continue', async ()
   });
 });
 
-test('an import does not start over after a cut', async () => {
-  const { db, link } = await open(ROUTES.direct, { ...SLOW, bitsPerSecond: 16e6 });
+test('an import does not start over after a cut', async (t) => {
+  const { db, link } = await open(t, ROUTES.direct, { ...SLOW, bitsPerSecond: 16e6 });
   const rows = Array.from(
     { length: 3000 },
     () => `INSERT INTO u VALUES (x'${randomBytes(1000).toString('hex')}');`,
@@ -121,87 +210,8 @@ test('an import does not start over after a cut', async () => {
   expect(link.bytesUp).toBeLessThan(4.9e6);
 });
 
-describe('a proxy far from its node', () => {
-  test('a timeout names the link between them', async () => {
-    const { db } = await open(ROUTES['after a proxy'], { bitsPerSecond: 1e6, rttMs: 600 });
-    await expect(db.execute(INSERT, [BLOB], { timeoutMs: 4000 })).rejects.toMatchObject({
-      code: 'TIMEOUT',
-      message: expect.stringMatching(/slow link \(.*\d{3} ms per round trip/),
-    });
-  });
-
-  test('a login may exceed connectMs, and a cut does not take the node out of use', async () => {
-    const { advertise, link } = await open(ROUTES.direct, {});
-    link.set({ rttMs: 800 });
-    const proxy = await startProxy([advertise]);
-    // The challenge takes three round trips.
-    const db = connect(proxy.url, { limits: { connectMs: 2350 }, timeoutMs: 30_000 });
-    onTestFinished(() => db.close());
-    await db.query('SELECT 1');
-    const { bytesUp } = link;
-    // A probe has reached the node, and its response is in flight.
-    await eventually(() => link.bytesUp > bytesUp + 50);
-    link.cut();
-    await db.query('SELECT 1');
-    expect(proxy.output()).not.toContain('node down');
-  });
-});
-
-test('an explicit timeout is a deadline, names the link, and stops the transfer', async () => {
-  const { db, link } = await open();
-  await expect(db.execute(INSERT, [BLOB], { timeoutMs: 1000 })).rejects.toMatchObject({
-    code: 'TIMEOUT',
-    message: expect.stringContaining('slow link'),
-  });
-  await db.execute(INSERT, [1]);
-  expect(await db.query('SELECT b FROM t')).toEqual([{ b: 1 }]);
-  expect(link.bytesUp).toBeLessThan(BLOB.length);
-});
-
-test('a result that changes with each attempt does not restart its timeout forever', async () => {
-  const { db } = await open(ROUTES.direct, { ...SLOW, cutEveryMs: 900 });
-  await expect(db.query('SELECT randomblob(3e6) AS b', [], RESTARTING)).rejects.toMatchObject({
-    outcome: 'not-applied',
-  });
-});
-
-test('a lock is renewed during an upload that exceeds its TTL', async () => {
-  const { db } = await open();
-  const lock = await db.lock('job', { ttlMs: 2500 });
-  await db.execute(INSERT, [BLOB]);
-  expect(lock.signal.aborted).toBe(false);
-});
-
-test('a transaction is not idle while its statement is in transit', async () => {
-  const { db } = await open(ROUTES.direct, { ...SLOW, bitsPerSecond: 2e6 });
-  const tx = await db.begin({ mode: 'immediate' });
-  await tx.execute(INSERT, [BLOB]);
-  await tx.commit();
-  expect(await db.query('SELECT length(b) AS n FROM t')).toEqual([{ n: BLOB.length }]);
-});
-
-test('a listener receives an update that takes longer than its poll', async () => {
-  const { db, link, node } = await open(ROUTES.direct, { ...SLOW, bitsPerSecond: 1.5e6 });
-  const live = db.live('SELECT b FROM t', [], { timeoutMs: 1500 });
-  await live.next();
-  await node.client.execute(INSERT, [BLOB]);
-  expect((await live.next()).value).toHaveLength(1);
-  expect(link.bytesDown).toBeLessThan(1.2 * BLOB.length);
-  await live.return?.();
-});
-
-test('a slow handshake does not use up the default timeout', async () => {
-  const { node } = await open(ROUTES.direct, {});
-  const far = new SlowLink({ rttMs: 600 });
-  const db = connect(await far.relay(node.url!));
-  onTestFinished(() => db.close().then(() => far.close()));
-  // Four round trips to log in, and one each for the session and the write.
-  const written = await db.execute(INSERT, [1], { ...RESTARTING, timeoutMs: 3500 });
-  expect(written.rowsAffected).toBe(1);
-});
-
-test('text is compressed in both directions', async () => {
-  const { db, link } = await open(ROUTES.direct, { ...SLOW, bitsPerSecond: 1e6 });
+test('text is compressed in both directions', async (t) => {
+  const { db, link } = await open(t, ROUTES.direct, { ...SLOW, bitsPerSecond: 1e6 });
   const text = Array.from({ length: 30_000 }, (_, i) => `order ${i} is paid`).join();
   await db.execute(INSERT, [text]);
   expect(await db.query('SELECT b FROM t')).toEqual([{ b: text }]);
@@ -210,11 +220,11 @@ test('text is compressed in both directions', async () => {
 
 test('a proxy of release 0.3 relays between a newer client and node', {
   timeout: 300_000,
-}, async () => {
+}, async (t) => {
   const command = releasedCommand('3518af9e');
-  const { db, isStored } = await open({
+  const { db, isStored } = await open(t, {
     isNodeFar: false,
-    urlOf: async (_, url) => (await startProxy([url], [], command)).url,
+    urlOf: (_t, _, url) => proxyOf(t, url, command),
   });
   await db.execute(INSERT, [BLOB]);
   expect(await isStored()).toBe(true);

@@ -2,7 +2,7 @@
  * Durable caches on three real processes: eviction, expiry while idle, and a crash during
  * `getOrSet`.
  */
-import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
 import { startApp } from '../../support/app-process.ts';
 import { ProcessCluster, patientClient } from '../../support/process-cluster.ts';
@@ -12,13 +12,13 @@ const LONG = { timeout: 120_000 };
 let cluster: ProcessCluster;
 let db: Client;
 
-beforeEach(async () => {
+beforeAll(async () => {
   cluster = await ProcessCluster.create(3);
   await cluster.start();
   db = patientClient(cluster.urls);
 });
-
-afterEach(async () => {
+beforeEach(() => cluster.printOutputOnFailure());
+afterAll(async () => {
   await db.close();
   await cluster.dispose();
 });

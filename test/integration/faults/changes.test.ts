@@ -81,7 +81,7 @@ test(
           .execute('REPLACE INTO t VALUES (random() % 20, random() % 1000)')
           .then(() => sleep(ciOrCampaign(25, 5)));
     });
-    for (let kills = 0; kills < 2; kills++) {
+    for (let kills = 0; kills < ciOrCampaign(1, 2); kills++) {
       // Kill the leader while a webhook request is in flight.
       const { length } = receiver.requests;
       receiver.status = null;

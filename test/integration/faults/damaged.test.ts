@@ -21,6 +21,7 @@ import {
   ProcessCluster,
   patientClient,
   SLOWDOWN,
+  type StartOptions,
 } from '../../support/process-cluster.ts';
 
 const FAILED = 1;
@@ -35,15 +36,13 @@ afterEach(async () => {
   await cluster?.dispose();
 });
 
+function timing(electionMs = 600): StartOptions {
+  return { args: ['--election-ms', `${electionMs}`, '--heartbeat-ms', `${electionMs / 6}`] };
+}
+
 async function startCluster(size: number, args: readonly string[] = []): Promise<void> {
-  cluster = await ProcessCluster.create(size, [
-    '--election-ms',
-    '600',
-    '--heartbeat-ms',
-    '100',
-    ...args,
-  ]);
-  await cluster.start();
+  cluster = await ProcessCluster.create(size, args);
+  await cluster.start(timing());
   client = patientClient(cluster.urls);
   await client.execute('CREATE TABLE t (v TEXT)');
   await client.execute('INSERT INTO t VALUES (?)', [MARK]);
@@ -138,7 +137,7 @@ test('auto-heal repairs a corrupt checkpoint, a corrupt, truncated or missing lo
     damage(node!);
     await client.execute('INSERT INTO t VALUES (?)', [`without node ${node!.id}`]);
     rows++;
-    await node!.start();
+    await node!.start(timing());
     expect(node!.output).toContain('damaged data moved aside');
     expect((await node!.status())!.replica).not.toBe(before);
     await untilVoter(node!);
@@ -178,7 +177,8 @@ test('when two of three nodes are damaged, both stop and leave their files untou
   two[0]!.launch();
   await two[0]!.says(/asking the other nodes/);
   expect(await two[0]!.stop('SIGTERM')).toBe(0);
-  for (const node of two) node.launch();
+  // They wait 20 election timeouts for a quorum, and take no part in elections.
+  for (const node of two) node.launch(timing(Math.min(180 * SLOWDOWN, 600)));
   for (const node of two) {
     expect(await node.ended).toBe(FAILED);
     expect(node.output).toMatch(/the other nodes have no quorum without this one/);

@@ -1,12 +1,15 @@
 /** Statements with few steps and minutes of work, on real processes. */
 import { expect, onTestFinished, test } from 'vitest';
-import { run } from '../../support/cli.ts';
+import { hardStepLimit } from '../../../wasm/limits.ts';
+import { ciOrCampaign } from '../../support/campaign.ts';
+import { runHere } from '../../support/cli.ts';
 import { EXPENSIVE } from '../../support/expensive-sql.ts';
 import { eventually, ProcessCluster, patientClient } from '../../support/process-cluster.ts';
 
 const QUERY = EXPENSIVE['one quadratic call'];
 const INSERT = `INSERT INTO t ${EXPENSIVE.comparisons}`;
 const REFUSED = { code: 'SQL_TIMEOUT', outcome: 'not-applied' };
+const SMALL_BUDGET = { softSteps: 100, hardSteps: hardStepLimit(100) };
 const SECRET = 'api-0123456789abcdef0123456789abcdef';
 
 async function started(
@@ -30,6 +33,8 @@ test("a restricted token's statements time out, and the cluster restarts", async
   const cluster = await started(3, ['--secret-api', SECRET, '--secret-raft', `raft-${SECRET}`]);
   const admin = clientOf(cluster, SECRET);
   await admin.execute('CREATE TABLE t (a)');
+  // Every replica spends the budget of each attempt, and again when it restarts.
+  if (ciOrCampaign(true, false)) await admin.settings.set(SMALL_BUDGET);
   const { token } = await admin.tokens.create('phone', {
     rights: ['edit'],
     limits: { timeMs: 500 },
@@ -59,15 +64,15 @@ test('an operator discards such a write from a log of feature level 3', async ()
   await Promise.all([db.close(), stuck]);
   node.launch();
   await eventually(async () =>
-    /committed.*INSERT INTO t WITH/.test((await run(['statements', node.url])).stdout),
+    /committed.*INSERT INTO t WITH/.test((await runHere(['statements', node.url])).stdout),
   );
   const applied = Number(
-    / index (\d+)/.exec((await run(['cluster', 'status', node.url])).stdout)![1],
+    / index (\d+)/.exec((await runHere(['cluster', 'status', node.url])).stdout)![1],
   );
   await cluster.stop('SIGKILL');
 
   const flags = ['--id', '1', '--nodes', cluster.nodesFlag, '--data-dir', node.dataDir];
-  const recovered = await run([
+  const recovered = await runHere([
     'cluster',
     'recover',
     ...flags,

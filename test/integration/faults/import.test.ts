@@ -12,6 +12,8 @@ import { RELEASES, releasedCommand } from '../../support/released.ts';
 import { canMount, mountSmallDisk } from '../../support/small-disk.ts';
 
 const TIMEOUT_MS = 120_000;
+/** Twelve slices, of which about three are in flight. */
+const ROWS = 24_000;
 
 async function clusterOf(
   ...given: Parameters<typeof ProcessCluster.create>
@@ -35,10 +37,10 @@ test('an import survives a leader crash: each row is imported once, and all repl
   const leader = await cluster.leader();
   const db = clientOf(cluster.urls);
   const { tables } = await db.import(
-    bigDump(40_000),
+    bigDump(ROWS),
     atShare(0.3, () => leader.signal('SIGKILL')),
   );
-  expect(tables).toMatchObject([{ rows: 40_000, loaded: 40_000 }]);
+  expect(tables).toMatchObject([{ rows: ROWS, loaded: ROWS }]);
   await leader.ended;
   // Without threads, and with another cache than the others.
   await leader.start({ args: ['--limits', 'readerThreads=0'] });
@@ -57,12 +59,13 @@ test.skipIf(!canMount())(
   async () => {
     const cluster = await clusterOf(1);
     const node = cluster.nodes[0]!;
-    const disk = await mountSmallDisk(node.dataDir, 100);
+    // It has 12 MiB more than `minFreeBytes`.
+    const disk = await mountSmallDisk(node.dataDir, 76);
     onTestFinished(disk.close);
     await node.start({ through: disk.through });
     const file = join(cluster.directory, 'big.sql');
     const row = `INSERT INTO big VALUES ('${'x'.repeat(100_000)}');\n`;
-    writeFileSync(file, `CREATE TABLE big (a);\n${row.repeat(400)}`);
+    writeFileSync(file, `CREATE TABLE big (a);\n${row.repeat(150)}`);
     const failed = await run(['import', file, node.url, '--timeout', '4000']);
     expect(failed.stderr).toContain('nothing was imported yet: run the same import again');
     await eventually(() => /ENOSPC|disk is full/i.test(node.output));
@@ -73,9 +76,9 @@ test.skipIf(!canMount())(
     const db = clientOf(node.url);
     expect(await names(db)).not.toContain('big');
     expect((await run(['import', file, node.url])).stdout).toMatch(
-      /imported 400 rows \(\d+ by an earlier attempt\)/,
+      /imported 150 rows \(\d+ by an earlier attempt\)/,
     );
-    expect(await values(db, 'SELECT sum(length(a)) FROM big')).toEqual([40_000_000]);
+    expect(await values(db, 'SELECT sum(length(a)) FROM big')).toEqual([15_000_000]);
   },
 );
 

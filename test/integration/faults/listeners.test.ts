@@ -5,7 +5,7 @@
 import { once } from 'node:events';
 import { connect as connectTcp, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
 import { startApp } from '../../support/app-process.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
@@ -17,15 +17,16 @@ const LONG = { timeout: 120_000 };
 let cluster: ProcessCluster;
 const clients: Client[] = [];
 
-beforeEach(async () => {
+beforeAll(async () => {
   cluster = await ProcessCluster.create(3);
+});
+// The tests share a cluster. This restarts the nodes that the previous test has killed.
+beforeEach(async () => {
+  cluster.printOutputOnFailure();
   await cluster.start();
 });
-
-afterEach(async () => {
-  await Promise.all(clients.splice(0).map((client) => client.close()));
-  await cluster.dispose();
-});
+afterEach(() => Promise.all(clients.splice(0).map((client) => client.close())));
+afterAll(() => cluster?.dispose());
 
 function opened(urls: readonly string[] = cluster.urls): Client {
   clients.push(patientClient(urls));
@@ -40,7 +41,7 @@ test('many listeners on the leader get every event once across its crash', LONG,
     const client = opened([leader.url, ...cluster.urls]);
     // Clients that do more than listen follow the leader.
     if (i % 2 === 0) await client.ready();
-    for await (const { value } of client.listen<number>('t', { after: 0 })) {
+    for await (const { value } of client.listen<number>('numbers', { after: 0 })) {
       if (value < 0) break;
       numbers.push(value);
     }
@@ -52,13 +53,13 @@ test('many listeners on the leader get every event once across its crash', LONG,
       heard.some(({ length }) => length <= before);
       await sleep(50)
     ) {
-      await publisher.notify('t', sent.push(sent.length + 1));
+      await publisher.notify('numbers', sent.push(sent.length + 1));
     }
   }
   await publishUntilAllHear();
   await leader.stop('SIGKILL');
   await publishUntilAllHear();
-  await publisher.notify('t', -1);
+  await publisher.notify('numbers', -1);
   await Promise.all(listening);
   expect(new Set(heard.map(String))).toEqual(new Set([String(sent)]));
   for (const { output } of cluster.nodes) expect(output).not.toContain('too many clients');

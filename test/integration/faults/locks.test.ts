@@ -5,7 +5,16 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterEach, expect, test } from 'vitest';
+import {
+  afterAll,
+  afterEach,
+  beforeAll,
+  beforeEach,
+  describe,
+  expect,
+  onTestFinished,
+  test,
+} from 'vitest';
 import { WebSocket } from 'ws';
 import type { Client } from '../../../src/client/contract.ts';
 import type { NodeConfig } from '../../../src/config/node-config.ts';
@@ -23,22 +32,13 @@ import {
 import { History } from './counter-history.ts';
 
 const CLIENTS = 4;
-const KILLS = 2;
+const KILLS = ciOrCampaign(1, 2);
 
-let cluster: ProcessCluster | null = null;
 const clients: Client[] = [];
 
 afterEach(async () => {
   for (const client of clients.splice(0)) await client.close().catch(() => {});
-  await cluster?.dispose();
-  cluster = null;
 });
-
-async function started(): Promise<ProcessCluster> {
-  cluster = await ProcessCluster.create(3);
-  await cluster.start();
-  return cluster;
-}
 
 function opened(urls: readonly string[]): Client {
   const client = patientClient(urls);
@@ -46,29 +46,11 @@ function opened(urls: readonly string[]): Client {
   return client;
 }
 
-test('the lock of a killed holder passes to a waiter, even if the leader is killed too', {
-  timeout: 90_000,
-}, async () => {
-  const { urls } = await started();
-  const client = opened(urls);
-  const holder = spawn(process.execPath, [MAIN, 'sql', urls[0]!], { stdio: 'pipe' });
-  holder.stdin.write('.lock job ttlMs=3000 owner=victim\n');
-  const held = async () => (await client.locks())[0];
-  await expect.poll(held, { timeout: 30_000 }).toMatchObject({ owner: 'victim', waiting: 0 });
-  const { token } = (await held())!;
-  const waiting = client.lock('job', { waitMs: 60_000 });
-  const leader = await cluster!.leader();
-  holder.kill('SIGKILL');
-  await Promise.all([once(holder, 'close'), leader.stop('SIGKILL')]);
-  const lock = await waiting;
-  expect(lock.token).toBeGreaterThan(token);
-  expect(lock.signal.aborted).toBe(false);
-});
-
 test('a node that shuts down releases the locks of its embedded client, and waiters move to another node', {
   timeout: 90_000,
 }, async () => {
-  cluster = await ProcessCluster.create(3);
+  const cluster = await ProcessCluster.create(3);
+  onTestFinished(() => cluster.dispose());
   const { nodes } = cluster;
   const [one, two, three] = nodes as [NodeProcess, NodeProcess, NodeProcess];
   const engine = engineUnderTest().id.name as NodeConfig['engine'];
@@ -95,45 +77,11 @@ test('a node that shuts down releases the locks of its embedded client, and wait
   expect((await waiting).signal.aborted).toBe(false);
 });
 
-test('paused or partitioned holders lose the lock, are notified, and cannot write', {
-  timeout: 90_000,
-}, async () => {
-  const { urls } = await started();
-  const client = opened(urls);
-  await client.execute('CREATE TABLE t (n)');
-  const insert = [{ sql: 'INSERT INTO t VALUES (1)' }];
-  const frozen = startApp(
-    urls,
-    `const lock = await db.lock('frozen', { ttlMs: 1500 });
-    say('holds');
-    await new Promise((resolve) => lock.signal.addEventListener('abort', resolve));
-    say(await db.txn(${JSON.stringify(insert)}, { lock }).catch(({ code }) => code));`,
-  );
-  let isCut = false;
-  class Cable extends WebSocket {
-    override send(bytes: Uint8Array): void {
-      if (!isCut) super.send(bytes);
-    }
-  }
-  const remote = patientClient(urls, { webSocket: Cable });
-  clients.push(remote);
-  const lock = await remote.lock('cut off', { ttlMs: 1500 });
-  await frozen.says('holds');
-  frozen.signal('SIGSTOP');
-  isCut = true;
-  await Promise.all(['frozen', 'cut off'].map((key) => client.lock(key, { waitMs: 60_000 })));
-  await expect.poll(() => lock.signal.aborted, { timeout: 30_000 }).toBe(true);
-  frozen.signal('SIGCONT');
-  isCut = false;
-  await frozen.says('LOCK_LOST');
-  await expect(remote.txn(insert, { lock })).rejects.toMatchObject({ code: 'LOCK_LOST' });
-  expect(await client.query('SELECT * FROM t')).toEqual([]);
-});
-
 test('clock jumps of an hour in either direction neither shorten nor extend a lease', {
   timeout: 90_000,
 }, async () => {
-  cluster = await ProcessCluster.create(3);
+  const cluster = await ProcessCluster.create(3);
+  onTestFinished(() => cluster.dispose());
   const clock = `const { now } = Date; let hours = 0; Date.now = () => now() + hours * 3600000;
     process.on('SIGUSR2', () => process.stdout.write('jumped ' + (hours = hours ? -1 : 1) + '\\n'));`;
   const command = [
@@ -181,51 +129,121 @@ async function addUnderLock(client: Client, hangs: boolean): Promise<number> {
   return n + 1;
 }
 
-test('counters and writes under a lock are linearizable despite hangs and crashes', {
-  timeout: 120_000,
-}, async () => {
-  const { urls } = await started();
-  const setup = opened(urls);
-  await setup.batch('CREATE TABLE counter (n INTEGER); INSERT INTO counter VALUES (0)');
-  const history = new History();
-  let stopped = false;
-  let lost = 0;
-  const work = async (client: Client): Promise<void> => {
-    for (let i = 1; !stopped; i++) {
-      const call = history.begin('add', performance.now());
-      try {
-        call.value = await addUnderLock(client, i % 5 === 0);
-        call.outcome = 'ok';
-      } catch (error) {
-        expect(error).toBeInstanceOf(QuorliteError);
-        const { code, outcome } = error as QuorliteError;
-        if (code === 'LOCK_LOST') lost++;
-        call.outcome = outcome === 'not-applied' ? 'not-applied' : 'unknown';
+describe('one cluster', () => {
+  let cluster: ProcessCluster;
+
+  beforeAll(async () => {
+    cluster = await ProcessCluster.create(3);
+  });
+  // Restarts the nodes that the previous test has killed.
+  beforeEach(async () => {
+    cluster.printOutputOnFailure();
+    await cluster.start();
+  });
+  afterAll(() => cluster?.dispose());
+
+  test('the lock of a killed holder passes to a waiter, even if the leader is killed too', {
+    timeout: 90_000,
+  }, async () => {
+    const { urls } = cluster;
+    const client = opened(urls);
+    const holder = spawn(process.execPath, [MAIN, 'sql', urls[0]!], { stdio: 'pipe' });
+    holder.stdin.write('.lock job ttlMs=3000 owner=victim\n');
+    const held = async () => (await client.locks())[0];
+    await expect.poll(held, { timeout: 30_000 }).toMatchObject({ owner: 'victim', waiting: 0 });
+    const { token } = (await held())!;
+    const waiting = client.lock('job', { waitMs: 60_000 });
+    const leader = await cluster.leader();
+    holder.kill('SIGKILL');
+    await Promise.all([once(holder, 'close'), leader.stop('SIGKILL')]);
+    const lock = await waiting;
+    expect(lock.token).toBeGreaterThan(token);
+    expect(lock.signal.aborted).toBe(false);
+  });
+
+  test('paused or partitioned holders lose the lock, are notified, and cannot write', {
+    timeout: 90_000,
+  }, async () => {
+    const { urls } = cluster;
+    const client = opened(urls);
+    await client.execute('CREATE TABLE t (n)');
+    const insert = [{ sql: 'INSERT INTO t VALUES (1)' }];
+    const frozen = startApp(
+      urls,
+      `const lock = await db.lock('frozen', { ttlMs: 1500 });
+    say('holds');
+    await new Promise((resolve) => lock.signal.addEventListener('abort', resolve));
+    say(await db.txn(${JSON.stringify(insert)}, { lock }).catch(({ code }) => code));`,
+    );
+    let isCut = false;
+    class Cable extends WebSocket {
+      override send(bytes: Uint8Array): void {
+        if (!isCut) super.send(bytes);
       }
-      call.to = performance.now();
     }
-  };
-  const working = Array.from({ length: CLIENTS }, (_, i) => work(opened([urls[i % 3]!, ...urls])));
-  const counted = new History();
-  for (const url of urls) {
-    clients.push(patientClient([url, ...urls], { followLeader: false }));
-    working.push(count(clients.at(-1)!, counted, () => stopped));
-  }
-  try {
-    for (let kill = 0; kill < KILLS; kill++) {
-      await sleep(1500);
-      const leader = await cluster!.leader();
-      await leader.stop('SIGKILL');
-      await sleep(1000);
-      await leader.start();
+    const remote = patientClient(urls, { webSocket: Cable });
+    clients.push(remote);
+    const lock = await remote.lock('cut off', { ttlMs: 1500 });
+    await frozen.says('holds');
+    frozen.signal('SIGSTOP');
+    isCut = true;
+    await Promise.all(['frozen', 'cut off'].map((key) => client.lock(key, { waitMs: 60_000 })));
+    await expect.poll(() => lock.signal.aborted, { timeout: 30_000 }).toBe(true);
+    frozen.signal('SIGCONT');
+    isCut = false;
+    await frozen.says('LOCK_LOST');
+    await expect(remote.txn(insert, { lock })).rejects.toMatchObject({ code: 'LOCK_LOST' });
+    expect(await client.query('SELECT * FROM t')).toEqual([]);
+  });
+
+  test('counters and writes under a lock are linearizable despite hangs and crashes', {
+    timeout: 120_000,
+  }, async () => {
+    const { urls } = cluster;
+    const setup = opened(urls);
+    await setup.batch('CREATE TABLE counter (n INTEGER); INSERT INTO counter VALUES (0)');
+    const history = new History();
+    let stopped = false;
+    let lost = 0;
+    const work = async (client: Client): Promise<void> => {
+      for (let i = 1; !stopped; i++) {
+        const call = history.begin('add', performance.now());
+        try {
+          call.value = await addUnderLock(client, i % 5 === 0);
+          call.outcome = 'ok';
+        } catch (error) {
+          expect(error).toBeInstanceOf(QuorliteError);
+          const { code, outcome } = error as QuorliteError;
+          if (code === 'LOCK_LOST') lost++;
+          call.outcome = outcome === 'not-applied' ? 'not-applied' : 'unknown';
+        }
+        call.to = performance.now();
+      }
+    };
+    const working = Array.from({ length: CLIENTS }, (_, i) =>
+      work(opened([urls[i % 3]!, ...urls])),
+    );
+    const counted = new History();
+    for (const url of urls) {
+      clients.push(patientClient([url, ...urls], { followLeader: false }));
+      working.push(count(clients.at(-1)!, counted, () => stopped));
     }
-    await expect.poll(() => lost, { timeout: 30_000 }).toBeGreaterThan(0);
-  } finally {
-    stopped = true;
-    await Promise.all(working);
-  }
-  const { n } = await setup.queryOne<{ n: number }>('SELECT n FROM counter');
-  history.checkCounter(n);
-  counted.checkCounter(Number(await setup.counter('n').get()));
-  expect(n).toBeGreaterThan(0);
+    try {
+      for (let kill = 0; kill < KILLS; kill++) {
+        await sleep(1500);
+        const leader = await cluster.leader();
+        await leader.stop('SIGKILL');
+        await sleep(1000);
+        await leader.start();
+      }
+      await expect.poll(() => lost, { timeout: 30_000 }).toBeGreaterThan(0);
+    } finally {
+      stopped = true;
+      await Promise.all(working);
+    }
+    const { n } = await setup.queryOne<{ n: number }>('SELECT n FROM counter');
+    history.checkCounter(n);
+    counted.checkCounter(Number(await setup.counter('n').get()));
+    expect(n).toBeGreaterThan(0);
+  });
 });

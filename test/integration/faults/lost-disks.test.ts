@@ -1,6 +1,6 @@
 /** Data directories that are lost, or restored from an old copy (rules M6, D13). */
 import { cpSync } from 'node:fs';
-import { afterEach, expect, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
 import {
   eventually,
@@ -12,17 +12,21 @@ import {
 let cluster: ProcessCluster;
 let client: Client;
 
-afterEach(async () => {
-  await client?.close();
-  await cluster?.dispose();
-});
-
-async function startCluster(): Promise<void> {
+beforeAll(async () => {
   cluster = await ProcessCluster.create(3);
   await cluster.start();
   client = patientClient(cluster.urls);
   await client.execute('CREATE TABLE t (n INTEGER)');
-}
+});
+// Each test leaves the cluster with three voters.
+beforeEach(async () => {
+  cluster.printOutputOnFailure();
+  await client.execute('DELETE FROM t');
+});
+afterAll(async () => {
+  await client?.close();
+  await cluster?.dispose();
+});
 
 async function write(n: number): Promise<void> {
   await client.execute('INSERT INTO t VALUES (?)', [n]);
@@ -54,7 +58,6 @@ async function untilVoter(node: NodeProcess): Promise<void> {
 }
 
 test('wiped nodes come back as new replicas: a follower, the leader, node 1', async () => {
-  await startCluster();
   await write(0);
   const first = cluster.nodes[0]!;
   const [follower] = await cluster.followers();
@@ -75,7 +78,6 @@ test('wiped nodes come back as new replicas: a follower, the leader, node 1', as
 }, 120_000);
 
 test('a data directory restored from an old copy is rejected by a leader that knows its later state, and rejoins once wiped', async () => {
-  await startCluster();
   await write(1);
   const leader = await cluster.leader();
   const [node] = await cluster.followers();
@@ -112,7 +114,6 @@ test('a data directory restored from an old copy is rejected by a leader that kn
 }, 120_000);
 
 test('a removed node with an empty data directory stays out until it is added', async () => {
-  await startCluster();
   const [node] = await cluster.followers();
   await client.cluster.remove(node!.id);
   await node!.stop('SIGKILL');

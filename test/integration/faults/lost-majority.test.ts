@@ -5,7 +5,7 @@
 import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { run } from '../../support/cli.ts';
+import { runHere } from '../../support/cli.ts';
 import {
   eventually,
   type NodeProcess,
@@ -36,7 +36,7 @@ test('cluster recover continues with the third node after two disks are lost', a
     await seen.query('SELECT 1', [], { consistency: 'session', minIndex: index });
     await seen.close();
 
-    const running = await run(recoverArguments(cluster, survivor!));
+    const running = await runHere(recoverArguments(cluster, survivor!));
     expect(running).toMatchObject({ code: 2 });
     expect(running.stderr).toMatch(/in use/);
 
@@ -46,11 +46,11 @@ test('cluster recover continues with the third node after two disks are lost', a
     lost!.wipe();
     leader.wipe();
 
-    const looked = await run(recoverArguments(cluster, survivor!));
+    const looked = await runHere(recoverArguments(cluster, survivor!));
     expect(looked.code).toBe(2);
     expect(looked.stdout).toMatch(new RegExp(`^cluster +${before}, node ${survivor!.id}$`, 'm'));
     expect(looked.stderr).toMatch(/nothing was changed.*NEW cluster[\s\S]*add --yes/);
-    const done = await run([...recoverArguments(cluster, survivor!), '--yes', '--json']);
+    const done = await runHere([...recoverArguments(cluster, survivor!), '--yes', '--json']);
     expect(done).toMatchObject({ code: 0, stderr: '' });
     const report = JSON.parse(done.stdout) as { lastIndex: number; newClusterId: string };
     expect(report).toMatchObject({ recovered: true, clusterId: before, node: survivor!.id });

@@ -4,9 +4,11 @@
  */
 import { randomBytes } from 'node:crypto';
 import { connect as connectTcp, type Socket } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { WebSocket } from 'ws';
 import type { Client } from '../../../src/client/contract.ts';
+import { LOAD_PAUSE_MS } from '../../support/campaign.ts';
 import { type NodeProcess, ProcessCluster, patientClient } from '../../support/process-cluster.ts';
 
 const ENDLESS = 'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)';
@@ -28,7 +30,7 @@ beforeAll(async () => {
   await client.execute('CREATE TABLE t (n INTEGER PRIMARY KEY, v)');
   await client.execute('CREATE TABLE poisoned (v)');
   // An endless write runs until it has used this budget.
-  await client.settings.set({ slowSteps: 8000 });
+  await client.settings.set({ slowSteps: 4000 });
 });
 
 afterAll(async () => {
@@ -51,6 +53,7 @@ async function withWritesGoingOn(poison: () => Promise<void>): Promise<void> {
   );
   do {
     await client.execute('INSERT INTO t VALUES (?, NULL)', [++written]);
+    await sleep(LOAD_PAUSE_MS);
   } while (!over);
   expect(await failed).toBe(null);
   await client.execute('INSERT INTO t VALUES (?, NULL)', [++written]);

@@ -2,18 +2,27 @@
  * A node is suspended with SIGSTOP while clients write, so no connection closes and no peer is
  * notified. Then it resumes (rules T1, T2).
  */
-import { afterEach, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
 import { eventually, ProcessCluster, patientClient } from '../../support/process-cluster.ts';
 
-let cluster: ProcessCluster | null = null;
-const clients: Client[] = [];
+let cluster: ProcessCluster;
+let client: Client;
 
-afterEach(async () => {
-  await Promise.all(clients.splice(0).map((client) => client.close()));
-  await cluster?.dispose();
-  cluster = null;
+beforeAll(async () => {
+  cluster = await ProcessCluster.create(3);
+  await cluster.start();
 });
+beforeEach(async () => {
+  cluster.printOutputOnFailure();
+  client = patientClient(cluster.urls);
+  await client.batch('DROP TABLE IF EXISTS t; CREATE TABLE t (n INTEGER)');
+});
+afterEach(async () => {
+  for (const node of cluster.nodes) node.signal('SIGCONT');
+  await client.close();
+});
+afterAll(() => cluster?.dispose());
 
 /** A linearizable read over HTTP: the value, or the code of the error. */
 async function read(url: string): Promise<number | string> {
@@ -26,13 +35,23 @@ async function read(url: string): Promise<number | string> {
   return body.rows?.[0][0] ?? body.code!;
 }
 
+test('a paused follower does not disturb the cluster, and catches up', async () => {
+  const [sleeper] = await cluster.followers();
+
+  sleeper!.signal('SIGSTOP');
+  for (let n = 1; n <= 20; n++) await client.execute('INSERT INTO t VALUES (?)', [n]);
+  const { index } = await client.queryRaw('SELECT 1');
+  sleeper!.signal('SIGCONT');
+
+  await eventually(async () => {
+    const status = await sleeper!.status();
+    return status !== null && status.index >= index && status.leader !== null;
+  });
+  expect(await read(sleeper!.url)).toBe(20);
+}, 120_000);
+
 test('a paused leader is replaced, and serves no stale read when it resumes', async () => {
-  cluster = await ProcessCluster.create(3);
-  await cluster.start();
   const leader = await cluster.leader();
-  const client = patientClient(cluster.urls);
-  clients.push(client);
-  await client.execute('CREATE TABLE t (n INTEGER)');
   await client.execute('INSERT INTO t VALUES (1)');
   const before = (await leader.status())!.term;
 
@@ -61,12 +80,9 @@ test('a paused leader is replaced, and serves no stale read when it resumes', as
   expect(await read(leader.url)).toBe(3);
 }, 120_000);
 
+// Last, because it turns read leases on.
 test('a paused holder of a read lease serves no stale read when it resumes', async () => {
-  cluster = await ProcessCluster.create(3);
-  await cluster.start();
-  const client = patientClient(cluster.urls);
-  clients.push(client);
-  await client.batch('CREATE TABLE t (n INTEGER); INSERT INTO t VALUES (0)');
+  await client.execute('INSERT INTO t VALUES (0)');
   await client.settings.set({ readLeaseMs: 1000 });
   for (const [n, holder] of [(await cluster.followers())[0]!, await cluster.leader()].entries()) {
     await eventually(async () => {
@@ -82,24 +98,4 @@ test('a paused holder of a read lease serves no stale read when it resumes', asy
       await buffered,
     );
   }
-}, 120_000);
-
-test('a paused follower does not disturb the cluster, and catches up', async () => {
-  cluster = await ProcessCluster.create(3);
-  await cluster.start();
-  const client = patientClient(cluster.urls);
-  clients.push(client);
-  await client.execute('CREATE TABLE t (n INTEGER)');
-  const [sleeper] = await cluster.followers();
-
-  sleeper!.signal('SIGSTOP');
-  for (let n = 1; n <= 20; n++) await client.execute('INSERT INTO t VALUES (?)', [n]);
-  const { index } = await client.queryRaw('SELECT 1');
-  sleeper!.signal('SIGCONT');
-
-  await eventually(async () => {
-    const status = await sleeper!.status();
-    return status !== null && status.index >= index && status.leader !== null;
-  });
-  expect(await read(sleeper!.url)).toBe(20);
 }, 120_000);

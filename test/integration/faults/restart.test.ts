@@ -2,8 +2,10 @@
  * Graceful shutdown: SIGTERM transfers leadership and exits with code 0, and a rolling restart
  * fails no write.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
+import { LOAD_PAUSE_MS } from '../../support/campaign.ts';
 import { eventually, ProcessCluster, patientClient } from '../../support/process-cluster.ts';
 
 let cluster: ProcessCluster;
@@ -28,6 +30,8 @@ function startWriters(urls: readonly string[], count: number) {
     for (let n = 0; !stopped; n++) {
       await client.execute('INSERT INTO t VALUES (?)', [`${name}/${n}`]);
       acknowledged.add(`${name}/${n}`);
+      // One writer never pauses, so that a write is in flight at every stage of a shutdown.
+      if (name > 0) await sleep(LOAD_PAUSE_MS);
     }
   }
   const all = Array.from({ length: count }, (_, name) => {

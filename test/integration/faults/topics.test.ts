@@ -5,10 +5,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
-import { LOAD_PAUSE_MS } from '../../support/campaign.ts';
+import { ciOrCampaign, LOAD_PAUSE_MS } from '../../support/campaign.ts';
 import { type NodeProcess, ProcessCluster, patientClient } from '../../support/process-cluster.ts';
 
-const KILLS = 3;
+/** The leader first, and then other nodes. */
+const KILLS = ciOrCampaign(2, 3);
 const PUBLISHERS = 4;
 
 let cluster: ProcessCluster | null = null;

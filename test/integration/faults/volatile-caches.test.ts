@@ -2,8 +2,10 @@
  * Volatile caches on three real processes, on the installed runtimes. Nodes are killed one by one,
  * and all together.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
+import { LOAD_PAUSE_MS } from '../../support/campaign.ts';
 import { metricOf } from '../../support/compact-log.ts';
 import {
   eventually,
@@ -50,7 +52,10 @@ test('each node leads and is killed under load: every swap takes effect once, an
   const seen: unknown[] = [];
   let [count, goesOn] = [0, true];
   const load = Array.from({ length: 8 }, async () => {
-    while (goesOn) seen.push((await cache.swap('x', ++count)).previous);
+    while (goesOn) {
+      seen.push((await cache.swap('x', ++count)).previous);
+      await sleep(LOAD_PAUSE_MS);
+    }
   });
   for (const node of cluster.nodes) {
     const own = at(node);

@@ -2,6 +2,7 @@
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { ciOrCampaign } from '../../support/campaign.ts';
 import { AWKWARD, NO_SQLITE, nodeWith, sqlite3 } from '../../support/exports.ts';
 import { bytes, expectEqual, fileWith, names, refusal, values } from '../../support/imports.ts';
 
@@ -108,7 +109,7 @@ test('literals parse as in SQLite, wherever the input is split into chunks', asy
   const row = fc.tuple(blank, literal, blank).map((parts) => `(${parts.join('')})`);
   const statements = fc.sample(fc.tuple(blank, fc.array(row, { minLength: 1, maxLength: 2 })), {
     seed: 1,
-    numRuns: 12_000,
+    numRuns: ciOrCampaign(4000, 12_000),
   });
   const script = (table: string): string =>
     `CREATE TABLE ${table} (v);\n${statements.map(([gap, rows]) => `${gap}INSERT INTO ${table} VALUES${gap}${rows}${gap};`).join('')}`;

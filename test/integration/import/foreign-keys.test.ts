@@ -1,5 +1,6 @@
 /** Imported rows trigger the same foreign key actions as in `sqlite3`. */
 import { describe, expect, test } from 'vitest';
+import { ciOrCampaign } from '../../support/campaign.ts';
 import { NO_SQLITE, nodeWith, sqlite3 } from '../../support/exports.ts';
 import { bytes, bytesWith, values } from '../../support/imports.ts';
 
@@ -39,8 +40,8 @@ const WRITES = [
 describe.skipIf(NO_SQLITE)('as in sqlite3', () => {
   test.each(['existing', 'new'])('replacing a parent row of %s tables', async (tables) => {
     const { db } = await nodeWith();
-    for (const [conflict, write] of WRITES) {
-      for (const frame of FRAMES) {
+    for (const [at, frame] of FRAMES.entries()) {
+      for (const [conflict, write] of ciOrCampaign([WRITES[at % WRITES.length]!], WRITES)) {
         const script = frame.replace('@', write!);
         await db.batch(DROP + (tables === 'new' ? '' : schema(conflict)));
         await db.import(bytes(tables === 'new' ? schema(conflict) + script : script));

@@ -1,6 +1,7 @@
 /** Imports of SQLite database files created by `sqlite3`. */
 import { appendFileSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
+import { ciOrCampaign } from '../../support/campaign.ts';
 import { AWKWARD, NO_SQLITE, nodeWith, numbers, scratch, sqlite3 } from '../../support/exports.ts';
 import {
   bytesWith,
@@ -29,19 +30,33 @@ INSERT INTO bare (rowid, text) VALUES (12, 'twelve plums');`;
 const ROWIDS =
   'SELECT oid FROM wide NOT INDEXED; SELECT rowid, * FROM down; SELECT rowid FROM notes NOT INDEXED;';
 
-describe.skipIf(NO_SQLITE)('a SQLite file', () => {
-  test.each([
+const SMALL_PAGES = 'PRAGMA page_size = 512; PRAGMA auto_vacuum = FULL;';
+const LARGE_PAGES = 'PRAGMA page_size = 65536;';
+const RESERVED = '.filectrl reserve_bytes 24\n';
+const WAL = 'PRAGMA journal_mode = WAL;';
+const [LITTLE_ENDIAN, BIG_ENDIAN] = [
+  "PRAGMA encoding = 'UTF-16le';",
+  "PRAGMA encoding = 'UTF-16be';",
+];
+/** What runs before and after a file is filled. CI combines the properties, so that each occurs once. */
+const FILES: [name: string, before: string, after: string][] = ciOrCampaign(
+  [
+    ['with small pages and auto_vacuum', SMALL_PAGES, ''],
+    ['with large pages, in UTF-16le, after VACUUM', LARGE_PAGES + LITTLE_ENDIAN, 'VACUUM;'],
+    ['with reserved bytes, in UTF-16be and WAL mode', RESERVED + BIG_ENDIAN, WAL],
+  ],
+  [
     ['as it comes', '', ''],
-    ['with small pages and auto_vacuum', 'PRAGMA page_size = 512; PRAGMA auto_vacuum = FULL;', ''],
-    ['with large pages, after VACUUM', 'PRAGMA page_size = 65536;', 'VACUUM;'],
-    [
-      'with reserved bytes, in WAL mode',
-      '.filectrl reserve_bytes 24\n',
-      'PRAGMA journal_mode = WAL;',
-    ],
-    ['in UTF-16le', "PRAGMA encoding = 'UTF-16le';", ''],
-    ['in UTF-16be', "PRAGMA encoding = 'UTF-16be';", ''],
-  ])('%s imports unchanged', async (_, before, after) => {
+    ['with small pages and auto_vacuum', SMALL_PAGES, ''],
+    ['with large pages, after VACUUM', LARGE_PAGES, 'VACUUM;'],
+    ['with reserved bytes, in WAL mode', RESERVED, WAL],
+    ['in UTF-16le', LITTLE_ENDIAN, ''],
+    ['in UTF-16be', BIG_ENDIAN, ''],
+  ],
+);
+
+describe.skipIf(NO_SQLITE)('a SQLite file', () => {
+  test.each(FILES)('%s imports unchanged', async (_, before, after) => {
     const file = fileWith(before + AWKWARD + TREES + after);
     const { db, ok } = await nodeWith();
     const said = await ok('import', file);

@@ -79,7 +79,7 @@ test.each(ciOrCampaign<readonly ('read' | 'write')[]>(['write'], ['read', 'write
     const modest = await admin.tokens.create('modest', { rights: ['write'], tables: ['other'] });
     const calls = Object.entries(modestCalls(url, modest.token));
 
-    const stride = ciOrCampaign(3, 1);
+    const stride = ciOrCampaign(5, 1);
     const job = { url, token, seed: `${SEED} ${right}`, bodyBytes: BODY_BYTES, lanes: 4, stride };
     const greedy = fork(join(import.meta.dirname, 'greedy-client.mjs'), [JSON.stringify(job)]);
     onTestFinished(() => void greedy.kill('SIGKILL'));
@@ -100,7 +100,7 @@ test.each(ciOrCampaign<readonly ('read' | 'write')[]>(['write'], ['read', 'write
     while (!isDone) {
       expect(greedy.exitCode).toBeNull();
       await expectAllServed();
-      await sleep(ciOrCampaign(300, 100));
+      await sleep(ciOrCampaign(500, 100));
     }
     // All stalled uploads, unread responses and abandoned transactions are still open.
     await expectAllServed();

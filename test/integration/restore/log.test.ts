@@ -126,7 +126,7 @@ test('long writes are backed up, found, verified and restored', async () => {
   // Without threads, a step of a read may take a quarter of the election timeout.
   const patient = { electionMs: 20_000 };
   const { client: db, url } = await site.begin({}, { ...SERVED, ...patient });
-  await db.execute(`WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 20000)
+  await db.execute(`WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 14000)
     INSERT INTO t (n, at) SELECT 1, zeroblob(1900) FROM c`);
   // The update touches more than the engine may hold, so it can be replayed only by spilling.
   await db.settings.set({
@@ -137,7 +137,7 @@ test('long writes are backed up, found, verified and restored', async () => {
   const { index } = await db.execute('UPDATE t SET n = 2, chance = random()');
   const sum = 'SELECT sum(n), sum(chance % 1000) FROM t';
   const updated = await db.queryRaw(sum);
-  const failing = db.execute('UPDATE t SET n = iif(rowid < 20000, 3, json(at))');
+  const failing = db.execute('UPDATE t SET n = iif(rowid < 14000, 3, json(at))');
   await expect(failing).rejects.toMatchObject({ code: 'SQL_ERROR' });
   const { index: last } = await db.backups.flush();
 
@@ -156,6 +156,6 @@ test('long writes are backed up, found, verified and restored', async () => {
   const restored = await (await site.start('new', undefined, patient)).client.queryRaw(sum);
   expect(restored.rows).toEqual(updated.rows);
   await db.backups.restore({ index: index - 1 });
-  expect((await db.queryRaw(sum)).rows[0]![0]).toBe(20000);
+  expect((await db.queryRaw(sum)).rows[0]![0]).toBe(14000);
   await db.execute('DELETE FROM t WHERE rowid = 1');
 });

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { ensureBuilt } from '../../support/build.ts';
+import { runHere } from '../../support/cli.ts';
 import { eventually, freePorts, MAIN } from '../../support/process-cluster.ts';
 import { quorlite, run, scratch } from '../../support/tls.ts';
 
@@ -34,7 +35,7 @@ test('the commands reach a cluster by the fingerprint that config init printed',
   const url = `https://127.0.0.1:${(await freePorts(1))[0]}`;
   const init = await quorlite('config', 'init', file, '--tls', 'auto', '--nodes', `1=${url}`);
   const pin = PIN.exec(init.out)![0];
-  expect((await quorlite('tls', 'fingerprint', '--config', file)).out).toBe(`${pin}\n`);
+  expect((await runHere(['tls', 'fingerprint', '--config', file])).stdout).toBe(`${pin}\n`);
   const token = 'the-api-secret-of-this-test';
   const folders = ['--data-dir', join(folder, 'data'), '--backup', join(folder, 'backups')];
   await running(['serve', '--config', file, '--secret-api', token, ...folders], /^ready /m);
@@ -50,12 +51,12 @@ test('the commands reach a cluster by the fingerprint that config init printed',
     ['bench', '--http', '--rows', '20', '--seconds', '0.1', '--concurrency', '1'],
   ];
   for (const command of commands) {
-    const { code, err } = await quorlite(...command, url, '--tls', pin, '--token', token);
-    expect(code, `${command}: ${err}`).toBe(0);
+    const { code, stderr } = await runHere([...command, url, '--tls', pin, '--token', token]);
+    expect(code, `${command}: ${stderr}`).toBe(0);
   }
-  const unpinned = await quorlite('sql', url, '-c', 'SELECT 1', '--timeout', '3000');
-  expect(unpinned.err).toContain('--tls sha256:');
-  expect((await quorlite('tls', 'ca', url)).err).toContain('--tls sha256:');
+  const unpinned = await runHere(['sql', url, '-c', 'SELECT 1', '--timeout', '3000']);
+  expect(unpinned.stderr).toContain('--tls sha256:');
+  expect((await runHere(['tls', 'ca', url])).stderr).toContain('--tls sha256:');
 });
 
 test('the lines that dev prints work as pasted', LONG, async () => {
