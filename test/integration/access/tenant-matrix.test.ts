@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { ask, codeOf, liveStatus, SECRET, ticketOf } from '../../support/access.ts';
 import { expectRefusedEverywhere, partOfRoutes } from '../../support/access-requests.ts';
+import { ciOrCampaign } from '../../support/campaign.ts';
 import { Provider } from '../../support/jwt-provider.ts';
 import { patientClient } from '../../support/process-cluster.ts';
 import { ROOT } from '../../support/source.ts';
@@ -17,7 +18,6 @@ function workerSource(jwt: object): string {
   const path = (name: string) => JSON.stringify(join(ROOT, `src/exports/${name}.ts`));
   return `${tenantRoutes('quorlite/worker')}
     import { QuorliteNode as Base } from 'quorlite/worker';
-import { ciOrCampaign } from '../../support/campaign.ts';
     import { jwks } from ${path('jwt')};
     import { enableLibsql } from ${path('libsql')};
     import { enableRqlite } from ${path('rqlite')};
