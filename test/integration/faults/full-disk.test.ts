@@ -126,7 +126,7 @@ async function untilDiskFull(node: NodeProcess, isFull: boolean): Promise<void> 
 test.skipIf(!canMount())(
   'a single node rejects writes before its disk is full, serves reads, and recovers (needs user namespaces)',
   async () => {
-    const { node, disk, client } = await nodeOnSmallDisk(80, 'pageCacheBytes=4MiB');
+    const { node, disk, client } = await nodeOnSmallDisk(96, 'pageCacheBytes=4MiB');
     const { acknowledged, error } = await fill(node.url);
     expect(error).toMatchObject({ ...FULL, retryable: true });
     expect(acknowledged.length).toBeGreaterThan(10);

@@ -59,13 +59,13 @@ test.skipIf(!canMount())(
   async () => {
     const cluster = await clusterOf(1);
     const node = cluster.nodes[0]!;
-    // It has 12 MiB more than `minFreeBytes`.
-    const disk = await mountSmallDisk(node.dataDir, 76);
+    // The file is larger than the 24 MiB that this leaves above `minFreeBytes`.
+    const disk = await mountSmallDisk(node.dataDir, 88);
     onTestFinished(disk.close);
     await node.start({ through: disk.through });
     const file = join(cluster.directory, 'big.sql');
     const row = `INSERT INTO big VALUES ('${'x'.repeat(100_000)}');\n`;
-    writeFileSync(file, `CREATE TABLE big (a);\n${row.repeat(150)}`);
+    writeFileSync(file, `CREATE TABLE big (a);\n${row.repeat(260)}`);
     const failed = await run(['import', file, node.url, '--timeout', '4000']);
     expect(failed.stderr).toContain('nothing was imported yet: run the same import again');
     await eventually(() => /ENOSPC|disk is full/i.test(node.output));
@@ -76,9 +76,9 @@ test.skipIf(!canMount())(
     const db = clientOf(node.url);
     expect(await names(db)).not.toContain('big');
     expect((await run(['import', file, node.url])).stdout).toMatch(
-      /imported 150 rows \(\d+ by an earlier attempt\)/,
+      /imported 260 rows \(\d+ by an earlier attempt\)/,
     );
-    expect(await values(db, 'SELECT sum(length(a)) FROM big')).toEqual([15_000_000]);
+    expect(await values(db, 'SELECT sum(length(a)) FROM big')).toEqual([26_000_000]);
   },
 );
 
