@@ -535,7 +535,9 @@ describe('serve', () => {
     const refused = await runHere(args);
     expect(refused.stderr).toMatch(/UNAUTHENTICATED.*\n.*--token/);
     expect(refused.code).toBe(1);
-    expect((await run([...args, '--token', 'env:SECRET'], { env: { SECRET: secret } })).code).toBe(0);
+    expect((await run([...args, '--token', 'env:SECRET'], { env: { SECRET: secret } })).code).toBe(
+      0,
+    );
     expect((await run(args, { env: { QUORLITE_TOKEN: secret } })).code).toBe(0);
     node.kill('SIGTERM');
     expect(await ended(node)).toBe(0);
