@@ -14,7 +14,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { startNode } from '../dist/node/index.js';
-import { startNodes } from './cluster.mjs';
+import { startNodes } from './support/cluster.mjs';
 
 const INSERT = 'INSERT INTO t (ts, name) VALUES (?, ?)';
 /** Inserts 4 MB that compress to a third. */

@@ -14,7 +14,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { startNode } from '../dist/node/index.js';
 import { MEASURED, WARM_UP } from './call-counts.mjs';
-import { startNodes } from './cluster.mjs';
+import { startNodes } from './support/cluster.mjs';
 
 const INSERT = 'INSERT INTO _bench (id, ts, name) VALUES ($1, $2, $3)';
 const KINDS = ['volatile', 'durable'];

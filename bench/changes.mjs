@@ -11,7 +11,7 @@ import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { startNode } from '../dist/node/index.js';
-import { startNodes } from './cluster.mjs';
+import { startNodes } from './support/cluster.mjs';
 
 const INSERT = 'INSERT INTO t (ts, name) VALUES (?, ?)';
 const options = { concurrency: { type: 'string' }, turns: { type: 'string', default: '40' } };

@@ -24,8 +24,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { connect } from '../dist/node/index.js';
-import { closedLoop, median } from './closed-loop.mjs';
-import { startNodes } from './cluster.mjs';
+import { closedLoop, median } from './support/closed-loop.mjs';
+import { startNodes } from './support/cluster.mjs';
 
 const MIB = 2 ** 20;
 const TABLE = 'CREATE TABLE t (id INTEGER PRIMARY KEY, v)';

@@ -12,10 +12,10 @@ import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { connect } from '../dist/node/client.js';
-import { closedLoop, median } from './closed-loop.mjs';
 import { endAll } from './peers/processes.mjs';
 import { serve, token } from './peers/quorlite.mjs';
 import { CREATE, INSERT, nextRow } from './peers/workload.mjs';
+import { closedLoop, median } from './support/closed-loop.mjs';
 
 const CONCURRENCY = 16;
 const WARM_UP_MS = 3000;

@@ -16,9 +16,9 @@ import { Agent, request } from 'node:http';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { connect } from '../dist/node/client.js';
-import { median } from './closed-loop.mjs';
-import { freePort } from './free-port.mjs';
 import { report, scratch, urlOf } from './network/kit.mjs';
+import { median } from './support/closed-loop.mjs';
+import { freePort } from './support/free-port.mjs';
 
 const OURS = fileURLToPath(new URL('../dist/node/better-sqlite3.js', import.meta.url));
 const CLIENTS = 8;
@@ -32,10 +32,10 @@ process.on('exit', () => {
   for (const child of children) child.kill('SIGKILL');
 });
 
-/** Resolves to a function that runs a load of `drivers-app.mjs`. */
+/** Resolves to a function that runs a load of `drivers/app.mjs`. */
 async function start(driver, env) {
   const options = { cwd: scratch(), env: { ...process.env, ...env } };
-  const child = fork(new URL('drivers-app.mjs', import.meta.url), [driver], options);
+  const child = fork(new URL('drivers/app.mjs', import.meta.url), [driver], options);
   children.push(child);
   child.once('exit', () => process.exit(1));
   await once(child, 'message');

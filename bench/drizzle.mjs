@@ -8,7 +8,7 @@ import { eq, sql } from 'drizzle-orm';
 import { integer, sqliteTable, text } from 'drizzle-orm/sqlite-core';
 import { connect } from '../dist/node/client.js';
 import { drizzle } from '../dist/node/drizzle.js';
-import { startThree } from './cluster.mjs';
+import { startThree } from './support/cluster.mjs';
 
 const DEFAULTS = { calls: '500', rounds: '7', concurrency: '1' };
 const options = Object.fromEntries(

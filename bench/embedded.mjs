@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { startNode } from '../dist/node/index.js';
 import { MEASURED, WARM_UP } from './call-counts.mjs';
-import { freePort } from './free-port.mjs';
+import { freePort } from './support/free-port.mjs';
 
 const INSERT = 'INSERT INTO _bench (id, ts, name) VALUES ($1, $2, $3)';
 const sync = process.argv.includes('--sync')

@@ -19,7 +19,7 @@ import {
 import { createMemoryPageStore } from '../dist/wasm/page-store/memory.js';
 import { createSqliteEngine } from '../dist/wasm/sqlite/engine.js';
 import { withProbed } from '../dist/wasm/sqlite/known.js';
-import { alternate, SCANS, tablesOf } from './read-queries.mjs';
+import { alternate, SCANS, tablesOf } from './support/read-queries.mjs';
 
 const HOST = { wallMs: () => 0, random() {}, monotonicMs: () => performance.now() };
 const INSERTED = 25_000;

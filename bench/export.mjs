@@ -10,7 +10,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { connect } from '../dist/node/client.js';
-import { startNodes } from './cluster.mjs';
+import { startNodes } from './support/cluster.mjs';
 
 const { values } = parseArgs({ options: { rows: { type: 'string', default: '2000000' } } });
 const rows = Number(values.rows);

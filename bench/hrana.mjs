@@ -8,9 +8,9 @@
  */
 import { parseArgs } from 'node:util';
 import { connect } from '../dist/node/client.js';
-import { median } from './closed-loop.mjs';
-import { startThree } from './cluster.mjs';
 import { post, requireWrk, wrk } from './peers/wrk.mjs';
+import { median } from './support/closed-loop.mjs';
+import { startThree } from './support/cluster.mjs';
 
 const DEFAULTS = { rounds: '5', seconds: '2', connections: '64', huge: '100000' };
 const { values } = parseArgs({

@@ -18,7 +18,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { connect } from '../dist/node/client.js';
-import { startNodes } from './cluster.mjs';
+import { startNodes } from './support/cluster.mjs';
 
 const MAIN = fileURLToPath(new URL('../dist/node/quorlite.js', import.meta.url));
 const { values } = parseArgs({

@@ -15,8 +15,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import WebSocket from 'ws';
-import { freePort } from './free-port.mjs';
-import { configureWorker, prepareWorker, startWorker } from './workerd.mjs';
+import { freePort } from './support/free-port.mjs';
+import { configureWorker, prepareWorker, startWorker } from './support/workerd.mjs';
 
 const DEFAULTS = { tenants: 50, 'tenant-mb': 20, rounds: 6, 'large-mb': 1000, wakes: 21, only: '' };
 const { values: flags } = parseArgs({
@@ -36,7 +36,7 @@ const SETTLE_MS = 5000;
 
 async function withWorker(run) {
   const folder = await prepareWorker({
-    entry: fileURLToPath(new URL('isolate-worker.js', import.meta.url)),
+    entry: fileURLToPath(new URL('isolate/worker.js', import.meta.url)),
   });
   const [port, inspector] = [await freePort(), await freePort()];
   configureWorker(folder, port, {});

@@ -6,7 +6,7 @@
  */
 import { Agent, request } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { startThree } from './cluster.mjs';
+import { startThree } from './support/cluster.mjs';
 
 const rounds = Number(argument('--rounds') ?? 5);
 const only = argument('--only') ?? '';

@@ -32,7 +32,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { connect } from '../dist/node/client.js';
-import { MAIN, startNodes } from './cluster.mjs';
+import { MAIN, startNodes } from './support/cluster.mjs';
 
 const { values } = parseArgs({
   options: {

@@ -13,9 +13,9 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { REGIONS, SlowLink } from '../test/support/slow-link.mjs';
-import { median } from './closed-loop.mjs';
-import { freePort } from './free-port.mjs';
 import { report, scratch, urlOf } from './network/kit.mjs';
+import { median } from './support/closed-loop.mjs';
+import { freePort } from './support/free-port.mjs';
 
 const IDS = [1, 2, 3];
 const { values: flags, positionals } = parseArgs({
@@ -28,7 +28,7 @@ const { values: flags, positionals } = parseArgs({
 });
 const [leaseMs, ms] = [Number(flags['lease-ms']), 1000 * Number(flags.seconds)];
 
-/** `work` gets `call(id, load, options)`, which runs a load of `leases-app.mjs` in that application. */
+/** `work` gets `call(id, load, options)`, which runs a load of `leases/app.mjs` in that application. */
 async function withApplications(profiles, work) {
   const links = new Map(Object.entries(profiles).map(([pair, one]) => [pair, new SlowLink(one)]));
   const ports = {};
@@ -43,7 +43,7 @@ async function withApplications(profiles, work) {
       if (url) redirects[ports[other]] = Number(new URL(url).port);
     }
     const config = JSON.stringify({ id, nodes, dataDir: scratch(), log: 'error' });
-    children[id] = fork(new URL('leases-app.mjs', import.meta.url), [config], {
+    children[id] = fork(new URL('leases/app.mjs', import.meta.url), [config], {
       execArgv: ['--import', new URL('network/redirect.mjs', import.meta.url).href],
       env: { ...process.env, BENCH_REDIRECTS: JSON.stringify(redirects) },
     });

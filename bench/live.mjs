@@ -9,7 +9,7 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import { connect, startNode } from '../dist/node/index.js';
-import { startThree } from './cluster.mjs';
+import { startThree } from './support/cluster.mjs';
 
 const GOAL_MS = 2;
 const SECONDS = 2;
@@ -63,7 +63,7 @@ async function rate(run, concurrency) {
 async function measureWrites(what, sql, different) {
   const alone = await rate(() => db.execute(sql), 16);
   const workerData = { url: cluster.urls[leader - 1], different };
-  const subscribers = new Worker(new URL('live-subscribers.mjs', import.meta.url), { workerData });
+  const subscribers = new Worker(new URL('live/subscribers.mjs', import.meta.url), { workerData });
   await once(subscribers, 'message');
   await cluster.longestPause(leader);
   const writes = await rate(() => db.execute(sql), 16);

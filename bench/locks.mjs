@@ -6,7 +6,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '../dist/node/client.js';
-import { startThree } from './cluster.mjs';
+import { startThree } from './support/cluster.mjs';
 
 const at = process.argv.indexOf('--rounds');
 const rounds = at < 0 ? 1000 : Number(process.argv[at + 1]);

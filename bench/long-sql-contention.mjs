@@ -8,7 +8,7 @@
 import { subscribe } from 'node:diagnostics_channel';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '../dist/node/client.js';
-import { startThree } from './cluster.mjs';
+import { startThree } from './support/cluster.mjs';
 
 const at = process.argv.indexOf('--statements');
 const count = at < 0 ? 3000 : Number(process.argv[at + 1]);

@@ -6,7 +6,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { connect } from '../dist/node/client.js';
-import { startThree } from './cluster.mjs';
+import { startThree } from './support/cluster.mjs';
 
 const at = process.argv.indexOf('--minutes');
 const minutes = at < 0 ? 10 : Number(process.argv[at + 1]);

@@ -10,7 +10,7 @@ import { createEmbeddedClient } from '../dist/src/client/embedded.js';
 import { connect, startNode } from '../dist/src/exports/index.js';
 import { Monitor } from '../dist/src/node/metrics/monitor.js';
 import { createNodePlatform } from '../dist/src/runtime/servers/platform.js';
-import { median } from './closed-loop.mjs';
+import { median } from './support/closed-loop.mjs';
 
 const CONCURRENCY = 64;
 const CALLS_EACH = 32;

@@ -20,7 +20,7 @@ import { serve } from '@hono/node-server';
 import { serveStatic } from '@hono/node-server/serve-static';
 import { Hono } from 'hono';
 import { startNode } from '../dist/node/index.js';
-import { loadChromium } from './chromium.mjs';
+import { loadChromium } from './support/chromium.mjs';
 
 const PLACES = [
   ['Quorlite', 'opfs'],

@@ -9,7 +9,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect, startNode } from '../dist/node/index.js';
-import { startNodes } from './cluster.mjs';
+import { startNodes } from './support/cluster.mjs';
 
 const RUNS = 5;
 const SIZES = process.argv.includes('--large') ? [1000, 10_000, 100_000] : [1000, 10_000];

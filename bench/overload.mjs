@@ -15,8 +15,8 @@ import { parseArgs } from 'node:util';
 import { connect } from '../dist/node/client.js';
 import { DEFAULT_LIMITS } from '../dist/src/config/limits.js';
 import { ROWS, TABLE } from '../test/integration/overload/payloads.mjs';
-import { median } from './closed-loop.mjs';
-import { startNodes } from './cluster.mjs';
+import { median } from './support/closed-loop.mjs';
+import { startNodes } from './support/cluster.mjs';
 
 const { values } = parseArgs({
   options: {

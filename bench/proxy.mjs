@@ -12,8 +12,8 @@ import { Agent, request } from 'node:http';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { connect } from '../dist/node/index.js';
-import { closedLoop, median } from './closed-loop.mjs';
-import { startThree } from './cluster.mjs';
+import { closedLoop, median } from './support/closed-loop.mjs';
+import { startThree } from './support/cluster.mjs';
 
 const MAIN = fileURLToPath(new URL('../dist/node/quorlite.js', import.meta.url));
 const GOAL_US = 150;

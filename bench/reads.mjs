@@ -12,7 +12,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
-import { alternate, LOOKUPS, SCANS, tablesOf } from './read-queries.mjs';
+import { alternate, LOOKUPS, SCANS, tablesOf } from './support/read-queries.mjs';
 
 const GOAL = 0.8;
 const STALE = { consistency: 'stale' };

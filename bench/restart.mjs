@@ -16,7 +16,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { freePort } from './free-port.mjs';
+import { freePort } from './support/free-port.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const gib = Number(argument('--gib') ?? 1);

@@ -25,7 +25,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { gunzipSync } from 'node:zlib';
 import { connect } from 'quorlite';
-import { freePort } from './free-port.mjs';
+import { freePort } from './support/free-port.mjs';
 
 const MAIN = fileURLToPath(new URL('../dist/node/quorlite.js', import.meta.url));
 /** 8 MiB of rows that compress to about half. */

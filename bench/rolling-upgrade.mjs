@@ -11,7 +11,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from '../dist/node/index.js';
-import { freePort } from './free-port.mjs';
+import { freePort } from './support/free-port.mjs';
 
 const CLIENTS = 4;
 const QUIET_MS = 10_000;

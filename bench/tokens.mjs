@@ -16,8 +16,8 @@ import { NodeGate } from '../dist/src/api/access/authentication.js';
 import { DEFAULT_LIMITS } from '../dist/src/config/limits.js';
 import { startNode } from '../dist/src/exports/index.js';
 import { createNodePlatform } from '../dist/src/runtime/servers/platform.js';
-import { closedLoop, median } from './closed-loop.mjs';
-import { startNodes } from './cluster.mjs';
+import { closedLoop, median } from './support/closed-loop.mjs';
+import { startNodes } from './support/cluster.mjs';
 
 const { values } = parseArgs({
   options: { seconds: { type: 'string', default: '3' }, only: { type: 'string' } },
@@ -86,7 +86,7 @@ async function measureFloods(db, jobs) {
   const cases = [];
   for (const [what, job] of Object.entries(jobs)) {
     if (!new RegExp(values.only ?? '').test(what)) continue;
-    const child = fork(new URL('token-floods.mjs', import.meta.url), [JSON.stringify(job)]);
+    const child = fork(new URL('tokens/floods.mjs', import.meta.url), [JSON.stringify(job)]);
     await once(child, 'message');
     cases.push({ what, child, rounds: [] });
   }

@@ -7,7 +7,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '../dist/node/client.js';
-import { startThree } from './cluster.mjs';
+import { startThree } from './support/cluster.mjs';
 
 const at = process.argv.indexOf('--seconds');
 const seconds = at < 0 ? 4 : Number(process.argv[at + 1]);

@@ -8,8 +8,8 @@
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { connect, startNode } from '../dist/node/index.js';
-import { closedLoop, median } from './closed-loop.mjs';
-import { startNodes } from './cluster.mjs';
+import { closedLoop, median } from './support/closed-loop.mjs';
+import { startNodes } from './support/cluster.mjs';
 
 const { values } = parseArgs({
   options: {

@@ -8,11 +8,11 @@
  *
  * `--against OTHER` alternates with another checkout, and measures only the database cases.
  */
-import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { freePort } from './free-port.mjs';
-import * as here from './workerd.mjs';
+import { freePort } from './support/free-port.mjs';
+import * as here from './support/workerd.mjs';
 
 const NANOS_PER_MS = 1e6;
 const SETTLE_MS = 300;
@@ -41,7 +41,7 @@ const KINDS = [
   { name: 'an object that says hello', code: HELLO_OBJECT, path: '/' },
   {
     name: 'an object with SQLite alone',
-    entry: fileURLToPath(new URL('engine-worker.js', import.meta.url)),
+    entry: fileURLToPath(new URL('worker-start/engine-worker.js', import.meta.url)),
     path: '/',
   },
   { name: 'a database, first start, a read', ...READ },
@@ -124,7 +124,11 @@ function flag(name) {
 async function kinds() {
   const other = flag('--against');
   if (other === undefined) return KINDS.map((kind) => ({ ...kind, checkout: here }));
-  const otherCheckout = await import(pathToFileURL(resolve(other, 'bench/workerd.mjs')).href);
+  // Releases up to 0.4 have the second path.
+  const helper = ['bench/support/workerd.mjs', 'bench/workerd.mjs']
+    .map((path) => resolve(other, path))
+    .find(existsSync);
+  const otherCheckout = await import(pathToFileURL(helper).href);
   const [empty, ...rest] = KINDS;
   const databases = rest.filter(({ sql }) => sql !== undefined);
   return [

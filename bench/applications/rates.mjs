@@ -9,8 +9,8 @@ import { directus } from '../../test/campaigns/applications/directus.ts';
 import { strapi } from '../../test/campaigns/applications/strapi.ts';
 import { realSqlite3 } from '../../test/support/native-sqlite3.ts';
 import { ProcessCluster, patientClient } from '../../test/support/process-cluster.ts';
-import { median } from '../closed-loop.mjs';
 import { report } from '../network/kit.mjs';
+import { median } from '../support/closed-loop.mjs';
 
 const [CLIENTS, ROUNDS, MS] = [4, 5, 2000];
 

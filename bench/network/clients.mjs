@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { connect, startNode } from '../../dist/node/index.js';
 import { SlowLink } from '../../test/support/slow-link.mjs';
-import { freePort } from '../free-port.mjs';
+import { freePort } from '../support/free-port.mjs';
 import {
   attempt,
   beside,

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SlowLink } from '../../test/support/slow-link.mjs';
-import { MAIN } from '../cluster.mjs';
+import { MAIN } from '../support/cluster.mjs';
 
 const root = mkdtempSync(join(process.env.BENCH_DIR ?? tmpdir(), 'quorlite-network-'));
 const children = [];

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '../../dist/node/index.js';
 import { REGIONS, SlowLink } from '../../test/support/slow-link.mjs';
-import { freePort } from '../free-port.mjs';
+import { freePort } from '../support/free-port.mjs';
 import {
   beside,
   describeTransfer,

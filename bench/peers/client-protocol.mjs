@@ -5,7 +5,7 @@
  */
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { closedLoop } from '../closed-loop.mjs';
+import { closedLoop } from '../support/closed-loop.mjs';
 import { launch } from './processes.mjs';
 
 const SILENCE_MS = 120_000;

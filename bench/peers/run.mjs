@@ -15,7 +15,7 @@
 import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { median } from '../closed-loop.mjs';
+import { median } from '../support/closed-loop.mjs';
 import { endAll, Missing } from './processes.mjs';
 import { LAYERS, prepareProfiles, profile, sum } from './profile.mjs';
 import { SECTIONS } from './sections.mjs';

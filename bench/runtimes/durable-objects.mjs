@@ -2,8 +2,8 @@
 import { mkdirSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { freePort } from '../free-port.mjs';
-import { configureWorker, prepareWorker, startWorker } from '../workerd.mjs';
+import { freePort } from '../support/free-port.mjs';
+import { configureWorker, prepareWorker, startWorker } from '../support/workerd.mjs';
 import { figuresOf } from './loops.mjs';
 
 const HERE = dirname(fileURLToPath(import.meta.url));

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
-import { loadChromium } from '../chromium.mjs';
+import { loadChromium } from '../support/chromium.mjs';
 import { figuresOf } from './loops.mjs';
 
 const HERE = dirname(fileURLToPath(import.meta.url));

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
 import { fileURLToPath } from 'node:url';
-import { freePort } from '../free-port.mjs';
+import { freePort } from '../support/free-port.mjs';
 import { figuresOf, openRows, openWrites } from './loops.mjs';
 
 const FILE = fileURLToPath(import.meta.url);

@@ -1,7 +1,7 @@
 /** Measures one system at one size, in a process of its own. `run.mjs` starts it. */
 import { once } from 'node:events';
 import { openSync, readSync } from 'node:fs';
-import { median } from '../closed-loop.mjs';
+import { median } from '../support/closed-loop.mjs';
 import { DIMENSIONS } from './data.mjs';
 import { SYSTEMS } from './systems.mjs';
 

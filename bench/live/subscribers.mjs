@@ -3,7 +3,7 @@
  * writer. Replies to each message with the number of results received.
  */
 import { parentPort, workerData } from 'node:worker_threads';
-import { connect } from '../dist/node/client.js';
+import { connect } from '../../dist/node/client.js';
 
 const { url, different } = workerData;
 const clients = [connect(url), connect(url)];

@@ -1,7 +1,7 @@
 /** An application with an embedded node, which runs the loads that `leases.mjs` sends it. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { startNode } from '../dist/node/index.js';
-import { closedLoop } from './closed-loop.mjs';
+import { startNode } from '../../dist/node/index.js';
+import { closedLoop } from '../support/closed-loop.mjs';
 
 const ROWS = 10_000;
 const { client: db } = await startNode(JSON.parse(process.argv[2]));

@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
-import { INSTRUMENTED_SQLITE } from '../scripts/instrumented-sqlite.mjs';
+import { INSTRUMENTED_SQLITE } from '../../scripts/instrumented-sqlite.mjs';
 
-const ROOT = join(dirname(fileURLToPath(import.meta.url)), '..');
+const ROOT = join(dirname(fileURLToPath(import.meta.url)), '../..');
 const WORKERD = join(ROOT, 'test/runtimes/node_modules/workerd/bin/workerd');
 const WASM = [INSTRUMENTED_SQLITE, join(ROOT, 'wasm/sqlite/trampolines.wasm')];
 

@@ -1,7 +1,7 @@
 /** A Durable Object with only the SQL engine, for `worker-start.mjs`. */
-import { loadModuleEngine } from '../dist/wasm/load/worker.js';
-import { createMemoryPageStore } from '../dist/wasm/page-store/memory.js';
-import { DEFAULT_ENGINE_LIMITS } from '../dist/wasm/limits.js';
+import { loadModuleEngine } from '../../dist/wasm/load/worker.js';
+import { createMemoryPageStore } from '../../dist/wasm/page-store/memory.js';
+import { DEFAULT_ENGINE_LIMITS } from '../../dist/wasm/limits.js';
 
 const HOST = { wallMs: () => 0, random: (out) => out.fill(7), monotonicMs: () => 0 };
 

@@ -2,7 +2,7 @@
 import { createServer } from 'node:http';
 import { createRequire } from 'node:module';
 
-const load = createRequire(new URL('../test/compat/drivers/', import.meta.url));
+const load = createRequire(new URL('../../test/compat/drivers/', import.meta.url));
 const Database = load(process.argv[2]);
 const ROWS = 10_000;
 const BATCH = 10_000;

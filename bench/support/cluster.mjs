@@ -7,13 +7,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { freePort } from './free-port.mjs';
 
-export const MAIN = join(
-  dirname(fileURLToPath(import.meta.url)),
-  '..',
-  'dist',
-  'node',
-  'quorlite.js',
-);
+export const MAIN = join(dirname(fileURLToPath(import.meta.url)), '../../dist/node/quorlite.js');
 
 /** Node ids start at 1. `watched` enables `longestPause`. */
 export function startThree(watched = false) {

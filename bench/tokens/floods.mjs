@@ -6,7 +6,7 @@
 import { once } from 'node:events';
 import { createConnection } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connect } from '../dist/node/client.js';
+import { connect } from '../../dist/node/client.js';
 
 const { url, token, wrongPerSecond, sockets, reads } = JSON.parse(process.argv[2]);
 /** Maximum number of overdue requests sent in one burst. */
