@@ -31,6 +31,9 @@ test('every relative path exists', () => {
   expect(paths.length).toBeGreaterThan(scripts.length);
   // `npm test` builds first, but this file can also run alone.
   const isBuilt = existsSync(join(ROOT, 'dist'));
-  const expected = paths.filter(({ path }) => isBuilt || !path.startsWith('dist/'));
+  const expected = paths
+    .filter(({ path }) => isBuilt || !path.startsWith('dist/'))
+    // A benchmark installs its own packages when it first runs.
+    .filter(({ path }) => !path.includes('/node_modules/'));
   expect(expected.filter(({ path }) => !existsSync(join(ROOT, path)))).toEqual([]);
 });
