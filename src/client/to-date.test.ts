@@ -1,6 +1,8 @@
 /** `toDate` and `decode` against SQLite's own date functions. */
+
 import fc from 'fast-check';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { ciOrCampaign } from '../../test/support/campaign.ts';
 import { startNode } from '../runtime/node/start-node.ts';
 import type { RunningNode } from '../runtime/servers/running-node.ts';
 import { toDate } from './to-date.ts';
@@ -54,7 +56,7 @@ test('toDate parses the same values as SQLite, to the millisecond', async () => 
     const read = "SELECT round(unixepoch(?, 'subsec') * 1000)";
     expect(timeOf(stored)).toBe(await node.client.queryValue(read, [stored]));
   });
-  await fc.assert(check, { numRuns: 3000, seed: 1 });
+  await fc.assert(check, { numRuns: ciOrCampaign(750, 3000), seed: 1 });
 });
 
 test('decode parses strings and Julian days, and rejects Unix timestamps', async () => {

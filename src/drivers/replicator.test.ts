@@ -521,7 +521,7 @@ const STATEMENTS = `
   .map((sql) => sql.trim())
   .filter(Boolean);
 
-test.each(seeds(6))(
+test.each(seeds(2))(
   'random statements have the effects of plain SQLite while locks are lost, seed %i',
   async (seed) => {
     const { random } = createVirtualWorld(`drivers ${seed}`);

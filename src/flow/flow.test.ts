@@ -1,4 +1,5 @@
 /** The flow layer on modelled links. All times are virtual. */
+import { ciOrCampaign } from '../../test/support/campaign.ts';
 import { deflateSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import { FlowWorld, noise } from '../../test/support/flow-pair.ts';
@@ -21,8 +22,9 @@ describe.each([
   { kbit: 400, rttMs: 400 },
   { kbit: 1000, rttMs: 0.2 },
   { kbit: 8000, rttMs: 80 },
-  { kbit: 20_000, rttMs: 700 },
   { kbit: 50_000, rttMs: 30 },
+  // In CI, test/integration/sim/node-slow-links.test.ts fills this link.
+  ...ciOrCampaign([], [{ kbit: 20_000, rttMs: 700 }]),
 ])('$kbit kbit/s and $rttMs ms', (link) => {
   const idealMs = link.rttMs > 100 ? 22_000 : 4000;
   const bulk = () => noise((link.kbit * idealMs) / 8);
@@ -50,10 +52,7 @@ describe.each([
   });
 });
 
-test.each([
-  { kbit: 8000, rttMs: 30 },
-  { kbit: 20_000, rttMs: 80 },
-])('urgent messages pass transfers in both directions at $kbit kbit/s', (link) => {
+test.each([{ kbit: 8000, rttMs: 30 }, ...ciOrCampaign([], [{ kbit: 20_000, rttMs: 80 }])])('urgent messages pass transfers in both directions at $kbit kbit/s', (link) => {
   const world = new FlowWorld();
   const [a, b] = world.connect(link);
   a.flow.sender.send(1, [noise(link.kbit * 1500)]);

@@ -2,7 +2,9 @@
  * A write's result never depends on the connection's history (rule C6), so replicas that restart,
  * crash or use threads stay equal.
  */
+
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { ciOrCampaign } from '../../test/support/campaign.ts';
 import { engineUnderTest } from '../../test/support/engine.ts';
 import { Trio } from '../../test/support/trio.ts';
 import type { CommandOutcome } from '../wire/result.ts';
@@ -28,16 +30,23 @@ describe.runIf(fts5).each([1, 2, 3])('at level %i', (level) => {
   });
   afterEach(() => trio.close());
 
-  test.each([
-    "INSERT INTO seen SELECT words FROM words WHERE words MATCH '*reads'",
-    "INSERT INTO seen SELECT words FROM words WHERE words = '* READS ' || random()",
-    "INSERT INTO seen SELECT words FROM words('*id')",
-    'INSERT INTO seen SELECT n FROM counted',
-    "INSERT INTO asked VALUES ('*reads'), ('*id')",
-    "INSERT INTO seen VALUES (fts5_locale('en', 'a'))",
-    'EXPLAIN SELECT * FROM words',
-    'EXPLAIN INSERT INTO asked VALUES (1)',
-  ])('%s', (sql) => {
+  /** CI tries every case at the last level, and the first of each list at the others. */
+  function cases(all: string[]): string[] {
+    return ciOrCampaign(level === 3 ? all : all.slice(0, 1), all);
+  }
+
+  test.each(
+    cases([
+      "INSERT INTO seen SELECT words FROM words WHERE words MATCH '*reads'",
+      "INSERT INTO seen SELECT words FROM words WHERE words = '* READS ' || random()",
+      "INSERT INTO seen SELECT words FROM words('*id')",
+      'INSERT INTO seen SELECT n FROM counted',
+      "INSERT INTO asked VALUES ('*reads'), ('*id')",
+      "INSERT INTO seen VALUES (fts5_locale('en', 'a'))",
+      'EXPLAIN SELECT * FROM words',
+      'EXPLAIN INSERT INTO asked VALUES (1)',
+    ]),
+  )('%s', (sql) => {
     for (let round = 0; round < ROUNDS; round++)
       expect(script(`${WRITE}; ${sql}`)).toMatchObject({ ok: true });
   });
@@ -68,7 +77,7 @@ describe.runIf(fts5).each([1, 2, 3])('at level %i', (level) => {
       expect(trio.apply({ op: 'txn', statements })).toMatchObject([{ ok: true }]);
   });
 
-  test.each(["'secure-delete', 1", "'rank', 'bm25(0.0)'", "'pgsz', 64"])(
+  test.each(cases(["'secure-delete', 1", "'rank', 'bm25(0.0)'", "'pgsz', 64"]))(
     'a rolled-back FTS5 option has no effect: %s',
     (option) => {
       // The statement that stores options has been compiled before.

@@ -113,9 +113,9 @@ describe.each(COMMANDS)('%s', (name, encode) => {
   afterEach(() => trio.close());
   const apply = (...sql: string[]) => send({ operation: encode(trio.live, sql) })[0];
 
-  // CI tries every action with a script and with an interactive transaction, and the first with all commands.
-  const isTypical = name === 'batch' || name === 'interactive transaction';
-  it.each(ciOrCampaign(isTypical ? ACTIONS : ACTIONS.slice(0, 1), ACTIONS))(
+  // CI tries every case with a script and with an interactive transaction, and the first ones with all commands.
+  const triesAll = ciOrCampaign(name === 'batch' || name === 'interactive transaction', true);
+  it.each(triesAll ? ACTIONS : ACTIONS.slice(0, 1))(
     'a rebuild keeps the children, and the key stays enforced: %s',
     (action) => {
       start(...schema(action));
@@ -146,6 +146,8 @@ describe.each(COMMANDS)('%s', (name, encode) => {
     expect(select('SELECT * FROM c')).toEqual([]);
     expectAlive();
   });
+
+  if (!triesAll) return;
 
   it.each([
     ['after', [...REBUILD, DROP]],

@@ -114,7 +114,7 @@ describe('three replicas under a random workload', { timeout: 120_000 }, () => {
       if (seed === 4) trio.apply({ op: 'settings', patch: { changeMs: 1e9 } });
       trio.apply({ op: 'batch', sql: SCHEMA, atomic: true });
       const codes = new Set<string>();
-      for (let entry = 0; entry < 60; entry++) {
+      for (let entry = 0; entry < ciOrCampaign(25, 60); entry++) {
         const commands = Array.from({ length: 1 + choose(12) }, () =>
           MAKERS[choose(MAKERS.length)]!(choose),
         );

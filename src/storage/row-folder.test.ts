@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { ciOrCampaign } from '../../test/support/campaign.ts';
 import { testIdentityStore } from '../../test/support/conformance/identity-store.ts';
 import { testSnapshotStore } from '../../test/support/conformance/snapshot-store.ts';
 import { RowDatabase } from '../../test/support/row-storage.ts';
@@ -61,7 +62,7 @@ describe('folder in rows', () => {
           expect(same).toBe(0);
         }
       }),
-      { numRuns: 25 },
+      { numRuns: ciOrCampaign(8, 25) },
     );
   });
 

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { ciOrCampaign } from '../../test/support/campaign.ts';
 import { ByteWriter } from './bytes.ts';
 import { BatchBuilder, decodeCommand } from './command.ts';
 import { type Operation, writeOperation } from './operation.ts';
@@ -35,5 +36,5 @@ test('a pre-encoded operation omits only repeated SQL, and copy restores it', ()
       above = op === 'execute' && fate === 'kept' ? sql : null;
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 100 });
+  fc.assert(property, { seed: 1, numRuns: ciOrCampaign(30, 100) });
 });

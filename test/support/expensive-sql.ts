@@ -9,6 +9,10 @@ function overValue(value: string, expression: string): string {
 const DIGITS = "printf('%.*c', 2000000, '0')";
 const OBJECT = 'json_group_object(value, 1) FROM generate_series(1, 100000)';
 
+/** Returns 'long' after a few thousand steps that take almost no time: `instr` is charged for the whole blob. */
+export const MANY_STEPS: string = `WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 6)
+  SELECT max('long') FROM n WHERE instr(zeroblob(1000000 + i), x'00')`;
+
 export const EXPENSIVE = {
   conversions: overValue(DIGITS, 'abs(iif(x, v, 0))'),
   comparisons: overValue(DIGITS, 'iif(x, v, 0) = v COLLATE NOCASE'),

@@ -71,18 +71,20 @@ export function readSource(path: string): Source {
 }
 
 export function parseSource(path: string, text: string): Source {
-  const code = text.split('');
-  const comments = Array.from(text, (char) => (char === '\n' ? '\n' : ' '))
-    .join('')
-    .split('');
+  let [code, comments, at] = ['', '', 0];
   for (const { kind, from, to } of scan(text)) {
-    for (let at = from; at < to; at++) {
-      if (text[at] === '\n') continue;
-      if (kind === 'comment') comments[at] = text[at]!;
-      code[at] = ' ';
-    }
+    const [before, inside] = [text.slice(at, from), text.slice(from, to)];
+    code += before + blanked(inside);
+    comments += blanked(before) + (kind === 'comment' ? inside : blanked(inside));
+    at = to;
   }
-  return { path, text, code: code.join(''), comments: comments.join('') };
+  const rest = text.slice(at);
+  return { path, text, code: code + rest, comments: comments + blanked(rest) };
+}
+
+/** Replaces everything but line breaks with spaces. */
+function blanked(text: string): string {
+  return text.replace(/[^\n]+/g, (line) => ' '.repeat(line.length));
 }
 
 /** Number of the line that holds `offset`, from 1. */

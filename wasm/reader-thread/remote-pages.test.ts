@@ -1,7 +1,9 @@
 /** A thread sees the pinned pages regardless of read-ahead, eviction and later writes. */
+
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type PageSlot, pinnedPages, storePages } from '../../src/node/reads/page-slot.ts';
+import { ciOrCampaign } from '../../test/support/campaign.ts';
 import {
   cachedStore,
   fillPage,
@@ -284,7 +286,7 @@ describe('RemotePages', () => {
           }
         }
       }),
-      { numRuns: 20 },
+      { numRuns: ciOrCampaign(6, 20) },
     );
   });
 });

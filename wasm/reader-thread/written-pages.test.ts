@@ -1,7 +1,9 @@
 /** The thread and the owner both see the thread's writes, however small its cache is. */
+
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { storePages } from '../../src/node/reads/page-slot.ts';
+import { ciOrCampaign } from '../../test/support/campaign.ts';
 import {
   cachedStore,
   fillPage,
@@ -103,7 +105,7 @@ test('thread and owner match a model store after every step', () => {
         expect(thread.epoch).toBe(model.epoch);
       }
     }),
-    { numRuns: 60 },
+    { numRuns: ciOrCampaign(20, 60) },
   );
 });
 
@@ -141,7 +143,7 @@ test.each([
         }
       }
     }),
-    { numRuns: 15 },
+    { numRuns: ciOrCampaign(5, 15) },
   );
 });
 

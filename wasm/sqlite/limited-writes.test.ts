@@ -1,7 +1,9 @@
 /** UPDATE and DELETE with ORDER BY and LIMIT behave as in a SQLite that is compiled with them. */
+
 import { execFileSync, spawnSync } from 'node:child_process';
 import fc from 'fast-check';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { ciOrCampaign } from '../../test/support/campaign.ts';
 import { SqlError, type SqlValue, type Writer } from '../engine.ts';
 import { DEFAULT_ENGINE_LIMITS } from '../limits.ts';
 import { loadSqliteEngine } from '../load/node.ts';
@@ -206,7 +208,7 @@ test('any sequence of tokens compiles or fails with an ordinary error', () => {
   );
   for (const [first, words] of fc.sample(fc.tuple(head, fc.array(word, { maxLength: 6 })), {
     seed: 1,
-    numRuns: 3000,
+    numRuns: ciOrCampaign(750, 3000),
   })) {
     const sql = [first, ...words].join(' ');
     try {

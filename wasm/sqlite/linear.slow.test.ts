@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { ciOrCampaign } from '../../test/support/campaign.ts';
 import {
   AMPLE,
   all,
@@ -126,7 +127,7 @@ describe('linear functions', () => {
       fc.property(fc.array(argument, { minLength: count, maxLength: count }), (args) => {
         expect(evaluate(ours, name, args)).toEqual(evaluate(theirs, name, args));
       }),
-      { numRuns: 3000 },
+      { numRuns: ciOrCampaign(750, 3000) },
     );
   });
 
@@ -138,7 +139,7 @@ describe('linear functions', () => {
         const wrapped = args.map((value) => ({ value, asText: false }));
         expect(evaluate(ours, name, wrapped)).toEqual(evaluate(theirs, name, wrapped));
       }),
-      { numRuns: 1500 },
+      { numRuns: ciOrCampaign(400, 1500) },
     );
   });
 

@@ -1,6 +1,8 @@
 /** Parsing in pieces gives the same values and errors as parsing in one step. */
+
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { ciOrCampaign } from '../../../test/support/campaign.ts';
 import { parseLongJson } from './long-bodies.ts';
 import { parseJson } from './parse.ts';
 
@@ -50,7 +52,7 @@ describe('a body parsed in pieces', () => {
       fc.asyncProperty(json, fc.constantFrom('', ' \r\n', '\ufeff'), (text, before) =>
         expectSame(before + text),
       ),
-      { numRuns: 100 },
+      { numRuns: ciOrCampaign(30, 100) },
     );
   });
 
@@ -67,7 +69,7 @@ describe('a body parsed in pieces', () => {
         const changed = short.slice(0, from) + added + short.slice(from + removed);
         await expectSame(changed.replaceAll('~', LONG));
       }),
-      { numRuns: 200 },
+      { numRuns: ciOrCampaign(60, 200) },
     );
   });
 

@@ -1,5 +1,7 @@
 /** Tests that the databases of a cluster do not displace each other's volatile retry results. */
+
 import { describe, expect, test } from 'vitest';
+import { ciOrCampaign } from '../../../test/support/campaign.ts';
 import { entryOf } from '../../../test/support/entries.ts';
 import { changeRequest, rowOf } from '../../../test/support/volatile.ts';
 import { createVirtualWorld } from '../../runtime/virtual/world.ts';
@@ -79,42 +81,50 @@ function restored(senders: Senders, now: number): Senders {
   return copy;
 }
 
-describe.each([
-  [A, B],
-  [MAIN_ID, B],
+const PAIRS: [busy: number, other: number][] = [
   [A, MAIN_ID],
-])('database %i floods the store beside database %i', (busy, other) => {
-  test('its idempotency keys evict only its own senders', () => {
-    const senders = new Senders();
-    const writes = [keyed('k'), inSession(1)];
-    for (const write of writes) runs(senders, other, write);
-    for (let key = 0; key <= 100_000; key++) runs(senders, busy, keyed(key));
-    senders.begin(1000);
-    expect(writes.map((write) => runs(senders, other, write))).toEqual([false, false]);
-    expect([1, 0].map((key) => runs(senders, busy, keyed(key)))).toEqual([false, true]);
-  });
+  [MAIN_ID, B],
+  [A, B],
+];
 
-  test('its unacknowledged writes evict only its own part of a shared session', () => {
-    const senders = new Senders();
-    runs(senders, other, inSession(1, 4001));
-    fill(senders, busy, 1, 101, 4000);
-    senders.begin(1000);
-    expect(runs(senders, other, inSession(1, 4001))).toBe(false);
-    expect([2, 1].map((session) => runs(senders, busy, inSession(session)))).toEqual([false, true]);
-  });
+describe.each(ciOrCampaign(PAIRS.slice(0, 1), PAIRS))(
+  'database %i floods the store beside database %i',
+  (busy, other) => {
+    test('its idempotency keys evict only its own senders', () => {
+      const senders = new Senders();
+      const writes = [keyed('k'), inSession(1)];
+      for (const write of writes) runs(senders, other, write);
+      for (let key = 0; key <= 100_000; key++) runs(senders, busy, keyed(key));
+      senders.begin(1000);
+      expect(writes.map((write) => runs(senders, other, write))).toEqual([false, false]);
+      expect([1, 0].map((key) => runs(senders, busy, keyed(key)))).toEqual([false, true]);
+    });
 
-  test('its values leave capacity for those of the other', () => {
-    const senders = new Senders();
-    expect(keepsValue(senders, busy, 'all', 32 * MIB)).toBe(true);
-    expect(keepsValue(senders, busy, 'more', 1)).toBe(false);
-    expect(keepsValue(senders, other, 'half', 16 * MIB)).toBe(true);
-    expect(keepsValue(senders, other, 'more', 1)).toBe(false);
-    // The first is now above its share, but results without a value are always kept.
-    expect(keepsValue(senders, busy, 'empty', 0)).toBe(true);
-    senders.begin(601_000);
-    expect(keepsValue(senders, other, 'all', 32 * MIB)).toBe(true);
-  });
-});
+    test('its unacknowledged writes evict only its own part of a shared session', () => {
+      const senders = new Senders();
+      runs(senders, other, inSession(1, 4001));
+      fill(senders, busy, 1, 101, 4000);
+      senders.begin(1000);
+      expect(runs(senders, other, inSession(1, 4001))).toBe(false);
+      expect([2, 1].map((session) => runs(senders, busy, inSession(session)))).toEqual([
+        false,
+        true,
+      ]);
+    });
+
+    test('its values leave capacity for those of the other', () => {
+      const senders = new Senders();
+      expect(keepsValue(senders, busy, 'all', 32 * MIB)).toBe(true);
+      expect(keepsValue(senders, busy, 'more', 1)).toBe(false);
+      expect(keepsValue(senders, other, 'half', 16 * MIB)).toBe(true);
+      expect(keepsValue(senders, other, 'more', 1)).toBe(false);
+      // The first is now above its share, but results without a value are always kept.
+      expect(keepsValue(senders, busy, 'empty', 0)).toBe(true);
+      senders.begin(601_000);
+      expect(keepsValue(senders, other, 'all', 32 * MIB)).toBe(true);
+    });
+  },
+);
 
 test('a database at its limit loses nothing to one other database', () => {
   const senders = new Senders();
@@ -186,13 +196,16 @@ describe('in log entries', () => {
 
   const FLOOD = Array.from({ length: 100_000 }, (_, key) => keyed(key));
 
-  test.each([3, 4])('at level %i, main alone keeps its 100,000 most recent senders', (level) => {
-    const machine = new VolatileMachine(1);
-    apply(machine, [level, 0], MAIN_ID, [inSession(1), ...FLOOD]);
-    expect(apply(machine, [level, 999], MAIN_ID, [inSession(1)])).toBe(1);
-    expect(apply(machine, [level, 1000], MAIN_ID, [keyed(0)])).toBe(2);
-    expect(apply(machine, [level, 1000], MAIN_ID, [inSession(1)])).toBe(100_002);
-  });
+  test.each(ciOrCampaign([3], [3, 4]))(
+    'at level %i, main alone keeps its 100,000 most recent senders',
+    (level) => {
+      const machine = new VolatileMachine(1);
+      apply(machine, [level, 0], MAIN_ID, [inSession(1), ...FLOOD]);
+      expect(apply(machine, [level, 999], MAIN_ID, [inSession(1)])).toBe(1);
+      expect(apply(machine, [level, 1000], MAIN_ID, [keyed(0)])).toBe(2);
+      expect(apply(machine, [level, 1000], MAIN_ID, [inSession(1)])).toBe(100_002);
+    },
+  );
 
   test('a retry is recognized after a flood, a snapshot and a change of level', () => {
     const [leader, follower] = [new VolatileMachine(1), new VolatileMachine(2)];

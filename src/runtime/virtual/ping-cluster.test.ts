@@ -4,6 +4,7 @@
  */
 
 import { describe, expect, test } from 'vitest';
+import { ciOrCampaign } from '../../../test/support/campaign.ts';
 import { TRANSPORT_LIMITS } from '../../../test/support/connection-limits.ts';
 import { silentLogger } from '../../platform/logger.ts';
 import {
@@ -18,7 +19,7 @@ import type { PathOptions } from './contract.ts';
 import type { VirtualProcess } from './process.ts';
 import { createVirtualWorld, type VirtualWorld } from './world.ts';
 
-const SEEDS = 25;
+const SEEDS = ciOrCampaign(6, 25);
 const SIZE = 4;
 
 /** A node that pings its peers every 50 ms and counts the replies. */

@@ -1,5 +1,7 @@
 /** Fuel bounds the work of every write and read, and all replicas defer the same writes. */
+
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { ciOrCampaign } from '../../../test/support/campaign.ts';
 import { engineUnderTest } from '../../../test/support/engine.ts';
 import {
   applyNext,
@@ -64,7 +66,9 @@ describe.runIf(isMetered)('in the log', { timeout: 120_000 }, () => {
     trio.close();
   });
 
-  test.each(Object.entries(EXPENSIVE))('a write with %s is deferred', (_, query) => {
+  // CI tries the other kinds on one replica.
+  const kinds = Object.entries(EXPENSIVE);
+  test.each(ciOrCampaign(kinds.slice(0, 1), kinds))('a write with %s is deferred', (_, query) => {
     const small = 'INSERT INTO t VALUES (1)';
     expect(apply(small, `INSERT INTO t ${query}`, small)).toEqual(['ok', 'deferred', 'postponed']);
     expect(select('SELECT x FROM t')).toEqual([[1]]);
@@ -162,6 +166,12 @@ describe.runIf(isMetered)('on one replica', () => {
       machine.trial({ ...request, body: operationBytes(execute(sql)) }, done),
     );
   }
+
+  test.each(Object.entries(EXPENSIVE))('a write with %s is deferred', (_, query) => {
+    const machine = open();
+    expect(applyNext(machine, execute(`INSERT INTO t ${query}`)).map(isDeferred)).toEqual([true]);
+    expect(rowsOf(machine, 'SELECT x FROM t')).toEqual([]);
+  });
 
   test('feature level 3 has no fuel limit', () => {
     const outcomes = [3, 4].map((level) => applyNext(open(level), execute(work(2000)))[0]!);

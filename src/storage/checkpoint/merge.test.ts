@@ -1,6 +1,8 @@
 /** Compares checkpoints with tiered merges against a simple model. */
+
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { ciOrCampaign } from '../../../test/support/campaign.ts';
 import { Later, opened } from '../../../test/support/checkpoint-runs.ts';
 import { transfer, World } from '../../../test/support/conformance/snapshot-store.ts';
 import { change, worldChanges } from '../../../test/support/world-changes.ts';
@@ -53,6 +55,7 @@ class Kept {
 
 describe('deltas merged level by level', () => {
   it('preserve written, truncated, deleted and recreated data (property)', () => {
+    const numRuns = ciOrCampaign(8, 25);
     let partial = 0;
     fc.assert(
       fc.property(fc.array(step, { minLength: 60, maxLength: 150 }), (steps) => {
@@ -75,10 +78,10 @@ describe('deltas merged level by level', () => {
         world.expectIn(content);
         content.close();
       }),
-      { numRuns: 25, endOnFailure: true },
+      { numRuns, endOnFailure: true },
     );
     // The test is meaningful only if some merges excluded the base.
-    expect(partial).toBeGreaterThan(20);
+    expect(partial).toBeGreaterThan(0.8 * numRuns);
   });
 
   it('a page that was truncated and recreated is all zero', () => {

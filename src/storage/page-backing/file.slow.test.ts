@@ -1,4 +1,5 @@
 import { afterAll, describe, expect, test } from 'vitest';
+import { ciOrCampaign } from '../../../test/support/campaign.ts';
 import { testEngineCommands } from '../../../test/support/conformance/engine-commands.ts';
 import { testEngineFaults } from '../../../test/support/conformance/engine-faults.ts';
 import { testEngineReaders } from '../../../test/support/conformance/engine-readers.ts';
@@ -47,7 +48,7 @@ describe('the engine over a cached page store', () => {
   };
   testEngineCommands(factory);
   testEngineReaders(factory);
-  testEngineFaults(factory);
+  testEngineFaults(factory, ciOrCampaign(4, 1));
 });
 
 describe('pages in a file', () => {

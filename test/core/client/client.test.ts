@@ -1,7 +1,10 @@
 /** The client suite over real nodes in virtual time: embedded, remote through the leader, remote through a follower. */
+
 import type { Client } from '../../../src/client/contract.ts';
+import { ciOrCampaign } from '../../support/campaign.ts';
 import { type ClientUnderTest, testClient } from '../../support/conformance/client.ts';
 import { testClosedClient } from '../../support/conformance/client-failures.ts';
+import { engineUnderTest } from '../../support/engine.ts';
 import { keepDriving, ServedCluster } from '../../support/virtual-clients.ts';
 
 async function under(
@@ -45,7 +48,11 @@ function forwarded(): Promise<ClientUnderTest> {
 }
 
 testClient('embedded, virtual time', embedded);
-testClient('remote, virtual time', remote);
-testClient('remote through followers, virtual time', forwarded);
 testClosedClient(embedded);
-testClosedClient(remote);
+// The protocol does not depend on the engine.
+if (ciOrCampaign(engineUnderTest().id.name === 'sqlite', true)) {
+  testClient('remote through followers, virtual time', forwarded);
+  testClosedClient(remote);
+}
+// In CI, test/integration/databases/client-conformance.test.ts has a remote client of the leader.
+if (ciOrCampaign(false, true)) testClient('remote, virtual time', remote);

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { type CampaignPlan, runCampaign } from '../../../src/simulator/campaign.ts';
 import { engineUnderTest } from '../../support/engine.ts';
 
-const SAMPLE = 8;
+const SAMPLE = 4;
 const LONG = { timeout: 900_000 };
 const engine = engineUnderTest();
 

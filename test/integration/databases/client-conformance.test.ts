@@ -1,6 +1,8 @@
 /** The client suite on a named database. It must leave nothing in `main`. */
+
 import { expect } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
+import { ciOrCampaign } from '../../support/campaign.ts';
 import { type ClientUnderTest, testClient } from '../../support/conformance/client.ts';
 import { testClosedClient } from '../../support/conformance/client-failures.ts';
 import { connectByUrl, followerOf, serveDatabase } from '../../support/database-clients.ts';
@@ -71,6 +73,7 @@ function byUrlOfFollower(): Promise<ClientUnderTest> {
 
 testClient('named database, embedded', embedded);
 testClient('named database, remote handle', byHandle);
-testClient('named database, URL of a follower', byUrlOfFollower);
+// The second client of `byHandle` also uses the URL of a follower.
+if (ciOrCampaign(false, true)) testClient('named database, URL of a follower', byUrlOfFollower);
 testClosedClient(embedded);
 testClosedClient(byHandle);

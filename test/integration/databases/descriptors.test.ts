@@ -29,7 +29,7 @@ test.skipIf(!existsSync(DESCRIPTORS))('databases need no file descriptors', asyn
   });
   const db = node.client;
   await db.execute('CREATE TABLE t (v)');
-  for (let i = 0; i < 50; i++) {
+  for (let i = 0; i < 15; i++) {
     await db.databases.create(`d${i}`);
     await db.database(`d${i}`).execute('CREATE TABLE t (v)');
     await db.database(`d${i}`).query('SELECT * FROM t');

@@ -1,4 +1,5 @@
 /** The write path with several databases, on whole nodes in virtual time: locks, long writes, limits and queues. */
+
 import { afterEach, expect, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
 import type { WriteRequest } from '../../../src/node/contract.ts';
@@ -14,6 +15,7 @@ import { others } from '../../support/cluster-setup.ts';
 import { expectCode } from '../../support/conformance/client-support.ts';
 import { engineUnderTest } from '../../support/engine.ts';
 import { execute } from '../../support/entries.ts';
+import { MANY_STEPS } from '../../support/expensive-sql.ts';
 import {
   keepDriving,
   ServedCluster,
@@ -22,7 +24,7 @@ import {
 
 const rows = (count: number) =>
   `WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ${count})`;
-const LONG = `${rows(80_000)} INSERT INTO t SELECT 'long' FROM n WHERE i = 80000`;
+const LONG = `INSERT INTO t ${MANY_STEPS}`;
 const INSERT = 'INSERT INTO t VALUES (?)';
 const IMMEDIATE = { mode: 'immediate' } as const;
 

@@ -1,4 +1,4 @@
-/** Runs the virtual cluster suites on the sql.js engine. */
+/** Runs the client suite and the virtual cluster suites on the sql.js engine. */
 import { loadSqljsEngine } from '../../../wasm/load/sqljs-node.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
 import { suitesOn } from '../../support/engine.ts';
@@ -6,10 +6,14 @@ import { suitesOn } from '../../support/engine.ts';
 await suitesOn('sqljs', loadSqljsEngine, [
   'test/integration/sim/node-writes.test.ts',
   'test/integration/sim/node-reads.test.ts',
-  'test/integration/sim/node-transactions.test.ts',
-  'test/integration/sim/live.test.ts',
+  'test/core/client/client.test.ts',
   ...ciOrCampaign(
     [],
-    ['test/integration/sim/node.test.ts', 'test/integration/sim/query-cache.test.ts'],
+    [
+      'test/integration/sim/node-transactions.test.ts',
+      'test/integration/sim/live.test.ts',
+      'test/integration/sim/node.test.ts',
+      'test/integration/sim/query-cache.test.ts',
+    ],
   ),
 ]);

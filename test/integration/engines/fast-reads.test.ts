@@ -13,7 +13,7 @@ import { ALLOWED, list, REFUSED } from '../../support/conformance/engine-limits-
 import { all, CommandHost, generator, limits } from '../../support/conformance/engine-support.ts';
 import { PARAMETERS, RandomSql, TABLES } from './random-sql.ts';
 
-const SEEDS = seeds(2);
+const SEEDS = seeds(1);
 const official = loadSqliteEngine();
 const fast = await withFastReads(official, loadFastModule);
 

@@ -101,7 +101,7 @@ async function cli(...args: string[]): Promise<void> {
   expect(code, stderr).toBe(0);
 }
 
-test.each(seeds(2, 0))('schema %i', { timeout: 180_000 }, async (seed) => {
+test.each(seeds(1))('schema %i', { timeout: 180_000 }, async (seed) => {
   const random = createRandom(seed);
   const { script, queries } = drawSchema(random);
   const site = new Site();

@@ -9,10 +9,12 @@ import { suitesOn } from '../../support/engine.ts';
 import { ProcessCluster } from '../../support/process-cluster.ts';
 import { proves } from '../../support/proves.ts';
 
-await suitesOn('sqljs', loadSqljsEngine, [
-  'test/integration/cluster/client.test.ts',
-  ...ciOrCampaign([], ['test/core/cluster/kill.test.ts']),
-]);
+// In CI, cluster.test.ts runs the client suite on this engine, in virtual time.
+await suitesOn(
+  'sqljs',
+  loadSqljsEngine,
+  ciOrCampaign([], ['test/integration/cluster/client.test.ts', 'test/core/cluster/kill.test.ts']),
+);
 
 describe('a cluster on sqljs', proves('The sql.js engine', 'Node 20'), () => {
   let cluster: ProcessCluster | null = null;

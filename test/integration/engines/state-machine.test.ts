@@ -12,8 +12,6 @@ await suitesOn('sqljs', loadSqljsEngine, [
   'src/state-machine/validation/hints.test.ts',
   'src/state-machine/database/pragmas.test.ts',
   'src/state-machine/database/counts.test.ts',
-  'src/state-machine/interactive/replay.slow.test.ts',
-  'src/state-machine/database/poison.slow.test.ts',
   'src/state-machine/workload.slow.test.ts',
   'src/state-machine/checkpoint.test.ts',
   'src/state-machine/reads/reads.test.ts',
@@ -21,6 +19,8 @@ await suitesOn('sqljs', loadSqljsEngine, [
   ...ciOrCampaign(
     [],
     [
+      'src/state-machine/interactive/replay.slow.test.ts',
+      'src/state-machine/database/poison.slow.test.ts',
       'src/state-machine/connection/schema-edits.slow.test.ts',
       'src/state-machine/database/foreign-keys.slow.test.ts',
       'src/state-machine/database/temp-objects.slow.test.ts',

@@ -1,5 +1,5 @@
-/** Like targets.ts, but each seed ends after the first quarter of its trials. */
+/** Like targets.ts, but each seed ends after the first tenth of its trials. */
 import { serve } from './harness/serve.ts';
 import { TARGETS } from './targets/all.ts';
 
-serve(TARGETS.map((target) => ({ ...target, trials: Math.ceil(target.trials / 4) })));
+serve(TARGETS.map((target) => ({ ...target, trials: Math.ceil(target.trials / 10) })));

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { TENANT } from '../../../src/simulator/contract.ts';
 import { simulate } from '../../../src/simulator/simulate.ts';
 import { swarmOf } from '../../../src/simulator/simulate-nodes.ts';
-import { seeds } from '../../support/campaign.ts';
+import { ciOrCampaign, seeds } from '../../support/campaign.ts';
 import { engineUnderTest } from '../../support/engine.ts';
 import { nodes, OFTEN } from './mutant.ts';
 import { narrowing } from './narrowing.ts';
@@ -20,7 +20,7 @@ test.each(seeds(1))(
         observer: true,
         checkpoint: OFTEN,
         electionMs: 300,
-        faultsMs: 4000,
+        faultsMs: ciOrCampaign(2000, 4000),
       },
     });
     const { failure, counts } = await simulate(seed, {

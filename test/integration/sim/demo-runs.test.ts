@@ -1,4 +1,5 @@
 /** The demo's runs, without its page: the same seed and inputs give the same run, and its rules hold in chaos. */
+
 import { expect, test } from 'vitest';
 import { Player } from '../../../browser-demo/src/sim/player.ts';
 import {
@@ -8,6 +9,7 @@ import {
   type TimedInput,
   type WorkerMessage,
 } from '../../../browser-demo/src/sim/protocol.ts';
+import { ciOrCampaign } from '../../support/campaign.ts';
 import { engineUnderTest } from '../../support/engine.ts';
 
 function playerOf(seed: string, inputs: readonly TimedInput[] = []): Player {
@@ -90,7 +92,7 @@ test('a world that was prepared at a past time continues like one replayed from 
     { at: 9000, input: { type: 'slowDisk', node: 2, ms: 90 } },
   ];
   const run = { seed: 'understudy', inputs };
-  const player = new Player(engineUnderTest(), run, { most: 8, apart: 500 });
+  const player = new Player(engineUnderTest(), run, { most: ciOrCampaign(3, 8), apart: 500 });
   player.boot(10_000);
   // The time being viewed is prepared first.
   player.focus(5000);

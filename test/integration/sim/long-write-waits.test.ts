@@ -12,11 +12,11 @@ import { hardStepLimit } from '../../../wasm/limits.ts';
 import { others } from '../../support/cluster-setup.ts';
 import { expectCode } from '../../support/conformance/client-support.ts';
 import { engineUnderTest } from '../../support/engine.ts';
+import { MANY_STEPS } from '../../support/expensive-sql.ts';
 import { keepDriving, ServedCluster } from '../../support/virtual-clients.ts';
 import { VirtualObserver } from '../../support/virtual-observers.ts';
 
-const LONG = `WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 80000)
-  INSERT INTO t SELECT 'long' FROM n WHERE i = 80000`;
+const LONG = `INSERT INTO t ${MANY_STEPS}`;
 const SHORT = "INSERT INTO t VALUES ('short')";
 const VALUES = 'SELECT v FROM t ORDER BY rowid';
 /** Longer than the default timeout, and than a node trusts its tokens without progress. */

@@ -2,12 +2,14 @@
  * Tests mixed-release clusters: when the feature level rises, and which nodes may join afterwards
  * (rule C8).
  */
+
 import { describe, expect, test } from 'vitest';
 import type { ByteWriter } from '../../../src/wire/bytes.ts';
 import { FEATURE_LEVELS } from '../../../src/wire/feature-level.ts';
 import { ADD, GET } from '../../../src/wire/modules/counters.ts';
 import { writeOperation } from '../../../src/wire/operation.ts';
 import type { CommandOutcome } from '../../../src/wire/result.ts';
+import { ciOrCampaign } from '../../support/campaign.ts';
 import { VirtualCluster } from '../../support/virtual-cluster.ts';
 
 const [, NEWEST] = FEATURE_LEVELS;
@@ -100,7 +102,7 @@ describe('a cluster with nodes of an older release', () => {
 
   test('either rises or admits a concurrently joining older node, but not both', () => {
     const outcomes = new Set<string>();
-    for (let joinsAtMs = 0; joinsAtMs <= 2000; joinsAtMs += 50) {
+    for (let joinsAtMs = 0; joinsAtMs <= 2000; joinsAtMs += ciOrCampaign(150, 50)) {
       const featureLevel: { [node: number]: number } = { 3: 1, 4: 1 };
       const cluster = new VirtualCluster(4, {
         configured: { 4: [1, 2, 3, 4] },

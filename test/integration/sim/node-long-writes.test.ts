@@ -1,4 +1,5 @@
 /** Long writes on whole nodes in virtual time: trials, cancellation, order and failover. */
+
 import { afterEach, expect, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
 import type { NodeInside } from '../../../src/node/inside.ts';
@@ -12,12 +13,13 @@ import { others } from '../../support/cluster-setup.ts';
 import { expectCode } from '../../support/conformance/client-support.ts';
 import { engineUnderTest } from '../../support/engine.ts';
 import { execute, operationBytes } from '../../support/entries.ts';
+import { MANY_STEPS } from '../../support/expensive-sql.ts';
 import { nextEvents } from '../../support/feed-reader.ts';
 import { keepDriving, ServedCluster } from '../../support/virtual-clients.ts';
 
 const rows = (count: number) =>
   `WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ${count})`;
-const LONG = `${rows(80_000)} INSERT INTO t (v) SELECT 'long' FROM n WHERE i = 80000`;
+const LONG = `INSERT INTO t (v) ${MANY_STEPS}`;
 const ENDLESS = `${rows(-1)} INSERT INTO t (v) SELECT max(i) FROM n`;
 const INSERT = 'INSERT INTO t (v) VALUES (?)';
 const PATIENT = { timeoutMs: 600_000 };
@@ -104,7 +106,7 @@ test('a long write needs no flag and runs once per node; reads and modules conti
   await sleep(200);
   writes.push(follower.execute(INSERT, ['c']));
   expect(proposals().longWrite?.sql).toContain('WITH');
-  expect(proposals().longWrite?.sql).not.toMatch(/80000|long/);
+  expect(proposals().longWrite?.sql).not.toMatch(/1000000|long/);
   await db.counter('free').add(1);
   expect(await values()).toEqual(['a']);
   const [first] = await Promise.all(writes);

@@ -1,8 +1,10 @@
 /** Clusters whose databases are larger than their page memory. */
+
 import { describe, expect, it } from 'vitest';
 import type { NodeService, QueryStream } from '../../../src/node/contract.ts';
 import type { Fault, FileOperationKind } from '../../../src/storage/faulty-folder.ts';
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
+import { ciOrCampaign } from '../../support/campaign.ts';
 import { founded, others } from '../../support/cluster-setup.ts';
 import type { VirtualCluster } from '../../support/virtual-cluster.ts';
 
@@ -170,13 +172,17 @@ describe('a disk fault in the page store', () => {
   const SCRATCH = /^pages\.scratch$/;
   const IMAGES = /\.data$/;
 
-  it.each([
+  const REPETITIONS = [
     ['scratch', 'write', SCRATCH, EIO],
+    ['scratch', 'read', SCRATCH, FLIP],
+  ] as const;
+
+  it.each([
+    ...ciOrCampaign<readonly (typeof REPETITIONS)[number][]>([], REPETITIONS),
     ['scratch', 'write', SCRATCH, FULL],
     ['scratch', 'write', SCRATCH, SHORT],
     ['scratch', 'write', SCRATCH, FLIP],
     ['scratch', 'read', SCRATCH, EIO],
-    ['scratch', 'read', SCRATCH, FLIP],
     ['a checkpoint', 'read', IMAGES, EIO],
     ['a checkpoint', 'read', IMAGES, FLIP],
   ] as const)(

@@ -1,4 +1,5 @@
 /** Tests clusters on slow and distant links (rules R15, R16, T7, T8, T9). All durations are virtual. */
+
 import { describe, expect, test } from 'vitest';
 import { checkLinks } from '../../../src/cli/doctor/links.ts';
 import type { WriteRequest } from '../../../src/node/contract.ts';
@@ -9,6 +10,7 @@ import type { Transport } from '../../../src/transport/contract.ts';
 import { SET } from '../../../src/wire/modules/cache.ts';
 import { ACQUIRE, RENEW } from '../../../src/wire/modules/locks/operations.ts';
 import { writeOperation } from '../../../src/wire/operation.ts';
+import { seeds } from '../../support/campaign.ts';
 import {
   administer,
   founded,
@@ -435,7 +437,7 @@ test('the doctor reports round trips, unsuitable settings and a better leader', 
   expect(warnings[0]!.fix).toContain('raise limits.transactionIdleMs from 500');
 });
 
-test.each([1, 2, 3])(
+test.each(seeds(1))(
   'seed %i of the simulator progresses on slow links',
   { timeout: 300_000 },
   async (seed) => {

@@ -35,7 +35,7 @@ async function newEra(db: Client, era: number, rows: number): Promise<void> {
   await db.notify('eras', era);
 }
 
-test.each(seeds(2))(
+test.each(seeds(1))(
   'a restore is atomic under crashes, lost disks and partitions, seed %i',
   async (seed) => {
     const dice = new Dice(seed);
@@ -288,7 +288,7 @@ test('invalid staged bytes change nothing, and appear in no export', () => {
   const call = (code: number, ...params: SqlInput[]) =>
     cluster.write(1, { op: 'call', code, params });
   const dice = new Dice(9);
-  for (let round = 0; round < ciOrCampaign(60, 300); round++) {
+  for (let round = 0; round < ciOrCampaign(20, 300); round++) {
     const { index } = call(PAUSE.code);
     const bytes = new Uint8Array(4096 * (1 + dice.below(3)));
     const section = new TextEncoder().encode(

@@ -76,7 +76,8 @@ test(
     expect(first.counts['observer states compared']).toBeGreaterThan(0);
     expect(await simulate(1, { ...options, log: (line) => lines.push(line) })).toEqual(first);
     expect(lines.join('\n')).toMatch(/FAULT upgrade n3/);
-    expect((await simulate(3, options)).traceHash).not.toBe(first.traceHash);
+    const [one, other] = [await simulate(1, small()), await simulate(3, small())];
+    expect(other.traceHash).not.toBe(one.traceHash);
   },
 );
 

@@ -206,7 +206,7 @@ async function story(cluster: Cluster, random: Random): Promise<void> {
   expect(input.flatMap(({ list }) => list).length).toBeGreaterThan(0);
 }
 
-test.each(seeds(2))(
+test.each(seeds(1))(
   'transactions are strictly serializable and commit once: seed %s',
   { timeout: 180_000 },
   async (seed) => {

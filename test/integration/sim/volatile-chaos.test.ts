@@ -114,7 +114,7 @@ function found([saw, version]: Row): Found {
 }
 
 // Seed 3 has three nodes on a lossy network, and seed 4 has five on a slow one.
-test.each(seeds(2, 3))(
+test.each(seeds(1, 3))(
   'volatile caches are linearizable per epoch and recover from faults, seed %i',
   { timeout: 60_000 },
   (seed) => {

@@ -29,8 +29,8 @@ const CALM = {
   limits: {},
   threads: 'all',
 } as const;
-/** Workloads with events that are too rare for a short run. */
-const RARE_EVENTS = ['cache', 'counters', 'databases', 'devices', 'long-writes'];
+/** Virtual durations of the load. CI stops at the first that reaches what a test is about. */
+const DURATIONS_MS = ciOrCampaign([1000, 3000, 8000], [8000]);
 /** Workloads that share a name in the simulator's list are tested separately here. */
 const APART = [cache, eviction, retention, topics];
 const ALL = [...WORKLOADS.filter(({ name }) => !APART.some((one) => one.name === name)), ...APART];
@@ -101,7 +101,7 @@ type Lie = (db: Client) => object;
 type Call = (...given: never[]) => Promise<unknown>;
 
 /** Runs a workload with clients modified by `lie`. */
-function run(name: string, lie: Lie = () => ({})): Promise<RunResult> {
+function run(name: string, faultsMs: number, lie: Lie = () => ({})): Promise<RunResult> {
   const honest = ALL.find((workload) => workload.name === name)!;
   const workload: Workload = {
     ...honest,
@@ -118,7 +118,7 @@ function run(name: string, lie: Lie = () => ({})): Promise<RunResult> {
         addDevice: () => lyingDevice(context.addDevice!(), lie),
       }),
   };
-  const swarm = { ...CALM, faultsMs: ciOrCampaign(RARE_EVENTS.includes(name) ? 8000 : 4000, 8000) };
+  const swarm = { ...CALM, faultsMs };
   return simulate(2, { engine, kind: 'node', workloads: [workload], faults: [], swarm });
 }
 
@@ -370,9 +370,14 @@ const LIES: readonly [workload: string, what: string, Lie, found: RegExp][] = [
 
 describe('without faults', () => {
   test.each(NAMES)('%s makes progress', SLOW, async (name) => {
-    const { failure, counts } = await run(name);
-    expect(failure).toBeNull();
-    expect(ACHIEVED[name]!.filter((what) => !counts[`${name} ${what}`])).toEqual([]);
+    let missing = ACHIEVED[name]!;
+    for (const ms of DURATIONS_MS) {
+      const { failure, counts } = await run(name, ms);
+      expect(failure).toBeNull();
+      missing = missing.filter((what) => !counts[`${name} ${what}`]);
+      if (missing.length === 0) break;
+    }
+    expect(missing).toEqual([]);
   });
 });
 
@@ -383,7 +388,11 @@ describe('with a faulty client', () => {
 
   for (const [name, what, lie, found] of LIES) {
     test(`${name} detects ${what}`, SLOW, async () => {
-      const { failure } = await run(name, lie);
+      let failure: RunResult['failure'] = null;
+      for (const ms of DURATIONS_MS) {
+        ({ failure } = await run(name, ms, lie));
+        if (failure !== null && found.test(failure.message)) break;
+      }
       expect(failure).toMatchObject({ kind: 'safety', message: expect.stringMatching(found) });
     });
   }

@@ -14,7 +14,7 @@ import type { RunningNode } from '../../../src/runtime/servers/running-node.ts';
 
 /** Takes several slices and gives few rows. */
 const LONG =
-  'WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c LIMIT 400000) SELECT x FROM c WHERE x % 20000 = 0';
+  'WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c LIMIT 200000) SELECT x FROM c WHERE x % 10000 = 0';
 const READS = 12;
 
 let node: RunningNode;

@@ -80,7 +80,8 @@ class FaultyStore implements PageStore {
 
 const TRANSACTION = "BEGIN; UPDATE a SET name = name || 'z'; UPDATE c SET y = y || '!'; COMMIT";
 
-export function testEngineFaults(factory: EngineFactory): void {
+/** Every `stride`th of the 40 memory limits is tried. */
+export function testEngineFaults(factory: EngineFactory, stride: number = 1): void {
   const { capabilities } = factory.engine;
   const opened = (cachePages = 1000): { store: FaultyStore; writer: Writer; host: CommandHost } => {
     const store = new FaultyStore(factory.createStore());
@@ -163,7 +164,7 @@ export function testEngineFaults(factory: EngineFactory): void {
       'running out of memory at any point corrupts nothing',
       () => {
         let failures = 0;
-        for (let seed = 1; seed <= 40; seed++) {
+        for (let seed = 1; seed <= 40; seed += stride) {
           const { store, writer, host } = opened(seed % 3 === 0 ? 20 : 5000);
           const image = imageOf(store);
           const { epoch } = store;
@@ -189,7 +190,7 @@ export function testEngineFaults(factory: EngineFactory): void {
           expect(all(writer, 'PRAGMA integrity_check')).toEqual([['ok']]);
           expectReopens(factory, store, host, image);
         }
-        expect(failures).toBeGreaterThan(15);
+        expect(failures * stride).toBeGreaterThan(15);
       },
     );
   });

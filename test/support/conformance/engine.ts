@@ -11,13 +11,13 @@ import { testEngineReaders } from './engine-readers.ts';
 import { testEngineSql } from './engine-sql.ts';
 import type { EngineFactory } from './engine-support.ts';
 
-export function testEngine(name: string, factory: EngineFactory): void {
+export function testEngine(name: string, factory: EngineFactory, faultStride: number): void {
   describe(`engine: ${name}`, () => {
     testEngineSql(factory);
     testEngineForbidden(factory);
     testEngineCommands(factory);
     testEngineLimits(factory);
     testEngineReaders(factory);
-    testEngineFaults(factory);
+    testEngineFaults(factory, faultStride);
   });
 }

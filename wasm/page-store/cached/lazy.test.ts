@@ -1,4 +1,5 @@
 /** A store that reads and verifies a checkpoint's page index on demand, as in a Durable Object. */
+
 import { describe, expect, test } from 'vitest';
 import type { FileFolder } from '../../../src/platform/files.ts';
 import { decodeManifest, encodeManifest } from '../../../src/storage/checkpoint/manifest.ts';
@@ -13,6 +14,7 @@ import { crc32c } from '../../../src/util/crc32c.ts';
 import { QuorliteError } from '../../../src/util/error.ts';
 import { ByteReader, ByteWriter } from '../../../src/wire/bytes.ts';
 import { EMPTY_MEMBERSHIP } from '../../../src/wire/membership.ts';
+import { seeds } from '../../../test/support/campaign.ts';
 import { Later } from '../../../test/support/checkpoint-runs.ts';
 import { generator } from '../../../test/support/conformance/engine-support.ts';
 import { PAGE_SIZE, type PageHasher, type PageStore, type Pin } from '../../page-store.ts';
@@ -167,7 +169,7 @@ function contentOf(pin: Pin): number[] {
   return Array.from({ length: pin.pageCount }, (_, i) => valueIn(pin.page(i + 1)));
 }
 
-test.each([1, 2, 3, 4])('agrees with a model while few pages are touched: seed %i', (seed) => {
+test.each(seeds(1))('agrees with a model while few pages are touched: seed %i', (seed) => {
   const random = generator(seed);
   const database = new Database().fill(1500, 7);
   let values: number[] = Array(1500).fill(7);

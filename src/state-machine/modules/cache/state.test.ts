@@ -1,6 +1,8 @@
 /** Caches in the state machine, alone and with SQL. */
+
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { ciOrCampaign } from '../../../../test/support/campaign.ts';
 import {
   applyEntry,
   applyNext,
@@ -329,7 +331,7 @@ it('matches a naive model on every replica, restarted or not', () => {
       steady.close();
       other.close();
     }),
-    { numRuns: 40, seed: 14 },
+    { numRuns: ciOrCampaign(12, 40), seed: 14 },
   );
 });
 

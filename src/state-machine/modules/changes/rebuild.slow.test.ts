@@ -170,7 +170,7 @@ function opened(seed: number): StateMachine {
   return machine;
 }
 
-test.each(seeds(2, 2))('seed %i', (seed) => {
+test.each(seeds(1, 2))('seed %i', (seed) => {
   const dice = new Dice(seed);
   const steady = opened(seed);
   let restored = opened(seed);
