@@ -31,6 +31,8 @@ const CALM = {
 } as const;
 /** Virtual durations of the load. CI stops at the first that reaches what a test is about. */
 const DURATIONS_MS = ciOrCampaign([1000, 3000, 8000], [8000]);
+/** Workloads with events that only the longest run reaches. */
+const RARE_EVENTS = ['counters', 'devices', 'long-writes'];
 /** Workloads that share a name in the simulator's list are tested separately here. */
 const APART = [cache, eviction, retention, topics];
 const ALL = [...WORKLOADS.filter(({ name }) => !APART.some((one) => one.name === name)), ...APART];
@@ -371,7 +373,7 @@ const LIES: readonly [workload: string, what: string, Lie, found: RegExp][] = [
 describe('without faults', () => {
   test.each(NAMES)('%s makes progress', SLOW, async (name) => {
     let missing = ACHIEVED[name]!;
-    for (const ms of DURATIONS_MS) {
+    for (const ms of RARE_EVENTS.includes(name) ? DURATIONS_MS.slice(-1) : DURATIONS_MS) {
       const { failure, counts } = await run(name, ms);
       expect(failure).toBeNull();
       missing = missing.filter((what) => !counts[`${name} ${what}`]);
