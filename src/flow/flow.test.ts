@@ -1,7 +1,7 @@
 /** The flow layer on modelled links. All times are virtual. */
-import { ciOrCampaign } from '../../test/support/campaign.ts';
 import { deflateSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
+import { ciOrCampaign } from '../../test/support/campaign.ts';
 import { FlowWorld, noise } from '../../test/support/flow-pair.ts';
 import { RENEW } from '../wire/modules/locks/operations.ts';
 import { Op } from '../wire/operation.ts';
@@ -52,7 +52,10 @@ describe.each([
   });
 });
 
-test.each([{ kbit: 8000, rttMs: 30 }, ...ciOrCampaign([], [{ kbit: 20_000, rttMs: 80 }])])('urgent messages pass transfers in both directions at $kbit kbit/s', (link) => {
+test.each([
+  { kbit: 8000, rttMs: 30 },
+  ...ciOrCampaign([], [{ kbit: 20_000, rttMs: 80 }]),
+])('urgent messages pass transfers in both directions at $kbit kbit/s', (link) => {
   const world = new FlowWorld();
   const [a, b] = world.connect(link);
   a.flow.sender.send(1, [noise(link.kbit * 1500)]);
