@@ -6,7 +6,6 @@ import { type AddressInfo, connect } from 'node:net';
 import { getRequestListener } from '@hono/node-server';
 import fc from 'fast-check';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { ciOrCampaign } from '../../../test/support/campaign.ts';
 import { gateOf } from '../../../test/support/gates.ts';
 import { createRecorder } from '../../../test/support/recorder-service.ts';
 import { createOriginPolicy } from '../../api/access/origins.ts';
@@ -139,7 +138,7 @@ test.each([true, false])('the fast path responds like the adapter; token: %s', a
     expect(got.slice(0, 12)).toBe(wanted.slice(0, 12));
     statuses.add(got.slice(9, 12));
   });
-  await fc.assert(property, { seed: 1, numRuns: ciOrCampaign(100, 300) });
+  await fc.assert(property, { seed: 1, numRuns: 300 });
   expect(direct.mock.calls.length).toBeGreaterThan(100);
   expect([...statuses]).toEqual(expect.arrayContaining(['200', '400', '403', '405', '413']));
 });
