@@ -2,11 +2,13 @@
  * Tests that tabs which share a node continue with an empty database when the site's data is
  * cleared.
  */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
+import { ciOrCampaign } from '../support/campaign.ts';
 import {
   type BrowserPage,
   type BrowserProfile,
@@ -88,8 +90,11 @@ describe.skipIf(NO_CHROMIUM !== null)(`cleared data in Chromium ${NO_CHROMIUM ??
     }
   }
 
-  for (const storage of ["Q.opfs('a')", "Q.indexedDb('a')"]) {
-    for (const reloaded of [0, 1, null]) {
+  for (const [storage, reloadedInCi] of [
+    ["Q.opfs('a')", [0]],
+    ["Q.indexedDb('a')", [1, null]],
+  ] as const) {
+    for (const reloaded of ciOrCampaign<readonly (number | null)[]>(reloadedInCi, [0, 1, null])) {
       const who = reloaded === null ? 'no tab' : `tab ${reloaded + 1}`;
       test(`two tabs share an empty database when ${who} is reloaded: ${storage}`, async () => {
         const config = `{ storage: ${storage}, log: 'warn' }`;

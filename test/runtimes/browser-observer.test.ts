@@ -142,7 +142,7 @@ describe.skipIf(NO_CHROMIUM !== null)(
           await load(page);
           await observe(page, `storage: ${storage}, observe: ['http://127.0.0.1:9']`);
           expect(await stale(page, LAST)).toEqual([{ text: 'from a server' }]);
-          const call = "node.client.execute('DELETE FROM notes', [], { timeoutMs: 2000 })";
+          const call = "node.client.execute('DELETE FROM notes', [], { timeoutMs: 500 })";
           expect(await failure(page, call)).toMatchObject({ code: 'NO_QUORUM' });
           await page.evaluate('node.shutdown()');
 

@@ -1,20 +1,16 @@
 /** The suite that every runtime passes, in Chromium: with a profile on disk, and a browser that is killed. */
+
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startNode } from '../../src/exports/index.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
 import { ciOrCampaign } from '../support/campaign.ts';
 import { NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
 import { forgetLog, metricOf } from '../support/compact-log.ts';
-import {
-  exportHash,
-  readAll,
-  runWorkload,
-  testRuntime,
-  type WorkloadResult,
-} from '../support/conformance/runtime.ts';
+import { exportHash, readAll, runWorkload, testRuntime } from '../support/conformance/runtime.ts';
 import { freePorts } from '../support/process-cluster.ts';
 import { proves } from '../support/proves.ts';
 import { type BrowserPlace, type BrowserRuntimeNode, browserNode } from './browser-kit.ts';
+import { reference } from './reference.ts';
 
 /** Time for a test that starts a browser several times, on a machine that is busy with others. */
 const TIMEOUT_MS = 120_000;
@@ -23,23 +19,6 @@ const PLACES: readonly (BrowserPlace & { readonly name: string })[] = [
   { name: 'worker, IndexedDB', storage: "indexedDb('a')", inWorker: true },
   { name: 'page, IndexedDB', storage: "indexedDb('a')", inWorker: false },
 ];
-
-let known: Promise<WorkloadResult> | null = null;
-
-/** The workload's result on the Node.js that runs the tests. */
-function reference(): Promise<WorkloadResult> {
-  known ??= measureReference();
-  return known;
-}
-
-async function measureReference(): Promise<WorkloadResult> {
-  const node = await startNode({ storage: 'memory', log: 'silent' });
-  try {
-    return await runWorkload(node.client);
-  } finally {
-    await node.shutdown();
-  }
-}
 
 describe.skipIf(NO_CHROMIUM !== null)(`Chromium ${NO_CHROMIUM ?? ''}`, () => {
   let files: { url: string; close(): void };
@@ -57,13 +36,16 @@ describe.skipIf(NO_CHROMIUM !== null)(`Chromium ${NO_CHROMIUM ?? ''}`, () => {
     const create = async (): Promise<BrowserRuntimeNode> => browserNode(files.url, place);
     const runtime = { create, column: 'Chromium', serves: false, timeoutMs: TIMEOUT_MS };
     testRuntime(`Chromium, ${name}`, runtime, reference);
+  }
 
+  // The suite above kills the whole browser, on either storage.
+  for (const { name, ...place } of ciOrCampaign([PLACES[0]!], [...PLACES])) {
     test(`a tab that crashes loses nothing that was acknowledged: ${name}`, {
       timeout: TIMEOUT_MS,
       ...proves('Acknowledged writes survive a crash', 'Chromium'),
     }, async () => {
       const expected = await reference();
-      const node = await create();
+      const node = browserNode(files.url, place);
       try {
         await node.start();
         const client = node.connect();

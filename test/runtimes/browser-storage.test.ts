@@ -1,9 +1,11 @@
 /** The storage suites inside a real browser: its private files and its IndexedDB. */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
+import { ciOrCampaign } from '../support/campaign.ts';
 import { launchChromium, launchProfile, NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
 import { proves } from '../support/proves.ts';
 import { passStorageSuites } from '../support/storage-suites.ts';
@@ -15,11 +17,14 @@ describe.skipIf(NO_CHROMIUM !== null)(`storage in Chromium ${NO_CHROMIUM ?? ''}`
   }, async () => {
     const browser = await launchChromium();
     try {
-      const names = await passStorageSuites(async (url) => {
-        const page = await (await browser.newContext()).newPage();
-        await page.goto(url);
-        return page;
-      });
+      const names = await passStorageSuites(
+        async (url) => {
+          const page = await (await browser.newContext()).newPage();
+          await page.goto(url);
+          return page;
+        },
+        ciOrCampaign(0.05, 0.2),
+      );
       expect(names.length).toBeGreaterThan(50);
       expect(names.join('\n')).toMatch(/private files.*a database ten times the cache/);
     } finally {

@@ -20,8 +20,10 @@ import { testPagesInPrivateFiles } from '../support/conformance/private-files.ts
 import { testSnapshotStore } from '../support/conformance/snapshot-store.ts';
 import { runAll } from './vitest-in-browser.ts';
 
-const FOLDERS = 90;
+const FOLDERS = 80;
 const SEGMENT_BYTES = 64 * 1024;
+/** Scales the randomized suite of the page store. */
+const EFFORT = Number(new URL(import.meta.url).searchParams.get('effort'));
 const platform = createBrowserPlatform();
 /** Null where there are no private files; private windows may have them by name and give none. */
 const root = hasOpfs() ? await navigator.storage.getDirectory().catch(() => null) : null;
@@ -79,7 +81,7 @@ function testFiles(): void {
     };
   });
 
-  testPagesInPrivateFiles(folder, { effort: 0.2, checkpoints: 2 });
+  testPagesInPrivateFiles(folder, { effort: EFFORT, checkpoints: 2 });
 
   testIdentityStore('in private files', () => {
     const home = folder();
@@ -92,7 +94,7 @@ if (root !== null) testFiles();
 async function run(): Promise<unknown> {
   for (let i = 0; root !== null && i < FOLDERS; i++) {
     const directory = await root.getDirectoryHandle(`suite-${i}`, { create: true });
-    folders.push(await openOpfsFolder(directory, 32));
+    folders.push(await openOpfsFolder(directory));
   }
   for (let i = 0; i < FOLDERS / 2; i++) {
     inDatabases.push(await openIdbFolder(await openIdb(`folder-${i}`)));

@@ -1,13 +1,18 @@
 /** Files in and out of a real browser: the console's import, exports and backups, and a page with a node of its own. */
+
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { THEMES } from '../support/accessibility.ts';
 import { BROWSER_FOLDER } from '../support/build.ts';
+import { ciOrCampaign } from '../support/campaign.ts';
 import { serveFiles } from '../support/chromium.ts';
 import { INSTALLED, type Page, WAIT_MS } from '../support/demo-kit.ts';
 import { fencedBlocks } from '../support/doc-blocks.ts';
-import { type Console, looksGood, startConsole } from './console-kit.ts';
+import { type Console, checkerOfViews, startConsole } from './console-kit.ts';
+
+const looksGood = checkerOfViews(ciOrCampaign(['light'], THEMES));
 
 describe.skipIf(!INSTALLED)(
   'files in a browser (needs the packages of test/runtimes)',
@@ -19,7 +24,7 @@ describe.skipIf(!INSTALLED)(
 
     beforeAll(async () => {
       folder = mkdtempSync(join(tmpdir(), 'quorlite-console-'));
-      served = await startConsole(['--backup', join(folder, 'backups')]);
+      served = await startConsole(1, ['--backup', join(folder, 'backups')]);
       page = await served.open('backup');
     });
     afterAll(async () => {

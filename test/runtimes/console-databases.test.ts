@@ -1,8 +1,19 @@
 /** Tests the console of a cluster with many databases. */
+
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { keepPicture } from '../support/accessibility.ts';
+import { keepPicture, THEMES } from '../support/accessibility.ts';
+import { ciOrCampaign } from '../support/campaign.ts';
 import { INSTALLED, type Page, WAIT_MS } from '../support/demo-kit.ts';
-import { type Console, looksGood, personAt, signIn, startConsole, TOKEN } from './console-kit.ts';
+import {
+  type Console,
+  checkerOfViews,
+  personAt,
+  signIn,
+  startConsole,
+  TOKEN,
+} from './console-kit.ts';
+
+const looksGood = checkerOfViews(ciOrCampaign(['dark'], THEMES));
 
 describe.skipIf(!INSTALLED)(
   'databases in the console (needs the packages of test/runtimes)',
@@ -14,7 +25,7 @@ describe.skipIf(!INSTALLED)(
     const stored = (): Promise<string> => page.evaluate('JSON.stringify(sessionStorage)');
 
     beforeAll(async () => {
-      served = await startConsole();
+      served = await startConsole(2);
       await served.client.execute('CREATE TABLE of_main (n)');
       await served.caughtUp();
     });

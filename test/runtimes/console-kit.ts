@@ -4,7 +4,7 @@
  */
 import { expect, vi } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
-import { keepPicture, violations } from '../support/accessibility.ts';
+import { keepPictures, type Theme, violationsIn } from '../support/accessibility.ts';
 import {
   type Browser,
   type Locator,
@@ -23,7 +23,7 @@ const SIZES = [
   { width: 1440, height: 900 },
 ];
 
-/** Three nodes and a browser. */
+/** A cluster and a browser. */
 export interface Console {
   readonly client: Client;
   /** Violations by pages: external requests, errors, and content security policy violations. */
@@ -43,9 +43,9 @@ export interface Console {
   close(): Promise<void>;
 }
 
-/** Starts the nodes with `flags`, and a browser. */
-export async function startConsole(flags: readonly string[] = []): Promise<Console> {
-  const cluster = await ProcessCluster.create(3, ['--secret-api', TOKEN, ...flags]);
+/** Starts `size` nodes with `flags`, and a browser. */
+export async function startConsole(size: number, flags: readonly string[] = []): Promise<Console> {
+  const cluster = await ProcessCluster.create(size, ['--secret-api', TOKEN, ...flags]);
   const [browser] = await Promise.all([launchBrowser(), cluster.start()]);
   const client = patientClient(cluster.urls, { token: TOKEN });
   const complaints: string[] = [];
@@ -142,16 +142,23 @@ async function openPage(browser: Browser, url: string, complaints: string[]): Pr
 }
 
 /**
- * Asserts that the view fits phone, tablet and desktop screens, and has no axe violations in either
- * theme.
+ * Returns a function that asserts that a view fits phone, tablet and desktop screens, and has no axe
+ * violations in these themes.
  */
-export async function looksGood(page: Page, name: string): Promise<void> {
+export function checkerOfViews(
+  themes: readonly Theme[],
+): (page: Page, name: string) => Promise<void> {
+  return async (page, name) => {
+    await expectToFit(page, name);
+    expect(await violationsIn(page, themes), name).toEqual([]);
+    await page.emulateMedia({ colorScheme: 'light' });
+  };
+}
+
+async function expectToFit(page: Page, name: string): Promise<void> {
   for (const size of SIZES) {
     await page.setViewportSize(size);
-    for (const colorScheme of ['dark', 'light'] as const) {
-      await page.emulateMedia({ colorScheme });
-      await keepPicture(page, `console ${name}, ${size.width}, ${colorScheme}`);
-    }
+    await keepPictures(page, `console ${name}, ${size.width}`);
     const wider = await page.evaluate<number>(
       "Math.max(...[document.documentElement, ...document.querySelectorAll('main, dialog')].map((e) => e.scrollWidth - e.clientWidth))",
     );
@@ -161,9 +168,4 @@ export async function looksGood(page: Page, name: string): Promise<void> {
     );
     expect(spilled, `${name}: a head covers what follows at ${size.width}`).toBe(false);
   }
-  expect(await violations(page), name).toEqual([]);
-  // Themes differ in their colours alone.
-  await page.emulateMedia({ colorScheme: 'dark' });
-  expect(await violations(page, 'color-contrast'), `${name}, dark`).toEqual([]);
-  await page.emulateMedia({ colorScheme: 'light' });
 }

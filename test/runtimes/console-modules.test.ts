@@ -1,10 +1,15 @@
 /** Tests the console's module views while an application uses the modules. */
+
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { THEMES } from '../support/accessibility.ts';
+import { ciOrCampaign } from '../support/campaign.ts';
 import { INSTALLED, type Page, WAIT_MS } from '../support/demo-kit.ts';
-import { type Console, looksGood, personAt, startConsole } from './console-kit.ts';
+import { type Console, checkerOfViews, personAt, startConsole } from './console-kit.ts';
+
+const looksGood = checkerOfViews(ciOrCampaign(['dark'], THEMES));
 
 /** Text that must stay text, in a page and in a path. */
 const ODD = 'a/b?<img src=x>#%2F & 😀';
@@ -17,7 +22,7 @@ describe.skipIf(!INSTALLED)(
     let page: Page;
 
     beforeAll(async () => {
-      served = await startConsole();
+      served = await startConsole(1);
       page = await served.open('locks');
     });
     afterAll(() => served?.close());

@@ -1,8 +1,13 @@
 /** The console's table browser: rows and schema, changed while other clients write too. */
+
 import { readFileSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { THEMES } from '../support/accessibility.ts';
+import { ciOrCampaign } from '../support/campaign.ts';
 import { INSTALLED, type Page, WAIT_MS } from '../support/demo-kit.ts';
-import { type Console, looksGood, personAt, startConsole } from './console-kit.ts';
+import { type Console, checkerOfViews, personAt, startConsole } from './console-kit.ts';
+
+const looksGood = checkerOfViews(ciOrCampaign(['dark'], THEMES));
 
 const ODD = '"a ""b""?; <i>"';
 const WIDE = Array.from({ length: 300 }, (_, i) => `c${i} DEFAULT ${i}`);
@@ -16,7 +21,7 @@ describe.skipIf(!INSTALLED)(
     const { named, press, follow, shows, texts } = personAt(() => page);
 
     beforeAll(async () => {
-      served = await startConsole();
+      served = await startConsole(2);
       await served.client.batch(`
         CREATE TABLE books (id INTEGER PRIMARY KEY, title TEXT NOT NULL COLLATE NOCASE, pages, note TEXT DEFAULT 'new');
         WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 250)

@@ -1,7 +1,12 @@
 /** Tests the console's list of running statements, on nodes that run them in threads. */
+
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { THEMES } from '../support/accessibility.ts';
+import { ciOrCampaign } from '../support/campaign.ts';
 import { INSTALLED, type Page, WAIT_MS } from '../support/demo-kit.ts';
-import { type Console, looksGood, personAt, startConsole } from './console-kit.ts';
+import { type Console, checkerOfViews, personAt, startConsole } from './console-kit.ts';
+
+const looksGood = checkerOfViews(ciOrCampaign(['light'], THEMES));
 
 const ENDLESS = 'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)';
 const LONG = { timeoutMs: 4 * WAIT_MS };
@@ -15,7 +20,7 @@ describe.skipIf(!INSTALLED)(
     const { press, shows, texts } = personAt(() => page);
 
     beforeAll(async () => {
-      served = await startConsole(['--limits', 'transactionIdleMs=600000,transactionMs=600000']);
+      served = await startConsole(3, ['--limits', 'transactionIdleMs=600000,transactionMs=600000']);
       await served.client.execute('CREATE TABLE totals (n)');
       await served.client.settings.set({ slowSteps: 1e9 });
     });

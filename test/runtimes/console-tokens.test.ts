@@ -2,10 +2,15 @@
  * Tests creating, listing and revoking tokens in the console, and the actions offered to each kind
  * of token.
  */
+
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import type { TokenOptions } from '../../src/client/modules/tokens.ts';
+import { THEMES } from '../support/accessibility.ts';
+import { ciOrCampaign } from '../support/campaign.ts';
 import { INSTALLED, type Page, WAIT_MS } from '../support/demo-kit.ts';
-import { type Console, looksGood, personAt, signIn, startConsole } from './console-kit.ts';
+import { type Console, checkerOfViews, personAt, signIn, startConsole } from './console-kit.ts';
+
+const looksGood = checkerOfViews(ciOrCampaign(['light'], THEMES));
 
 describe.skipIf(!INSTALLED)(
   'tokens in the console (needs the packages of test/runtimes)',
@@ -16,7 +21,7 @@ describe.skipIf(!INSTALLED)(
     const { named, press, follow, shows, texts } = personAt(() => page);
 
     beforeAll(async () => {
-      served = await startConsole();
+      served = await startConsole(2);
       const db = served.client;
       await db.batch(`
         CREATE TABLE prices (a, b, c); CREATE TABLE shop_orders (n UNIQUE DEFAULT 1);

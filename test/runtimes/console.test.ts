@@ -1,8 +1,20 @@
 /** The console as a person uses it: signs in, runs SQL, looks into tables, log and metrics, changes the members, takes copies. */
+
 import { readFileSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { THEMES } from '../support/accessibility.ts';
+import { ciOrCampaign } from '../support/campaign.ts';
 import { INSTALLED, type Page, WAIT_MS } from '../support/demo-kit.ts';
-import { type Console, looksGood, personAt, signIn, startConsole, TOKEN } from './console-kit.ts';
+import {
+  type Console,
+  checkerOfViews,
+  personAt,
+  signIn,
+  startConsole,
+  TOKEN,
+} from './console-kit.ts';
+
+const looksGood = checkerOfViews(ciOrCampaign(['light'], THEMES));
 
 const button = (name: string): string => `role=button[name="${name}"]`;
 
@@ -24,7 +36,7 @@ describe.skipIf(!INSTALLED)('the console (needs the packages of test/runtimes)',
   let served: Console;
 
   beforeAll(async () => {
-    served = await startConsole();
+    served = await startConsole(3);
     const pages = JSON.stringify(Array.from({ length: 250 }, (_, i) => 999 - i));
     await served.client.batch(`
       CREATE TABLE __drizzle_migrations (id);

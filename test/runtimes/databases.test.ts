@@ -1,5 +1,7 @@
 /** One binding, many databases: an object for each name. */
+
 import { afterEach, describe, expect, test } from 'vitest';
+import { ciOrCampaign } from '../support/campaign.ts';
 import { WORKER_HOSTS } from './worker-hosts.ts';
 
 const TOKEN = 'a token of sixteen';
@@ -9,7 +11,8 @@ afterEach(async () => {
   for (const step of undo.splice(0).reverse()) await step();
 });
 
-for (const { column, missing, create } of WORKER_HOSTS) {
+// miniflare runs the same runtime.
+for (const { column, missing, create } of ciOrCampaign(WORKER_HOSTS.slice(0, 1), WORKER_HOSTS)) {
   describe.skipIf(missing !== '')(`${column} ${missing}`, () => {
     test('each name has its own database, which persists and can be deleted', async () => {
       const worker = await create({

@@ -2,8 +2,10 @@
  * Tests the demo's accessibility: axe in each state and theme, screen sizes from phone to wide, and
  * reduced motion.
  */
+
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { keepPicture, violations } from '../support/accessibility.ts';
+import { keepPicture, keepPictures, THEMES, violationsIn } from '../support/accessibility.ts';
+import { ciOrCampaign } from '../support/campaign.ts';
 import {
   type Demo,
   INSTALLED,
@@ -89,6 +91,13 @@ const STATES: readonly {
   },
 ];
 
+/** Each gets a page. The first three states follow from each other, and so do those of the phone. */
+const VISITS = [
+  STATES.slice(0, 3),
+  ...STATES.slice(3, 7).map((state) => [state]),
+  STATES.slice(7),
+].map((states) => ({ name: states.map(({ name }) => name).join('; '), states }));
+
 describe.skipIf(!INSTALLED)('demo accessibility (needs the packages of test/runtimes)', () => {
   let demo: Demo;
 
@@ -98,17 +107,15 @@ describe.skipIf(!INSTALLED)('demo accessibility (needs the packages of test/runt
 
   afterAll(() => demo?.close());
 
-  test.each(STATES)(
-    'axe finds no violations in either theme: $name',
-    async ({ name, phone, go }) => {
-      const page = await demo.openLed(phone ? PHONE : {});
-      await go(page);
-      for (const colorScheme of ['dark', 'light'] as const) {
-        await page.emulateMedia({ colorScheme });
-        await keepPicture(page, `demo ${name}, ${colorScheme}`);
-        // Themes differ in their colours alone.
-        const rule = colorScheme === 'dark' ? 'color-contrast' : undefined;
-        expect(await violations(page, rule), colorScheme).toEqual([]);
+  test.each(VISITS)(
+    'axe finds no violations: $name',
+    async ({ states }) => {
+      const page = await demo.openLed(states[0]!.phone ? PHONE : {});
+      for (const state of states) {
+        await state.go(page);
+        await keepPictures(page, `demo ${state.name}`);
+        const themes = ciOrCampaign([THEMES[STATES.indexOf(state) % 2]!], THEMES);
+        expect(await violationsIn(page, themes), state.name).toEqual([]);
       }
       await page.close();
     },
@@ -121,7 +128,7 @@ describe.skipIf(!INSTALLED)('demo accessibility (needs the packages of test/runt
       const page = await demo.openLed();
       for (const state of STATES.slice(0, 4)) {
         await state.go(page);
-        for (const [width, height] of WIDE) {
+        for (const [width, height] of ciOrCampaign([WIDE[0], WIDE[2], WIDE[4]], [...WIDE])) {
           await page.setViewportSize({ width, height });
           expect(await overflow(page), `${state.name}, ${width} × ${height}`).toEqual([]);
         }

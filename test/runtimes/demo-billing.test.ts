@@ -1,6 +1,8 @@
 /** The demo's lock and live query in a browser: on a wide screen, a low one and a phone. */
+
 import { expect, onTestFinished, test } from 'vitest';
 import { keepPicture, violations } from '../support/accessibility.ts';
+import { ciOrCampaign } from '../support/campaign.ts';
 import {
   INSTALLED,
   showsLog,
@@ -17,6 +19,8 @@ const SCREENS = [
   [390, 664, 'dark'],
   [390, 844, 'light'],
 ] as const;
+/** The screens that axe checks. In CI they are a wide one and a phone, one in each theme. */
+const AUDITED = ciOrCampaign([0, 3], [...SCREENS.keys()]);
 
 test.skipIf(!INSTALLED)(
   'a lock holder dies, the next takes over, and the live query shows it',
@@ -34,10 +38,10 @@ test.skipIf(!INSTALLED)(
     const names = await text('.biller strong');
     expect(await text('.live-rows td:nth-child(2)')).toEqual(names.toReversed());
     expect(await text('.node:has(.node-lock) .node-name')).toEqual([names[2]]);
-    for (const [width, height, colorScheme] of SCREENS) {
+    for (const [at, [width, height, colorScheme]] of SCREENS.entries()) {
       await page.setViewportSize({ width, height });
       await page.emulateMedia({ colorScheme });
-      expect(await violations(page)).toEqual([]);
+      if (AUDITED.includes(at)) expect(await violations(page)).toEqual([]);
       expect(await touchingLabels(page), `${width} × ${height}`).toEqual([]);
       expect(await showsLog(page), `${width} × ${height}`).toBe(true);
       await keepPicture(page, `demo lock ${width} ${height}`);

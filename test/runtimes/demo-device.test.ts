@@ -1,6 +1,8 @@
 /** The demo's device in offline mode in a browser: on a wide screen, a low one and a phone. */
+
 import { expect, onTestFinished, test } from 'vitest';
 import { keepPicture, violations } from '../support/accessibility.ts';
+import { ciOrCampaign } from '../support/campaign.ts';
 import { INSTALLED, showsLog, startDemo, WAIT_MS } from '../support/demo-kit.ts';
 
 const SCREENS = [
@@ -8,6 +10,8 @@ const SCREENS = [
   [1280, 720, 'dark'],
   [390, 844, 'light'],
 ] as const;
+/** The screens that axe checks. In CI they are a wide one and a phone, one in each theme. */
+const AUDITED = ciOrCampaign([1, 2], [...SCREENS.keys()]);
 
 test.skipIf(!INSTALLED)(
   'the phone writes offline, and syncs when the visitor reconnects it',
@@ -24,11 +28,11 @@ test.skipIf(!INSTALLED)(
     await page.keyboard.press('ArrowRight');
     await page.locator('.device-status >> text="offline, 3 pending"').waitFor();
     expect(await cells(2)).toEqual(['buy milk', 'phone', 'call Ann', 'laptop']);
-    for (const [width, height, colorScheme] of SCREENS) {
+    for (const [at, [width, height, colorScheme]] of SCREENS.entries()) {
       await page.setViewportSize({ width, height });
       await page.emulateMedia({ colorScheme });
       await keepPicture(page, `demo device ${width} ${height}`);
-      expect(await violations(page)).toEqual([]);
+      if (AUDITED.includes(at)) expect(await violations(page)).toEqual([]);
       expect(await showsLog(page), `${width} × ${height}`).toBe(true);
       expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(width);
     }

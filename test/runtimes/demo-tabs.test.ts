@@ -1,9 +1,9 @@
 /** The demo's tabs as a visitor uses them: three tabs of a real browser are a cluster with real timers and storage. */
-import { readFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
-import { join } from 'node:path';
+
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { THEMES, violations } from '../support/accessibility.ts';
 import { builtDemo } from '../support/build.ts';
+import { ciOrCampaign } from '../support/campaign.ts';
 import {
   type BrowserPage,
   type BrowserProfile,
@@ -12,7 +12,6 @@ import {
   type RunningBrowser,
   serveFiles,
 } from '../support/chromium.ts';
-import { ROOT } from '../support/source.ts';
 
 const WAIT_MS = 90_000;
 const PATIENCE = { timeout: 30_000 };
@@ -233,17 +232,10 @@ describe.skipIf(NO_CHROMIUM !== null)(`tabs as nodes ${NO_CHROMIUM ?? ''}`, () =
     const client = await openTab();
     await until(client, "shown.situation.startsWith('This tab is a client')");
     await tabs[1]!.locator('text="Wipe its storage"').click();
-    const source = createRequire(join(ROOT, 'test', 'runtimes', 'package.json')).resolve(
-      'axe-core/axe.min.js',
-    );
-    for (const page of [tabs[0]!, tabs[1]!, client]) {
-      for (const theme of ['dark', 'light']) {
+    for (const [at, page] of [tabs[0]!, tabs[1]!, client].entries()) {
+      for (const theme of ciOrCampaign([THEMES[at % 2]!], THEMES)) {
         await page.evaluate(`document.documentElement.dataset.theme = '${theme}'`);
-        await page.evaluate(readFileSync(source, 'utf8'));
-        const found = await page.evaluate<{ id: string; nodes: { html: string }[] }[]>(
-          'axe.run().then((result) => result.violations)',
-        );
-        expect(found.map(({ id, nodes }) => `${theme} ${id}: ${nodes[0]?.html}`)).toEqual([]);
+        expect(await violations(page), theme).toEqual([]);
       }
     }
   }, 60_000);

@@ -4,6 +4,7 @@ import {
   type Demo,
   INSTALLED,
   leaderName,
+  type Page,
   picture,
   runSql,
   startDemo,
@@ -59,48 +60,53 @@ describe.skipIf(!INSTALLED)('the demo (needs the packages of test/runtimes)', ()
     WAIT_MS,
   );
 
-  test(
-    'an endless query times out, and the cluster keeps working',
-    async () => {
-      const page = await demo.openLed();
-      const endless =
-        'WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n+1 FROM c) SELECT count(*) FROM c';
-      expect(await runSql(page, endless)).toContain('SQL_TIMEOUT');
-      expect(await runSql(page, `INSERT INTO notes (text) ${endless}`)).toContain('SQL_TIMEOUT');
-      await runSql(page, "INSERT INTO notes (text) VALUES ('still here')");
-      expect(await runSql(page, 'SELECT text FROM notes')).toContain('still here');
-      await page.close();
-    },
-    WAIT_MS,
-  );
+  describe('the SQL panel', () => {
+    let page: Page;
 
-  test(
-    'a counter is changed at one node and read at another',
-    async () => {
-      const page = await demo.openLed();
-      expect(await runSql(page, '.counter visits add 5 max=7', 'n1')).toMatch(/value\s*5/);
-      expect(await runSql(page, '.counter visits add 5 max=7', 'n2')).toMatch(/value\s*5/);
-      expect(await runSql(page, '.counter visits', 'n3')).toMatch(/value\s*5/);
-      expect(await runSql(page, '.counter visits jump')).toContain('.counter NAME');
-      await page.close();
-    },
-    WAIT_MS,
-  );
+    beforeAll(async () => {
+      page = await demo.openLed();
+    });
 
-  test(
-    'an empty statement writes nothing',
-    async () => {
-      const page = await demo.openLed();
-      for (const sql of ['', ' ; -- nothing', '/* nothing']) {
-        await page.locator('#sql-text').fill(sql);
-        await page.locator('.sql >> text="Run"').click();
-        await page.locator('.notice >> text=/There is no statement/').waitFor();
-      }
-      expect(await page.locator('.event.sql').count()).toBe(0);
-      await page.close();
-    },
-    WAIT_MS,
-  );
+    afterAll(() => page?.close());
+
+    test(
+      'an endless query times out, and the cluster keeps working',
+      async () => {
+        const endless =
+          'WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n+1 FROM c) SELECT count(*) FROM c';
+        expect(await runSql(page, endless)).toContain('SQL_TIMEOUT');
+        expect(await runSql(page, `INSERT INTO notes (text) ${endless}`)).toContain('SQL_TIMEOUT');
+        await runSql(page, "INSERT INTO notes (text) VALUES ('still here')");
+        expect(await runSql(page, 'SELECT text FROM notes')).toContain('still here');
+      },
+      WAIT_MS,
+    );
+
+    test(
+      'a counter is changed at one node and read at another',
+      async () => {
+        expect(await runSql(page, '.counter visits add 5 max=7', 'n1')).toMatch(/value\s*5/);
+        expect(await runSql(page, '.counter visits add 5 max=7', 'n2')).toMatch(/value\s*5/);
+        expect(await runSql(page, '.counter visits', 'n3')).toMatch(/value\s*5/);
+        expect(await runSql(page, '.counter visits jump')).toContain('.counter NAME');
+      },
+      WAIT_MS,
+    );
+
+    test(
+      'an empty statement writes nothing',
+      async () => {
+        const before = await page.locator('.event.sql').count();
+        for (const sql of ['', ' ; -- nothing', '/* nothing']) {
+          await page.locator('#sql-text').fill(sql);
+          await page.locator('.sql >> text="Run"').click();
+          await page.locator('.notice >> text=/There is no statement/').waitFor();
+        }
+        expect(await page.locator('.event.sql').count()).toBe(before);
+      },
+      WAIT_MS,
+    );
+  });
 
   test(
     'the first run starts before all code has loaded, and replays identically afterwards',

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
-import { LOAD_PAUSE_MS } from '../support/campaign.ts';
+import { ciOrCampaign, LOAD_PAUSE_MS } from '../support/campaign.ts';
 import { NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
 import { runHere } from '../support/cli.ts';
 import { metricOf } from '../support/compact-log.ts';
@@ -24,9 +24,12 @@ const NEW = `${CURRENT_VERSION}/1`;
 const EARLIER = `${EARLIER_VERSION}/1`;
 const ON_SQLJS = expect.stringMatching(/\/0$/);
 
-/** Long enough to move to a thread. */
-const SLOW_MARK = `WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 1000000)
-  SELECT ${MARK} AS mark FROM s WHERE i = 1000000`;
+/** Only a thread compiles a statement of this size. */
+const READ_IN_THREAD = `SELECT ${MARK} AS mark /* ${'x'.repeat(140_000)} */`;
+/** Takes about twice the `hardSteps` of `LOW_BUDGETS`, so it moves to a thread. */
+const WRITE_IN_THREAD = `WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 100000)
+  INSERT INTO t (mark) SELECT ${MARK} FROM s WHERE i = 100000`;
+const LOW_BUDGETS = { softSteps: 100, hardSteps: 1000 };
 
 function clientOf(urls: string | string[]): Client {
   const client = patientClient(urls, { followLeader: Array.isArray(urls) });
@@ -59,19 +62,21 @@ describe.skipIf(missing !== '')(`Node 24, Deno and Bun ${missing}`, () => {
     const db = clientOf(cluster.urls);
     const clients = cluster.urls.map(clientOf);
     await db.execute('CREATE TABLE t (mark, chance DEFAULT (randomblob(50)))');
+    await db.settings.set(LOW_BUDGETS);
     await db.backups.flush();
 
     async function useThreads(mark: unknown): Promise<void> {
-      await db.execute(`INSERT INTO t (mark) ${SLOW_MARK}`);
-      for (const client of clients) expect(await client.query(SLOW_MARK)).toEqual([{ mark }]);
+      await db.execute(WRITE_IN_THREAD);
+      for (const client of clients) expect(await client.query(READ_IN_THREAD)).toEqual([{ mark }]);
     }
     await useThreads(oldMark);
+    expect(await metricOf(clients[0]!, 'entries_in_thread_total')).toBeGreaterThan(0);
     const { index: before } = await db.execute(`INSERT INTO t (mark) VALUES (${MARK})`);
 
     let [written, isLoading] = [2, true];
     const insert = `INSERT INTO t (mark) VALUES (${MARK})`;
     const writers = Promise.all(
-      Array.from({ length: 4 }, async (_, n) => {
+      Array.from({ length: ciOrCampaign(2, 4) }, async (_, n) => {
         for (; isLoading; written++) {
           if (n > 0) await db.execute(insert);
           else await db.transaction((tx) => tx.execute(insert), { mode: 'immediate' });

@@ -2,6 +2,7 @@
  * `reuse` across copies of the package on every server runtime, and the samples of the frameworks guide without the
  * frameworks. `test/campaigns/frameworks` runs them in the real ones.
  */
+
 import { execFile } from 'node:child_process';
 import {
   appendFileSync,
@@ -21,6 +22,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { VERSION } from '../../src/runtime/version.ts';
 import { ensureBuilt } from '../support/build.ts';
+import { ciOrCampaign } from '../support/campaign.ts';
 import { DATABASE_MODULES, samples, writeFiles } from '../support/doc-samples.ts';
 import { App } from '../support/framework-app.ts';
 import { freePorts } from '../support/process-cluster.ts';
@@ -99,7 +101,9 @@ const COPIES = `
   }));
   await next.shutdown();`;
 
-for (const runtime of SERVER_RUNTIMES) {
+const DISTINCT = SERVER_RUNTIMES.filter(({ name }) => name !== 'node');
+
+for (const runtime of ciOrCampaign(DISTINCT, [...SERVER_RUNTIMES])) {
   const { name, missing } = runtime;
   test.skipIf(missing)(
     `${name}: copies of the package share a node ${missing}`,

@@ -1,9 +1,11 @@
 /** The added SQL functions give the same results on every runtime, and the option `functions` works there. */
+
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { PATTERN_LIMITS } from '../../wasm/functions/patterns.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
+import { ciOrCampaign } from '../support/campaign.ts';
 import { NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
 import { exportHash } from '../support/conformance/runtime.ts';
 import { freePorts, patientClient } from '../support/process-cluster.ts';
@@ -23,6 +25,9 @@ const DEEP = [
   `${'^'.repeat(990)}a$`,
 ];
 
+/** Blocks of 8,192 code points. CI takes those with the common scripts that have case, and one of Han. */
+const BLOCKS = ciOrCampaign([0, 1, 3, 8], [...Array(16).keys()]);
+
 /** Returns results, and a hash of the database, that must not depend on the runtime. */
 async function run(db: Client): Promise<unknown[]> {
   await db.batch(`
@@ -30,7 +35,7 @@ async function run(db: Client): Promise<unknown[]> {
       || regexp_replace(text || x'ff', '(?i)(\\p{Lu})|\\p{Han}+', '$1$1'))) STORED)`);
   const insert =
     "INSERT INTO t SELECT group_concat(char(value), '') FROM generate_series(?1, ?1 + 8191)";
-  for (let first = 1; first < 0x20000; first += 8192) await db.execute(insert, [first]);
+  for (const block of BLOCKS) await db.execute(insert, [1 + block * 8192]);
   const results: unknown[] = [await db.query('SELECT hex(hash) FROM t'), await exportHash(db)];
   for (const pattern of DEEP)
     results.push((await db.execute("SELECT 'a' REGEXP ?", [pattern])).rows);
@@ -60,7 +65,10 @@ function clientOf(url: string): Client {
   return client;
 }
 
-for (const runtime of (['node 24', 'deno', 'bun'] as const).map(serverRuntime)) {
+// The expected results come from Node 20, and Deno and Chromium cover later versions of V8.
+const SERVERS = (['deno', 'bun', 'node 24'] as const).map(serverRuntime);
+
+for (const runtime of ciOrCampaign(SERVERS.slice(0, 2), SERVERS)) {
   test.skipIf(runtime.missing !== '')(`${runtime.column} ${runtime.missing}`, OPTIONS, async () => {
     const [port] = await freePorts(1);
     const config = `{ storage: 'memory', log: 'warn', listen: '127.0.0.1:${port}', ${FUNCTIONS} }`;

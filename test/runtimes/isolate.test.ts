@@ -1,6 +1,6 @@
 /** Many Durable Objects in one isolate: their shared memory, their isolation, and the reads of a wake. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, type TestContext, test } from 'vitest';
 import { WebSocket } from 'ws';
 import type { Client } from '../../src/client/contract.ts';
 import { type ConnectOptions, connect } from '../../src/runtime/connect.ts';
@@ -15,56 +15,58 @@ const POOL_BYTES = 32 * MIB;
 const SLACK_BYTES = 4 * MIB;
 const SETTINGS = { timeout: 180_000 };
 
-let worker: WorkerdProcess;
-
 function tenants(count: number): string[] {
   return Array.from({ length: count }, (_, i) => `tenant-${i}`);
 }
 
-async function run(route: 'execute' | 'query', name: string, sql: string): Promise<unknown> {
-  const response = await worker.post(`/${name}/v1/${route}`, { sql, timeoutMs: 60_000 });
-  expect(response, sql).toMatchObject({ status: 200 });
-  return response.rows?.[0]?.[0];
-}
+/** Starts a workerd for one test, and returns the operations on its tenants. */
+async function startIsolate({ onTestFinished }: TestContext) {
+  const worker = await WorkerdProcess.create({
+    entry: 'test/runtimes/isolate-worker.ts',
+    variables: () => ({
+      QUORLITE_LIMITS: `pageCacheBytes=${CACHE_BYTES},transactionIdleMs=60000,transactionMs=120000`,
+    }),
+  });
+  onTestFinished(() => worker.destroy());
+  await worker.start();
 
-/** Creates a table of 1 KB rows that name their tenant. */
-async function load(name: string, rows: number): Promise<void> {
-  await run('execute', name, 'CREATE TABLE t (id INTEGER PRIMARY KEY, owner TEXT, v BLOB)');
-  await run(
-    'execute',
-    name,
-    `WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${rows})
+  async function run(route: 'execute' | 'query', name: string, sql: string): Promise<unknown> {
+    const response = await worker.post(`/${name}/v1/${route}`, { sql, timeoutMs: 60_000 });
+    expect(response, sql).toMatchObject({ status: 200 });
+    return response.rows?.[0]?.[0];
+  }
+
+  /** Creates a table of 1 KB rows that name their tenant. */
+  async function load(name: string, rows: number): Promise<void> {
+    await run('execute', name, 'CREATE TABLE t (id INTEGER PRIMARY KEY, owner TEXT, v BLOB)');
+    await run(
+      'execute',
+      name,
+      `WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ${rows})
      INSERT INTO t SELECT i, '${name}', randomblob(980) FROM n`,
-  );
-}
+    );
+  }
 
-async function checkpoint(name: string): Promise<void> {
-  expect(await worker.post(`/${name}/v1/snapshot`, {})).toMatchObject({ status: 200 });
-}
+  async function checkpoint(name: string): Promise<void> {
+    expect(await worker.post(`/${name}/v1/snapshot`, {})).toMatchObject({ status: 200 });
+  }
 
-function clientOf(name: string, options: ConnectOptions = {}): Client {
-  const client = connect(`${worker.url}/${name}`, { timeoutMs: 60_000, ...options });
-  onTestFinished(() => client.close());
-  return client;
-}
+  function clientOf(name: string, options: ConnectOptions = {}): Client {
+    const client = connect(`${worker.url}/${name}`, { timeoutMs: 60_000, ...options });
+    onTestFinished(() => client.close());
+    return client;
+  }
 
-async function memoryBytes(): Promise<number> {
-  return (await strictProfile(worker)).memoryBytes;
+  async function memoryBytes(): Promise<number> {
+    return (await strictProfile(worker)).memoryBytes;
+  }
+
+  return { worker, run, load, checkpoint, clientOf, memoryBytes };
 }
 
 describe.skipIf(MISSING_WORKERD !== '')(`workerd ${MISSING_WORKERD}`, SETTINGS, () => {
-  beforeEach(async () => {
-    worker = await WorkerdProcess.create({
-      entry: 'test/runtimes/isolate-worker.ts',
-      variables: () => ({
-        QUORLITE_LIMITS: `pageCacheBytes=${CACHE_BYTES},transactionIdleMs=60000,transactionMs=120000`,
-      }),
-    });
-    await worker.start();
-  }, SETTINGS.timeout);
-  afterEach(() => worker.destroy());
-
-  test('tenants in rotation share the engines and the page cache, and see only their own data', async () => {
+  test('tenants in rotation share the engines and the page cache, and see only their own data', async (context) => {
+    const { run, load, memoryBytes } = await startIsolate(context);
     const names = tenants(12);
     for (const name of names) await load(name, 1000);
     for (let round = 1; round <= 2; round++) {
@@ -77,7 +79,8 @@ describe.skipIf(MISSING_WORKERD !== '')(`workerd ${MISSING_WORKERD}`, SETTINGS, 
     expect(await memoryBytes()).toBeLessThan(POOL_BYTES + CACHE_BYTES + SLACK_BYTES);
   });
 
-  test('concurrent long writes and reads wait for an engine instead of opening one each', async () => {
+  test('concurrent long writes and reads wait for an engine instead of opening one each', async (context) => {
+    const { worker, run, load, clientOf } = await startIsolate(context);
     const names = tenants(10);
     for (const name of names) await load(name, 10);
     await strictProfile(worker, { memoryBytes: POOL_BYTES + CACHE_BYTES + 4 * SLACK_BYTES });
@@ -97,7 +100,8 @@ describe.skipIf(MISSING_WORKERD !== '')(`workerd ${MISSING_WORKERD}`, SETTINGS, 
     expect((await strictProfile(worker)).resets.memory).toBe(0);
   });
 
-  test('open transactions lose their engines, and continue with their own state', async () => {
+  test('open transactions lose their engines, and continue with their own state', async (context) => {
+    const { run, load, clientOf, memoryBytes } = await startIsolate(context);
     const open = [];
     for (const name of tenants(8)) {
       await load(name, 1);
@@ -120,7 +124,8 @@ describe.skipIf(MISSING_WORKERD !== '')(`workerd ${MISSING_WORKERD}`, SETTINGS, 
     }
   });
 
-  test('concurrent transactions keep their writes when their shared engine is evicted', async () => {
+  test('concurrent transactions keep their writes when their shared engine is evicted', async (context) => {
+    const { run, load, clientOf } = await startIsolate(context);
     const open = [];
     for (const name of tenants(8)) {
       await load(name, 1);
@@ -139,12 +144,14 @@ describe.skipIf(MISSING_WORKERD !== '')(`workerd ${MISSING_WORKERD}`, SETTINGS, 
       expect(await run('query', name, `SELECT count(*) FROM t WHERE owner = '${name}'`)).toBe(7);
   });
 
-  test.each([
+  // These and the next test mostly wait.
+  test.concurrent.for([
     ['HTTP', false],
     ['WebSocket', WebSocket as never],
   ] as const)(
     '%s streams keep their engines, are limited in number, and end with an evicted object',
-    async (_, webSocket) => {
+    async ([, webSocket], context) => {
+      const { worker, run, load, clientOf } = await startIsolate(context);
       const names = tenants(5);
       const endless = `WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)
       SELECT i, (SELECT owner FROM t) AS owner, zeroblob(10000) FROM n`;
@@ -162,7 +169,7 @@ describe.skipIf(MISSING_WORKERD !== '')(`workerd ${MISSING_WORKERD}`, SETTINGS, 
       };
       // Objects that merely wait for their readers are not taken for gone.
       await sleep(6000);
-      await expect(another()).rejects.toMatchObject({ code: 'OVERLOADED' });
+      await context.expect(another()).rejects.toMatchObject({ code: 'OVERLOADED' });
       // Short reads and writes are never refused.
       await run('execute', last, "UPDATE t SET v = 'new'");
       expect(await run('query', last, 'SELECT v FROM t')).toBe('new');
@@ -175,7 +182,19 @@ describe.skipIf(MISSING_WORKERD !== '')(`workerd ${MISSING_WORKERD}`, SETTINGS, 
     },
   );
 
-  test('evicted objects leave no memory and no dirty pages behind', async () => {
+  test.concurrent('an idle database compacts its log, so that a wake need not read it', async (context) => {
+    const { worker, run, load } = await startIsolate(context);
+    await load('idle', 1);
+    for (let i = 0; i < 4; i++)
+      await run('execute', 'idle', `UPDATE t SET v = '${String(i).repeat(200_000)}'`);
+    await eventually(async () => {
+      const text = await (await worker.get('/idle/metrics')).text();
+      return Number(/^quorlite_log_bytes\S* (\S+)/m.exec(text)![1]) < 1000;
+    });
+  });
+
+  test('evicted objects leave no memory and no dirty pages behind', async (context) => {
+    const { worker, run, load, memoryBytes } = await startIsolate(context);
     const names = tenants(4);
     for (const name of names) await load(name, 1000);
     for (const name of names) await worker.get(`/${name}/evict`);
@@ -183,7 +202,8 @@ describe.skipIf(MISSING_WORKERD !== '')(`workerd ${MISSING_WORKERD}`, SETTINGS, 
     for (const name of names) expect(await run('query', name, 'SELECT count(*) FROM t')).toBe(1000);
   });
 
-  test('a wake reads about as little of a large database as of a small one', async () => {
+  test('a wake reads about as little of a large database as of a small one', async (context) => {
+    const { worker, run, load, checkpoint } = await startIsolate(context);
     const read = [];
     for (const rows of [1000, 20_000]) {
       const name = `rows-${rows}`;
@@ -197,17 +217,8 @@ describe.skipIf(MISSING_WORKERD !== '')(`workerd ${MISSING_WORKERD}`, SETTINGS, 
     expect(read[1]!['rows']).toBeLessThan(read[0]!['rows']! + 20);
   });
 
-  test('an idle database compacts its log, so that a wake need not read it', async () => {
-    await load('idle', 1);
-    for (let i = 0; i < 4; i++)
-      await run('execute', 'idle', `UPDATE t SET v = '${String(i).repeat(200_000)}'`);
-    await eventually(async () => {
-      const text = await (await worker.get('/idle/metrics')).text();
-      return Number(/^quorlite_log_bytes\S* (\S+)/m.exec(text)![1]) < 1000;
-    });
-  });
-
-  test('a corrupt page is never returned, and the object recovers from its log', async () => {
+  test('a corrupt page is never returned, and the object recovers from its log', async (context) => {
+    const { worker, run, load, checkpoint } = await startIsolate(context);
     await load('damaged', 2);
     await checkpoint('damaged');
     const sql = 'SELECT group_concat(hex(v)) FROM t';

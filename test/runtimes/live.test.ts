@@ -1,10 +1,12 @@
 /** Tests live queries in web pages, with the guide's unmodified samples, and in Workers. */
+
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
+import { ciOrCampaign } from '../support/campaign.ts';
 import { type BrowserPage, launchChromium, NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
 import { fencedBlocks } from '../support/doc-blocks.ts';
 import { nextRows } from '../support/live.ts';
@@ -102,7 +104,8 @@ export class QuorliteNode extends DurableObject {
   }
 }`;
 
-for (const { column, missing, create } of WORKER_HOSTS) {
+// miniflare runs the same runtime.
+for (const { column, missing, create } of ciOrCampaign(WORKER_HOSTS.slice(0, 1), WORKER_HOSTS)) {
   test.skipIf(missing !== '')(
     `live queries work inside a Durable Object and from outside: ${column} ${missing}`,
     { timeout },

@@ -3,18 +3,13 @@
  * only its port changed.
  */
 import { once } from 'node:events';
-import { afterEach, expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { fencedBlocks } from '../support/doc-blocks.ts';
 import { freePorts, patientClient } from '../support/process-cluster.ts';
 import { proves } from '../support/proves.ts';
 import { serverRuntime } from '../support/runtimes.ts';
 import { startProgram } from './program-kit.ts';
-
-const undo: (() => unknown)[] = [];
-afterEach(async () => {
-  for (const step of undo.splice(0).reverse()) await step();
-});
 
 const GUIDES = [
   { name: 'node 24', guide: 'node', below: '/db', hono: false },
@@ -25,38 +20,42 @@ const GUIDES = [
   { name: 'bun', guide: 'bun', below: '/db', hono: true },
 ] as const;
 
-for (const { name, guide, below, hono } of GUIDES) {
-  const runtime = serverRuntime(name);
-  test.skipIf(runtime.missing !== '')(
-    `the guide's server${hono ? ' with Hono' : ''} works: ${name} ${runtime.missing}`,
-    {
-      timeout: 60_000,
-      ...proves('Mounted in your server or Durable Object', runtime.column),
-    },
-    async () => {
-      const program = fencedBlocks(`docs/guides/${guide}.md`).find(
-        ({ code }) => /listen: false/.test(code) && /new Hono/.test(code) === hono,
-      );
-      const [port] = await freePorts(1);
-      const code = program!.code.replaceAll(/\b(8000|3000)\b/g, String(port));
-      undo.push(startProgram(runtime, code));
+// These run one by one, while the test below waits.
+describe.concurrent('the guides', () => {
+  for (const { name, guide, below, hono } of GUIDES) {
+    const runtime = serverRuntime(name);
+    test.skipIf(runtime.missing !== '')(
+      `the guide's server${hono ? ' with Hono' : ''} works: ${name} ${runtime.missing}`,
+      {
+        timeout: 60_000,
+        concurrent: false,
+        ...proves('Mounted in your server or Durable Object', runtime.column),
+      },
+      async ({ onTestFinished }) => {
+        const program = fencedBlocks(`docs/guides/${guide}.md`).find(
+          ({ code }) => /listen: false/.test(code) && /new Hono/.test(code) === hono,
+        );
+        const [port] = await freePorts(1);
+        const code = program!.code.replaceAll(/\b(8000|3000)\b/g, String(port));
+        onTestFinished(startProgram(runtime, code));
 
-      const url = `http://127.0.0.1:${port}${below}`;
-      const client = patientClient(url);
-      undo.push(() => client.close());
-      await client.execute('CREATE TABLE t (n INTEGER)');
-      await client.execute('INSERT INTO t VALUES (?)', [1]);
-      const body = JSON.stringify({ sql: 'SELECT n FROM t' });
-      const headers = { 'content-type': 'application/json' };
-      const answer = await fetch(`${url}/v1/query`, { method: 'POST', headers, body });
-      expect(await answer.json()).toMatchObject({ rows: [[1]] });
-      // Clients fall back to HTTP, so the WebSocket needs its own check.
-      const socket = new WebSocket(`${url.replace('http', 'ws')}/v1/stream`);
-      await once(socket, 'open');
-      socket.terminate();
-    },
-  );
-}
+        const url = `http://127.0.0.1:${port}${below}`;
+        const client = patientClient(url);
+        onTestFinished(() => client.close());
+        await client.execute('CREATE TABLE t (n INTEGER)');
+        await client.execute('INSERT INTO t VALUES (?)', [1]);
+        const body = JSON.stringify({ sql: 'SELECT n FROM t' });
+        const headers = { 'content-type': 'application/json' };
+        const answer = await fetch(`${url}/v1/query`, { method: 'POST', headers, body });
+        expect(await answer.json()).toMatchObject({ rows: [[1]] });
+        // Clients fall back to HTTP, so the WebSocket needs its own check.
+        const socket = new WebSocket(`${url.replace('http', 'ws')}/v1/stream`);
+        await once(socket, 'open');
+        socket.terminate();
+      },
+    );
+  }
+});
 
 /** With Bun's server, without it, and with a copy of the request, as Hono's `mount` passes. */
 const MOUNTS = `
@@ -72,15 +71,15 @@ const MOUNTS = `
   setInterval(() => Bun.gc(true), 3000);`;
 
 const bun = serverRuntime('bun');
-test.skipIf(bun.missing)(
+test.concurrent.skipIf(bun.missing)(
   `quiet streams and long requests outlast the idle timeout of Bun.serve ${bun.missing}`,
   { timeout: 120_000 },
-  async () => {
+  async ({ onTestFinished }) => {
     const ports = await freePorts(3);
-    undo.push(startProgram(bun, MOUNTS.replace('PORTS', JSON.stringify(ports))));
+    onTestFinished(startProgram(bun, MOUNTS.replace('PORTS', JSON.stringify(ports))));
     const urls = ports.map((port) => `http://127.0.0.1:${port}`);
     const client = patientClient(urls[0]!);
-    undo.push(() => client.close());
+    onTestFinished(() => client.close());
     await client.execute('CREATE TABLE t (a PRIMARY KEY)');
     await client.settings.set({ changeMs: 3_600_000 });
     const paths = ['topics/quiet/events', 'changes', 'live?sql=SELECT+a+FROM+t'];

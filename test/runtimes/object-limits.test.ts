@@ -1,4 +1,5 @@
 /** Tests Durable Objects against the limits and failures of the hosted platform, as the strict profile imitates them. */
+
 import { readFileSync, writeFileSync } from 'node:fs';
 import { get } from 'node:http';
 import { join } from 'node:path';
@@ -6,6 +7,7 @@ import { describe, expect, type TestContext, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { connectSql } from '../../src/client/remote/sql-client.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
+import { ciOrCampaign } from '../support/campaign.ts';
 import { EXPENSIVE } from '../support/expensive-sql.ts';
 import { eventually, freePorts, patientClient } from '../support/process-cluster.ts';
 import {
@@ -113,8 +115,11 @@ describe.skipIf(MISSING_WORKERD !== '')(`the strict profile ${MISSING_WORKERD}`,
   });
 
   test('statements with few but slow instructions time out', { timeout }, async (context) => {
+    // Each write uses up its budget, which is proportional to a limit of 1000 ms or more.
+    const cpuMs = ciOrCampaign(1000, CPU_MS);
     const worker = await started(context, {
-      variables: () => ({ ...LIMIT, QUORLITE_ELECTION_MS: '2000' }),
+      strict: { cpuMs },
+      variables: () => ({ ...LIMIT, QUORLITE_CPU_MS: String(cpuMs), QUORLITE_ELECTION_MS: '2000' }),
     });
     await worker.post('/v1/execute', { sql: 'CREATE TABLE t (a)' });
     for (const sql of [EXPENSIVE.comparisons, EXPENSIVE['one quadratic call']]) {

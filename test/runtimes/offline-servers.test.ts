@@ -1,4 +1,5 @@
 /** Tests offline mode on the other server runtimes; `test/integration/offline/node.test.ts` covers Node 20. */
+
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -6,6 +7,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { ensureBuilt } from '../support/build.ts';
+import { ciOrCampaign } from '../support/campaign.ts';
 import { freePorts } from '../support/process-cluster.ts';
 import { SERVER_RUNTIMES } from '../support/runtimes.ts';
 import { ROOT } from '../support/source.ts';
@@ -29,7 +31,11 @@ writeSync(1, JSON.stringify({ ids: await client.queryColumn('${IDS}'), pending, 
 process.kill(process.pid, 'SIGKILL');
 `;
 
-for (const { name, command, missing } of SERVER_RUNTIMES.filter(({ name }) => name !== 'node')) {
+const COVERED = ciOrCampaign(['node', 'node 24'], ['node']);
+
+for (const { name, command, missing } of SERVER_RUNTIMES.filter(
+  ({ name }) => !COVERED.includes(name),
+)) {
   test.skipIf(missing !== '')(
     `${name}: offline writes survive a crash, and are applied or rejected later ${missing}`,
     { timeout: 90_000 },

@@ -2,19 +2,19 @@
 import { execFile } from 'node:child_process';
 import { copyFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { test } from 'vitest';
 import { ensureBuilt } from '../support/build.ts';
 import { fencedBlocks } from '../support/doc-blocks.ts';
-import { freePorts } from '../support/process-cluster.ts';
+import { freePorts, SHORT_LIVED } from '../support/process-cluster.ts';
 import { serverRuntime } from '../support/runtimes.ts';
 import { emptyProject } from './program-kit.ts';
 
-// Bun has no way to list what is pending.
+// Bun has no way to list what is pending. The program mostly waits, so the runtimes overlap.
 for (const runtime of (['node', 'node 24', 'deno'] as const).map(serverRuntime)) {
-  test.skipIf(runtime.missing !== '')(
+  test.concurrent.skipIf(runtime.missing !== '')(
     `nothing is pending on ${runtime.name} ${runtime.missing}`,
     { timeout: 120_000 },
-    async () => {
+    async ({ expect, onTestFinished }) => {
       ensureBuilt();
       const cwd = emptyProject();
       onTestFinished(() => rmSync(cwd, { recursive: true }));
@@ -24,7 +24,7 @@ for (const runtime of (['node', 'node 24', 'deno'] as const).map(serverRuntime))
       const [command, ...args] =
         runtime.name === 'deno'
           ? [...runtime.command.slice(0, -2), 'test', '-A', '--no-check', 'sample.ts']
-          : runtime.command;
+          : [...runtime.command, ...(runtime.name === 'node' ? SHORT_LIVED : [])];
       const env = { ...process.env, NO_COLOR: '1', PORTS: (await freePorts(4)).join() };
       const failure = await new Promise((resolve) => {
         execFile(command!, [...args, 'program.mjs'], { cwd, env }, (error, stdout) =>

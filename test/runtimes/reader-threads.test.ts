@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { describe } from 'vitest';
 import { ciOrCampaign } from '../support/campaign.ts';
 import { testReaderThreads } from '../support/conformance/reader-threads.ts';
-import { ProcessCluster, patientClient } from '../support/process-cluster.ts';
+import { OWN_RUNTIME, ProcessCluster, patientClient } from '../support/process-cluster.ts';
 import { quorliteOn, SERVER_RUNTIMES } from '../support/runtimes.ts';
 
 for (const runtime of SERVER_RUNTIMES) {
@@ -21,7 +21,8 @@ for (const runtime of SERVER_RUNTIMES) {
         const lines = Object.entries(limits).map(([name, value]) => `${name} = ${value}\n`);
         writeFileSync(file, `[limits]\n${lines.join('')}`);
         const flags = ['--config', file];
-        const cluster = await ProcessCluster.create(1, flags, [quorliteOn(runtime)]);
+        const command = runtime.name === 'node' ? OWN_RUNTIME : quorliteOn(runtime);
+        const cluster = await ProcessCluster.create(1, flags, [command]);
         await cluster.start();
         const client = patientClient(cluster.urls);
         return {

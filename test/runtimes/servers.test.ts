@@ -1,18 +1,19 @@
 /** Node 24, Deno and Bun as servers: each alone, and in one cluster with Node 20. */
+
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, afterEach, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import { ciOrCampaign } from '../support/campaign.ts';
 import { forgetLog, metricOf } from '../support/compact-log.ts';
+import { exportHash, type RuntimeNode, testRuntime } from '../support/conformance/runtime.ts';
 import {
-  exportHash,
-  type RuntimeNode,
-  runWorkload,
-  testRuntime,
-  type WorkloadResult,
-} from '../support/conformance/runtime.ts';
-import { eventually, ProcessCluster, patientClient } from '../support/process-cluster.ts';
+  eventually,
+  type NodeProcess,
+  OWN_RUNTIME,
+  ProcessCluster,
+  patientClient,
+} from '../support/process-cluster.ts';
 import { proves } from '../support/proves.ts';
 import {
   quorliteOn,
@@ -20,12 +21,17 @@ import {
   type ServerRuntime,
   serverRuntime,
 } from '../support/runtimes.ts';
+import { reference } from './reference.ts';
 
 /** Time for a test that starts processes several times, on a machine that is busy with others. */
 const TIMEOUT_MS = 120_000;
 
+function commandOf(runtime: ServerRuntime): readonly string[] {
+  return runtime.name === 'node' ? OWN_RUNTIME : quorliteOn(runtime);
+}
+
 async function createNode(runtime: ServerRuntime): Promise<RuntimeNode> {
-  const cluster = await ProcessCluster.create(1, [], [quorliteOn(runtime)]);
+  const cluster = await ProcessCluster.create(1, [], [commandOf(runtime)]);
   return {
     start: () => cluster.start(),
     kill: () => cluster.stop('SIGKILL'),
@@ -36,26 +42,6 @@ async function createNode(runtime: ServerRuntime): Promise<RuntimeNode> {
     url: () => cluster.urls[0]!,
     dispose: () => cluster.dispose(),
   };
-}
-
-let known: Promise<WorkloadResult> | null = null;
-
-/** The workload's result on the Node.js that runs the tests. */
-function reference(): Promise<WorkloadResult> {
-  known ??= measureReference();
-  return known;
-}
-
-async function measureReference(): Promise<WorkloadResult> {
-  const node = await createNode(serverRuntime('node'));
-  await node.start();
-  const client = node.connect();
-  try {
-    return await runWorkload(client);
-  } finally {
-    await client.close();
-    await node.dispose();
-  }
 }
 
 for (const runtime of SERVER_RUNTIMES) {
@@ -69,7 +55,7 @@ for (const runtime of SERVER_RUNTIMES) {
       timeout: TIMEOUT_MS,
       ...proves('Storage is locked against a second node', column),
     }, async () => {
-      const cluster = await ProcessCluster.create(1, [], [quorliteOn(runtime)]);
+      const cluster = await ProcessCluster.create(1, [], [commandOf(runtime)]);
       try {
         await cluster.start();
         const [first] = cluster.nodes;
@@ -89,24 +75,33 @@ for (const runtime of SERVER_RUNTIMES) {
 }
 
 const MIXED = ['node', 'deno', 'bun'] as const;
+const WRITES = ciOrCampaign(5, 20);
 const COLUMNS = MIXED.map((name) => serverRuntime(name).column);
 const missing = MIXED.map((name) => serverRuntime(name).missing).find((text) => text !== '') ?? '';
 
 describe.skipIf(missing !== '')(`a cluster of Node, Deno and Bun ${missing}`, () => {
-  let cluster: ProcessCluster | null = null;
+  let cluster: ProcessCluster;
   const clients: Client[] = [];
 
+  beforeAll(async () => {
+    cluster = await ProcessCluster.create(3, [], MIXED.map(serverRuntime).map(commandOf));
+  });
+  // Each test leaves three voters, which may be stopped if it has failed.
+  beforeEach(() => cluster.start());
   afterEach(async () => {
     await Promise.all(clients.splice(0).map((client) => client.close()));
-    await cluster?.dispose();
-    cluster = null;
   });
-  afterAll(() => {
-    known = null;
-  });
+  afterAll(() => cluster?.dispose());
 
   function connected(urls: readonly string[]): Client {
     const client = patientClient(urls);
+    clients.push(client);
+    return client;
+  }
+
+  /** A client that stays at one node. */
+  function clientAt({ url }: NodeProcess): Client {
+    const client = patientClient(url, { followLeader: false });
     clients.push(client);
     return client;
   }
@@ -115,12 +110,6 @@ describe.skipIf(missing !== '')(`a cluster of Node, Deno and Bun ${missing}`, ()
     timeout: 3 * TIMEOUT_MS,
     ...proves(['Mixed-runtime clusters', 'Leader failover'], ...COLUMNS),
   }, async () => {
-    cluster = await ProcessCluster.create(
-      3,
-      [],
-      MIXED.map((n) => quorliteOn(serverRuntime(n))),
-    );
-    await cluster.start();
     const client = connected(cluster.urls);
     await client.execute('CREATE TABLE written (round INTEGER, n INTEGER, PRIMARY KEY (round, n))');
     const acknowledged: [number, number][] = [];
@@ -134,16 +123,16 @@ describe.skipIf(missing !== '')(`a cluster of Node, Deno and Bun ${missing}`, ()
     let round = 0;
     for (const node of cluster.nodes) {
       await eventually(async () => {
-        if ((await cluster!.leader()) === node) return true;
+        if ((await cluster.leader()) === node) return true;
         await client.cluster.transfer(node.id).catch(() => {});
         return null;
       });
-      await write(++round, 20);
+      await write(++round, WRITES);
       // Kill it with writes in flight. Those without a response are retried and take effect once.
-      const writing = write(++round, 60);
+      const writing = write(++round, 3 * WRITES);
       await node.stop('SIGKILL');
       await writing;
-      await write(++round, 20);
+      await write(++round, WRITES);
       await node.start();
     }
 
@@ -164,69 +153,44 @@ describe.skipIf(missing !== '')(`a cluster of Node, Deno and Bun ${missing}`, ()
     expect(after.rows).toEqual(acknowledged);
   });
 
-  test('each runtime auto-heals after losing its log', {
-    timeout: 2 * TIMEOUT_MS,
-  }, async () => {
-    cluster = await ProcessCluster.create(
-      3,
-      ['--election-ms', '600', '--heartbeat-ms', '100'],
-      MIXED.map((n) => quorliteOn(serverRuntime(n))),
-    );
-    await cluster.start();
-    const client = connected(cluster.urls);
-    await client.execute('CREATE TABLE kept (name TEXT)');
-    for (const [at, node] of cluster.nodes.entries()) {
-      await client.execute('INSERT INTO kept VALUES (?)', [MIXED[at]!]);
-      await node.stop();
-      const files = readdirSync(node.dataDir).filter((name) => /^log-.*\.seg$/.test(name));
-      expect(files.length).toBeGreaterThan(0);
-      for (const file of files) rmSync(join(node.dataDir, file));
-      await node.start();
-      expect(node.output, MIXED[at]).toContain('damaged data moved aside');
-      const own = connected([node.url]);
-      expect(await own.queryRaw('SELECT name FROM kept')).toMatchObject({
-        rows: MIXED.slice(0, at + 1).map((name) => [name]),
-      });
-      await eventually(async () => {
-        const { members } = (await (await cluster!.leader()).status())!;
-        return members.length === 3 && members.every(({ voter }) => voter);
+  for (const [at, name] of MIXED.entries()) {
+    // A node that heals itself moves all its data aside, and continues like one with an empty disk.
+    for (const lost of ciOrCampaign(['log'], ['log', 'disk'])) {
+      test(`${name} loses its ${lost}, catches up from a snapshot, and votes again`, {
+        timeout: TIMEOUT_MS,
+        ...proves('Catch-up from a snapshot', serverRuntime(name).column),
+      }, async () => {
+        const late = cluster.nodes[at]!;
+        const others = cluster.nodes.filter((node) => node !== late).map(clientAt);
+        const client = others[0]!;
+        await client.batch(
+          'DROP TABLE IF EXISTS filled; CREATE TABLE filled (n INTEGER PRIMARY KEY, bytes BLOB)',
+        );
+        await late.stop();
+        if (lost === 'disk') {
+          late.wipe();
+        } else {
+          const files = readdirSync(late.dataDir).filter((file) => /^log-.*\.seg$/.test(file));
+          expect(files.length).toBeGreaterThan(0);
+          for (const file of files) rmSync(join(late.dataDir, file));
+        }
+        await client.execute(
+          'INSERT INTO filled SELECT value, randomblob(50000) FROM generate_series(1, 30)',
+        );
+        await forgetLog(others);
+        const { index } = await client.queryRaw('SELECT count(*) FROM filled');
+        await late.start();
+        expect(late.output.includes('damaged data moved aside')).toBe(lost === 'log');
+        const own = clientAt(late);
+        const caughtUp = { consistency: 'session', minIndex: index } as const;
+        expect(await own.queryValue('SELECT count(*) FROM filled', [], caughtUp)).toBe(30);
+        expect(await exportHash(own)).toBe(await exportHash(client));
+        expect(await metricOf(own, 'snapshot_received_bytes_total')).toBeGreaterThan(0);
+        await eventually(async () => {
+          const { members } = (await (await cluster.leader()).status())!;
+          return members.length === 3 && members.every(({ voter }) => voter);
+        });
       });
     }
-  });
-
-  for (const name of MIXED) {
-    const { column } = serverRuntime(name);
-    test(`${name} catches up from a snapshot`, {
-      timeout: TIMEOUT_MS,
-      ...proves('Catch-up from a snapshot', column),
-    }, async () => {
-      const order = ['node', 'node', name] as const;
-      cluster = await ProcessCluster.create(
-        3,
-        [],
-        order.map((n) => quorliteOn(serverRuntime(n))),
-      );
-      await cluster.start();
-      const client = connected(cluster.urls.slice(0, 2));
-      await client.execute('CREATE TABLE filled (n INTEGER PRIMARY KEY, bytes BLOB)');
-      const late = cluster.nodes[2]!;
-      await late.stop('SIGKILL');
-      late.wipe();
-      for (let n = 1; n <= 30; n++) {
-        await client.execute('INSERT INTO filled VALUES (?, randomblob(50000))', [n]);
-      }
-      const others = cluster.urls.slice(0, 2).map((url) => {
-        return patientClient(url, { followLeader: false });
-      });
-      clients.push(...others);
-      await forgetLog(others);
-      const { index } = await client.queryRaw('SELECT count(*) FROM filled');
-      await late.start();
-      const own = patientClient(late.url, { followLeader: false });
-      clients.push(own);
-      await own.queryRaw('SELECT 1', [], { consistency: 'session', minIndex: index });
-      expect(await exportHash(own)).toBe(await exportHash(client));
-      expect(await metricOf(own, 'snapshot_received_bytes_total')).toBeGreaterThan(0);
-    });
   }
 });

@@ -24,30 +24,30 @@ import { MISSING_WORKERD, WorkerdProcess } from '../support/workerd-kit.ts';
 
 const TIMEOUT_MS = 900_000;
 
-/** The first full-node seed that exercises many features. Slow disks keep its number of events low. */
-function richSeed(): number {
-  const isRich = ({
-    backups,
-    upgrade,
-    voters,
-    workloads,
-    faults,
-    faultsMs,
-    syncMs,
-  }: Swarm): boolean =>
-    backups &&
-    upgrade &&
-    voters === 3 &&
-    workloads.length === 3 &&
-    faults.length === FAULTS.length &&
-    faultsMs < 10_000 &&
-    syncMs[1] >= 10;
-  let seed = 1;
-  while (!isRich(swarmOf(seed, {}))) seed += 2;
-  return seed;
+/** The first full-node seed with three voters, every kind of fault, and the wanted options. */
+function firstSeed(isWanted: (swarm: Swarm) => boolean): number {
+  for (let seed = 1; ; seed += 2) {
+    const swarm = swarmOf(seed, {});
+    if (swarm.voters === 3 && swarm.faults.length === FAULTS.length && isWanted(swarm)) return seed;
+  }
 }
 
-const SEEDS = process.env['HASH_SEEDS']?.split(',').map(Number) ?? [2, richSeed()];
+/** Slow disks and links keep the number of events low. */
+function isSmall(swarm: Swarm): boolean {
+  const { learners, workloads, faultsMs, syncMs, latencyMs, sync } = swarm;
+  const isPlain = learners === 0 && !swarm.backups && !swarm.slowLinks && !swarm.observer;
+  const isSlow = sync.mode === 'durable' && syncMs[1] >= 30 && latencyMs[1] >= 10;
+  return isPlain && isSlow && workloads.length === 1 && faultsMs < 6500;
+}
+
+function isRich({ backups, upgrade, workloads, faultsMs, syncMs }: Swarm): boolean {
+  return backups && upgrade && workloads.length === 3 && faultsMs < 10_000 && syncMs[1] >= 10;
+}
+
+const SEEDS = process.env['HASH_SEEDS']?.split(',').map(Number) ?? [
+  2,
+  ...ciOrCampaign([isSmall], [isSmall, isRich]).map(firstSeed),
+];
 const expected: RunResult[] = [];
 
 beforeAll(async () => {

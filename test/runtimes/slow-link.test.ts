@@ -1,4 +1,5 @@
 /** Large calls over a slow link, with each runtime as the server and as the client. */
+
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,8 +9,9 @@ import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
 import { connect } from '../../src/runtime/servers/connect.ts';
 import { ensureBuilt } from '../support/build.ts';
+import { ciOrCampaign } from '../support/campaign.ts';
 import { type BrowserPage, launchChromium, NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
-import { freePorts, NodeProcess } from '../support/process-cluster.ts';
+import { freePorts, NodeProcess, OWN_RUNTIME } from '../support/process-cluster.ts';
 import { quorliteOn, serverRuntime } from '../support/runtimes.ts';
 import { SlowLink } from '../support/slow-link.mjs';
 import { MISSING_WORKERD, WorkerdProcess } from '../support/workerd-kit.ts';
@@ -19,6 +21,26 @@ type Transfer = (url: string, isRandom: boolean) => Promise<unknown>;
 
 const MISSING =
   MISSING_WORKERD || NO_CHROMIUM || serverRuntime('deno').missing || serverRuntime('bun').missing;
+
+/** Clients and their servers. In CI, each runtime is a client once, and each server runtime a server. */
+const PAIRS: readonly (readonly [string, string])[] = ciOrCampaign(
+  [
+    ['node', 'workerd'],
+    ['deno', 'bun'],
+    ['bun', 'deno'],
+    ['workerd', 'node'],
+    ['chromium', 'node'],
+  ],
+  [
+    ['node', 'deno'],
+    ['node', 'bun'],
+    ['node', 'workerd'],
+    ['deno', 'node'],
+    ['bun', 'node'],
+    ['workerd', 'node'],
+    ['chromium', 'node'],
+  ],
+);
 
 describe.skipIf(MISSING !== '')(`a link of 1 Mbit/s ${MISSING}`, { timeout: 120_000 }, () => {
   const undo: (() => unknown)[] = [];
@@ -48,7 +70,8 @@ describe.skipIf(MISSING !== '')(`a link of 1 Mbit/s ${MISSING}`, { timeout: 120_
       const [url, dataDir] = [`http://${listen}`, join(folder, name)];
       const flags = ['--listen', listen, '--data-dir', dataDir, '--origins', files.url];
       flags.push('--advertise', await stalled.relay(url));
-      const node = new NodeProcess(1, url, dataDir, flags, quorliteOn(serverRuntime(name)));
+      const command = name === 'node' ? OWN_RUNTIME : quorliteOn(serverRuntime(name));
+      const node = new NodeProcess(1, url, dataDir, flags, command);
       undo.push(() => node.stop('SIGKILL'));
       await node.start();
       servers.set(name, url);
@@ -95,15 +118,7 @@ describe.skipIf(MISSING !== '')(`a link of 1 Mbit/s ${MISSING}`, { timeout: 120_
     return [link.bytesUp / VALUE_BYTES, link.bytesDown / VALUE_BYTES];
   }
 
-  test.concurrent.for([
-    ['node', 'deno'],
-    ['node', 'bun'],
-    ['node', 'workerd'],
-    ['deno', 'node'],
-    ['bun', 'node'],
-    ['workerd', 'node'],
-    ['chromium', 'node'],
-  ] as const)('a client on %s and a server on %s', async ([client, server], t) => {
+  test.concurrent.for(PAIRS)('a client on %s and a server on %s', async ([client, server], t) => {
     for (const ratio of await traffic(t, client, server, true)) {
       t.expect(ratio).toBeGreaterThan(1);
       t.expect(ratio).toBeLessThan(2);

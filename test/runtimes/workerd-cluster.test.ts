@@ -1,4 +1,5 @@
 /** Clusters whose members are Durable Objects: two Nodes and an object, and three objects. */
+
 import { createHash } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -7,6 +8,7 @@ import { afterEach, describe, expect, test } from 'vitest';
 import type { Client } from '../../src/client/contract.ts';
 import type { ClusterStatus } from '../../src/node/contract.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
+import { ciOrCampaign } from '../support/campaign.ts';
 import { eventually, freePorts, patientClient } from '../support/process-cluster.ts';
 import { proves } from '../support/proves.ts';
 import { MISSING_WORKERD, WorkerdProcess } from '../support/workerd-kit.ts';
@@ -126,7 +128,7 @@ describe.skipIf(MISSING_WORKERD !== '')(`clusters with workerd ${MISSING_WORKERD
     expect(await exported(nodes[2]!)).toBe(await exported(nodes[3]!));
   });
 
-  test('three objects in separate processes each lead, are killed and rejoin', {
+  test('three objects in separate processes survive the loss of their leader, which rejoins', {
     timeout: 240 * SECONDS,
     ...proves('Leader failover', 'workerd'),
   }, async () => {
@@ -145,7 +147,7 @@ describe.skipIf(MISSING_WORKERD !== '')(`clusters with workerd ${MISSING_WORKERD
     undo.push(() => client.close());
     await client.execute('CREATE TABLE t (id INTEGER PRIMARY KEY)');
     let rows = 0;
-    for (const [i, object] of objects.entries()) {
+    for (const [i, object] of ciOrCampaign(objects.slice(0, 1), objects).entries()) {
       const id = i + 1;
       await eventually(async () => (await transfer(nodes[id]!, id)).leader === id);
       await fill(client, 20);

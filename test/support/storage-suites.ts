@@ -17,9 +17,13 @@ export interface SuitePage {
   evaluate<R>(expression: string): Promise<R>;
 }
 
-/** `open` shows the page at an address. Fails with the tests that failed there; gives the names of all. */
+/**
+ * `open` shows the page at an address, and `effort` scales the randomized suite of the page store.
+ * Fails with the tests that failed there; gives the names of all.
+ */
 export async function passStorageSuites(
   open: (url: string) => Promise<SuitePage>,
+  effort: number = 0.2,
 ): Promise<readonly string[]> {
   const folder = mkdtempSync(join(tmpdir(), 'quorlite-suites-'));
   await build({
@@ -38,7 +42,7 @@ export async function passStorageSuites(
     const page = await open(`${files.url}/index.html`);
     const { error, results = [] } = await page.evaluate<Report>(
       `new Promise((resolve) => {
-        const worker = new Worker('/suites.js', { type: 'module' });
+        const worker = new Worker('/suites.js?effort=${effort}', { type: 'module' });
         worker.onmessage = ({ data }) => resolve(data);
         worker.onerror = ({ message }) => resolve({ error: message });
       })`,
