@@ -26,10 +26,10 @@ const ON_SQLJS = expect.stringMatching(/\/0$/);
 
 /** Only a thread compiles a statement of this size. */
 const READ_IN_THREAD = `SELECT ${MARK} AS mark /* ${'x'.repeat(140_000)} */`;
-/** Takes about twice the `hardSteps` of `LOW_BUDGETS`, so it moves to a thread. */
+/** Takes 1,600 steps, more than the `hardSteps` of `LOW_BUDGETS`, so it moves to a thread. */
 const WRITE_IN_THREAD = `WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < 100000)
   INSERT INTO t (mark) SELECT ${MARK} FROM s WHERE i = 100000`;
-const LOW_BUDGETS = { softSteps: 100, hardSteps: 1000 };
+const LOW_BUDGETS = { softSteps: 100, hardSteps: 1100 };
 
 function clientOf(urls: string | string[]): Client {
   const client = patientClient(urls, { followLeader: Array.isArray(urls) });

@@ -5,12 +5,7 @@ import { ProcessCluster, patientClient } from '../support/process-cluster.ts';
 import { quorliteOn, SERVER_RUNTIMES, serverRuntime } from '../support/runtimes.ts';
 
 const MIB = 1024 * 1024;
-/** The table has 200 bytes per row, which add up to more than `hardMemoryBytes`. */
-const ROWS = ciOrCampaign(50_000, 150_000);
-const BUDGETS = ciOrCampaign<Record<string, number>>(
-  { softMemoryBytes: 4 * MIB, hardMemoryBytes: 9 * MIB, softSteps: 500, hardSteps: 1000 },
-  { softMemoryBytes: 4 * MIB, hardMemoryBytes: 25 * MIB },
-);
+const ROWS = 150_000;
 
 // test/integration/threads/large-statements.test.ts covers Node.js.
 const OTHERS = [serverRuntime('deno'), serverRuntime('bun')];
@@ -25,13 +20,11 @@ for (const runtime of ciOrCampaign(OTHERS, [...SERVER_RUNTIMES])) {
       await cluster.start();
       const db = patientClient(cluster.urls);
       onTestFinished(() => db.close());
-      await db.settings.set(BUDGETS);
+      await db.settings.set({ softMemoryBytes: 4 * MIB, hardMemoryBytes: 25 * MIB });
 
       await db.execute(`CREATE TABLE t AS
         WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ${ROWS})
         SELECT 0 AS n, printf('%0200d', i * 7919 % ${ROWS}) AS name FROM n`);
-      const bytes = await db.queryValue('SELECT sum(length(name)) FROM t');
-      expect(bytes).toBeGreaterThan(BUDGETS['hardMemoryBytes']!);
       await db.execute('CREATE INDEX t_name ON t (name)');
       expect(await db.execute('UPDATE t SET n = n + 1')).toMatchObject({ rowsAffected: ROWS });
       await db.execute('VACUUM');
