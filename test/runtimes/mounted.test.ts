@@ -71,40 +71,42 @@ const MOUNTS = `
   setInterval(() => Bun.gc(true), 3000);`;
 
 const bun = serverRuntime('bun');
-test.concurrent.skipIf(bun.missing)(
-  `quiet streams and long requests outlast the idle timeout of Bun.serve ${bun.missing}`,
-  { timeout: 120_000 },
-  async ({ onTestFinished }) => {
-    const ports = await freePorts(3);
-    onTestFinished(startProgram(bun, MOUNTS.replace('PORTS', JSON.stringify(ports))));
-    const urls = ports.map((port) => `http://127.0.0.1:${port}`);
-    const client = patientClient(urls[0]!);
-    onTestFinished(() => client.close());
-    await client.execute('CREATE TABLE t (a PRIMARY KEY)');
-    await client.settings.set({ changeMs: 3_600_000 });
-    const paths = ['topics/quiet/events', 'changes', 'live?sql=SELECT+a+FROM+t'];
-    const streams = await Promise.all(
-      urls.flatMap((url) => paths.map((path) => fetch(`${url}/v1/${path}`))),
-    );
-    const delivered = streams.map(async ({ body }) => {
-      let text = '';
-      for await (const chunk of body!.pipeThrough(new TextDecoderStream())) {
-        text += chunk;
-        if (text.includes('at last')) return true;
-      }
-      return text;
-    });
-    // Bun's default timeout closes a silent connection within 12 seconds.
-    const waiting = 'v1/live?sql=SELECT+1&minIndex=1000000&timeoutMs=13000';
-    const long = urls.slice(0, 2).map(async (url) => (await fetch(`${url}/${waiting}`)).json());
-    const finished = Promise.all(long).then(async (problems) => {
-      await client.execute("INSERT INTO t VALUES ('at last')");
-      await client.notify('quiet', 'at last');
-      return problems;
-    });
-    expect(await Promise.all([finished, ...delivered])).toMatchObject([
-      Array(2).fill({ code: 'TIMEOUT' }),
-      ...Array(9).fill(true),
-    ]);
-  },
-);
+test
+  .skipIf(bun.missing)
+  .concurrent(
+    `quiet streams and long requests outlast the idle timeout of Bun.serve ${bun.missing}`,
+    { timeout: 120_000 },
+    async ({ onTestFinished }) => {
+      const ports = await freePorts(3);
+      onTestFinished(startProgram(bun, MOUNTS.replace('PORTS', JSON.stringify(ports))));
+      const urls = ports.map((port) => `http://127.0.0.1:${port}`);
+      const client = patientClient(urls[0]!);
+      onTestFinished(() => client.close());
+      await client.execute('CREATE TABLE t (a PRIMARY KEY)');
+      await client.settings.set({ changeMs: 3_600_000 });
+      const paths = ['topics/quiet/events', 'changes', 'live?sql=SELECT+a+FROM+t'];
+      const streams = await Promise.all(
+        urls.flatMap((url) => paths.map((path) => fetch(`${url}/v1/${path}`))),
+      );
+      const delivered = streams.map(async ({ body }) => {
+        let text = '';
+        for await (const chunk of body!.pipeThrough(new TextDecoderStream())) {
+          text += chunk;
+          if (text.includes('at last')) return true;
+        }
+        return text;
+      });
+      // Bun's default timeout closes a silent connection within 12 seconds.
+      const waiting = 'v1/live?sql=SELECT+1&minIndex=1000000&timeoutMs=13000';
+      const long = urls.slice(0, 2).map(async (url) => (await fetch(`${url}/${waiting}`)).json());
+      const finished = Promise.all(long).then(async (problems) => {
+        await client.execute("INSERT INTO t VALUES ('at last')");
+        await client.notify('quiet', 'at last');
+        return problems;
+      });
+      expect(await Promise.all([finished, ...delivered])).toMatchObject([
+        Array(2).fill({ code: 'TIMEOUT' }),
+        ...Array(9).fill(true),
+      ]);
+    },
+  );

@@ -52,32 +52,34 @@ beforeAll(async () => {
 afterAll(() => browser?.close());
 
 // It mostly waits for its link, so the suite below runs meanwhile.
-test.concurrent.skipIf(NO_CHROMIUM !== null)(
-  'a first sync outlasts the default timeout and a cut, and both directions report progress',
-  { timeout: 120_000 },
-  async ({ expect, onTestFinished }) => {
-    const link = new SlowLink({ bitsPerSecond: 400e3, rttMs: 400 });
-    onTestFinished(() => link.close());
-    const listen = `127.0.0.1:${(await freePorts(1))[0]}`;
-    const advertise = await link.relay(`http://${listen}`);
-    const files = await serveFiles(BROWSER_FOLDER);
-    onTestFinished(() => files.close());
-    const access = { secretApi: TOKEN, origins: [files.url] };
-    const server = await startNode({
-      ...access,
-      advertise,
-      listen,
-      storage: 'memory',
-      log: 'silent',
-    });
-    onTestFinished(() => server.shutdown());
-    await server.client.batch(SCHEMA);
-    await server.client.execute('INSERT INTO tally VALUES (?, 0)', [randomBytes(500_000)]);
-    const profile = await browser.newContext();
-    onTestFinished(() => profile.close());
-    const page = await profile.newPage();
-    await page.goto(`${files.url}/index.html`);
-    await page.evaluate(`(async () => {
+test
+  .skipIf(NO_CHROMIUM !== null)
+  .concurrent(
+    'a first sync outlasts the default timeout and a cut, and both directions report progress',
+    { timeout: 120_000 },
+    async ({ expect, onTestFinished }) => {
+      const link = new SlowLink({ bitsPerSecond: 400e3, rttMs: 400 });
+      onTestFinished(() => link.close());
+      const listen = `127.0.0.1:${(await freePorts(1))[0]}`;
+      const advertise = await link.relay(`http://${listen}`);
+      const files = await serveFiles(BROWSER_FOLDER);
+      onTestFinished(() => files.close());
+      const access = { secretApi: TOKEN, origins: [files.url] };
+      const server = await startNode({
+        ...access,
+        advertise,
+        listen,
+        storage: 'memory',
+        log: 'silent',
+      });
+      onTestFinished(() => server.shutdown());
+      await server.client.batch(SCHEMA);
+      await server.client.execute('INSERT INTO tally VALUES (?, 0)', [randomBytes(500_000)]);
+      const profile = await browser.newContext();
+      onTestFinished(() => profile.close());
+      const page = await profile.newPage();
+      await page.goto(`${files.url}/index.html`);
+      await page.evaluate(`(async () => {
         const Q = await import('/quorlite.js');
         globalThis.node = await Q.startNode({ observe: ['${advertise}'], token: '${TOKEN}', offline: true });
         globalThis.seen = [];
@@ -89,23 +91,23 @@ test.concurrent.skipIf(NO_CHROMIUM !== null)(
           ...[add(), add()].map(async (write) => (await (await write).confirmed).rowsAffected),
         ]);
       })()`);
-    const polled = (script: string) =>
-      expect.poll(() => page.evaluate<unknown>(script), { timeout: 60_000, interval: 200 });
-    await polled('seen.some((s) => s.slowLink && s.downloadProgress > 0.6)').toBe(true);
-    link.cut();
-    expect(await page.evaluate('calls')).toEqual([500_000, 'ready', 1, 1]);
-    expect(link.bytesDown).toBeLessThan(750_000);
-    expect(await page.evaluate('seen.some((s) => s.uploadProgress === 0.5)')).toBe(true);
-    await polled('node.sync.status()').toMatchObject({
-      downloadProgress: null,
-      uploadProgress: null,
-    });
-  },
-);
+      const polled = (script: string) =>
+        expect.poll(() => page.evaluate<unknown>(script), { timeout: 60_000, interval: 200 });
+      await polled('seen.some((s) => s.slowLink && s.downloadProgress > 0.6)').toBe(true);
+      link.cut();
+      expect(await page.evaluate('calls')).toEqual([500_000, 'ready', 1, 1]);
+      expect(link.bytesDown).toBeLessThan(750_000);
+      expect(await page.evaluate('seen.some((s) => s.uploadProgress === 0.5)')).toBe(true);
+      await polled('node.sync.status()').toMatchObject({
+        downloadProgress: null,
+        uploadProgress: null,
+      });
+    },
+  );
 
-describe.concurrent.skipIf(NO_CHROMIUM !== null)(
-  `offline mode in Chromium ${NO_CHROMIUM ?? ''}`,
-  () => {
+describe
+  .skipIf(NO_CHROMIUM !== null)
+  .concurrent(`offline mode in Chromium ${NO_CHROMIUM ?? ''}`, () => {
     describe('on a fast link', { timeout: 90_000, concurrent: false }, () => {
       // The global `expect` loses track of the current test when a concurrent one ends.
       let expect: TestContext['expect'];
@@ -488,5 +490,4 @@ describe.concurrent.skipIf(NO_CHROMIUM !== null)(
         expect(loadsClient()).toBe(true);
       });
     });
-  },
-);
+  });

@@ -11,27 +11,31 @@ import { emptyProject } from './program-kit.ts';
 
 // Bun has no way to list what is pending. The program mostly waits, so the runtimes overlap.
 for (const runtime of (['node', 'node 24', 'deno'] as const).map(serverRuntime)) {
-  test.concurrent.skipIf(runtime.missing !== '')(
-    `nothing is pending on ${runtime.name} ${runtime.missing}`,
-    { timeout: 120_000 },
-    async ({ expect, onTestFinished }) => {
-      ensureBuilt();
-      const cwd = emptyProject();
-      onTestFinished(() => rmSync(cwd, { recursive: true }));
-      copyFileSync(new URL('./pending-program.mjs', import.meta.url), join(cwd, 'program.mjs'));
-      const sample = fencedBlocks('docs/guides/deno.md').find(({ code }) => /Deno.test/.test(code));
-      writeFileSync(join(cwd, 'sample.ts'), sample!.code);
-      const [command, ...args] =
-        runtime.name === 'deno'
-          ? [...runtime.command.slice(0, -2), 'test', '-A', '--no-check', 'sample.ts']
-          : [...runtime.command, ...(runtime.name === 'node' ? SHORT_LIVED : [])];
-      const env = { ...process.env, NO_COLOR: '1', PORTS: (await freePorts(4)).join() };
-      const failure = await new Promise((resolve) => {
-        execFile(command!, [...args, 'program.mjs'], { cwd, env }, (error, stdout) =>
-          resolve(error && `${stdout}${error.message}`),
+  test
+    .skipIf(runtime.missing !== '')
+    .concurrent(
+      `nothing is pending on ${runtime.name} ${runtime.missing}`,
+      { timeout: 120_000 },
+      async ({ expect, onTestFinished }) => {
+        ensureBuilt();
+        const cwd = emptyProject();
+        onTestFinished(() => rmSync(cwd, { recursive: true }));
+        copyFileSync(new URL('./pending-program.mjs', import.meta.url), join(cwd, 'program.mjs'));
+        const sample = fencedBlocks('docs/guides/deno.md').find(({ code }) =>
+          /Deno.test/.test(code),
         );
-      });
-      expect(failure).toBeNull();
-    },
-  );
+        writeFileSync(join(cwd, 'sample.ts'), sample!.code);
+        const [command, ...args] =
+          runtime.name === 'deno'
+            ? [...runtime.command.slice(0, -2), 'test', '-A', '--no-check', 'sample.ts']
+            : [...runtime.command, ...(runtime.name === 'node' ? SHORT_LIVED : [])];
+        const env = { ...process.env, NO_COLOR: '1', PORTS: (await freePorts(4)).join() };
+        const failure = await new Promise((resolve) => {
+          execFile(command!, [...args, 'program.mjs'], { cwd, env }, (error, stdout) =>
+            resolve(error && `${stdout}${error.message}`),
+          );
+        });
+        expect(failure).toBeNull();
+      },
+    );
 }
