@@ -1,5 +1,5 @@
 /** The node of an earlier release in a virtual process: its own consensus, log, state machine, engine and client protocol. */
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { buildSync } from 'esbuild';
 import type { Release } from '../../src/simulator/cluster/machine.ts';
@@ -129,6 +129,11 @@ function importBundle(commit: string, name: string, contents: string) {
     outfile,
   });
   return import(/* @vite-ignore */ pathToFileURL(outfile).href);
+}
+
+/** The exports of one source file of `commit`. */
+export function releasedModule(commit: string, path: string) {
+  return importBundle(commit, basename(path, '.ts'), `export * from './${path}';`);
 }
 
 /** The node of `commit`, for the simulator. */

@@ -1,6 +1,7 @@
 /** Builds earlier releases from the git history, and provides their commands and clients. */
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Client } from '../../src/client/contract.ts';
@@ -20,43 +21,88 @@ export const RELEASED_LEVELS: { readonly [commit: string]: number } = {
 /** The commits that were released, oldest first. */
 export const RELEASES: readonly string[] = Object.keys(RELEASED_LEVELS);
 
-/** The releases from which CI upgrades whole clusters. The campaigns upgrade from all of them. */
-export const OLDEST_AND_NEWEST: readonly string[] = [RELEASES[0]!, RELEASES.at(-1)!];
+export const NEWEST_RELEASE: string = RELEASES.at(-1)!;
 
-/** Builds are cached until `node_modules` is reinstalled. */
+/** Builds are cached until `node_modules` is reinstalled. From here, their imports resolve to this checkout's packages. */
 const KEPT = join(ROOT, 'node_modules', '.released');
 
-/** Returns the release's build directory, building it if necessary. */
+const SOURCES = ['package.json', 'package-lock.json', 'tsconfig.json', 'scripts', 'src', 'wasm'];
+/** The development dependencies that end up in `dist/node`, or that produce it. */
+const BUILD_PACKAGES = ['@sqlite.org/sqlite-wasm', 'sql.js', 'esbuild'];
+const NPM_CI = ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline'];
+
+/** Runs in the release's directory. Since release 0.4, the build adds a fuel counter to SQLite. */
+const BUNDLE = `
+  import { copyFileSync, existsSync } from 'node:fs';
+  import { resolve } from 'node:path';
+  import { bundleForNode } from './scripts/bundle-node.mjs';
+
+  const instrumenter = './scripts/instrumented-sqlite.mjs';
+  if (existsSync(instrumenter))
+    copyFileSync((await import(instrumenter)).INSTRUMENTED_SQLITE, 'dist/wasm/sqlite/sqlite3.wasm');
+  await bundleForNode(resolve('dist/node'));`;
+
+/** Returns a directory with the release's sources and its bundle for servers, `dist/node`. Builds it if necessary. */
 export function releasedBuild(commit: string): string {
   const folder = join(KEPT, commit);
   const release = acquire(`released-${commit}`);
   try {
-    if (!existsSync(folder)) build(commit, folder);
+    if (!existsSync(folder)) buildForServers(commit, folder);
   } finally {
     release();
   }
   return folder;
 }
 
+/** Installs and builds the whole release in a new directory, which takes about a minute. */
+export function buildWholeRelease(commit: string, folder: string): void {
+  checkOut(commit, folder, []);
+  run('npm', NPM_CI, folder);
+  run(process.execPath, [join('scripts', 'build.mjs'), '--no-check'], folder);
+}
+
 /** Builds in a temporary sibling directory, so that an interrupted build is never used. */
-function build(commit: string, folder: string): void {
+function buildForServers(commit: string, folder: string): void {
   const work = `${folder}.work`;
   rmSync(work, { recursive: true, force: true });
-  mkdirSync(work, { recursive: true });
-  const archive = join(KEPT, `${commit}.tar`);
+  checkOut(commit, work, SOURCES);
+  if (!canSharePackages(work)) run('npm', NPM_CI, work);
+  const { resolve } = createRequire(join(work, 'package.json'));
+  const dist = join(work, 'dist');
+  const filter = (path: string): boolean => !path.endsWith('.ts');
+  cpSync(join(work, 'wasm'), join(dist, 'wasm'), { recursive: true, filter });
+  cpSync(resolve('@sqlite.org/sqlite-wasm/sqlite3.wasm'), join(dist, 'wasm/sqlite/sqlite3.wasm'));
+  for (const directory of ['wasm/sqljs', 'browser'])
+    cpSync(resolve('sql.js/dist/sql-wasm.wasm'), join(dist, directory, 'sql-wasm.wasm'));
+  run(process.execPath, ['--input-type=module', '--eval', BUNDLE], work);
+  renameSync(work, folder);
+}
+
+/** Whether this checkout has the packages that the release in `folder` needs, in the versions that it pinned. */
+function canSharePackages(folder: string): boolean {
+  const [old, current] = [folder, ROOT].map(
+    (one) => JSON.parse(readFileSync(join(one, 'package-lock.json'), 'utf8')).packages,
+  );
+  const needed = Object.keys(old).filter((path) => path !== '' && !old[path].dev);
+  return [...needed, ...BUILD_PACKAGES.map((name) => `node_modules/${name}`)].every(
+    (path) => old[path].version === current[path]?.version,
+  );
+}
+
+/** Extracts `paths` of a commit, or all of it if there are none. */
+function checkOut(commit: string, folder: string, paths: readonly string[]): void {
+  mkdirSync(folder, { recursive: true });
+  const archive = join(folder, 'release.tar');
   try {
-    run('git', ['archive', '--output', archive, commit], ROOT);
+    run('git', ['archive', '--output', archive, commit, ...paths], ROOT);
   } catch (error) {
     throw new Error(
       `the released commit ${commit} is not in this clone: git fetch --unshallow brings it`,
       { cause: error },
     );
   }
-  run('tar', ['-xf', archive, '-C', work], ROOT);
+  run('tar', ['-xf', archive], folder);
   rmSync(archive);
-  run('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline'], work);
-  run(process.execPath, [join('scripts', 'build.mjs'), '--no-check'], work);
-  renameSync(work, folder);
 }
 
 function run(command: string, args: readonly string[], cwd: string): void {

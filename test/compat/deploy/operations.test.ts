@@ -14,7 +14,7 @@ import { ensureBuilt } from '../../support/build.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
 import { eventually } from '../../support/process-cluster.ts';
 import { clientOf } from '../../support/proxies.ts';
-import { RELEASES, releasedBuild } from '../../support/released.ts';
+import { buildWholeRelease, RELEASES } from '../../support/released.ts';
 import { ROOT } from '../../support/source.ts';
 import { prepareLoad, startLoad } from '../../support/upgrade-load.ts';
 import { CAN_CONTAIN, Container } from './container.ts';
@@ -125,6 +125,11 @@ async function upgrade(site: Site): Promise<void> {
   );
 }
 
+async function restartFirst(site: Site): Promise<void> {
+  expect(await site.node(1).stop()).toBe(0);
+  await site.start([1]);
+}
+
 async function scaleUp(site: Site): Promise<void> {
   await site.start([4, 5]);
   await site.hasVoters(IDS);
@@ -165,7 +170,7 @@ describe.skipIf(!CAN_CONTAIN)('in the image', () => {
   afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
   const all = [upgrade, scaleUp, scaleDown, replaceLostNode];
-  const repeated = ciOrCampaign([upgrade], all);
+  const repeated = ciOrCampaign([restartFirst], all);
 
   test.each([
     { name: 'kubernetes', platform: kubernetes, steps: all },
@@ -187,16 +192,21 @@ describe.skipIf(!CAN_CONTAIN)('in the image', () => {
     240_000,
   );
 
-  test('the StatefulSet upgrades from the first release, which has no TLS', async () => {
-    const plain: Platform = (id, from) => {
-      const workload = JSON.parse(JSON.stringify(kubernetes(id, from)).replace(/(http)s/gi, '$1'));
-      delete workload.env.QUORLITE_TLS;
-      return workload;
-    };
-    const site = new Site(plain, 'http');
-    await site.start(FOUNDERS, buildImage(releasedBuild(RELEASES[0]!), join(folder, 'released')));
-    await site.underLoad(() => upgrade(site));
-  }, 240_000);
+  if (ciOrCampaign(false, true))
+    test('the StatefulSet upgrades from the first release, which has no TLS', async () => {
+      const plain: Platform = (id, from) => {
+        const workload = JSON.parse(
+          JSON.stringify(kubernetes(id, from)).replace(/(http)s/gi, '$1'),
+        );
+        delete workload.env.QUORLITE_TLS;
+        return workload;
+      };
+      const checkout = join(folder, 'checkout');
+      buildWholeRelease(RELEASES[0]!, checkout);
+      const site = new Site(plain, 'http');
+      await site.start(FOUNDERS, buildImage(checkout, join(folder, 'released')));
+      await site.underLoad(() => upgrade(site));
+    }, 600_000);
 
   test('a single node runs without root, can write only to its volume, and locks it', async () => {
     const node = new Container(folder, ['alone'], 1);

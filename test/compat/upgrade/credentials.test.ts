@@ -1,4 +1,5 @@
 /** Tokens, tickets and webhook ids of releases that did not bind them to one database. */
+
 import { once } from 'node:events';
 import { copyFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -9,6 +10,7 @@ import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { FEATURE_LEVELS } from '../../../src/wire/feature-level.ts';
 import { ask, liveStatus, SECRET, ticketOf } from '../../support/access.ts';
 import { ensureBuilt } from '../../support/build.ts';
+import { ciOrCampaign } from '../../support/campaign.ts';
 import { Provider } from '../../support/jwt-provider.ts';
 import {
   eventually,
@@ -22,11 +24,12 @@ import { callWorker, tenantRoutes, tenantVariables } from '../../support/tenant-
 import { bundleWorker, MISSING_WORKERD, WorkerdProcess } from '../../support/workerd-kit.ts';
 
 const [RELEASE_0_2, RELEASE_0_3] = ['55af0e44', '3518af9e'];
+const WITH_OLD_TICKETS = ciOrCampaign([RELEASE_0_3], [RELEASE_0_2, RELEASE_0_3]);
 const SLOW = { timeout: 240_000 };
 
 beforeAll(() => {
   ensureBuilt();
-  for (const release of [RELEASE_0_2, RELEASE_0_3]) releasedBuild(release);
+  for (const release of WITH_OLD_TICKETS) releasedBuild(release);
 });
 
 async function started(commands: (readonly string[])[], flags: readonly string[] = []) {
@@ -50,7 +53,7 @@ async function started(commands: (readonly string[])[], flags: readonly string[]
   return { db, url, urls: cluster.urls, upgradeFirst };
 }
 
-test.each([RELEASE_0_2, RELEASE_0_3])(
+test.each(WITH_OLD_TICKETS)(
   'tickets work across a cluster with a node of %s, and its tickets end with the upgrade',
   SLOW,
   async (release) => {
@@ -119,7 +122,7 @@ test.skipIf(MISSING_WORKERD)(
   `a token that 0.3 issued opens its database until that is deleted ${MISSING_WORKERD}`,
   SLOW,
   async () => {
-    const old = join(releasedBuild(RELEASE_0_3), 'dist/src/exports/worker.js');
+    const old = join(releasedBuild(RELEASE_0_3), 'src/exports/worker.ts');
     const current = 'quorlite/worker';
     const worker = await WorkerdProcess.create({ variables: tenantVariables });
     onTestFinished(() => worker.destroy());

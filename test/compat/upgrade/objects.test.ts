@@ -1,12 +1,12 @@
 /** A Durable Object that an earlier release wrote opens in this one, and checkpoint files open in both. */
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { expect, onTestFinished, test } from 'vitest';
 import { createSnapshotStore } from '../../../src/storage/checkpoint/snapshot-store.ts';
 import { createMemoryFolder } from '../../../src/storage/memory-folder.ts';
 import { checkpoint, expectHolds, World } from '../../support/conformance/snapshot-store.ts';
 import { RELEASES, releasedBuild } from '../../support/released.ts';
+import { releasedModule } from '../../support/released-node.ts';
 import { bundleWorker, MISSING_WORKERD, WorkerdProcess } from '../../support/workerd-kit.ts';
 
 const SUM = 'SELECT count(*), sum(n), sum(length(v)) FROM t';
@@ -18,7 +18,8 @@ test.skipIf(MISSING_WORKERD !== '').each(RELEASES)(
     const worker = await WorkerdProcess.create();
     onTestFinished(() => worker.destroy());
     const { exports } = JSON.parse(readFileSync(join(released, 'package.json'), 'utf8'));
-    const module = JSON.stringify(join(released, exports['./worker'].default));
+    const source = exports['./worker'].default.replace(/dist\/(.*)\.js$/, '$1.ts');
+    const module = JSON.stringify(join(released, source));
     const entry = join(worker.folder, 'released.js');
     writeFileSync(
       entry,
@@ -55,8 +56,7 @@ test.skipIf(MISSING_WORKERD !== '').each(RELEASES)(
 test.each(RELEASES)(
   'release %s reads the checkpoint files of this one, as in a snapshot',
   async (commit) => {
-    const path = join(releasedBuild(commit), 'dist/src/storage/checkpoint/snapshot-store.js');
-    const released = await import(/* @vite-ignore */ pathToFileURL(path).href);
+    const released = await releasedModule(commit, 'src/storage/checkpoint/snapshot-store.ts');
     const folder = createMemoryFolder({ later: queueMicrotask });
     const world = new World();
     for (let page = 1; page <= 300; page++) world.page(page, page % 251);

@@ -1,4 +1,5 @@
 /** Every name that a program could reach in a release still exists: in its types, and on a running node. */
+
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -14,7 +15,13 @@ import {
 } from 'typescript/unstable/sync';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { startNode } from '../../../src/exports/index.ts';
-import { RELEASES, releasedBuild, releasedPackage } from '../../support/released.ts';
+import { ciOrCampaign } from '../../support/campaign.ts';
+import {
+  NEWEST_RELEASE,
+  RELEASES,
+  releasedBuild,
+  releasedPackage,
+} from '../../support/released.ts';
 import { ROOT } from '../../support/source.ts';
 import { bundleWorker, MISSING_WORKERD, WorkerdProcess } from '../../support/workerd-kit.ts';
 
@@ -159,7 +166,8 @@ function memberPaths(object: object, depth: number, path: string = 'node'): stri
   return paths;
 }
 
-describe.each(RELEASES)('release %s', (release) => {
+// The newest release has the names of all earlier ones.
+describe.each(ciOrCampaign([NEWEST_RELEASE], RELEASES))('release %s', (release) => {
   beforeAll(() => void releasedBuild(release));
 
   test('its exports, members, options and string constants are still declared', {

@@ -2,6 +2,7 @@
  * Released feature levels are frozen. The state machine of a release and the current one apply the same log, and must
  * agree on every result, every error text and every hash. The log holds what later levels handle differently.
  */
+
 import { expect, onTestFinished, test } from 'vitest';
 import type { StateMachine } from '../../../src/state-machine/contract.ts';
 import type { CommandExtras } from '../../../src/wire/command.ts';
@@ -12,6 +13,7 @@ import { moduleOperation } from '../../../src/wire/modules/operations.ts';
 import type { Operation } from '../../../src/wire/operation.ts';
 import type { SqlValue } from '../../../src/wire/value.ts';
 import { hardStepLimit } from '../../../wasm/limits.ts';
+import { ciOrCampaign } from '../../support/campaign.ts';
 import { connectionLog } from '../../support/connection-logs.ts';
 import {
   applyEntry,
@@ -183,10 +185,12 @@ function effectOf(machine: StateMachine, entry: Entry): unknown {
   return { outcomes: JSON.parse(outcomes), hash: machine.databaseHash() };
 }
 
-/** Each release from 0.2 on, with each of its levels. */
-const CASES = RELEASES.slice(1).flatMap((release) =>
-  Array.from({ length: RELEASED_LEVELS[release]! }, (_, at) => [at + 1, release] as const),
-);
+/** Each release from 0.2 on, with each of its levels. CI compares a level only with the first of them that has it. */
+const CASES = RELEASES.slice(1)
+  .flatMap((release) =>
+    Array.from({ length: RELEASED_LEVELS[release]! }, (_, at) => [at + 1, release] as const),
+  )
+  .filter(([level], at, all) => ciOrCampaign(at === all.findIndex(([one]) => one === level), true));
 
 test.each(CASES)(
   'a log at level %i has the effects that it had in %s',

@@ -18,7 +18,7 @@ import {
   patientClient,
 } from '../../support/process-cluster.ts';
 import {
-  OLDEST_AND_NEWEST,
+  NEWEST_RELEASE,
   RELEASED_LEVELS,
   RELEASES,
   releasedBuild,
@@ -134,7 +134,7 @@ async function expectCallbacks(name: string, client: Client): Promise<void> {
   await reader.commit();
 }
 
-describe.each(ciOrCampaign(OLDEST_AND_NEWEST, RELEASES))('from %s', (release) => {
+describe.each(ciOrCampaign([NEWEST_RELEASE], RELEASES))('from %s', (release) => {
   const level = RELEASED_LEVELS[release]!;
   beforeAll(() => {
     ensureBuilt();

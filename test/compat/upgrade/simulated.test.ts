@@ -7,10 +7,10 @@ import { simulate } from '../../../src/simulator/simulate.ts';
 import { WORKLOADS } from '../../../src/simulator/workloads/registry.ts';
 import { loadSqliteEngine } from '../../../wasm/load/node.ts';
 import { ciOrCampaign, seeds } from '../../support/campaign.ts';
-import { OLDEST_AND_NEWEST, RELEASED_LEVELS, RELEASES } from '../../support/released.ts';
+import { NEWEST_RELEASE, RELEASED_LEVELS, RELEASES } from '../../support/released.ts';
 import { releasedNode } from '../../support/released-node.ts';
 
-describe.each(ciOrCampaign(OLDEST_AND_NEWEST, RELEASES))('from %s', (commit) => {
+describe.each(ciOrCampaign([RELEASES[0]!, NEWEST_RELEASE], RELEASES))('from %s', (commit) => {
   const upgradeFrom = RELEASED_LEVELS[commit]!;
   // Release 0.1 has no tokens.
   const hasTokens = upgradeFrom > 1;
@@ -18,13 +18,14 @@ describe.each(ciOrCampaign(OLDEST_AND_NEWEST, RELEASES))('from %s', (commit) => 
   const workloads = WORKLOADS.filter(({ needsSecret }) => hasTokens || !needsSecret).map((one) =>
     one.name === 'serial' && upgradeFrom === 3 ? { ...one, level: 4 } : one,
   );
+  const runsAll = ciOrCampaign(commit === NEWEST_RELEASE, true);
   let earlierRelease: Release;
   beforeAll(async () => {
     earlierRelease = await releasedNode(commit);
   });
 
   // In seed 0, upgraded nodes announce a second engine to the others, and later switch to it.
-  test.each([0, ...seeds(1)])(
+  test.each([...(runsAll ? [0] : []), ...seeds(1)])(
     'a rolling upgrade survives faults, seed %i',
     { timeout: 300_000 },
     async (seed) => {
@@ -50,6 +51,8 @@ describe.each(ciOrCampaign(OLDEST_AND_NEWEST, RELEASES))('from %s', (commit) => 
       if (seed === 0) expect(counts['fault engine-switch']).toBeGreaterThan(0);
     },
   );
+
+  if (!runsAll) return;
 
   test('databases are created and forked under faults after it', { timeout: 300_000 }, async () => {
     const { failure, counts } = await simulate(upgradeFrom, {

@@ -4,15 +4,22 @@ import { createHash } from 'node:crypto';
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
-import { startNode } from '../../../src/exports/index.ts';
+import { type NodeConfig, startNode } from '../../../src/exports/index.ts';
 import { FEATURE_LEVELS } from '../../../src/wire/feature-level.ts';
 import type { SqlValue } from '../../../src/wire/value.ts';
 import { ensureBuilt } from '../../support/build.ts';
+import { startBuiltCluster } from '../../support/built-cluster.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
-import { eventually, MAIN, ProcessCluster, patientClient } from '../../support/process-cluster.ts';
-import { RELEASED_LEVELS, RELEASES } from '../../support/released.ts';
+import {
+  eventually,
+  MAIN,
+  ProcessCluster,
+  patientClient,
+  SHORT_LIVED,
+} from '../../support/process-cluster.ts';
+import { NEWEST_RELEASE, RELEASED_LEVELS, RELEASES } from '../../support/released.ts';
 import { expectDatabasesKept } from './databases.ts';
 
 /** The rows of each query, with bytes as `x'…'` and large integers as digits and an `n`. */
@@ -33,12 +40,13 @@ interface Expected {
 }
 
 const SECRET_API = 'released-data-api-secret';
-const SECRETS = ['--secret-api', SECRET_API, '--secret-raft', 'released-data-raft-secret'];
-/** Stored topic events and changes expire after a year, so the processes run on a clock that starts shortly after they were written. */
+const SECRET_RAFT = 'released-data-raft-secret';
+/** Stored topic events and changes expire after a year, so the nodes run on a clock that starts shortly after they were written. */
 const SHIFT_MS = Date.parse('2026-12-30') - Date.now();
 const CLOCK = `const now = Date.now; Date.now = () => now() + ${SHIFT_MS};`;
 const COMMAND = [
   process.execPath,
+  ...SHORT_LIVED,
   '--import',
   `data:text/javascript,${encodeURIComponent(CLOCK)}`,
   MAIN,
@@ -104,26 +112,47 @@ async function expectLevel3(client: Client, { level3 }: Expected): Promise<void>
   });
 }
 
-/** Starts a node on a copy of each data directory, and waits for the newest feature level. */
-async function startOn(
+async function upgradedClient(urls: readonly string[]): Promise<Client> {
+  const client = patientClient(urls, { token: SECRET_API });
+  onTestFinished(() => client.close());
+  await eventually(
+    async () => (await client.cluster.status()).features?.level === FEATURE_LEVELS[1],
+  );
+  return client;
+}
+
+/** Starts a process on a copy of each data directory, and waits for the newest feature level. */
+async function startProcessesOn(
   directories: readonly string[],
-  flags: readonly string[] = [],
-): Promise<[Client, string[], ProcessCluster]> {
+): Promise<[Client, readonly string[], ProcessCluster]> {
   const commands = directories.map(() => COMMAND);
-  const cluster = await ProcessCluster.create(directories.length, [...SECRETS, ...flags], commands);
-  const client = patientClient(cluster.urls, { token: SECRET_API });
-  onTestFinished(async () => {
-    await client.close();
-    await cluster.dispose();
-  });
+  const secrets = ['--secret-api', SECRET_API, '--secret-raft', SECRET_RAFT];
+  const cluster = await ProcessCluster.create(directories.length, secrets, commands);
+  onTestFinished(() => cluster.dispose());
   for (const [i, directory] of directories.entries()) {
     cpSync(directory, cluster.nodes[i]!.dataDir, { recursive: true });
   }
   await cluster.start();
-  await eventually(
-    async () => (await client.cluster.status()).features?.level === FEATURE_LEVELS[1],
-  );
-  return [client, cluster.urls, cluster];
+  return [await upgradedClient(cluster.urls), cluster.urls, cluster];
+}
+
+/** The same for one node in this process, whose clock is shifted until the test ends. */
+async function startOn(
+  directory: string,
+  config: NodeConfig = {},
+): Promise<[Client, readonly string[]]> {
+  const dataDir = mkdtempSync(join(tmpdir(), 'quorlite-stored-'));
+  const { now } = Date;
+  Date.now = () => now() + SHIFT_MS;
+  onTestFinished(() => {
+    Date.now = now;
+    rmSync(dataDir, { recursive: true });
+  });
+  cpSync(directory, dataDir, { recursive: true });
+  const secrets = { secretApi: SECRET_API, secretRaft: SECRET_RAFT };
+  const { urls, dispose } = await startBuiltCluster([{ dataDir, ...secrets, ...config }]);
+  onTestFinished(dispose);
+  return [await upgradedClient(urls), urls];
 }
 
 function unpack(release: string): string {
@@ -165,13 +194,15 @@ describe.each(RELEASES)('data stored by %s', (release) => {
     ['one node, with a checkpoint', 'single', ['']],
     ['one node that was killed', 'killed', ['']],
   ];
-  // rolling.test.ts also opens the directories of three nodes of each release.
-  if (ciOrCampaign(release === RELEASES.at(-1), true))
+  if (ciOrCampaign(release === NEWEST_RELEASE, true))
     cases.push(['three nodes, with a slow command behind everything', 'cluster', ['1', '2', '3']]);
 
   test.each(cases)('%s', { timeout: 120_000 }, async (_, name, nodes) => {
     const { sql, kept, features, level3 } = expectedOf(name);
-    const [client, urls] = await startOn(nodes.map((node) => join(folder, name, node)));
+    const directories = nodes.map((node) => join(folder, name, node));
+    const [client, urls] = await (nodes.length > 1
+      ? startProcessesOn(directories)
+      : startOn(directories[0]!));
     await expectRows(client, sql);
     if (kept === undefined) return;
     expect(await featuresOf(client, kept.feedAfter)).toEqual(features);
@@ -193,31 +224,33 @@ describe.each(RELEASES)('data stored by %s', (release) => {
     );
   });
 
-  test('it can be forked, and its tokens open only main', { timeout: 120_000 }, async () => {
-    const { sql, kept } = expectedOf('single');
-    const [client, urls, cluster] = await startOn([join(folder, 'single')]);
-    await expectDatabasesKept(cluster, client);
-    const fork = client.database('forked');
-    for (const db of [client, fork]) {
-      await db.execute('DROP TABLE own');
-      await expectRows(db, sql);
-    }
-    if (kept === undefined) return;
-    expect(await fork.counter('hits').get()).toBe(41);
-    const reader = patientClient(urls, { token: kept.token });
-    onTestFinished(() => reader.close());
-    expect(await reader.query('SELECT * FROM fed')).toHaveLength(3);
-    await expect(reader.database('forked').query('SELECT * FROM fed')).rejects.toMatchObject({
-      code: 'NOT_FOUND',
+  // Release 0.3 is the last one without named databases.
+  if (ciOrCampaign(RELEASED_LEVELS[release] === 3, true))
+    test('it can be forked, and its tokens open only main', { timeout: 120_000 }, async () => {
+      const { sql, kept } = expectedOf('single');
+      const [client, urls, cluster] = await startProcessesOn([join(folder, 'single')]);
+      await expectDatabasesKept(cluster, client);
+      const fork = client.database('forked');
+      for (const db of [client, fork]) {
+        await db.execute('DROP TABLE own');
+        await expectRows(db, sql);
+      }
+      if (kept === undefined) return;
+      expect(await fork.counter('hits').get()).toBe(41);
+      const reader = patientClient(urls, { token: kept.token });
+      onTestFinished(() => reader.close());
+      expect(await reader.query('SELECT * FROM fed')).toHaveLength(3);
+      await expect(reader.database('forked').query('SELECT * FROM fed')).rejects.toMatchObject({
+        code: 'NOT_FOUND',
+      });
     });
-  });
 
   if (isFirst) return;
 
   test('the log of an encrypted backup replays to the hash that the release recorded', {
     timeout: 120_000,
   }, async () => {
-    const [client] = await startOn([restoreBackup(folder, 45)]);
+    const [client] = await startOn(restoreBackup(folder, 45));
     await expectRows(client, expectedOf('single').sql);
     expect([await client.counter('hits').get(), await client.cache('json').get('ü k')]).toEqual([
       41,
@@ -229,7 +262,7 @@ describe.each(RELEASES)('data stored by %s', (release) => {
   if (RELEASED_LEVELS[release] === 2) return;
 
   test('a log that switches its engine', { timeout: 120_000 }, async () => {
-    const [client] = await startOn([join(folder, 'switched')], ['--extra-engines', 'sqljs']);
+    const [client] = await startOn(join(folder, 'switched'), { extraEngines: ['sqljs'] });
     expect((await client.cluster.status()).engines?.current).toMatch(/^sqlite\//);
     await expectRows(client, {
       'SELECT v FROM t': [{ v: 'on sqljs' }],
@@ -242,10 +275,7 @@ describe.each(RELEASES)('data stored by %s', (release) => {
   }, async () => {
     const { rows, pending, rejected } = expectedOf('device') as unknown as Queries;
     const todos = { 'SELECT * FROM todos ORDER BY id': rows! };
-    const [client, urls] = await startOn([join(folder, 'killed')]);
-    const { now } = Date;
-    const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + SHIFT_MS);
-    onTestFinished(() => clock.mockRestore());
+    const [client, urls] = await startOn(join(folder, 'killed'));
     let isSignedIn = false;
     const device = await startNode({
       observe: urls,
@@ -301,9 +331,7 @@ describe('named databases and drivers of release 0.4', { timeout: 120_000 }, () 
     const { token, stale, names, lease, acme, preview, gone, queries } = expectedOf(
       isBackup ? 'single' : name,
     );
-    const [client, urls] = await startOn([
-      isBackup ? restoreBackup(folder, 20) : join(folder, name),
-    ]);
+    const [client, urls] = await startOn(isBackup ? restoreBackup(folder, 20) : join(folder, name));
     const databases = await client.databases.list();
     expect(
       databases.map(({ name, limits }) => [

@@ -11,11 +11,12 @@ import { promisify } from 'node:util';
 import { transform } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import * as entry from '../../../src/exports/index.ts';
+import { type BuiltCluster, startBuiltCluster } from '../../support/built-cluster.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
 import { COMMAND } from '../../support/cli.ts';
 import { type Block, commentExamples, documents, fencedBlocks } from '../../support/doc-blocks.ts';
 import { isShell, outputMismatch } from '../../support/expected-output.ts';
-import { ProcessCluster } from '../../support/process-cluster.ts';
+import { ProcessCluster, SHORT_LIVED } from '../../support/process-cluster.ts';
 import { listFiles, ROOT } from '../../support/source.ts';
 
 const FIRST_PORT = 4001;
@@ -35,13 +36,27 @@ function nodesUsedBy(samples: readonly Block[]): number {
   return samples.some(({ code }) => /:400[23]|cluster|members|doctor/.test(code)) ? 3 : 1;
 }
 
+function startInThisProcess(folder: string, samples: readonly Block[]): Promise<BuiltCluster> {
+  return startBuiltCluster(
+    Array.from({ length: nodesUsedBy(samples) }, (_, at) => ({
+      dataDir: join(folder, '.cluster', String(at + 1)),
+      backup: join(folder, 'backups'),
+    })),
+  );
+}
+
+async function startProcesses(folder: string): Promise<BuiltCluster> {
+  const cluster = await ProcessCluster.create(3);
+  await cluster.start({ args: ['--backup', join(folder, 'backups')] });
+  return cluster;
+}
+
 describe.each([...new Set(runnable.map(({ file }) => file))])('samples of %s', (page) => {
   const samples = runnable.filter(({ file }) => file === page);
-  let cluster: ProcessCluster;
+  let cluster: BuiltCluster;
   let folder = '';
 
   beforeAll(async () => {
-    cluster = await ProcessCluster.create(ciOrCampaign(nodesUsedBy(samples), 3));
     folder = mkdtempSync(join(tmpdir(), 'quorlite-docs-'));
     const bin = join(folder, 'node_modules', '.bin');
     mkdirSync(bin, { recursive: true });
@@ -55,7 +70,7 @@ describe.each([...new Set(runnable.map(({ file }) => file))])('samples of %s', (
     const command = join(bin, 'quorlite');
     writeFileSync(command, `#!/bin/sh\nexec "${process.execPath}" "${COMMAND}" "$@"\n`);
     chmodSync(command, 0o755);
-    await cluster.start({ args: ['--backup', join(folder, 'backups')] });
+    cluster = await ciOrCampaign(startInThisProcess, startProcesses)(folder, samples);
   });
   afterAll(async () => {
     await cluster?.dispose();
@@ -76,7 +91,7 @@ describe.each([...new Set(runnable.map(({ file }) => file))])('samples of %s', (
     const loader = block.language as 'ts' | 'js';
     const file = join(folder, `block-${block.line}.mjs`);
     writeFileSync(file, (await transform(code, { loader, format: 'esm' })).code);
-    return [process.execPath, [file]];
+    return [process.execPath, [...SHORT_LIVED, file]];
   }
 
   const named = samples.map((block) => [nameOf(block), block] as const);
