@@ -1,6 +1,7 @@
 /**
  * Reruns the test files that import test/support/campaign.ts, with the seeds and repetitions that CI has no time for:
- * `node scripts/more-seeds.mjs [PART_OF_A_PATH]`. `CAMPAIGN_SEEDS` sets the number of seeds.
+ * `node scripts/more-seeds.mjs [PART_OF_A_PATH]`. `CAMPAIGN_SEEDS` sets the number of seeds. It needs the
+ * packages of the campaigns tier, which scripts/test.mjs installs.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 

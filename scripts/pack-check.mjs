@@ -1,6 +1,6 @@
 /**
  * Packs the current `dist`, checks the tarball's contents, and runs publint and attw on its exports
- * and types. `--keep` retains the tarball and prints its path.
+ * and types. `--keep` retains the tarball and prints its path. `--skip-attw` omits the slowest check.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -18,6 +18,7 @@ const NEEDED = [
   'README.md',
   'LICENSE',
   'docs/README.md',
+  'examples/embedded-cluster/app.js',
   'dist/src/exports/browser.js',
   'dist/src/exports/worker.js',
   'dist/src/exports/index.d.ts',
@@ -105,10 +106,9 @@ try {
     ok = false;
     process.stdout.write(`FAILED ${problem}\n`);
   }
-  const linters = [
-    ['publint', [tarball, '--strict']],
-    ['attw', [tarball, '--profile', 'esm-only', '--no-emoji', '--no-color']],
-  ];
+  const linters = [['publint', [tarball, '--strict']]];
+  if (!process.argv.includes('--skip-attw'))
+    linters.push(['attw', [tarball, '--profile', 'esm-only', '--no-emoji', '--no-color']]);
   for (const [tool, args] of linters) {
     const { status, stdout, stderr } = run(join(root, 'node_modules', '.bin', tool), args);
     process.stdout.write(`${status === 0 ? 'ok    ' : 'FAILED'} ${tool}\n`);

@@ -25,6 +25,21 @@ const VITEST = 'node_modules/vitest/vitest.mjs';
 const SLOW_UNIT_TESTS = '.slow.test.ts';
 const DURATIONS = 'test/durations.json';
 
+const INTEGRATION_PACKAGES = [
+  'test/runtimes',
+  'test/integration/engines',
+  'test/integration/operations',
+];
+const COMPAT_PACKAGES = [
+  'test/runtimes',
+  'test/compat/orms',
+  'test/compat/orms/drizzle-1',
+  'test/compat/protocols',
+  'test/compat/sqlite3',
+  'test/compat/drivers',
+  'test/compat/bindings',
+];
+
 /**
  * `packages` are directories with their own lock file. `checks` run concurrently before the tests, and `campaigns` one
  * by one after them; each counts as one test. A tier's tests are in `test/TIER`, and in the paths that contain one of `also`.
@@ -41,28 +56,19 @@ const TIERS = {
   },
   integration: {
     also: [SLOW_UNIT_TESTS],
-    packages: ['test/runtimes', 'test/integration/engines', 'test/integration/operations'],
-    checks: { 'types of test/integration/operations': [TSC, '-p', 'test/integration/operations'] },
+    packages: INTEGRATION_PACKAGES,
   },
   runtimes: { packages: ['test/runtimes', 'test/integration/engines'] },
   compat: {
-    packages: [
-      'test/runtimes',
-      'test/compat/orms',
-      'test/compat/orms/drizzle-1',
-      'test/compat/orms/oldest',
-      'test/compat/protocols',
-      'test/compat/tools',
-      'test/compat/sqlite3',
-      'test/compat/drivers',
-      'test/compat/bindings',
-      'test/compat/bindings/oldest',
-      'test/compat/vector-stores',
-      'scripts/api-docs',
-    ],
+    packages: [...COMPAT_PACKAGES, 'test/integration/operations', 'scripts/api-docs'],
     checks: {
       // Each further thread or project would check the imported sources again.
-      'types of the compat tests': [TSC, '-p', 'test/compat/tsconfig.json', '--singleThreaded'],
+      'types of the tests with their own packages': [
+        TSC,
+        '-p',
+        'test/compat/tsconfig.json',
+        '--singleThreaded',
+      ],
       'API reference': ['scripts/api-docs/generate.mjs', '--check'],
       'bundle sizes': ['scripts/sizes.mjs'],
     },
@@ -70,13 +76,17 @@ const TIERS = {
   platforms: { packages: ['test/platforms'] },
   campaigns: {
     packages: [
-      'test/runtimes',
-      'test/integration/engines',
+      // more-seeds.mjs reruns tests of the other tiers.
+      ...INTEGRATION_PACKAGES,
+      ...COMPAT_PACKAGES,
+      'test/compat/orms/oldest',
+      'test/compat/bindings/oldest',
       'test/campaigns/frameworks',
-      'test/compat/sqlite3',
-      'test/compat/drivers',
+      'test/campaigns/tools',
+      'test/campaigns/vector-stores',
       'scripts/site',
     ],
+    checks: { 'types of the vector store tests': [TSC, '-p', 'test/campaigns/vector-stores'] },
     campaigns: {
       simulator: ['dist/node/quorlite.js', 'sim', '--minutes', campaignMinutes()],
       'more seeds': ['scripts/more-seeds.mjs'],

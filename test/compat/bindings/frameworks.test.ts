@@ -1,4 +1,5 @@
 /** One suite for the bindings of every framework, in its oldest and newest supported version, on a real node. */
+
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { gt } from 'drizzle-orm';
@@ -13,6 +14,7 @@ import type { Client } from '../../../src/client/contract.ts';
 import { sql } from '../../../src/client/sql.ts';
 import { startNode } from '../../../src/runtime/node/start-node.ts';
 import { QuorliteError } from '../../../src/util/error.ts';
+import { ciOrCampaign } from '../../support/campaign.ts';
 import type { BrowserApp, Props, ServerApp } from './apps/contract.ts';
 import { bundle, VERSIONS } from './bundle.ts';
 import { spyOn } from './spy.ts';
@@ -56,7 +58,10 @@ function evaluate(code: string, globals: Record<string, unknown>): Record<string
   return module.exports;
 }
 
-describe.each(APPS)('$file $versions $member', (which) => {
+// Only the campaigns install the oldest versions.
+const TESTED = APPS.filter(({ versions }) => ciOrCampaign(versions === 'newest', true));
+
+describe.each(TESTED)('$file $versions $member', (which) => {
   const window = new Window();
   const warnings: unknown[] = [];
   let browser: BrowserApp;

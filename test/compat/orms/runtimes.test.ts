@@ -2,6 +2,7 @@
  * Tests the built ORM entry points as a project imports them: on an embedded node in each runtime,
  * with restricted tokens, and in the type checker.
  */
+
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -9,6 +10,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { build } from 'esbuild';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
+import { ciOrCampaign } from '../../support/campaign.ts';
 import { fencedBlocks } from '../../support/doc-blocks.ts';
 import { MINIFLARE, useProject } from '../../support/orm-cluster.ts';
 import { freePorts } from '../../support/process-cluster.ts';
@@ -50,7 +52,10 @@ beforeAll(() => {
   project.write('migrations/1.sql', TABLE);
 });
 
-for (const { name, missing, command } of SERVER_RUNTIMES) {
+for (const { name, missing, command } of ciOrCampaign(
+  SERVER_RUNTIMES.slice(0, 1),
+  SERVER_RUNTIMES,
+)) {
   test.skipIf(missing)(
     `${name}: the adapters work embedded and with a read-only token ${missing}`,
     async () => {

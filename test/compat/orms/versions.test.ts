@@ -1,10 +1,12 @@
 /** The built package beside other versions of the ORMs than those of this repository. */
+
 import { execFile } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { build } from 'esbuild';
 import { beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { ciOrCampaign } from '../../support/campaign.ts';
 import { fencedBlocks } from '../../support/doc-blocks.ts';
 import { outputMismatch } from '../../support/expected-output.ts';
 import { useProject } from '../../support/orm-cluster.ts';
@@ -69,7 +71,10 @@ beforeEach(() => project.client.batch('DROP TABLE IF EXISTS pilots'));
 describe('Drizzle 1.0', () => {
   beforeAll(() => install('drizzle-orm', DRIZZLE['1.0']));
 
-  for (const { name, missing, command } of SERVER_RUNTIMES) {
+  for (const { name, missing, command } of ciOrCampaign(
+    SERVER_RUNTIMES.slice(0, 1),
+    SERVER_RUNTIMES,
+  )) {
     test.skipIf(missing)(`the guide's program runs on ${name} ${missing}`, async () => {
       const { code, expectOutput } = guideProgram('quorlite/drizzle/v1');
       const args = [...command.slice(1), project.write('v1.js', code)];
@@ -122,8 +127,11 @@ test.each([
 describe('the lowest versions', () => {
   test.each(['drizzle-orm', 'kysely'])('the peer range of %s begins at the tested one', (name) => {
     const [lowest] = MANIFEST.peerDependencies[name].split(' ');
-    expect(lowest).toBe(`>=${manifestOf(join(OLDEST, name)).version}`);
+    expect(lowest).toBe(`>=${manifestOf(dirname(OLDEST)).dependencies[name]}`);
   });
+
+  // Only the campaigns install them.
+  if (ciOrCampaign(true, false)) return;
 
   test("drizzle-orm 0.44 runs the guide's program", async () => {
     install('drizzle-orm', DRIZZLE['0.44']);

@@ -1,4 +1,5 @@
 /** The complete application of the Workers guide, built by drizzle-kit and Wrangler, on workerd. */
+
 import { execFile } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -7,6 +8,7 @@ import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import { migrate } from '../../../src/adapters/drizzle/migrator.ts';
 import { isBuiltWithTypes } from '../../support/build.ts';
+import { ciOrCampaign } from '../../support/campaign.ts';
 import { fencedBlocks } from '../../support/doc-blocks.ts';
 import { samples, writeFiles } from '../../support/doc-samples.ts';
 import { MINIFLARE, MODULES, useProject } from '../../support/orm-cluster.ts';
@@ -37,7 +39,7 @@ function commands(part: string): string {
   return code.replaceAll('npx ', '');
 }
 
-test.skipIf(!existsSync(MINIFLARE)).each(VERSIONS)(
+test.skipIf(!existsSync(MINIFLARE)).each(ciOrCampaign(VERSIONS.slice(0, 1), VERSIONS))(
   'the application migrates, serves and exports with Drizzle $version',
   { timeout: 300_000 },
   async ({ version, orm, kit, entry }) => {

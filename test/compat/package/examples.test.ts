@@ -1,15 +1,27 @@
 /**
- * Follows the README of each project in `examples/`, with the packed package. Only the ports and the tarball's path are
- * replaced. CI installs the oldest versions that an example admits, and scripts/newest-packages.mjs the newest.
+ * Follows the README of each project in `examples/`. Only the ports and the tarball's path are replaced. The campaigns
+ * install the packed package with the oldest versions that an example admits, and scripts/newest-packages.mjs with the
+ * newest. CI links this checkout's packages instead, and opens no browser.
  */
+
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, join } from 'node:path';
+import { delimiter, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { keepPicture } from '../../support/accessibility.ts';
-import { ensureBuilt } from '../../support/build.ts';
+import { ensureBuilt, isBuiltWithTypes } from '../../support/build.ts';
+import { ciOrCampaign } from '../../support/campaign.ts';
 import {
   type BrowserPage,
   type BrowserProfile,
@@ -26,9 +38,21 @@ const exec = promisify(execFile);
 const timeout = 240_000;
 const PORTS = /\b[34]00[0-3]\b/g;
 const IS_NEWEST = process.env['NEWEST_PACKAGES'] !== undefined;
+const INSTALLS = ciOrCampaign(IS_NEWEST, true);
+const INSTALL = 'npm install /path/to/quorlite.tgz';
+const LINKS = {
+  quorlite: '.',
+  hono: 'node_modules/hono',
+  '@hono': 'node_modules/@hono',
+  'drizzle-orm': 'node_modules/drizzle-orm',
+  '@types/react': 'node_modules/@types/react',
+  '@types/react-dom': 'test/compat/bindings/node_modules/@types/react-dom',
+  '.bin/wrangler': 'test/runtimes/node_modules/.bin/wrangler',
+};
 const env = {
   ...process.env,
   npm_config_prefer_offline: String(!IS_NEWEST),
+  npm_config_offline: String(!INSTALLS),
   npm_config_audit: 'false',
   DENO_NO_UPDATE_CHECK: '1',
   WRANGLER_SEND_METRICS: 'false',
@@ -44,6 +68,8 @@ const started: App[] = [];
 beforeAll(async () => {
   ensureBuilt();
   scratch = mkdtempSync(join(tmpdir(), 'quorlite-examples-'));
+  if (!INSTALLS)
+    return cpSync(join(ROOT, 'examples'), join(scratch, 'package/examples'), { recursive: true });
   await exec('npm', ['pack', '--ignore-scripts', '--pack-destination', scratch], { cwd: ROOT });
   tarball = join(scratch, readdirSync(scratch)[0]!);
   await exec('tar', ['-xzf', tarball, 'package/examples'], { cwd: scratch });
@@ -86,6 +112,14 @@ function pinOldestVersions(cwd: string): void {
   writeFileSync(file, readFileSync(file, 'utf8').replace(/"\^([\d.]+)[^"]*"/g, '"$1"'));
 }
 
+function linkPackages(cwd: string): void {
+  for (const [name, path] of Object.entries(LINKS)) {
+    const link = join(cwd, 'node_modules', name);
+    mkdirSync(dirname(link), { recursive: true });
+    symlinkSync(join(ROOT, path), link);
+  }
+}
+
 /** Prints the installed versions, and fails if a range in package.json excludes the newest one. */
 async function expectNewestVersions(cwd: string): Promise<void> {
   process.stdout.write((await exec('npm', ['ls'], { cwd, env })).stdout);
@@ -97,7 +131,8 @@ async function expectNewestVersions(cwd: string): Promise<void> {
 async function openExample(name: string) {
   const cwd = join(scratch, 'package/examples', name);
   if (IS_NEWEST) onTestFinished(() => expectNewestVersions(cwd));
-  else pinOldestVersions(cwd);
+  else if (INSTALLS) pinOldestVersions(cwd);
+  else linkPackages(cwd);
   const free = await freePorts(8);
   const withPorts = (text: string) =>
     text.replace(PORTS, (port) => String(free[(port[0] === '4' ? 4 : 0) + Number(port[3])]));
@@ -107,7 +142,7 @@ async function openExample(name: string) {
   const shell = async (code: string) => (await exec('sh', ['-ec', code], { cwd, env })).stdout;
   return {
     blocks: fencedBlocks(`examples/${name}/README.md`).map(({ code }) =>
-      withPorts(code).replace('/path/to/quorlite.tgz', tarball),
+      withPorts(code).replace(INSTALL, INSTALLS ? `npm install ${tarball}` : 'true'),
     ),
     start: (command: string) => new App(command, cwd),
     url: (port: number) => withPorts(`http://127.0.0.1:${port}`),
@@ -158,14 +193,15 @@ test('worker-per-tenant', { timeout }, async () => {
     const init = { method: 'POST', headers: { authorization: `Basic ${btoa(login)}` } };
     expect((await fetch(`${example.url(3000)}/token`, init)).status).toBe(401);
   }
-  if (NO_CHROMIUM === null) await followTenants(example.url(3000));
+  const opensBrowser = INSTALLS && NO_CHROMIUM === null;
+  if (opensBrowser) await followTenants(example.url(3000));
   // The README's last request is refused without its body being read.
   expect(app.output).not.toContain("Can't read from request stream");
   expect((await example.unignored()).filter((name) => name[0] === '.')).toEqual(['.gitignore']);
   expect(await example.shell('cat .gitignore')).toBe(
     readFileSync(join(ROOT, 'examples/worker-per-tenant/.gitignore'), 'utf8'),
   );
-  if (NO_CHROMIUM !== null) return;
+  if (!opensBrowser) return;
   await resolveHolds(example.url(3000), app, async () => {
     await example.shell('rm -r .wrangler');
     await example.start(commands.at(-1)!).listening();
@@ -264,7 +300,26 @@ async function followTenants(url: string): Promise<void> {
   }
 }
 
-test.skipIf(NO_CHROMIUM !== null)(`offline-todos ${NO_CHROMIUM ?? ''}`, { timeout }, async () => {
+if (INSTALLS) {
+  test.skipIf(NO_CHROMIUM !== null)(
+    `offline-todos ${NO_CHROMIUM ?? ''}`,
+    { timeout },
+    useOfflineTodos,
+  );
+} else {
+  test.skipIf(!isBuiltWithTypes())(
+    'offline-todos passes the type checker',
+    { timeout },
+    async () => {
+      const example = await openExample('offline-todos');
+      // Vite is not installed.
+      const tsc = `rm vite.config.ts; ${join(ROOT, 'node_modules/.bin/tsc')} || echo failed`;
+      expect(await example.shell(tsc)).toBe('');
+    },
+  );
+}
+
+async function useOfflineTodos(): Promise<void> {
   const example = await openExample('offline-todos');
   const [install, ignore, startDatabase] = example.blocks[0]!.split('\n');
   const [migrate, build, preview] = example.blocks[1]!.split('\n');
@@ -350,7 +405,7 @@ test.skipIf(NO_CHROMIUM !== null)(`offline-todos ${NO_CHROMIUM ?? ''}`, { timeou
   for (const page of [ann, bob]) await textsOf(page, 'label').toEqual(['Sent']);
   await textsOf(bob, '[role=alert]').toEqual([expect.stringMatching(/^Not saved.*Discarded/)]);
   expect((await example.unignored()).filter((name) => name.endsWith('/'))).toEqual(['migrations/']);
-});
+}
 
 test('embedded-cluster', { timeout }, async () => {
   const example = await openExample('embedded-cluster');

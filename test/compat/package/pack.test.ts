@@ -2,6 +2,7 @@
  * The tarball that would be published: its contents, its exports, and that it works in another folder, where npm has
  * installed it. If it needs a build, that uses a copy of the sources, so that other tests keep the `dist` that they run from.
  */
+
 import { execFile } from 'node:child_process';
 import {
   cpSync,
@@ -18,6 +19,7 @@ import { dirname, join } from 'node:path';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { isBuiltWithTypes } from '../../support/build.ts';
+import { ciOrCampaign } from '../../support/campaign.ts';
 import { fencedBlocks } from '../../support/doc-blocks.ts';
 import { ROOT } from '../../support/source.ts';
 import { testOverrides } from './overrides.ts';
@@ -26,7 +28,10 @@ import { testWorkerTypes } from './worker-types.ts';
 
 /** The inputs of the package build, besides its dependencies. */
 const SOURCES =
-  /^(src|wasm|worker|ui|overrides|scripts|docs|package\.json|tsconfig.*\.json|README\.md|LICENSE|CHANGELOG\.md)$/;
+  /^(src|wasm|worker|ui|overrides|scripts|docs|examples|package\.json|tsconfig.*\.json|README\.md|LICENSE|CHANGELOG\.md)$/;
+
+const OWN_TYPESCRIPT: string = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'))
+  .devDependencies.typescript;
 
 let scratch = '';
 /** The copy in which the package is built, and the user's folder in which it is installed. */
@@ -68,7 +73,9 @@ beforeAll(async () => {
   symlinkSync(join(ROOT, 'node_modules'), join(source, 'node_modules'));
   if (isBuiltWithTypes()) cpSync(join(ROOT, 'dist'), join(source, 'dist'), { recursive: true });
   else await must(process.execPath, [join('scripts', 'build.mjs')], source);
-  packed = await run(process.execPath, [join('scripts', 'pack-check.mjs'), '--keep'], source);
+  // attw repeats the compilation of every entry point below, for other module resolutions.
+  const flags = ['--keep', ...ciOrCampaign(['--skip-attw'], [])];
+  packed = await run(process.execPath, [join('scripts', 'pack-check.mjs'), ...flags], source);
   tarball = packed.stdout.trim().split('\n').at(-1)!;
 });
 afterAll(() => {
@@ -76,7 +83,7 @@ afterAll(() => {
   if (tarball.endsWith('.tgz')) rmSync(dirname(tarball), { recursive: true });
 });
 
-test('the tarball passes the content check, publint and attw', () => {
+test('the tarball passes the content check and the linters', () => {
   const { code, stdout, stderr } = packed;
   expect(stdout + stderr).not.toMatch(/FAILED/);
   expect(code, stderr).toBe(0);
@@ -94,6 +101,16 @@ function installed(name: string): string {
   cpSync(folder, without, { recursive: true });
   writeFileSync(join(without, 'package.json'), JSON.stringify(rest));
   return without;
+}
+
+/** Returns the directory in which it is installed. */
+async function installTypeScript(version: string): Promise<string> {
+  const folder = join(scratch, `typescript-${version}`);
+  mkdirSync(folder);
+  writeFileSync(join(folder, 'package.json'), '{"private": true}');
+  const flags = ['--prefer-offline', '--no-audit', '--no-fund'];
+  await must('npm', ['install', `typescript@${version}`, ...flags], folder);
+  return folder;
 }
 
 describe('installed by npm in another folder', () => {
@@ -119,7 +136,8 @@ describe('installed by npm in another folder', () => {
 
   testSingleFiles(() => user, must);
   testOverrides(() => user, must);
-  testWorkerTypes(() => user, must);
+  // In CI, test/compat/orms/worker-application checks a Worker against the types from Wrangler.
+  if (ciOrCampaign(false, true)) testWorkerTypes(() => user, must);
 
   test('the command runs', async () => {
     const version = await must('npx', ['--no-install', 'quorlite', '--version'], user);
@@ -257,18 +275,14 @@ describe('installed by npm in another folder', () => {
     await must(join(ROOT, 'node_modules', '.bin', 'tsc'), ['-p', '.'], user);
   }, 60_000);
 
-  describe.each(['5.9.3', '7.0.2'])(
+  describe.each(ciOrCampaign([OWN_TYPESCRIPT], ['5.9.3', OWN_TYPESCRIPT]))(
     'TypeScript %s with default settings in an empty project',
     (version) => {
       let project = '';
       let tsc = '';
 
       beforeAll(async () => {
-        const compiler = join(scratch, `typescript-${version}`);
-        mkdirSync(compiler);
-        writeFileSync(join(compiler, 'package.json'), '{"private": true}');
-        const flags = ['--prefer-offline', '--no-audit', '--no-fund'];
-        await must('npm', ['install', `typescript@${version}`, ...flags], compiler);
+        const compiler = version === OWN_TYPESCRIPT ? ROOT : await installTypeScript(version);
         tsc = join(compiler, 'node_modules', '.bin', 'tsc');
         project = join(user, `project-${version}`);
         mkdirSync(project);

@@ -1,4 +1,5 @@
 /** Runs programs on the real `sqlite3` package and on `quorlite/sqlite3`, and compares what their callbacks receive. */
+
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,6 +13,7 @@ import { startNode } from '../../../src/runtime/node/start-node.ts';
 import { connect } from '../../../src/runtime/servers/connect.ts';
 import type { RunningNode } from '../../../src/runtime/servers/running-node.ts';
 import { ensureBuilt } from '../../support/build.ts';
+import { ciOrCampaign } from '../../support/campaign.ts';
 import { load, NO_ADDON, realSqlite3 } from '../../support/native-sqlite3.ts';
 
 // biome-ignore lint/suspicious/noExplicitAny: either package
@@ -531,7 +533,10 @@ describe.skipIf(NO_ADDON)(`the sqlite3 package ${NO_ADDON}`, () => {
       (name) => [kind, name] as const,
     ),
   );
-  test.each(cases)('%s client: %s', async (kind, name) => {
+  // CI gives each program to only one of the two clients that differ in their transport alone.
+  const isOdd = (name: string): boolean => Object.keys(PROGRAMS).indexOf(name) % 2 === 1;
+  const chosen = cases.filter(([kind, name]) => kind !== (isOdd(name) ? 'remote' : 'HTTP'));
+  test.each(ciOrCampaign(chosen, cases))('%s client: %s', async (kind, name) => {
     const tables = ['child', 't', 'new_t', 'u', 'migrations'];
     const drops = tables.map((table) => `DROP TABLE IF EXISTS ${table};`);
     await clients['remote']!.batch(`DROP VIEW IF EXISTS v; ${drops.join('')}`);

@@ -1,8 +1,10 @@
 /** Runs knex, Sequelize and TypeORM on the built `quorlite/sqlite3`, loaded with `require`, against three nodes. */
+
 import { symlinkSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { ciOrCampaign } from '../../support/campaign.ts';
 import { fencedBlocks } from '../../support/doc-blocks.ts';
 import { outputMismatch } from '../../support/expected-output.ts';
 import { load, MODULES } from '../../support/native-sqlite3.ts';
@@ -228,8 +230,9 @@ const OPENERS: Record<string, (prefix: string) => Promise<App>> = {
   knex: knexApp,
   sequelize: sequelizeApp,
   typeorm: (prefix) => typeormApp(prefix, load('typeorm')),
-  typeorm03: (prefix) => typeormApp(prefix, load('typeorm-0.3')),
 };
+if (ciOrCampaign(false, true))
+  OPENERS['typeorm03'] = (prefix) => typeormApp(prefix, load('typeorm-0.3'));
 const apps = new Map<string, App>();
 
 afterAll(() => Promise.all([...apps.values()].map((app) => app.close())));

@@ -1,9 +1,11 @@
 /** libSQL's own clients against a follower of three nodes. */
+
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { BatchCond, openWs } from '@libsql/hrana-client';
 import { libsqlBatch, libsqlExecute, libsqlServerCompatCheck } from 'libsql-stateless';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { ciOrCampaign } from '../../../support/campaign.ts';
 import { documents, fencedBlocks } from '../../../support/doc-blocks.ts';
 import { clientOf, counting, HEADERS, post, rowsOf, SCHEMES, sharedCluster, TOKEN } from './kit.ts';
 
@@ -85,14 +87,15 @@ describe.each(SCHEMES)('@libsql/client over %s', (scheme) => {
     expect(last!.rows).toEqual(first!.rows);
   });
 
-  test('a batch of 20,000 statements succeeds', async () => {
-    const db = await withTable();
-    const inserts = Array.from({ length: 20_000 }, (_, i) => ({
-      sql: 'INSERT INTO t VALUES (?)',
-      args: [i],
-    }));
-    expect((await db.batch(inserts)).at(-1)!.lastInsertRowid).toBe(20_000n);
-  });
+  if (ciOrCampaign(scheme === 'ws', true))
+    test('a batch of 20,000 statements succeeds', async () => {
+      const db = await withTable();
+      const inserts = Array.from({ length: 20_000 }, (_, i) => ({
+        sql: 'INSERT INTO t VALUES (?)',
+        args: [i],
+      }));
+      expect((await db.batch(inserts)).at(-1)!.lastInsertRowid).toBe(20_000n);
+    });
 
   test('a transaction is isolated, survives an error, and supports savepoints', async () => {
     const db = await withTable();
@@ -227,6 +230,40 @@ describe.each(SCHEMES)('@libsql/client over %s', (scheme) => {
       rowsOf(clientOf(`${node.url}/databases/${name}/`, scheme), 'SELECT 1');
     expect(await ask('main')).toEqual([[1]]);
     await expect(ask('shop')).rejects.toThrow(/NOT_FOUND.*"shop".*databases create/);
+  });
+});
+
+// The campaigns run the tools themselves.
+test.each([
+  ['Payload', '__new_parent'],
+  ['Prisma', 'new_parent'],
+  ['MikroORM', 'parent__temp_alter'],
+  ['Alembic', '_alembic_tmp_parent'],
+  ['GORM', 'parent__temp'],
+  ['Django', 'new__parent'],
+  ['TypeORM', 'temporary_parent'],
+])("a rebuild through %s's copy %s keeps child rows", async (_, copy) => {
+  const db = clientOf(node.url);
+  const statements = REBUILD.map((sql) => sql.replace('next', copy));
+  await db.executeMultiple(FAMILY);
+  for (const sql of statements) await db.execute(sql);
+  // Alembic creates the copy before its transaction begins.
+  for (const outside of [0, 1]) {
+    for (const sql of statements.slice(0, outside)) await db.execute(sql);
+    const tx = await db.transaction('deferred');
+    for (const sql of statements.slice(outside)) await tx.execute(sql);
+    await tx.commit();
+  }
+  expect(await rowsOf(db, 'SELECT * FROM child')).toEqual([[1]]);
+  await db.execute('DELETE FROM parent');
+  expect(await rowsOf(db, 'SELECT * FROM child')).toEqual([]);
+});
+
+test("a refusal has its reason in `error`, the only field that Go's client shows", async () => {
+  const headers = { authorization: 'Bearer wrong' };
+  expect(await post(`${node.url}/v2/pipeline`, { requests: [] }, headers)).toMatchObject({
+    status: 401,
+    error: expect.stringContaining('token'),
   });
 });
 

@@ -1,4 +1,5 @@
 /** The command drizzle-kit, with the dialect `turso`, against a follower. */
+
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
@@ -13,6 +14,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
+import { ciOrCampaign } from '../../../support/campaign.ts';
 import { freePorts } from '../../../support/process-cluster.ts';
 import { clientOf, type Json, rowsOf, sharedCluster, TOKEN } from './kit.ts';
 
@@ -107,41 +109,44 @@ test('push rebuilds tables and keeps child rows, and pull reads the schema', {
     expect(pulled).toContain(part);
 });
 
-test('migrate applies generated migrations', { timeout: 120_000 }, async () => {
-  const { kit, fill, expectChanged, out } = project('migrated');
-  await kit(1, 'generate');
-  await kit(1, 'migrate');
-  await fill();
-  await kit(2, 'generate');
-  await kit(2, 'migrate');
-  await expectChanged(readFileSync(join(out, readdirSync(out).sort()[1]!), 'utf8'));
-});
+// The other commands make the calls of @libsql/client that clients.test.ts covers.
+if (ciOrCampaign(false, true)) {
+  test('migrate applies generated migrations', { timeout: 120_000 }, async () => {
+    const { kit, fill, expectChanged, out } = project('migrated');
+    await kit(1, 'generate');
+    await kit(1, 'migrate');
+    await fill();
+    await kit(2, 'generate');
+    await kit(2, 'migrate');
+    await expectChanged(readFileSync(join(out, readdirSync(out).sort()[1]!), 'utf8'));
+  });
 
-test('the Studio server reads the schema, changes rows, and rolls back a failed transaction', {
-  timeout: 120_000,
-}, async () => {
-  const { kit, fill, studio } = project('shown');
-  await kit(1, 'push');
-  await fill();
-  const ask = await studio();
-  const all = (sql: string, ...params: unknown[]) => ask('proxy', { sql, params, method: 'all' });
-  const together = (...texts: string[]) =>
-    ask(
-      'tproxy',
-      texts.map((sql) => ({ sql })),
-    );
-  expect(await ask('init')).toMatchObject({ dialect: 'sqlite', packageName: '@libsql/client' });
-  const keys = `SELECT f."table" FROM sqlite_master m, pragma_foreign_key_list(m.name) f
+  test('the Studio server reads the schema, changes rows, and rolls back a failed transaction', {
+    timeout: 120_000,
+  }, async () => {
+    const { kit, fill, studio } = project('shown');
+    await kit(1, 'push');
+    await fill();
+    const ask = await studio();
+    const all = (sql: string, ...params: unknown[]) => ask('proxy', { sql, params, method: 'all' });
+    const together = (...texts: string[]) =>
+      ask(
+        'tproxy',
+        texts.map((sql) => ({ sql })),
+      );
+    expect(await ask('init')).toMatchObject({ dialect: 'sqlite', packageName: '@libsql/client' });
+    const keys = `SELECT f."table" FROM sqlite_master m, pragma_foreign_key_list(m.name) f
     WHERE m.name = ? ORDER BY 1`;
-  expect(await all(keys, 'shown_posts')).toEqual([
-    { table: 'shown_teams' },
-    { table: 'shown_users' },
-  ]);
-  const edit = (title: string) => `UPDATE shown_posts SET title = '${title}' RETURNING title`;
-  expect(await together(edit('edited'))).toEqual([[{ title: 'edited' }]]);
-  expect(await together(edit('undone'), 'INSERT INTO shown_users VALUES (1)')).toEqual([
-    [{ title: 'undone' }],
-    { error: expect.stringContaining('UNIQUE constraint failed') },
-  ]);
-  expect(await all('SELECT title FROM shown_posts')).toEqual([{ title: 'edited' }]);
-});
+    expect(await all(keys, 'shown_posts')).toEqual([
+      { table: 'shown_teams' },
+      { table: 'shown_users' },
+    ]);
+    const edit = (title: string) => `UPDATE shown_posts SET title = '${title}' RETURNING title`;
+    expect(await together(edit('edited'))).toEqual([[{ title: 'edited' }]]);
+    expect(await together(edit('undone'), 'INSERT INTO shown_users VALUES (1)')).toEqual([
+      [{ title: 'undone' }],
+      { error: expect.stringContaining('UNIQUE constraint failed') },
+    ]);
+    expect(await all('SELECT title FROM shown_posts')).toEqual([{ title: 'edited' }]);
+  });
+}

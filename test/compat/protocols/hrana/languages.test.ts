@@ -1,10 +1,12 @@
 /** libSQL's clients for Python and Go, and its native client for Node.js, unmodified, against a follower. */
+
 import { execFile } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { ciOrCampaign } from '../../../support/campaign.ts';
 import { buildGo, NO_GO } from '../../../support/go.ts';
 import { NO_PYTHON, pythonEnvironment } from '../../../support/moto.ts';
 import { type Json, SCHEMES, sharedCluster, TOKEN } from './kit.ts';
@@ -85,23 +87,24 @@ test('@libsql/client reports that syncUrl is not supported', async () => {
   ).rejects.toThrow('does not support embedded replicas');
 });
 
-describe.skipIf(NO_GO)('Go', () => {
-  let program: string;
-  beforeAll(async () => {
-    program = await buildGo(join(HERE, 'go'), cwd);
-  });
+if (ciOrCampaign(false, true))
+  describe.skipIf(NO_GO)('Go', () => {
+    let program: string;
+    beforeAll(async () => {
+      program = await buildGo(join(HERE, 'go'), cwd);
+    });
 
-  test.each(SCHEMES)('libsql-client-go over %s', async (scheme) => {
-    const { stdout } = await run(program, [node.url.replace('http', scheme), TOKEN]);
-    expect(JSON.parse(stdout)).toEqual({
-      values: ['-9223372036854775808', 0.5, 'ž\n', '[1 255]', null],
-      rowid: 1,
-      conflict: LOCKED,
-      stored: '1,2,3',
-      ...(scheme === 'http' && {
-        infinity: expect.stringContaining('CAST('),
-        badToken: expect.stringMatching(/401: .*token/),
-      }),
+    test.each(SCHEMES)('libsql-client-go over %s', async (scheme) => {
+      const { stdout } = await run(program, [node.url.replace('http', scheme), TOKEN]);
+      expect(JSON.parse(stdout)).toEqual({
+        values: ['-9223372036854775808', 0.5, 'ž\n', '[1 255]', null],
+        rowid: 1,
+        conflict: LOCKED,
+        stored: '1,2,3',
+        ...(scheme === 'http' && {
+          infinity: expect.stringContaining('CAST('),
+          badToken: expect.stringMatching(/401: .*token/),
+        }),
+      });
     });
   });
-});

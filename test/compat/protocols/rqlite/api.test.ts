@@ -1,6 +1,8 @@
 /** Tests the exact responses of the rqlite API, at a follower in a cluster of three processes. */
+
 import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { ciOrCampaign } from '../../../support/campaign.ts';
 import { eventually, type ProcessCluster } from '../../../support/process-cluster.ts';
 import { ask, basic, leaderFirst, newToken, SECRET, startCluster } from './kit.ts';
 
@@ -403,15 +405,18 @@ describe('callers', () => {
 describe('under faults', { timeout: 120_000 }, () => {
   test('a huge batch with one bad statement applies the rest, and oversized responses are cut off', async () => {
     await run('CREATE TABLE huge(n UNIQUE)');
-    const body = Array.from({ length: 50_000 }, (_, n) => [
+    // One command holds at most 10,000 statements.
+    const count = ciOrCampaign(12_000, 50_000);
+    const bad = count / 2 + 1;
+    const body = Array.from({ length: count }, (_, n) => [
       'INSERT INTO huge VALUES(?)',
-      n === 25_001 ? 0 : n,
+      n === bad ? 0 : n,
     ]);
     expect(
       (await results('/db/execute', body)).flatMap(({ error }, n) => (error ? n : [])),
-    ).toEqual([25_001]);
+    ).toEqual([bad]);
     for (const path of [
-      '/db/query?q=SELECT+zeroblob(300)+FROM+huge',
+      `/db/query?q=SELECT+zeroblob(${15e6 / count})+FROM+huge`,
       '/db/backup?fmt=sql&compress',
     ]) {
       const reader = (await ask(url + path)).body!.getReader();
@@ -425,7 +430,7 @@ describe('under faults', { timeout: 120_000 }, () => {
       'DELETE FROM huge',
     ]);
     expect(flood.at(-1)!.error).toMatch(/not.applied/);
-    expect(await cells('SELECT count(*) FROM huge')).toEqual([49_999]);
+    expect(await cells('SELECT count(*) FROM huge')).toEqual([count - 1]);
     expect(await text('/db/query', Array(100).fill('SELECT zeroblob(1000000)'))).toMatch(
       /^413 these statements/,
     );

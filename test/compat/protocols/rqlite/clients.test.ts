@@ -1,10 +1,12 @@
 /** Tests rqlite's published clients for Go, Python and JavaScript against three processes. */
+
 import { execFile } from 'node:child_process';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { buffer, text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { ciOrCampaign } from '../../../support/campaign.ts';
 import { NO_GO } from '../../../support/go.ts';
 import { INSTALL_MS, NO_PYTHON, pythonEnvironment } from '../../../support/moto.ts';
 import type { ProcessCluster } from '../../../support/process-cluster.ts';
@@ -24,22 +26,23 @@ afterAll(() => cluster?.dispose());
 
 describe('unmodified rqlite clients', { timeout: INSTALL_MS }, () => {
   // Its third package, `integration`, uses only its own mock server.
-  test.skipIf(NO_GO)('gorqlite passes its own tests', async () => {
-    const packages = ['github.com/rqlite/gorqlite', 'github.com/rqlite/gorqlite/stdlib'];
-    const env = {
-      ...process.env,
-      GOTOOLCHAIN: 'local',
-      CGO_ENABLED: '0',
-      GORQLITE_TEST_URL: `http://go:${SECRET}@${follower.host}`,
-    };
-    const { stdout, stderr } = await run(
-      'go',
-      ['test', '-v', '-count=1', '-vet=off', ...packages],
-      { cwd: HERE, env },
-    ).catch((failure) => failure);
-    expect(stdout.match(/--- (FAIL|SKIP).*/g), stdout).toBeNull();
-    expect(stdout.match(/--- PASS/g)?.length, stderr).toBe(177);
-  });
+  if (ciOrCampaign(false, true))
+    test.skipIf(NO_GO)('gorqlite passes its own tests', async () => {
+      const packages = ['github.com/rqlite/gorqlite', 'github.com/rqlite/gorqlite/stdlib'];
+      const env = {
+        ...process.env,
+        GOTOOLCHAIN: 'local',
+        CGO_ENABLED: '0',
+        GORQLITE_TEST_URL: `http://go:${SECRET}@${follower.host}`,
+      };
+      const { stdout, stderr } = await run(
+        'go',
+        ['test', '-v', '-count=1', '-vet=off', ...packages],
+        { cwd: HERE, env },
+      ).catch((failure) => failure);
+      expect(stdout.match(/--- (FAIL|SKIP).*/g), stdout).toBeNull();
+      expect(stdout.match(/--- PASS/g)?.length, stderr).toBe(177);
+    });
 
   test.skipIf(NO_PYTHON)('pyrqlite runs its scenario', async () => {
     const token = await newToken(follower.origin, 'python', { rights: ['write'] });

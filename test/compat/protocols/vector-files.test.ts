@@ -5,8 +5,9 @@ import { expect, test } from 'vitest';
 import { type Client, toVector } from '../../../src/exports/index.ts';
 import { NO_SQLITE, nodeWith, scratch, sqlite3 } from '../../support/exports.ts';
 import { names, values } from '../../support/imports.ts';
+import { DIMENSIONS, vectorOf } from '../../support/libsql-vectors.ts';
 import { EXACT_GRAPH } from '../../support/vectors.ts';
-import { DIMENSIONS, libsqlClient, vectorOf } from './kit.ts';
+import { libsqlClient } from './libsql-client.ts';
 
 const text = (seed: number): string => `'${JSON.stringify(vectorOf(seed))}'`;
 const rows = (make: (seed: number) => string): string =>

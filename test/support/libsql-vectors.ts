@@ -1,8 +1,7 @@
 /** Vectors and databases for the tests that compare Quorlite with libSQL. */
-import { type Client, createClient } from '@libsql/client';
-import { expect, onTestFinished } from 'vitest';
-import { nodeWith, scratch } from '../../support/exports.ts';
-import { EXACT_GRAPH } from '../../support/vectors.ts';
+import { expect } from 'vitest';
+import { nodeWith, scratch } from './exports.ts';
+import { EXACT_GRAPH } from './vectors.ts';
 
 export const DIMENSIONS = 8;
 
@@ -11,13 +10,6 @@ export function vectorOf(seed: number): number[] {
   return Array.from({ length: DIMENSIONS }, (_, i) =>
     Number(Math.sin((seed + 1) * (i + 1.37) ** 1.5).toFixed(3)),
   );
-}
-
-/** A client that is closed with the test. */
-export function libsqlClient(url: string): Client {
-  const client = createClient({ url });
-  onTestFinished(() => client.close());
-  return client;
 }
 
 /**
