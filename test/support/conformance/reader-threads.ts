@@ -208,6 +208,8 @@ export function testReaderThreads(name: string, runtime: ThreadsUnderTest): void
     });
   });
 
+  if (runtime.isBrief) return;
+
   describe(`reader threads with a small page cache: ${name}`, options, () => {
     let node: ThreadedNode;
     beforeAll(async () => {

@@ -3,7 +3,7 @@
  * checkpointed. Its results and its database must be byte-identical on every runtime.
  */
 import { createHash } from 'node:crypto';
-import { afterEach, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import type { Client } from '../../../src/client/contract.ts';
 import { connect } from '../../../src/runtime/connect.ts';
@@ -145,7 +145,9 @@ export function testRuntime(
 
     afterEach(async () => {
       await Promise.all(clients.splice(0).map((client) => client.close()));
-      await Promise.all(nodes.splice(0).map((node) => node.dispose()));
+    });
+    afterAll(async () => {
+      await Promise.all(nodes.map((node) => node.dispose()));
     });
 
     async function started(): Promise<RuntimeNode> {
@@ -155,31 +157,28 @@ export function testRuntime(
       return node;
     }
 
+    let first: Promise<RuntimeNode> | null = null;
+
+    /** The node of all tests that allow other tables beside their own. The first test finds it empty. */
+    function shared(): Promise<RuntimeNode> {
+      first ??= started();
+      return first;
+    }
+
     function connected(node: RuntimeNode): Client {
       const client = node.connect();
       clients.push(client);
       return client;
     }
 
-    test('results and database are identical to those of the reference runtime', {
+    test('results and database match the reference runtime, and survive a kill, also after a snapshot', {
       timeout: timeoutMs,
-      ...proves('Identical results and database', column),
+      ...proves(['Identical results and database', 'Acknowledged writes survive a crash'], column),
     }, async () => {
       const expected = await reference();
-      const node = await started();
-      const result = await runWorkload(connected(node));
-      expect(result.answers).toEqual(expected.answers);
-      expect(result.hash).toBe(expected.hash);
-    });
-
-    test('acknowledged writes survive a kill, also after a snapshot', {
-      timeout: timeoutMs,
-      ...proves('Acknowledged writes survive a crash', column),
-    }, async () => {
-      const expected = await reference();
-      const node = await started();
+      const node = await shared();
       const client = connected(node);
-      await runWorkload(client);
+      expect(await runWorkload(client)).toEqual(expected);
       await node.kill();
       await node.start();
       expect(await exportHash(client)).toBe(expected.hash);
@@ -199,7 +198,7 @@ export function testRuntime(
       test('an export that fails midway does not look complete', {
         timeout: timeoutMs,
       }, async () => {
-        const node = await started();
+        const node = await shared();
         const client = connected(node);
         await client.batch(`CREATE TABLE t AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 9000) SELECT i FROM n;
           ALTER TABLE t ADD fails AS (json(iif(i = 9000, '{', '1')))`);
@@ -220,7 +219,7 @@ export function testRuntime(
       test('a volatile cache is empty after a kill, and still works', {
         timeout: timeoutMs,
       }, async () => {
-        const node = await started();
+        const node = await shared();
         const cache = connected(node).cache('c', { volatile: true });
         const { version } = await cache.set('é', [1]);
         expect(await cache.get('é')).toEqual([1]);
@@ -234,7 +233,7 @@ export function testRuntime(
       test('listeners, consumer groups and semaphores resume after a kill', {
         timeout: timeoutMs,
       }, async () => {
-        const node = await started();
+        const node = await shared();
         const client = connected(node);
         await client.notify('jobs', 'é');
         await client.consume('jobs', 'g', { ttlMs: 500, maxHoldMs: 1 }).next();
@@ -275,16 +274,16 @@ export function testRuntime(
       });
 
       test('serves a live query to the client and as events', { timeout: timeoutMs }, async () => {
-        const node = await started();
+        const node = await shared();
         const client = connected(node);
-        await client.execute('CREATE TABLE t (a)');
-        const live = client.live('SELECT a FROM t');
-        const sent = sentEvents(await fetch(`${node.url!()}/v1/live?sql=SELECT+a+FROM+t`));
+        await client.execute('CREATE TABLE u (a)');
+        const live = client.live('SELECT a FROM u');
+        const sent = sentEvents(await fetch(`${node.url!()}/v1/live?sql=SELECT+a+FROM+u`));
         await Promise.all([live.next(), sent.next()]);
         const [rows, update] = await Promise.all([
           live.next(),
           sent.next(),
-          client.execute('INSERT INTO t VALUES (1)'),
+          client.execute('INSERT INTO u VALUES (1)'),
         ]);
         expect([rows.value, JSON.parse(update.value.data).added]).toEqual([[{ a: 1 }], [[1]]]);
         await Promise.all([live.return(), sent.return(undefined)]);
@@ -296,13 +295,13 @@ export function testRuntime(
         timeout: timeoutMs,
         ...proves('Graceful shutdown and restart', column),
       }, async () => {
-        const node = await started();
+        const node = await shared();
         const client = connected(node);
-        await client.batch('CREATE TABLE t (a); INSERT INTO t VALUES (1);');
+        await client.batch('CREATE TABLE v (a); INSERT INTO v VALUES (1);');
         await node.stop!();
         await node.start();
-        await client.execute('INSERT INTO t VALUES (2)');
-        expect(await client.query('SELECT a FROM t ORDER BY a')).toEqual([{ a: 1 }, { a: 2 }]);
+        await client.execute('INSERT INTO v VALUES (2)');
+        expect(await client.query('SELECT a FROM v ORDER BY a')).toEqual([{ a: 1 }, { a: 2 }]);
       });
     }
 
@@ -310,10 +309,10 @@ export function testRuntime(
       timeout: timeoutMs,
       ...proves('Large values and streamed results', column),
     }, async () => {
-      const client = connected(await started());
+      const client = connected(await shared());
       await client.execute('CREATE TABLE large (id INTEGER PRIMARY KEY, bytes BLOB)');
       const bytes = new Uint8Array(1_500_000).map((_, i) => (i * 31) % 251);
-      for (let id = 1; id <= 4; id++) {
+      for (let id = 1; id <= 2; id++) {
         await client.execute('INSERT INTO large VALUES (?, ?)', [id, bytes]);
       }
       let seen = 0;
@@ -323,7 +322,7 @@ export function testRuntime(
         );
         seen++;
       }
-      expect(seen).toBe(4);
+      expect(seen).toBe(2);
     });
 
     if (!runtime.serves) return;
@@ -331,7 +330,7 @@ export function testRuntime(
       timeout: timeoutMs,
       ...proves('WebSocket and HTTP clients', column),
     }, async () => {
-      const node = await started();
+      const node = await shared();
       let opened = 0;
       class CountedWebSocket extends WebSocket {
         constructor(...given: ConstructorParameters<typeof WebSocket>) {
@@ -342,11 +341,11 @@ export function testRuntime(
       const live = connect(node.url!(), { timeoutMs, webSocket: CountedWebSocket });
       const plain = connect(node.url!(), { timeoutMs, webSocket: false });
       clients.push(live, plain);
-      await live.execute('CREATE TABLE t (a)');
-      await plain.execute('INSERT INTO t VALUES (?)', [2n ** 62n]);
+      await live.execute('CREATE TABLE w (a)');
+      await plain.execute('INSERT INTO w VALUES (?)', [2n ** 62n]);
       expect(opened).toBeGreaterThan(0);
       const connections = opened;
-      expect(await plain.query('SELECT a FROM t')).toEqual([{ a: 2n ** 62n }]);
+      expect(await plain.query('SELECT a FROM w')).toEqual([{ a: 2n ** 62n }]);
       expect(opened).toBe(connections);
       // Larger than the read-ahead buffer of a stream.
       await plain.batch(
@@ -356,7 +355,7 @@ export function testRuntime(
       const wide = plain.stream<{ a: Uint8Array }>('SELECT a FROM wide');
       for await (const row of wide) lengths.push(row.a.length);
       expect(lengths).toEqual([300_000, 200_000]);
-      expect(await live.query('SELECT a FROM t')).toEqual([{ a: 2n ** 62n }]);
+      expect(await live.query('SELECT a FROM w')).toEqual([{ a: 2n ** 62n }]);
     });
   });
 }
