@@ -90,6 +90,8 @@ export interface EngineLimits {
   readonly compoundTerms: number;
   /** Whether the SQL functions of feature level 3 exist. It is read only when a connection opens. */
   readonly hasExtensions: boolean;
+  /** Whether a writer refuses malformed pages, as from feature level 5. It is read only when the writer opens. */
+  readonly checksPages?: boolean | undefined;
 }
 
 /** Options of an engine instance. */
@@ -251,6 +253,10 @@ export interface Writer extends Connection, Evictable {
   allowsTemp: boolean;
   /** Whether TEMP objects may exist. */
   readonly hasTemp: boolean;
+  /** Whether a statement has failed with `SQLITE_CORRUPT` or an extended code of it, and the instance has survived. */
+  readonly hasMetDamage: boolean;
+  /** With `checksPages`: whether a page of the schema or the statistics was written since they were loaded. */
+  readonly hasStaleSchema: boolean;
   /** The fuel that the last command has used. */
   readonly usedFuel: number;
   /** The fuel that all commands have used to compile SQL, which caches may save later ones. */
@@ -451,6 +457,16 @@ export const OUT_OF_FUEL = 'OUT_OF_FUEL';
 
 export function isOutOfFuel(error: unknown): boolean {
   return error instanceof SqlError && error.codeName === OUT_OF_FUEL;
+}
+
+/** `SQLITE_CORRUPT` and `SQLITE_NOTADB`. */
+const DAMAGE_CODES: readonly number[] = [11, 26];
+
+/** Whether the content of the pages has ended an instance, rather than a failure of this node's memory or storage. */
+export function isDamage(error: unknown): error is SqlError {
+  return (
+    error instanceof SqlError && error.kind === 'crash' && DAMAGE_CODES.includes(error.code & 0xff)
+  );
 }
 
 /** The error of a statement that was stopped, also by its fuel. */

@@ -105,3 +105,7 @@ export const storedDoubleQuotes = 4;
 
 /** The write lock of a drop-in driver is recorded in the log, and may be exclusive. */
 export const durableWriteLocks = 5;
+/** A damaged page fails statements instead of stopping the node, and the writer checks the pages that it reads. */
+export const damagedPages = 5;
+/** A command that is undone or deferred leaves no table mark. */
+export const exactMarks = 5;

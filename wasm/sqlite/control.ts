@@ -34,6 +34,9 @@ export const TICKS_ONLY = 2;
  */
 export const ASK = { count: 0, time: 1, both: 2 } as const;
 
+/** Bits of `heapFailed`. Only the depth of SQLite's stack is the same on every node. */
+export const FAILED = { malloc: 1, stack: 2 } as const;
+
 /** No heap limit: the largest unsigned word. */
 export const NO_HEAP_LIMIT = -1;
 

@@ -128,10 +128,17 @@ export class HostedEngine implements Engine {
     store.abort();
     const linked = this.#link(store, host, true, options, this.#takeSpare(options));
     const { counters } = this.#probed;
-    const writer = new WriterConnection(linked, store, limits, counters, (memory, isEvicted) => {
-      if (this.#writers.get(store) === writer) this.#writers.delete(store);
-      this.#released(memory, isEvicted === true, options);
-    });
+    let writer: WriterConnection;
+    try {
+      writer = new WriterConnection(linked, store, limits, counters, (memory, isEvicted) => {
+        if (this.#writers.get(store) === writer) this.#writers.delete(store);
+        this.#released(memory, isEvicted === true, options);
+      });
+    } catch (error) {
+      // A damaged database fails like this for each of its entries.
+      this.#released(linked.instance.release(), false, options);
+      throw error;
+    }
     this.#writers.set(store, writer);
     return writer;
   }

@@ -9,14 +9,11 @@ import { TOO_DEEP, WORD } from './control.ts';
 import type { Instance } from './instance.ts';
 import { unitsOfBytes } from './text.ts';
 
-/** Codes that cannot occur over a sound page store. After one, the instance cannot be trusted. */
-const FATAL: ReadonlySet<number> = new Set([
-  SQLITE.INTERNAL,
-  SQLITE.IOERR,
-  SQLITE.CORRUPT,
-  SQLITE.MISUSE,
-  SQLITE.NOTADB,
-]);
+/** After these codes the instance cannot be trusted. */
+const FATAL: ReadonlySet<number> = new Set([SQLITE.INTERNAL, SQLITE.IOERR, SQLITE.MISUSE]);
+
+/** SQLite's message for `SQLITE_CORRUPT`. */
+export const MALFORMED = 'database disk image is malformed';
 
 export interface ErrorContext {
   /** The message of a refusal by the authorizer or the SQL checks, if any. */
@@ -47,6 +44,7 @@ export function readError(
   if (kind === 'crash') {
     return instance.crash(new SqlError('crash', code, codeName(code), text, { offset }));
   }
+  if ((code & 0xff) === SQLITE.CORRUPT) instance.hasMetDamage = true;
   if (kind === 'not-allowed') {
     return new SqlError(kind, SQLITE.AUTH, 'SQLITE_AUTH', refusal ?? text, { offset });
   }
@@ -90,6 +88,9 @@ function kindOf(
   if (primary === SQLITE.FULL) return instance.hasPageBudget ? 'memory' : 'full';
   if (code === SQLITE.CORRUPT_VTAB || code === SQLITE.CORRUPT_SEQUENCE) return 'sql';
   if (primary === SQLITE.CORRUPT && instance.doubtsSchema) return 'sql';
+  // A write may have stopped halfway. A read has changed nothing, and other reads share its instance.
+  if (primary === SQLITE.CORRUPT || primary === SQLITE.NOTADB)
+    return interrupt === 'steps' ? 'crash' : 'sql';
   return FATAL.has(primary) ? 'crash' : 'sql';
 }
 

@@ -8,11 +8,11 @@
  */
 
 import { assert } from '../../src/util/assert.ts';
-import { type EngineHost, OUT_OF_FUEL, SqlError } from '../engine.ts';
+import { type EngineHost, isDamage, OUT_OF_FUEL, SqlError } from '../engine.ts';
 import { INSTANCE_PAGES_MAX, STACK_BYTES_MAX, STACK_FLOOR_BYTES } from '../limits.ts';
 import { Meter } from '../meter/meter.ts';
-import { TRANSIENT } from './codes.ts';
-import { CONTROL_BYTES, NO_HEAP_LIMIT, WORD } from './control.ts';
+import { SQLITE, TRANSIENT } from './codes.ts';
+import { CONTROL_BYTES, FAILED, NO_HEAP_LIMIT, WORD } from './control.ts';
 import {
   MEMORY_METHODS,
   type Pointer,
@@ -85,6 +85,8 @@ export class Instance {
   hasPageBudget = false;
   /** Set while an uncommitted schema may not match the pages. `SQLITE_CORRUPT` then fails only the command. */
   doubtsSchema = false;
+  /** See `Writer.hasMetDamage`. */
+  hasMetDamage = false;
   /** Called once when the instance crashes. */
   onDeath: () => void = () => {};
   #memory: WebAssembly.Memory;
@@ -354,8 +356,8 @@ export class Instance {
   crash(cause: unknown): SqlError {
     if (this.#death !== null) return this.#death;
     const reason = cause instanceof Error ? cause.message : String(cause);
-    const name = this.meter.isExhausted ? OUT_OF_FUEL : 'CRASH';
-    this.#death = new SqlError('crash', -1, name, `the SQL engine's instance ended: ${reason}`, {
+    const [code, name] = this.#codeOf(cause);
+    this.#death = new SqlError('crash', code, name, `the SQL engine's instance ended: ${reason}`, {
       cause,
     });
     const death = this.#death;
@@ -373,5 +375,16 @@ export class Instance {
     this.t = gone as TrampolineExports;
     this.onDeath();
     return death;
+  }
+
+  /** Damage is what happens alike on every new instance. Exhausted memory, the runtime's own stack and exceptions of the host are local. */
+  #codeOf(cause: unknown): [code: number, name: string] {
+    if (this.meter.isExhausted) return [-1, OUT_OF_FUEL];
+    const failed = this.word(WORD.heapFailed);
+    if (failed & FAILED.malloc) return [-1, 'CRASH'];
+    if (isDamage(cause)) return [cause.code, cause.codeName];
+    const isTooDeep = failed === FAILED.stack && cause instanceof SqlError;
+    const isTrap = cause instanceof WebAssembly.RuntimeError;
+    return isTrap || isTooDeep ? [SQLITE.CORRUPT, 'SQLITE_CORRUPT'] : [-1, 'CRASH'];
   }
 }

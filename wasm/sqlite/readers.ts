@@ -24,6 +24,7 @@ import { ASK, NO_HEAP_LIMIT, WORD } from './control.ts';
 import type { Pointer } from './exports.ts';
 import { installFunctions } from './extension.ts';
 import type { LinkedInstance, OnRelease } from './linked-instance.ts';
+import { loadSchema } from './load-schema.ts';
 import { ReadTimer } from './read-timer.ts';
 import { Script } from './script.ts';
 
@@ -89,6 +90,11 @@ export class ReaderConnection extends Connection implements Reader {
     }
     this.#file = linked.files.lastOpened;
     this.#timer = new ReadTimer(linked.host, linked.instance.meter);
+    const damage = loadSchema(this);
+    if (damage !== null) {
+      this.close();
+      throw damage;
+    }
     this.applyTextLimits(limits);
     this.exec(`PRAGMA cache_size = ${cachePages}`);
     if (linked.files.temp) this.exec('PRAGMA temp_store = FILE');

@@ -340,7 +340,11 @@ export class CompiledStatement implements Statement {
   reset(): void {
     if (!this.running) return;
     this.running = false;
-    if (!this.#instance.dead) this.#instance.x.sqlite3_reset(this.#pointer);
+    try {
+      if (!this.#instance.dead) this.#instance.x.sqlite3_reset(this.#pointer);
+    } catch (error) {
+      throw this.#instance.crash(error);
+    }
     if (this.#retired) this.finalize();
   }
 
@@ -349,7 +353,11 @@ export class CompiledStatement implements Statement {
     const pointer = this.#pointer;
     this.#pointer = 0;
     this.running = false;
-    if (!this.#instance.dead) this.#instance.x.sqlite3_finalize(pointer);
+    try {
+      if (!this.#instance.dead) this.#instance.x.sqlite3_finalize(pointer);
+    } catch (error) {
+      throw this.#instance.crash(error);
+    }
   }
 
   /** Called on eviction from the cache. Finalizes the statement now, or when it is reset. */

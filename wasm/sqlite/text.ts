@@ -28,7 +28,7 @@ export function decodeText(bytes: Uint8Array, at: number, length: number): strin
 
 export function decodeCString(bytes: Uint8Array, at: number): string {
   let end = at;
-  while (bytes[end] !== 0) end++;
+  while (bytes[end]) end++;
   return decodeText(bytes, at, end - at);
 }
 

@@ -12,7 +12,7 @@
 ;;   20 i32 heap limit    an allocation that would exceed it is refused
 ;;   24 i32 heap peak     largest `used` since JavaScript last set it
 ;;   28 i32 heap refused  1 once an allocation was refused by the limit
-;;   32 i32 heap failed   1 once malloc itself failed
+;;   32 i32 heap failed   bit 1 once malloc itself failed, bit 2 once the stack was below its floor
 ;;   40 f64 epoch         the newest commit, as published for readers
 ;;   48 i64 bytes         its size
 ;;   56 16 bytes          bytes 24..39 of its page 1; the first four are the epoch, SQLite's change counter
@@ -112,7 +112,9 @@
 
   (func $refused (param $n i32) (result i32)
     (if (i32.lt_u (call $stack) (i32.load offset=88 (global.get $C)))
-      (then (i32.store offset=32 (global.get $C) (i32.const 1)) (return (i32.const 1))))
+      (then
+        (i32.store offset=32 (global.get $C) (i32.or (i32.load offset=32 (global.get $C)) (i32.const 2)))
+        (return (i32.const 1))))
     (if (i32.gt_u (i32.add (i32.load offset=16 (global.get $C)) (local.get $n))
                   (i32.load offset=20 (global.get $C)))
       (then (i32.store offset=28 (global.get $C) (i32.const 1)) (return (i32.const 1))))

@@ -11,6 +11,7 @@ import { SQLITE } from './codes.ts';
 import { WORD } from './control.ts';
 import { IO_METHODS, type Pointer, TEMP_IO_METHODS, VFS_METHODS } from './exports.ts';
 import type { Callbacks, Instance } from './instance.ts';
+import type { PageChecks } from './page-checks.ts';
 import { TempFiles } from './temp-files.ts';
 
 export const DATABASE_NAME = 'main.db';
@@ -43,6 +44,13 @@ export class PageFiles {
   forfeitedSteps = 0;
   /** SQLite's own VFSs, which are no longer registered. */
   readonly unregistered: Pointer[] = [];
+  /** Set by a writer that refuses malformed pages. */
+  checks: PageChecks | null = null;
+  /** See `Writer.hasStaleSchema`. */
+  hasStaleSchema = false;
+  /** Those that `readingSchema` has seen, except page 1, whose header changes with most commits. */
+  readonly #schemaPages = new Set<number>();
+  #isReadingSchema = false;
   #writerFile = 0;
   #nextId = 1;
 
@@ -96,6 +104,7 @@ export class PageFiles {
         // When an ordinary writer writes depends on its cache, and its memory limit bounds how much.
         if (files.temp) countWrite(bytes);
         else owner.host.worked?.(0, 1);
+        if (files.#schemaPages.has(page)) files.hasStaleSchema = true;
         files.#store.write(page, files.#instance.u8.subarray(from, from + bytes), lo, hi);
         return SQLITE.OK;
       },
@@ -121,6 +130,21 @@ export class PageFiles {
       tempTruncate: (id, bytes) => must(owner.files.temp).truncate(id, bytes),
       tempSize: (id) => must(owner.files.temp).size(id),
     };
+  }
+
+  /** Runs `load` outside the page budget, and watches the pages that it reads from then on. */
+  readingSchema<T>(load: () => T): T {
+    this.#schemaPages.clear();
+    this.hasStaleSchema = false;
+    this.#isReadingSchema = true;
+    const { pagesLeft } = this;
+    this.pagesLeft = Infinity;
+    try {
+      return load();
+    } finally {
+      this.#isReadingSchema = false;
+      this.pagesLeft = pagesLeft;
+    }
   }
 
   /** Makes the next step interrupt the statement. */
@@ -205,7 +229,9 @@ export class PageFiles {
     // Never report a short read. Zero pages need not be stored, and SQLite would fail on one when
     // it reads an overflow page directly.
     this.#store.read(epoch, offset, out);
-    return SQLITE.OK;
+    if (this.#isReadingSchema && offset >= PAGE_SIZE)
+      this.#schemaPages.add(Math.floor(offset / PAGE_SIZE) + 1);
+    return this.checks?.check(out, offset, this.#store.pendingPageCount) ?? SQLITE.OK;
   }
 
   #open(name: Pointer, file: Pointer, flags: number, out: Pointer): number {

@@ -4,7 +4,14 @@
  */
 import { assert } from '../../src/util/assert.ts';
 import * as Since from '../../src/wire/since.ts';
-import type { Budget, Counters, EngineLimits, StatementWatch, Writer } from '../engine.ts';
+import {
+  type Budget,
+  type Counters,
+  type EngineLimits,
+  SqlError,
+  type StatementWatch,
+  type Writer,
+} from '../engine.ts';
 import { FUEL_PER_STEP, INLINE_PREPARE_BYTES, PREPARE_BYTES } from '../limits.ts';
 import type { PageStore } from '../page-store.ts';
 import type { StatementRights } from './authorizer.ts';
@@ -14,6 +21,8 @@ import { takeOverCursors } from './cursor-numbers.ts';
 import type { Pointer } from './exports.ts';
 import type { CounterOffsets } from './find-counters.ts';
 import type { LinkedInstance, OnRelease } from './linked-instance.ts';
+import { loadSchema } from './load-schema.ts';
+import { PageChecks } from './page-checks.ts';
 import { closeTempDatabase, dropTempObjects } from './temp-database.ts';
 
 /** The position of `mDbFlags` in `struct sqlite3`. It follows `nDb`, which counts `main` and `temp`. */
@@ -91,6 +100,10 @@ export class WriterConnection extends Connection implements Writer {
       deferredImmediate: word(counters.deferredImmediate),
     };
     this.#onClose = onClose;
+    if (limits.checksPages) {
+      linked.files.checks = new PageChecks();
+      if (store.pageCount > 0) this.#loadCheckedSchema();
+    }
     this.exec(SETTINGS);
     if (linked.files.temp) this.exec(SPILL_SETTINGS);
     this.setLimits(limits);
@@ -135,6 +148,14 @@ export class WriterConnection extends Connection implements Writer {
 
   useFuel(fuel: number): void {
     this.instance.meter.useBetweenCalls(fuel);
+  }
+
+  get hasMetDamage(): boolean {
+    return this.instance.hasMetDamage;
+  }
+
+  get hasStaleSchema(): boolean {
+    return this.linked.files.hasStaleSchema;
   }
 
   get usedFuel(): number {
@@ -373,6 +394,11 @@ export class WriterConnection extends Connection implements Writer {
       closeTempDatabase(this);
     }
     this.exec('PRAGMA writable_schema = RESET');
+    if (this.linked.files.checks && this.autocommit()) {
+      // Cached pages would not be read again.
+      this.exec('PRAGMA shrink_memory');
+      this.#loadCheckedSchema();
+    }
     this.#loadSchema();
     this.clearStatements();
   }
@@ -383,6 +409,13 @@ export class WriterConnection extends Connection implements Writer {
     this.schemaGeneration++;
     this.#usedTemp = true;
     dropTempObjects(this);
+  }
+
+  /** Ends the instance if the schema is damaged. */
+  #loadCheckedSchema(): void {
+    const error = this.linked.files.readingSchema(() => loadSchema(this));
+    if (error !== null)
+      throw this.instance.crash(new SqlError('crash', error.code, error.codeName, error.message));
   }
 
   /** Compiling any statement loads the schema and the statistics. */

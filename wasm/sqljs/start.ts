@@ -91,7 +91,7 @@ function importsOf(
 }
 
 function aborted(): never {
-  throw new Error('SQLite ended itself');
+  throw new WebAssembly.RuntimeError('SQLite ended itself');
 }
 
 /** The missing SQLite functions that are called rarely enough to implement in JavaScript. */

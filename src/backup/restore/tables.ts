@@ -89,8 +89,9 @@ async function exportTables(
 ): Promise<void> {
   const pace = pacer(options);
   const pages = machine.openExport();
-  const snapshot = new Snapshot(pages.readers.take());
+  let snapshot: Snapshot | undefined;
   try {
+    snapshot = new Snapshot(pages.readers.take());
     snapshot.begin();
     const found = objectsOf(snapshot, request.tables, report.index);
     const { objects, renames } = renamed(found, request, warnings);
@@ -107,7 +108,7 @@ async function exportTables(
   } catch (error) {
     throw (error as Error).name === 'SqlError' ? pages.explain(error) : error;
   } finally {
-    snapshot.close();
+    snapshot?.close();
     pages.close();
   }
 }

@@ -24,7 +24,9 @@ export function pageUsage(machine: StateMachine): PageUsage {
   try {
     const header = pin.page(1);
     if (header !== null) {
-      freePages = new DataView(header.buffer, header.byteOffset).getUint32(FREELIST_COUNT_AT);
+      const declared = new DataView(header.buffer, header.byteOffset).getUint32(FREELIST_COUNT_AT);
+      // Only a damaged header declares that many.
+      if (declared < pages) freePages = declared;
     }
   } catch (error) {
     // The page store records a failed read, and the node stops on its next tick.

@@ -1,4 +1,5 @@
 /** Reports the tables and columns that a statement would access on a device's overlay. */
+import { SqlError } from '../../../wasm/engine.ts';
 import { type Access, accessOf } from '../../../wasm/sqlite/access.ts';
 import { isCrash } from '../database/errors.ts';
 import type { Reads } from '../reads/reads.ts';
@@ -9,8 +10,8 @@ export function accessIn({ pool }: Reads, sql: string): Access {
   try {
     return accessOf(pool.instant(), sql);
   } catch (error) {
-    if (!isCrash(error)) throw error;
-    pool.crashed();
+    if (!(error instanceof SqlError)) throw error;
+    if (isCrash(error)) pool.crashed();
     return { written: [], columns: null };
   }
 }

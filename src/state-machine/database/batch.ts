@@ -83,6 +83,7 @@ function* runPart(
       return result;
     });
   } catch (error) {
+    if (isCrash(error)) context.crashedPart = position;
     if (isCrash(error) || isLimit(error)) throw error;
     const failure = publicError(error, position, from);
     if (context.writer.autocommit()) throw new PartFailed(position, failure);

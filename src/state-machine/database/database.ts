@@ -7,7 +7,8 @@
  *
  * From feature level 3 on, a command that reaches a hard limit is *deferred*. It returns as a *long* command, with the
  * budget of the leader's trial run (`trial.ts`), and then runs on a fresh spilling writer. From level 4 on, fuel is
- * one more limit (`fuel.ts`). `budgets.ts` computes the limits, and `vacuum.ts` runs VACUUM.
+ * one more limit (`fuel.ts`). From level 5 on, a damaged page fails the command that meets it in a fresh run
+ * (decision 0056). `budgets.ts` computes the limits, and `vacuum.ts` runs VACUUM.
  */
 import {
   type Engine,
@@ -31,7 +32,14 @@ import type { Sliced, TimeSlicer } from '../time-slicing.ts';
 import { runBatch } from './batch.ts';
 import { Budgets } from './budgets.ts';
 import { EntryTransaction, type FinishedCommand } from './entry-transaction.ts';
-import { isCrash, isLimit, OffloadRequired, PartFailed, publicError } from './errors.ts';
+import {
+  damageError,
+  isCrash,
+  isLimit,
+  OffloadRequired,
+  PartFailed,
+  publicError,
+} from './errors.ts';
 import { CommandContext, type CommandModules, runExecute, runLongExecute } from './executor.ts';
 import { LONG_FUEL_PER_STEP } from './fuel.ts';
 import { runMigrate } from './migrations.ts';
@@ -80,8 +88,11 @@ export class Database {
   readonly #budgets: Budgets;
   readonly #partialFailures = new PartialFailures();
   #admission: AdmittedEntry | null = null;
-  /** Whether this entry changed the schema or the statistics. */
+  /** Whether an attempt in this entry changed the schema or the statistics, even if it was undone. */
   #schemaChanged = false;
+  /** The same for the last attempt, and for the commands that the transaction retains. */
+  #attemptChangedSchema = false;
+  #retainsSchemaChange = false;
   /** Set after a failed COMMIT: see `#runCarefully`. */
   #careful = false;
   /** Set once a command of this entry is deferred. Later ones are postponed, which keeps each session's order. */
@@ -141,7 +152,7 @@ export class Database {
     const { long } = admission;
     const { wall, seed } = long ?? admission.header;
     this.#admission = admission;
-    this.#schemaChanged = false;
+    this.#schemaChanged = this.#retainsSchemaChange = false;
     this.#careful = false;
     context.begin(admission.input);
     context.index = index;
@@ -181,10 +192,14 @@ export class Database {
       }
     } catch (error) {
       if (error instanceof OffloadRequired) return yield* this.#offload(admission, index);
-      throw error;
+      if (!this.#transaction.isSharedDamage(error)) throw error;
+      if (!this.#transaction.fuel.isFreshRun) return yield* this.#offload(admission, index);
+      this.#failSql(admission, damageError(error));
     }
     if (this.#schemaChanged) {
-      this.tables.schemaChanged(index);
+      // A deferred commit would conflict with the mark of its own first attempt.
+      if (this.#retainsSchemaChange || context.level < Since.exactMarks)
+        this.tables.schemaChanged(index);
       this.#reloadSchema();
     }
     this.#admission = null;
@@ -239,6 +254,7 @@ export class Database {
       const attempt = next ?? (yield* this.#attempt(ordinal, skip));
       if ('ok' in attempt) return attempt;
       const { error, canonical, before } = attempt;
+      if (error instanceof OffloadRequired) throw error;
       if (isOutOfFuel(error)) {
         this.#endCommand();
         if (!transaction.fuel.isFreshRun) throw new OffloadRequired();
@@ -247,7 +263,19 @@ export class Database {
         transaction.omit();
         return { ok: false, index: this.context.index, error: failure };
       }
-      if (isCrash(error)) {
+      if (transaction.isSharedDamage(error) && transaction.fuel.isFreshRun) {
+        const part = this.context.crashedPart;
+        this.#endCommand();
+        yield* this.#undo(true);
+        if (part === null || reruns >= maxReruns) {
+          transaction.omit();
+          return { ok: false, index: this.context.index, error: damageError(error) };
+        }
+        const isBatch =
+          this.#admission!.input.bytes[this.#admission!.starts[ordinal]!] === Op.batch;
+        skip = failedParts.set(part, damageError(error, isBatch ? part : undefined));
+        reruns += ordinal + part;
+      } else if (isCrash(error)) {
         transaction.crashed(error);
         yield* transaction.renew();
       } else if (isLimit(error) && !canonical) {
@@ -270,7 +298,7 @@ export class Database {
           yield* this.#undo(canonical);
           transaction.omit();
         } else {
-          transaction.keep(ordinal, skip, false);
+          this.#keep(ordinal, skip, false);
         }
         return { ok: false, index: this.context.index, error: failure };
       }
@@ -359,15 +387,24 @@ export class Database {
     // Imports, uploads and migrations also write Quorlite's own tables.
     if (this.#transaction.writer.totalChanges() !== changesBefore) this.context.recordWrites([]);
     this.context.settle();
-    this.#transaction.keep(ordinal, skip, true);
+    this.#keep(ordinal, skip, true);
     return { ok: true, index: this.context.index, result };
+  }
+
+  #keep(ordinal: number, skip: FinishedCommand['skip'], ok: boolean): void {
+    this.#transaction.keep(ordinal, skip, ok);
+    if (this.#attemptChangedSchema) this.#retainsSchemaChange = true;
   }
 
   /** Also called after a failure, because the migrations before a failed one stay applied. */
   #endAttempt(): void {
-    const { writer } = this.#transaction;
+    const { writer, fuel } = this.#transaction;
     this.#endCommand();
-    if (writer.schemaOrStatisticsChanged()) this.#schemaChanged = true;
+    // A virtual table reports damage without a crash, and what it notices depends on its caches.
+    if (writer.hasMetDamage && !fuel.isFreshRun && this.context.level >= Since.damagedPages)
+      throw new OffloadRequired();
+    this.#attemptChangedSchema = writer.schemaOrStatisticsChanged();
+    if (this.#attemptChangedSchema) this.#schemaChanged = true;
   }
 
   #endCommand(): void {
@@ -527,11 +564,13 @@ export class Database {
   *#commitFailed(admission: AdmittedEntry, first: SqlError): Sliced<boolean> {
     const transaction = this.#transaction;
     for (let error: SqlError | null = first; error !== null; error = this.#commit()) {
-      if (isOutOfFuel(error)) {
+      const isDamaged = transaction.isSharedDamage(error) && this.store.epoch === this.#epoch;
+      if (isOutOfFuel(error) || isDamaged) {
         if (!transaction.fuel.isFreshRun) throw new OffloadRequired();
         transaction.dropInstance();
       }
-      if (isCrash(error) && !isOutOfFuel(error)) {
+      if (isDamaged && this.#careful) throw error;
+      if (isCrash(error) && !isOutOfFuel(error) && !isDamaged) {
         // A crash after the commit point looks like a failure, but the store's epoch has advanced.
         if (this.store.epoch !== this.#epoch) {
           transaction.dropInstance();
@@ -541,6 +580,7 @@ export class Database {
         yield* transaction.renew();
       } else if (!this.#careful) {
         this.#careful = true;
+        this.#retainsSchemaChange = false;
         // Guards must not see the marks of the first attempt.
         if (this.context.level >= Since.exactGuards) this.tables.revert();
         yield* transaction.restart(this.#schemaChanged);
@@ -556,9 +596,26 @@ export class Database {
 
   #failAll({ calls, count, verdicts, outcomes }: AdmittedEntry, error: QuorliteError): void {
     const { index } = this.context;
+    this.#retainsSchemaChange = false;
     if (calls > 0) this.context.modules().restart();
     for (let ordinal = 0; ordinal < count; ordinal++) {
       if (verdicts[ordinal] === Verdict.run) outcomes[ordinal] = { ok: false, index, error };
+    }
+  }
+
+  /** Fails every command with SQL, after damage that belongs to none of them. Module operations need no page. */
+  #failSql(admission: AdmittedEntry, error: QuorliteError): void {
+    const { count, verdicts, outcomes, starts } = admission;
+    this.#transaction.setSpills(false);
+    this.tables.revert();
+    this.context.capture?.clear();
+    this.#schemaChanged = false;
+    this.#failAll(admission, error);
+    for (let ordinal = 0; ordinal < count; ordinal++) {
+      if (verdicts[ordinal] !== Verdict.run || !admission.hasCalls(starts[ordinal]!)) continue;
+      const outcome = startCalls(this.context, admission, ordinal);
+      if (outcome === null) this.context.modules().settle(false);
+      else outcomes[ordinal] = outcome;
     }
   }
 
@@ -589,6 +646,7 @@ export class Database {
       failureOf: (error) => this.#failureOf(error),
     });
     if (hasRun) this.#schemaChanged = true;
+    this.#retainsSchemaChange = admission.outcomes[0]!.ok;
   }
 
   /** Takes effect from the next entry. */

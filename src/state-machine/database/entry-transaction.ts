@@ -11,7 +11,13 @@
  * instance crashes. Both cases rerun the same commands on a fresh instance over the last committed
  * pages, so the resulting pages are equal.
  */
-import type { Engine, InstanceClaim, Writer } from '../../../wasm/engine.ts';
+import {
+  type Engine,
+  type InstanceClaim,
+  isDamage,
+  type SqlError,
+  type Writer,
+} from '../../../wasm/engine.ts';
 import { INSTANCE_WAIT_TICKS, memoryMargin } from '../../../wasm/limits.ts';
 import type { PageStore } from '../../../wasm/page-store.ts';
 import { assert } from '../../util/assert.ts';
@@ -135,13 +141,19 @@ export class EntryTransaction {
   /** Resets the state for a new entry. Returns whether a writer is open. */
   start(isFreshRun: boolean): boolean {
     this.fuel.start(this.#settings, this.#store.pageCount, isFreshRun);
-    if (this.#writer !== null && this.fuel.isTooWarm(this.#writer)) this.#drop();
+    const writer = this.#writer;
+    if (writer !== null && (this.fuel.isTooWarm(writer) || this.#isTainted(writer))) this.#drop();
     this.claim.use = 'busy';
     this.#finishedCommands.length = 0;
     this.pristine = false;
     this.#crashedAfter = -1;
     this.#finished = 0;
     return this.#writer !== null;
+  }
+
+  /** Whether damage may have left the writer in a state that a new one would not have. */
+  #isTainted({ hasMetDamage, hasStaleSchema }: Writer): boolean {
+    return (hasMetDamage || hasStaleSchema) && this.#context.level >= Since.damagedPages;
   }
 
   awaitWriter(): Sliced<void> {
@@ -236,14 +248,20 @@ export class EntryTransaction {
     if (!this.writer.autocommit()) this.writer.exec('ROLLBACK');
   }
 
+  /** Whether a crash is due to pages that every replica has, so that a fresh run may report it as a result. */
+  isSharedDamage(error: unknown): error is SqlError {
+    return isDamage(error) && this.#context.level >= Since.damagedPages && !this.#store.failure;
+  }
+
   /**
-   * Records a crash of the instance. Throws `CannotApply` on a second crash without progress: a
-   * crash must never become a result (rule C7), so the node stops.
+   * Records a crash of the instance, and rethrows it if it `isSharedDamage`. Any other must never
+   * become a result (rule C7), so a second one without progress throws `CannotApply`.
    */
   crashed(error: unknown): void {
     this.stats.crashes++;
     const { failure } = this.#store;
     if (failure) throw new CannotApply(failure.message, { cause: failure });
+    if (this.isSharedDamage(error)) throw error;
     if (this.#crashedAfter >= this.#finished) {
       const reason = error instanceof Error ? error.message : String(error);
       throw new CannotApply(`the SQL engine failed twice at the same command: ${reason}`, {

@@ -1,7 +1,7 @@
 /**
  * Errors that arise while an entry is applied, and the conversion of engine errors to public ones.
  */
-import { SqlError } from '../../../wasm/engine.ts';
+import { isDamage, SqlError } from '../../../wasm/engine.ts';
 import { amendError, type ErrorCode, QuorliteError } from '../../util/error.ts';
 
 /** Maximum length of a stored message. SQLite quotes the offending SQL, which may be long. */
@@ -66,6 +66,21 @@ export function publicError(error: unknown, statement?: number, from: number = 0
     offset: error.offset < 0 ? undefined : error.offset + from,
     hint: hintOf(error),
   });
+}
+
+/** The result of a statement whose instance ended with an error that `isDamage`. The wording of a trap depends on the runtime. */
+export function damageError(
+  { code, codeName, cause }: SqlError,
+  statement?: number,
+): QuorliteError {
+  const message = isDamage(cause) ? cause.message : 'the SQL engine failed on the stored data';
+  return publicError(new SqlError('sql', code, codeName, message), statement);
+}
+
+/** One of Quorlite's own tables has a row that Quorlite cannot have written. */
+export function damagedTable(table: string): QuorliteError {
+  const message = `database disk image is malformed: the table ${table} has an invalid row`;
+  return new QuorliteError('SQL_ERROR', message, { sqliteCode: 'SQLITE_CORRUPT' });
 }
 
 function codeOf(error: SqlError): ErrorCode {

@@ -96,6 +96,8 @@ export class CommandContext {
    * back the transaction.
    */
   skip: ReadonlyMap<number, QuorliteError> | null = null;
+  /** The position of a statement or migration that has crashed the instance, if the command can continue without it. */
+  crashedPart: number | null = null;
   /** Whether this is a maintenance command that is alone in its entry. */
   alone = false;
   /** Whether this is the attempt whose limits decide the result. */
@@ -200,6 +202,7 @@ export class CommandContext {
     this.capture?.next();
     this.#wholeReals = null;
     this.undone = false;
+    this.crashedPart = null;
     this.#hasWritten = false;
     if (this.#written.length > 0) this.#written = [];
   }

@@ -12,7 +12,7 @@ import type { OperationResult } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
 import { runLegacyMigration } from '../legacy/migrations.ts';
 import type { Sliced } from '../time-slicing.ts';
-import { isCrash, isLimit, PartFailed, publicError } from './errors.ts';
+import { damagedTable, isCrash, isLimit, PartFailed, publicError } from './errors.ts';
 import type { CommandContext } from './executor.ts';
 import { hashOf, hashOfSame, isEmptyMigration, statementsText } from './migration-text.ts';
 import { slicedSavepoint } from './savepoint.ts';
@@ -44,7 +44,8 @@ export function* runMigrate(context: CommandContext): Sliced<OperationResult> {
     try {
       yield* applyFile(context, migration, position);
     } catch (error) {
-      if (applied.length > 0) context.settle();
+      const isUndone = context.level >= Since.exactMarks && (isCrash(error) || isLimit(error));
+      if (applied.length > 0 && !isUndone) context.settle();
       throw describe(error, migration, applied);
     }
     applied.push({ id: migration.id, name: migration.name });
@@ -76,7 +77,11 @@ function unmarked(sent: SentMigration): Migration {
 function readApplied(context: CommandContext): Map<number, string> {
   const applied = new Map<number, string>();
   if (rowsOf(context, HAS_TABLE).length === 0) return applied;
-  for (const [id, hash] of rowsOf(context, READ_TABLE)) applied.set(id as number, hash as string);
+  for (const [id, hash] of rowsOf(context, READ_TABLE)) {
+    if (context.level >= Since.damagedPages && !Number.isSafeInteger(id))
+      throw damagedTable('quorlite_migrations');
+    applied.set(id as number, hash as string);
+  }
   return applied;
 }
 
@@ -180,6 +185,7 @@ function* applyFile(context: CommandContext, migration: Migration, position: num
       context.writer.exec(yield* rowOf(context, migration));
     });
   } catch (error) {
+    if (isCrash(error)) context.crashedPart = position;
     // From feature level 3 on a limit undoes all files, so that the command can be deferred.
     if (
       isCrash(error) ||

@@ -36,7 +36,7 @@ import {
 import type { Sliced } from '../time-slicing.ts';
 import { runBatch } from './batch.ts';
 import { CommandEntropy } from './entropy.ts';
-import { isCrash, isLimit, PartFailed, publicError } from './errors.ts';
+import { damagedTable, isCrash, isLimit, PartFailed, publicError } from './errors.ts';
 import { type CommandContext, runExecute } from './executor.ts';
 import { slicedSavepoint } from './savepoint.ts';
 import { runTxn } from './txn.ts';
@@ -154,6 +154,7 @@ function* runWrite(
     const result = isUnprotected ? runExecute(context) : yield* runInSavepoint(context, op);
     return encodeOutcome({ ok: true, index: 0, result });
   } catch (thrown) {
+    if (isCrash(thrown)) context.crashedPart = position;
     if (isCrash(thrown) || isLimit(thrown)) throw thrown;
     const error = publicError(thrown);
     if (isUnprotected || writer.autocommit()) throw new PartFailed(position, error);
@@ -208,6 +209,7 @@ class Progress {
     const lastOf = (of: string) =>
       this.#hasTable ? sql.run<[number, Uint8Array | null]>(LAST_UPLOAD, of, user)[0] : undefined;
     [this.#last, this.#results] = lastOf(epoch) ?? [0, null];
+    this.#require(Number.isSafeInteger(this.#last) && isBlobOrNull(this.#results));
     const reached = after.epoch === epoch ? this.#last : (lastOf(after.epoch)?.[0] ?? 0);
     if (after.epoch > horizon && reached < after.sequence) {
       throw new QuorliteError(
@@ -215,6 +217,10 @@ class Progress {
         'the cluster was restored, and lacks writes that it has confirmed to this device',
       );
     }
+  }
+
+  #require(isValid: boolean): void {
+    if (!isValid && this.#context.level >= Since.damagedPages) throw damagedTable(UPLOADS_TABLE);
   }
 
   /** The outcome of a write that an earlier upload has settled; undefined for a new write. */
@@ -227,6 +233,7 @@ class Progress {
     const outcome =
       this.#retained.get(sequence) ??
       this.#sql.run<[Uint8Array | null]>(UPLOAD_REJECTION, ...this.#key, sequence)[0]?.[0];
+    this.#require(isBlobOrNull(outcome ?? null));
     // A device gives up on a write if the token may not receive its result.
     return !outcome || (isRejected && isApplied(outcome)) ? resultNotKept() : outcome;
   }
@@ -273,6 +280,10 @@ class Progress {
     this.#sql.run(`DELETE FROM ${UPLOADS_TABLE} WHERE epoch <= ?`, newest);
     this.#sql.run(`INSERT INTO ${UPLOADS_TABLE} VALUES ('', ?, 0, 0, NULL, NULL)`, newest);
   }
+}
+
+function isBlobOrNull(value: unknown): boolean {
+  return value === null || value instanceof Uint8Array;
 }
 
 function isApplied(outcome: Uint8Array): boolean {

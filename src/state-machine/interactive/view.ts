@@ -7,6 +7,7 @@ import {
   type Engine,
   type InstanceClaim,
   interruptedError,
+  isDamage,
   isOutOfFuel,
   SqlError,
   type Writer,
@@ -23,7 +24,7 @@ import * as Since from '../../wire/since.ts';
 import { transactionEnded } from '../../wire/transaction-steps.ts';
 import { LOOP_STEPS } from '../database/budgets.ts';
 import { awaitWriter } from '../database/entry-transaction.ts';
-import { isCrash, isLimit, publicError } from '../database/errors.ts';
+import { damageError, isCrash, isLimit, publicError } from '../database/errors.ts';
 import { CommandContext, type CommandModules, EntryHost } from '../database/executor.ts';
 import { longFuel } from '../database/fuel.ts';
 import { flushVirtualTables } from '../database/savepoint.ts';
@@ -305,6 +306,7 @@ function reasonOf(error: unknown): QuorliteError {
   if (error instanceof QuorliteError || (error instanceof SqlError && !isCrash(error)))
     return publicError(error);
   const { cause, message } = error as Error;
+  if (isDamage(error)) return damageError(error);
   if (!(cause instanceof PageStoreFull))
     return transactionEnded(`the SQL engine failed: ${message}`);
   return new QuorliteError('TRANSACTION_TOO_LARGE', `the transaction has ended: ${cause.message}`, {

@@ -1,7 +1,7 @@
 /** Errors of reads that exceed their time, result size or memory limits (`config/limits.ts`). */
-import { SqlError } from '../../../wasm/engine.ts';
+import { isDamage, SqlError } from '../../../wasm/engine.ts';
 import { QuorliteError } from '../../util/error.ts';
-import { publicError } from '../database/errors.ts';
+import { damageError, publicError } from '../database/errors.ts';
 
 /** Converts a read's error to a public one. A crash is returned unchanged. */
 export function readError(error: unknown): unknown {
@@ -27,8 +27,9 @@ export function ranTooLong(message: string): QuorliteError {
   });
 }
 
-/** The storage error that caused an engine error, or null. After a storage error the node stops. */
+/** The damaged page or the storage error that caused a crash, or null. After a storage error the node stops. */
 function storageFailure(error: unknown): QuorliteError | null {
+  if (isDamage(error)) return damageError(error);
   const cause = error instanceof SqlError ? error.cause : null;
   return cause instanceof QuorliteError ? cause : null;
 }

@@ -292,12 +292,12 @@ export class Reads {
 
   /** After a crash, retries once on a new instance. A second crash becomes the read's error. */
   #retry<T>(first: unknown, read: () => T): T {
-    if (!isCrash(first)) throw first;
+    if (!isCrash(first)) throw readError(first);
     this.pool.crashed();
     try {
       return read();
     } catch (error) {
-      if (!isCrash(error)) throw error;
+      if (!isCrash(error)) throw readError(error);
       this.pool.crashed();
       throw crashedTwice(error);
     }

@@ -233,5 +233,6 @@ export function engineLimits(settings: ClusterSettings, level: number = Infinity
   const { columns, compoundTerms } =
     level < Since.largerLimits ? LIMITS_BELOW_LEVEL_3 : DEFAULT_ENGINE_LIMITS;
   const sizes = { valueBytes, patternBytes, maxPageCount, cachePages, sqlBytes };
-  return { ...sizes, columns, compoundTerms, hasExtensions: level >= Since.extensions };
+  const [hasExtensions, checksPages] = [level >= Since.extensions, level >= Since.damagedPages];
+  return { ...sizes, columns, compoundTerms, hasExtensions, checksPages };
 }

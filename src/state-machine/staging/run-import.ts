@@ -3,11 +3,12 @@
  */
 import { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
-import { IMPORT_REQUEST, type ImportRequest } from '../../wire/import-steps.ts';
+import { IMPORT_REQUEST, type ImportRequest, JOURNAL } from '../../wire/import-steps.ts';
 import { readStatement } from '../../wire/operation.ts';
 import type { OperationResult } from '../../wire/result.ts';
+import * as Since from '../../wire/since.ts';
 import type { SqlValue } from '../../wire/value.ts';
-import { isCrash, isLimit } from '../database/errors.ts';
+import { damagedTable, isCrash, isLimit } from '../database/errors.ts';
 import type { CommandContext } from '../database/executor.ts';
 import { slicedSavepoint } from '../database/savepoint.ts';
 import type { Sliced } from '../time-slicing.ts';
@@ -29,7 +30,9 @@ export function* runImport(context: CommandContext): Sliced<OperationResult> {
     // SQLite does not notice that direct schema edits were rolled back. After a limit, the instance
     // is replaced anyway.
     if (!isCrash(error) && !isLimit(error)) context.writer.reloadSchema();
-    throw error;
+    // The steps rely on the rows that earlier steps have stored.
+    const isMisread = error instanceof TypeError || error instanceof SyntaxError;
+    throw isMisread && context.level >= Since.damagedPages ? damagedTable(JOURNAL) : error;
   } finally {
     if (request.type !== 'load') context.schema++;
   }

@@ -106,6 +106,11 @@ const HINTS: readonly (readonly [code: ErrorCode, message: RegExp, hint: string]
     /^a batch may have/,
     'send several batches, or raise the cluster setting resultRows',
   ],
+  [
+    'SQL_ERROR',
+    /(^|: )(database disk image is malformed|malformed database schema|file is not a database|the SQL engine failed on)/,
+    'the data of this database is damaged, equally on all nodes: run PRAGMA integrity_check, then REINDEX or restore a backup',
+  ],
   ['OVERLOADED', /idempotency keys are in use/, 'raise the cluster setting keys'],
   ['OVERLOADED', /^this token has used/, 'raise the cluster setting keysPerToken'],
   ['IDEMPOTENCY_MISMATCH', /./, 'use a new key for each request that is not a retry'],

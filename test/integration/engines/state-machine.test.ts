@@ -12,6 +12,7 @@ await suitesOn('sqljs', loadSqljsEngine, [
   'src/state-machine/validation/hints.test.ts',
   'src/state-machine/database/pragmas.test.ts',
   'src/state-machine/database/counts.test.ts',
+  'src/state-machine/database/damaged-pages.slow.test.ts',
   'src/state-machine/workload.slow.test.ts',
   'src/state-machine/checkpoint.test.ts',
   'src/state-machine/reads/reads.test.ts',

@@ -308,13 +308,14 @@ function guardedExport(
  * the export.
  */
 function checkTables(pages: DatabaseExport, tables: readonly string[], scope: string): void {
-  const taken = pages.readers.take();
-  const { reader } = taken;
+  let taken: ReturnType<DatabaseExport['readers']['take']> | undefined;
   try {
+    taken = pages.readers.take();
+    const { reader } = taken;
     for (const table of tables)
       enforceReadScope(reader, reader.prepare(selectAllOf(table))!, scope);
   } catch (error) {
-    taken.give(isCrash(error));
+    taken?.give(isCrash(error));
     throw pages.explain(error);
   }
   taken.give(false);
