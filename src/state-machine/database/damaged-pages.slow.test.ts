@@ -1,4 +1,4 @@
-/** A damaged page fails statements equally on every replica, and stops none (decision 0056). */
+/** A damaged page fails statements equally on every replica, and stops none (rule C7, decision 0056). */
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { seeds } from '../../../test/support/campaign.ts';
 import {

@@ -209,7 +209,7 @@ class Progress {
     const lastOf = (of: string) =>
       this.#hasTable ? sql.run<[number, Uint8Array | null]>(LAST_UPLOAD, of, user)[0] : undefined;
     [this.#last, this.#results] = lastOf(epoch) ?? [0, null];
-    this.#require(Number.isSafeInteger(this.#last) && isBlobOrNull(this.#results));
+    this.#expect(Number.isSafeInteger(this.#last) && isBlobOrNull(this.#results));
     const reached = after.epoch === epoch ? this.#last : (lastOf(after.epoch)?.[0] ?? 0);
     if (after.epoch > horizon && reached < after.sequence) {
       throw new QuorliteError(
@@ -219,7 +219,7 @@ class Progress {
     }
   }
 
-  #require(isValid: boolean): void {
+  #expect(isValid: boolean): void {
     if (!isValid && this.#context.level >= Since.damagedPages) throw damagedTable(UPLOADS_TABLE);
   }
 
@@ -233,7 +233,7 @@ class Progress {
     const outcome =
       this.#retained.get(sequence) ??
       this.#sql.run<[Uint8Array | null]>(UPLOAD_REJECTION, ...this.#key, sequence)[0]?.[0];
-    this.#require(isBlobOrNull(outcome ?? null));
+    this.#expect(isBlobOrNull(outcome ?? null));
     // A device gives up on a write if the token may not receive its result.
     return !outcome || (isRejected && isApplied(outcome)) ? resultNotKept() : outcome;
   }
