@@ -51,7 +51,8 @@ for (const [from, to] of VENDORED) {
 }
 const sqljs = dirname(dirname(require.resolve('sql.js/dist/sql-wasm.wasm')));
 copyFileSync(join(sqljs, 'LICENSE'), join(dist, 'wasm', 'sqljs', 'LICENSE'));
-copyFileSync(join(root, 'wasm', 'fast', 'LICENSE'), join(dist, 'wasm', 'fast', 'LICENSE'));
+for (const folder of ['fast', 'local'])
+  copyFileSync(join(root, 'wasm', folder, 'LICENSE'), join(dist, 'wasm', folder, 'LICENSE'));
 const tsc = join(dirname(require.resolve('typescript/package.json')), 'bin', 'tsc');
 const flags = ['-p', join(root, 'tsconfig.build.json'), ...(check ? [] : STRIP)];
 const begin = new Date();

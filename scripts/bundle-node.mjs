@@ -131,8 +131,13 @@ async function embedding() {
     },
     external: ['@aws-sdk/credential-providers'],
   });
-  const script = () => `= '${packed(worker)}';`;
-  return [engine(files), filling(/[\\/]drivers[\\/]embedded-worker\.ts$/, "= '';", script)];
+  const drivers = await readFile(join(root, 'wasm', 'local', 'sqlite3-drivers.wasm'));
+  const string = (filter, content) => filling(filter, "= '';", () => `= '${packed(content)}';`);
+  return [
+    engine(files),
+    string(/[\\/]drivers[\\/]embedded-worker\.ts$/, worker),
+    string(/[\\/]drivers[\\/]embedded-build\.ts$/, drivers),
+  ];
 }
 
 async function bundleThread(entry, options = {}) {

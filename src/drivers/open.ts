@@ -1,35 +1,53 @@
 /** Opens a connection by SQLite's rules for file names and URIs. */
 import { resolve } from 'node:path';
 
+import type { Dialect } from '../../wasm/local/builds.ts';
+import type { LocalEngine } from '../../wasm/local/database.ts';
 import { SqliteFailure } from '../../wasm/local/errors.ts';
+import { type SharedMemory, sharedMemoryOf, splitUri } from '../../wasm/local/memory-uri.ts';
 import { SQLITE } from '../../wasm/sqlite/codes.ts';
-import type { EngineModules } from '../../wasm/sqlite/instance.ts';
 import { variable } from '../runtime/servers/system.ts';
 import { DriverConnection } from './connection.ts';
 import type { Connection, OpenOptions } from './contract.ts';
 import { asFailure, isClusterError } from './errors.ts';
-import { compileSqlite } from './package-files.ts';
+import { driversBuild, officialBuild } from './package-files.ts';
 import { runAsync, runBlocking, type Task } from './task.ts';
 import { joinCluster, openClusterFile } from './thread/files.ts';
 
-let modules: EngineModules | undefined;
+export interface DriverOptions extends OpenOptions {
+  /** `SQLITE_OPEN_MEMORY`. */
+  readonly memory?: boolean;
+  /** `shared` is `SQLITE_OPEN_SHAREDCACHE`. With `omitted`, a URI cannot select the shared cache either. */
+  readonly cache?: 'shared' | 'private' | 'omitted';
+  readonly dialect?: Dialect;
+}
+
+interface Target extends DriverOptions {
+  readonly path: string;
+  readonly shared: SharedMemory | null;
+}
 
 // Without `quorlite/register`, the program may run a node of its own with the same environment.
 if (Symbol.for('quorlite/register') in globalThis) joinCluster();
 
-export function openConnection(fileName: string, options: OpenOptions): Connection {
+export function openConnection(fileName: string, options: DriverOptions): Connection {
   return runBlocking(open(fileName, options));
 }
 
-export function openConnectionAsync(fileName: string, options: OpenOptions): Promise<Connection> {
+export function openConnectionAsync(fileName: string, options: DriverOptions): Promise<Connection> {
   return runAsync(open(fileName, options));
 }
 
-function* open(fileName: string, given: OpenOptions): Task<Connection> {
+function* open(fileName: string, given: DriverOptions): Task<Connection> {
   const isUri = given.uri && fileName.startsWith('file:');
-  const { path, ...options } = isUri ? parseUri(fileName, given) : { ...given, path: fileName };
-  modules ??= compileSqlite();
-  if (path === '' || path === ':memory:') return new DriverConnection(modules, null, options);
+  const target = isUri ? parseUri(fileName, given) : { ...given, path: fileName, shared: null };
+  const { path, shared, dialect, memory, ...options } = target;
+  if (memory || path === '' || path === ':memory:') {
+    const engine: LocalEngine = { ...driversBuild(), shared, dialect };
+    return new DriverConnection(engine, null, options);
+  }
+  // The replicas repeat the statements of this connection.
+  const modules = officialBuild();
   const locksReads = readsTransactionMode();
   const { readOnly } = options;
   try {
@@ -48,20 +66,18 @@ function readsTransactionMode(): boolean {
   throw new SqliteFailure(SQLITE.CANTOPEN, 'QUORLITE_BEGIN must be deferred or immediate');
 }
 
-/** https://sqlite.org/uri.html */
-function parseUri(uri: string, options: OpenOptions): OpenOptions & { path: string } {
-  const [, authority = '', encoded = '', query = ''] =
-    /^file:(?:\/\/([^/]*))?([^?#]*)(?:\?([^#]*))?/.exec(uri)!;
+function parseUri(uri: string, options: DriverOptions): Target {
+  const parts = splitUri(uri);
+  const { authority, parameters } = parts;
   if (authority !== '' && authority !== 'localhost')
     throw new SqliteFailure(SQLITE.ERROR, `invalid uri authority: ${authority}`);
-  let path = decode(encoded);
-  if (process.platform === 'win32') path = path.replace(/^\/(?=[a-z]:)/i, '');
-  let { readOnly, create } = options;
+  const path = process.platform === 'win32' ? parts.path.replace(/^\/(?=[a-z]:)/i, '') : parts.path;
+  let { readOnly, create, memory = false } = options;
   let isImmutable = false;
-  for (const pair of query.split('&')) {
-    const [name, value = ''] = pair.split('=').map(decode);
+  for (const [name, value] of parameters) {
     if (name === 'immutable') isImmutable = /^(?:[1-9]\d*|on|yes|true)$/i.test(value);
-    if ((name === 'vfs' && value === 'memdb') || (name === 'mode' && value === 'memory')) path = '';
+    if ((name === 'vfs' && value === 'memdb') || (name === 'mode' && value === 'memory'))
+      memory = true;
     else if (name === 'mode') {
       const rank = ['ro', 'rw', 'rwc'].indexOf(value);
       if (rank < 0) throw new SqliteFailure(SQLITE.ERROR, `no such access mode: ${value}`);
@@ -70,12 +86,7 @@ function parseUri(uri: string, options: OpenOptions): OpenOptions & { path: stri
       [readOnly, create] = [rank === 0, rank === 2];
     }
   }
-  return { ...options, path, create, readOnly: readOnly || isImmutable };
-}
-
-/** Unlike `decodeURIComponent`, it keeps a `%` that starts no escape. */
-function decode(text: string): string {
-  return text.replace(/(?:%[0-9a-f]{2})+/gi, (escapes) =>
-    Buffer.from(escapes.replaceAll('%', ''), 'hex').toString(),
-  );
+  const withFlag = options.memory ? [...parameters, ['mode', 'memory'] as const] : parameters;
+  const shared = sharedMemoryOf({ ...parts, parameters: withFlag }, options.cache ?? 'private');
+  return { ...options, path, memory, shared, create, readOnly: readOnly || isImmutable };
 }

@@ -1,12 +1,40 @@
 /** The files that the drivers load: those of the package, or the copies that a single-file bundle has embedded. */
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
-import { readSqliteModules, trampolinesPath } from '../../wasm/load/node.ts';
+import { driversPath, readSqliteModules, trampolinesPath } from '../../wasm/load/node.ts';
 import type { EngineModules } from '../../wasm/sqlite/instance.ts';
 import { embeddedFile, FILES } from '../runtime/servers/embedded-files.ts';
+import { EMBEDDED_BUILD } from './embedded-build.ts';
 import { EMBEDDED_WORKER } from './embedded-worker.ts';
 
-export function compileSqlite(): EngineModules {
+let official: EngineModules | undefined;
+let drivers: EngineModules | undefined;
+
+/** The replicas' build of SQLite, compiled on its first use. */
+export function officialBuild(): EngineModules {
+  return (official ??= compileOfficial());
+}
+
+/** The drivers' own build of SQLite, compiled on its first use. */
+export function driversBuild(): EngineModules {
+  if (drivers !== undefined) return drivers;
+  const isEmbedded = EMBEDDED_BUILD !== '' && !existsSync(driversPath());
+  drivers = {
+    sqlite: new WebAssembly.Module(
+      isEmbedded ? unpack(EMBEDDED_BUILD) : readFileSync(driversPath()),
+    ),
+    trampolines: new WebAssembly.Module(
+      isEmbedded ? embeddedFile('trampolines.wasm')! : readFileSync(trampolinesPath()),
+    ),
+  };
+  return drivers;
+}
+
+function unpack(embedded: string): Uint8Array<ArrayBuffer> {
+  return new Uint8Array(gunzipSync(Buffer.from(embedded, 'base64')));
+}
+
+function compileOfficial(): EngineModules {
   if (existsSync(trampolinesPath())) return readSqliteModules();
   const sqlite = embeddedFile('sqlite3.wasm');
   const trampolines = embeddedFile('trampolines.wasm');
@@ -19,6 +47,6 @@ export function workerEntry(file: URL): URL | null {
   if (EMBEDDED_WORKER === '') return null;
   // The script takes the engine from this variable, so that a bundle has one copy of it.
   const files = Buffer.from(`globalThis.quorliteFiles = ${JSON.stringify(FILES)};\n`);
-  const script = Buffer.concat([files, gunzipSync(Buffer.from(EMBEDDED_WORKER, 'base64'))]);
+  const script = Buffer.concat([files, unpack(EMBEDDED_WORKER)]);
   return new URL(`data:text/javascript;base64,${script.toString('base64')}`);
 }

@@ -61,6 +61,10 @@ export function fastPath(): URL {
   return new URL('../fast/sqlite3-fast.wasm', import.meta.url);
 }
 
+export function driversPath(): URL {
+  return new URL('../local/sqlite3-drivers.wasm', import.meta.url);
+}
+
 export function trampolinesPath(): URL {
   return new URL('../sqlite/trampolines.wasm', import.meta.url);
 }

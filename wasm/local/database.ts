@@ -1,21 +1,25 @@
 /**
- * A plain SQLite connection in its own instance, without the limits and rules of a replica's connections. The drop-in
- * drivers run an application's statements on it.
+ * A plain SQLite connection, without the limits and rules of a replica's connections. The drop-in drivers run an
+ * application's statements on it. It has its own instance, unless it shares a memory database.
  */
 import type { EngineHost, SqlValue } from '../engine.ts';
 import { installExtensions } from '../functions/extensions.ts';
-import { PAGE_SIZE, type PageStore } from '../page-store.ts';
+import { PAGE_SIZE } from '../page-store.ts';
 import { SQLITE } from '../sqlite/codes.ts';
 import type { Pointer } from '../sqlite/exports.ts';
 import type { EngineModules, Instance } from '../sqlite/instance.ts';
-import { type Authorized, LinkedInstance } from '../sqlite/linked-instance.ts';
-import { SQLITE_PLACES } from '../sqlite/places.ts';
+import type { Authorized, LinkedInstance } from '../sqlite/linked-instance.ts';
 import { unitsOfBytes } from '../sqlite/text.ts';
 import { DATABASE_NAME } from '../sqlite/vfs.ts';
+import { type Build, COUNTERS, type Counter, type Dialect } from './builds.ts';
 import { SqliteFailure } from './errors.ts';
 import { pointerTo } from './host-functions.ts';
+import { holderOf, LocalInstance } from './local-instance.ts';
+import type { SharedMemory } from './memory-uri.ts';
 import { LocalPages } from './pages.ts';
+import { Programs } from './programs.ts';
 import { type AllExports, LocalStatement } from './statement.ts';
+import { withText } from './values.ts';
 
 /** Returns `SQLITE_OK` (0), `SQLITE_DENY` (1) or `SQLITE_IGNORE` (2). */
 export type Authorizer = (
@@ -25,6 +29,13 @@ export type Authorizer = (
   database: string | null,
   trigger: string | null,
 ) => number;
+
+/** The SQLite that a connection runs on. `sqlite` is the official build or the drivers' build. */
+export interface LocalEngine extends EngineModules {
+  readonly dialect?: Dialect | undefined;
+  /** What a connection without pages opens. Default: a private memory database. */
+  readonly shared?: SharedMemory | null | undefined;
+}
 
 /** Options of `sqlite3_db_config`. */
 export const CONFIG = {
@@ -40,10 +51,19 @@ export const CONFIG = {
 const OPEN_READWRITE_CREATE = 6;
 const TXN_WRITE = 2;
 const DENY = 1;
+const RESTORED = ['lastInsertRowid', 'changes', 'totalChanges'] as const;
+
+/** The C interface of a closed connection, whose instance may still serve others. */
+const CLOSED = new Proxy({} as AllExports, {
+  get: () => () => {
+    throw closedFailure();
+  },
+});
 
 export class LocalDatabase {
   readonly linked: LinkedInstance;
   readonly instance: Instance;
+  readonly build: Build;
   /** The `sqlite3*`. */
   readonly db: Pointer;
   /** Unused by a memory database. */
@@ -57,10 +77,13 @@ export class LocalDatabase {
   configChanges = 0;
   /** The number of `sqlite3_step` calls on the stack. It is positive inside a callback. */
   depth = 0;
-  /** Frees the statements that the application has dropped. */
-  readonly garbage: FinalizationRegistry<Pointer> = new FinalizationRegistry((pointer) => {
-    if (!this.instance.dead) this.x.sqlite3_finalize(pointer);
-  });
+  readonly programs: Programs;
+  /** Run by `close` if the instance outlives the connection. */
+  readonly cleanups: Set<() => void> = new Set();
+  readonly #holder: LocalInstance;
+  readonly #pointers: number[] = [];
+  readonly #counters: { readonly [name in Counter]: Pointer };
+  #isClosed = false;
   #thrown: { readonly error: unknown } | null = null;
   #isInternal = false;
   readonly #internal = new Map<string, LocalStatement>();
@@ -68,35 +91,56 @@ export class LocalDatabase {
   readonly #authorizerPointer: number;
 
   /** Without `pages`, it opens a memory database. */
-  constructor(modules: EngineModules, host: EngineHost, pages: LocalPages | null) {
+  constructor(engine: LocalEngine, host: EngineHost, pages: LocalPages | null) {
+    const shared = pages ? null : engine.shared;
     this.pages = pages ?? new LocalPages(true);
-    this.linked = new LinkedInstance(modules, this.pages as unknown as PageStore, host, true);
+    const holder = (shared && holderOf(shared.name)) || new LocalInstance(engine, host, this.pages);
+    if (shared) holder.hold(shared.name);
+    holder.connections++;
+    this.#holder = holder;
+    this.linked = holder.linked;
+    this.build = holder.build;
     const instance = (this.instance = this.linked.instance);
     const { x } = this;
-    // `sqlite3_deserialize` needs it.
-    for (const vfs of this.linked.files.unregistered)
-      if (instance.text(instance.i32[(vfs >> 2) + 4]!) === 'memdb') x.sqlite3_vfs_register(vfs, 0);
-    const name = instance.allocateText(pages ? DATABASE_NAME : ':memory:').pointer;
+    this.programs = new Programs(instance);
     this.#mainName = instance.allocateText('main').pointer;
-    const rc = x.sqlite3_open_v2(name, instance.scratch, OPEN_READWRITE_CREATE, 0);
+    const rc = withText(instance, pages ? DATABASE_NAME : (shared?.uri ?? ':memory:'), (name) =>
+      x.sqlite3_open_v2(name, instance.scratch, OPEN_READWRITE_CREATE, 0),
+    );
     this.db = instance.i32[instance.scratch >> 2]!;
     this.check(rc);
+    const addresses = COUNTERS.map((name) => [name, this.build.counterAddress(this.db, name)]);
+    this.#counters = Object.fromEntries(addresses);
+    this.build.setDialect(this.db, engine.dialect ?? {});
     x.sqlite3_extended_result_codes(this.db, 1);
-    this.#authorizerPointer = pointerTo(instance, 6, 'int', this.#authorize);
+    this.#authorizerPointer = pointerTo(this, 6, 'int', this.#authorize);
     this.setApplicationAuthorizer(null);
-    // This build's default is 8192.
-    this.rows(`PRAGMA page_size = ${PAGE_SIZE}`);
+    // Its default is 8192.
+    if (this.build.isOfficial) this.rows(`PRAGMA page_size = ${PAGE_SIZE}`);
     if (pages === null) return;
-    // The cluster's schema may use Quorlite's functions, and its writer has these settings.
+    // The cluster's schema may use Quorlite's functions.
     this.linked.register({ db: this.db } as Authorized);
     installExtensions(this.linked)(this.db);
-    this.config(CONFIG.stablePlans, true);
+    // Replicas that repeat a statement must choose the same plan.
+    if (this.build.isOfficial) this.config(CONFIG.stablePlans, true);
     this.rows('PRAGMA journal_mode = MEMORY');
   }
 
   /** SQLite's C interface. After `close` or a crash, every function throws. */
   get x(): AllExports {
-    return this.instance.x as AllExports;
+    return this.#isClosed ? CLOSED : (this.instance.x as AllExports);
+  }
+
+  /** Whether it is neither closed nor crashed. */
+  get isOpen(): boolean {
+    return !this.#isClosed && !this.instance.dead;
+  }
+
+  /** A C function pointer that is valid until `close`. */
+  pointerTo(exported: WebAssembly.ExportValue): number {
+    const pointer = this.#holder.pointerTo(exported);
+    this.#pointers.push(pointer);
+    return pointer;
   }
 
   readonly #authorize = (_data: number, action: number, ...names: Pointer[]): number => {
@@ -153,7 +197,19 @@ export class LocalDatabase {
 
   /** Compiles the first statement of `sql`. `length` is the number of characters that it takes. */
   compile(sql: string): { statement: LocalStatement | null; length: number } {
+    if (this.isOpen) this.programs.sweepIfGrown();
+    const { compiled, length } = this.#prepare(sql);
+    if (compiled === 0) return { statement: null, length };
+    return { statement: new LocalStatement(this, compiled, sql.slice(0, length)), length };
+  }
+
+  recompile(sql: string): Pointer {
+    return this.#prepare(sql).compiled;
+  }
+
+  #prepare(sql: string): { compiled: Pointer; length: number } {
     const { x, instance } = this;
+    if (this.#isClosed) throw closedFailure();
     const { pointer, bytes } = instance.allocateText(sql);
     const out = instance.allocate(8);
     let rc: number;
@@ -168,9 +224,7 @@ export class LocalDatabase {
     x.free(pointer);
     if (this.pages.failure !== null) x.sqlite3_finalize(compiled);
     this.check(rc);
-    const length = bytes === sql.length ? used : unitsOfBytes(sql, 0, used);
-    const statement = compiled === 0 ? null : new LocalStatement(this, compiled);
-    return { statement, length };
+    return { compiled, length: bytes === sql.length ? used : unitsOfBytes(sql, 0, used) };
   }
 
   /** Runs the driver's own SQL, which no authorizer sees. With `bigints`, every INTEGER is a `bigint`. */
@@ -222,7 +276,7 @@ export class LocalDatabase {
   }
 
   get isAutocommit(): boolean {
-    return this.instance.dead || this.x.sqlite3_get_autocommit(this.db) !== 0;
+    return !this.isOpen || this.x.sqlite3_get_autocommit(this.db) !== 0;
   }
 
   /** Whether the open transaction has begun to write to the main database. */
@@ -251,23 +305,33 @@ export class LocalDatabase {
   }
 
   /** Restores the three counters, before statements run a second time. */
-  setCounters(counters: { readonly [name in Counter]: number | bigint }): void {
+  setCounters(counters: { readonly [name in (typeof RESTORED)[number]]: number | bigint }): void {
     const view = new DataView(this.instance.u8.buffer);
-    for (const name of ['lastInsertRowid', 'changes', 'totalChanges'] as const)
-      view.setBigInt64(this.db + COUNTERS[name], BigInt(counters[name]), true);
+    for (const name of RESTORED)
+      view.setBigInt64(this.#counters[name], BigInt(counters[name]), true);
   }
 
-  #counter(name: keyof typeof COUNTERS): number {
+  #counter(name: Counter): number {
     const words = this.instance.i32;
-    const at = (this.db + COUNTERS[name]) >> 2;
+    const at = this.#counters[name] >> 2;
     return words[at + 1]! * 2 ** 32 + (words[at]! >>> 0);
   }
 
-  /** Frees the instance with all statements. */
+  /** Rolls back an open transaction, and frees all statements. The last connection frees the instance. */
   close(): void {
-    this.instance.release();
+    if (this.#isClosed) return;
+    if (--this.#holder.connections === 0) this.instance.release();
+    else if (!this.instance.dead) {
+      this.programs.freeAll();
+      for (const cleanup of this.cleanups) cleanup();
+      this.x.sqlite3_close_v2(this.db);
+      this.x.free(this.#mainName);
+      for (const pointer of this.#pointers) this.#holder.freePointer(pointer);
+    }
+    this.#isClosed = true;
   }
 }
 
-const COUNTERS = SQLITE_PLACES.probed.counters;
-type Counter = 'lastInsertRowid' | 'changes' | 'totalChanges';
+function closedFailure(): SqliteFailure {
+  return new SqliteFailure('SQLITE_MISUSE', 'the connection is closed');
+}

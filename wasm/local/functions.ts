@@ -85,7 +85,7 @@ class Registry {
         setResult(local.instance, context, aggregate!.result(group.accumulator));
       }),
       final: this.#callback(1, ({ aggregate }, context) => this.#finish(aggregate!, context)),
-      destroy: pointerTo(local.instance, 1, 'void', (id) => this.#definitions.delete(id)),
+      destroy: pointerTo(local, 1, 'void', (id) => this.#definitions.delete(id)),
     };
   }
 
@@ -112,7 +112,7 @@ class Registry {
     run: (definition: Definition, context: Pointer, count: number, values: Pointer) => void,
   ): number {
     const local = this.#local;
-    return pointerTo(local.instance, parameters, 'void', (context, count, values) => {
+    return pointerTo(local, parameters, 'void', (context, count, values) => {
       try {
         run(this.#definitions.get(local.x['sqlite3_user_data']!(context))!, context, count, values);
       } catch (error) {

@@ -7,9 +7,9 @@ export type HostFunction = (...args: number[]) => unknown;
 const I32 = 0x7f;
 const adapters = new Map<string, WebAssembly.Module>();
 
-/** Pointers are never freed, so make one for each kind of callback and select the callee by its user data. */
+/** A pointer lasts as long as its `owner`, so make one for each kind of callback and select the callee by its user data. */
 export function pointerTo(
-  instance: Instance,
+  owner: Pick<Instance, 'pointerTo'>,
   parameters: number,
   result: 'int' | 'void',
   call: HostFunction,
@@ -17,7 +17,7 @@ export function pointerTo(
   const key = `${parameters} ${result}`;
   const adapter = adapters.get(key) ?? compileAdapter(parameters, result === 'int');
   adapters.set(key, adapter);
-  return instance.pointerTo(new WebAssembly.Instance(adapter, { a: { a: call } }).exports['a']!);
+  return owner.pointerTo(new WebAssembly.Instance(adapter, { a: { a: call } }).exports['a']!);
 }
 
 /** A module that exports its only import. */

@@ -10,17 +10,21 @@ const CHANGESET_ABORT = 2;
 const SQLITE_ABORT = 4;
 
 /** The reference is weak, because the connection's callbacks may refer to the session. */
-const garbage = new FinalizationRegistry<{ local: WeakRef<LocalDatabase>; pointer: Pointer }>(
-  ({ local, pointer }) => deleteSession(local.deref(), pointer),
-);
+const garbage = new FinalizationRegistry<WeakRef<() => void>>((cleanup) => cleanup.deref()?.());
 
-function deleteSession(local: LocalDatabase | undefined, pointer: Pointer): void {
-  if (local?.instance.dead === false) local.x['sqlite3session_delete']!(pointer);
+/** A function that deletes a session once. The connection retains it until then. */
+function cleanupOf(local: LocalDatabase, pointer: Pointer): () => void {
+  function cleanup(): void {
+    if (local.cleanups.delete(cleanup) && local.isOpen) local.x['sqlite3session_delete']!(pointer);
+  }
+  local.cleanups.add(cleanup);
+  return cleanup;
 }
 
 export class LocalSession {
   readonly #local: LocalDatabase;
   readonly #pointer: Pointer;
+  readonly #cleanup: () => void;
 
   /** Without `table`, it records every table that has a primary key. */
   constructor(local: LocalDatabase, schema: string, table: string | undefined) {
@@ -30,7 +34,8 @@ export class LocalSession {
     const pointer = instance.i32[scratch >> 2]!;
     this.#local = local;
     this.#pointer = pointer;
-    garbage.register(this, { local: new WeakRef(local), pointer }, this);
+    this.#cleanup = cleanupOf(local, pointer);
+    garbage.register(this, new WeakRef(this.#cleanup), this);
     const attach = (name: Pointer): number => x['sqlite3session_attach']!(pointer, name);
     local.check(table ? withText(instance, table, attach) : attach(0));
   }
@@ -52,7 +57,7 @@ export class LocalSession {
 
   close(): void {
     garbage.unregister(this);
-    deleteSession(this.#local, this.#pointer);
+    this.#cleanup();
   }
 }
 
@@ -73,10 +78,10 @@ export class ChangesetApplier {
   constructor(local: LocalDatabase) {
     const { instance } = local;
     this.#local = local;
-    this.#filter = pointerTo(instance, 2, 'int', (_data, table) =>
+    this.#filter = pointerTo(local, 2, 'int', (_data, table) =>
       this.#call(0, (handlers) => Number(handlers.filter(instance.text(table)!))),
     );
-    this.#onConflict = pointerTo(instance, 3, 'int', (_data, type) =>
+    this.#onConflict = pointerTo(local, 3, 'int', (_data, type) =>
       this.#call(CHANGESET_ABORT, (handlers) => handlers.onConflict(type)),
     );
   }

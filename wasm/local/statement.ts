@@ -4,6 +4,7 @@ import { SQLITE, TRANSIENT, VALUE_TYPE } from '../sqlite/codes.ts';
 import type { Pointer, SqliteExports } from '../sqlite/exports.ts';
 import type { Instance } from '../sqlite/instance.ts';
 import { decodeText, encodeText } from '../sqlite/text.ts';
+import type { Program, Programs } from './programs.ts';
 
 /** Null where a column is an expression. */
 export interface ColumnOrigin {
@@ -26,8 +27,10 @@ export interface StatementDatabase {
   readonly instance: Instance;
   readonly x: AllExports;
   readonly pages: { readonly failure: unknown };
-  readonly garbage: FinalizationRegistry<Pointer>;
+  readonly programs: Programs;
   depth: number;
+  /** Compiles a statement whose program was freed. */
+  recompile(sql: string): Pointer;
   errorOf(rc: number): unknown;
   crash(cause: unknown): Error;
 }
@@ -42,24 +45,37 @@ export class LocalStatement {
   readonly isExplain: boolean;
   readonly parameterCount: number;
   columnCount: number;
-  /** The `sqlite3_stmt*`, or 0 after `finalize`. */
-  pointer: Pointer;
   readonly #database: StatementDatabase;
   readonly #instance: Instance;
+  /** Null after `finalize`. */
+  #sql: string | null;
+  #program: Program;
   #isRunning = false;
   #compilations = 0;
   #names: string[] | null = null;
 
-  constructor(database: StatementDatabase, pointer: Pointer) {
+  constructor(database: StatementDatabase, pointer: Pointer, sql: string) {
     const { x } = database;
     this.#database = database;
     this.#instance = database.instance;
-    this.pointer = pointer;
+    this.#sql = sql;
+    this.#program = database.programs.add(this, pointer);
     this.readonly = x.sqlite3_stmt_readonly(pointer) !== 0;
     this.isExplain = x.sqlite3_stmt_isexplain(pointer) !== 0;
     this.parameterCount = x.sqlite3_bind_parameter_count(pointer);
     this.columnCount = x.sqlite3_column_count(pointer);
-    database.garbage.register(this, pointer, this);
+  }
+
+  /** The `sqlite3_stmt*`, or 0 after `finalize`. An idle statement's can change whenever the connection compiles SQL. */
+  get pointer(): Pointer {
+    if (this.#program.pointer === 0 && this.#sql !== null) {
+      const database = this.#database;
+      this.#program = database.programs.add(this, database.recompile(this.#sql));
+      this.#isRunning = false;
+      this.#noteCompilation(0);
+    }
+    this.#program.isRecent = true;
+    return this.#program.pointer;
   }
 
   parameterName(index: number): string | null {
@@ -67,13 +83,14 @@ export class LocalStatement {
   }
 
   columnNames(): readonly string[] {
-    return (this.#names ??= Array.from(
-      { length: this.columnCount },
-      (_, at) => this.#columnText('name', at) ?? '',
-    ));
+    if (this.#names !== null) return this.#names;
+    this.#compileForColumns();
+    const name = (_: unknown, at: number): string => this.#columnText('name', at) ?? '';
+    return (this.#names = Array.from({ length: this.columnCount }, name));
   }
 
   columns(): ColumnOrigin[] {
+    this.#compileForColumns();
     return this.columnNames().map((name, at) => ({
       name,
       column: this.#columnText('origin_name', at),
@@ -81,6 +98,11 @@ export class LocalStatement {
       database: this.#columnText('database_name', at),
       type: this.#columnText('decltype', at),
     }));
+  }
+
+  /** A new program can have other columns. A statement without any is left alone, because compiling a PRAGMA applies it. */
+  #compileForColumns(): void {
+    if (this.columnCount > 0) void this.pointer;
   }
 
   #columnText(what: string, column: number): string | null {
@@ -93,21 +115,23 @@ export class LocalStatement {
     const pointer = x['sqlite3_expanded_sql']!(this.pointer);
     const sql = this.#instance.text(pointer) ?? '';
     x.sqlite3_free(pointer);
+    this.#program.isBusy = this.#isRunning;
     return sql;
   }
 
-  /** Binds every parameter. Those without a value are NULL. */
+  /** Binds every parameter, for one run or one `expandedSql`. Those without a value are NULL. */
   bind(values: readonly BoundValue[]): void {
+    const { pointer } = this;
     for (let at = 0; at < this.parameterCount; at++) {
-      const rc = this.#bindOne(at + 1, values[at] ?? null);
+      const rc = this.#bindOne(pointer, at + 1, values[at] ?? null);
       if (rc !== SQLITE.OK) throw this.#database.errorOf(rc);
     }
+    this.#program.isBusy = true;
   }
 
-  #bindOne(index: number, value: BoundValue): number {
+  #bindOne(pointer: Pointer, index: number, value: BoundValue): number {
     const instance = this.#instance;
     const { x } = instance;
-    const { pointer } = this;
     if (typeof value === 'number') {
       return Number.isSafeInteger(value) && !Object.is(value, -0)
         ? instance.t.bindInteger(pointer, index, value)
@@ -133,10 +157,12 @@ export class LocalStatement {
   step(): boolean {
     const database = this.#database;
     const { x } = this.#instance;
+    const { pointer } = this;
     let rc: number;
+    this.#program.isBusy = true;
     database.depth++;
     try {
-      rc = x.sqlite3_step(this.pointer);
+      rc = x.sqlite3_step(pointer);
     } catch (error) {
       throw database.crash(error);
     } finally {
@@ -154,14 +180,17 @@ export class LocalStatement {
     throw error;
   }
 
-  /** The first step recompiles the statement if the schema has changed. */
+  /** The first step recompiles the statement if the schema has changed, or a value that its plan depends on. */
   #noteStart(): void {
     const { x } = this.#instance;
     this.#isRunning = true;
     const compilations = x.sqlite3_stmt_status(this.pointer, STMTSTATUS_REPREPARE, 0);
-    if (compilations === this.#compilations) return;
+    if (compilations !== this.#compilations) this.#noteCompilation(compilations);
+  }
+
+  #noteCompilation(compilations: number): void {
     this.#compilations = compilations;
-    this.columnCount = x.sqlite3_column_count(this.pointer);
+    this.columnCount = this.#instance.x.sqlite3_column_count(this.#program.pointer);
     this.#names = null;
   }
 
@@ -189,14 +218,15 @@ export class LocalStatement {
 
   reset(): void {
     if (!this.#isRunning) return;
+    const program = this.#program;
     this.#isRunning = false;
-    if (!this.#instance.dead) this.#instance.x.sqlite3_reset(this.pointer);
+    if (!this.#instance.dead) this.#instance.x.sqlite3_reset(program.pointer);
+    program.isBusy = false;
   }
 
   finalize(): void {
-    this.#database.garbage.unregister(this);
-    if (!this.#instance.dead) this.#instance.x.sqlite3_finalize(this.pointer);
-    this.pointer = 0;
+    this.#database.programs.free(this.#program);
+    this.#sql = null;
     this.#isRunning = false;
   }
 }

@@ -17,12 +17,12 @@ const ADAPTER = Uint8Array.of(
   ...[7, 5, 1, ...NAME, 0, 0],
 );
 
-/** Call it once for a connection, because its function pointer is never freed. */
+/** Call it once for a connection, because its function pointer lasts as long. */
 export function listenToUpdates(local: LocalDatabase, listener: UpdateListener): void {
   const { instance } = local;
   function hook(_data: 0, action: number, schema: Pointer, table: Pointer, rowid: bigint): void {
     listener(action, instance.text(schema)!, instance.text(table)!, rowid);
   }
   const { exports } = new WebAssembly.Instance(new WebAssembly.Module(ADAPTER), { a: { a: hook } });
-  local.x['sqlite3_update_hook']!(local.db, instance.pointerTo(exports['a']!), 0);
+  local.x['sqlite3_update_hook']!(local.db, local.pointerTo(exports['a']!), 0);
 }

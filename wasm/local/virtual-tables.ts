@@ -96,7 +96,7 @@ class Registry {
     // A module is eponymous if `xCreate` is null or the same pointer as `xConnect`.
     this.#module = this.#struct(MODULE_BYTES, [0, this.#method(6, connect), ...methods]);
     this.#eponymousModule = this.#struct(MODULE_BYTES, [0, 0, ...methods]);
-    this.#destroy = pointerTo(local.instance, 1, 'void', (id) => this.#factories.delete(id));
+    this.#destroy = pointerTo(local, 1, 'void', (id) => this.#factories.delete(id));
   }
 
   define(name: string, isEponymous: boolean, factory: TableFactory): void {
@@ -114,7 +114,7 @@ class Registry {
 
   /** `run` returns a result code, or nothing for `SQLITE_OK`. */
   #method(parameters: number, run: HostFunction): number {
-    return pointerTo(this.#local.instance, parameters, 'int', (...args) => {
+    return pointerTo(this.#local, parameters, 'int', (...args) => {
       try {
         return run(...args) ?? SQLITE.OK;
       } catch (error) {

@@ -236,8 +236,8 @@ export class BaseDatabase extends RuntimeEmitter {
     return super.once(event, listener);
   }
 
-  /** Not supported: it always throws. */
-  loadExtension(..._: unknown[]): never {
+  /** Not supported over a client: it throws. */
+  loadExtension(..._: unknown[]): unknown {
     throw unsupported('loadExtension()', 'all nodes must run an identical engine');
   }
 

@@ -4,11 +4,11 @@ import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { CONFIG } from '../../../wasm/local/database.ts';
 import { deserialize } from '../../../wasm/local/deserialize.ts';
+import { loadExtension } from '../../../wasm/local/extensions.ts';
 import { defineAggregate, defineFunction } from '../../../wasm/local/functions.ts';
 import { defineModule } from '../../../wasm/local/virtual-tables.ts';
 import { variable } from '../../runtime/servers/system.ts';
 import { serialize } from '../common/database-file.ts';
-import { extensionFailure } from '../common/errors.ts';
 import {
   type TransactionControl,
   type TransactionFunction,
@@ -201,12 +201,14 @@ export class Database {
     return bufferOf(converting(() => serialize(handle.connection, schema)));
   }
 
-  /** Always throws, because SQLite runs in WebAssembly. */
+  /** Selects the compiled-in copy of sqlite-vec, in a memory database. It throws for other extensions, because SQLite runs in WebAssembly. */
   loadExtension(path: string, ...entryPoint: [entryPoint?: string]): this {
     expectString(path);
     if (entryPoint.length > 0) expectString(entryPoint[0], 'second');
-    stateOf(this).handle.expectIdle();
-    throw convertError(extensionFailure());
+    const { handle } = stateOf(this);
+    handle.expectIdle();
+    converting(() => loadExtension(handle.connection.local, path, entryPoint[0]));
+    return this;
   }
 
   /** Makes later statements and functions use a `bigint` for every INTEGER. */
@@ -316,8 +318,12 @@ function open(source: unknown, given: unknown): State {
       doubleQuotedStrings: false,
       defensive: true,
       busyTimeoutMs: timeout,
+      cache: 'omitted',
+      dialect: { likeSkipsBlobs: true },
     });
-    connection.local.rows(`PRAGMA cache_size = -${CACHE_KIB}`);
+    // It is the default of the drivers' build, where another connection's lock could fail the PRAGMA.
+    if (connection.local.build.isOfficial)
+      connection.local.rows(`PRAGMA cache_size = -${CACHE_KIB}`);
     if (file) deserialize(connection.local, file, { readOnly: readonly });
     return { handle: new Handle(connection, verbose), name, readonly, memory };
   });

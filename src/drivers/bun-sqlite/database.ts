@@ -3,11 +3,11 @@
 import { inspect } from 'node:util';
 import { deserialize } from '../../../wasm/local/deserialize.ts';
 import { SqliteFailure } from '../../../wasm/local/errors.ts';
+import { loadExtension } from '../../../wasm/local/extensions.ts';
 import { defineAggregate, defineFunction } from '../../../wasm/local/functions.ts';
 import { listenToUpdates } from '../../../wasm/local/update-hook.ts';
 import { ACTION } from '../../../wasm/sqlite/authorizer.ts';
 import { serialize } from '../common/database-file.ts';
-import { extensionFailure } from '../common/errors.ts';
 import {
   type TransactionControl,
   type TransactionFunction,
@@ -252,10 +252,11 @@ export class Database {
     return SQLITE_NOTFOUND;
   }
 
-  /** Always throws, because SQLite runs in WebAssembly. */
-  loadExtension(_path: string, _entryPoint?: string): void {
-    this.#handle.use("Can't do this on a closed database");
-    throw convertError(extensionFailure());
+  /** Selects the compiled-in copy of sqlite-vec, in a memory database. It throws for other extensions, because SQLite runs in WebAssembly. */
+  loadExtension(path: string, entryPoint?: string): void {
+    const { local } = this.#handle.use("Can't do this on a closed database");
+    if (typeof path !== 'string') throw new TypeError('Expected string');
+    converting(() => loadExtension(local, path, entryPoint));
   }
 
   /** Rolls back an open transaction and closes the connection. The statements of `prepare()` keep working, unless `finalizeAll` is set. */
@@ -314,7 +315,9 @@ function open(filename: string, flags: number): Connection {
   const create = has(constants.SQLITE_OPEN_CREATE);
   if (readOnly === has(constants.SQLITE_OPEN_READWRITE) || (readOnly && create))
     throw new SqliteFailure('SQLITE_MISUSE', 'bad parameter or other API misuse');
-  return openConnection(isAnonymous || has(constants.SQLITE_OPEN_MEMORY) ? ':memory:' : filename, {
+  return openConnection(filename, {
+    memory: has(constants.SQLITE_OPEN_MEMORY),
+    cache: has(constants.SQLITE_OPEN_SHAREDCACHE) ? 'shared' : 'private',
     readOnly,
     create,
     uri: has(constants.SQLITE_OPEN_URI),

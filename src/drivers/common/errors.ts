@@ -1,5 +1,5 @@
 /** Errors that several drivers share. */
-import { SqliteFailure } from '../../../wasm/local/errors.ts';
+import type { SqliteFailure } from '../../../wasm/local/errors.ts';
 import type { Outcome } from '../../util/error.ts';
 
 /** What an error from the cluster has in addition to the original driver's fields. */
@@ -18,13 +18,6 @@ export function withDetails<E extends Error & ClusterDetails>(error: E, failure:
       configurable: true,
     });
   return error;
-}
-
-export function extensionFailure(): SqliteFailure {
-  return new SqliteFailure(
-    'SQLITE_ERROR',
-    'Native extensions cannot be loaded, because Quorlite runs SQLite in WebAssembly. FTS5, R*Tree and JSON are built in, and database files also have vector search. Define other functions in JavaScript with function() or aggregate()',
-  );
 }
 
 /** better-sqlite3 and bun:sqlite throw it when a callback uses its own connection. */

@@ -2,10 +2,10 @@
 import { resolve } from 'node:path';
 import { CONFIG, type LocalDatabase } from '../../../wasm/local/database.ts';
 import { deserialize } from '../../../wasm/local/deserialize.ts';
+import { loadExtension } from '../../../wasm/local/extensions.ts';
 import { defineAggregate, defineFunction } from '../../../wasm/local/functions.ts';
 import { ChangesetApplier } from '../../../wasm/local/sessions.ts';
 import { serialize } from '../common/database-file.ts';
-import { extensionFailure } from '../common/errors.ts';
 import type { AnyArguments } from '../common/types.ts';
 import type { OpenOptions } from '../contract.ts';
 import { notReplicable } from '../errors.ts';
@@ -13,7 +13,6 @@ import { openConnection } from '../open.ts';
 import { constants } from './constants.ts';
 import {
   argument,
-  convertError,
   converting,
   invalidState,
   invalidType,
@@ -52,7 +51,7 @@ export interface DatabaseSyncOptions extends PrepareOptions {
   enableForeignKeyConstraints?: boolean | undefined;
   /** Accepts strings in double quotes. Default: false. */
   enableDoubleQuotedStringLiterals?: boolean | undefined;
-  /** Accepted, but `loadExtension()` always throws. */
+  /** Allows `loadExtension()`. Default: false. */
   allowExtension?: boolean | undefined;
   /** The busy timeout in milliseconds. Default: 0. */
   timeout?: number | undefined;
@@ -259,7 +258,7 @@ export class DatabaseSync {
     });
   }
 
-  /** Accepted, but `loadExtension()` always throws. */
+  /** Allows or forbids `loadExtension()`. Allowing it needs the option `allowExtension`. */
   enableLoadExtension(allow: boolean): void {
     void this.#handle.open;
     if (argument('allow', 'a boolean', allow) && !this.#allowsExtensions)
@@ -269,12 +268,12 @@ export class DatabaseSync {
     this.#areExtensionsEnabled = allow;
   }
 
-  /** Always throws, because SQLite runs in WebAssembly. */
-  loadExtension(path: string, _entryPoint?: string): void {
-    void this.#handle.open;
+  /** Selects the compiled-in copy of sqlite-vec, in a memory database. It throws for other extensions, because SQLite runs in WebAssembly. */
+  loadExtension(path: string, entryPoint?: string): void {
+    const { local } = this.#handle.open;
     if (!this.#areExtensionsEnabled) throw invalidState('extension loading is not allowed');
     argument('path', 'a string', path);
-    throw convertError(extensionFailure());
+    converting(() => loadExtension(local, path, entryPoint));
   }
 }
 

@@ -6,9 +6,10 @@ import { beforeAll, describe, expect, test } from 'vitest';
 import { fencedBlocks } from '../../support/doc-blocks.ts';
 import type { Run } from './single-file.ts';
 
-/** Writes with one driver, and prints the number of rows that the other reads. */
+/** Writes with one driver, and prints the number of rows that the other reads. Only the drivers' own build has FTS4. */
 const LIBRARY = `const Database = require('better-sqlite3');
 const sqlite3 = require('sqlite3').verbose();
+new Database(':memory:').exec('CREATE VIRTUAL TABLE words USING fts4');
 new Database('app.db').exec('CREATE TABLE IF NOT EXISTS runs (x); INSERT INTO runs VALUES (1)');
 new sqlite3.Database('app.db').get('SELECT count(*) AS n FROM runs', (error, row) => console.log(String(error ?? row.n)));
 `;

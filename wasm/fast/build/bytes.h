@@ -4,7 +4,6 @@
  */
 #include <stdint.h>
 #include <string.h>
-#include <wasm_simd128.h>
 
 #define INLINE static inline __attribute__((always_inline))
 #define SHORT_BYTES 128
@@ -30,6 +29,12 @@ __attribute__((no_builtin, noinline)) static void *copyBytes(void *target, const
   }
   return to;
 }
+
+#define memcpy(to, from, n) (__builtin_constant_p(n) ? __builtin_memcpy(to, from, n) : copyBytes(to, from, n))
+
+/* The drivers' build has no SIMD. */
+#ifdef __wasm_simd128__
+#include <wasm_simd128.h>
 
 /*
  * Loads 16 bytes, possibly past the end of a value: `sbrk` in host.c pads the end of memory for that. The empty `asm` hides
@@ -64,6 +69,6 @@ INLINE size_t spanWithout(const char *text, const char *stops) {
   }
 }
 
-#define memcpy(to, from, n) (__builtin_constant_p(n) ? __builtin_memcpy(to, from, n) : copyBytes(to, from, n))
 #define memcmp(a, b, n) compareBytes(a, b, n)
 #define strcspn spanWithout
+#endif

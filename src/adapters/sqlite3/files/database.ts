@@ -1,5 +1,6 @@
 /** `Database` on Node.js, Deno and Bun, where it also opens file names. */
 
+import { loadExtension } from '../../../../wasm/local/extensions.ts';
 import type { Connection } from '../../../drivers/contract.ts';
 import { splitCallback } from '../calls.ts';
 import { BaseDatabase, type DriverState, STATE, unsupported } from '../database.ts';
@@ -62,6 +63,22 @@ export class Database extends BaseDatabase {
     if (!isDest || destName !== 'main')
       throw unsupported('a backup into an open database', 'use quorlite import');
     return new Backup(Database.callsOf(this), filename, String(sourceName), callback);
+  }
+
+  /** Selects the compiled-in copy of sqlite-vec, in a memory database. It fails for other extensions, because SQLite runs in WebAssembly. */
+  override loadExtension(filename: string, callback?: Callback<Database>): this {
+    if (!this.#isFile) super.loadExtension();
+    if (typeof filename !== 'string') throw new TypeError('Argument 0 must be a string');
+    Database.callsOf(this).add({
+      target: this,
+      callback,
+      isExclusive: true,
+      work: async (session) => {
+        await (session as FileSession).use(({ local }) => loadExtension(local, filename));
+        return [null];
+      },
+    });
+    return this;
   }
 
   get #isFile(): boolean {

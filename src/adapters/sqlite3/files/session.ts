@@ -12,7 +12,13 @@ import { constraintOf } from '../../../util/constraint.ts';
 import { isClientError, QuorliteError } from '../../../util/error.ts';
 import type { BoundValue, SqlValue } from '../../../wire/value.ts';
 import type { Calls } from '../calls.ts';
-import { OPEN_CREATE, OPEN_READONLY, OPEN_READWRITE, OPEN_URI } from '../constants.ts';
+import {
+  OPEN_CREATE,
+  OPEN_READONLY,
+  OPEN_READWRITE,
+  OPEN_SHAREDCACHE,
+  OPEN_URI,
+} from '../constants.ts';
 import { driverError, Sqlite3Error } from '../errors.ts';
 import type { Executed, Session } from '../session.ts';
 import { type Bindings, valuesFor } from '../values.ts';
@@ -54,18 +60,18 @@ export class FileSession implements Session {
       await setImmediate();
       if (!ACCESS_MODES.includes(mode & 7))
         throw driverError('SQLITE_MISUSE', 'bad parameter or other API misuse');
-      this.#connection = await openConnectionAsync(
-        mode & OPEN_MEMORY ? ':memory:' : this.#filename,
-        {
-          readOnly: (mode & OPEN_READONLY) !== 0,
-          create: (mode & OPEN_CREATE) !== 0,
-          uri: (mode & OPEN_URI) !== 0,
-          foreignKeys: false,
-          doubleQuotedStrings: true,
-          defensive: false,
-          busyTimeoutMs: BUSY_TIMEOUT_MS,
-        },
-      );
+      this.#connection = await openConnectionAsync(this.#filename, {
+        memory: (mode & OPEN_MEMORY) !== 0,
+        cache: mode & OPEN_SHAREDCACHE ? 'shared' : 'private',
+        dialect: { hasStandardFtsSyntax: true },
+        readOnly: (mode & OPEN_READONLY) !== 0,
+        create: (mode & OPEN_CREATE) !== 0,
+        uri: (mode & OPEN_URI) !== 0,
+        foreignKeys: false,
+        doubleQuotedStrings: true,
+        defensive: false,
+        busyTimeoutMs: BUSY_TIMEOUT_MS,
+      });
     } catch (error) {
       this.#openError = converted(error);
       throw this.#openError;

@@ -79,6 +79,17 @@ const COMMON = {
     void $.a.exec("CREATE VIRTUAL TABLE f USING fts5 (v); BEGIN; INSERT INTO f VALUES ('x'); SAVEPOINT s; DELETE FROM t WHERE a = 9")
     void $.a.exec('INSERT INTO t VALUES (4, NULL), (5, changes()); COMMIT')
     $.a.prepare('SELECT * FROM t').all()`,
+  'modules and limits of a memory database': lines`
+    void ($.b = $.open(':memory:'), $.all = (sql, ...values) => $.b.prepare(sql).all(...values))
+    void $.b.exec("CREATE VIRTUAL TABLE f USING fts4 (v); INSERT INTO f VALUES ('grey heron'), ('grey tit'), ('blue tit')")
+    ['grey -tit', 'grey NOT tit', '(blue OR grey) tit'].map((query) => $.all('SELECT v, offsets(f) a FROM f WHERE f MATCH ?', query))
+    $.b.exec('CREATE VIRTUAL TABLE g USING geopoly') && $.all("SELECT geopoly_area('[[0,0],[2,0],[2,2],[0,0]]') a")
+    void $.b.exec("CREATE TABLE k (v TEXT COLLATE NOCASE UNIQUE); INSERT INTO k VALUES ('ab'), (x'6162'), ('b')")
+    [$.all("SELECT x'6162' LIKE 'a%' a, x'6162' GLOB 'a*' b, 'a' LIKE x'61' c"), $.all('SELECT v FROM k WHERE v LIKE ?', 'a%')]
+    $.all('EXPLAIN QUERY PLAN SELECT v FROM k WHERE v LIKE ?', 'a%').map(({ detail }) => detail)
+    [500, 501].map((terms) => $.attempt(() => $.all(Array(terms).fill('SELECT 1').join(' UNION ALL ')).length))
+    [999, 1001].map((depth) => $.attempt(() => $.all('SELECT ' + Array(depth).fill('1').join(' + ') + ' a')))
+    $.all('SELECT * FROM pragma_encoding, pragma_page_size, pragma_journal_mode, pragma_database_list')`,
   locks: lines`
     void ($.b = $.open($.name))
     void $.a.exec('BEGIN IMMEDIATE; DELETE FROM t')
@@ -177,6 +188,11 @@ const NODE_SQLITE = {
     [$.i.next(), $.s.get(), $.attempt(() => $.i.next()), $.i.return(), $.i.next(), $.s.iterate().map((row) => row.a).toArray()]
     $.s.setReadBigInts(1)
     $.a.function('big', { useBigIntArguments: true }, (a) => typeof a) ?? $.a.prepare('SELECT big(1) a').get()`,
+  'shared memory databases': lines`
+    void ($.shares = (...names) => { const [one, other] = names.map($.open); one.exec('CREATE TABLE u (a)'); const found = other.prepare('SELECT count(*) a FROM sqlite_schema').get().a; one.close(); other.close(); return found; })
+    [':memory:', 'file::memory:', 'file::memory:?cache=shared', 'file:x?mode=memory', 'file:x?mode=memory&cache=shared', 'file:?mode=memory&cache=shared', 'file:x?vfs=memdb', 'file:/x?vfs=memdb', 'file:x?vfs=memdb&cache=shared'].map((name) => $.shares(name, name))
+    ['file:%78?cache=shared&mode=memory', 'file:y?mode=memory&cache=shared', 'file:x?vfs=memdb&cache=shared'].map((name) => $.shares('file:x?mode=memory&cache=shared', name))
+    ['file:x?mode=memory&cache=shared', 'file:/x?vfs=memdb'].map((name) => { const [one, other] = [name, name].map($.open); one.exec("CREATE TABLE u (a); INSERT INTO u VALUES (date() > '2020'); BEGIN; DELETE FROM u"); const read = () => other.prepare('SELECT a FROM u').all(); return [$.attempt(read), one.close(), read(), other.close()]; })`,
   'tag store': lines`
     void ($.tags = $.a.createTagStore(2))
     [$.tags.run(['INSERT INTO t (a) VALUES (', ')'], 4), [...$.tags.iterate(['SELECT a FROM t'])], $.tags.all(['SELECT 1 a']), $.tags.size, $.tags.capacity, $.tags.db === $.a, $.tags.clear(), $.tags.size]
