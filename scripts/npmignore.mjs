@@ -5,8 +5,8 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative, resolve, sep } from 'node:path';
 
-/** `dist/browser` has a copy of this file. */
-const DUPLICATE = 'wasm/sqljs/sql-wasm.wasm';
+/** `dist/browser` has a copy of the first file, and `dist/node` embeds the second. */
+const DUPLICATES = ['wasm/sqljs/sql-wasm.wasm', 'wasm/local/sqlite3-drivers.wasm'];
 /** A relative path, in an import or in `new URL('…', import.meta.url)`. */
 const NEIGHBOUR = /(['"])(\.\.?\/[^'"\n]+)\1/g;
 const MODULE = /\.(js|d\.ts)$/;
@@ -24,7 +24,7 @@ export function writeNpmignore(root) {
     const path = join(entry.parentPath, entry.name);
     const name = relative(dist, path).replaceAll(sep, '/');
     const isUnused = /^(src|wasm)\//.test(name) && MODULE.test(name) && !needed.has(path);
-    if (!isUnused && name !== DUPLICATE) continue;
+    if (!isUnused && !DUPLICATES.includes(name)) continue;
     ignored.set(entry.parentPath, `${ignored.get(entry.parentPath) ?? ''}/${entry.name}\n`);
   }
   writeFileSync(join(dist, '.npmignore'), '/.built\n');

@@ -35,7 +35,6 @@ const NEEDED = [
   'dist/browser/sql-wasm.wasm',
   'dist/wasm/sqlite/sqlite3.wasm',
   'dist/wasm/fast/sqlite3-fast.wasm',
-  'dist/wasm/local/sqlite3-drivers.wasm',
   'dist/wasm/local/LICENSE',
   'dist/wasm/sqlite/trampolines.wasm',
   'dist/wasm/sqljs/bridge.wasm',

@@ -1,2 +1,2 @@
-/** The drivers' build of SQLite, gzipped and in base64, for single-file bundles. The package's build fills it in. */
+/** The drivers' build of SQLite, gzipped and in base64. The package's build fills it in. */
 export const EMBEDDED_BUILD: string = '';

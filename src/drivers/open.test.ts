@@ -108,3 +108,12 @@ test('each driver loads sqlite-vec in a memory database', async () => {
   expect([await failure, row]).toMatchObject([{ code: 'SQLITE_ERROR' }, { n: 2 }]);
   await new Promise((done) => db.close(done));
 });
+
+test('sqlite3 has the standard query syntax of FTS4, in which a minus excludes a term', async () => {
+  const db = new Database(':memory:');
+  db.exec("CREATE VIRTUAL TABLE f USING fts4 (v); INSERT INTO f VALUES ('a b'), ('a c')");
+  const sql = "SELECT v FROM f WHERE f MATCH 'a -b'";
+  const rows = await new Promise((done) => db.all(sql, (error, found) => done(error ?? found)));
+  expect(rows).toEqual([{ v: 'a c' }]);
+  await new Promise((done) => db.close(done));
+});

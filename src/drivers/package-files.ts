@@ -15,17 +15,14 @@ export function officialBuild(): EngineModules {
   return (official ??= compileOfficial());
 }
 
-/** The drivers' own build of SQLite, compiled on its first use. */
+/** The drivers' own build of SQLite, compiled on its first use. Only the source tree has it as a file. */
 export function driversBuild(): EngineModules {
   if (drivers !== undefined) return drivers;
-  const isEmbedded = EMBEDDED_BUILD !== '' && !existsSync(driversPath());
+  const sqlite = EMBEDDED_BUILD === '' ? readFileSync(driversPath()) : unpack(EMBEDDED_BUILD);
+  const trampolines = embeddedFile('trampolines.wasm') ?? readFileSync(trampolinesPath());
   drivers = {
-    sqlite: new WebAssembly.Module(
-      isEmbedded ? unpack(EMBEDDED_BUILD) : readFileSync(driversPath()),
-    ),
-    trampolines: new WebAssembly.Module(
-      isEmbedded ? embeddedFile('trampolines.wasm')! : readFileSync(trampolinesPath()),
-    ),
+    sqlite: new WebAssembly.Module(sqlite),
+    trampolines: new WebAssembly.Module(trampolines),
   };
   return drivers;
 }

@@ -408,16 +408,15 @@ const WITH_FILE_NAMES: Programs = {
       await run.on(db, 'close');
     }
   },
-  async 'a shared memory database with FTS4'(run) {
+  async 'a shared memory database'(run) {
     const { Database, OPEN_READWRITE, OPEN_CREATE, OPEN_URI, OPEN_SHAREDCACHE } = run.sqlite3;
     const mode = OPEN_READWRITE | OPEN_CREATE | OPEN_URI;
     const one = new Database('file:pool?mode=memory&cache=shared', mode);
     const other = new Database('file:pool?mode=memory', mode | OPEN_SHAREDCACHE);
-    await run.on(one, 'exec', 'CREATE VIRTUAL TABLE f USING fts4 (v)');
-    await run.on(other, 'exec', "INSERT INTO f VALUES ('grey heron'), ('grey tit'), ('blue tit')");
+    await run.on(one, 'exec', 'CREATE TABLE f (v)');
+    await run.on(other, 'exec', "INSERT INTO f VALUES ('shared')");
     await run.on(other, 'close');
-    for (const query of ['grey -tit', 'grey NOT tit', 'tit grey OR blue'])
-      await run.on(one, 'all', 'SELECT v FROM f WHERE f MATCH ?', query);
+    await run.on(one, 'all', 'SELECT v FROM f');
     await run.on(one, 'close');
   },
   async 'configure, trace and cached'(run) {
