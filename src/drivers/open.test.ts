@@ -90,13 +90,20 @@ describe('a shared memory database', () => {
   });
 });
 
+interface SynchronousDriver {
+  loadExtension(path: string): unknown;
+  prepare(sql: string): { get(value: string): unknown };
+  close(): unknown;
+}
+
 test('each driver loads sqlite-vec in a memory database', async () => {
   const sql = 'SELECT vec_length(?) AS n';
-  for (const db of [
+  const databases: SynchronousDriver[] = [
     new BetterDatabase(':memory:'),
     new DatabaseSync(':memory:', { allowExtension: true }),
     new BunDatabase(':memory:'),
-  ]) {
+  ];
+  for (const db of databases) {
     db.loadExtension('/app/vec0.so');
     expect(db.prepare(sql).get('[1, 2]')).toEqual({ n: 2 });
     db.close();
