@@ -52,23 +52,23 @@ describe.each([
   });
 });
 
-test.each([
-  { kbit: 8000, rttMs: 30 },
-  ...ciOrCampaign([], [{ kbit: 20_000, rttMs: 80 }]),
-])('urgent messages pass transfers in both directions at $kbit kbit/s', (link) => {
-  const world = new FlowWorld();
-  const [a, b] = world.connect(link);
-  a.flow.sender.send(1, [noise(link.kbit * 1500)]);
-  world.runFor(1000);
-  b.flow.sender.send(1, [noise(link.kbit * 1500)]);
-  for (let count = 1; count <= 15; count++) {
-    const sentAt = world.now;
-    a.flow.sender.send(0, [Uint8Array.of(9)]);
-    world.runUntil(() => b.messages.length === count);
-    expect(world.now - sentAt).toBeLessThan(4 * link.rttMs + 100);
-    world.runFor(200);
-  }
-});
+test.each([{ kbit: 8000, rttMs: 30 }, ...ciOrCampaign([], [{ kbit: 20_000, rttMs: 80 }])])(
+  'urgent messages pass transfers in both directions at $kbit kbit/s',
+  (link) => {
+    const world = new FlowWorld();
+    const [a, b] = world.connect(link);
+    a.flow.sender.send(1, [noise(link.kbit * 1500)]);
+    world.runFor(1000);
+    b.flow.sender.send(1, [noise(link.kbit * 1500)]);
+    for (let count = 1; count <= 15; count++) {
+      const sentAt = world.now;
+      a.flow.sender.send(0, [Uint8Array.of(9)]);
+      world.runUntil(() => b.messages.length === count);
+      expect(world.now - sentAt).toBeLessThan(4 * link.rttMs + 100);
+      world.runFor(200);
+    }
+  },
+);
 
 test('the window follows a link that becomes slower, and faster again', () => {
   const world = new FlowWorld();
