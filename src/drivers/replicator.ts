@@ -471,7 +471,7 @@ export class Replicator {
       this.#drain();
       this.#rollBack();
       if (this.#settings & Setting.deferForeignKeys) this.#settingsAt = -1;
-      if (!this.#local.instance.dead) this.#local.instance.forgetRandomness();
+      if (this.#local.isOpen) this.#local.instance.forgetRandomness();
     } finally {
       this.#release();
     }

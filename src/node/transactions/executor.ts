@@ -9,6 +9,7 @@ import type { DatabaseId } from '../../wire/databases.ts';
 import * as Since from '../../wire/since.ts';
 import { transactionEnded } from '../../wire/transaction-steps.ts';
 import type { PendingWrite } from '../writes/pending-write.ts';
+import { isLeaderChange } from '../writes/write-errors.ts';
 import { type Commit, restamp } from './commit.ts';
 import type { ActiveDatabase, Holder, Request, Transaction } from './holder.ts';
 import type { Host } from './host.ts';
@@ -98,10 +99,9 @@ export class Executor {
         break;
       case 'record':
         recordLock(this.#host, machine.database.id, effect.lock, (outcome) => {
-          this.send(
-            holder,
-            outcome.ok ? { type: 'recorded' } : { type: 'end', why: outcome.error },
-          );
+          if (outcome.ok) this.send(holder, { type: 'recorded' });
+          // Otherwise the gate closes next, and the record may still commit for the next leader.
+          else if (!isLeaderChange(outcome.error)) this.end(holder, outcome.error);
         });
         break;
       case 'proposeUnlocked':

@@ -129,6 +129,21 @@ describe.each(seeds(2))('the holder keeps its lock (seed %i)', (seed) => {
   });
 });
 
+test.each([0, 1, 2, 3])(
+  'an exclusive lock that is requested %i ms before a leader change does not wait for its own record',
+  async (ms) => {
+    const { cluster, leader, follower, run } = setUp();
+    const client = cluster.embedded(leader);
+    // The requests need a session.
+    await run(client.execute('DELETE FROM t'));
+    const locking = lockWrites(client, { timeoutMs: 3000, isExclusive: true });
+    await run(Promise.resolve());
+    cluster.world.run(ms);
+    await run(client.cluster.transfer(follower));
+    await run(insert(client, await run(locking), 'holder'));
+  },
+);
+
 test('a short lock needs no log entry but its commit', async () => {
   const { cluster, leader, run } = setUp();
   const client = cluster.embedded(leader);
