@@ -248,6 +248,6 @@ export function attachRefusal(): SqliteFailure {
 
 function encryptionRefusal(): SqliteFailure {
   const message =
-    'Quorlite does not encrypt a database with PRAGMA key, so nothing was applied: remove the key, and encrypt the disks of the nodes';
+    "Quorlite does not encrypt a database with PRAGMA key, so nothing was applied: remove the key (or Sequelize's password, which sends it), and encrypt the disks of the nodes";
   return new SqliteFailure('SQLITE_AUTH', message, { outcome: 'not-applied' });
 }

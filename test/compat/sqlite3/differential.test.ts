@@ -218,7 +218,6 @@ const WITHOUT_TRANSACTIONS: Programs = {
       await run.on(db.configure('busyTimeout', 10), 'all', 'SELECT 1');
       log.push(await sql);
     }
-    await run.on(db, 'all', "PRAGMA KEY='a password'");
     db.close(run.note('close'));
     await run.on(db, 'run', 'DELETE FROM t');
     for (const method of ['run', 'exec']) await run.on(db, method, 'SELECT 1');
@@ -558,5 +557,17 @@ describe.skipIf(NO_ADDON)(`the sqlite3 package ${NO_ADDON}`, () => {
   test.each(Object.keys(PROGRAMS))('file name: %s', async (name) => {
     if (!expected.has(name)) expected.set(name, await logOf(real, name));
     expect(await logOf(built, name, 'cluster')).toEqual(expected.get(name));
+  });
+
+  test("Sequelize's PRAGMA for a password is ignored over a client, and refused for a file name", async () => {
+    const errorOf = async (sqlite3: Any, directory = '.'): Promise<unknown> => {
+      const db = new sqlite3.Database(join(folder, directory, 'password'));
+      const error = await new Promise((done) => db.run("PRAGMA KEY='a password'", done));
+      await new Promise((done) => db.close(done));
+      return error;
+    };
+    expect(await errorOf(real)).toBeNull();
+    expect(await errorOf(createDriver(clients['remote']!))).toBeNull();
+    expect(String(await errorOf(built, 'cluster'))).toContain("Sequelize's password");
   });
 });
