@@ -97,6 +97,19 @@ test('a client reads the writes of others, and leaves no copy behind', async () 
   expect(copies()).toEqual([]);
 });
 
+test('a wait for the write lock is not repeated after its timeout', async () => {
+  const { start } = await servedCluster();
+  const [holder, waiter] = [start({}), start({ QUORLITE_TIMEOUT_MS: '5000' })];
+  for (const app of [holder, waiter]) await app.run(`self.file = open('app.db')`);
+  await holder.run('self.lock = block(self.file.lock({ waitMs: 0, isExclusive: true }))');
+  // A second wait would get the lock.
+  const timer = setTimeout(() => holder.run('self.lock.release()'), 8500);
+  onTestFinished(() => clearTimeout(timer));
+  expect(await waiter.failure('block(self.file.lock({ waitMs: 0 }))')).toMatchObject({
+    outcome: 'not-applied',
+  });
+});
+
 test('a client follows a database that is replaced by a fork', async () => {
   const { admin, start } = await servedCluster();
   const app = start({});

@@ -129,36 +129,46 @@ export class Requests {
   }
 
   #advance(file: ServedFile, request: SnapshotRequest): Promise<Finish> {
-    if ('sql' in request) return this.#tryAdvance(file, request);
+    const waitMs = request.op === 'lock' ? request.waitMs : 0;
+    const timeoutMs = Math.min(Math.max(this.#timeoutMs, waitMs), MAX_WAIT_MS);
+    if ('sql' in request) return this.#tryAdvance(file, request, timeoutMs);
     if ('operation' in request) {
-      return this.#tryAdvance(file, request).finally(() => {
+      return this.#tryAdvance(file, request, timeoutMs).finally(() => {
         if (request.lock !== null && !request.keepsLock) this.#unlock(request.lock);
       });
     }
     // A replica that stops meanwhile is replaced, as when its database is deleted and created again.
-    return withRetries(this.#timeoutMs, () => this.#tryAdvance(file, request));
+    return withRetries(timeoutMs, (leftMs) => this.#tryAdvance(file, request, leftMs));
   }
 
-  async #tryAdvance(file: ServedFile, request: SnapshotRequest): Promise<Finish> {
+  async #tryAdvance(
+    file: ServedFile,
+    request: SnapshotRequest,
+    timeoutMs: number,
+  ): Promise<Finish> {
     const replica = await file.replicaOn(await this.#hosts.current());
     switch (request.op) {
       case 'latest':
         return () => file.update(replica);
       case 'refresh':
-        await this.#whenFresh(replica, null);
+        await this.#whenFresh(replica, null, timeoutMs);
         return () => file.update(replica);
       case 'lock':
-        return this.#lock(file, replica, request);
+        return this.#lock(file, replica, request, timeoutMs);
       default: {
-        const index = await this.#write(replica, request).catch(explainWrite);
+        const index = await this.#write(replica, request, timeoutMs).catch(explainWrite);
         await this.#whenFresh(replica, index).catch(afterWrite);
         return () => attempt(() => ({ ...file.update(replica), committedAt: index }), afterWrite);
       }
     }
   }
 
-  async #whenFresh(replica: LocalReplica, index: LogIndex | null): Promise<void> {
-    await withRetries(this.#timeoutMs, (leftMs) => replica.whenFresh(index, leftMs));
+  async #whenFresh(
+    replica: LocalReplica,
+    index: LogIndex | null,
+    timeoutMs: number = this.#timeoutMs,
+  ): Promise<void> {
+    await withRetries(timeoutMs, (leftMs) => replica.whenFresh(index, leftMs));
     // It throws if the replica has lost its data.
     replica.machine();
   }
@@ -166,9 +176,9 @@ export class Requests {
   async #lock(
     file: ServedFile,
     replica: LocalReplica,
-    { lock: id, waitMs, isExclusive }: Extract<SnapshotRequest, { op: 'lock' }>,
+    { lock: id, isExclusive }: Extract<SnapshotRequest, { op: 'lock' }>,
+    timeoutMs: number,
   ): Promise<Finish> {
-    const timeoutMs = Math.min(Math.max(this.#timeoutMs, waitMs), MAX_WAIT_MS);
     // A leader that has been replaced may still grant the lock, and a transaction that only reads sends no commit.
     const confirming = this.#whenFresh(replica, null).catch((error: unknown) => error);
     const options = { timeoutMs, waitForLongWrites: true, isExclusive };
@@ -191,8 +201,9 @@ export class Requests {
   async #write(
     replica: LocalReplica,
     request: Extract<SnapshotRequest, { op: 'commit' | 'maintain' }>,
+    timeoutMs: number,
   ): Promise<LogIndex> {
-    const limits = { timeoutMs: this.#timeoutMs, waitForLongWrites: true };
+    const limits = { timeoutMs, waitForLongWrites: true };
     if (request.op === 'maintain')
       return (await replica.client.execute(request.sql, [], limits)).index;
     const { operation, keepsLock } = request;
