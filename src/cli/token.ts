@@ -39,6 +39,10 @@ const GRANT_FLAGS: FlagSpecs = {
     type: 'boolean',
     help: 'Allow an observer (read replica) to replicate the whole database',
   },
+  pages: {
+    type: 'boolean',
+    help: 'Allow a drop-in driver to commit pages; includes --write and --observe',
+  },
   admin: { type: 'boolean', help: 'Allow everything, including creating tokens' },
   databases: {
     type: 'text',

@@ -2,7 +2,7 @@
 import { must } from '../util/assert.ts';
 import { amendError, type ErrorCode, QuorliteError } from '../util/error.ts';
 import type { LogIndex } from '../wire/entry.ts';
-import { COMMIT_CODE, STEP_CODE } from '../wire/operation.ts';
+import { COMMIT_CODE, Op, STEP_CODE } from '../wire/operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
 import {
   encodeStatement,
@@ -66,8 +66,8 @@ export function lockWrites(
 }
 
 /**
- * Applies an encoded `ConnectionLog` exactly once. It releases `lock` in any case, unless that is exclusive and `keepsLock`
- * is set. With the lock, it goes ahead of the waiting writers. If an exclusive lock was lost, it throws `LOCK_LOST`, and
+ * Applies a `pages` or `connection` operation exactly once. It releases `lock` in any case, unless `keepsLock` is set for an
+ * exclusive lock or a staged part. With the lock, it goes ahead of the waiting writers. If an exclusive lock was lost, it throws `LOCK_LOST`, and
  * with any other it is then an ordinary write. Without a lock, it throws `LOCK_HELD` if another writer keeps that for
  * long, because a timeout would leave its outcome unknown.
  */
@@ -78,7 +78,8 @@ export async function commitConnection(
   options: CommitOptions & { readonly keepsLock?: boolean },
 ): Promise<{ readonly index: LogIndex }> {
   const driver = driverOf(client);
-  const keepsLock = options.keepsLock === true && given?.isExclusive === true;
+  const keepsLock =
+    options.keepsLock === true && (given?.isExclusive === true || operation[0] === Op.pages);
   given?.moveTo(client);
   const lockOf = (): Lock => (given instanceof Lock ? given : new Lock(driver));
   try {
@@ -89,6 +90,12 @@ export async function commitConnection(
     // The commit may not have reached the leader.
     if (!keepsLock) given?.release();
   }
+}
+
+/** Whether the client's credentials have the `pages` right. */
+export async function mayCommitPages(client: Client, timeoutMs: number): Promise<boolean> {
+  const rights = await driverOf(client).rights?.({ timeoutMs, signal: undefined });
+  return rights?.includes('pages') ?? true;
 }
 
 function driverOf(client: Client): Driver {
@@ -188,7 +195,7 @@ class Lock implements HeldLock {
       return { index: outcome.index };
     }
     const { error } = outcome;
-    if (flags === 0 || error.code !== 'TRANSACTION_ENDED') throw error;
+    if (!(isUnlocked || this.isExclusive) || error.code !== 'TRANSACTION_ENDED') throw error;
     if (isUnlocked)
       throw new QuorliteError('LOCK_HELD', 'another writer holds the write lock', {
         outcome: error.outcome,

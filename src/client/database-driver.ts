@@ -54,6 +54,7 @@ export function databaseDriver(shared: Driver, name: string): Driver {
     database: name,
     isSticky: shared.isSticky,
     findDatabase: async (limits) => shared.findDatabase?.(named(limits)),
+    rights: async (limits) => (await shared.rights?.(named(limits))) ?? null,
     write(operation, limits, done, code) {
       if (isClosed) done({ ok: false, index: 0, error: clientClosed('not-applied') });
       else shared.write(operation, named(limits), done, code);

@@ -14,6 +14,7 @@ import type {
 import type { StatementList, StatementsRequest } from '../node/statements-contract.ts';
 import type { Deadline } from '../util/deadline.ts';
 import type { QuorliteError } from '../util/error.ts';
+import type { Right } from '../wire/access/grant.ts';
 import type { ByteWriter } from '../wire/bytes.ts';
 import type { DatabaseId } from '../wire/databases.ts';
 import type { ExportForm } from '../wire/export-format.ts';
@@ -85,6 +86,8 @@ export interface Driver extends Pick<NodeService, 'peek'> {
   readonly isSticky?: boolean | undefined;
   /** Returns the id of the call's database. */
   findDatabase?(limits: CallLimits): Promise<DatabaseId | undefined>;
+  /** The rights of its credentials, including implied ones. Absent or null if it has all. */
+  rights?(limits: CallLimits): Promise<readonly Right[] | null>;
   /**
    * Runs a write exactly once. Errors, including those that `operation` throws, are passed to
    * `done`. `code` identifies a module operation.

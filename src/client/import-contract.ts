@@ -84,6 +84,11 @@ export interface ImportOptions extends CsvOptions {
   readonly only?: readonly string[] | undefined;
   /** Excludes these tables, indexes, views and triggers. */
   readonly skip?: readonly string[] | undefined;
+  /**
+   * Copies the pages of a SQLite file into an empty database. That keeps every row, whatever its constraints or modules
+   * are. The plan then lists no tables, progress counts pages instead of rows, and an interrupted import starts again.
+   */
+  readonly pages?: boolean | undefined;
   /** Accepts rows whose foreign keys refer to no parent row. */
   readonly allowDangling?: boolean | undefined;
   /** Raises the cluster settings that the input exceeds, instead of failing. */
@@ -140,6 +145,8 @@ export interface ImportPlan {
   readonly format: ImportFormat;
   /** The tables that will be created, replaced or appended to. */
   readonly tables: readonly ImportTable[];
+  /** The number of pages of the file. Present only with the option `pages`. */
+  readonly pages?: number | undefined;
   /** The cluster settings that are too low for the input. See the option `raiseLimits`. */
   readonly limits: readonly ImportLimit[];
   /** Human-readable warnings, such as skipped objects and suspicious CSV values. */

@@ -13,6 +13,11 @@ export interface Snapshot {
   /** The index of the last change of the schema or the planner's statistics. */
   readonly schemaIndex: LogIndex;
   readonly pageCount: number;
+  /** Of all pages. */
+  readonly hash: string;
+  /** As of `index`: the setting `entryBytes`, and `changeBytes` or 0 if the change feed is off. */
+  readonly entryBytes: number;
+  readonly feedBytes: number;
   /**
    * Null for a page of zeros. The view is valid until the next call. It may block on the local replica, but not on the
    * network. Throws `SNAPSHOT_TOO_OLD`.
@@ -43,6 +48,8 @@ export interface WriteLock {
 export interface ClusterFile {
   /** The name of the database in the cluster. */
   readonly name: string;
+  /** Whether the cluster and the token allowed commits of pages when it was opened. */
+  readonly commitsPages: boolean;
   /** The newest snapshot that this thread has. It may be stale. */
   readonly latest: Snapshot;
   /** Whether `latest` includes every acknowledged write, as a read lease shows without a message. */
@@ -51,9 +58,9 @@ export interface ClusterFile {
   refresh(): Task<Snapshot>;
   lock(options: LockOptions): Task<WriteLock>;
   /**
-   * Applies an encoded `ConnectionLog` exactly once, and returns its index. It takes over the buffer of `operation`, and
-   * releases `lock` in any case, unless `keepsLock` keeps an exclusive one. Throws `CONFLICT` if the database changed after
-   * the log's base index, `LOCK_HELD` if it has no lock and another writer keeps that, and `LOCK_LOST`.
+   * Applies a `pages` or `connection` operation exactly once, and returns its index. It takes over the buffer of
+   * `operation`, and releases `lock` in any case, unless `keepsLock` is set. Throws `CONFLICT` if the database changed after
+   * the operation's base, `LOCK_HELD` if it has no lock and another writer keeps that, and `LOCK_LOST`.
    */
   commit(operation: Uint8Array, lock: WriteLock | null, keepsLock: boolean): Task<LogIndex>;
   /** Runs a statement that must be sent alone, such as VACUUM. */

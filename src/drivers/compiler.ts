@@ -5,12 +5,12 @@ import type { LocalStatement } from '../../wasm/local/statement.ts';
 import { ACTION } from '../../wasm/sqlite/authorizer.ts';
 import { SQLITE } from '../../wasm/sqlite/codes.ts';
 import { rewriteLimitedWrite } from '../../wasm/sqlite/limited-writes.ts';
-import { foldCase } from '../sql/names.ts';
-import { firstTokens, tokensOf } from '../sql/tokenizer.ts';
-import { notReplicable } from './errors.ts';
-import { type FilePragmas, isEmulated, setsKey } from './pragmas.ts';
+import { foldCase, quotedText } from '../sql/names.ts';
+import { firstTokens, tokensOf, unquoted } from '../sql/tokenizer.ts';
+import type { ConnectedFile } from './connected-file.ts';
+import { defeatsReplay, type Pragma, setsForAll, setsKey } from './pragmas.ts';
 
-/** `write` changes the main database. `local` changes TEMP or attached memory databases, or the pending foreign keys. */
+/** `write` changes a database of the cluster. `local` changes TEMP or memory databases, or the pending foreign keys. */
 export type Kind =
   | 'read'
   | 'write'
@@ -21,6 +21,7 @@ export type Kind =
   | 'savepoint'
   | 'release'
   | 'rollbackTo'
+  | 'attach'
   | 'vacuum'
   | 'vacuumInto';
 
@@ -28,15 +29,15 @@ export type Kind =
 export class Facts {
   control: Kind | null = null;
   savepoint = '';
-  pragma: { name: string; value: string | null; database: string | null } | null = null;
+  pragma: Pragma | null = null;
   isAttach = false;
   inserts = false;
   /** Whether the application's authorizer has changed it with `SQLITE_IGNORE`. */
   isAltered = false;
   /** Whether it writes to the schema table, by itself or as DDL. */
   writesSchema = false;
-  /** The databases and tables that it writes. */
-  readonly written: Set<string> = new Set();
+  /** The tables that it writes, creates or alters, in their original case, by database. */
+  readonly written: Map<string, Set<string>> = new Map();
   readonly tables: Set<string> = new Set();
   readonly databases: Set<string> = new Set();
   readonly functions: Set<string> = new Set();
@@ -44,6 +45,11 @@ export class Facts {
   readonly sources: Set<string> = new Set();
   /** The triggers and views through which it works. */
   readonly programs: Set<string> = new Set();
+
+  addWritten(database: string | null, table: string): void {
+    const schema = foldCase(database ?? 'main');
+    this.written.set(schema, (this.written.get(schema) ?? new Set<string>()).add(table));
+  }
 }
 
 export interface Compiled {
@@ -51,6 +57,8 @@ export interface Compiled {
   readonly statement: LocalStatement;
   readonly kind: Kind;
   readonly facts: Facts;
+  /** For a `write` or `vacuum`: whether it may write to a database. */
+  writes(schema: string): boolean;
   /** Whether it is an INSERT, UPDATE or DELETE. */
   readonly changesRows: boolean;
   /** Whether it is BEGIN EXCLUSIVE. */
@@ -73,7 +81,6 @@ const CONTROLS: { readonly [action: number]: { readonly [verb: string]: Kind } }
   [ACTION.SAVEPOINT]: { BEGIN: 'savepoint', RELEASE: 'release', ROLLBACK: 'rollbackTo' },
 };
 const CHANGES_ROWS = /^(?:INSERT|REPLACE|UPDATE|DELETE|WITH)$/;
-const MEMORY_NAME = /^(?::memory:|file::memory:.*|file:.*[?&]mode=memory.*|)$/;
 
 export class Compiler {
   /** Changes when a statement may do something else than at its compilation. */
@@ -84,14 +91,15 @@ export class Compiler {
   hasLocalSchemas = false;
   /** Whether LIKE may have had another meaning earlier. */
   hasChangedLike = false;
+  /** The connection's databases of the cluster. The `Replicator` keeps the list. */
+  readonly files: ConnectedFile[] = [];
+  /** The write that is running. It gets the tables of whatever SQLite compiles meanwhile, which may be itself. */
+  running: Facts | null = null;
   readonly #local: LocalDatabase;
-  /** Null for a memory database. */
-  readonly #filePragmas: FilePragmas | null;
   #facts: Facts | null = null;
 
-  constructor(local: LocalDatabase, filePragmas: FilePragmas | null) {
+  constructor(local: LocalDatabase) {
     this.#local = local;
-    this.#filePragmas = filePragmas;
     local.authorizer = this.#authorize;
   }
 
@@ -102,15 +110,15 @@ export class Compiler {
     if (statement === null) return { compiled: null, length };
     const sql = text.slice(0, length).toWellFormed();
     const [verb = '', second] = firstTokens(sql.replace(/^[\s;]+/, ''), 0, 2);
-    let kind = kindOf(statement, facts, verb);
+    const writes = targetOf(facts, sql, verb);
+    let kind = kindOf(statement, facts, sql, verb);
+    if (/^(?:write|vacuum)$/.test(kind) && !this.files.some(({ schema }) => writes(schema)))
+      kind = 'local';
     let substitute: string | null = null;
-    if (facts.pragma && !statement.isExplain && isEmulated(facts.pragma, this.#filePragmas)) {
-      const isDefensive = this.#local.config(CONFIG.defensive);
+    if (facts.pragma && !statement.isExplain && this.#isEmulated(facts.pragma)) {
       kind = 'read';
-      substitute = this.#filePragmas?.substitute(facts.pragma, isDefensive) ?? null;
+      substitute = this.#substitute(facts.pragma);
     }
-    const into = kind === 'vacuum' && [...tokensOf(sql)].find(({ word }) => word === 'INTO');
-    if (into) [kind, substitute] = ['vacuumInto', `SELECT ${sql.slice(into.to)}`];
     if (substitute !== null) {
       statement.finalize();
       statement = this.#local.compile(substitute).statement!;
@@ -120,6 +128,7 @@ export class Compiler {
       statement,
       kind,
       facts,
+      writes,
       changesRows: CHANGES_ROWS.test(verb),
       isExclusive: kind === 'begin' && second === 'EXCLUSIVE',
       outlivesRollback: verb === 'ANALYZE' || (facts.inserts && /\brank\b/i.test(sql)),
@@ -128,6 +137,33 @@ export class Compiler {
       names,
     };
     return { compiled, length };
+  }
+
+  #fileOf(schema: string | null): ConnectedFile | undefined {
+    return this.files.find((file) => foldCase(file.schema) === foldCase(schema ?? 'main'));
+  }
+
+  /** Whether SQLite must not run the PRAGMA as it is. */
+  #isEmulated(pragma: Pragma): boolean {
+    // Only a file's connection has its temporary files on disk. It keeps them there unless it is told otherwise.
+    if (pragma.name.startsWith('temp_store'))
+      return pragma.value !== null && !/^(?:2|memory)$/i.test(pragma.value);
+    const file = this.#fileOf(pragma.database);
+    return file?.pragmas.emulates(pragma) ?? (this.files.length > 0 && setsForAll(pragma));
+  }
+
+  /** Applies an emulated PRAGMA. Returns the statement that takes its place, if any. */
+  #substitute(pragma: Pragma): string | null {
+    const file = this.#fileOf(pragma.database);
+    if (file) return file.pragmas.substitute(pragma, this.#local.config(CONFIG.defensive));
+    return setsForAll(pragma) ? `PRAGMA main.${pragma.name} = ${quotedText(pragma.value!)}` : null;
+  }
+
+  /** Whether the authorizer has seen a statement use a function or virtual table of the application. */
+  callsApplication({ facts }: Compiled): boolean {
+    for (const name of this.#local.applicationNames)
+      if (facts.functions.has(name) || facts.sources.has(name)) return true;
+    return false;
   }
 
   setAuthorizer(authorizer: Authorizer | null): void {
@@ -145,7 +181,7 @@ export class Compiler {
     );
   }
 
-  /** Also compiles UPDATE and DELETE with LIMIT, which this build of SQLite lacks. */
+  /** Also compiles UPDATE and DELETE with LIMIT, which the official build of SQLite lacks. */
   #compileWith(
     facts: Facts,
     sql: string,
@@ -183,18 +219,26 @@ export class Compiler {
       case ACTION.CREATE_VTABLE:
         facts.sources.add(foldCase(second!));
         break;
+      case ACTION.CREATE_TABLE:
+        facts.addWritten(database, first!);
+        break;
+      case ACTION.ALTER_TABLE:
+        facts.addWritten(first, second!);
+        break;
       case ACTION.INSERT:
       case ACTION.UPDATE:
       case ACTION.DELETE:
         facts.inserts ||= action === ACTION.INSERT;
         facts.tables.add(foldCase(first!));
         facts.writesSchema ||= first === 'sqlite_master';
-        facts.written.add(database ?? 'main');
+        (this.#facts ?? this.running)?.addWritten(database, first!);
         this.hasLocalSchemas ||= database === 'temp';
         break;
       case ANALYZE:
         // The copies of TEMP tables have no statistics, and must get the same plans.
-        return database === 'temp' && this.#filePragmas !== null ? IGNORE : SQLITE.OK;
+        if (database === 'temp' && this.files[0]?.cluster.commitsPages === false) return IGNORE;
+        facts.addWritten(database, 'sqlite_stat1');
+        break;
       case ACTION.TRANSACTION:
       case ACTION.SAVEPOINT:
         facts.control = CONTROLS[action]![first!]!;
@@ -203,47 +247,46 @@ export class Compiler {
       case ACTION.ATTACH:
       case ACTION.DETACH:
         facts.isAttach = this.hasLocalSchemas = true;
-        if (action === ACTION.DETACH || MEMORY_NAME.test(first ?? '')) break;
-        this.#local.fail(attachRefusal());
-        return DENY;
+        break;
       case ACTION.PRAGMA: {
         const pragma = { name: foldCase(first!), value: second, database };
         // Virtual tables run these two for themselves.
         if (second === null && /^(?:data_version|page_size)$/.test(pragma.name)) break;
-        if (this.#filePragmas !== null && setsKey(pragma)) {
+        if (setsKey(pragma) && this.#fileOf(database) !== undefined) {
           this.#local.fail(encryptionRefusal());
           return DENY;
         }
         facts.pragma ??= pragma;
         this.hasChangedLike ||= pragma.name === 'case_sensitive_like';
         if (second !== null) this.pragmas++;
-        if (isEmulated(pragma, this.#filePragmas)) return IGNORE;
+        if (defeatsReplay(pragma)) this.#local.interventions++;
+        // A table such as `pragma_journal_mode` runs its PRAGMA by itself, and gets the value from the file.
+        if (this.#facts === null && second === null && pragma.name !== 'optimize') break;
+        if (this.#isEmulated(pragma)) return IGNORE;
       }
     }
     return SQLITE.OK;
   };
 }
 
-function kindOf(statement: LocalStatement, facts: Facts, verb: string): Kind {
+function kindOf(statement: LocalStatement, facts: Facts, sql: string, verb: string): Kind {
   if (statement.isExplain) return 'read';
   if (facts.control !== null) return facts.control;
-  if (verb === 'VACUUM') return 'vacuum';
-  if (
-    facts.isAttach ||
-    (facts.pragma?.name === 'defer_foreign_keys' && facts.pragma.value !== null)
-  )
-    return 'local';
-  if (statement.readonly) return 'read';
-  const { written, pragma } = facts;
-  if (verb === 'PRAGMA') return (pragma?.database ?? 'main') === 'main' ? 'write' : 'local';
-  return written.size === 0 || written.has('main') ? 'write' : 'local';
+  if (verb === 'VACUUM')
+    return [...tokensOf(sql)].some(({ word }) => word === 'INTO') ? 'vacuumInto' : 'vacuum';
+  if (facts.isAttach) return 'attach';
+  if (facts.pragma?.name === 'defer_foreign_keys' && facts.pragma.value !== null) return 'local';
+  // That function of FTS3 and FTS4 writes.
+  return statement.readonly && !facts.functions.has('optimize') ? 'read' : 'write';
 }
 
-export function attachRefusal(): SqliteFailure {
-  return notReplicable(
-    'ATTACH of a file',
-    'no statement spans two databases of the cluster; open that file with a second connection',
-  );
+/** See `Compiled.writes`. */
+function targetOf({ written, pragma }: Facts, sql: string, verb: string): Compiled['writes'] {
+  if (verb !== 'PRAGMA' && verb !== 'VACUUM')
+    return (schema) => written.size === 0 || written.has(foldCase(schema));
+  const name = verb === 'VACUUM' && [...tokensOf(sql)].filter(({ word }) => word !== ';')[1];
+  const target = name ? unquoted(sql.slice(name.from, name.to)) : (pragma?.database ?? 'main');
+  return (schema) => foldCase(schema) === foldCase(target);
 }
 
 function encryptionRefusal(): SqliteFailure {

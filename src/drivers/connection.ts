@@ -1,60 +1,83 @@
 /** The connection of a drop-in driver, to a memory database or to a database of the cluster. */
-import { randomFillSync } from 'node:crypto';
-import { closeSync, fstatSync, fsyncSync, openSync, writeFileSync } from 'node:fs';
-import { resolve } from 'node:path';
-import type { EngineHost } from '../../wasm/engine.ts';
-import { type Authorizer, CONFIG, LocalDatabase } from '../../wasm/local/database.ts';
-import { SqliteFailure } from '../../wasm/local/errors.ts';
+import {
+  type Authorizer,
+  CONFIG,
+  LocalDatabase,
+  type LocalEngine,
+} from '../../wasm/local/database.ts';
+import type { SqliteFailure } from '../../wasm/local/errors.ts';
+import type { LocalHost } from '../../wasm/local/local-instance.ts';
 import { LocalPages } from '../../wasm/local/pages.ts';
+import type { OpenDatabase, OpenFlags } from '../../wasm/local/vfs.ts';
 import { PAGE_SIZE, readPages } from '../../wasm/page-store.ts';
-import { SQLITE } from '../../wasm/sqlite/codes.ts';
-import type { EngineModules } from '../../wasm/sqlite/instance.ts';
-import { removeEntry } from '../runtime/servers/directory-entries.ts';
+import { quotedName } from '../sql/names.ts';
 import { endOfStatement } from '../sql/statements.ts';
-import type { SqlValue } from '../wire/value.ts';
+import type { BoundValue } from '../wire/value.ts';
 import type { ClusterFile, Snapshot } from './cluster-file.ts';
-import { Compiler } from './compiler.ts';
+import { type Compiled, Compiler } from './compiler.ts';
+import { ConnectedFile } from './connected-file.ts';
 import type { Connection, OpenOptions, Prepared, Statement } from './contract.ts';
-import { asFailure, isClusterError } from './errors.ts';
-import { FilePragmas } from './pragmas.ts';
+import { asFailure, isClusterError, needsPages, notReplicable } from './errors.ts';
 import { Replicator } from './replicator.ts';
 import { DriverStatement, type StatementOwner } from './statement.ts';
 import { runAsync, runBlocking, type Task } from './task.ts';
+import { allRows } from './transaction.ts';
 
 const CHUNK_BYTES = 256 * PAGE_SIZE;
 
 type Serialized = ReturnType<Connection['serialize']>;
 
+/** What a connection needs from its process. */
+export interface ConnectionHost extends LocalHost {
+  /** Whether every transaction takes the write lock. */
+  locksReads(): boolean;
+  /** Opens the database of a file name, for ATTACH. */
+  openFile(path: string, flags: OpenFlags): Task<ClusterFile>;
+}
+
 export interface OpenFile {
   readonly file: ClusterFile;
   readonly path: string;
-  /** Whether every transaction takes the write lock. */
-  readonly locksReads: boolean;
 }
 
 export class DriverConnection implements Connection, StatementOwner {
   readonly local: LocalDatabase;
   readonly compiler: Compiler;
-  readonly replicator: Replicator | null;
+  replicator: Replicator | null = null;
   readonly isMemory: boolean;
   readonly isReadOnly: boolean;
+  readonly #host: ConnectionHost;
+  readonly #create: boolean;
   #isClosed = false;
 
-  constructor(modules: EngineModules, opened: OpenFile | null, options: OpenOptions) {
+  /** A connection that commits statements must run on the official build, like the replicas. */
+  constructor(
+    engine: LocalEngine,
+    host: ConnectionHost,
+    opened: OpenFile | null,
+    options: OpenOptions,
+  ) {
     const { readOnly } = options;
-    const host: EngineHost = {
-      wallMs: () => this.replicator?.transaction?.wallMs ?? Date.now(),
+    const replaying: LocalHost = {
+      ...host,
+      wallMs: () => this.replicator?.transaction?.wallMs || host.wallMs(),
       random: (out) => {
         const entropy = this.replicator?.transaction?.entropy;
         if (entropy) entropy.fill(out);
-        else randomFillSync(out);
+        else host.random(out);
       },
-      monotonicMs: () => performance.now(),
     };
-    const local = new LocalDatabase(modules, host, opened && new LocalPages(readOnly));
+    const main = opened && this.#connect(opened.file, readOnly);
+    const local = new LocalDatabase(
+      engine,
+      replaying,
+      main && { path: opened.path, file: main.pages },
+    );
     this.local = local;
     this.isMemory = opened === null;
     this.isReadOnly = readOnly;
+    this.#host = host;
+    this.#create = options.create;
     local.config(CONFIG.foreignKeys, options.foreignKeys);
     local.config(CONFIG.doubleQuotedDml, options.doubleQuotedStrings);
     local.config(CONFIG.doubleQuotedDdl, options.doubleQuotedStrings);
@@ -62,10 +85,20 @@ export class DriverConnection implements Connection, StatementOwner {
     local.config(CONFIG.trustedSchema, true);
     local.x['sqlite3_busy_timeout']!(local.db, options.busyTimeoutMs);
     if (readOnly && opened === null) local.rows('PRAGMA query_only = ON');
-    const pragmas = opened && new FilePragmas(opened.file, opened.path);
-    this.compiler = new Compiler(local, pragmas);
-    this.replicator =
-      opened && new Replicator(local, this.compiler, { ...opened, readOnly, pragmas: pragmas! });
+    this.compiler = new Compiler(local);
+    if (main === null) return;
+    local.rows('PRAGMA secure_delete = ON');
+    this.#replicate(readOnly || main.cluster.commitsPages).files.push(main);
+  }
+
+  #connect(file: ClusterFile, readOnly: boolean): ConnectedFile {
+    return new ConnectedFile(file, new LocalPages(readOnly, () => this.local.vfs.openSpillFile()));
+  }
+
+  #replicate(commitsPages: boolean): Replicator {
+    const { locksReads, wallMs } = this.#host;
+    const options = { commitsPages, locksReads: locksReads(), wallMs };
+    return (this.replicator = new Replicator(this.local, this.compiler, options));
   }
 
   setAuthorizer(authorizer: Authorizer | null): void {
@@ -153,7 +186,7 @@ export class DriverConnection implements Connection, StatementOwner {
   *#serialize(schema: string): Task<Serialized> {
     let snapshot: Snapshot | null | undefined;
     try {
-      if (schema.toLowerCase() === 'main') snapshot = yield* this.replicator?.snapshot() ?? [];
+      snapshot = yield* this.replicator?.snapshot(schema) ?? [];
     } catch (error) {
       throw asFailure(error);
     }
@@ -162,34 +195,98 @@ export class DriverConnection implements Connection, StatementOwner {
     return { bytes: bytes.length, chunks: once(bytes) };
   }
 
-  *copyTo(path: SqlValue): Task<void> {
-    if (this.inTransaction)
-      throw new SqliteFailure(SQLITE.ERROR, 'cannot VACUUM from within a transaction');
-    if (typeof path !== 'string') throw new SqliteFailure(SQLITE.ERROR, 'non-text filename');
-    let file: number;
+  *runWithFiles(compiled: Compiled, values: readonly BoundValue[]): Task<void> {
+    if (compiled.kind === 'vacuumInto')
+      return yield* this.#runOpening(compiled, values, (path) => this.#host.files.open(path));
+    // SQLite cannot wait for the cluster, so a first run only finds the file's name.
+    let wanted = null as { readonly path: string; readonly flags: OpenFlags } | null;
     try {
-      file = openSync(resolve(path), 'a');
-    } catch (cause) {
-      throw new SqliteFailure(SQLITE.CANTOPEN, `unable to open database: ${path}`, { cause });
-    }
-    const isEmpty = fstatSync(file).size === 0;
-    try {
-      if (!isEmpty) throw new SqliteFailure(SQLITE.ERROR, 'output file already exists');
-      for (const chunk of (yield* this.#serialize('main')).chunks) writeFileSync(file, chunk);
-      fsyncSync(file);
+      return yield* this.#runOpening(compiled, values, (path, flags) => {
+        wanted = { path, flags };
+        return null;
+      });
     } catch (error) {
-      if (isEmpty) removeEntry(path);
+      if (wanted === null) throw error;
+    }
+    const file = yield* this.#openAttached(wanted.path, wanted.flags);
+    try {
+      this.replicator!.add(file);
+      yield* this.#runOpening(compiled, values, () => file.pages);
+    } catch (error) {
+      file.pages.close();
+      this.replicator!.removeClosed();
       throw error;
+    }
+    const { local } = this;
+    file.schema = local.rows('PRAGMA database_list').at(-1)![1] as string;
+    // It has inherited these from a memory database.
+    for (const setting of ['locking_mode = NORMAL', 'secure_delete = ON'])
+      local.rows(`PRAGMA ${quotedName(file.schema)}.${setting}`);
+  }
+
+  *#openAttached(path: string, flags: OpenFlags): Task<ConnectedFile> {
+    const refusal = (): SqliteFailure =>
+      needsPages('ATTACH of a file', 'open that file with a second connection');
+    if (this.local.build.isOfficial) throw refusal();
+    if (this.replicator === null && !this.local.isAutocommit)
+      throw notReplicable(
+        "a memory connection's first ATTACH of a file in a transaction",
+        'attach it before BEGIN',
+      );
+    const readOnly = flags.readOnly || this.isReadOnly;
+    const file = yield* this.#host.openFile(path, {
+      readOnly,
+      create: flags.create && this.#create,
+    });
+    if (!file.commitsPages && !readOnly) {
+      file.close();
+      throw refusal();
+    }
+    if (this.replicator === null) {
+      this.local.useExtensions();
+      this.#replicate(true);
+    }
+    const connected = this.#connect(file, readOnly);
+    connected.schema = '';
+    return connected;
+  }
+
+  *#runOpening(compiled: Compiled, values: readonly BoundValue[], open: OpenDatabase): Task<void> {
+    const { replicator } = this;
+    try {
+      if (replicator !== null) yield* replicator.read();
+      replicator?.transaction?.forbidReplay();
+      this.local.vfs.opening(open, () => allRows(compiled, values));
     } finally {
-      closeSync(file);
+      this.compiler.epoch++;
+      replicator?.removeClosed();
+      replicator?.settle();
+    }
+  }
+
+  writeDirectly<T>(write: () => T): T {
+    const { replicator } = this;
+    if (replicator === null || this.isMemory) return write();
+    if (this.local.build.isOfficial)
+      throw needsPages('applyChangeset()', 'make the changes with SQL statements');
+    const isOwn = replicator.transaction === null;
+    if (isOwn) this.exec('BEGIN');
+    try {
+      runBlocking(replicator.expectUnknownWrites());
+      const result = write();
+      if (isOwn) this.exec('COMMIT');
+      return result;
+    } catch (error) {
+      if (isOwn && this.inTransaction) this.exec('ROLLBACK');
+      throw asFailure(error);
     }
   }
 
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.replicator?.dispose();
     this.local.close();
+    this.replicator?.dispose();
   }
 }
 

@@ -1,6 +1,6 @@
 /**
  * The core of the drop-in drivers: a SQLite connection on the calling thread. A file's connection reads a snapshot of the
- * cluster's pages, and replicates the statements of each transaction when it commits.
+ * cluster's pages, and replicates the changes of each transaction when it commits.
  *
  * Methods throw `SqliteFailure`. An exception from an application's callback is rethrown unchanged.
  */
@@ -38,6 +38,8 @@ export interface Connection {
   setAuthorizer(authorizer: Authorizer | null): void;
   /** The database as a SQLite file, in pieces from one snapshot. It includes the writes of an open transaction. */
   serialize(schema?: string): { readonly bytes: number; readonly chunks: Generator<Uint8Array> };
+  /** Runs `write`, which changes the main database through `local`, as a part of the open transaction or in its own. */
+  writeDirectly<T>(write: () => T): T;
   /** Rolls back an open transaction, and finalizes all statements. */
   close(): void;
 }

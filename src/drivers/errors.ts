@@ -41,6 +41,14 @@ export function asFailure(error: unknown): unknown {
   return new SqliteFailure(name ?? (retryable ? 'SQLITE_BUSY' : 'SQLITE_IOERR'), text, details);
 }
 
+/** For a connection that commits statements, and could do it if it committed pages. */
+export function needsPages(what: string, alternative: string): SqliteFailure {
+  return notReplicable(
+    what,
+    `${alternative}, or use a token with the pages right in a cluster of release 0.5`,
+  );
+}
+
 export function notReplicable(what: string, alternative: string): SqliteFailure {
   const message = `${what} cannot be replicated, so nothing was applied: ${alternative}`;
   return new SqliteFailure('SQLITE_AUTH', message, { outcome: 'not-applied' });

@@ -2,14 +2,16 @@
 import { resolve } from 'node:path';
 
 import type { Dialect } from '../../wasm/local/builds.ts';
-import type { LocalEngine } from '../../wasm/local/database.ts';
 import { SqliteFailure } from '../../wasm/local/errors.ts';
 import { type SharedMemory, sharedMemoryOf, splitUri } from '../../wasm/local/memory-uri.ts';
+import type { OpenFlags } from '../../wasm/local/vfs.ts';
 import { SQLITE } from '../../wasm/sqlite/codes.ts';
 import { variable } from '../runtime/servers/system.ts';
-import { DriverConnection } from './connection.ts';
+import type { ClusterFile } from './cluster-file.ts';
+import { type ConnectionHost, DriverConnection } from './connection.ts';
 import type { Connection, OpenOptions } from './contract.ts';
 import { asFailure, isClusterError } from './errors.ts';
+import { NODE_HOST } from './host.ts';
 import { driversBuild, officialBuild } from './package-files.ts';
 import { runAsync, runBlocking, type Task } from './task.ts';
 import { joinCluster, openClusterFile } from './thread/files.ts';
@@ -27,6 +29,8 @@ interface Target extends DriverOptions {
   readonly shared: SharedMemory | null;
 }
 
+const HOST: ConnectionHost = { ...NODE_HOST, locksReads: readsTransactionMode, openFile };
+
 // Without `quorlite/register`, the program may run a node of its own with the same environment.
 if (Symbol.for('quorlite/register') in globalThis) joinCluster();
 
@@ -42,17 +46,19 @@ function* open(fileName: string, given: DriverOptions): Task<Connection> {
   const isUri = given.uri && fileName.startsWith('file:');
   const target = isUri ? parseUri(fileName, given) : { ...given, path: fileName, shared: null };
   const { path, shared, dialect, memory, ...options } = target;
-  if (memory || path === '' || path === ':memory:') {
-    const engine: LocalEngine = { ...driversBuild(), shared, dialect };
-    return new DriverConnection(engine, null, options);
-  }
-  // The replicas repeat the statements of this connection.
-  const modules = officialBuild();
-  const locksReads = readsTransactionMode();
-  const { readOnly } = options;
+  if (memory || path === '' || path === ':memory:')
+    return new DriverConnection({ ...driversBuild(), shared, dialect }, HOST, null, options);
+  // An invalid setting must not leave the file open.
+  readsTransactionMode();
+  const file = yield* openFile(path, options);
+  // The replicas repeat the statements of a connection that does not commit pages.
+  const build = file.commitsPages || options.readOnly ? driversBuild() : officialBuild();
+  return new DriverConnection({ ...build, dialect }, HOST, { file, path: resolve(path) }, options);
+}
+
+function* openFile(path: string, { readOnly, create }: OpenFlags): Task<ClusterFile> {
   try {
-    const file = yield* openClusterFile(path, { readOnly, create: options.create && !readOnly });
-    return new DriverConnection(modules, { file, path: resolve(path), locksReads }, options);
+    return yield* openClusterFile(path, { readOnly, create: create && !readOnly });
   } catch (cause) {
     if (!isClusterError(cause) || cause.code !== 'NOT_FOUND') throw asFailure(cause);
     throw new SqliteFailure(SQLITE.CANTOPEN, 'unable to open database file', { cause });

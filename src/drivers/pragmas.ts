@@ -1,9 +1,10 @@
 /** The PRAGMAs that concern a file's storage, which the cluster manages, and the connection settings that writes depend on. */
 import { CONFIG, type LocalDatabase } from '../../wasm/local/database.ts';
-import { foldCase, quotedText } from '../sql/names.ts';
+import { foldCase } from '../sql/names.ts';
 import { Setting } from '../wire/connection-log.ts';
+import type { ClusterFile } from './cluster-file.ts';
 
-interface Pragma {
+export interface Pragma {
   readonly name: string;
   readonly value: string | null;
   readonly database: string | null;
@@ -14,10 +15,14 @@ const MODES: { readonly [name: string]: readonly string[] } = {
   journal_mode: ['delete', 'truncate', 'persist', 'memory', 'wal', 'off'],
   locking_mode: ['normal', 'exclusive'],
 };
-const WITHOUT_EFFECT = /^(?:optimize|incremental_vacuum|wal_checkpoint|database_list)$/;
-/** These can be read, but not set. With the last three, a write would do something else than on the replicas. */
-const FIXED =
-  /^(?:page_size|auto_vacuum|encoding|default_cache_size|automatic_index|analysis_limit|count_changes)$/;
+const WITHOUT_EFFECT = /^(?:optimize|wal_checkpoint)$/;
+/** These can be read, but not set. Freed pages must be zero, so that they take no space and keep no deleted data. */
+const FIXED = /^(?:page_size|encoding|secure_delete)$/;
+/** The same if the replicas repeat the statements. With the last three, they would do something else. */
+const FIXED_FOR_STATEMENTS =
+  /^(?:auto_vacuum|default_cache_size|automatic_index|analysis_limit|count_changes)$/;
+/** Without the name of a database, these are set for all. */
+const FOR_ALL = /^(?:journal_mode|locking_mode|secure_delete)$/;
 /** WAL mode is a property of the file. */
 const walFiles = new WeakSet<object>();
 
@@ -26,25 +31,33 @@ export function setsKey({ name, value }: Pragma): boolean {
   return /^(?:hex|text)?(?:re)?key$/.test(name) && Boolean(value);
 }
 
-/** Whether SQLite must not run the PRAGMA. */
-export function isEmulated({ name, value, database }: Pragma, file: FilePragmas | null): boolean {
-  // There are no temporary files.
-  if (name.startsWith('temp_store')) return value !== null && !/^(?:2|memory)$/i.test(value);
-  if (file === null || (database ?? 'main') !== 'main') return false;
-  return (
-    Object.hasOwn(MODES, name) || WITHOUT_EFFECT.test(name) || (value !== null && FIXED.test(name))
-  );
+/** Whether a PRAGMA that names no database would also change the attached ones. */
+export function setsForAll({ name, value, database }: Pragma): boolean {
+  return FOR_ALL.test(name) && value !== null && database === null;
 }
 
-/** The emulation for one connection. */
+/** The emulation for one file of a connection. */
 export class FilePragmas {
-  readonly #file: object;
-  readonly #path: string;
+  readonly #file: Pick<ClusterFile, 'commitsPages'>;
   readonly #modes = new Map<string, string>();
 
-  constructor(file: object, path: string) {
+  constructor(file: Pick<ClusterFile, 'commitsPages'>) {
     this.#file = file;
-    this.#path = path;
+  }
+
+  /** Whether SQLite must not run the PRAGMA. */
+  emulates({ name, value }: Pragma): boolean {
+    if (Object.hasOwn(MODES, name) || WITHOUT_EFFECT.test(name)) return true;
+    if (value !== null && FIXED.test(name)) return true;
+    if (this.#file.commitsPages) return false;
+    return name === 'incremental_vacuum' || (value !== null && FIXED_FOR_STATEMENTS.test(name));
+  }
+
+  /** Undefined unless the PRAGMA is one of `MODES`. */
+  mode(name: string): string | undefined {
+    if (!Object.hasOwn(MODES, name)) return undefined;
+    if (name === 'journal_mode' && walFiles.has(this.#file)) return 'wal';
+    return this.#modes.get(name) ?? MODES[name]![0];
   }
 
   /** Whether the connection keeps the write lock after its first write. */
@@ -58,16 +71,14 @@ export class FilePragmas {
     if (name === 'wal_checkpoint')
       return `SELECT 0 AS busy, ${isWal ? 0 : -1} AS log, ${isWal ? 0 : -1} AS checkpointed`;
     if (name === 'analysis_limit') return `SELECT 0 AS ${name}`;
-    if (name === 'database_list')
-      return `SELECT 0 AS seq, 'main' AS name, ${quotedText(this.#path)} AS file`;
+    if (name === 'secure_delete') return `SELECT 1 AS ${name}`;
     if (!Object.hasOwn(MODES, name)) return null;
     const given = foldCase(value ?? '');
     if (MODES[name]!.includes(given) && !(isDefensive && given === 'off')) {
       if (given !== 'wal') this.#modes.set(name, given);
       if (name === 'journal_mode') walFiles[given === 'wal' ? 'add' : 'delete'](this.#file);
     }
-    const usesWal = name === 'journal_mode' && walFiles.has(this.#file);
-    return `SELECT '${usesWal ? 'wal' : (this.#modes.get(name) ?? MODES[name]![0])}' AS ${name}`;
+    return `SELECT '${this.mode(name)}' AS ${name}`;
   }
 }
 
@@ -82,6 +93,16 @@ const SETTING_PRAGMAS: readonly (readonly [name: string, bit: number])[] = [
   ['writable_schema', Setting.writableSchema],
   ['trusted_schema', Setting.trustedSchema],
 ];
+
+/** Whether a PRAGMA changes results in a way that a replay cannot take back. */
+export function defeatsReplay({ name, value }: Pragma): boolean {
+  return (
+    value !== null &&
+    /^(?:automatic_index|analysis_limit|count_changes|query_only|max_page_count|\w+_column_names)$/.test(
+      name,
+    )
+  );
+}
 
 /** The connection's settings, as bits of `Setting`. */
 export function readSettings(local: LocalDatabase): number {

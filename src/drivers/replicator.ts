@@ -1,25 +1,35 @@
 /**
- * Ties a local connection to a database of the cluster. It chooses the snapshot of each statement, takes the write lock,
- * commits, and moves an open transaction to a newer snapshot when another writer has come first.
+ * Ties a local connection to its databases of the cluster. It chooses the snapshots of each statement, takes the write
+ * locks, commits, and moves an open transaction to a newer snapshot when another writer has come first.
  */
 import type { LocalDatabase } from '../../wasm/local/database.ts';
-import { ByteWriter } from '../wire/bytes.ts';
-import { encodeConnectionLog, Setting } from '../wire/connection-log.ts';
-import type { LogIndex } from '../wire/entry.ts';
-import { writeOperation } from '../wire/operation.ts';
+import { foldCase } from '../sql/names.ts';
+import { amendError, asQuorliteError } from '../util/error.ts';
+import { Setting } from '../wire/connection-log.ts';
 import type { BoundValue, SqlValue } from '../wire/value.ts';
-import type { ClusterFile, Snapshot } from './cluster-file.ts';
+import type { Snapshot } from './cluster-file.ts';
 import type { Compiled, Compiler } from './compiler.ts';
-import { databaseLocked, isClusterError, notReplicable } from './errors.ts';
-import { Holdings } from './holdings.ts';
-import { type FilePragmas, readSettings } from './pragmas.ts';
+import type { ConnectedFile } from './connected-file.ts';
+import { databaseLocked, isClusterError, needsPages, notReplicable } from './errors.ts';
+import { StatementTransaction, vacuumOnReplicas } from './legacy/statement-transaction.ts';
+import { PageTransaction } from './page-transaction.ts';
+import { readSettings } from './pragmas.ts';
 import type { Task } from './task.ts';
-import { allRows, LocalTransaction, mayBeFail, type StatementRun } from './transaction.ts';
+import {
+  allRows,
+  type LocalTransaction,
+  mayBeFail,
+  type Send,
+  type Step,
+  type TransactionOwner,
+} from './transaction.ts';
 
 /** A commit under the lock conflicts only if the lock was lost, so few attempts are ever needed. */
 const ATTEMPTS_MAX = 20;
 /** How long after a conflict single writes take the lock first. */
 const CONTENDED_MS = 2000;
+/** A transaction that conflicts after this time runs again under an exclusive lock, because another might expire too. */
+const LONG_MS = 10_000;
 
 /** A read that has rows left. */
 export interface Cursor {
@@ -31,92 +41,94 @@ export interface Cursor {
 export type Source = () => Compiled;
 
 export interface ReplicatorOptions {
-  readonly file: ClusterFile;
-  readonly pragmas: FilePragmas;
-  readonly readOnly: boolean;
-  /** Whether a deferred transaction takes the lock before its first read. */
+  /** Whether it commits pages. Otherwise it commits statements, and has one file. */
+  readonly commitsPages: boolean;
+  /** Whether a deferred transaction takes the locks before its first read. */
   readonly locksReads: boolean;
+  wallMs(): number;
 }
 
-export class Replicator {
+export class Replicator implements TransactionOwner {
+  readonly local: LocalDatabase;
+  readonly compiler: Compiler;
+  /** In SQLite's order. */
+  readonly files: ConnectedFile[];
   /** The open transaction. A single write runs in one too. */
   transaction: LocalTransaction | null = null;
   /** Whether that transaction is for a single write. */
   isImplicit = false;
-  readonly #local: LocalDatabase;
-  readonly #compiler: Compiler;
-  readonly #file: ClusterFile;
-  readonly #pragmas: FilePragmas;
-  readonly #holdings: Holdings;
-  readonly #isReadOnly: boolean;
-  readonly #locksReads: boolean;
-  /** The cursors that read `#held`. */
+  readonly #options: ReplicatorOptions;
+  /** The cursors that read the held snapshots. */
   readonly #cursors = new Set<Cursor>();
-  /**
-   * All open cursors, also drained ones, each with the index up to which no other connection has written since it began.
-   * Null for those of the open transaction, which compares their rows when it is replayed.
-   */
-  readonly #currentUpTo = new Map<Cursor, LogIndex | null>();
-  /** Whether `#held` was current at some time since the open transaction or cursors began. */
-  #isFresh = false;
-  /** Whether the open transaction or single write has this thread's turn to write. */
-  #isWriter = false;
-  /** The cookie of the schema that SQLite has loaded, or null if that may be another one than the cluster's. */
-  #cookie: number | null = null;
-  /** ANALYZE leaves the cookie as it is, but a write must have the same plan here as on the replicas. */
-  #schemaIndex = 0;
+  #begunAt = 0;
   #settings = 0;
   #busyTimeoutMs = 0;
   /** The count of PRAGMAs and option changes when `#settings` and `#busyTimeoutMs` were read, or -1 to read them again. */
   #settingsAt = -1;
 
   constructor(local: LocalDatabase, compiler: Compiler, options: ReplicatorOptions) {
-    this.#local = local;
-    this.#compiler = compiler;
-    this.#file = options.file;
-    this.#pragmas = options.pragmas;
-    this.#holdings = new Holdings(this, options.file);
-    this.#isReadOnly = options.readOnly;
-    this.#locksReads = options.locksReads && !options.readOnly;
+    this.local = local;
+    this.compiler = compiler;
+    this.files = compiler.files;
+    this.#options = options;
   }
 
-  /** The snapshot of the open transaction or cursors. */
-  get #held(): Snapshot | null {
-    return this.#holdings.snapshot;
+  /** Adds a file that SQLite is about to attach. */
+  add(file: ConnectedFile): void {
+    this.files.push(file);
+    file.pages.isWritable = this.transaction !== null;
+    if (this.transaction !== null || this.#cursors.size > 0) file.hold(file.cluster.latest);
+    file.show(file.cluster.latest, this.local, this.compiler);
   }
 
-  /** Whether `locking_mode = EXCLUSIVE` keeps the lock between transactions. */
-  get #keepsLock(): boolean {
-    return this.#holdings.lock?.isExclusive === true && this.#pragmas.keepsLock;
+  /** Closes the files that SQLite has detached. */
+  removeClosed(): void {
+    for (const file of this.files.filter(({ pages }) => pages.isClosed)) {
+      this.files.splice(this.files.indexOf(file), 1);
+      file.close();
+    }
   }
 
-  /** Shows the newest known schema to the compiler. */
+  /** Shows the newest known schemas to the compiler. */
   beforeCompile(): void {
-    if (this.#held === null) this.#show(this.#file.latest);
+    for (const file of this.files) if (file.held === null) this.#show(file, file.cluster.latest);
   }
 
-  /** Takes the snapshot for a read, if that needs no waiting. */
+  /** Takes the snapshots for a read, if that needs no waiting. */
   tryRead(): boolean {
-    if (this.#isFresh) return true;
-    if (this.#locksReads && this.transaction !== null) return false;
-    if (!this.#file.isCurrent()) return false;
-    this.#advance(this.#file.latest);
+    for (let file = this.#stale; file !== undefined; file = this.#stale) {
+      if (this.#locksToRead(file) || !file.cluster.isCurrent()) return false;
+      this.#advance(file, file.cluster.latest);
+    }
     return true;
   }
 
-  /** Takes the snapshot for a read. The caller then opens a cursor, or calls `settle`. */
+  /** A file that needs a snapshot. Moving one file may end the cursors that hold the snapshots of the others. */
+  get #stale(): ConnectedFile | undefined {
+    for (const file of this.files) if (!file.isFresh) return file;
+    return undefined;
+  }
+
+  #locksToRead({ pages, isWriter }: ConnectedFile): boolean {
+    return this.#options.locksReads && this.transaction !== null && !pages.isReadOnly && !isWriter;
+  }
+
+  /** Takes the snapshots for a read. The caller then opens a cursor, or calls `settle`. */
   *read(): Task<void> {
-    if (this.tryRead()) return;
-    if (this.#locksReads && this.transaction !== null) yield* this.#becomeWriter();
-    else this.#advance(yield* this.#file.refresh());
+    while (!this.tryRead()) {
+      const file = this.#stale!;
+      if (this.#locksToRead(file)) yield* this.#becomeWriter(file);
+      else this.#advance(file, yield* file.cluster.refresh());
+    }
   }
 
   /** Registers a read that is about to run. Returns its record, if it is part of a transaction. */
-  open(cursor: Cursor, compiled: Compiled, values: readonly BoundValue[]): StatementRun | null {
+  open(cursor: Cursor, compiled: Compiled, values: readonly BoundValue[]): Step | null {
     this.#cursors.add(cursor);
-    this.#currentUpTo.set(cursor, this.transaction === null ? this.#held!.index : null);
+    for (const { currentUpTo, held } of this.files)
+      currentUpTo.set(cursor, this.transaction === null ? held!.index : null);
     // A read in a callback belongs to the statement that calls it.
-    return this.transaction === null || this.#local.depth > 0 ? null : this.#add(compiled, values);
+    return this.transaction === null || this.local.depth > 0 ? null : this.#add(compiled, values);
   }
 
   /** Reports a statement that did not compile on the snapshot of the open transaction. */
@@ -127,322 +139,360 @@ export class Replicator {
   /** With `isDrained`, the application has not reached its end yet. */
   close(cursor: Cursor, isDrained: boolean): void {
     this.#cursors.delete(cursor);
-    if (!isDrained) this.#currentUpTo.delete(cursor);
+    if (!isDrained) for (const { currentUpTo } of this.files) currentUpTo.delete(cursor);
     this.settle();
   }
 
-  /** Gives up the snapshot, unless a transaction or cursor needs it, and a lock that `locking_mode` no longer keeps. */
+  /** Gives up the snapshots, unless a transaction or cursor needs them, and the locks that `locking_mode` no longer keeps. */
   settle(): void {
-    if (this.#holdings.lock !== null && !this.#isWriter) this.#unlock();
-    if (this.transaction === null && this.#cursors.size === 0) this.#hold(null);
-    else if (this.#local.pages.failure !== null && this.#local.depth === 0) this.#end();
+    const isIdle = this.transaction === null && this.#cursors.size === 0;
+    for (const file of this.files) {
+      if (file.lock !== null && !file.isWriter) file.unlock();
+      if (isIdle && !file.isWriter) file.hold(null);
+    }
+    if (!isIdle && this.local.depth === 0 && this.#hasFailed) this.#end();
   }
 
-  /** Runs a write of a transaction that has the lock, which needs no waiting. Otherwise returns null. */
+  get #hasFailed(): boolean {
+    for (const { pages } of this.files) if (pages.hasFailed) return true;
+    return false;
+  }
+
+  /** Runs a write of a transaction that has all locks, which needs no waiting. Otherwise returns null. */
   tryWrite(source: Source, values: readonly BoundValue[]): SqlValue[][] | null {
-    if (!this.#isWriter || this.#local.depth > 0) return null;
+    if (this.transaction === null || this.local.depth > 0) return null;
+    for (const { isWriter } of this.files) if (!isWriter) return null;
     return this.#runStep(source(), values);
   }
 
   /** Runs any statement but a read to its end. */
   *run(source: Source, values: readonly BoundValue[]): Task<SqlValue[][]> {
-    if (this.#local.depth > 0)
-      throw notReplicable('a write inside a callback of a statement', 'write after the statement');
     const compiled = source();
     const { kind, facts, statement } = compiled;
     const { transaction } = this;
-    if (kind === 'vacuum') return yield* this.#vacuum(compiled);
+    if (this.local.depth > 0) this.#expectNestable(compiled);
     if (transaction !== null) {
       if (transaction.isEndedBy(compiled)) return yield* this.#commit(compiled);
-      if (kind === 'begin') return allRows(compiled, values);
-      if (kind === 'write' && !this.#isReadOnly) yield* this.#becomeWriter();
-      else if (facts.control === null) yield* this.read();
-      return this.#runStep(source(), values);
+      // SQLite has the errors for these two.
+      if (kind === 'begin' || kind === 'vacuum') return allRows(compiled, values);
+      if (kind === 'write')
+        for (const file of this.#targetsOf(compiled)) yield* this.#becomeWriter(file);
+      if (facts.control === null) yield* this.read();
+      if (this.local.depth === 0) return this.#runStep(source(), values);
+      return (transaction as PageTransaction).writeNested(source(), values);
     }
     if (kind === 'begin' || kind === 'savepoint') {
-      yield* this.#begin(!statement.readonly && !this.#isReadOnly, compiled.isExclusive);
+      yield* this.#begin(!statement.readonly, compiled.isExclusive);
       return this.#runStep(compiled, values);
     }
-    if (kind === 'write' && !this.#isReadOnly) return yield* this.#writeAlone(source, values);
+    const isWrite = kind === 'write' || (kind === 'vacuum' && this.#cursors.size === 0);
+    const targets = isWrite ? this.#targetsOf(compiled) : [];
+    if (targets.length > 0) return yield* this.#writeAlone(source, values, targets);
     try {
       if (facts.control === null) yield* this.read();
       const current = source();
       // The new snapshot may have made it a write.
       if (current.kind !== kind) return yield* this.run(source, values);
-      if (!current.changesRows) this.#compiler.epoch++;
+      if (!current.changesRows) this.compiler.epoch++;
       return allRows(current, values);
     } finally {
       this.settle();
     }
   }
 
-  /** The snapshot for a copy of the whole database, or null if the connection has writes on top of it. */
-  *snapshot(): Task<Snapshot | null> {
+  #expectNestable({ kind, facts }: Compiled): void {
+    if (!this.#options.commitsPages)
+      throw needsPages('a write inside a callback of a statement', 'write after the statement');
+    if (facts.control !== null || kind === 'vacuum')
+      throw notReplicable(
+        'transaction control inside a callback of a statement',
+        'run it after the statement',
+      );
+  }
+
+  #targetsOf(compiled: Compiled): ConnectedFile[] {
+    return this.files.filter(({ schema, pages }) => !pages.isReadOnly && compiled.writes(schema));
+  }
+
+  /** Lets SQLite's own extensions write to any table of the main database, in the open transaction. */
+  *expectUnknownWrites(): Task<void> {
+    const file = this.files[0]!;
+    if (!file.pages.isReadOnly) yield* this.#becomeWriter(file);
+    yield* this.read();
+    (this.transaction as PageTransaction).expectUnknownWrites(file);
+  }
+
+  /** The snapshot for a copy of a whole database. Null if it is no file, or the connection has writes on top of it. */
+  *snapshot(schema: string): Task<Snapshot | null> {
+    const file = this.files.find((one) => foldCase(one.schema) === foldCase(schema));
+    if (file === undefined) return null;
     yield* this.read();
     this.transaction?.forbidReplay();
-    const snapshot = this.#local.isWriting ? null : this.#held;
+    const snapshot = file.pages.isDirty || this.local.isWriting(schema) ? null : file.held;
     snapshot?.retain();
     this.settle();
     return snapshot;
   }
 
-  /** Releases everything. The caller closes the local connection. */
+  /** Releases everything. The caller has closed the local connection. */
   dispose(): void {
     this.#cursors.clear();
     this.transaction = null;
-    this.#holdings.close();
+    for (const file of this.files.splice(0)) file.close();
   }
 
-  *#begin(takesLock: boolean, isExclusive: boolean): Task<void> {
+  *#begin(takesLocks: boolean, isExclusive: boolean): Task<void> {
     try {
-      if (takesLock) {
-        yield* this.#becomeWriter(isExclusive);
-        this.#expectCurrentCursors();
-      } else if (this.#held === null) this.#hold(this.#file.latest);
+      if (this.files.some(({ pages }) => pages.isDirty)) this.#drain();
+      for (const file of this.files)
+        if (takesLocks && !file.pages.isReadOnly) yield* this.#becomeWriter(file, isExclusive);
+      for (const file of this.files) if (file.held === null) this.#hold(file, file.cluster.latest);
+      this.#expectCurrentCursors();
     } catch (error) {
-      this.#unlock();
-      this.settle();
+      this.#release();
       throw error;
     }
     this.#open();
   }
 
-  #open(): void {
-    this.transaction = new LocalTransaction(this.#local, this.#compiler);
+  #open(): LocalTransaction {
+    const { commitsPages } = this.#options;
+    this.#begunAt = this.#now();
+    this.transaction = commitsPages ? new PageTransaction(this) : new StatementTransaction(this);
+    for (const { pages } of this.files) pages.isWritable = true;
     // SQLite turns `defer_foreign_keys` off at the end of each transaction, so the cached settings may be stale.
     if (this.#settings & Setting.deferForeignKeys) this.#settingsAt = -1;
+    return this.transaction;
   }
 
-  #add(compiled: Compiled, values: readonly BoundValue[]): StatementRun {
-    const wallMs = Math.max(Date.now(), this.#held!.wallMs);
+  #now(): number {
+    return this.local.linked.host.monotonicMs();
+  }
+
+  #add(compiled: Compiled, values: readonly BoundValue[]): Step {
+    let wallMs = this.#options.wallMs();
+    for (const { held } of this.files) wallMs = Math.max(wallMs, held!.wallMs);
     return this.transaction!.add(compiled, values, wallMs, this.#readSettings());
   }
 
   /** As in SQLite, no write may follow from the rows of a cursor that another connection's commit has outdated. */
   #expectCurrentCursors(): void {
-    for (const index of this.#currentUpTo.values())
-      if (index !== null && index < this.#held!.changedAt)
-        throw databaseLocked('SQLITE_BUSY_SNAPSHOT');
+    for (const file of this.files)
+      if (file.isWriter && file.hasOutdatedCursor) throw databaseLocked('SQLITE_BUSY_SNAPSHOT');
   }
 
   #runStep(compiled: Compiled, values: readonly BoundValue[]): SqlValue[][] {
-    if (compiled.kind === 'write' && this.#currentUpTo.size > 0) this.#expectCurrentCursors();
+    if (compiled.kind === 'write') this.#expectCurrentCursors();
     try {
       return this.transaction!.run(compiled, this.#add(compiled, values));
     } finally {
-      if (this.#local.isAutocommit || this.#local.pages.failure !== null) this.#end();
+      if (this.local.isAutocommit || this.#hasFailed) this.#end();
     }
   }
 
   #readSettings(): number {
-    const local = this.#local;
-    const changes = this.#compiler.pragmas + local.configChanges;
+    const { local, compiler } = this;
+    const changes = compiler.pragmas + local.configChanges;
     if (changes === this.#settingsAt) return this.#settings;
     this.#settingsAt = changes;
-    this.#compiler.epoch++;
+    compiler.epoch++;
     this.#busyTimeoutMs = Number(local.rows('PRAGMA busy_timeout')[0]![0]);
     return (this.#settings = readSettings(local));
   }
 
-  *#enterQueue(): Task<void> {
+  *#enterQueue(file: ConnectedFile): Task<void> {
     this.#readSettings();
-    yield* this.#holdings.enterQueue(this.#busyTimeoutMs);
-    this.#isWriter = true;
+    yield* file.enterQueue(this.#busyTimeoutMs);
   }
 
   /** Takes the lock, and moves to its snapshot. If that fails, an open transaction continues as a reader. */
-  *#becomeWriter(isExclusive: boolean = false): Task<void> {
-    if (this.#isWriter) return;
-    yield* this.#enterQueue();
+  *#becomeWriter(file: ConnectedFile, isExclusive: boolean = false): Task<void> {
+    if (file.isWriter) return;
+    yield* this.#enterQueue(file);
     try {
-      yield* this.#takeLock(isExclusive);
+      yield* this.#lockAndAdvance(file, isExclusive);
     } catch (error) {
-      this.#unlock();
+      file.unlock();
       throw error;
     }
   }
 
-  *#takeLock(isExclusive: boolean = false): Task<void> {
-    const holdings = this.#holdings;
-    if (holdings.lock !== null) {
-      this.#advance(this.#file.isCurrent() ? this.#file.latest : yield* this.#file.refresh());
-      return;
-    }
-    const options = {
-      waitMs: this.#busyTimeoutMs,
-      isExclusive: isExclusive || this.#pragmas.keepsLock,
-    };
-    holdings.lock = yield* holdings.queue.replicate(this.#file.lock(options));
-    this.#advance(holdings.lock.snapshot);
+  *#lockAndAdvance(file: ConnectedFile, isExclusive: boolean): Task<void> {
+    if (file.lock === null) this.#advance(file, (yield* this.#lock(file, isExclusive)).snapshot);
+    else yield* this.#refresh(file);
   }
 
-  #unlock(): void {
-    this.#isWriter = false;
-    if (!this.#keepsLock) this.#holdings.unlock();
+  #lock(file: ConnectedFile, isExclusive: boolean): ReturnType<ConnectedFile['takeLock']> {
+    const waitMs = this.#busyTimeoutMs;
+    return file.takeLock({ waitMs, isExclusive: isExclusive || file.pragmas.keepsLock });
+  }
+
+  *#refresh(file: ConnectedFile): Task<void> {
+    const { cluster, queue } = file;
+    this.#advance(
+      file,
+      cluster.isCurrent() ? cluster.latest : yield* queue.replicate(cluster.refresh()),
+    );
   }
 
   /** Runs a write outside a transaction. Its result is not returned before the commit, so a conflict only repeats it. */
-  *#writeAlone(source: Source, values: readonly BoundValue[]): Task<SqlValue[][]> {
-    const local = this.#local;
-    this.#drain();
-    yield* this.#enterQueue();
+  *#writeAlone(
+    source: Source,
+    values: readonly BoundValue[],
+    targets: readonly ConnectedFile[],
+  ): Task<SqlValue[][]> {
+    const { local } = this;
+    const { commitsPages } = this.#options;
+    const isVacuum = source().kind === 'vacuum';
+    const callsApplication = commitsPages && this.compiler.callsApplication(source());
     try {
-      for (let attempt = 1; ; attempt++) {
-        const { queue } = this.#holdings;
-        if (this.#pragmas.keepsLock || performance.now() < queue.contendedUntil)
-          yield* this.#takeLock();
-        else if (!this.tryRead()) yield* queue.replicate(this.read());
+      for (const file of targets) yield* this.#enterQueue(file);
+      if (isVacuum && !commitsPages) {
+        yield* vacuumOnReplicas(targets[0]!);
+        return [];
+      }
+      for (let attempt = 1, isLong = false; ; attempt++) {
+        for (const file of targets) {
+          const isContended = attempt > 1 || this.#now() < file.queue.contendedUntil;
+          const isRepeatable = !isVacuum && !callsApplication && targets.length === 1;
+          if (isContended || !isRepeatable || file.pragmas.keepsLock)
+            yield* this.#lockAndAdvance(file, isLong);
+          else yield* this.#refresh(file);
+        }
+        yield* this.read();
         this.#expectCurrentCursors();
-        local.rows('BEGIN');
-        this.#open();
+        if (!isVacuum) local.rows('BEGIN');
+        const transaction = this.#open();
         this.isImplicit = true;
-        const transaction = this.transaction!;
-        const before = local.totalChanges;
-        let finish: () => SqlValue[][];
-        try {
-          const compiled = source();
-          const rows = transaction.run(compiled, this.#add(compiled, values));
-          finish = () => rows;
-        } catch (error) {
-          // `OR FAIL` commits the rows before the failure.
-          const keeps = mayBeFail(error) && local.totalChanges !== before;
-          if (!keeps || local.isAutocommit) throw error;
-          finish = () => {
-            throw error;
-          };
-        }
-        if (local.hasViolatedKeys && local.totalChanges !== before) {
-          // The commit fails, and SQLite would not have counted the statement's rows.
-          const { lastInsertRowid, totalChanges, changes } = local;
-          local.setCounters({ lastInsertRowid, changes: 0, totalChanges: totalChanges - changes });
-        }
-        if (local.hasViolatedKeys) local.rows('COMMIT');
+        const finish = this.#runAlone(source, values);
+        const { changes, lastInsertRowid } = local;
         if (yield* this.#send(attempt)) {
-          const { changes, lastInsertRowid } = local;
-          this.#commitLocally();
           // FTS5 writes its pending rows at the commit. In autocommit mode, SQLite counts the statement's rows after that.
           if (local.changes !== changes)
             local.setCounters({ changes, lastInsertRowid, totalChanges: local.totalChanges });
           return finish();
         }
+        if (callsApplication) throw databaseLocked('SQLITE_BUSY_SNAPSHOT');
+        isLong = this.#now() - this.#begunAt > LONG_MS;
         this.#rollBack();
         transaction.restart();
         this.transaction = null;
-        this.#hold(null);
       }
     } finally {
       this.#end();
     }
+  }
+
+  /** Returns a function that gives the statement's outcome, once its changes are committed. Throws if there are none. */
+  #runAlone(source: Source, values: readonly BoundValue[]): () => SqlValue[][] {
+    const { local } = this;
+    const before = local.totalChanges;
+    let finish: () => SqlValue[][];
+    try {
+      const compiled = source();
+      const rows = this.transaction!.run(compiled, this.#add(compiled, values));
+      finish = () => rows;
+    } catch (error) {
+      // `OR FAIL` commits the rows before the failure.
+      const keeps = mayBeFail(error) && local.totalChanges !== before;
+      if (!keeps || local.isAutocommit) throw error;
+      finish = () => {
+        throw error;
+      };
+    }
+    if (!local.hasViolatedKeys) return finish;
+    // The commit fails, and SQLite would not have counted the statement's rows.
+    const { lastInsertRowid, totalChanges, changes } = local;
+    if (totalChanges !== before)
+      local.setCounters({ lastInsertRowid, changes: 0, totalChanges: totalChanges - changes });
+    local.rows('COMMIT');
+    return finish;
   }
 
   *#commit(compiled: Compiled): Task<SqlValue[][]> {
     // SQLite refuses this commit, and the transaction stays open.
-    if (this.#local.hasViolatedKeys) return allRows(compiled, []);
+    if (this.local.hasViolatedKeys) return allRows(compiled, []);
     try {
       for (let attempt = 1; !(yield* this.#send(attempt)); attempt++) {
-        yield* this.#takeLock();
+        const isLong = this.#now() - this.#begunAt > LONG_MS;
+        for (const file of this.files) if (file.isWriter) yield* this.#lockAndAdvance(file, isLong);
         this.#expectCurrentCursors();
       }
-      this.#commitLocally();
       return [];
     } finally {
       this.#end();
     }
   }
 
-  /** Keeps the changes to TEMP tables. */
-  #commitLocally(): void {
-    try {
-      this.#local.rows('COMMIT');
-      this.transaction!.outlivesRollback = false;
-    } catch (error) {
-      // The cluster has the writes, so the application must not take them for failed.
-      if (this.transaction!.log.length === 0) throw error;
-    }
-  }
-
-  /** Sends the transaction's writes. Returns false if they must run again, under the lock. */
+  /** Commits the transaction. Returns false if it must be sent again, under the lock. */
   *#send(attempt: number): Task<boolean> {
-    const { log: statements, seed } = this.transaction!;
-    const isExclusive = this.#holdings.lock?.isExclusive === true;
-    // An exclusive transaction may guard other work, so it must learn whether it has had the lock throughout.
-    if (statements.length === 0 && (!isExclusive || this.isImplicit)) return true;
+    const transaction = this.transaction!;
+    const isExclusive = this.files.some(({ lock }) => lock?.isExclusive);
     try {
-      const log = encodeConnectionLog({ base: this.#held!.index, seed, statements });
-      const index = yield* this.#replicate(log);
-      // A commit without writes has not checked them.
-      if (statements.length > 0)
-        for (const cursor of this.#currentUpTo.keys()) this.#currentUpTo.set(cursor, index);
+      yield* transaction.commit(this.#sendPart, !this.isImplicit);
       return true;
     } catch (error) {
-      if (!isClusterError(error) || error.outcome !== 'not-applied') throw error;
-      const isContended = error.code === 'CONFLICT' || error.code === 'LOCK_HELD';
-      if (!isContended || isExclusive || attempt === ATTEMPTS_MAX) throw error;
-      this.#holdings.queue.contendedUntil = performance.now() + CONTENDED_MS;
-      return false;
-    }
-  }
-
-  *#replicate(operation: Uint8Array): Task<LogIndex> {
-    const holdings = this.#holdings;
-    const { lock } = holdings;
-    const keepsLock = this.#keepsLock;
-    if (!keepsLock) holdings.lock = null;
-    try {
-      return yield* holdings.queue.replicate(this.#file.commit(operation, lock, keepsLock));
-    } catch (error) {
-      if (keepsLock && isClusterError(error) && error.code === 'LOCK_LOST') {
-        lock!.release();
-        holdings.lock = null;
+      const [first] = transaction.applied.keys();
+      if (first !== undefined) {
+        const cause = asQuorliteError(error);
+        const message = `${first.schema} was committed, but the commit of another database failed: ${cause.message}`;
+        throw amendError(cause, { message, outcome: 'unknown' });
       }
-      throw error;
+      if (!isClusterError(error)) throw error;
+      const isContended = error.code === 'CONFLICT' || error.code === 'LOCK_HELD';
+      const isFinal = isExclusive || attempt === ATTEMPTS_MAX || error.outcome !== 'not-applied';
+      if (!isContended || isFinal) throw error;
+      for (const { queue, isWriter } of this.files)
+        if (isWriter) queue.contendedUntil = this.#now() + CONTENDED_MS;
+      return false;
+    } finally {
+      for (const [{ currentUpTo }, index] of transaction.applied)
+        for (const cursor of currentUpTo.keys()) currentUpTo.set(cursor, index);
     }
   }
 
-  *#vacuum(compiled: Compiled): Task<SqlValue[][]> {
-    // SQLite has the errors for these cases.
-    if (this.#held !== null || this.#isReadOnly) return allRows(compiled, []);
-    yield* this.#enterQueue();
+  readonly #sendPart: Send = (file, operation, isLast) =>
+    isLast ? file.send(operation, true) : this.#stage(file, operation);
+
+  /** Any other write would discard the staged parts, so they need the lock. They change nothing, whatever their outcome. */
+  *#stage(file: ConnectedFile, operation: Uint8Array): ReturnType<Send> {
     try {
-      if (this.#keepsLock) {
-        // An ordinary write would wait for this connection's own lock.
-        const out = new ByteWriter();
-        writeOperation(out, { op: 'execute', sql: 'VACUUM' });
-        yield* this.#replicate(out.take());
-      } else yield* this.#holdings.queue.replicate(this.#file.maintain('VACUUM'));
-      return [];
-    } finally {
-      this.#unlock();
+      if (file.lock === null) yield* this.#lock(file, false);
+      return yield* file.send(operation, false);
+    } catch (error) {
+      throw isClusterError(error) ? amendError(error, { outcome: 'not-applied' }) : error;
     }
   }
 
   /** Moves to a current snapshot. Throws `SQLITE_BUSY_SNAPSHOT` if a result that the application has seen would change. */
-  #advance(next: Snapshot): void {
+  #advance(file: ConnectedFile, next: Snapshot): void {
     const { transaction } = this;
-    const held = this.#held;
-    if (next !== held) {
-      if (transaction?.canReplay === false) throw databaseLocked('SQLITE_BUSY_SNAPSHOT');
-      this.#drain();
-      if (transaction !== null && !this.#replay(transaction, held!, next))
+    if (next !== file.held || (transaction === null && file.pages.isDirty)) {
+      // A statement that is calling the application cannot be drained.
+      const isPinned = this.local.depth > 0 && file.held !== null;
+      if (isPinned || transaction?.canReplay === false)
         throw databaseLocked('SQLITE_BUSY_SNAPSHOT');
-      this.#hold(next);
+      if (file.held !== null) this.#drain();
+      if (transaction !== null && !this.#replay(transaction, file, next))
+        throw databaseLocked('SQLITE_BUSY_SNAPSHOT');
+      this.#hold(file, next);
     }
-    this.#isFresh = true;
+    file.isFresh = true;
   }
 
   /** The results are computed again on the old snapshot too, so that a transaction need not keep them. */
-  #replay(transaction: LocalTransaction, old: Snapshot, next: Snapshot): boolean {
+  #replay(transaction: LocalTransaction, moved: ConnectedFile, next: Snapshot): boolean {
     const settings = this.#readSettings();
-    const runOn = (snapshot: Snapshot): string => {
+    const runOn = (snapshot: Snapshot): number => {
       this.#rollBack();
-      this.#show(snapshot);
+      for (const file of this.files) this.#show(file, file === moved ? snapshot : file.held!);
       return transaction.replay(settings);
     };
     try {
-      const seen = transaction.hasResults ? runOn(old) : null;
+      const seen = transaction.hasResults ? runOn(moved.held!) : null;
       // `runOn(next)` comes first: it must run even if there are no results to compare.
       if (runOn(next) === seen || seen === null) return true;
-      runOn(old);
+      runOn(moved.held!);
       return false;
     } catch (error) {
       this.#end();
@@ -451,58 +501,58 @@ export class Replicator {
   }
 
   #drain(): void {
-    for (const cursor of this.#cursors) cursor.drain();
+    if (this.local.depth === 0) for (const cursor of this.#cursors) cursor.drain();
   }
 
   #rollBack(): void {
-    const local = this.#local;
+    const { local } = this;
     const { hasChangedSchema, outlivesRollback } = this.transaction ?? {};
-    if (hasChangedSchema || outlivesRollback || local.pages.failure !== null) this.#cookie = null;
-    // A rollback reads no page, and the next snapshot replaces what was read.
-    const { failure } = local.pages;
-    local.pages.failure = null;
-    if (!local.isAutocommit) local.rows('ROLLBACK');
-    local.pages.failure = failure;
+    if (hasChangedSchema || outlivesRollback) for (const file of this.files) file.forgetSchema();
+    if (local.isAutocommit) return;
+    try {
+      local.rows('ROLLBACK');
+    } catch (error) {
+      // The next snapshot replaces the pages that it could not restore.
+      if (!local.isAutocommit) throw error;
+    }
   }
 
   /** Closes the transaction after its commit, or rolls it back. */
   #end(): void {
+    const { local, transaction } = this;
     try {
-      this.#drain();
+      // Cursors continue only on pages that the cluster has.
+      const isLost = (file: ConnectedFile): boolean =>
+        file.pages.isDirty && transaction?.applied.has(file) !== true;
+      // SQLite aborts them when it rolls back a change of the schema.
+      const mayAbort = transaction?.hasChangedSchema || !this.#options.commitsPages;
+      if ((mayAbort && !local.isAutocommit) || this.files.some(isLost)) this.#drain();
       this.#rollBack();
       if (this.#settings & Setting.deferForeignKeys) this.#settingsAt = -1;
-      if (this.#local.isOpen) this.#local.instance.forgetRandomness();
+      if (local.isOpen) local.instance.forgetRandomness();
     } finally {
       this.#release();
     }
   }
 
   #release(): void {
-    for (const [cursor, index] of this.#currentUpTo)
-      if (index === null) this.#currentUpTo.set(cursor, this.#held?.index ?? 0);
     this.transaction = null;
     this.isImplicit = false;
-    this.#unlock();
-    this.#hold(null);
+    for (const file of this.files) {
+      for (const [cursor, index] of file.currentUpTo)
+        if (index === null) file.currentUpTo.set(cursor, file.held?.index ?? 0);
+      file.pages.isWritable = false;
+      file.unlock();
+      if (this.#cursors.size === 0) file.hold(null);
+    }
   }
 
-  #hold(snapshot: Snapshot | null): void {
-    this.#holdings.hold(snapshot);
-    this.#isFresh = false;
-    if (snapshot !== null && this.transaction === null) this.#show(snapshot);
+  #hold(file: ConnectedFile, snapshot: Snapshot): void {
+    file.hold(snapshot);
+    if (this.transaction === null) this.#show(file, snapshot);
   }
 
-  /** Makes SQLite read `snapshot`. Its own transaction must be closed. */
-  #show(snapshot: Snapshot): void {
-    const local = this.#local;
-    if (local.pages.failure !== null) this.#cookie = null;
-    if (!local.pages.use(snapshot) && this.#cookie !== null) return;
-    const cookie = local.pages.schemaCookie;
-    if (cookie === this.#cookie && snapshot.schemaIndex === this.#schemaIndex) return;
-    // Replicas may give a new table another root page than this connection did, under the same cookie.
-    local.reloadSchema();
-    this.#cookie = cookie;
-    this.#schemaIndex = snapshot.schemaIndex;
-    this.#compiler.epoch++;
+  #show(file: ConnectedFile, snapshot: Snapshot): void {
+    file.show(snapshot, this.local, this.compiler);
   }
 }

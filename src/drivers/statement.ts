@@ -1,21 +1,19 @@
 /** A prepared statement of a driver's connection. */
-import { SqliteFailure } from '../../wasm/local/errors.ts';
 import type { ColumnOrigin } from '../../wasm/local/statement.ts';
-import { SQLITE } from '../../wasm/sqlite/codes.ts';
 import type { BoundValue, SqlValue } from '../wire/value.ts';
-import { attachRefusal, type Compiled, type Compiler } from './compiler.ts';
+import type { Compiled, Compiler } from './compiler.ts';
 import type { Statement } from './contract.ts';
 import { asFailure } from './errors.ts';
 import type { Cursor, Replicator } from './replicator.ts';
 import { runAsync, runBlocking, type Task } from './task.ts';
-import { allRows, narrowRow, type StatementRun } from './transaction.ts';
+import { allRows, narrowRow, type Step } from './transaction.ts';
 
 export interface StatementOwner {
   readonly compiler: Compiler;
-  /** Null for a memory database. */
+  /** Null while it has only had memory databases. */
   readonly replicator: Replicator | null;
-  /** Runs `VACUUM INTO`. */
-  copyTo(path: SqlValue): Task<void>;
+  /** Runs ATTACH, DETACH or VACUUM INTO. */
+  runWithFiles(compiled: Compiled, values: readonly BoundValue[]): Task<void>;
 }
 
 const NO_VALUES: readonly BoundValue[] = [];
@@ -35,7 +33,7 @@ export class DriverStatement implements Statement, Cursor {
   #buffered: SqlValue[][] | null = null;
   #failure: { readonly error: unknown } | null = null;
   /** The record of the running read, and the changes of its transaction when it began. */
-  #step: StatementRun | null = null;
+  #step: Step | null = null;
   #changesBefore = 0;
   #rowsRead = 0;
   /** Whether the rows of a read are buffered. The application still has a cursor. */
@@ -46,7 +44,7 @@ export class DriverStatement implements Statement, Cursor {
     this.#owner = owner;
     this.#compiled = compiled;
     this.sql = compiled.sql;
-    this.readonly = compiled.statement.readonly && compiled.kind !== 'vacuumInto';
+    this.readonly = compiled.statement.readonly;
     this.parameterCount = compiled.statement.parameterCount;
   }
 
@@ -56,7 +54,7 @@ export class DriverStatement implements Statement, Cursor {
   }
 
   get columnCount(): number {
-    return this.#compiled.kind === 'vacuumInto' ? 0 : this.#compiled.statement.columnCount;
+    return this.#compiled.statement.columnCount;
   }
 
   columnNames(): readonly string[] {
@@ -78,7 +76,7 @@ export class DriverStatement implements Statement, Cursor {
     try {
       if (!this.#tryStart(values)) runBlocking(this.#start(values));
     } catch (error) {
-      throw this.#failed(error);
+      throw asFailure(error);
     }
   }
 
@@ -86,13 +84,8 @@ export class DriverStatement implements Statement, Cursor {
     try {
       if (!this.#tryStart(values)) await runAsync(this.#start(values));
     } catch (error) {
-      throw this.#failed(error);
+      throw asFailure(error);
     }
-  }
-
-  #failed(error: unknown): unknown {
-    const isMissing = error instanceof SqliteFailure && error.code === SQLITE.CANTOPEN;
-    return isMissing && this.#compiled.facts.isAttach ? attachRefusal() : asFailure(error);
   }
 
   /** Starts the statement if that needs no waiting. */
@@ -106,7 +99,7 @@ export class DriverStatement implements Statement, Cursor {
       this.#open(values);
       return true;
     }
-    if (kind === 'vacuumInto') return false;
+    if (kind === 'vacuumInto' || kind === 'attach') return false;
     if (replicator === null) return this.#buffer(allRows(this.#compiled, values));
     return kind === 'write' && this.#buffer(replicator.tryWrite(this.#current, values));
   }
@@ -114,7 +107,8 @@ export class DriverStatement implements Statement, Cursor {
   *#start(values: readonly BoundValue[]): Task<void> {
     const { replicator } = this.#owner;
     const { kind } = this.#compiled;
-    if (kind === 'vacuumInto') yield* this.#owner.copyTo(allRows(this.#compiled, values)[0]![0]!);
+    if (kind === 'vacuumInto' || kind === 'attach')
+      yield* this.#owner.runWithFiles(this.#compiled, values);
     else if (kind !== 'read') this.#buffer(yield* replicator!.run(this.#current, values));
     else {
       yield* replicator!.read();

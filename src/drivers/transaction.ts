@@ -1,87 +1,101 @@
-/** The local side of one transaction on a cluster's database: runs its statements, and records them for a commit or a replay. */
-import { createHash, type Hash, randomFillSync } from 'node:crypto';
+/** The local side of one transaction on the cluster's databases: runs its statements, and records them for a replay. */
 import type { LocalDatabase } from '../../wasm/local/database.ts';
 import { SqliteFailure } from '../../wasm/local/errors.ts';
-import { SQLITE } from '../../wasm/sqlite/codes.ts';
 import { CommandEntropy } from '../state-machine/database/entropy.ts';
 import { SEED_BYTES } from '../wire/command.ts';
-import {
-  type ConnectionCounters,
-  type LoggedOutcome,
-  type LoggedStatement,
-  Setting,
-} from '../wire/connection-log.ts';
+import type { ConnectionCounters } from '../wire/connection-log.ts';
+import { Digest } from '../wire/digest.ts';
+import type { LogIndex } from '../wire/entry.ts';
 import { type BoundValue, narrow, type SqlValue } from '../wire/value.ts';
 import type { Compiled, Compiler } from './compiler.ts';
-import {
-  callsApplication,
-  copyTempObjects,
-  refuseLocalObjects,
-  type TempCopies,
-} from './local-objects.ts';
+import type { ConnectedFile } from './connected-file.ts';
 import { changeSettings, readSettings } from './pragmas.ts';
+import type { Task } from './task.ts';
 
-/** A transaction with more reads is not replayed. They would take unbounded memory. */
-const READS_MAX = 1_000_000;
-const CONSTRAINT = 19;
-const COUNTER_FUNCTIONS = ['last_insert_rowid', 'changes', 'total_changes'];
-const DEFER_OFF = 'PRAGMA defer_foreign_keys = OFF';
+/** A transaction whose statements and values take more memory is not replayed. A step counts as `STEP_BYTES`. */
+const REPLAY_BYTES_MAX = 64 * 1024 * 1024;
+const STEP_BYTES = 128;
+export const CONSTRAINT = 19;
 /** A small integer, which keeps a step compact. */
 const ALL_ROWS = -1;
 const NOT_RUN = 0;
-const ONE_CHANGE: LoggedOutcome = { errorCode: 0, changes: 1, rows: [] };
-const NO_COPIES: TempCopies = new Map();
 
-/** One statement as the application ran it. A write is logged as the same object, because a bulk load has very many. */
-export interface StatementRun extends LoggedStatement {
-  counters: LoggedStatement['counters'];
-  outcome: LoggedStatement['outcome'];
+/** One statement as the application ran it. */
+export interface Step {
+  readonly sql: string;
+  readonly values: readonly BoundValue[];
+  /** Seeds its random numbers. */
+  readonly position: number;
+  readonly wallMs: number;
+  readonly settings: number;
   /** The number of rows that the application has read, `ALL_ROWS` or `NOT_RUN`. */
   rows: number;
 }
 
-interface Savepoint {
-  readonly name: string;
-  readonly logLength: number;
-  readonly copies: TempCopies;
-  readonly areCopiesStale: boolean;
+/** The connection, as its transactions use it. */
+export interface TransactionOwner {
+  readonly local: LocalDatabase;
+  readonly compiler: Compiler;
+  readonly files: readonly ConnectedFile[];
 }
 
-export class LocalTransaction {
-  readonly seed: Uint8Array = randomFillSync(new Uint8Array(SEED_BYTES));
+/** Sends one part of a file's commit, and returns its index. */
+export type Send = (file: ConnectedFile, operation: Uint8Array, isLast: boolean) => Task<LogIndex>;
+
+/** `PageTransaction` commits its pages, and `StatementTransaction` its statements. */
+export abstract class LocalTransaction {
+  readonly seed: Uint8Array = new Uint8Array(SEED_BYTES);
   readonly entropy: CommandEntropy = new CommandEntropy();
   /** The time of the running statement. */
   wallMs = 0;
-  /** The writes that a commit sends. Those that were rolled back to a savepoint are gone. */
-  log: LoggedStatement[] = [];
   /** Whether it has run anything but row changes and reads, so that the connection's schema may differ from the cluster's. */
   hasChangedSchema = false;
-  /** Whether the connection must load the schema again after a rollback, because replicas will lack a statement's effect. */
+  /** Whether the connection must load the schema again after a rollback, because it would keep a statement's effect. */
   outlivesRollback = false;
   /** The number of statements that were not reads. */
   changes = 0;
   /** Whether the application has received a result that depends on the snapshot. */
   hasResults = false;
-  readonly #local: LocalDatabase;
-  readonly #compiler: Compiler;
+  /** The files whose commits the cluster has applied, with their indexes. */
+  readonly applied: Map<ConnectedFile, LogIndex> = new Map();
+  protected readonly owner: TransactionOwner;
   readonly #counters: ConnectionCounters;
+  readonly #interventions: number;
   /** Null if the transaction cannot be replayed. */
-  #steps: StatementRun[] | null = [];
+  #steps: Step[] | null = [];
+  #stepBytes = 0;
   #position = 0;
   #isOpenedByBegin = true;
-  #savepoints: Savepoint[] = [];
-  #copies = NO_COPIES;
-  #areCopiesStale = false;
+  #savepoints: { readonly name: string; readonly undo: () => void }[] = [];
 
-  constructor(local: LocalDatabase, compiler: Compiler) {
-    this.#local = local;
-    this.#compiler = compiler;
+  constructor(owner: TransactionOwner) {
+    const { local } = owner;
+    this.owner = owner;
     this.#counters = countersOf(local);
+    this.#interventions = local.interventions;
+    local.linked.host.random(this.seed);
     this.entropy.seed(this.seed);
   }
 
+  /** Runs a statement that writes to a file. */
+  protected abstract write(compiled: Compiled, step: Step): SqlValue[][];
+
+  /** Returns a function that forgets the writes from now on. */
+  protected abstract mark(): () => void;
+
+  /** Forgets all writes. */
+  protected abstract forget(): void;
+
+  /**
+   * Sends the writes, and then commits the connection. After an error of the cluster, the transaction is still open. An
+   * exclusive lock may guard other work, so with `checksLock` it is checked even if there is no write.
+   */
+  abstract commit(send: Send, checksLock: boolean): Task<void>;
+
+  /** Two runs need not agree with the first one if the application has taken part in it. */
   get canReplay(): boolean {
-    return this.#steps !== null;
+    const isUndisturbed = this.owner.local.interventions === this.#interventions;
+    return this.#steps !== null && (isUndisturbed || !this.hasResults);
   }
 
   /** Called when the application learns something about the snapshot that a replay would not compare. */
@@ -91,8 +105,8 @@ export class LocalTransaction {
 
   /** Records a statement that did not compile. The application may have asked whether a table exists. */
   addRejected(sql: string, settings: number): void {
-    const inputs = { sql, values: [], position: this.#position++, wallMs: this.wallMs, settings };
-    this.#steps?.push({ ...inputs, counters: null, outcome: null, rows: NOT_RUN });
+    const { wallMs } = this;
+    this.#record({ sql, values: [], position: this.#position++, wallMs, settings, rows: NOT_RUN });
     this.hasResults = true;
   }
 
@@ -107,38 +121,31 @@ export class LocalTransaction {
   }
 
   /** Records a statement that is about to run, and fixes its time and random numbers. */
-  add(
-    compiled: Compiled,
-    given: readonly BoundValue[],
-    wallMs: number,
-    settings: number,
-  ): StatementRun {
+  add(compiled: Compiled, given: readonly BoundValue[], wallMs: number, settings: number): Step {
     const { sql, kind, facts, statement } = compiled;
     const isPlain = given.length <= statement.parameterCount && given.every(isPlainValue);
     const values = isPlain ? given : given.slice(0, statement.parameterCount).map(asBound);
-    const position = this.#position++;
-    const step = {
-      sql,
-      values,
-      position,
-      wallMs,
-      settings,
-      counters: null,
-      outcome: null,
-      rows: ALL_ROWS,
-    };
+    const step = { sql, values, position: this.#position++, wallMs, settings, rows: ALL_ROWS };
     if (kind !== 'read') this.changes++;
-    else if (this.#position - this.changes > READS_MAX) this.forbidReplay();
-    // What a callback sees is in no result.
-    if (kind !== 'write' && callsApplication(this.#local, compiled)) this.forbidReplay();
-    this.#steps?.push(step);
+    this.#record(step);
     this.hasResults ||= facts.control === null;
-    this.#enter(step);
+    this.enter(step);
     return step;
   }
 
-  #enter({ position, wallMs }: StatementRun): void {
-    const { linked, instance } = this.#local;
+  #record(step: Step): void {
+    const steps = this.#steps;
+    if (steps === null) return;
+    let bytes = STEP_BYTES + (step.sql === steps.at(-1)?.sql ? 0 : step.sql.length);
+    for (const value of step.values)
+      bytes += typeof value === 'string' || isBlob(value) ? value.length : 8;
+    steps.push(step);
+    this.#stepBytes += bytes;
+    if (this.#stepBytes > REPLAY_BYTES_MAX) this.forbidReplay();
+  }
+
+  protected enter({ position, wallMs }: Step): void {
+    const { linked, instance } = this.owner.local;
     this.wallMs = wallMs;
     this.entropy.start(position);
     linked.command++;
@@ -147,163 +154,87 @@ export class LocalTransaction {
   }
 
   /** Runs a recorded statement other than a read to its end. Every INTEGER of its rows is a `bigint`. */
-  run(compiled: Compiled, step: StatementRun): SqlValue[][] {
+  run(compiled: Compiled, step: Step): SqlValue[][] {
+    const { local, compiler } = this.owner;
     const { kind, facts } = compiled;
-    if (kind === 'write') return this.#write(compiled, step);
-    const wasOpen = !this.#local.isAutocommit;
+    if (kind === 'write' || kind === 'vacuum') {
+      this.outlivesRollback ||= compiled.outlivesRollback;
+      return this.write(compiled, step);
+    }
+    const wasOpen = !local.isAutocommit;
     const rows = allRows(compiled, step.values);
-    // Switching it off discards the pending violations.
-    if (facts.pragma?.name === 'defer_foreign_keys') {
-      const isOff = !(step.settings & Setting.deferForeignKeys);
-      if (isOff && this.log.length > 0) this.#logOwn(step, DEFER_OFF);
-    } else if (kind === 'local') this.#areCopiesStale = true;
-    else if (kind === 'savepoint') {
+    if (kind === 'savepoint') {
       this.#isOpenedByBegin &&= wasOpen;
-      this.#savepoints.push({
-        name: facts.savepoint,
-        logLength: this.log.length,
-        copies: this.#copies,
-        areCopiesStale: this.#areCopiesStale,
-      });
+      this.#savepoints.push({ name: facts.savepoint, undo: this.mark() });
     } else if (kind === 'release') this.#savepoints.length = this.#depthOf(facts.savepoint);
     else if (kind === 'rollbackTo') {
       this.#savepoints.length = this.#depthOf(facts.savepoint) + 1;
-      const { logLength, copies, areCopiesStale } = this.#savepoints.at(-1)!;
-      this.log.length = logLength;
-      this.#copies = copies;
-      this.#areCopiesStale = areCopiesStale;
-      if (this.outlivesRollback) this.#local.reloadSchema();
-      if (this.hasChangedSchema || this.outlivesRollback) this.#compiler.epoch++;
+      this.#savepoints.at(-1)!.undo();
+      if (this.outlivesRollback) local.reloadSchema();
+      if (this.hasChangedSchema || this.outlivesRollback) compiler.epoch++;
     }
-    if (kind === 'local' && !compiled.changesRows) this.#compiler.epoch++;
+    if (kind === 'local' && !compiled.changesRows) compiler.epoch++;
     return rows;
   }
 
-  #write(compiled: Compiled, step: StatementRun): SqlValue[][] {
-    const local = this.#local;
-    const { changesRows, facts } = compiled;
-    if (compiled.checkedNames !== local.applicationNames.size) {
-      refuseLocalObjects(local, compiled);
-      compiled.checkedNames = local.applicationNames.size;
-    }
-    if (this.#compiler.hasLocalSchemas) this.#copyTempObjects(step);
-    const { functions } = facts;
-    const usesCounters = functions.size > 0 && COUNTER_FUNCTIONS.some((one) => functions.has(one));
-    const counters = (step.counters = usesCounters ? countersOf(local) : null);
-    if (counters !== null) {
-      // As on the replicas, FTS5 must not write its pending rows inside this statement.
-      local.rows('SAVEPOINT quorlite_flush');
-      local.rows('RELEASE quorlite_flush');
-      local.setCounters(counters);
-    }
-    this.outlivesRollback ||= compiled.outlivesRollback;
-    const before = local.totalChanges;
-    let rows: SqlValue[][];
-    try {
-      rows = allRows(compiled, step.values);
-    } catch (error) {
-      if (changesRows && mayKeepChanges(error)) {
-        step.outcome = { errorCode: error.code, changes: null, rows: [] };
-        this.log.push(step);
-      }
-      throw error;
-    }
-    // Replicas load an edited schema immediately.
-    const isEdit = changesRows && facts.writesSchema && step.settings & Setting.writableSchema;
-    if (isEdit) local.reloadSchema();
-    if (!changesRows || isEdit) {
-      this.hasChangedSchema = true;
-      this.#compiler.epoch++;
-    }
-    // An INSERT that is ignored can still advance AUTOINCREMENT.
-    const isIdle = changesRows && !facts.inserts && local.totalChanges === before;
-    if (isIdle || !(changesRows || local.isWriting)) return rows;
-    const changes = changesRows ? local.changes : null;
-    step.outcome =
-      changes === 1 && rows.length === 0 ? ONE_CHANGE : { errorCode: 0, changes, rows: [...rows] };
-    this.log.push(step);
-    return rows;
+  protected noteSchemaChange(): void {
+    this.hasChangedSchema = true;
+    this.owner.compiler.epoch++;
   }
 
-  /** Logs a statement of the driver's own before or in place of `step`. */
-  #logOwn(step: StatementRun, sql: string, values: readonly BoundValue[] = []): void {
-    this.log.push({ ...step, sql, values, counters: null, outcome: null });
-  }
-
-  #copyTempObjects(step: StatementRun): void {
-    // The rows have passed their constraints here, or were exempt from them.
-    const settings = (step.settings & ~Setting.foreignKeys) | Setting.ignoreCheckConstraints;
-    const copying = { ...step, settings };
-    if (this.#areCopiesStale) {
-      for (const sql of this.#copies.values()) this.#logOwn(copying, sql);
-      this.#copies = NO_COPIES;
-      this.#areCopiesStale = false;
-    }
-    const { statements, copies } = copyTempObjects(
-      this.#local,
-      step.sql,
-      this.#copies,
-      this.#compiler.hasChangedLike,
-    );
-    for (const { sql, values } of statements) this.#logOwn(copying, sql, values);
-    this.#copies = copies;
-    this.#enter(step);
-  }
-
-  /** Forgets the statements and their effects on the counters. The caller has rolled them back. */
+  /** Forgets the statements' effects, also on the counters. The caller has rolled them back. */
   restart(): void {
-    this.#local.setCounters(this.#counters);
-    this.log = [];
+    this.owner.local.setCounters(this.#counters);
     this.#savepoints = [];
-    this.#copies = NO_COPIES;
-    this.#areCopiesStale = false;
+    this.forget();
   }
 
   /**
    * Runs all statements again after a rollback, up to one that ends the transaction. Returns a digest of what the
    * application would have seen.
    */
-  replay(finalSettings: number): string {
-    const local = this.#local;
-    const digest = createHash('sha256');
+  replay(finalSettings: number): number {
+    const { local, compiler, files } = this.owner;
+    const digest = new Digest(this.seed);
     let settings = readSettings(local);
     let compiled = null as Compiled | null;
     this.restart();
     for (const step of this.#steps!) {
       changeSettings(local, settings, step.settings);
       try {
-        const isValid = compiled?.sql === step.sql && compiled.epoch === this.#compiler.epoch;
+        const isValid = compiled?.sql === step.sql && compiled.epoch === compiler.epoch;
         if (!isValid || settings !== step.settings) {
           compiled?.statement.finalize();
           compiled = null;
-          compiled = this.#compiler.compile(step.sql).compiled;
+          compiled = compiler.compile(step.sql).compiled;
         }
-        this.#enter(step);
+        this.enter(step);
         if (step.rows !== NOT_RUN) this.#digest(compiled!, step, digest);
       } catch (error) {
-        if (local.pages.failure !== null) throw error;
-        digest.update(`error ${step.position} ${(error as Error | null)?.message}`);
+        if (files.some(({ pages }) => pages.hasFailed)) throw error;
+        digest.add(['error', step.position, `${(error as Error | null)?.message}`]);
       }
       settings = compiled?.facts.pragma ? readSettings(local) : step.settings;
       if (local.isAutocommit) break;
     }
     compiled?.statement.finalize();
     changeSettings(local, settings, finalSettings);
-    return digest.digest('hex');
+    return digest.value;
   }
 
-  #digest(compiled: Compiled, step: StatementRun, digest: Hash): void {
+  #digest(compiled: Compiled, step: Step, digest: Digest): void {
+    const { local } = this.owner;
     const { statement, kind, changesRows } = compiled;
     if (kind === 'read') {
       statement.bind(step.values);
       for (let left = step.rows; left !== 0 && statement.step(); left--)
-        digestRow(digest, statement.row(true));
+        digest.add(statement.row(true));
       statement.reset();
     } else {
-      for (const row of this.run(compiled, step)) digestRow(digest, row);
-      if (changesRows) digest.update(`${this.#local.changes} ${this.#local.lastInsertRowid}`);
+      for (const row of this.run(compiled, step)) digest.add(row);
+      if (changesRows) digest.add([local.changes, local.lastInsertRowid]);
     }
-    digest.update(`end ${JSON.stringify(statement.columnNames())}`);
+    digest.add(['end', ...statement.columnNames()]);
   }
 }
 
@@ -319,19 +250,17 @@ export function narrowRow(row: readonly SqlValue[]): SqlValue[] {
   return row.map((value) => (typeof value === 'bigint' ? narrow(value) : value));
 }
 
-/** Besides `OR FAIL`, SQLite keeps the earlier rows after some errors for which it opens no statement journal. */
-function mayKeepChanges(error: unknown): error is SqliteFailure {
-  const code = error instanceof SqliteFailure ? error.code & 0xff : 0;
-  return code === CONSTRAINT || code === SQLITE.MISMATCH || code === SQLITE.ERROR;
-}
-
 /** Whether `OR FAIL` or `RAISE(FAIL)` can have caused the error. */
 export function mayBeFail(error: unknown): boolean {
   if (!(error instanceof SqliteFailure) || (error.code & 0xff) !== CONSTRAINT) return false;
   return !/_(?:FOREIGNKEY|DATATYPE)$/.test(error.codeName);
 }
 
-function countersOf({ lastInsertRowid, changes, totalChanges }: LocalDatabase): ConnectionCounters {
+export function countersOf({
+  lastInsertRowid,
+  changes,
+  totalChanges,
+}: LocalDatabase): ConnectionCounters {
   return { lastInsertRowid, changes, totalChanges };
 }
 
@@ -350,11 +279,4 @@ function asBound(value: BoundValue): BoundValue {
   if (isBlob(value)) return new Uint8Array(value);
   if (typeof value === 'string') return value.toWellFormed();
   return isPlainValue(value) ? value : null;
-}
-
-function digestRow(digest: Hash, row: readonly SqlValue[]): void {
-  for (const value of row) {
-    const content = isBlob(value) ? value : String(value);
-    digest.update(`${value === null ? 'null' : typeof value} ${content.length} `).update(content);
-  }
 }

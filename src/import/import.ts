@@ -16,6 +16,7 @@ import { Inputs } from './input.ts';
 import { Job } from './job.ts';
 import { identify, openInput, yieldingFile } from './open-source.ts';
 import { checkOptions } from './options.ts';
+import { copyPages } from './sqlite/copy-pages.ts';
 
 /** The same input would fail again with these errors, so its staged data is deleted. */
 const FINAL = /^(BAD_REQUEST|SQL_ERROR|SQL_CONSTRAINT|SQL_NOT_ALLOWED)$/;
@@ -35,6 +36,7 @@ export async function runImport(
       options.name ?? (input as Partial<ImportFile> | null)?.name ?? 'input',
     );
     const wal = options.wal && (await inputs.open(options.wal, `${file.name}-wal`));
+    if (options.pages) return await copyPages(means, cluster, [file, wal], options);
     return await importFile(
       cluster,
       yieldingFile(cluster, file),

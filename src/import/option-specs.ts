@@ -73,6 +73,10 @@ export const OPTION_SPECS: OptionSpecs = {
   raiseLimits: { kind: 'switch', help: 'Raise the cluster settings that the input exceeds' },
   allowDangling: { kind: 'switch', help: 'Accept rows that violate foreign keys' },
   restart: { kind: 'switch', help: 'Discard an unfinished import first' },
+  pages: {
+    kind: 'switch',
+    help: 'SQLite file: copy its pages into an empty database, without checking its rows',
+  },
   format: {
     kind: Object.keys(FORMAT_NAMES),
     help: 'Input format (default: detected from content and name)',

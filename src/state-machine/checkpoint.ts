@@ -140,13 +140,12 @@ export class Checkpoints {
   }
 }
 
-/** Freezes pages and sections without recording a cut, for example for an observer. */
+/** Freezes pages and sections without recording a cut, for example for an observer. It takes over the pin. */
 export function freezeState(
   meta: FrozenState['meta'],
-  store: PageStore,
+  pin: Pin,
   modules: readonly StateModule[],
 ): FrozenState {
-  const pin = store.pin('expirable');
   const frozen = modules.map((module) => module.freeze());
   return {
     meta,

@@ -13,10 +13,11 @@ import {
 import { createMemoryPageStore, restoreMemoryPageStore } from '../../wasm/page-store/memory.ts';
 import type { VersionedPageStore } from '../../wasm/page-store/versions.ts';
 import type { Volume } from '../../wasm/page-store/volumes/volume.ts';
-import type { PageStore } from '../../wasm/page-store.ts';
+import type { PageStore, Pin, PinKind } from '../../wasm/page-store.ts';
 import type { CheckpointContent } from '../storage/contract.ts';
 import { type DatabaseId, databaseDeleted, MAIN_ID } from '../wire/databases.ts';
 import type { LogIndex } from '../wire/entry.ts';
+import { Op } from '../wire/operation.ts';
 import type { Capture } from './capture/capture.ts';
 import type { OpenDatabase, OpenDatabases } from './catalog/open-databases.ts';
 import { type Checkpoints, pagesOf } from './checkpoint.ts';
@@ -28,6 +29,8 @@ import { TableMarks } from './database/table-marks.ts';
 import type { Trial } from './database/trial.ts';
 import type { DatabaseRecord } from './modules/databases.ts';
 import { Modules, type ModulesHost } from './modules/dispatch.ts';
+import { type CommitTarget, PageCommits } from './pages/commits.ts';
+import { EXPIRED, firstPages, type StagedCommit, stagedCommit } from './pages/staged.ts';
 import { localFunctionsOf } from './reads/local-functions.ts';
 import { Reads } from './reads/reads.ts';
 import { type AdmittedEntry, Verdict } from './sessions/admission.ts';
@@ -47,7 +50,7 @@ export interface DatabaseHost {
   readonly databaseBytes: (id: DatabaseId) => number;
 }
 
-export class DatabaseState implements OpenDatabase, ModulesHost {
+export class DatabaseState implements OpenDatabase, ModulesHost, CommitTarget {
   record: DatabaseRecord;
   readonly store: Volume;
   readonly tables: TableMarks = new TableMarks();
@@ -62,10 +65,11 @@ export class DatabaseState implements OpenDatabase, ModulesHost {
   wasUsed = false;
   /** The entries with SQL that it has run since it was opened. */
   sqlEntries = 0;
+  capture: Capture | undefined;
   readonly #host: DatabaseHost;
   /** Null while the database is closed. */
   #connections: { readonly sql: Database; readonly reads: Reads } | null = null;
-  #capture: Capture | undefined;
+  readonly #pageCommits: PageCommits;
   /** The latest trial, until an entry with SQL is applied. */
   #trial: Trial | null = null;
 
@@ -75,6 +79,7 @@ export class DatabaseState implements OpenDatabase, ModulesHost {
     this.store = store;
     this.settings = host.cluster.settings;
     this.sections = sections;
+    this.#pageCommits = new PageCommits(this, host);
     sections.push(this.tables);
   }
 
@@ -86,9 +91,18 @@ export class DatabaseState implements OpenDatabase, ModulesHost {
     return this.#host.databaseBytes;
   }
 
-  /** Excludes the pages that a restore has staged. */
+  get staged(): StagedCommit | undefined {
+    return this.modules?.recordsIfAny(stagedCommit)?.get('');
+  }
+
+  /** Excludes the pages that a restore or a page commit has staged. */
   get pageCount(): number {
-    return this.modules?.pause?.pages || this.store.pageCount;
+    return this.staged?.basePages ?? (this.modules?.pause?.pages || this.store.pageCount);
+  }
+
+  /** Excludes the same pages. */
+  pin(kind?: PinKind): Pin {
+    return firstPages(this.store.pin(kind), this.pageCount, this.staged?.baseHash);
   }
 
   get sql(): Database {
@@ -120,7 +134,7 @@ export class DatabaseState implements OpenDatabase, ModulesHost {
       modules,
       options.thread,
     );
-    sql.setSettings(settings(), this.settings.level, this.#capture);
+    sql.setSettings(settings(), this.settings.level, this.capture);
     const reads = new Reads({ ...options, engine, isTransient }, sql, settings, () => host.index);
     this.#connections = { sql, reads };
     return this.#connections;
@@ -132,7 +146,7 @@ export class DatabaseState implements OpenDatabase, ModulesHost {
     this.#connections?.sql.close();
     this.#connections = null;
     this.sqlEntries = 0;
-    this.#capture?.detach();
+    this.capture?.detach();
     this.#host.open.closed(this);
   }
 
@@ -156,10 +170,24 @@ export class DatabaseState implements OpenDatabase, ModulesHost {
 
   /** Runs the admitted commands. Returns whether the schema or the statistics changed. */
   run(entry: AdmittedEntry, index: LogIndex): Sliced<boolean> {
+    const isOfPages =
+      entry.runs === 1 && entry.input.bytes[entry.starts[0]!] === Op.pages && entry.count === 1;
     if (this.modules !== null || entry.calls > 0) {
       const { seed, wall } = entry.header;
       this.openModules().begin(this.#host.cluster.elapsed, index, seed, wall);
     }
+    if (isOfPages) return this.#pageCommits.apply(entry, index);
+    const { staged } = this;
+    const dropsStaged = staged !== undefined && (entry.runs > 0 || staged.endsAt === EXPIRED);
+    return dropsStaged ? this.#dropAndRun(entry, index) : this.#runCommands(entry, index);
+  }
+
+  *#dropAndRun(entry: AdmittedEntry, index: LogIndex): Sliced<boolean> {
+    yield* this.#pageCommits.dropStaged();
+    return yield* this.#runCommands(entry, index);
+  }
+
+  #runCommands(entry: AdmittedEntry, index: LogIndex): Sliced<boolean> {
     if (entry.runs === 0)
       return this.#connections?.sql.apply(entry, index) ?? this.#runCalls(entry, index);
     this.sqlEntries++;
@@ -181,11 +209,27 @@ export class DatabaseState implements OpenDatabase, ModulesHost {
   }
 
   /** Advances the restore in progress, after the entry's commands have run. */
-  restore(entry: AdmittedEntry | null, checkpoints: Checkpoints): Sliced<void> {
+  *restore(entry: AdmittedEntry | null, checkpoints: Checkpoints): Sliced<void> {
     this.discardTrial();
+    yield* this.#pageCommits.dropStaged();
     const { sql: database, reads, store } = this;
     const { engine, slicer } = this.#host;
-    return this.modules!.restore(entry, { database, reads, checkpoints, engine, slicer, store });
+    yield* this.modules!.restore(entry, { database, reads, checkpoints, engine, slicer, store });
+  }
+
+  /** For an entry of another database that has advanced this one's records. */
+  *dropExpiredPages(): Sliced<void> {
+    if (this.staged?.endsAt === EXPIRED) yield* this.#pageCommits.dropStaged();
+  }
+
+  closeWriter(): void {
+    this.discardTrial();
+    this.#connections?.sql.reopen();
+  }
+
+  /** New readers then load the schema and the statistics again. */
+  retireReaders(): void {
+    this.#connections?.reads.pool.retire();
   }
 
   /** `index` is the next log index. */
@@ -205,9 +249,9 @@ export class DatabaseState implements OpenDatabase, ModulesHost {
     this.settings = this.#host.cluster.settings.limitedTo(this.record.limits);
     const { current, level } = this.settings;
     const modules = current.changeMs ? this.openModules() : this.modules;
-    this.#capture = modules?.capture(index);
-    this.#connections?.sql.setSettings(current, level, this.#capture);
-    this.#connections?.reads.pool.retire();
+    this.capture = modules?.capture(index);
+    this.#connections?.sql.setSettings(current, level, this.capture);
+    this.retireReaders();
   }
 
   setEngine(engine: Engine): void {

@@ -36,6 +36,7 @@ import type { TrialThreads } from './database/trial-threads.ts';
 import type { DatabaseHost, DatabaseState } from './database-state.ts';
 import { type DatabaseRecord, DRAFT } from './modules/databases.ts';
 import type { Modules } from './modules/dispatch.ts';
+import { stagedCommit } from './pages/staged.ts';
 import { type DatabaseExport, exportDatabase } from './reads/export.ts';
 import type { ReadResult } from './reads/reads.ts';
 import type { Admission } from './sessions/admission.ts';
@@ -67,7 +68,7 @@ export interface MachineCore
   readonly term: Term;
   /** The replicated time of the last applied entry. */
   readonly appliedAt: number;
-  freeze(store: PageStore, modules: readonly StateModule[], names: readonly string[]): FrozenState;
+  freeze(pin: Pin, modules: readonly StateModule[], names: readonly string[]): FrozenState;
 }
 
 export class DatabaseViews implements Databases {
@@ -152,7 +153,11 @@ export class DatabaseViews implements Databases {
   }
 
   freeze(sections: readonly string[]): FrozenState {
-    return this.#core.freeze(this.#core.store, this.#core.catalog.sections, sections);
+    return this.#core.freeze(
+      this.#core.store.pin('expirable'),
+      this.#core.catalog.sections,
+      sections,
+    );
   }
 
   closeIdle(now: number): void {
@@ -290,7 +295,7 @@ class DatabaseView implements StateMachine {
   }
 
   pinPages(): Pin {
-    return this.#existing.store.pin('expirable');
+    return this.#existing.pin('expirable');
   }
 
   onPageWrite(listener: (page: number) => void): () => void {
@@ -319,8 +324,11 @@ class DatabaseView implements StateMachine {
   }
 
   freeze(names: readonly string[]): FrozenState {
-    const { store, settings, sections } = this.#existing;
-    return this.#core.freeze(store, [...new Set([settings, ...sections])], names);
+    const state = this.#existing;
+    const { store, settings, sections } = state;
+    // Staged pages are of use only with their record.
+    const pin = (names.includes(stagedCommit.section) ? store : state).pin('expirable');
+    return this.#core.freeze(pin, [...new Set([settings, ...sections])], names);
   }
 
   openExport(): DatabaseExport {
@@ -335,6 +343,7 @@ class DatabaseView implements StateMachine {
     return {
       ...sql.stats(),
       ...store.stats?.(),
+      pages: this.#state.pageCount,
       sessions: cluster.sessions.size,
       keys: cluster.keys.size,
       ...modules?.stats(),

@@ -3,7 +3,7 @@
  *
  * 1. Advance the replicated clock, and expire sessions and idempotency keys.
  * 2. Admit the commands: separate new ones from retries (`admission.ts`).
- * 3. Run the new commands in one SQLite transaction (`database/database.ts`).
+ * 3. Run the new commands in one SQLite transaction (`database/database.ts`), or apply a commit of pages (`pages/commits.ts`).
  * 4. Retain the outcomes for retries, and put changed settings in force.
  *
  * Steps 1, 2 and 4 change the `ClusterState`, and step 3 the `DatabaseState` of the entry's database. A checkpoint has
@@ -11,7 +11,7 @@
  */
 
 import type { Engine } from '../../wasm/engine.ts';
-import { PAGE_SIZE, type PageStore } from '../../wasm/page-store.ts';
+import { PAGE_SIZE, type PageStore, type Pin } from '../../wasm/page-store.ts';
 import type { CheckpointCut } from '../storage/contract.ts';
 import { assert } from '../util/assert.ts';
 import { type DatabaseId, databaseDeleted, MAIN_ID } from '../wire/databases.ts';
@@ -150,8 +150,7 @@ class ReplicatedStateMachine implements MachineCore {
       if (admission.calls > 0 && changesCatalog(entry.bytes[admission.starts[0]!]!))
         for (const changed of yield* catalog.update(index)) this.#configure(changed, index);
       state.modules?.commit(cluster.wall);
-      // New readers pick up the new statistics.
-      if (schemaChanged) state.reads.pool.retire();
+      if (schemaChanged) state.retireReaders();
       state.isApplying = false;
       // Until a second database is created, the catalog tracks nothing.
       if (catalog.main.store.hasTable) {
@@ -214,6 +213,7 @@ class ReplicatedStateMachine implements MachineCore {
     // A restart forgets the time of a database's last entry, so every replica advances its records first.
     state.modules?.begin(elapsed, index, NO_SEED, wall);
     if (state.modules?.pause) runToCompletion(state.restore(null, this.checkpoints));
+    runToCompletion(state.dropExpiredPages());
     state.modules?.commit(wall);
     state.useSettings(index);
     this.catalog.entries.interrupt(state.record.id, index);
@@ -231,22 +231,25 @@ class ReplicatedStateMachine implements MachineCore {
 
   cut(since: LogIndex, membership: Membership): CheckpointCut {
     assert(this.failure === null, 'a failed state machine cannot take a checkpoint');
-    return this.checkpoints.cut({ ...this.#meta(this.store), membership }, since);
+    return this.checkpoints.cut(
+      { ...this.#meta(this.store.pageCount, this.store.hash()), membership },
+      since,
+    );
   }
 
-  freeze(store: PageStore, modules: readonly StateModule[], names: readonly string[]): FrozenState {
+  freeze(pin: Pin, modules: readonly StateModule[], names: readonly string[]): FrozenState {
     assert(this.failure === null, 'a failed state machine cannot be frozen');
     const chosen = modules.filter(({ section }) => names.includes(section));
-    return freezeState(this.#meta(store), store, chosen);
+    return freezeState(this.#meta(pin.pageCount, pin.hash), pin, chosen);
   }
 
-  #meta(store: PageStore): FrozenState['meta'] {
+  #meta(pageCount: number, pageHash: string): FrozenState['meta'] {
     assert(!this.slicer.busy, 'the state can be captured only between two entries');
     return {
       index: this.index,
       term: this.term,
-      pageCount: store.pageCount,
-      pageHash: store.hash(),
+      pageCount,
+      pageHash,
       engine: this.engineName,
       wall: this.cluster.wall,
       elapsed: this.cluster.elapsed,

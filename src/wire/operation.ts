@@ -9,6 +9,7 @@ import { ByteReader, type ByteWriter, malformed, readCounted, SQL_TEXT } from '.
 import { EXPECTATION, type Expectation } from './expectation.ts';
 import { BLOB, flagged, type Layout, list, NAMED_NUMBERS, record, TEXT, UINT } from './layout.ts';
 import { readLoggedStatements } from './logged-statements.ts';
+import { readCommitPart } from './page-commit.ts';
 import { errorAtStatement } from './parameter-input.ts';
 import * as Since from './since.ts';
 import {
@@ -37,6 +38,8 @@ export const Op = {
   upload: 5,
   /** The commit of a drop-in driver (`connection-log.ts`). It requires feature level 4, and decodes as a `txn`. */
   connection: 6,
+  /** Changed bytes of the database file (`page-commit.ts`). It requires feature level 5, and decodes as a `txn`. */
+  pages: 7,
   openSession: 16,
   closeSession: 17,
   /**
@@ -64,8 +67,9 @@ export function isStep(code: number | undefined): boolean {
   return code === STEP_CODE || code === COMMIT_CODE;
 }
 
-/** Whether the database runs the operation. Below their feature levels, `upload` and `connection` are unknown codes. */
-export function runsSql(code: number, level: number = Since.connectionLogs): boolean {
+/** Whether the operation writes SQL data. Below their feature levels, `upload`, `connection` and `pages` are unknown codes. */
+export function runsSql(code: number, level: number = Infinity): boolean {
+  if (code === Op.pages) return level >= Since.pageCommits;
   if (code === Op.connection) return level >= Since.connectionLogs;
   return code <= Op.migrate || (code === Op.upload && level >= Since.offlineWrites);
 }
@@ -393,6 +397,10 @@ function readBody(input: ByteReader, code: number, previousSql: string | null): 
       return readTransaction(input);
     case 'connection':
       return { op: 'txn', slow: false, guard: undefined, statements: readLoggedStatements(input) };
+    case 'pages': {
+      const statements = (readCommitPart(input).summary?.sql ?? []).map((sql) => statementOf(sql));
+      return { op: 'txn', slow: false, guard: undefined, statements };
+    }
     case 'upload':
       return { op, statements: readUpload(input) };
     case 'batch': {
@@ -422,8 +430,11 @@ function readUpload(input: ByteReader): DecodedStatement[] {
 export function statementsIn(operation: DecodedOperation): readonly DecodedStatement[] {
   if ('statements' in operation) return operation.statements;
   if (!('sql' in operation)) return [];
-  const params = 'params' in operation ? operation.params : undefined;
-  return [{ sql: operation.sql, params, many: undefined, expect: undefined, call: undefined }];
+  return [statementOf(operation.sql, 'params' in operation ? operation.params : undefined)];
+}
+
+function statementOf(sql: string, params?: DecodedStatement['params']): DecodedStatement {
+  return { sql, params, many: undefined, expect: undefined, call: undefined };
 }
 
 /** Whether an encoded operation can be part of an upload: it is atomic, and contains only SQL. */

@@ -109,3 +109,5 @@ export const durableWriteLocks = 5;
 export const damagedPages = 5;
 /** A command that is undone or deferred leaves no table mark. */
 export const exactMarks = 5;
+/** Commits of changed pages (`page-commit.ts`), and the `pages` right. */
+export const pageCommits = 5;

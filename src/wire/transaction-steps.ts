@@ -44,7 +44,7 @@ export const FLAG_BRIEF = 2;
  */
 export const FLAG_CONCURRENT = 4;
 /**
- * Flag of an immediate begin: a drop-in driver wants only the write lock, and its commit carries a `connection` operation.
+ * Flag of an immediate begin: a drop-in driver wants only the write lock, and its commit carries the operation.
  * The response has an index that covers all earlier writes, and the idle limit in milliseconds as `rowsAffected`.
  */
 export const FLAG_LOCK_ONLY = 4;
@@ -53,7 +53,10 @@ export const FLAG_LOCK_ONLY = 4;
  * as `lastInsertRowid`. Flag of its commit: it fails if the lock was lost.
  */
 export const FLAG_EXCLUSIVE = 32;
-/** Flag of a commit with `FLAG_EXCLUSIVE`: the lock is not released. Such a commit may carry an `execute`, for VACUUM. */
+/**
+ * Flag of a commit with `FLAG_EXCLUSIVE`, or of a staged part of a page commit: the lock is not released. Such a commit
+ * may carry an `execute`, for VACUUM.
+ */
 export const FLAG_KEEP_LOCK = 16;
 /** Flag of a driver's commit without a lock: it fails with `TRANSACTION_ENDED` instead of waiting long for another holder. */
 export const FLAG_SHORT_WAIT = 64;
@@ -93,7 +96,7 @@ export interface Step {
   readonly flags: number;
   /** From `encodeStatement`. */
   readonly statement?: Uint8Array | undefined;
-  /** In the commit of `FLAG_LOCK_ONLY`: the `connection` operation that is logged instead of a transcript. */
+  /** In the commit of `FLAG_LOCK_ONLY`: the `connection` or `pages` operation that is logged instead of a transcript. */
   readonly operation?: Uint8Array | undefined;
 }
 
@@ -123,7 +126,7 @@ export function isLockOnly(action: Step['action'] | TransactionMode, flags: numb
   return action === 'immediate' && (flags & FLAG_LOCK_ONLY) !== 0;
 }
 
-/** The `connection` operation that a commit carries, or else `bytes` themselves. Throws `BAD_REQUEST`. */
+/** The driver's operation that a commit carries, or else `bytes` themselves. Throws `BAD_REQUEST`. */
 export function carriedOperation(bytes: Uint8Array): Uint8Array {
   return (bytes[0] === COMMIT_CODE && decodeStep(bytes).operation) || bytes;
 }
@@ -175,7 +178,8 @@ export function decodeStep(bytes: Uint8Array): Step {
   const hasSql = action === 'statement' || action === 'script';
   const statement = hasSql ? input.raw(input.remaining) : undefined;
   const code = bytes[input.at];
-  const isCarried = code === Op.connection || (code === Op.execute && flags & FLAG_KEEP_LOCK);
+  const isOfDriver = code === Op.connection || code === Op.pages;
+  const isCarried = isOfDriver || (code === Op.execute && flags & FLAG_KEEP_LOCK);
   if (bytes[0] === COMMIT_CODE && isCarried)
     return { action, id, ticket, number, flags, operation: input.raw(input.remaining) };
   input.finish();

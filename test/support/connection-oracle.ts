@@ -3,6 +3,7 @@ import { CommandEntropy } from '../../src/state-machine/database/entropy.ts';
 import { type LoggedStatement, Setting } from '../../src/wire/connection-log.ts';
 import type { BoundValue, SqlValue } from '../../src/wire/value.ts';
 import { readSqliteModules } from '../../wasm/load/node.ts';
+import { NODE_HOST } from '../../src/drivers/host.ts';
 import { LocalDatabase } from '../../wasm/local/database.ts';
 import type { SqliteFailure } from '../../wasm/local/errors.ts';
 import { TEST_WALL, testSeed } from './entries.ts';
@@ -35,7 +36,11 @@ export class Oracle {
       random: (out: Uint8Array) => this.#entropy.fill(out),
       monotonicMs: () => 0,
     };
-    this.#local = new LocalDatabase((modules ??= readSqliteModules()), host, null);
+    this.#local = new LocalDatabase(
+      (modules ??= readSqliteModules()),
+      { ...NODE_HOST, ...host },
+      null,
+    );
   }
 
   /** Commits the writes, including those that fail, and returns their log. */

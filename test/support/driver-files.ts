@@ -1,16 +1,18 @@
 /** Connections of the drop-in drivers' core to a node in this thread. Only their asynchronous methods work. */
 
+import { basename } from 'node:path';
 import type { HeldLock } from '../../src/client/connection-commits.ts';
 import { commitConnection, lockWrites } from '../../src/client/connection-commits.ts';
+import type { Client } from '../../src/client/contract.ts';
 import type { LockOptions, Snapshot, WriteLock } from '../../src/drivers/cluster-file.ts';
 import { DriverConnection } from '../../src/drivers/connection.ts';
+import { NODE_HOST } from '../../src/drivers/host.ts';
+import { driversBuild, officialBuild } from '../../src/drivers/package-files.ts';
 import { waitFor } from '../../src/drivers/task.ts';
 import type { RunningNode } from '../../src/runtime/servers/running-node.ts';
 import type { BoundValue } from '../../src/wire/value.ts';
-import { readSqliteModules } from '../../wasm/load/node.ts';
 import { pinExpired } from '../../wasm/page-store/pin.ts';
 
-const modules = readSqliteModules();
 const LIMITS = { timeoutMs: 20_000 };
 const OPTIONS = {
   readOnly: false,
@@ -33,8 +35,8 @@ function task<T>(promise: () => Promise<T>) {
 
 /** Each instance acts as the file of another process. */
 export class TestFile {
-  name = 'main';
-  latest!: Snapshot & { epoch: number; isExpired: boolean };
+  readonly name: string;
+  latest!: Snapshot & { isExpired: boolean };
   /** The snapshots that connections retain. */
   retained = 0;
   commits = 0;
@@ -43,24 +45,35 @@ export class TestFile {
   expire = () => {};
   /** Gives the lock up without the connection's knowledge, as a failover does. */
   loseLock = () => {};
+  /** The size of the operations that were sent. */
+  sentBytes = 0;
+  /** Runs before each operation is sent. */
+  beforeCommit = async () => {};
+  readonly commitsPages: boolean;
   readonly #node: RunningNode;
+  readonly #client: Client;
 
-  constructor(node: RunningNode) {
+  constructor(node: RunningNode, { commitsPages = true, name = 'main' } = {}) {
+    this.name = name;
+    this.commitsPages = commitsPages;
     this.#node = node;
+    this.#client = node.client.database(name);
     this.#pin();
   }
 
   #pin() {
-    const machine = this.#node.service.inside!.replica.stateMachine;
-    const { pin } = machine.branch();
-    const { index } = machine.applied;
-    if (this.latest?.epoch === pin.epoch && !this.latest.isExpired) {
+    const machine = this.#node.service.inside!.replica.stateMachine.databases.find(this.name)!;
+    const pin = machine.pinPages();
+    const { entryBytes, changeMs, changeBytes } = machine.settings();
+    const feedBytes = changeMs ? changeBytes! : 0;
+    const current = { index: machine.applied.index, entryBytes: entryBytes!, feedBytes };
+    if (this.latest?.hash === pin.hash && !this.latest.isExpired) {
       pin.release();
-      return Object.assign(this.latest, { index });
+      return Object.assign(this.latest, current);
     }
     const snapshot = {
-      index,
-      epoch: pin.epoch,
+      ...current,
+      hash: pin.hash,
       isExpired: false,
       wallMs: machine.wall,
       changedAt: machine.lastChangedAt(),
@@ -80,7 +93,7 @@ export class TestFile {
   }
 
   async #fresh() {
-    await this.#node.client.query('SELECT 1');
+    await this.#client.query('SELECT 1');
     return this.#pin();
   }
 
@@ -95,7 +108,7 @@ export class TestFile {
   lock({ isExclusive }: LockOptions) {
     this.locks++;
     return task(async () => {
-      const held = await lockWrites(this.#node.client, { ...LIMITS, isExclusive });
+      const held = await lockWrites(this.#client, { ...LIMITS, isExclusive });
       this.loseLock = () => held.release();
       const snapshot = await this.#fresh();
       return { held, snapshot, isExclusive: held.isExclusive, release: () => held.release() };
@@ -108,10 +121,12 @@ export class TestFile {
     keepsLock: boolean,
   ) {
     this.commits++;
+    this.sentBytes += operation.length;
     return task(async () => {
+      await this.beforeCommit();
       const options = { ...LIMITS, keepsLock };
       const { index } = await commitConnection(
-        this.#node.client,
+        this.#client,
         operation,
         lock?.held ?? null,
         options,
@@ -122,16 +137,30 @@ export class TestFile {
   }
 
   maintain(sql: string) {
-    return task(() => this.#node.client.execute(sql).then(() => this.#fresh()));
+    return task(() => this.#client.execute(sql).then(() => this.#fresh()));
   }
 
   close() {}
 }
 
-/** Without a file, it opens a memory database. */
-export function openTestConnection(file: TestFile | null, options = {}) {
-  const opened = file && { file, path: '/test.db', locksReads: false, ...options };
-  const connection = new DriverConnection(modules, opened, { ...OPTIONS, ...options });
+interface TestOptions extends Partial<typeof OPTIONS> {
+  locksReads?: boolean;
+  attachable?: Record<string, TestFile>;
+}
+
+/** Without a file, it opens a memory database. `attachable` has the files for ATTACH, by their last name. */
+export function openTestConnection(
+  file: TestFile | null,
+  { locksReads = false, attachable = {}, ...options }: TestOptions = {},
+) {
+  const host = {
+    ...NODE_HOST,
+    locksReads: () => locksReads,
+    openFile: (path: string) => task(async () => attachable[basename(path)]!),
+  };
+  const build = file?.commitsPages === false ? officialBuild() : driversBuild();
+  const opened = file && { file, path: '/test.db' };
+  const connection = new DriverConnection(build, host, opened, { ...OPTIONS, ...options });
   async function start(sql: string, ...values: BoundValue[]) {
     const statement = (await connection.prepareAsync(sql)).statement!;
     await statement.startAsync(values);

@@ -1,10 +1,9 @@
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { openLocal, runLines } from '../../test/support/local-connections.ts';
+import { openLocal, runLines, writablePages } from '../../test/support/local-connections.ts';
 import { driversPath } from '../load/node.ts';
 import { loadExtension } from './extensions.ts';
-import { LocalPages } from './pages.ts';
 
 describe("the drivers' build", () => {
   test('was built from the committed sources', () => {
@@ -90,7 +89,7 @@ describe.for(['official', 'drivers'] as const)('on the %s build', (build) => {
   });
 
   test("a file's plans use bound values, unless replicas must repeat them", () => {
-    const local = openLocal(build, new LocalPages(false));
+    const local = openLocal(build, writablePages());
     local.rows('CREATE TABLE t (a TEXT COLLATE NOCASE UNIQUE)');
     const plan = local.compile('EXPLAIN QUERY PLAN SELECT a FROM t WHERE a LIKE ?').statement!;
     plan.bind(['a%']);

@@ -2,24 +2,25 @@
  * A plain SQLite connection, without the limits and rules of a replica's connections. The drop-in drivers run an
  * application's statements on it. It has its own instance, unless it shares a memory database.
  */
-import type { EngineHost, SqlValue } from '../engine.ts';
+import type { SqlValue } from '../engine.ts';
 import { installExtensions } from '../functions/extensions.ts';
 import { PAGE_SIZE } from '../page-store.ts';
+import { ACTION } from '../sqlite/authorizer.ts';
 import { SQLITE } from '../sqlite/codes.ts';
 import type { Pointer } from '../sqlite/exports.ts';
 import type { EngineModules, Instance } from '../sqlite/instance.ts';
 import type { Authorized, LinkedInstance } from '../sqlite/linked-instance.ts';
 import { unitsOfBytes } from '../sqlite/text.ts';
-import { DATABASE_NAME } from '../sqlite/vfs.ts';
 import { type Build, COUNTERS, type Counter, type Dialect } from './builds.ts';
 import { SqliteFailure } from './errors.ts';
+import type { LocalFile } from './files.ts';
 import { pointerTo } from './host-functions.ts';
-import { holderOf, LocalInstance } from './local-instance.ts';
+import { holderOf, type LocalHost, LocalInstance } from './local-instance.ts';
 import type { SharedMemory } from './memory-uri.ts';
-import { LocalPages } from './pages.ts';
 import { Programs } from './programs.ts';
 import { type AllExports, LocalStatement } from './statement.ts';
 import { withText } from './values.ts';
+import type { LocalVfs } from './vfs.ts';
 
 /** Returns `SQLITE_OK` (0), `SQLITE_DENY` (1) or `SQLITE_IGNORE` (2). */
 export type Authorizer = (
@@ -33,8 +34,14 @@ export type Authorizer = (
 /** The SQLite that a connection runs on. `sqlite` is the official build or the drivers' build. */
 export interface LocalEngine extends EngineModules {
   readonly dialect?: Dialect | undefined;
-  /** What a connection without pages opens. Default: a private memory database. */
+  /** What a connection without a file opens. Default: a private memory database. */
   readonly shared?: SharedMemory | null | undefined;
+}
+
+/** The main database of a connection. */
+export interface MainFile {
+  readonly path: string;
+  readonly file: LocalFile;
 }
 
 /** Options of `sqlite3_db_config`. */
@@ -51,6 +58,8 @@ export const CONFIG = {
 const OPEN_READWRITE_CREATE = 6;
 const TXN_WRITE = 2;
 const DENY = 1;
+const IGNORE = 2;
+const ROW_ACTIONS: readonly number[] = [ACTION.INSERT, ACTION.UPDATE, ACTION.DELETE];
 const RESTORED = ['lastInsertRowid', 'changes', 'totalChanges'] as const;
 
 /** The C interface of a closed connection, whose instance may still serve others. */
@@ -66,8 +75,7 @@ export class LocalDatabase {
   readonly build: Build;
   /** The `sqlite3*`. */
   readonly db: Pointer;
-  /** Unused by a memory database. */
-  readonly pages: LocalPages;
+  readonly vfs: LocalVfs;
   /** The lower-case names of the functions and virtual table modules that the application has defined. */
   readonly applicationNames: Set<string> = new Set();
   /** The driver's own authorizer. It runs after the application's. */
@@ -75,6 +83,11 @@ export class LocalDatabase {
   applicationAuthorizer: Authorizer | null = null;
   /** Counts the calls of `config` that set an option. */
   configChanges = 0;
+  /** Counts the calls into the application, and its changes of the connection. Statements may not repeat across them. */
+  interventions = 0;
+  /** The number of open sessions. They need the pre-update hook, which `rowHook` then gives up. */
+  sessions = 0;
+  rowHook: { uninstall(): void } | null = null;
   /** The number of `sqlite3_step` calls on the stack. It is positive inside a callback. */
   depth = 0;
   readonly programs: Programs;
@@ -87,25 +100,27 @@ export class LocalDatabase {
   #thrown: { readonly error: unknown } | null = null;
   #isInternal = false;
   readonly #internal = new Map<string, LocalStatement>();
-  readonly #mainName: Pointer;
   readonly #authorizerPointer: number;
 
-  /** Without `pages`, it opens a memory database. */
-  constructor(engine: LocalEngine, host: EngineHost, pages: LocalPages | null) {
-    const shared = pages ? null : engine.shared;
-    this.pages = pages ?? new LocalPages(true);
-    const holder = (shared && holderOf(shared.name)) || new LocalInstance(engine, host, this.pages);
+  /** Without `main`, it opens a memory database. */
+  constructor(engine: LocalEngine, host: LocalHost, main: MainFile | null) {
+    const shared = main ? null : engine.shared;
+    const holder = (shared && holderOf(shared.name)) || new LocalInstance(engine, host);
     if (shared) holder.hold(shared.name);
     holder.connections++;
     this.#holder = holder;
     this.linked = holder.linked;
+    this.vfs = holder.vfs;
     this.build = holder.build;
     const instance = (this.instance = this.linked.instance);
     const { x } = this;
     this.programs = new Programs(instance);
-    this.#mainName = instance.allocateText('main').pointer;
-    const rc = withText(instance, pages ? DATABASE_NAME : (shared?.uri ?? ':memory:'), (name) =>
-      x.sqlite3_open_v2(name, instance.scratch, OPEN_READWRITE_CREATE, 0),
+    const rc = this.vfs.opening(
+      () => main!.file,
+      () =>
+        withText(instance, main?.path ?? shared?.uri ?? ':memory:', (name) =>
+          x.sqlite3_open_v2(name, instance.scratch, OPEN_READWRITE_CREATE, 0),
+        ),
     );
     this.db = instance.i32[instance.scratch >> 2]!;
     this.check(rc);
@@ -117,13 +132,22 @@ export class LocalDatabase {
     this.setApplicationAuthorizer(null);
     // Its default is 8192.
     if (this.build.isOfficial) this.rows(`PRAGMA page_size = ${PAGE_SIZE}`);
-    if (pages === null) return;
-    // The cluster's schema may use Quorlite's functions.
-    this.linked.register({ db: this.db } as Authorized);
-    installExtensions(this.linked)(this.db);
-    // Replicas that repeat a statement must choose the same plan.
-    if (this.build.isOfficial) this.config(CONFIG.stablePlans, true);
-    this.rows('PRAGMA journal_mode = MEMORY');
+    if (main === null) return;
+    this.useExtensions();
+    if (this.build.isOfficial) {
+      // Replicas that repeat a statement must get the same plan and random numbers. A journal file would use up some.
+      this.config(CONFIG.stablePlans, true);
+      this.rows('PRAGMA journal_mode = MEMORY');
+    }
+    // Sorts, statement journals and TEMP tables then take bounded memory.
+    this.rows('PRAGMA temp_store = FILE');
+  }
+
+  /** Registers Quorlite's functions, which the schema of a cluster's database may use. */
+  useExtensions(): void {
+    const { linked, db } = this;
+    linked.register({ db } as Authorized);
+    (linked.registerExtensions ??= installExtensions(linked))(db);
   }
 
   /** SQLite's C interface. After `close` or a crash, every function throws. */
@@ -148,7 +172,11 @@ export class LocalDatabase {
     const text = (at: number): string | null => this.instance.text(names[at]!);
     const args = [action, text(0), text(1), text(2), text(3)] as const;
     try {
-      return this.applicationAuthorizer?.(...args) || (this.authorizer?.(...args) ?? SQLITE.OK);
+      if (this.applicationAuthorizer !== null) this.interventions++;
+      const given = this.applicationAuthorizer?.(...args) ?? SQLITE.OK;
+      // An ignored UPDATE or DELETE still changes rows.
+      if (given !== SQLITE.OK && !(given === IGNORE && ROW_ACTIONS.includes(action))) return given;
+      return this.authorizer?.(...args) || given;
     } catch (error) {
       this.fail(error);
       return DENY;
@@ -157,7 +185,13 @@ export class LocalDatabase {
 
   /** Also makes SQLite authorize every compiled statement again. */
   setApplicationAuthorizer(authorizer: Authorizer | null): void {
+    this.interventions++;
     this.applicationAuthorizer = authorizer;
+    this.expireStatements();
+  }
+
+  /** Makes SQLite compile every statement again before its next run. */
+  expireStatements(): void {
     this.x.sqlite3_set_authorizer(this.db, this.#authorizerPointer, 0);
   }
 
@@ -174,8 +208,9 @@ export class LocalDatabase {
   /** What to throw after a call has returned `rc`. */
   errorOf(rc: number): unknown {
     const thrown = this.#thrown;
-    this.#thrown = null;
-    if (this.pages.failure !== null) return this.pages.failure;
+    const { failure } = this.vfs;
+    this.#thrown = this.vfs.failure = null;
+    if (failure !== null) return failure;
     if (thrown !== null) return thrown.error;
     const { x, db, instance } = this;
     const extended = x.sqlite3_extended_errcode(db);
@@ -186,7 +221,7 @@ export class LocalDatabase {
   }
 
   check(rc: number): void {
-    if (rc !== SQLITE.OK || this.pages.failure !== null) throw this.errorOf(rc);
+    if (rc !== SQLITE.OK || this.vfs.failure !== null) throw this.errorOf(rc);
   }
 
   /** Ends the instance after an exception has passed through it, such as a stack overflow. */
@@ -222,22 +257,29 @@ export class LocalDatabase {
     const used = instance.i32[(out >> 2) + 1]! - pointer;
     x.free(out);
     x.free(pointer);
-    if (this.pages.failure !== null) x.sqlite3_finalize(compiled);
+    if (this.vfs.failure !== null) x.sqlite3_finalize(compiled);
     this.check(rc);
     return { compiled, length: bytes === sql.length ? used : unitsOfBytes(sql, 0, used) };
   }
 
   /** Runs the driver's own SQL, which no authorizer sees. With `bigints`, every INTEGER is a `bigint`. */
   rows(sql: string, bigints: boolean = true): SqlValue[][] {
+    const rows: SqlValue[][] = [];
+    this.use(sql, (statement) => {
+      while (statement.step()) rows.push(statement.row(bigints));
+    });
+    return rows;
+  }
+
+  /** Passes a statement of the driver's own to `run`. Returns undefined if `sql` has none. */
+  use<T>(sql: string, run: (statement: LocalStatement) => T): T | undefined {
     const wasInternal = this.#isInternal;
     this.#isInternal = true;
     let statement: LocalStatement | null | undefined = this.#internal.get(sql);
     try {
       statement ??= this.compile(sql).statement;
       if (/^(BEGIN|COMMIT|ROLLBACK)$/.test(sql)) this.#internal.set(sql, statement!);
-      const rows: SqlValue[][] = [];
-      while (statement?.step()) rows.push(statement.row(bigints));
-      return rows;
+      return statement === null ? undefined : run(statement);
     } finally {
       this.#isInternal = wasInternal;
       if (!this.#internal.has(sql)) statement?.finalize();
@@ -248,7 +290,7 @@ export class LocalDatabase {
   reloadSchema(): void {
     const isWritable = this.config(CONFIG.writableSchema);
     this.rows('PRAGMA writable_schema = RESET');
-    if (isWritable) this.config(CONFIG.writableSchema, true);
+    if (isWritable) this.x.sqlite3__wasm_db_config_ip(this.db, CONFIG.writableSchema, 1, 0);
   }
 
   /** A copy of a database as a SQLite file. */
@@ -270,7 +312,10 @@ export class LocalDatabase {
   /** Sets or reads a boolean option of `sqlite3_db_config`. */
   config(option: number, value?: boolean): boolean {
     const { scratch } = this.instance;
-    if (value !== undefined) this.configChanges++;
+    if (value !== undefined) {
+      this.configChanges++;
+      this.interventions++;
+    }
     this.x.sqlite3__wasm_db_config_ip(this.db, option, Number(value ?? -1), scratch);
     return this.instance.i32[scratch >> 2] !== 0;
   }
@@ -279,9 +324,10 @@ export class LocalDatabase {
     return !this.isOpen || this.x.sqlite3_get_autocommit(this.db) !== 0;
   }
 
-  /** Whether the open transaction has begun to write to the main database. */
-  get isWriting(): boolean {
-    return this.x['sqlite3_txn_state']!(this.db, this.#mainName) === TXN_WRITE;
+  /** Whether the open transaction has begun to write to a database. */
+  isWriting(schema: string = 'main'): boolean {
+    const stateOf = (name: Pointer): number => this.x['sqlite3_txn_state']!(this.db, name);
+    return withText(this.instance, schema, stateOf) === TXN_WRITE;
   }
 
   /** Whether a COMMIT would fail on a deferred foreign key. */
@@ -320,12 +366,13 @@ export class LocalDatabase {
   /** Rolls back an open transaction, and frees all statements. The last connection frees the instance. */
   close(): void {
     if (this.#isClosed) return;
-    if (--this.#holder.connections === 0) this.instance.release();
-    else if (!this.instance.dead) {
+    if (--this.#holder.connections === 0) {
+      this.instance.release();
+      this.vfs.closeAll();
+    } else if (!this.instance.dead) {
       this.programs.freeAll();
       for (const cleanup of this.cleanups) cleanup();
       this.x.sqlite3_close_v2(this.db);
-      this.x.free(this.#mainName);
       for (const pointer of this.#pointers) this.#holder.freePointer(pointer);
     }
     this.#isClosed = true;

@@ -104,6 +104,7 @@ class Registry {
       return x['sqlite3_create_window_function']!(...head, step, final, ...window, destroy);
     });
     local.check(rc);
+    local.interventions++;
     local.applicationNames.add(name.toLowerCase());
   }
 
@@ -113,6 +114,7 @@ class Registry {
   ): number {
     const local = this.#local;
     return pointerTo(local, parameters, 'void', (context, count, values) => {
+      local.interventions++;
       try {
         run(this.#definitions.get(local.x['sqlite3_user_data']!(context))!, context, count, values);
       } catch (error) {

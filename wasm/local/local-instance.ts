@@ -3,12 +3,21 @@
  * instance together.
  */
 import type { EngineHost } from '../engine.ts';
-import type { PageStore } from '../page-store.ts';
+import { PAGE_SIZE, type PageStore } from '../page-store.ts';
 import type { EngineModules } from '../sqlite/instance.ts';
 import { LinkedInstance } from '../sqlite/linked-instance.ts';
 import { type Build, startBuild } from './builds.ts';
+import type { FileSystem } from './files.ts';
 import { sharedMemoryOf, splitUri } from './memory-uri.ts';
-import type { LocalPages } from './pages.ts';
+import { LocalVfs } from './vfs.ts';
+
+/** The surroundings of a local connection. */
+export interface LocalHost extends EngineHost {
+  readonly files: FileSystem;
+}
+
+/** `LocalVfs` takes the place of the VFS that would read it. */
+const NO_STORE = { pageSize: PAGE_SIZE } as PageStore;
 
 /** By the name of a shared memory database. The references are weak, because a program need not close its connections. */
 const holders = new Map<string, WeakRef<LocalInstance>>();
@@ -24,15 +33,17 @@ export function holderOf(name: string): LocalInstance | undefined {
 
 export class LocalInstance {
   readonly linked: LinkedInstance;
+  readonly vfs: LocalVfs;
   readonly build: Build;
   /** The number of open connections. */
   connections = 0;
   /** The function pointers of closed connections. */
   readonly #freePointers: number[] = [];
 
-  constructor(modules: EngineModules, host: EngineHost, pages: LocalPages) {
-    this.linked = new LinkedInstance(modules, pages as unknown as PageStore, host, true);
+  constructor(modules: EngineModules, host: LocalHost) {
+    this.linked = new LinkedInstance(modules, NO_STORE, host, true);
     const { instance, files } = this.linked;
+    this.vfs = new LocalVfs(instance, host.files);
     // `sqlite3_deserialize` needs it too.
     for (const vfs of files.unregistered)
       if (instance.text(instance.i32[(vfs >> 2) + 4]!) === 'memdb')

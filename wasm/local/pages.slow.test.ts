@@ -1,10 +1,10 @@
 import { writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { NO_SQLITE, scratch, sqlite3 } from '../../test/support/exports.ts';
-import { openLocal, runLines } from '../../test/support/local-connections.ts';
+import { openLocal, runLines, writablePages } from '../../test/support/local-connections.ts';
 import { PAGE_SIZE } from '../page-store.ts';
 import { loadExtension } from './extensions.ts';
-import { LocalPages } from './pages.ts';
+import type { LocalPages } from './pages.ts';
 
 const TABLE = `PRAGMA auto_vacuum = FULL
   CREATE TABLE t (id INTEGER PRIMARY KEY, body TEXT UNIQUE)
@@ -17,13 +17,14 @@ const MODULES = `CREATE VIRTUAL TABLE words USING fts4 (body)
 const SEARCH = "SELECT docid FROM words WHERE words MATCH 'word42'";
 
 function fileOf(pages: LocalPages): Uint8Array {
-  const bytes = new Uint8Array(pages.pendingPageCount * PAGE_SIZE);
-  pages.read(0, 0, bytes);
+  const bytes = new Uint8Array(pages.size);
+  for (let at = 0; at < bytes.length; at += PAGE_SIZE)
+    pages.readPage(at / PAGE_SIZE + 1, bytes.subarray(at, at + PAGE_SIZE));
   return bytes;
 }
 
 function pagesOf(file: Uint8Array): LocalPages {
-  const pages = new LocalPages(false);
+  const pages = writablePages();
   pages.use({
     pageCount: file.length / PAGE_SIZE,
     page: (page) => file.subarray((page - 1) * PAGE_SIZE, page * PAGE_SIZE),
@@ -33,15 +34,17 @@ function pagesOf(file: Uint8Array): LocalPages {
 
 test.skipIf(NO_SQLITE)('both builds write pages that SQLite and the other build read', () => {
   const path = scratch();
-  const official = openLocal('official', new LocalPages(false));
+  const first = writablePages();
+  const official = openLocal('official', first);
   runLines(official, TABLE);
-  writeFileSync(path('official.db'), fileOf(official.pages));
+  writeFileSync(path('official.db'), fileOf(first));
   expect(sqlite3(path('official.db'), 'PRAGMA integrity_check')).toBe('ok');
 
-  const writer = openLocal('drivers', pagesOf(fileOf(official.pages)));
+  const second = pagesOf(fileOf(first));
+  const writer = openLocal('drivers', second);
   loadExtension(writer, 'vec0');
   runLines(writer, `${MODULES}\nDELETE FROM t WHERE id > 100`);
-  const file = fileOf(writer.pages);
+  const file = fileOf(second);
   writeFileSync(path('drivers.db'), file);
   const check = `PRAGMA integrity_check; INSERT INTO words (words) VALUES ('integrity-check');
     ${SEARCH}; SELECT count(*) FROM points_rowids; PRAGMA freelist_count`;
@@ -56,9 +59,10 @@ test.skipIf(NO_SQLITE)('both builds write pages that SQLite and the other build 
 
 test.skipIf(NO_SQLITE)("the drivers' build starts a file with the cluster's page size", () => {
   const path = scratch();
-  const local = openLocal('drivers', new LocalPages(false));
+  const pages = writablePages();
+  const local = openLocal('drivers', pages);
   runLines(local, TABLE);
-  writeFileSync(path('new.db'), fileOf(local.pages));
+  writeFileSync(path('new.db'), fileOf(pages));
   const check = 'SELECT * FROM pragma_integrity_check, pragma_page_size';
   expect(sqlite3(path('new.db'), check)).toBe(`ok|${PAGE_SIZE}`);
 });

@@ -1,5 +1,8 @@
-/** The database file of a local connection: a snapshot of the cluster's pages, under the pages that the connection has written. */
-import { PAGE_SIZE, type PageStore, readPages } from '../page-store.ts';
+/** A database file of a local connection: a snapshot of the cluster's pages, under the pages that the connection has written. */
+import { HEADER, headerField, normalizeHeader, setHeaderField } from '../file-header.ts';
+import { PAGE_SIZE, readPages } from '../page-store.ts';
+import { SqliteFailure } from './errors.ts';
+import type { LocalFile } from './files.ts';
 
 export interface BasePages {
   readonly pageCount: number;
@@ -7,108 +10,141 @@ export interface BasePages {
 }
 
 const EMPTY: BasePages = { pageCount: 0, page: () => null };
-/** Offsets in the database header. */
-const WRITE_VERSION = 18;
-const CHANGE_COUNTER = 24;
-const SCHEMA_COOKIE = 40;
-/** SQLite does not write to a file with a write version that it does not know. */
-const UNKNOWN_VERSION = 3;
 
-type WriterStore = Pick<
-  PageStore,
-  'pageSize' | 'pendingPageCount' | 'read' | 'write' | 'truncate' | 'commit' | 'abort'
->;
-
-export class LocalPages implements WriterStore {
-  readonly pageSize: number = PAGE_SIZE;
-  pendingPageCount = 0;
-  /** Set when the snapshot could not be read. SQLite got zeros instead, so whatever it computed is void. */
-  failure: unknown = null;
-  readonly #isReadOnly: boolean;
-  readonly #written = new Map<number, Uint8Array>();
+export class LocalPages implements LocalFile {
+  size = 0;
+  readonly isReadOnly: boolean;
+  /** The numbers of the pages that differ from the snapshot, or may. */
+  readonly written: Set<number> = new Set();
+  /** Unset while nothing would replicate a write. */
+  isWritable = false;
+  /** With `held`, a COMMIT stops once it has written its pages, and sets `prepared`. It can still be rolled back. */
+  commit: 'free' | 'held' | 'prepared' = 'free';
+  /** Whether a page could not be read or stored. The transaction is then void. */
+  hasFailed = false;
+  isClosed = false;
+  pragma?: (name: string) => string | undefined;
+  /** Has the written pages at their offsets. */
+  readonly #overlay: () => LocalFile;
+  #stored: LocalFile | null = null;
   #base = EMPTY;
-  /** The change counter that SQLite sees. A new value empties its page cache. Its own commits write 1. */
+  /** The change counter that SQLite sees. Another value than its last one empties its page cache. */
   #version = 1;
   /** The start of page 1. SQLite reads it in each transaction. */
   #header: Uint8Array | null = null;
 
-  constructor(isReadOnly: boolean) {
-    this.#isReadOnly = isReadOnly;
+  constructor(isReadOnly: boolean, openOverlay: () => LocalFile) {
+    this.isReadOnly = isReadOnly;
+    this.#overlay = () => (this.#stored ??= openOverlay());
+  }
+
+  /** Whether it has writes on top of its snapshot, or cannot be trusted. */
+  get isDirty(): boolean {
+    return this.written.size > 0 || this.hasFailed;
   }
 
   /** Discards the written pages, and returns whether anything changed. The connection must have no open transaction or cursor. */
   use(base: BasePages): boolean {
-    if (base === this.#base && this.#written.size === 0 && this.failure === null) return false;
-    this.#base = base;
-    this.#written.clear();
-    this.#header = this.failure = null;
-    // Only a header can tell SQLite that the file is read-only.
-    this.pendingPageCount = Math.max(base.pageCount, Number(this.#isReadOnly));
-    this.#version = (this.#version % 0x7fffffff) + 1;
-    if (this.#version === 1) this.#version++;
+    if (base === this.#base && !this.isDirty) return false;
+    this.rebase(base);
+    this.#version = (this.#version + 1) >>> 0;
     return true;
+  }
+
+  /** Moves to a snapshot that equals the file. SQLite keeps its cache and its cursors. */
+  rebase(base: BasePages): void {
+    this.#base = base;
+    this.written.clear();
+    this.#stored?.truncate(0);
+    this.#header = null;
+    this.hasFailed = false;
+    this.size = base.pageCount * PAGE_SIZE;
   }
 
   /** Changes with the schema. */
   get schemaCookie(): number {
-    return new DataView(this.#readHeader().buffer).getInt32(SCHEMA_COOKIE);
+    return headerField(this.#readHeader(), HEADER.schemaCookie);
   }
 
-  read(_epoch: number, offset: number, out: Uint8Array): boolean {
-    if (offset === CHANGE_COUNTER && out.length === 16) {
+  /** As of the last commit, also if that is only prepared and has yet to truncate the file. */
+  get pageCount(): number {
+    return headerField(this.#readHeader(), HEADER.pageCount);
+  }
+
+  /** Copies a page as the cluster stores it. */
+  readPage(page: number, out: Uint8Array): void {
+    this.#read((page - 1) * PAGE_SIZE, out);
+    if (page === 1) normalizeHeader(out, this.pageCount);
+  }
+
+  read(offset: number, out: Uint8Array): void {
+    if (offset === HEADER.changeCounter && out.length === 16) {
       const header = this.#readHeader();
-      for (let at = 0; at < 16; at++) out[at] = header[CHANGE_COUNTER + at]!;
-      return true;
+      for (let at = 0; at < 16; at++) out[at] = header[offset + at]!;
+      return;
     }
-    readPages(offset, out, this.#page);
-    if (offset === 0) this.#patchHeader(out);
-    return true;
+    this.#read(offset, out);
+    if (offset > 0 || this.size === 0) return;
+    setHeaderField(out, HEADER.changeCounter, this.#version);
+    setHeaderField(out, HEADER.validFor, this.#version);
   }
 
   #readHeader(): Uint8Array {
-    if (this.#header === null) this.read(0, 0, (this.#header = new Uint8Array(100)));
-    return this.#header;
+    if (this.#header !== null) return this.#header;
+    const header = new Uint8Array(HEADER.bytes);
+    this.read(0, header);
+    return (this.#header = header);
   }
 
-  #patchHeader(header: Uint8Array): void {
-    if (this.#written.has(1) || this.pendingPageCount === 0) return;
-    if (this.#base.pageCount === 0) header.set(emptyFirstPage().subarray(0, header.length));
-    new DataView(header.buffer, header.byteOffset).setInt32(CHANGE_COUNTER, this.#version);
-    if (this.#isReadOnly) header[WRITE_VERSION] = UNKNOWN_VERSION;
-  }
-
-  readonly #page = (page: number): Uint8Array | null => {
+  /** SQLite reads within one page. */
+  #read(offset: number, out: Uint8Array): void {
     try {
-      return (
-        this.#written.get(page) ?? (page > this.#base.pageCount ? null : this.#base.page(page))
-      );
+      if (this.written.has(Math.floor(offset / PAGE_SIZE) + 1)) this.#overlay().read(offset, out);
+      else readPages(offset, out, this.#basePage);
     } catch (error) {
-      // An exception would end the instance.
-      this.failure ??= error;
-      return null;
+      this.hasFailed = true;
+      throw error;
     }
-  };
-
-  write(page: number, bytes: Uint8Array): void {
-    this.#written.set(page, bytes.slice());
-    if (page === 1) this.#header = null;
-    if (page > this.pendingPageCount) this.pendingPageCount = page;
   }
 
-  truncate(pages: number): void {
-    this.pendingPageCount = pages;
+  readonly #basePage = (page: number): Uint8Array | null =>
+    page > this.#base.pageCount || page * PAGE_SIZE > this.size ? null : this.#base.page(page);
+
+  write(offset: number, bytes: Uint8Array): void {
+    try {
+      if (!this.isWritable || bytes.length !== PAGE_SIZE) throw unexpectedWrite();
+      this.#overlay().write(offset, bytes);
+    } catch (error) {
+      this.hasFailed = true;
+      throw error;
+    }
+    this.written.add(offset / PAGE_SIZE + 1);
+    this.size = Math.max(this.size, offset + PAGE_SIZE);
+    if (offset > 0) return;
+    this.#header = null;
+    this.#version = headerField(bytes, HEADER.changeCounter);
   }
 
-  commit(): void {}
+  truncate(size: number): void {
+    for (const page of this.written) if (page * PAGE_SIZE > size) this.written.delete(page);
+    this.size = size;
+    this.#header = null;
+  }
 
-  abort(): void {}
+  mayFinish(): boolean {
+    if (this.commit === 'free') return true;
+    this.commit = 'prepared';
+    return false;
+  }
+
+  close(): void {
+    this.isClosed = true;
+    this.#stored?.close();
+  }
 }
 
-/** The header of a database of one page, and its schema table without rows. */
-function emptyFirstPage(): Uint8Array {
-  const page = new Uint8Array(PAGE_SIZE);
-  page.set(new TextEncoder().encode('SQLite format 3'));
-  page.set([PAGE_SIZE >> 8, 0, 1, 1, 0, 64, 32, 32], 16);
-  page.set([13, 0, 0, 0, 0, PAGE_SIZE >> 8], 100);
-  return page;
+function unexpectedWrite(): SqliteFailure {
+  const message =
+    'a function wrote to the database outside a transaction, so nothing was applied: call it between BEGIN IMMEDIATE and COMMIT';
+  return new SqliteFailure('SQLITE_READONLY', message, { outcome: 'not-applied' });
 }

@@ -15,8 +15,11 @@ const garbage = new FinalizationRegistry<WeakRef<() => void>>((cleanup) => clean
 /** A function that deletes a session once. The connection retains it until then. */
 function cleanupOf(local: LocalDatabase, pointer: Pointer): () => void {
   function cleanup(): void {
-    if (local.cleanups.delete(cleanup) && local.isOpen) local.x['sqlite3session_delete']!(pointer);
+    if (!local.cleanups.delete(cleanup) || !local.isOpen) return;
+    local.x['sqlite3session_delete']!(pointer);
+    local.sessions--;
   }
+  local.sessions++;
   local.cleanups.add(cleanup);
   return cleanup;
 }
@@ -30,6 +33,8 @@ export class LocalSession {
   constructor(local: LocalDatabase, schema: string, table: string | undefined) {
     const { instance, x, db } = local;
     const { scratch } = instance;
+    // SQLite keeps its sessions in the pre-update hook.
+    local.rowHook?.uninstall();
     local.check(withText(instance, schema, (at) => x['sqlite3session_create']!(db, at, scratch)));
     const pointer = instance.i32[scratch >> 2]!;
     this.#local = local;
@@ -68,7 +73,7 @@ export interface ChangesetHandlers {
   onConflict(type: number): number;
 }
 
-/** Applies changesets to one connection. It bypasses replication, so the database must be in memory. */
+/** Applies changesets to one connection. The caller replicates the changes. */
 export class ChangesetApplier {
   readonly #local: LocalDatabase;
   readonly #filter: number;

@@ -26,7 +26,7 @@ export type AllExports = SqliteExports & {
 export interface StatementDatabase {
   readonly instance: Instance;
   readonly x: AllExports;
-  readonly pages: { readonly failure: unknown };
+  readonly vfs: { readonly failure: unknown };
   readonly programs: Programs;
   depth: number;
   /** Compiles a statement whose program was freed. */
@@ -169,7 +169,7 @@ export class LocalStatement {
       database.depth--;
     }
     if (!this.#isRunning) this.#noteStart();
-    const isRead = database.pages.failure === null;
+    const isRead = database.vfs.failure === null;
     if (rc === SQLITE.ROW && isRead) return true;
     if (rc === SQLITE.DONE && isRead) {
       this.reset();
@@ -178,6 +178,31 @@ export class LocalStatement {
     const error = database.errorOf(rc);
     this.reset();
     throw error;
+  }
+
+  /** Runs a statement without rows. Returns false if SQLite is busy and `isExpected` agrees, which costs no exception. */
+  runUnlessBusy(isExpected: () => boolean): boolean {
+    const database = this.#database;
+    const { x } = this.#instance;
+    let rc: number;
+    database.depth++;
+    try {
+      rc = x.sqlite3_step(this.pointer);
+    } catch (error) {
+      throw database.crash(error);
+    } finally {
+      database.depth--;
+    }
+    const isFinished = rc === SQLITE.DONE || (rc === SQLITE.BUSY && isExpected());
+    const error = isFinished && database.vfs.failure === null ? null : database.errorOf(rc);
+    x.sqlite3_reset(this.pointer);
+    if (error !== null) throw error;
+    return rc === SQLITE.DONE;
+  }
+
+  /** Whether a value of the current row is a REAL. */
+  isReal(column: number): boolean {
+    return this.#database.x['sqlite3_column_type']!(this.pointer, column) === VALUE_TYPE.REAL;
   }
 
   /** The first step recompiles the statement if the schema has changed, or a value that its plan depends on. */

@@ -109,12 +109,14 @@ class Registry {
         local.x['sqlite3_create_module_v2']!(local.db, text, module, id, this.#destroy),
       ),
     );
+    local.interventions++;
     local.applicationNames.add(name.toLowerCase());
   }
 
   /** `run` returns a result code, or nothing for `SQLITE_OK`. */
   #method(parameters: number, run: HostFunction): number {
     return pointerTo(this.#local, parameters, 'int', (...args) => {
+      this.#local.interventions++;
       try {
         return run(...args) ?? SQLITE.OK;
       } catch (error) {

@@ -9,6 +9,7 @@ import { leadingWords, statementEnd } from './sql-text.ts';
 
 /** Action codes of `sqlite3_set_authorizer`. */
 export const ACTION = {
+  CREATE_TABLE: 2,
   CREATE_TEMP_INDEX: 3,
   CREATE_TEMP_VIEW: 6,
   DELETE: 9,

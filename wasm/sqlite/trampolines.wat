@@ -220,6 +220,9 @@
           (f64.convert_i64_s (local.get $offset)) (f64.load offset=16 (local.get $f))))
         (if (i32.and (i64.eqz (local.get $offset)) (i32.ge_u (local.get $n) (i32.const 28)))
           (then (i32.store offset=24 (local.get $to) (i32.load offset=32 (local.get $f)))))
+        ;; With the same version-valid-for, SQLite takes the page count from the header, which excludes staged pages.
+        (if (i32.and (i64.eqz (local.get $offset)) (i32.ge_u (local.get $n) (i32.const 96)))
+          (then (i32.store offset=92 (local.get $to) (i32.load offset=32 (local.get $f)))))
         (return (local.get $rc))))
     (call $read (local.get $to) (local.get $n) (f64.convert_i64_s (local.get $offset)) (f64.const inf)))
 
@@ -363,7 +366,7 @@
     (param $old i64) (param $new i64)
     (i64.store offset=8 (local.get $block) (local.get $old))
     (i64.store offset=16 (local.get $block) (local.get $new))
-    (call $call (i32.load (local.get $block)) (local.get $action) (local.get $table) (i32.const 0)))
+    (call $call (i32.load (local.get $block)) (local.get $action) (local.get $table) (local.get $schema)))
 
   ;; ---- SQLite's own functions that scan a large value repeatedly without allocating: charged, then called
 

@@ -45,9 +45,8 @@ export class Report {
   plan(plan: ImportPlan): void {
     const { format, tables, limits, preview } = plan;
     this.clear();
-    this.#note(
-      `${this.#name} is ${FORMAT_NAMES[format]}: ${counted(tables.length, 'table')}, ${counted(rowsOf(plan), 'row')}`,
-    );
+    const ofTables = plan.pages === undefined ? `${counted(tables.length, 'table')}, ` : '';
+    this.#note(`${this.#name} is ${FORMAT_NAMES[format]}: ${ofTables}${sizeOf(plan)}`);
     for (const line of preview ? previewLines(preview) : []) this.#note(line);
     this.#notes(plan);
     if (!this.#options.raiseLimits) return;
@@ -63,7 +62,7 @@ export class Report {
     [this.#shownAt, this.#phase] = [now, phase];
     const share =
       phase === 'loading' && totalRows ? `, ${Math.floor((100 * rows) / totalRows)} %` : '';
-    const line = `${phase}: ${counted(rows, 'row')}${share}`;
+    const line = `${phase}: ${counted(rows, this.#options.pages ? 'page' : 'row')}${share}`;
     if (this.#inPlace) process.stderr.write(ERASE_LINE + line);
     else this.#note(line);
   }
@@ -93,7 +92,7 @@ export class Report {
     const seconds = ((performance.now() - this.#began) / 1000).toFixed(1);
     const resumed =
       result.resumedRows > 0 ? ` (${grouped(result.resumedRows)} by an earlier attempt)` : '';
-    return `imported ${counted(rowsOf(result), 'row')}${resumed} in ${seconds} s, log index ${result.index}`;
+    return `imported ${sizeOf(result)}${resumed} in ${seconds} s, log index ${result.index}`;
   }
 
   #notes({ notes }: ImportPlan): void {
@@ -113,8 +112,9 @@ function previewLines({ columns, rows }: ImportPreview): string[] {
   );
 }
 
-function rowsOf({ tables }: ImportPlan): number {
-  return tables.reduce((sum, { rows, loaded = rows }) => sum + loaded, 0);
+function sizeOf({ tables, pages }: ImportPlan): string {
+  const rows = tables.reduce((sum, { rows, loaded = rows }) => sum + loaded, 0);
+  return pages === undefined ? counted(rows, 'row') : counted(pages, 'page');
 }
 
 function grouped(count: number): string {

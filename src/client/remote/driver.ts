@@ -2,6 +2,7 @@
 
 import type { ClusterStatus, Metric } from '../../node/contract.ts';
 import { asQuorliteError, type QuorliteError } from '../../util/error.ts';
+import type { Grant } from '../../wire/access/grant.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import type { ExportForm } from '../../wire/export-format.ts';
 import { STEP_CODE } from '../../wire/operation.ts';
@@ -137,6 +138,8 @@ export function createRemoteDriver(
     },
     export: exportChunks,
     findDatabase: (limits) => json('database', {}, true, limits),
+    rights: async (limits) =>
+      (await json<Grant | null>('whoami', {}, true, limits))?.rights ?? null,
     ready: (limits) => json<void>('ready', {}, true, limits).then(() => undefined),
     status: (limits) => json<ClusterStatus>('status', {}, true, limits),
     settings: (limits) => json<{ [name: string]: number }>('settings', { all: true }, true, limits),

@@ -216,24 +216,22 @@ export class DatabaseSync {
     return new Session(this.#handle, option('db', 'a string') ?? 'main', table);
   }
 
-  /** Applies a changeset or patchset to a memory database. Returns false if a conflict aborted it. */
+  /** Applies a changeset or patchset. Returns false if a conflict aborted it. */
   applyChangeset(changeset: Uint8Array, options?: ApplyChangesetOptions): boolean {
-    const { local, isMemory } = this.#handle.open;
+    const connection = this.#handle.open;
     argument('changeset', 'a Uint8Array', changeset);
     const option = optionReader(options);
     const onConflict = option('onConflict', 'a function');
     const filter = option('filter', 'a function');
-    return converting(() => {
-      if (!isMemory)
-        throw notReplicable('applyChangeset()', 'make the changes with SQL statements');
-      return (this.#applier ??= new ChangesetApplier(local)).apply(changeset, {
+    const apply = (): boolean =>
+      (this.#applier ??= new ChangesetApplier(connection.local)).apply(changeset, {
         filter: (table) => filter === undefined || Boolean(filter(table)),
         onConflict(type) {
           const choice = onConflict ? onConflict(type) : constants.SQLITE_CHANGESET_ABORT;
           return Number.isInteger(choice) ? (choice as number) : -1;
         },
       });
-    });
+    return converting(() => connection.writeDirectly(apply));
   }
 
   /** Returns the database as the content of a SQLite file. */
@@ -268,7 +266,7 @@ export class DatabaseSync {
     this.#areExtensionsEnabled = allow;
   }
 
-  /** Selects the compiled-in copy of sqlite-vec, in a memory database. It throws for other extensions, because SQLite runs in WebAssembly. */
+  /** Selects the compiled-in copy of sqlite-vec. It throws for other extensions, because SQLite runs in WebAssembly. */
   loadExtension(path: string, entryPoint?: string): void {
     const { local } = this.#handle.open;
     if (!this.#areExtensionsEnabled) throw invalidState('extension loading is not allowed');

@@ -48,13 +48,13 @@ class ThreadFiles {
     return this.#link;
   }
 
-  *open(path: string, create: boolean): Task<ClusterFile> {
+  *open(path: string, create: boolean, isReadOnly: boolean): Task<ClusterFile> {
     const name = this.#names.nameOf(path);
     const link = this.#connect();
     const known = this.#share(name);
     if (known !== null) return known;
     const file = new ThreadFile(link, this.#cache, name);
-    yield* file.open({ name, path, create });
+    yield* file.open({ name, path, create, isReadOnly });
     // Another call may have opened it meanwhile.
     const other = this.#share(name);
     if (other === null) this.#files.set(name, file);
@@ -109,7 +109,7 @@ export function* openClusterFile(path: string, options: OpenFileOptions): Task<C
     throw new QuorliteError('NOT_FOUND', `the directory of ${path} does not exist`);
   // An empty file is an empty database, which needs no permission to be created.
   const create = found !== null || (options.create && !options.readOnly);
-  const file = yield* (files ??= new ThreadFiles()).open(real, create);
+  const file = yield* (files ??= new ThreadFiles()).open(real, create, options.readOnly);
   if (found === null && !options.readOnly) createPlaceholder(real);
   return file;
 }

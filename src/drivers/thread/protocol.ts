@@ -48,6 +48,7 @@ export interface OpenRequest {
   /** The real path of the local file, which need not exist. */
   readonly path: string;
   readonly create: boolean;
+  readonly isReadOnly: boolean;
 }
 
 /** The calling thread numbers files and locks. The worker numbers versions, in ascending order. */
@@ -100,6 +101,11 @@ export interface SnapshotUpdate {
   readonly schemaIndex: LogIndex;
   readonly changedAt: LogIndex;
   readonly pageCount: number;
+  readonly hash: string;
+  readonly entryBytes: number;
+  readonly feedBytes: number;
+  /** The result of `open`. */
+  readonly commitsPages?: boolean;
   /** The pages that differ from the version of the previous update. Null if any may. */
   readonly changed: readonly number[] | null;
   /** The content of the first of those pages. */

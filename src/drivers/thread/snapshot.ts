@@ -26,10 +26,13 @@ interface Batch extends PageRange {
 export class ThreadSnapshot implements Snapshot {
   readonly version: number;
   readonly pageCount: number;
+  readonly hash: string;
   readonly schemaIndex: LogIndex;
   index: LogIndex;
   changedAt: LogIndex;
   wallMs: number;
+  entryBytes = 0;
+  feedBytes = 0;
   references = 0;
   readonly #source: PageSource;
   /** The last read-ahead of an older version, which the cache does not take. */
@@ -41,11 +44,12 @@ export class ThreadSnapshot implements Snapshot {
 
   constructor(
     source: PageSource,
-    { version, pageCount, schemaIndex, index, changedAt, wallMs }: SnapshotUpdate,
+    { version, pageCount, hash, schemaIndex, index, changedAt, wallMs }: SnapshotUpdate,
   ) {
     this.#source = source;
     this.version = version;
     this.pageCount = pageCount;
+    this.hash = hash;
     this.schemaIndex = schemaIndex;
     this.index = index;
     this.changedAt = changedAt;

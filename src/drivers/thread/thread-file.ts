@@ -26,6 +26,7 @@ export class ThreadFile implements ClusterFile, PageSource {
   readonly name: string;
   readonly cache: PageCache;
   readonly cached: CachedPages = new Map();
+  commitsPages = false;
   version = 0;
   /** The number of times that it was opened and not closed. */
   users = 1;
@@ -149,6 +150,9 @@ export class ThreadFile implements ClusterFile, PageSource {
     }
     this.#latest.index = update.index;
     this.#latest.wallMs = update.wallMs;
+    this.#latest.entryBytes = update.entryBytes;
+    this.#latest.feedBytes = update.feedBytes;
+    this.commitsPages = update.commitsPages ?? this.commitsPages;
     this.#stamp = update.stamp;
     this.#readExpiry(monotonicMs());
     return update;

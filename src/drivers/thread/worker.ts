@@ -1,5 +1,6 @@
 /** The entry module of the worker thread. It loads the rest itself, so that a blocked caller learns of any failure. */
 import { parentPort, workerData } from 'node:worker_threads';
+import { heartbeat } from './heartbeat.ts';
 import { HEARTBEAT_MS, LINK, type Response, type WorkerData } from './protocol.ts';
 
 const { settings, shared, port } = workerData as WorkerData;
@@ -27,7 +28,7 @@ function crash(reason: unknown): void {
 process.on('uncaughtException', crash);
 process.on('unhandledRejection', crash);
 process.on('exit', (code) => stop(`it exited with code ${code}`));
-setInterval(() => Atomics.add(words, LINK.heartbeats, 1), HEARTBEAT_MS);
+setInterval(heartbeat, HEARTBEAT_MS);
 
 const serving = import('./worker/requests.ts').then(
   ({ Requests }) => new Requests(settings, respond),

@@ -21,7 +21,7 @@ const MAX_BYTES = 64 * 1024;
 
 /** Names of the operations that contain SQL, by code. */
 const NAMES: ReadonlyMap<number, string> = new Map(
-  (['execute', 'txn', 'batch', 'migrate', 'upload', 'connection'] as const).map((name) => [
+  (['execute', 'txn', 'batch', 'migrate', 'upload', 'connection', 'pages'] as const).map((name) => [
     Op[name],
     name,
   ]),
@@ -97,7 +97,7 @@ function stepWithText(bytes: Uint8Array): LoggedStatement | null {
   const op = 'transaction';
   try {
     const { action, statement, operation } = decodeStep(bytes);
-    if (operation !== undefined) return withTexts('connection', operation);
+    if (operation !== undefined) return withTexts(NAMES.get(operation[0]!)!, operation);
     if (statement !== undefined) return withTexts(op, statement, (texts) => texts.text(SQL_TEXT));
     const isEnd = action === 'commit' || action === 'rollback';
     const sql = (isEnd ? action : `begin ${action}`).toUpperCase();

@@ -4,7 +4,8 @@ import { endOfStatement, firstTokens, skipBlank } from '../../state-machine/data
 import { ByteReader } from '../../wire/bytes.ts';
 import { CREATE, FORK } from '../../wire/modules/databases.ts';
 import { moduleOperation } from '../../wire/modules/operations.ts';
-import { decodeOperation, isStep } from '../../wire/operation.ts';
+import { decodeOperation, isStep, Op } from '../../wire/operation.ts';
+import { readCommitPart } from '../../wire/page-commit.ts';
 import { carriedOperation, decodeStep } from '../../wire/transaction-steps.ts';
 
 /** `none` is administration and coordination, which need only a few bytes of log. */
@@ -30,6 +31,11 @@ function effectOfOperation(bytes: Uint8Array): SizeEffect {
   if (isStep(bytes[0])) {
     const { statement } = decodeStep(bytes);
     return statement ? effectOfSql(new ByteReader(statement).text()) : 'none';
+  }
+  if (bytes[0] === Op.pages) {
+    const { base, pageCount, summary } = readCommitPart(new ByteReader(bytes, 1));
+    if (pageCount > base.pageCount) return 'grows';
+    return worst(['frees', ...(summary?.sql ?? []).map(effectOfSql)]);
   }
   const operation = decodeOperation(bytes);
   switch (operation.op) {

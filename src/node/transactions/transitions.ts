@@ -25,7 +25,7 @@ import { endOfEncoded } from '../../state-machine/validation/well-formed.ts';
 import { assert, must } from '../../util/assert.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
-import { COMMIT_CODE, FLAG_DISTINCT } from '../../wire/operation.ts';
+import { COMMIT_CODE, FLAG_DISTINCT, Op } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
 import {
@@ -318,15 +318,18 @@ export class Transitions {
     return [{ type: 'propose', request, commit, isKept }];
   }
 
-  /** A `connection` operation checks its own base, so without the lock it is an ordinary write. */
+  /** A driver's operation checks its own base, so without the lock it is an ordinary write. */
   #commitOperation(holder: Holder, request: Request): Effect[] {
     if (holder.kind !== 'lock' || holder.state.name !== 'idle')
       return [{ type: 'proposeUnlocked', write: request.write }];
-    if (holder.isExclusive && request.step.flags & FLAG_KEEP_LOCK) {
+    const isOfPages = request.step.operation![0] === Op.pages;
+    if ((holder.isExclusive || isOfPages) && request.step.flags & FLAG_KEEP_LOCK) {
       // Its snapshot would retain the old version of every page that it writes.
       const discarded = holder.snapshot;
       holder.snapshot = null;
-      holder.isKept = true;
+      // Pages never become a long write. The time that their parts take does not count towards `transactionMs`.
+      if (!isOfPages) holder.isKept = true;
+      else if (!holder.isExclusive) holder.begunAt = this.#now;
       return [{ type: 'proposeKeepingLock', write: request.write, discarded }];
     }
     holder.state = { name: 'committing', request };

@@ -258,7 +258,7 @@ export class Proposals {
         hasCalls(writer.bytes, bodyAt) ||
         (isScript && options.level() < Since.emulatedPragmas) ||
         (isLong && options.level() < Since.nameLimits) ||
-        ((code === Op.connection || code === COMMIT_CODE) && options.level() < Since.connectionLogs)
+        ((code === Op.connection || code === COMMIT_CODE) && options.level() < Since.pageCommits)
       ) {
         options.validate?.(writer.bytes.subarray(bodyAt, writer.length), database);
       }

@@ -4,10 +4,12 @@
  * without the hook, only the written tables are recorded. Every replica captures the same bytes.
  */
 import { SqlError, type Statement, type Writer } from '../../../wasm/engine.ts';
+import type { RowListener, RowSource } from '../../../wasm/sqlite/pre-update.ts';
 import { RowHook } from '../../../wasm/sqlite/row-hook.ts';
 import { quotedName } from '../../sql/names.ts';
 import { Tokens } from '../../sql/tokenizer.ts';
 import { Item } from '../../wire/modules/changes/format.ts';
+import type { FeedBlock } from '../../wire/page-commit.ts';
 import { writeValue } from '../../wire/value.ts';
 import type { Effect } from '../database/effect.ts';
 import { endOfStatement, firstTokens, maintenanceOf, skipBlank } from '../database/sql-text.ts';
@@ -19,6 +21,7 @@ import {
   type FeedTable,
   feedTable,
   named,
+  schemaTable,
 } from './tables.ts';
 
 /**
@@ -33,7 +36,7 @@ const LOOP_ROWS = 3000;
  */
 const UNDONE = /^SQLITE_CONSTRAINT_(?:UNIQUE|PRIMARYKEY|ROWID|NOTNULL|CHECK|FOREIGNKEY|TRIGGER)$/;
 const FAIL = /\bFAIL\b/i;
-const SCHEMA_HAS_FAIL = "SELECT 1 FROM sqlite_schema WHERE lower(sql) GLOB '*fail[^a-z_]*'";
+const HAS_FAIL = "lower(sql) GLOB '*fail[^a-z_]*'";
 
 /** The fields of `CommandContext` that capture uses. */
 interface Command {
@@ -45,7 +48,7 @@ interface Command {
 export class Capture extends Items {
   /** Blocks captured by the apply thread. They replace the local items. */
   fromThread: readonly Block[] | undefined;
-  #attached: RowHook | null = null;
+  #attached: RowSource | null = null;
   /** Cached by name for schema version `#schema`. Null for tables that are not in the feed. */
   readonly #described = new Map<string, FeedTable | null>();
   #all: readonly Definition[] | undefined;
@@ -60,7 +63,11 @@ export class Capture extends Items {
 
   /** Installs the hook on a newly opened writer. */
   attach(writer: Writer): void {
-    this.#attached = new RowHook(writer, (table, hasBefore, hasAfter) => {
+    this.attachSource((listener) => new RowHook(writer, listener));
+  }
+
+  attachSource(open: (listener: RowListener) => RowSource): void {
+    this.#attached = open((table, hasBefore, hasAfter) => {
       if (this.#isCapturing) this.#row(table, hasBefore, hasAfter);
     });
   }
@@ -71,13 +78,13 @@ export class Capture extends Items {
     this.#schema = -1;
   }
 
-  get #hook(): RowHook {
+  get #hook(): RowSource {
     return this.#attached!;
   }
 
   /** Called before a statement runs. */
   before(
-    { sql, from, readonly }: Statement,
+    { sql, from, readonly }: Pick<Statement, 'sql' | 'from' | 'readonly'>,
     effect: Effect,
     { schema, mayOffload, canonical }: Command,
   ): void {
@@ -138,7 +145,10 @@ export class Capture extends Items {
 
   #wasUndone(error: unknown): boolean {
     if (!(error instanceof SqlError) || !UNDONE.test(error.codeName)) return false;
-    return !FAIL.test(this.#sql) && !this.#hasRows(SCHEMA_HAS_FAIL);
+    return (
+      !FAIL.test(this.#sql) &&
+      !this.#hasRows(`SELECT 1 FROM ${schemaTable(this.#hook)} WHERE ${HAS_FAIL}`)
+    );
   }
 
   /** Records that an import is about to replace a table. */
@@ -163,6 +173,12 @@ export class Capture extends Items {
     }
   }
 
+  /** Takes the blocks of one transaction that a driver has captured. */
+  adopt(blocks: readonly FeedBlock[]): void {
+    const last = blocks.length - 1;
+    this.fromThread = blocks.map((block, at) => ({ ...block, events: 1, more: at < last }));
+  }
+
   override drain(keep: KeepBlock): void {
     if (this.fromThread !== undefined) this.clear();
     this.fromThread?.forEach(keep);
@@ -177,7 +193,7 @@ export class Capture extends Items {
       this.#described.set(name, table);
     }
     if (table === null) return;
-    if (--this.#rowsLeft < 0) this.#hook.interrupt();
+    if (--this.#rowsLeft < 0) this.#hook.interrupt?.();
     if (table.columns.length === 0) {
       this.reset(name);
       return;
@@ -217,10 +233,11 @@ export class Capture extends Items {
   #created({ name, sql }: Definition): void {
     this.#note(Item.create, name, sql);
     // An empty table may have generated columns, which must not be compiled without limits.
-    if (!this.#hasRows(`SELECT 1 FROM main.${quotedName(name)}`)) return;
+    const qualified = `${this.#hook.schema ?? 'main'}.${quotedName(name)}`;
+    if (!this.#hasRows(`SELECT 1 FROM ${qualified}`)) return;
     let table: FeedTable | undefined;
     let rowid = 0;
-    const isWhole = this.#hook.query(`SELECT * FROM main.${quotedName(name)}`, (statement) => {
+    const isWhole = this.#hook.query(`SELECT * FROM ${qualified}`, (statement) => {
       table ??= describeTable(this.#hook, name)!;
       if (table.columns.length === 0 || !this.add(Item.insert, table)) return false;
       writeValue(this.out, ++rowid);

@@ -4,8 +4,8 @@
  * stored.
  */
 
+import type { RowSource } from '../../../wasm/sqlite/pre-update.ts';
 import type { StoredColumn } from '../../../wasm/sqlite/record.ts';
-import type { RowHook } from '../../../wasm/sqlite/row-hook.ts';
 import { foldCase, quotedText } from '../../sql/names.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import type { TableLayout } from '../../wire/modules/changes/format.ts';
@@ -66,16 +66,17 @@ export function feedTable(
 /**
  * Reads the layout of a non-virtual table from the schema. Null if the table is not in the feed.
  */
-export function describeTable(hook: RowHook, name: string): FeedTable | null {
+export function describeTable(hook: RowSource, name: string): FeedTable | null {
   if (isInternal(hook, name)) return null;
-  const all = rowsOf<ColumnRow>(hook, `PRAGMA main.table_xinfo(${quotedText(name)})`);
+  const { schema = 'main' } = hook;
+  const all = rowsOf<ColumnRow>(hook, `PRAGMA ${schema}.table_xinfo(${quotedText(name)})`);
   const stored = all.filter(([, , , , , , hidden]) => hidden !== VIRTUAL);
   const key: number[] = [];
   stored.forEach(([, , , , , inKey], position) => {
     if (inKey > 0) key[inKey - 1] = position;
   });
   // A table WITHOUT ROWID is its own index.
-  const hasRowid = rowsOf(hook, `PRAGMA main.index_info(${quotedText(name)})`).length === 0;
+  const hasRowid = rowsOf(hook, `PRAGMA ${schema}.index_info(${quotedText(name)})`).length === 0;
   const table = feedTable(
     // A key that names a column twice leaves holes.
     [name, stored.map(([, column]) => column), key.flat(), hasRowid],
@@ -89,7 +90,7 @@ export function describeTable(hook: RowHook, name: string): FeedTable | null {
 }
 
 /** The tables of the feed whose row in `sqlite_schema` meets a condition. */
-export function definitions(hook: RowHook, condition: string = 'true'): Definition[] {
+export function definitions(hook: RowSource, condition: string = 'true'): Definition[] {
   const found = schemaRows(hook, `rootpage > 0 AND ${condition}`);
   return found.filter(({ name }) => !isInternal(hook, name));
 }
@@ -99,7 +100,11 @@ export function named(name: string): string {
   return `name = ${quotedText(name)} COLLATE NOCASE`;
 }
 
-function isInternal(hook: RowHook, name: string): boolean {
+export function schemaTable({ schema }: RowSource): string {
+  return schema === undefined ? 'sqlite_schema' : `${schema}.sqlite_schema`;
+}
+
+function isInternal(hook: RowSource, name: string): boolean {
   if (/^(sqlite|quorlite)_/i.test(name)) return true;
   const [, owner, ofRtree] = SHADOW.exec(name) ?? [];
   if (owner === undefined) return false;
@@ -109,13 +114,13 @@ function isInternal(hook: RowHook, name: string): boolean {
   );
 }
 
-function schemaRows(hook: RowHook, condition: string): Definition[] {
-  const query = `SELECT rowid, name, sql FROM sqlite_schema WHERE type = 'table' AND ${condition}`;
+function schemaRows(hook: RowSource, condition: string): Definition[] {
+  const query = `SELECT rowid, name, sql FROM ${schemaTable(hook)} WHERE type = 'table' AND ${condition}`;
   const rows = rowsOf<[number, string, string]>(hook, query);
   return rows.map(([rowid, name, sql]) => ({ rowid, name, sql }));
 }
 
-function rowsOf<T extends SqlValue[]>(hook: RowHook, sql: string): T[] {
+function rowsOf<T extends SqlValue[]>(hook: RowSource, sql: string): T[] {
   const rows: T[] = [];
   return hook.query(sql, (statement) => rows.push(statement.row() as T)) ? rows : [];
 }

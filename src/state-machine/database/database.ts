@@ -455,6 +455,7 @@ export class Database {
         return yield* runUpload(this.context);
       case Op.connection:
         return yield* runConnectionLog(this.context);
+      case Op.pages:
       case Op.openSession:
       case Op.closeSession:
       case Op.tick:
@@ -681,7 +682,6 @@ export class Database {
       leftEntries: this.#offloadedEntries,
       engineBytes: this.#transaction.engineBytes,
       pageBytes: this.store.bytesHeld,
-      pages: this.store.pageCount,
     };
   }
 

@@ -20,6 +20,7 @@ import { type BoundValue, readParams } from '../../wire/value.ts';
 import type { Capture } from '../capture/capture.ts';
 import type { ClusterState } from '../cluster-state.ts';
 import { publicError } from '../database/errors.ts';
+import { type StagedCommit, stagedCommit } from '../pages/staged.ts';
 import type { AdmittedEntry } from '../sessions/admission.ts';
 import type { ModuleState, StateModule } from '../state-module.ts';
 import type { Sliced } from '../time-slicing.ts';
@@ -39,6 +40,7 @@ import { databases } from './databases.ts';
 import { andThen, KEYS_PER_STEP } from './key-paging.ts';
 import { type PendingRead, waiting } from './pending-read.ts';
 import { ModuleRecords } from './records.ts';
+import { restartFeed } from './restore/fences.ts';
 import { isRestored, Staging, type StagingDeps } from './restore/staging.ts';
 import { type Pause, restore, writesPause } from './restore/state.ts';
 import { MODULES } from './states.ts';
@@ -275,6 +277,17 @@ export class Modules {
   *restore(entry: AdmittedEntry | null, host: StagingDeps): Sliced<void> {
     const caches = this.#recordsOf(cache);
     yield* new Staging(host, (module) => this.#recordsOf(module), caches, this.#index).apply(entry);
+    this.settle(true);
+  }
+
+  /** Records that the store has committed or dropped the pages of a staged commit. */
+  setStagedCommit(staged: StagedCommit | null): void {
+    this.#recordsOf(stagedCommit).put('', staged);
+  }
+
+  /** Makes listeners read their tables again, because this entry has replaced them all. */
+  restartFeed(): void {
+    restartFeed((module) => this.#recordsOf(module), this.#index);
     this.settle(true);
   }
 

@@ -1,5 +1,6 @@
 /** Registry of the modules that the state machine runs. */
 
+import { stagedCommit } from '../pages/staged.ts';
 import { cache } from './cache/state.ts';
 import { changes } from './changes/state.ts';
 import type { AnyModule } from './contract.ts';
@@ -26,4 +27,5 @@ export const MODULES: readonly AnyModule[] = [
   restore,
   databases,
   writeLocks,
+  stagedCommit,
 ] as unknown as AnyModule[];

@@ -28,7 +28,7 @@ export interface DatabaseExport {
   explain(error: unknown): unknown;
 }
 
-/** Pins the database at `index`. A restore may have staged more pages after `pageCount`. */
+/** Pins the database at `index`. The pages after `pageCount` are staged. */
 export function exportDatabase(
   store: PageStore,
   index: LogIndex,

@@ -214,7 +214,9 @@ export class Admission implements AdmittedEntry {
         return;
       }
       const mustWait = session && !resolves && session.firstUnresolved(database) < sequence;
-      if (mustWait && runsSql(op, this.#cluster.settings.level)) throw postponed();
+      // A page commit checks its own base, and cannot be tried like a long write.
+      if (mustWait && op !== Op.pages && runsSql(op, this.#cluster.settings.level))
+        throw postponed();
       this.scopes[ordinal] = scope && admitScope(this.#cluster.tokens, scope, this.#elapsed);
       // During a pause the key stays free for another try. The session retains the refusal, because
       // a duplicate may still be in flight.
@@ -237,6 +239,8 @@ export class Admission implements AdmittedEntry {
 
   /** The error for an operation that a node must not put in this entry. */
   #misplaced(op: number): QuorliteError | undefined {
+    if (op === Op.pages && this.header.count > 1 && runsSql(op, this.#cluster.settings.level))
+      return malformed('a page commit that is not alone');
     if (runsSql(op)) return undefined;
     if (this.database !== MAIN_ID && isClusterOperation(op))
       return malformed('a cluster operation outside the main database');
@@ -305,8 +309,7 @@ export class Admission implements AdmittedEntry {
 
   /** Performs an operation on sessions or settings. New settings take effect after this entry. */
   #perform(body: Uint8Array): OperationResult {
-    if (body[0]! >= FIRST_MODULE_CODE || body[0] === Op.upload || body[0] === Op.connection)
-      throw malformed(`operation ${body[0]}`);
+    if (body[0]! >= FIRST_MODULE_CODE || runsSql(body[0]!)) throw malformed(`operation ${body[0]}`);
     const operation = decodeOperation(body);
     const { sessions, settings } = this.#cluster;
     switch (operation.op) {

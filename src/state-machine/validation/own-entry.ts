@@ -12,13 +12,13 @@ const decoder = new TextDecoder();
 
 /**
  * Whether the batcher should propose the operation in `bytes[start, end)` alone. VACUUM and `PRAGMA
- * optimize` must be alone, and so must a change of the catalog.
+ * optimize` must be alone, and so must a page commit and a change of the catalog.
  * Migrations and slow writes would delay others. `OR ROLLBACK` and `OR
  * FAIL` could make the earlier commands run twice.
  */
 export function needsOwnEntry(bytes: Uint8Array, start: number, end: number): boolean {
   const op = bytes[start];
-  if (op === Op.migrate) return true;
+  if (op === Op.migrate || op === Op.pages) return true;
   // A large one should not share the memory allowance of its entry.
   if (op === Op.upload || op === Op.connection) return end - start > LARGE_UPLOAD_BYTES;
   if (op !== Op.execute && op !== Op.txn && op !== Op.batch) return changesCatalog(op!);

@@ -48,6 +48,12 @@ export function validateOperation(
       `a write of a drop-in driver needs ${releaseOf(Since.connectionLogs)} on all nodes`,
       { hint: 'finish the upgrade, so that the cluster reaches feature level 4' },
     );
+  if (body[0] === Op.pages && level < Since.pageCommits)
+    throw new QuorliteError(
+      'NOT_SUPPORTED',
+      `a commit of pages needs ${releaseOf(Since.pageCommits)} on all nodes`,
+      { hint: 'finish the upgrade, so that the cluster reaches feature level 5' },
+    );
   if (isStep(body[0])) {
     if (level < Since.interactiveTransactions)
       throw new QuorliteError(

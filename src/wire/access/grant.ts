@@ -9,11 +9,17 @@ import * as Since from '../since.ts';
 
 /**
  * A right of a token. Every right includes `read`, and `admin` includes all rights. `edit` inserts, updates and deletes rows,
- * and is part of `write`. `observe` lets an observer replicate the whole database.
+ * and is part of `write`. `observe` lets an observer replicate the whole database. `pages` lets a drop-in driver commit changed
+ * pages, which no constraint or step limit checks. It includes `write` and `observe`.
  */
-export type Right = Role | 'edit' | 'observe';
+export type Right = Role | 'edit' | 'observe' | 'pages';
 
-export const RIGHTS: readonly Right[] = ['read', 'edit', 'write', 'observe', 'admin'];
+export const RIGHTS: readonly Right[] = ['read', 'edit', 'write', 'observe', 'pages', 'admin'];
+
+const RIGHT_LEVELS: { readonly [right in Right]?: number } = {
+  edit: Since.editRight,
+  pages: Since.pageCommits,
+};
 
 /** The restriction lists, with their descriptions. */
 export const SCOPES = {
@@ -76,6 +82,7 @@ const MAX_GRANT_LENGTH = 4096;
 
 export function hasRight({ rights }: Grant, right: Right): boolean {
   if (right === 'edit' && rights.includes('write')) return true;
+  if (right !== 'admin' && rights.includes('pages')) return true;
   return right === 'read' || rights.includes(right) || rights.includes('admin');
 }
 
@@ -122,7 +129,7 @@ export function readGrant(given: unknown, level: number = Infinity): Grant {
   ];
   const grant = withFields<Grant>(given, 'a token', fields);
   const { rights, limits = {} } = grant;
-  const known = RIGHTS.filter((right) => level >= Since.editRight || right !== 'edit');
+  const known = RIGHTS.filter((right) => level >= (RIGHT_LEVELS[right] ?? 0));
   if (
     !Array.isArray(rights) ||
     rights.length === 0 ||

@@ -78,7 +78,8 @@ export class Backup extends RuntimeEmitter {
     return this.#add(callback, async (connection) => {
       if (this.#isFinished) throw driverError('SQLITE_MISUSE', 'Backup is already finished');
       if (this.completed) return [null, true];
-      if (connection.local.isWriting) throw driverError('SQLITE_BUSY', 'database is locked');
+      if (connection.local.isWriting(this.#schema))
+        throw driverError('SQLITE_BUSY', 'database is locked');
       const total = await this.#countPages(connection);
       const copied = pages < 0 ? total : Math.min(total, this.#copied + pages);
       if (copied === total) {

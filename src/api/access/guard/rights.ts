@@ -64,6 +64,7 @@ export function rightFor(operation: Uint8Array): Right {
   const [code = 0, flags = 0] = operation;
   if (code >= FIRST_MODULE_CODE) return rightForCall(code);
   if (code === Op.migrate) return 'write';
+  if (code === Op.pages) return 'pages';
   return EDIT_OPS.includes(code) && !(code === Op.txn && isImport(flags)) ? 'edit' : 'admin';
 }
 

@@ -7,12 +7,14 @@
  */
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { mayCommitPages } from '../../../client/connection-commits.ts';
 import type { Client } from '../../../client/contract.ts';
 import type { ImportPlan, ImportProgress } from '../../../client/import-contract.ts';
 import type { Counter } from '../../../client/modules/counters.ts';
 import type { Lock } from '../../../client/modules/locks/client.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../../../util/error.ts';
 import { JOURNAL } from '../../../wire/import-steps.ts';
+import * as Since from '../../../wire/since.ts';
 import { stagingPrefix } from '../../names.ts';
 import type { OpenRequest } from '../protocol.ts';
 import type { Host } from './host.ts';
@@ -38,6 +40,8 @@ export class Provisioner {
   /** When the cluster first responded. */
   #startedAt: number | undefined;
   readonly #reported = new Set<string>();
+  #hasRight: boolean | undefined;
+  #hasReportedStatements = false;
 
   constructor(host: Host, timeoutMs: number) {
     this.#host = host;
@@ -67,6 +71,23 @@ export class Provisioner {
       }
     } else if (hasData) await this.#dropStaging(name).catch(() => {});
     if (hasData) this.#reportShadowed(request, wasImported);
+  }
+
+  /** Whether this process can commit pages in a cluster of that feature level. With `reports`, it says once why not. */
+  async commitsPages(database: Client, level: number, reports: boolean): Promise<boolean> {
+    const isSupported = level >= Since.pageCommits;
+    this.#hasRight ??= isSupported
+      ? await withRetries(this.#limits.timeoutMs, (leftMs) => mayCommitPages(database, leftMs))
+      : undefined;
+    if (this.#hasRight || !reports || this.#hasReportedStatements) return this.#hasRight === true;
+    this.#hasReportedStatements = true;
+    const why = isSupported
+      ? 'the token lacks the pages right'
+      : `the cluster is below feature level ${Since.pageCommits}`;
+    notice(
+      `${why}, so commits contain statements instead of pages. Writes cannot call the application's functions, and a transaction is limited to one log entry. See the guide to the drop-in drivers`,
+    );
+    return false;
   }
 
   async #stateOf(name: string): Promise<State> {
@@ -182,7 +203,6 @@ export class Provisioner {
   }
 
   async #import(name: string, state: State, local: LocalFile): Promise<true> {
-    const { file, wal } = local;
     const { databases } = this.#client;
     // Each attempt has its own, so that one that has lost the lock cannot disturb the next.
     const target =
@@ -191,24 +211,33 @@ export class Provisioner {
       await databases.create(target, this.#limits);
       await this.#dropStaging(name, target);
     } else await this.#attemptsOf(name).add(1, this.#limits);
-    const options = {
-      format: 'sqlite',
-      wal,
-      allowDangling: true,
-      raiseLimits: true,
-      restart: true,
-      onPlan: refuseOmissions,
-      onProgress({ phase }: ImportProgress): void {
-        if (phase === 'publishing') local.expectUnchanged();
-      },
-    } as const;
-    await this.#client.database(target).import(file, options);
+    await this.#load(this.#client.database(target), state, local);
     if (target !== name) {
       local.expectUnchanged();
       await databases.fork(target, name, this.#limits);
       await this.#dropStaging(name).catch(() => {});
     } else await this.#attemptsOf(name).delete(this.#limits);
     return true;
+  }
+
+  /** Copies the file's pages if it can, and otherwise its rows. */
+  async #load(database: Client, state: State, local: LocalFile): Promise<void> {
+    const { file, wal } = local;
+    const { copyPages } = await import('./import-pages.ts');
+    const options = {
+      format: 'sqlite',
+      wal,
+      raiseLimits: true,
+      onProgress({ phase }: ImportProgress): void {
+        if (phase === 'publishing') local.expectUnchanged();
+      },
+    } as const;
+    const level = (await database.status(this.#limits)).features?.level ?? 1;
+    // An unfinished import of rows has left tables.
+    const mayCopy = state !== 'importing' && (await this.commitsPages(database, level, false));
+    if (mayCopy && (await copyPages(database, file, options))) return;
+    const ofRows = { allowDangling: true, restart: true, onPlan: refuseOmissions };
+    await database.import(file, { ...options, ...ofRows });
   }
 
   async #abandoned({ name, path }: OpenRequest): Promise<QuorliteError> {

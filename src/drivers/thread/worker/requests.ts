@@ -9,6 +9,7 @@ import type {
   SentError,
   Settings,
   SnapshotRequest,
+  SnapshotUpdate,
 } from '../protocol.ts';
 import type { Host, LocalReplica } from './host.ts';
 import { Hosts } from './hosts.ts';
@@ -114,14 +115,23 @@ export class Requests {
   }
 
   async #open(request: Extract<Request, { op: 'open' }>): Promise<Finish> {
-    await this.#provisionerOf(await this.#hosts.current()).provide(request);
+    const host = await this.#hosts.current();
+    const provisioner = this.#provisionerOf(host);
+    await provisioner.provide(request);
     const file = new ServedFile(request.name, request.shared, this.#offset);
     try {
       const finish = await this.#advance(file, { op: 'refresh' });
-      const first = finish();
+      const first = finish() as SnapshotUpdate;
+      const replica = await file.replicaOn(host);
+      const { level } = replica.machine();
+      const commitsPages = await provisioner.commitsPages(
+        replica.client,
+        level,
+        !request.isReadOnly,
+      );
       this.#files.set(request.file, file);
       // The calling thread has no earlier version, and cannot ask for a later one yet.
-      return () => first;
+      return () => ({ ...first, commitsPages });
     } catch (error) {
       file.close();
       throw error;
@@ -224,7 +234,7 @@ function attempt<T>(run: () => T, onError: (error: unknown) => never): T {
 function explainWrite(error: unknown): never {
   if (!hasCode(error, 'FORBIDDEN')) throw asQuorliteError(error);
   throw amendError(error, {
-    hint: "to write, a driver's token needs the right write, without a list of tables",
+    hint: "to write, a driver's token needs the right pages, or else write without a list of tables",
   });
 }
 

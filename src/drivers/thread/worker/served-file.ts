@@ -79,8 +79,11 @@ export class ServedFile implements LeaseReader {
       replica.lease?.leave(this);
       this.close();
     }
+    const { entryBytes, changeMs, changeBytes } = machine.settings();
     return {
       ...version,
+      entryBytes: entryBytes!,
+      feedBytes: changeMs ? changeBytes! : 0,
       stamp: this.#stamp,
       index: machine.applied.index,
       wallMs: machine.wall,

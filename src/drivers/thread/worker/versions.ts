@@ -21,7 +21,10 @@ interface Version {
   readonly store: object | null;
 }
 
-export type VersionUpdate = Pick<SnapshotUpdate, 'version' | 'pageCount' | 'changed' | 'bytes'>;
+export type VersionUpdate = Pick<
+  SnapshotUpdate,
+  'version' | 'pageCount' | 'hash' | 'changed' | 'bytes'
+>;
 
 export class Versions {
   readonly #onWrite: () => void;
@@ -55,7 +58,7 @@ export class Versions {
     }
     this.#all.set(this.#newest, { pin, replica, store: replica.store });
     if (machine !== this.#watched) this.#watch(machine);
-    return { version: this.#newest, pageCount, changed, bytes };
+    return { version: this.#newest, pageCount, hash: pin.hash, changed, bytes };
   }
 
   #watch(machine: StateMachine): void {

@@ -28,6 +28,8 @@ const RIGHTS: Readonly<Record<string, string>> = {
     'Replication of the whole database to an observer (read replica), and changes to its rows. No schema changes.',
   'observe, write':
     'Read and write access, and replication of the whole database to an observer (read replica).',
+  pages:
+    'For a drop-in driver: replication of the whole database, and commits of its pages, which bypass constraints.',
   admin:
     'Full access to all databases, including tokens, membership, imports, backups and restores.',
 };

@@ -2,12 +2,12 @@
  * Writes that use objects which exist only on the driver's connection. TEMP tables and views are copied to the replicas for
  * the duration of the commit. Functions, virtual tables and TEMP triggers of the application are refused.
  */
-import type { LocalDatabase } from '../../wasm/local/database.ts';
-import { foldCase, quotedName, quotedText } from '../sql/names.ts';
-import { tokensOf, unquoted } from '../sql/tokenizer.ts';
-import type { BoundValue, SqlValue } from '../wire/value.ts';
-import type { Compiled, Facts } from './compiler.ts';
-import { notReplicable } from './errors.ts';
+import type { LocalDatabase } from '../../../wasm/local/database.ts';
+import { foldCase, quotedName, quotedText } from '../../sql/names.ts';
+import { tokensOf, unquoted } from '../../sql/tokenizer.ts';
+import type { BoundValue, SqlValue } from '../../wire/value.ts';
+import type { Compiled, Facts } from '../compiler.ts';
+import { needsPages } from '../errors.ts';
 
 export interface CopyStatement {
   readonly sql: string;
@@ -24,12 +24,6 @@ interface TempObject {
 /** Tables that describe the connection instead of the database. */
 const OF_CONNECTION = ['sqlite_temp_master', 'pragma_table_list', 'pragma_function_list'];
 const ROWID_NAMES = ['_rowid_', 'rowid', 'oid'];
-
-export function callsApplication(local: LocalDatabase, { facts }: Compiled): boolean {
-  for (const name of local.applicationNames)
-    if (facts.functions.has(name) || facts.sources.has(name)) return true;
-  return false;
-}
 
 /** The functions in the definitions of a statement's tables and their indexes, which the authorizer does not report. */
 function schemaFunctions(local: LocalDatabase, { sources, tables }: Facts): Set<string> {
@@ -55,7 +49,7 @@ export function refuseLocalObjects(local: LocalDatabase, { facts, changesRows }:
       `SELECT 1 FROM ${schema}.sqlite_schema WHERE ${condition} AND name = ${quotedText(name)} COLLATE NOCASE`,
     ).length > 0;
   if (facts.isAltered) {
-    throw notReplicable(
+    throw needsPages(
       'a write that the authorizer changes with SQLITE_IGNORE',
       'leave those columns out of the statement, or return SQLITE_DENY',
     );
@@ -64,7 +58,7 @@ export function refuseLocalObjects(local: LocalDatabase, { facts, changesRows }:
   for (const name of local.applicationNames) {
     const isCalled = facts.functions.has(name) || inSchema!.has(name);
     if (isCalled || (facts.sources.has(name) && !isInSchema('main', '1', name))) {
-      throw notReplicable(
+      throw needsPages(
         `a write that uses ${name}, which the application defines,`,
         'compute the values with a SELECT or in JavaScript, and pass them as parameters',
       );
@@ -72,13 +66,13 @@ export function refuseLocalObjects(local: LocalDatabase, { facts, changesRows }:
   }
   for (const name of facts.programs) {
     if (isInSchema('temp', "type = 'trigger'", name))
-      throw notReplicable(`a write that fires the TEMP trigger ${name}`, 'use an ordinary trigger');
+      throw needsPages(`a write that fires the TEMP trigger ${name}`, 'use an ordinary trigger');
   }
   const own = changesRows && OF_CONNECTION.find((name) => facts.sources.has(name));
-  if (own) throw notReplicable(`a write that reads ${own}`, 'pass its values as parameters');
+  if (own) throw needsPages(`a write that reads ${own}`, 'pass its values as parameters');
   for (const name of facts.databases) {
     if (name !== 'main' && name !== 'temp')
-      throw notReplicable(`a write that uses the attached database ${name}`, 'use a TEMP table');
+      throw needsPages(`a write that uses the attached database ${name}`, 'use a TEMP table');
   }
 }
 
@@ -112,7 +106,7 @@ export function copyTempObjects(
         if (type === 'view') texts.push(object.sql);
         // Replicas compute stored columns again, with the current setting.
         if (hasChangedLike && type === 'table' && /\bLIKE\b.*\bSTORED\b/is.test(object.sql)) {
-          throw notReplicable(
+          throw needsPages(
             `after PRAGMA case_sensitive_like, a write that uses the TEMP table ${name}`,
             'replace its stored generated column with an ordinary one',
           );
@@ -127,7 +121,7 @@ export function copyTempObjects(
 function copyObject(local: LocalDatabase, object: TempObject, into: CopyStatement[]): void {
   const { type, name, sql } = object;
   if (sql.startsWith('CREATE VIRTUAL'))
-    throw notReplicable(`a write that uses the TEMP virtual table ${name}`, 'use an ordinary one');
+    throw needsPages(`a write that uses the TEMP virtual table ${name}`, 'use an ordinary one');
   // SQLite stores the definition without TEMP. An index follows its table by itself.
   into.push({ sql: type === 'index' ? sql : sql.replace('CREATE ', 'CREATE TEMP '), values: [] });
   if (type !== 'table') return;

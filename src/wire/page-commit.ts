@@ -1,0 +1,210 @@
+/**
+ * The `pages` operation: the bytes that a transaction has changed in a database file (decision 0059). Replicas apply it
+ * without SQL. A large commit is a chain of parts, of which only the last has a summary. Feature level 5.
+ *
+ *     part     uint base index, uint base pages, text base hash, uint new pages, uint previous part, u8 flags,
+ *              [summary], patches
+ *     summary  list of SQL, list of tables, [list of feed blocks]
+ *     patch    uint page * 2 + isDelta, [u32 hash], ranges, u8 0
+ *     range    uint words, uint words skipped before it, the words
+ *
+ * A word has four bytes. The patches of new pages come first, in ascending order and without gaps. Page 1 is never new.
+ */
+import { type ByteReader, ByteWriter, malformed, readCounted, SQL_TEXT } from './bytes.ts';
+import type { LogIndex } from './entry.ts';
+
+/** `Op.pages`, whose file imports this one. */
+const PAGES_CODE = 7;
+const PAGE_WORDS = 1024;
+const ZEROS: Int32Array = /* @__PURE__ */ new Int32Array(PAGE_WORDS);
+const Flag = { isLast: 1, changesSchema: 2, hasChanges: 4 } as const;
+/** Larger parts would only delay the entries of other databases. */
+const PART_BYTES = 3 * 1024 * 1024;
+/** The bytes of an entry that are reserved for its headers, and for the patch that fills a part. */
+const SLACK_BYTES = 16 * 1024;
+
+/** The pages that a commit changes. */
+export interface PageBase {
+  /** The commit fails with `CONFLICT` if the database's SQL data changed after this index. */
+  readonly index: LogIndex;
+  readonly pageCount: number;
+  /** Empty for a replacement, which has a patch from zeros for every page and restarts the change feed. */
+  readonly hash: string;
+}
+
+/** A block of the change feed (`modules/changes/format.ts`). */
+export interface FeedBlock {
+  readonly tables: readonly { readonly folded: string; readonly bytes: Uint8Array }[];
+  readonly items: Uint8Array;
+}
+
+/** What replicas cannot derive from pages. */
+export interface CommitSummary {
+  /** A sample of the statements, for operators. */
+  readonly sql: readonly string[];
+  /** The tables that may have changed. */
+  readonly tables: readonly string[];
+  /** Whether any table, the statistics or the schema may have changed, even if the schema cookie has not. */
+  readonly changesSchema: boolean;
+  /** Null if the sender took the change feed to be off. */
+  readonly changes: readonly FeedBlock[] | null;
+}
+
+export interface CommitPart {
+  readonly base: PageBase;
+  readonly pageCount: number;
+  /** The index of the previous part, or 0. */
+  readonly after: LogIndex;
+  /** Null if the part is only staged. */
+  readonly summary: CommitSummary | null;
+  readonly patches: Uint8Array;
+}
+
+/** The old content of a page, and the low half of its new hash, by which replicas verify the result. */
+export interface Delta {
+  readonly before: Int32Array;
+  readonly hash: number;
+}
+
+/** Builds the parts of one commit. Send a part whenever it `isFull`, and pass its index to the next call. */
+export class PageCommitWriter {
+  readonly #base: PageBase;
+  readonly #pageCount: number;
+  readonly #partBytes: number;
+  readonly #entryBytes: number;
+  readonly #patches = new ByteWriter(1024);
+
+  /** `entryBytes` is the cluster setting. */
+  constructor(base: PageBase, pageCount: number, entryBytes: number) {
+    this.#base = base;
+    this.#pageCount = pageCount;
+    this.#entryBytes = entryBytes - SLACK_BYTES;
+    this.#partBytes = Math.min(PART_BYTES, this.#entryBytes);
+  }
+
+  /** The first page that is new. */
+  get firstNewPage(): number {
+    return Math.max(this.#base.pageCount, 1) + 1;
+  }
+
+  get isFull(): boolean {
+    return this.#patches.length >= this.#partBytes;
+  }
+
+  /** Adds the patch of a page. Without `delta`, it starts from zeros. */
+  add(page: number, words: Int32Array, delta: Delta | null): void {
+    const out = this.#patches;
+    const before = delta?.before ?? ZEROS;
+    const bytes = new Uint8Array(words.buffer, words.byteOffset, 4 * PAGE_WORDS);
+    out.uint(2 * page + Number(delta !== null));
+    if (delta !== null) out.u32(delta.hash);
+    for (let from = 0, last = 0; ; ) {
+      while (from < PAGE_WORDS && words[from] === before[from]) from++;
+      if (from === PAGE_WORDS) break;
+      let to = from + 1;
+      while (to < PAGE_WORDS && words[to] !== before[to]) to++;
+      out.uint(to - from);
+      out.uint(from - last);
+      if (to - from > 8) out.raw(bytes.subarray(4 * from, 4 * to));
+      else for (let at = 4 * from; at < 4 * to; at++) out.u8(bytes[at]!);
+      from = last = to;
+    }
+    out.u8(0);
+  }
+
+  /** The added patches as a part that is staged. */
+  takePart(after: LogIndex): Uint8Array {
+    return this.#finish(this.#head(after, null));
+  }
+
+  /** The last part. Null if the summary leaves no space for the patches, which must then be taken first. */
+  takeLast(after: LogIndex, summary: CommitSummary): Uint8Array | null {
+    const head = this.#head(after, summary);
+    const { length } = this.#patches;
+    return length > 0 && head.length + length > this.#entryBytes ? null : this.#finish(head);
+  }
+
+  #head(after: LogIndex, summary: CommitSummary | null): ByteWriter {
+    const out = new ByteWriter(256 + this.#patches.length);
+    out.u8(PAGES_CODE);
+    out.uint(this.#base.index);
+    out.uint(this.#base.pageCount);
+    out.text(this.#base.hash);
+    out.uint(this.#pageCount);
+    out.uint(after);
+    if (summary === null) out.u8(0);
+    else writeSummary(out, summary);
+    return out;
+  }
+
+  #finish(head: ByteWriter): Uint8Array {
+    head.raw(this.#patches.view());
+    this.#patches.length = 0;
+    return head.view();
+  }
+}
+
+function writeSummary(out: ByteWriter, summary: CommitSummary): void {
+  const { sql, tables, changesSchema, changes } = summary;
+  out.u8(Flag.isLast | (changesSchema ? Flag.changesSchema : 0) | (changes ? Flag.hasChanges : 0));
+  for (const texts of [sql, tables]) {
+    out.uint(texts.length);
+    for (const text of texts) out.text(text);
+  }
+  if (changes === null) return;
+  out.uint(changes.length);
+  for (const block of changes) {
+    out.uint(block.tables.length);
+    for (const { folded, bytes } of block.tables) {
+      out.text(folded);
+      out.blob(bytes);
+    }
+    out.blob(block.items);
+  }
+}
+
+/** Reads a part after its op code, to the end of `input`. The patches are not checked. Throws `BAD_REQUEST`. */
+export function readCommitPart(input: ByteReader): CommitPart {
+  const base = { index: input.uint(), pageCount: input.uint(), hash: input.text() };
+  const [pageCount, after, flags] = [input.uint(), input.uint(), input.u8()];
+  const summary = flags & Flag.isLast ? readSummary(input, flags) : null;
+  return { base, pageCount, after, summary, patches: input.raw(input.remaining) };
+}
+
+function readSummary(input: ByteReader, flags: number): CommitSummary {
+  const readBlock = (): FeedBlock => ({
+    tables: readCounted(input, () => ({ folded: input.wholeText(), bytes: input.blob() })),
+    items: input.blob(),
+  });
+  return {
+    sql: readCounted(input, () => input.text(SQL_TEXT)),
+    tables: readCounted(input, () => input.wholeText()),
+    changesSchema: (flags & Flag.changesSchema) !== 0,
+    changes: flags & Flag.hasChanges ? readCounted(input, readBlock) : null,
+  };
+}
+
+export interface PatchHead {
+  readonly page: number;
+  /** See `Delta`. Null if the patch starts from zeros. */
+  readonly hash: number | null;
+}
+
+export function readPatchHead(input: ByteReader): PatchHead {
+  const both = input.uint();
+  return { page: Math.floor(both / 2), hash: both % 2 === 1 ? input.u32() | 0 : null };
+}
+
+/** Copies the ranges that follow a patch's head into `page`. Throws `BAD_REQUEST`. */
+export function readRanges(input: ByteReader, page: Uint8Array): void {
+  const { bytes } = input;
+  for (let at = 0, length = 4 * input.uint(); length > 0; length = 4 * input.uint()) {
+    at += 4 * input.uint();
+    if (at + length > page.length) throw malformed('a range beyond its page');
+    const from = input.at;
+    input.skip(length);
+    if (length > 32) page.set(bytes.subarray(from, from + length), at);
+    else for (let i = 0; i < length; i++) page[at + i] = bytes[from + i]!;
+    at += length;
+  }
+}
