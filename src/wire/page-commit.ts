@@ -22,6 +22,8 @@ const Flag = { isLast: 1, changesSchema: 2, hasChanges: 4 } as const;
 const PART_BYTES = 3 * 1024 * 1024;
 /** The bytes of an entry that are reserved for its headers, and for the patch that fills a part. */
 const SLACK_BYTES = 16 * 1024;
+/** Enough for most heads, so that the patches are copied once. */
+const HEAD_BYTES = 1024;
 
 /** The pages that a commit changes. */
 export interface PageBase {
@@ -125,7 +127,7 @@ export class PageCommitWriter {
   }
 
   #head(after: LogIndex, summary: CommitSummary | null): ByteWriter {
-    const out = new ByteWriter(256 + this.#patches.length);
+    const out = new ByteWriter(HEAD_BYTES + this.#patches.length);
     out.u8(PAGES_CODE);
     out.uint(this.#base.index);
     out.uint(this.#base.pageCount);

@@ -3,6 +3,8 @@ import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 
 /** Memory is allocated in steps of this many pages. */
 const SLAB_PAGES = 64;
+/** Enough for several read-aheads. */
+const MIN_BYTES = 4 * 1024 * 1024;
 
 export interface Frame {
   readonly bytes: Uint8Array;
@@ -17,13 +19,18 @@ export interface Frame {
 export type CachedPages = Map<number, Frame>;
 
 export class PageCache {
-  readonly #capacity: number;
+  #capacity: number;
   readonly #frames: Frame[] = [];
   readonly #free: Frame[] = [];
   #hand = 0;
 
   constructor(bytes: number) {
     this.#capacity = bytes / PAGE_SIZE;
+  }
+
+  /** Stops its growth at `bytes`, if that is lower. */
+  limit(bytes: number): void {
+    this.#capacity = Math.min(this.#capacity, Math.max(bytes, MIN_BYTES) / PAGE_SIZE);
   }
 
   /** Whether a new page evicts another. */

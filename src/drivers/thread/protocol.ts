@@ -104,8 +104,9 @@ export interface SnapshotUpdate {
   readonly hash: string;
   readonly entryBytes: number;
   readonly feedBytes: number;
-  /** The result of `open`. */
+  /** The results of `open`. `pageCacheBytes` is the replica's limit, or 0. */
   readonly commitsPages?: boolean;
+  readonly pageCacheBytes?: number;
   /** The pages that differ from the version of the previous update. Null if any may. */
   readonly changed: readonly number[] | null;
   /** The content of the first of those pages. */

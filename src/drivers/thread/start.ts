@@ -34,6 +34,8 @@ export function startWorker(data: WorkerData): Worker {
   return new Worker(entry, {
     name: 'quorlite',
     workerData: data,
+    // Buffers of pages are then freed sooner.
+    resourceLimits: { maxYoungGenerationSizeMb: 24 },
     transferList: [data.port],
     execArgv: process.execArgv.filter((option) => INHERITED.test(option)),
     env: { ...env, NODE_OPTIONS: withoutPreloads(env['NODE_OPTIONS'] ?? '') },

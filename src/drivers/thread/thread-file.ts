@@ -153,6 +153,7 @@ export class ThreadFile implements ClusterFile, PageSource {
     this.#latest.entryBytes = update.entryBytes;
     this.#latest.feedBytes = update.feedBytes;
     this.commitsPages = update.commitsPages ?? this.commitsPages;
+    if (update.pageCacheBytes) this.cache.limit(update.pageCacheBytes);
     this.#stamp = update.stamp;
     this.#readExpiry(monotonicMs());
     return update;

@@ -12,7 +12,7 @@ import type { PartOptions } from '../part-options.ts';
 import type { LinkTimeouts } from '../peers/link-timeouts.ts';
 import type { NodeIdentity } from '../recovery/node-identity.ts';
 import type { Replica } from '../replica/replica.ts';
-import { CheckpointPriority } from './checkpoint-priority.ts';
+import { CheckpointPriority, OVERDUE_BYTES } from './checkpoint-priority.ts';
 import { CheckpointUpkeep } from './checkpoint-upkeep.ts';
 
 /** Log retained for a live but slow follower, to spare it a snapshot. */
@@ -84,6 +84,8 @@ export class Checkpointer {
   #repeats = false;
   #lastAt: number;
   #logBytesThen: number;
+  /** The size of the log when the running checkpoint was cut, or null. */
+  #logBytesAtCut: number | null = null;
   #scratchThen = 0;
   #lastDeltaBytes = 0;
   /** `Replica.appliedMs` at the last attempt. */
@@ -95,7 +97,11 @@ export class Checkpointer {
     this.#node = node;
     this.#lastAt = node.now();
     this.#logBytesThen = 0;
-    this.#priority = new CheckpointPriority(node.options.platform.timers, () => node.replica);
+    this.#priority = new CheckpointPriority(
+      node.options.platform.timers,
+      () => node.replica,
+      () => node.options.storage.log.bytes - (this.#logBytesAtCut ?? Infinity),
+    );
     this.upkeep = new CheckpointUpkeep(node, (work) =>
       this.#priority.sliceBeside(work, this.#running),
     );
@@ -283,6 +289,7 @@ export class Checkpointer {
     const cut = stateMachine.cut(snapshots.newest?.index ?? 0, raft.membership);
     this.#lastDeltaBytes = cut.pages.length * PAGE_SIZE;
     this.#appliedMsTried = appliedMs;
+    this.#logBytesAtCut = this.#node.options.storage.log.bytes;
     this.#stopWriting = snapshots.write(
       cut,
       (work) => this.#priority.slice(work),
@@ -307,7 +314,9 @@ export class Checkpointer {
   #written(index: LogIndex, error: Error | null, done: CheckpointCallback): void {
     const { storage, limits, logger } = this.#node.options;
     const { log, snapshots } = storage;
+    const grown = log.bytes - this.#logBytesAtCut!;
     this.#running = false;
+    this.#logBytesAtCut = null;
     this.#node.replica.throttleApplying(0);
     const { stopped } = this.#node.replica;
     if (stopped) error ??= new QuorliteError('SHUTTING_DOWN', 'this node has stopped');
@@ -327,6 +336,7 @@ export class Checkpointer {
     this.#node.replica.stateMachine.checkpointed(index);
     this.#scratchThen = limits.pageCacheBytes === 0 ? 0 : this.#scratch();
     this.#compact();
+    if (grown >= OVERDUE_BYTES) this.#logBytesThen -= grown;
     this.upkeep.merge();
     this.#node.storedIdentity.savePeers();
     logger.debug('checkpoint', { index, bytes: snapshots.bytes });

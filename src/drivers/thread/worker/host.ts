@@ -22,6 +22,8 @@ export interface LocalReplica {
   readonly client: Client;
   /** Null for an observer. */
   readonly lease: SharedLease | null;
+  /** 0 if all pages are in memory. */
+  readonly pageCacheBytes: number;
   /** False once it was closed, or an observer has failed. */
   readonly isRunning: boolean;
   /** Identifies the page store, whose pins are unreadable once this changes. Null after closing. */

@@ -89,6 +89,7 @@ export class Member implements Host {
     return {
       client: this.client.database(name),
       lease: this.#lease,
+      pageCacheBytes: this.#inside.options.limits.pageCacheBytes,
       get isRunning() {
         return !isClosed();
       },

@@ -163,6 +163,7 @@ class Observed implements LocalReplica {
   readonly client: Client;
   readonly release: () => void;
   readonly lease = null;
+  readonly pageCacheBytes: number;
   users = 0;
   readonly #path: string;
   readonly #service: ObserverService;
@@ -181,6 +182,7 @@ class Observed implements LocalReplica {
     this.name = name;
     this.client = client;
     this.release = release;
+    this.pageCacheBytes = common.limits.pageCacheBytes;
     this.#path = path;
     const folder = openNodeFolder(path);
     const logAt =

@@ -131,7 +131,7 @@ export class Requests {
       );
       this.#files.set(request.file, file);
       // The calling thread has no earlier version, and cannot ask for a later one yet.
-      return () => ({ ...first, commitsPages });
+      return () => ({ ...first, commitsPages, pageCacheBytes: replica.pageCacheBytes });
     } catch (error) {
       file.close();
       throw error;
