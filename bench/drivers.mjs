@@ -1,14 +1,17 @@
 /**
- * Measures `quorlite/better-sqlite3` beside better-sqlite3 on a file in WAL mode with `synchronous = FULL`. Three instances
- * of one application are the cluster, with read leases. It needs Node.js 22 or later.
+ * Measures `quorlite/better-sqlite3` beside better-sqlite3 on a file in WAL mode with `synchronous = FULL`. One or three
+ * instances of one application are the cluster, with read leases. It needs Node.js 22 or later.
  *
  *     npm run build && npm ci --ignore-scripts --prefix test/compat/drivers
- *     node bench/drivers.mjs [read|batch|single|application]… [--seconds 2] [--rounds 5]
+ *     node bench/drivers.mjs [read|batch|single|update|application|start|memory]… [--nodes 3] [--seconds 2] [--rounds 5]
  *
  * - `read`: point reads by primary key.
- * - `batch`: transactions of 10,000 INSERTs.
- * - `single`: one INSERT per commit.
+ * - `batch`: transactions of 10,000 INSERTs. Each row has 200 bytes, and a random value in an index.
+ * - `single`: one such INSERT per commit.
+ * - `update`: an UPDATE of every row of 100 MB.
  * - `application`: an HTTP server on knex, with 8 clients. A create is a transaction of one read and two INSERTs.
+ * - `start`: a single node's first start with a file of 100 MB, beside a synced copy of that file.
+ * - `memory`: the peak memory of a single node for an import and for large statements, on `--megabytes` (default 1000).
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -16,6 +19,7 @@ import { Agent, request } from 'node:http';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { connect } from '../dist/node/client.js';
+import { firstStart, peakMemory } from './drivers/large-files.mjs';
 import { report, scratch, urlOf } from './network/kit.mjs';
 import { median } from './support/closed-loop.mjs';
 import { freePort } from './support/free-port.mjs';
@@ -24,9 +28,15 @@ const OURS = fileURLToPath(new URL('../dist/node/better-sqlite3.js', import.meta
 const CLIENTS = 8;
 const { values: flags, positionals } = parseArgs({
   allowPositionals: true,
-  options: { seconds: { type: 'string', default: '2' }, rounds: { type: 'string', default: '5' } },
+  options: {
+    nodes: { type: 'string', default: '3' },
+    seconds: { type: 'string', default: '2' },
+    rounds: { type: 'string', default: '5' },
+    megabytes: { type: 'string', default: '1000' },
+  },
 });
 const ms = 1000 * Number(flags.seconds);
+const isSingle = flags.nodes === '1';
 const children = [];
 process.on('exit', () => {
   for (const child of children) child.kill('SIGKILL');
@@ -46,7 +56,7 @@ async function start(driver, env) {
 }
 
 const urls = [];
-while (urls.length < 3) urls.push(urlOf(await freePort()));
+while (urls.length < Number(flags.nodes)) urls.push(urlOf(await freePort()));
 const nodes = urls.map((url, at) => `${at + 1}=${url}`).join();
 const [native, ...instances] = await Promise.all([
   start('better-sqlite3'),
@@ -57,7 +67,16 @@ await instances[0]('create');
 const admin = connect(urls);
 const { leader } = await admin.status();
 await admin.close();
-const ROLES = { leader: instances[leader - 1], follower: instances[leader % 3] };
+const ROLES = isSingle
+  ? { 'one node': instances[0] }
+  : { leader: instances[leader - 1], follower: instances[leader % urls.length] };
+
+/** Compares a write, and reports the mean size of its commits. */
+async function compareWrite(what, min, load) {
+  await instances[leader - 1]('bytesPerCommit');
+  await compare(what, min, (app) => app(load));
+  report('', `${what}, bytes per commit`, await instances[leader - 1]('bytesPerCommit'));
+}
 
 /** `measure` returns the rate of one instance. The first round warms up. */
 async function compare(what, min, measure) {
@@ -95,14 +114,20 @@ async function requestRate(port, method) {
 
 const SECTIONS = {
   read: () => compare('point reads', 0.5, (app) => app('read')),
-  batch: () => compare('10,000 INSERTs', 0.25, (app) => app('batch')),
-  single: () => compare('single INSERTs', undefined, (app) => app('single')),
+  batch: () => compareWrite('10,000 INSERTs', isSingle ? 0.5 : 0.4, 'batch'),
+  single: () => compareWrite('single INSERTs', isSingle ? 0.5 : 0.25, 'single'),
+  async update() {
+    for (const app of [native, instances[0]]) await app('fill');
+    await compareWrite('UPDATE of 100 MB', isSingle ? 0.3 : undefined, 'update');
+  },
   async application() {
     const ports = new Map();
     for (const app of [native, ...Object.values(ROLES)]) ports.set(app, await app('serve'));
     await compare('HTTP reads', 0.8, (app) => requestRate(ports.get(app), 'GET'));
     await compare('HTTP creates', 0.5, (app) => requestRate(ports.get(app), 'POST'));
   },
+  start: () => firstStart(OURS, Number(flags.rounds)),
+  memory: () => peakMemory(OURS, Number(flags.megabytes)),
 };
 for (const name of positionals.length > 0 ? positionals : Object.keys(SECTIONS)) {
   if (!Object.hasOwn(SECTIONS, name)) throw new Error(`unknown section ${name}`);

@@ -167,6 +167,12 @@ export const STACK_BYTES_MAX: number = 128 * 1024;
  */
 export const STACK_FLOOR_BYTES: number = 384 * 1024;
 
+/**
+ * The same for a writer that checks its pages. A schema from another program can nest generated columns without a limit,
+ * and this floor must come before the end of the runtime's stack, which is no replicated result.
+ */
+export const CHECKED_STACK_FLOOR_BYTES: number = 192 * 1024;
+
 /** Steps of the planner (thousands of its own units) that compiling one statement may take. */
 export const PLANNER_STEPS_MAX = 10;
 

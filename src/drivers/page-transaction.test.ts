@@ -91,6 +91,19 @@ describe('a connection commits', () => {
     expect(await stored()).toEqual([400, 1]);
   });
 
+  test("generated columns that nest too deeply for the replicas' stack", async () => {
+    const columns = Array.from(
+      { length: 60 },
+      (_, at) => `c${at + 1} AS (c${at}${' AND c0'.repeat(200)})`,
+    );
+    await db.exec(`
+      CREATE TABLE deep (c0); PRAGMA writable_schema = ON;
+      UPDATE sqlite_schema SET sql = 'CREATE TABLE deep (c0, ${columns})' WHERE name = 'deep'`);
+    const copy = node.client.execute('INSERT INTO other SELECT c60 FROM deep');
+    await expect(copy).rejects.toMatchObject({ code: 'SQL_ERROR' });
+    await node.client.execute('INSERT INTO other VALUES (1)');
+  });
+
   test('auto_vacuum and VACUUM, which shrink the database', async () => {
     await db.exec(`PRAGMA auto_vacuum = INCREMENTAL; VACUUM; ${FILL}; DELETE FROM t`);
     expect((await stored('PRAGMA page_count'))[0]).toBeGreaterThan(150);

@@ -12,7 +12,13 @@ import {
   type StatementWatch,
   type Writer,
 } from '../engine.ts';
-import { FUEL_PER_STEP, INLINE_PREPARE_BYTES, PREPARE_BYTES } from '../limits.ts';
+import {
+  CHECKED_STACK_FLOOR_BYTES,
+  FUEL_PER_STEP,
+  INLINE_PREPARE_BYTES,
+  PREPARE_BYTES,
+  STACK_BYTES_MAX,
+} from '../limits.ts';
 import type { PageStore } from '../page-store.ts';
 import type { StatementRights } from './authorizer.ts';
 import { Connection } from './connection.ts';
@@ -102,6 +108,8 @@ export class WriterConnection extends Connection implements Writer {
     this.#onClose = onClose;
     if (limits.checksPages) {
       linked.files.checks = new PageChecks();
+      const stack = this.instance.word(WORD.stackLimit) + STACK_BYTES_MAX;
+      this.instance.setWord(WORD.stackFloor, stack - CHECKED_STACK_FLOOR_BYTES);
       if (store.pageCount > 0) this.#loadCheckedSchema();
     }
     this.exec(SETTINGS);
