@@ -14,16 +14,13 @@ beforeAll(() => ensureBuilt());
 const DIFFERENCES = {
   common: lines`
     void $.a.function('twice', (n) => 2 * n) ==> undefined
-    $.describe(() => $.a.exec('UPDATE t SET a = twice(a)')) ==> ["SQLITE_AUTH", "not-applied", undefined]
-    $.describe(() => $.a.exec('INSERT INTO t (a) SELECT length(zeroblob(100000000))')) ==> "not-applied", "QuorliteError"]
+    $.describe(() => $.a.exec("PRAGMA key = 'secret'")) ==> ["SQLITE_AUTH", "not-applied", undefined]
     $.describe(() => $.a.exec('INSERT INTO t VALUES (1, 1)')) ==> ["SQLITE_CONSTRAINT_UNIQUE", undefined, undefined]
     $.a.prepare('SELECT sum(twice(a)) a FROM t').get() ==> {a: 12}
     Object.entries($.a.prepare('SELECT NULL __proto__').get()) ==> [["__proto__", null]]`,
   'better-sqlite3': lines`
     $.a.loadExtension('x') ==> Native extensions cannot be loaded
     new m.default(3, { journalFd: 4 }) ==> Pass the file name instead
-    void $.a.table('one', { columns: ['n'], *rows() { yield [9]; } }) ==> undefined
-    $.describe(() => $.a.exec('INSERT INTO t (a) SELECT n FROM one')) ==> ["SQLITE_AUTH", "not-applied", undefined]
     void $.a.exec("INSERT INTO t VALUES (4, zeroblob(3000000))") ==> undefined
     $.fs.writeFileSync(file + '.copy-wal', 'of an earlier file') ==> undefined
     await $.a.backup(file + '.copy', { progress: () => void $.a.exec('DELETE FROM t') }) ==> remainingPages: 0
@@ -31,12 +28,11 @@ const DIFFERENCES = {
     new (await import('better-sqlite3')).default(file + '.copy').prepare('SELECT count(*) n, (SELECT * FROM pragma_integrity_check) a FROM t').get() ==> {n: 4, a: "ok"}`,
   'node-sqlite': lines`
     new m.DatabaseSync(':memory:', { allowExtension: true }).loadExtension('x') ==> Native extensions cannot be loaded
-    $.describe(() => $.a.applyChangeset(new Uint8Array(0))) ==> ["SQLITE_AUTH", "not-applied", undefined]
     $.describe(() => $.a.deserialize($.a.serialize())) ==> ["SQLITE_AUTH", "not-applied", undefined]
     $.a.function('back', () => $.call()) ?? void ($.s = $.a.prepare('SELECT back()')) ==> undefined
     ($.call = () => $.s.get())() ==> statement is already being executed
     ($.call = () => $.a.close(), $.s.get()) ==> database cannot be closed while in a callback
-    $.describe(($.call = () => $.a.exec('DELETE FROM t'), () => $.s.get())) ==> ["SQLITE_AUTH", "not-applied", undefined]
+    $.describe(($.call = () => $.a.exec('SAVEPOINT s'), () => $.s.get())) ==> ["SQLITE_AUTH", "not-applied", undefined]
     void ([$.b, $.c] = [1, 2].map(() => $.open(':memory:')), [$.b, $.c].forEach((db) => db.exec('CREATE TABLE k (a PRIMARY KEY); CREATE TABLE l (a PRIMARY KEY)'))) ==> undefined
     void ($.session = $.b.createSession(), $.b.exec('INSERT INTO k VALUES (1); INSERT INTO l VALUES (1)')) ==> undefined
     $.c.applyChangeset($.session.changeset(), { filter(table) { if (table === 'l') throw new URIError('mine'); return true; } }) ==> URIError: mine

@@ -126,13 +126,22 @@ describe.skipIf(missing)(`an existing file ${missing}`, () => {
     expect(readdirSync(join(apps[0]!.cwd, 'db'))).toEqual(['app.db']);
   });
 
-  test('is refused if the cluster cannot hold one of its tables', async () => {
+  test('keeps what only its application can use, unless its encoding needs an import of rows', async () => {
     const cwd = scratchDirectory();
-    createFile(
-      join(cwd, 'app.db'),
-      'CREATE TABLE t (a); CREATE VIRTUAL TABLE words USING fts4 (a)',
-    );
-    expect(await new DriverProcess({ cwd }).failure(`open('app.db')`)).toMatchObject({
+    const sql = `CREATE TABLE t (a CHECK (a > 0)); CREATE VIRTUAL TABLE words USING fts4 (a);
+      PRAGMA ignore_check_constraints = ON; INSERT INTO t (rowid, a) VALUES (7, 0); INSERT INTO words VALUES ('one')`;
+    const own = `db.function('own', { deterministic: true }, (a) => a)`;
+    const path = join(cwd, 'pages.db');
+    const script = `PRAGMA page_size = 8192; ${sql}; CREATE INDEX i ON t (own(a))`;
+    withSqlite(path, `${own}; db.exec(${JSON.stringify(script)})`);
+    createFile(join(cwd, 'app.db'), `PRAGMA encoding = 'UTF-16'; ${sql}`);
+    const app = new DriverProcess({ cwd });
+    await app.run(`open('pages.db')`);
+    const query =
+      "SELECT t.rowid, t.a, docid FROM t INDEXED BY i, words WHERE own(t.a) = 0 AND words MATCH 'one'";
+    const print = `${own}; fs.writeSync(1, Object.values(db.prepare("${query}").get()).join())`;
+    expect(withSqlite(exportAsTold(app, path), print)).toBe('7,0,1');
+    expect(await app.failure(`open('app.db')`)).toMatchObject({
       message: expect.stringMatching(/cannot be imported.*words.*fts4/),
     });
   });
@@ -140,7 +149,8 @@ describe.skipIf(missing)(`an existing file ${missing}`, () => {
   test('is not replaced by an existing empty database after its import has failed', async () => {
     const cwd = scratchDirectory();
     const path = join(cwd, 'app.db');
-    const table = 'PRAGMA user_version = 8; CREATE TABLE t (a CHECK (a > 0))';
+    const table =
+      "PRAGMA encoding = 'UTF-16'; PRAGMA user_version = 8; CREATE TABLE t (a CHECK (a > 0))";
     createFile(path, `${table}; PRAGMA ignore_check_constraints = ON; INSERT INTO t VALUES (0)`);
     const app = new DriverProcess({ cwd, env: { QUORLITE_FILES: 'app.db=main' } });
     const failure = { message: expect.stringContaining('cannot be imported') };

@@ -281,7 +281,7 @@ function explained(
   if (error.code === 'FORBIDDEN' && state === 'missing') {
     return amendError(error, {
       message: `the database ${name} does not exist or this token cannot open it, and creating it needs the admin right`,
-      hint: `run: quorlite databases create ${name}; the token needs the rights observe and write on it`,
+      hint: `run: quorlite databases create ${name}; the token needs the right pages on it`,
     });
   }
   if (!hasFile) return amendError(error, { outcome: 'not-applied' });

@@ -1,0 +1,87 @@
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { openTestConnection } from '../../../test/support/driver-files.ts';
+import { startNode } from '../../runtime/node/start-node.ts';
+import type { RunningNode } from '../../runtime/servers/running-node.ts';
+
+const PAGES = { pages: true };
+const TABLE = `CREATE TABLE t (v CHECK (length(v) > 1));
+  WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT 1 FROM n LIMIT 100)
+    INSERT INTO t SELECT randomblob(3000) FROM n`;
+
+let node: RunningNode;
+
+beforeEach(async () => {
+  node = await startNode({ storage: 'memory', listen: false, log: 'error' });
+  await node.client.settings.set({ entryBytes: 65_536 });
+});
+
+afterEach(() => node.shutdown());
+
+async function fileOf(sql: string) {
+  const { connection, exec } = openTestConnection(null);
+  await exec(sql);
+  const file = Buffer.concat([...connection.serialize().chunks]);
+  connection.close();
+  return file;
+}
+
+async function exported() {
+  const chunks = [];
+  for await (const chunk of node.client.export()) chunks.push(chunk);
+  return Buffer.concat(chunks);
+}
+
+test('copies rows that violate constraints and tables of unknown modules, but no free pages', async () => {
+  const file =
+    await fileOf(`${TABLE}; PRAGMA ignore_check_constraints = ON; INSERT INTO t VALUES (1);
+    CREATE VIRTUAL TABLE words USING fts4 (body); INSERT INTO words VALUES ('kept');
+    CREATE TABLE gone AS SELECT printf('%.*c', 9000, 'x') || 'deleted' || zeroblob(9000) AS v; DROP TABLE gone`);
+  expect(file.includes('deleted')).toBe(true);
+  expect(await node.client.import(file, PAGES)).toMatchObject({ pages: file.length / 4096 });
+  const rows = 'SELECT count(*), (SELECT c0body FROM words_content) FROM t';
+  expect((await node.client.queryRaw(rows)).rows).toEqual([[101, 'kept']]);
+  expect((await exported()).includes('deleted')).toBe(false);
+  await node.client.execute('INSERT INTO t VALUES (zeroblob(50000))');
+});
+
+test.each([
+  ['another page size', `PRAGMA page_size = 1024; ${TABLE}`, PAGES, 'VACUUM INTO'],
+  ['UTF-16', `PRAGMA encoding = 'UTF-16'; ${TABLE}`, PAGES, 'without `pages`'],
+  ['a choice of tables', TABLE, { ...PAGES, only: ['t'] }, '`only` does not apply'],
+])('refuses %s', async (_, sql, options, part) => {
+  const error = await node.client.import(await fileOf(sql), options).catch((thrown) => thrown);
+  expect(`${error.message} ${error.hint}`).toContain(part);
+  expect(await node.client.queryColumn('SELECT name FROM sqlite_schema')).toEqual([]);
+});
+
+test('refuses a truncated file and a circular list of free pages', async () => {
+  const file = await fileOf(`${TABLE}; DELETE FROM t WHERE rowid > 50`);
+  await expect(node.client.import(file.subarray(0, 200_000), PAGES)).rejects.toThrow();
+  const trunk = file.readUInt32BE(32);
+  file.writeUInt32BE(trunk, (trunk - 1) * 4096);
+  await expect(node.client.import(file, PAGES)).rejects.toThrow('free pages');
+  expect(await node.client.queryColumn('SELECT name FROM sqlite_schema')).toEqual([]);
+});
+
+test('replaces no table, even if it is created during the import', async () => {
+  const file = await fileOf(TABLE);
+  let creating: Promise<unknown> | undefined;
+  const onProgress = () => {
+    creating ??= node.client.execute('CREATE TABLE mine (v)');
+  };
+  await expect(node.client.import(file, { ...PAGES, onProgress })).rejects.toMatchObject({
+    code: 'CONFLICT',
+    outcome: 'not-applied',
+  });
+  await creating;
+  await expect(node.client.import(file, PAGES)).rejects.toThrow('has tables');
+  expect(await node.client.queryColumn('SELECT name FROM sqlite_schema')).toEqual(['mine']);
+});
+
+test('raises the size limit only if it may', async () => {
+  const file = await fileOf(TABLE);
+  await node.client.settings.set({ maxPageCount: 64 });
+  await expect(node.client.import(file, PAGES)).rejects.toThrow('maxPageCount');
+  await node.client.import(file, { ...PAGES, raiseLimits: true });
+  expect(await node.client.queryValue('SELECT count(*) FROM t')).toBe(100);
+});
