@@ -46,8 +46,8 @@ export const LONG_WRITES: readonly Mutant[] = [
   {
     name: 'a later write of the session overtakes a deferred one',
     file: 'src/state-machine/sessions/admission.ts',
-    find: 'if (mustWait && runsSql(op, this.#cluster.settings.level)) throw postponed();',
-    put: '',
+    find: 'if (mustWait && op !== Op.pages && runsSql(op, this.#cluster.settings.level))',
+    put: 'if (false)',
     runs: CALM,
   },
   {
