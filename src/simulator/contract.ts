@@ -11,6 +11,7 @@ import type { TokenOptions } from '../client/modules/tokens.ts';
 import type { OfflineNode } from '../offline/contract.ts';
 import type { ConnectOptions } from '../runtime/connect.ts';
 import type { Random } from '../runtime/virtual/random.ts';
+import type { StateMachine } from '../state-machine/contract.ts';
 import type { CommandOutcome } from '../wire/result.ts';
 import type { SqlInput } from '../wire/value.ts';
 
@@ -97,6 +98,13 @@ export interface SimulatedDevice {
   copy(): SimulatedDevice;
 }
 
+/** The workload's database on a node or the observer. */
+export interface SimulatedReplica {
+  readonly machine: StateMachine;
+  /** Identifies the page store. A restart or a snapshot replaces it, and makes its pins unreadable. */
+  readonly store: object;
+}
+
 /** Handles a webhook request. False simulates an error status. */
 export type Receiver = (message: Message) => Promise<boolean>;
 
@@ -166,6 +174,11 @@ export interface WorkloadContext {
    * Absent when nodes are real processes.
    */
   observe?(database: string): () => void;
+  /**
+   * For the drop-in drivers, which read the pages of a local replica. Undefined while that is down or has no data. Absent
+   * when nodes are real processes.
+   */
+  replicaAt?(node: number): SimulatedReplica | undefined;
   /**
    * Increments a summary counter such as `writes` or `unknown`, which is prefixed with the
    * workload's name.

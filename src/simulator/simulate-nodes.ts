@@ -103,7 +103,6 @@ class Scenario {
   readonly #load: WorkloadRunner;
   readonly #invariants: Invariants;
   readonly #bucket: Bucket | null;
-  #observer: ObserverMachine | null = null;
 
   constructor(run: Run, swarm: Swarm, options: ScenarioOptions) {
     this.#run = run;
@@ -117,7 +116,7 @@ class Scenario {
       openBackups: this.#bucket?.openBackups,
     });
     this.#invariants = new Invariants(this.#cluster);
-    if (swarm.database === MAIN) this.#startObserver();
+    const observer = swarm.database === MAIN ? this.#openObserver() : null;
     watchDurability(this.#cluster);
     watchAdmission(this.#cluster);
     if (swarm.readLeaseMs > 0) watchReadLeases(this.#cluster);
@@ -132,11 +131,16 @@ class Scenario {
       backups: swarm.backups,
       firstLevel: swarm.upgrade ? swarm.upgradeFrom : NEWEST_LEVEL,
     });
+    this.#load.observer = observer;
   }
 
-  #startObserver(): void {
+  get #observer(): ObserverMachine | null {
+    return this.#load.observer;
+  }
+
+  #openObserver(): ObserverMachine | null {
     const { observer, database } = this.#cluster.swarm;
-    if (observer) this.#observer = new ObserverMachine(this.#cluster, this.#invariants, database);
+    return observer ? new ObserverMachine(this.#cluster, this.#invariants, database) : null;
   }
 
   async execute(): Promise<void> {
@@ -175,7 +179,7 @@ class Scenario {
       await this.#withTimeout('read leases are not enabled', this.#load.useReadLeases());
     if (this.#cluster.swarm.database !== MAIN) {
       await this.#withTimeout('no database is created', this.#load.createDatabase());
-      this.#startObserver();
+      this.#load.observer = this.#openObserver();
     }
     const workloads = this.#options.workloads.filter(({ level }) => isNew(level));
     await this.#withTimeout('the setup does not finish', this.#load.begin(workloads));

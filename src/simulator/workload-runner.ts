@@ -14,6 +14,7 @@ import { databaseUrl } from './cluster/virtual-node.ts';
 import type {
   Conditions,
   SimulatedClientOptions,
+  SimulatedReplica,
   Workload,
   WorkloadContext,
   WorkloadRun,
@@ -22,6 +23,7 @@ import type { Invariants } from './invariants/safety.ts';
 import type { Run } from './run.ts';
 
 export class WorkloadRunner {
+  observer: ObserverMachine | null = null;
   readonly #cluster: Cluster;
   readonly #run: Run;
   readonly #invariants: Invariants;
@@ -119,6 +121,17 @@ export class WorkloadRunner {
     return client;
   }
 
+  #replicaAt(node: number, database: string): SimulatedReplica | undefined {
+    if (node === OBSERVER) {
+      const machine = this.observer?.machine;
+      return machine && { machine, store: machine };
+    }
+    const replica = this.#cluster.machines[node - 1]!.node?.inside.replica;
+    if (replica === undefined || replica.stopped) return undefined;
+    const machine = replica.stateMachine.databases.find(database);
+    return machine && { machine, store: replica.stateMachine };
+  }
+
   #contextOf({ name, managesDatabases }: Workload): WorkloadContext {
     const { swarm, machines } = this.#cluster;
     const database = managesDatabases ? MAIN : swarm.database;
@@ -150,6 +163,7 @@ export class WorkloadRunner {
         const observer = new ObserverMachine(this.#cluster, this.#invariants, followed, id);
         return () => observer.stop('kill');
       },
+      replicaAt: (node) => this.#replicaAt(node, database),
       count: (what, by) => run.count(`${name} ${what}`, by),
     };
   }

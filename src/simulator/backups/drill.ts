@@ -14,8 +14,6 @@ import type { Cluster } from '../cluster/cluster.ts';
 import { Violation } from '../contract.ts';
 import type { Invariants } from '../invariants/safety.ts';
 
-/** A state hash begins with the hash of its pages. */
-const PAGE_HASH_DIGITS = 16;
 const TIMEOUT_MS = 20_000;
 
 export class RestoreDrill {
@@ -93,7 +91,7 @@ export class RestoreDrill {
   }
 
   #pagesAt(index: LogIndex, name: string = this.#cluster.swarm.database): string | undefined {
-    return this.#invariants.databasesAt(index)?.[name]?.slice(0, PAGE_HASH_DIGITS);
+    return this.#invariants.pagesAt(index)?.[name];
   }
 
   check(): void {

@@ -10,6 +10,7 @@ import { openObserver } from '../../observer/service.ts';
 import { silentLogger } from '../../platform/logger.ts';
 import type { VirtualRuntime } from '../../runtime/virtual/contract.ts';
 import type { VirtualProcess } from '../../runtime/virtual/process.ts';
+import type { StateMachine } from '../../state-machine/contract.ts';
 import { createSnapshotStore } from '../../storage/checkpoint/snapshot-store.ts';
 import { createIdentityStore } from '../../storage/identity.ts';
 import { openFileBacking } from '../../storage/page-backing/file.ts';
@@ -78,6 +79,12 @@ export class ObserverMachine {
     this.#invariants = invariants;
     this.#runtime = run.world.createProcess(`n${id}`, (runtime) => this.#open(runtime));
     run.always(() => this.#check());
+  }
+
+  /** Undefined while it is down or has no data. */
+  get machine(): StateMachine | undefined {
+    const inside = this.#service?.internals;
+    return inside?.hasData ? inside.machine : undefined;
   }
 
   get isCaughtUp(): boolean {

@@ -4,12 +4,16 @@
  */
 import type { NodeInside } from '../../node/inside.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
+import { stagedCommit } from '../../state-machine/pages/staged.ts';
 import { MAIN } from '../../wire/databases.ts';
 import type { LogIndex, Term } from '../../wire/entry.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Machine } from '../cluster/machine.ts';
 import { Violation } from '../contract.ts';
 import { databasesById } from './replicas.ts';
+
+/** A state hash begins with the hash of its pages. */
+const PAGE_HASH_DIGITS = 16;
 
 export interface DatabaseHashes {
   readonly [name: string]: string;
@@ -22,6 +26,8 @@ interface Applied {
   /** The hash of the whole state, which is updated incrementally, and that of each database. */
   readonly hash: string;
   readonly databases: DatabaseHashes;
+  /** The hash of each database's pages, without those that a page commit has staged. */
+  readonly pages: DatabaseHashes;
   /** The replicated clocks. */
   readonly wall: number;
   readonly elapsed: number;
@@ -71,6 +77,10 @@ export class Invariants {
     return this.#states.get(index)?.databases;
   }
 
+  pagesAt(index: LogIndex): DatabaseHashes | undefined {
+    return this.#states.get(index)?.pages;
+  }
+
   #check(seen: Progress): void {
     if (seen.machine.node?.inside !== seen.inside || seen.inside.replica.stopped) return;
     const broken = this.#progress(seen) ?? this.#leadership(seen) ?? overflow(seen.inside);
@@ -101,8 +111,8 @@ export class Invariants {
     const { stateMachine, raft } = inside.replica;
     const { applied, wall, elapsed } = stateMachine;
     const { index, term } = applied;
-    const { hash, databases, schemaAt } = summaryOf(stateMachine);
-    const own = { by: machine.name, term, hash, databases, wall, elapsed, schemaAt };
+    const { hash, databases, pages, schemaAt } = summaryOf(stateMachine);
+    const own = { by: machine.name, term, hash, databases, pages, wall, elapsed, schemaAt };
     const first = this.#states.get(index);
     if (first === undefined) {
       this.#states.set(index, own);
@@ -140,13 +150,20 @@ export class Invariants {
 }
 
 /** The state machine of an earlier release has neither `databases` nor `database`. */
-function summaryOf(main: StateMachine): Pick<Applied, 'hash' | 'databases' | 'schemaAt'> {
+function summaryOf(main: StateMachine): Pick<Applied, 'hash' | 'databases' | 'pages' | 'schemaAt'> {
   const all = main.databases ? databasesById(main) : [main];
+  const databases: { [name: string]: string } = {};
+  const pages: { [name: string]: string } = {};
+  for (const one of all) {
+    const name = one.database?.name ?? MAIN;
+    const staged = one.modules?.recordsIfAny?.(stagedCommit)?.get('');
+    databases[name] = one.databaseHash();
+    pages[name] = staged?.baseHash ?? databases[name].slice(0, PAGE_HASH_DIGITS);
+  }
   return {
     hash: main.databases?.hash() ?? main.databaseHash(),
-    databases: Object.fromEntries(
-      all.map((one) => [one.database?.name ?? MAIN, one.databaseHash()]),
-    ),
+    databases,
+    pages,
     schemaAt: all.map((one) => one.tableChangedAt('')).join(),
   };
 }
