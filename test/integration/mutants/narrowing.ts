@@ -2,6 +2,7 @@
 import { FAULTS } from '../../../src/simulator/faults/registry.ts';
 import type { SimulateOptions } from '../../../src/simulator/simulate.ts';
 import { WORKLOADS } from '../../../src/simulator/workloads/registry.ts';
+import { DRIVER_WORKLOADS } from '../../support/simulated-drivers/registry.ts';
 import type { Runs } from './mutant.ts';
 
 /** Throws for a name that the simulator does not know. */
@@ -11,7 +12,8 @@ export function narrowing({
   faults,
   swarm,
 }: Runs): Omit<SimulateOptions, 'engine'> {
-  return { kind, swarm, workloads: named(WORKLOADS, workloads), faults: named(FAULTS, faults) };
+  const known = workloads === undefined ? WORKLOADS : [...WORKLOADS, ...DRIVER_WORKLOADS];
+  return { kind, swarm, workloads: named(known, workloads), faults: named(FAULTS, faults) };
 }
 
 /** In the order of `all`, as `quorlite sim` has them. */

@@ -1,6 +1,7 @@
 /** The command behind `npm run proof`: hunts the mutants of the table and prints what became of them. */
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
+import { DRIVER_WORKLOADS } from '../../support/simulated-drivers/registry.ts';
 import { Hunter, type Verdict } from './hunter.ts';
 import type { Mutant } from './mutant.ts';
 import { describeVerdict, summarize } from './report.ts';
@@ -50,8 +51,11 @@ function readArguments(args: string[]): Asked {
   return { mutants, jobs: positive('jobs', values.jobs), firstSeed: positive('seed', values.seed) };
 }
 
+/** A mutant of the drivers keeps its workloads, because the simulator's own list lacks them. */
 function widened(mutant: Mutant): Mutant {
-  return { ...mutant, runs: { kind: mutant.runs.kind } };
+  const { kind, workloads = [] } = mutant.runs;
+  const isOfDrivers = DRIVER_WORKLOADS.some(({ name }) => workloads.includes(name));
+  return { ...mutant, runs: isOfDrivers ? { kind, workloads } : { kind } };
 }
 
 function positive(flag: string, text: string): number {

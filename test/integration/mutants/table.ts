@@ -1,6 +1,7 @@
 /** All mutants, by the field that they are in. */
 import { CORE } from './fields/core.ts';
 import { DATABASES } from './fields/databases.ts';
+import { DRIVERS } from './fields/drivers.ts';
 import { LINKS } from './fields/links.ts';
 import { LOG } from './fields/log.ts';
 import { LONG_WRITES } from './fields/long-writes.ts';
@@ -35,6 +36,7 @@ export const FIELDS: { readonly [field: string]: readonly Mutant[] } = {
   upgrades: UPGRADES,
   links: LINKS,
   databases: DATABASES,
+  drivers: DRIVERS,
 };
 
 /** All of them, each with its field before its name. */
