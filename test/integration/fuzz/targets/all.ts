@@ -7,6 +7,7 @@ import { CONNECTIONS } from './connections.ts';
 import { HTTP } from './http.ts';
 import { IMPORT_SQLITE } from './import-sqlite.ts';
 import { IMPORT_TEXT } from './import-text.ts';
+import { PAGE_COMMITS } from './page-commits.ts';
 import { PEERS } from './peers.ts';
 import { PROTOCOLS } from './protocols.ts';
 import { PROXY } from './proxy.ts';
@@ -33,6 +34,7 @@ export const TARGETS: readonly Target[] = [
   ...ROWS,
   ...STATE_MACHINE,
   ...STAGING,
+  ...PAGE_COMMITS,
   ...VOLATILE,
   ...HTTP,
   ...ROUTES,
