@@ -6,7 +6,7 @@ import { foldCase } from './names.ts';
 import { endOfToken, kindAt, Tokens, unquoted } from './tokenizer.ts';
 
 /** The folded module name and the arguments of a CREATE VIRTUAL TABLE statement. */
-function moduleOf(sql: string): { module: string; args: string[] } {
+export function moduleOf(sql: string): { module: string; args: string[] } {
   const tokens = new Tokens(sql);
   // `Tokens.pass` would also take a table named `uſing` for the keyword.
   while (tokens.token !== '' && foldCase(tokens.next()) !== 'using');

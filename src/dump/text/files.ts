@@ -19,7 +19,9 @@ export function textChunks(
 ): Generator<Uint8Array> {
   if (form.format === 'sql') return inChunks(dumpLines(snapshot, objects));
   if (form.folder) return folderChunks(snapshot, objects, form);
-  const table = objects.find(({ kind }) => kind === 'table' || kind === 'virtual');
+  // The shadow tables of a module that the engine lacks count as tables.
+  const table =
+    objects.find(({ kind }) => kind === 'virtual') ?? objects.find(({ kind }) => kind === 'table');
   if (table === undefined) {
     throw badRequest(
       `${JSON.stringify(form.tables?.[0])} is a view`,

@@ -223,6 +223,12 @@ describe.each([
     return Buffer.concat(chunks).toString('latin1');
   }
 
+  async function searchIn(dump: string): Promise<unknown> {
+    const copy = connect(null);
+    await copy.exec(`${dump} PRAGMA writable_schema = RESET`);
+    return copy.all(search);
+  }
+
   test('keeps its rows through quorlite compact', async () => {
     const { node, driver } = await start({ listen: '127.0.0.1:0' });
     await driver.exec('DELETE FROM t');
@@ -245,6 +251,11 @@ describe.each([
     await sendAll(db, partsOf(machineOf(service), fileOf(machineOf(node.service))));
     cluster.world.run(15_000);
     expect(await db.queryColumn('SELECT idx FROM sqlite_stat1')).toContain('sizes');
+  });
+
+  test.each([undefined, ['found']])('has its rows in a dump of the tables %j', async (tables) => {
+    const { node } = await start();
+    expect(await searchIn(await exported(node.client, { format: 'sql', tables }))).toEqual([[2]]);
   });
 
   test('has a file for each of its shadow tables in a directory', async () => {
