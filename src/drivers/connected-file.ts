@@ -3,7 +3,6 @@ import type { LocalDatabase } from '../../wasm/local/database.ts';
 import type { LocalPages } from '../../wasm/local/pages.ts';
 import type { LogIndex } from '../wire/entry.ts';
 import type { ClusterFile, LockOptions, Snapshot, WriteLock } from './cluster-file.ts';
-import type { Compiler } from './compiler.ts';
 import { isClusterError } from './errors.ts';
 import { Holdings } from './holdings.ts';
 import { FilePragmas } from './pragmas.ts';
@@ -71,7 +70,7 @@ export class ConnectedFile {
   }
 
   /** Makes SQLite read `snapshot`. Its own transaction must be closed. */
-  show(snapshot: Snapshot, local: LocalDatabase, compiler: Compiler): void {
+  show(snapshot: Snapshot, local: LocalDatabase, compiler: { epoch: number }): void {
     const { pages } = this;
     if (pages.hasFailed) this.#cookie = null;
     if (!pages.use(snapshot) && this.#cookie !== null) return;

@@ -237,7 +237,7 @@ class Observed implements LocalReplica {
         const error = this.#inside.connectionError;
         if (error?.code !== 'FORBIDDEN' && error?.code !== 'UNAUTHENTICATED') return;
         leave();
-        const hint = `a driver's token needs the rights observe and write on the database ${this.name}, without a list of tables`;
+        const hint = `a driver's token needs the right pages, or at least observe, on the database ${this.name}`;
         reject(amendError(error, { hint }));
       }, POLL_MS);
     }).finally(() => clearInterval(timer));
