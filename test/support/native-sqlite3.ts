@@ -30,7 +30,7 @@ export function realSqlite3() {
     execFileSync('tar', ['xzf', ...filesOf('deps', '.tar.gz'), '--strip-components=1'], { cwd });
     const flags = '-w -shared -fPIC -DNAPI_VERSION=6 -DNAPI_DISABLE_CPP_EXCEPTIONS=1'.split(' ');
     const includes = ['.', HEADERS, join(MODULES, 'node-addon-api')].map((path) => `-I${path}`);
-    const sources = [...filesOf('src', '.cc'), '-x', 'c', 'sqlite3.c'];
+    const sources = [...filesOf('src', '.cc'), '-DSQLITE_ENABLE_FTS4', '-x', 'c', 'sqlite3.c'];
     execFileSync('g++', [...flags, ...includes, '-o', 'node_sqlite3.node', ...sources], { cwd });
   }
   return load('sqlite3');
