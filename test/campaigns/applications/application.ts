@@ -21,8 +21,14 @@ export interface Application {
   readonly name: string;
   /** Its SQLite files, relative to its working directory. */
   readonly databases: RegExp;
+  /** Installs what npm cannot. */
+  download?(): void;
   /** The files of its project. */
   readonly files?: Readonly<Record<string, string>>;
+  /** The symbolic links of its project, with their targets. */
+  readonly links?: Readonly<Record<string, string>>;
+  /** Files that are written before each start, for settings that have no environment variable. */
+  settings?(ports: readonly number[]): Readonly<Record<string, string>>;
   /** Arguments of Node.js that create the schema, if the server does not. */
   readonly install?: readonly string[];
   readonly start: readonly string[];
@@ -51,11 +57,16 @@ export const DRIVERS = {
 };
 
 /** No install script runs, so no SQLite addon is compiled or downloaded. */
-export function install({ name }: Application): void {
+export function install({ name, download }: Application): void {
   const cwd = join(import.meta.dirname, name);
-  if (existsSync(join(cwd, 'node_modules', '.package-lock.json'))) return;
   const args = ['install', '--ignore-scripts', '--no-package-lock', '--no-audit', '--no-fund'];
-  execFileSync('npm', args, { cwd, env: { ...process.env, PATH }, stdio: 'pipe' });
+  if (!existsSync(join(cwd, 'node_modules', '.package-lock.json'))) run(cwd, 'npm', args);
+  download?.();
+}
+
+/** Runs a command of an installation, with Node.js 24. */
+export function run(cwd: string, command: string, args: readonly string[]): void {
+  execFileSync(command, args, { cwd, env: { ...process.env, PATH }, stdio: 'pipe' });
 }
 
 /** Rejects unless the status is 2xx. A plain object is sent as JSON. */
@@ -92,10 +103,9 @@ export class Instance {
     this.#application = application;
     const modules = join(import.meta.dirname, application.name, 'node_modules');
     symlinkSync(modules, join(this.directory, 'node_modules'));
-    for (const [name, text] of Object.entries(application.files ?? {})) {
-      mkdirSync(dirname(join(this.directory, name)), { recursive: true });
-      writeFileSync(join(this.directory, name), text);
-    }
+    this.#write(application.files);
+    for (const [name, target] of Object.entries(application.links ?? {}))
+      symlinkSync(target, join(this.directory, name));
     onTestFailed(() => void process.stderr.write(`--- ${application.name}\n${this.output}\n`));
     onTestFinished(async () => {
       await this.stop('SIGKILL');
@@ -138,10 +148,18 @@ export class Instance {
     await exited;
   }
 
+  #write(files: Readonly<Record<string, string>> = {}): void {
+    for (const [name, text] of Object.entries(files)) {
+      mkdirSync(dirname(join(this.directory, name)), { recursive: true });
+      writeFileSync(join(this.directory, name), text);
+    }
+  }
+
   async #spawn(args: readonly string[], driver: string, env: Environment): Promise<ChildProcess> {
     const ports = await freePorts(2);
     const { directory } = this;
     this.url = `http://127.0.0.1:${ports[0]}`;
+    this.#write(this.#application.settings?.(ports));
     const child = spawn(NODE_24, ['--import', driver, ...args], {
       cwd: directory,
       detached: true,

@@ -1,6 +1,6 @@
 /** Runs published applications, unmodified, with `quorlite/register`. */
 import { createHash } from 'node:crypto';
-import { cpSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { cpSync, lstatSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { ensureBuilt } from '../../support/build.ts';
@@ -12,13 +12,30 @@ import { actual } from './actual.ts';
 import { type Application, DRIVERS, Instance, install, type Records } from './application.ts';
 import { betterAuth } from './better-auth.ts';
 import { bknd } from './bknd.ts';
+import { cap } from './cap.ts';
 import { directus } from './directus.ts';
+import { ghost } from './ghost.ts';
+import { joplin } from './joplin.ts';
 import { n8n } from './n8n.ts';
+import { qmd } from './qmd.ts';
 import { soul } from './soul.ts';
 import { strapi } from './strapi.ts';
 
 const timeout = 1_200_000;
 const missing = SERVER_RUNTIMES.find((runtime) => runtime.missing)?.missing || NO_ADDON;
+const APPLICATIONS = [
+  actual,
+  directus,
+  n8n,
+  strapi,
+  soul,
+  bknd,
+  betterAuth,
+  ghost,
+  joplin,
+  cap,
+  qmd,
+];
 const OLD_TITLES = ['old 1', 'old 2'];
 
 async function startCluster(): Promise<ProcessCluster> {
@@ -34,14 +51,13 @@ async function expectTitles(records: Records, titles: readonly string[]): Promis
 
 function databasesOf({ databases }: Application, { directory }: Instance): string[] {
   return readdirSync(directory)
-    .filter((name) => name !== 'node_modules')
     .flatMap((name) => [name, ...filesIn(join(directory, name)).map((file) => `${name}/${file}`)])
     .filter((name) => databases.test(name))
     .map((name) => join(directory, name));
 }
 
 function filesIn(path: string): string[] {
-  return statSync(path).isDirectory()
+  return lstatSync(path).isDirectory()
     ? readdirSync(path, { recursive: true, encoding: 'utf8' })
     : [];
 }
@@ -56,81 +72,78 @@ async function withExistingFiles(application: Application): Promise<Instance> {
   await instance.firstStart(DRIVERS.original);
   const records = await instance.logIn();
   for (const title of OLD_TITLES) await records.create(title);
+  await expectTitles(records, OLD_TITLES);
   await instance.stop('SIGTERM');
   return instance;
 }
 
-describe.skipIf(missing).each([actual, directus, n8n, strapi, soul, bknd, betterAuth])(
-  `$name ${missing}`,
-  (application) => {
-    beforeAll(() => {
-      ensureBuilt();
-      realSqlite3();
-      install(application);
-    }, timeout);
+describe.skipIf(missing).each(APPLICATIONS)(`$name ${missing}`, (application) => {
+  beforeAll(() => {
+    ensureBuilt();
+    realSqlite3();
+    install(application);
+  }, timeout);
 
-    test('starts for the first time, loses the leader, and restarts without its files', {
-      timeout,
-    }, async () => {
-      const cluster = await startCluster();
-      const env = { QUORLITE_URL: cluster.urls.join(',') };
-      const instance = new Instance(application);
-      await instance.firstStart(DRIVERS.quorlite, env);
-      const records = await instance.logIn();
-      const titles = await createWhile([records.create], async () =>
-        (await cluster.leader()).stop('SIGKILL'),
-      );
-      await expectTitles(records, titles);
+  test('starts for the first time, loses the leader, and restarts without its files', {
+    timeout,
+  }, async () => {
+    const cluster = await startCluster();
+    const env = { QUORLITE_URL: cluster.urls.join(',') };
+    const instance = new Instance(application);
+    await instance.firstStart(DRIVERS.quorlite, env);
+    const records = await instance.logIn();
+    const titles = await createWhile([records.create], async () =>
+      (await cluster.leader()).stop('SIGKILL'),
+    );
+    await expectTitles(records, titles);
 
-      await instance.stop('SIGKILL');
-      const placeholders = databasesOf(application, instance);
-      expect(new Set(placeholders.map((path) => statSync(path).size))).toEqual(new Set([0]));
-      for (const path of placeholders) rmSync(path);
-      await instance.start(DRIVERS.quorlite, env);
-      await expectTitles(await instance.logIn(), titles);
-    });
+    await instance.stop('SIGKILL');
+    const placeholders = databasesOf(application, instance);
+    expect(new Set(placeholders.map((path) => statSync(path).size))).toEqual(new Set([0]));
+    for (const path of placeholders) rmSync(path);
+    await instance.start(DRIVERS.quorlite, env);
+    await expectTitles(await instance.logIn(), titles);
+  });
 
-    test('starts from existing files, and leaves them unchanged', { timeout }, async () => {
-      const instance = await withExistingFiles(application);
-      const files = databasesOf(application, instance);
-      const hashes = files.map(hashOf);
-      const cluster = await startCluster();
-      await instance.start(DRIVERS.quorlite, { QUORLITE_URL: cluster.urls.join(',') });
-      const records = await instance.logIn();
-      await records.create('new 1');
-      await expectTitles(records, [...OLD_TITLES, 'new 1']);
-      await instance.stop('SIGTERM');
-      expect(files).not.toEqual([]);
-      expect(files.map(hashOf)).toEqual(hashes);
-    });
+  test('starts from existing files, and leaves them unchanged', { timeout }, async () => {
+    const instance = await withExistingFiles(application);
+    const files = databasesOf(application, instance);
+    const hashes = files.map(hashOf);
+    const cluster = await startCluster();
+    await instance.start(DRIVERS.quorlite, { QUORLITE_URL: cluster.urls.join(',') });
+    const records = await instance.logIn();
+    await records.create('new 1');
+    await expectTitles(records, [...OLD_TITLES, 'new 1']);
+    await instance.stop('SIGTERM');
+    expect(files).not.toEqual([]);
+    expect(files.map(hashOf)).toEqual(hashes);
+  });
 
-    if (application.sharing === undefined) return;
+  if (application.sharing === undefined) return;
 
-    test('three instances are the cluster, and two continue without the leader', {
-      timeout,
-    }, async () => {
-      const { directory } = await withExistingFiles(application);
-      const members = await embeddedMembers();
-      const instances = members.map(() => new Instance(application));
-      const filter = (path: string): boolean => !path.endsWith('node_modules');
-      for (const instance of instances)
-        cpSync(directory, instance.directory, { recursive: true, filter });
-      await Promise.all(
-        instances.map((one, at) =>
-          one.start(DRIVERS.quorlite, { ...members[at]!.env, ...application.sharing }),
-        ),
-      );
-      const leader = instances[await leaderAmong(members)]!;
-      await (await leader.logIn()).create('new 1');
-      const others = await Promise.all(
-        instances.filter((one) => one !== leader).map((one) => one.logIn()),
-      );
-      const titles = await createWhile(
-        others.map(({ create }) => create),
-        () => leader.stop('SIGKILL'),
-      );
-      for (const records of others)
-        await expectTitles(records, [...OLD_TITLES, 'new 1', ...titles]);
-    });
-  },
-);
+  test('three instances are the cluster, and two continue without the leader', {
+    timeout,
+  }, async () => {
+    const { directory } = await withExistingFiles(application);
+    const members = await embeddedMembers();
+    const instances = members.map(() => new Instance(application));
+    const filter = (path: string): boolean => !path.endsWith('node_modules');
+    for (const instance of instances)
+      cpSync(directory, instance.directory, { recursive: true, filter });
+    await Promise.all(
+      instances.map((one, at) =>
+        one.start(DRIVERS.quorlite, { ...members[at]!.env, ...application.sharing }),
+      ),
+    );
+    const leader = instances[await leaderAmong(members)]!;
+    await (await leader.logIn()).create('new 1');
+    const others = await Promise.all(
+      instances.filter((one) => one !== leader).map((one) => one.logIn()),
+    );
+    const titles = await createWhile(
+      others.map(({ create }) => create),
+      () => leader.stop('SIGKILL'),
+    );
+    for (const records of others) await expectTitles(records, [...OLD_TITLES, 'new 1', ...titles]);
+  });
+});

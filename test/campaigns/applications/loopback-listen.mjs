@@ -4,6 +4,6 @@ import { Server } from 'node:net';
 const { listen } = Server.prototype;
 
 Server.prototype.listen = function (port, ...rest) {
-  const lacksHost = typeof port === 'number' && typeof rest[0] !== 'string';
+  const lacksHost = /^\d+$/.test(port) && typeof rest[0] !== 'string';
   return listen.call(this, port, ...(lacksHost ? ['127.0.0.1'] : []), ...rest);
 };
