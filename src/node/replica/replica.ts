@@ -118,7 +118,10 @@ export class Replica {
   readonly #slow: ElectionHold;
   readonly #idle: IdleTime;
   readonly #measuredMs: () => number;
-  /** When this node last took over from a possible earlier leader, in monotonic milliseconds. */
+  /**
+   * When this leader had applied the entries of a possible earlier leader, in monotonic milliseconds. `Infinity` until
+   * then, which read leases can delay.
+   */
   succeededAt: number = -Infinity;
   #leader: ReplicaId = 0;
   #term = 0;
@@ -526,6 +529,7 @@ export class Replica {
     this.leases.roleChanged();
     this.#pacer?.flush();
     if (hasNewLeader) this.#slow.end();
+    if (hasNewLeader) this.succeededAt = -Infinity;
     if (hasNewLeader) this.heardLongWrite(false);
     if (hasNewLeader || state.role !== 'leader') {
       this.proposals.leaderChanged();
@@ -535,12 +539,15 @@ export class Replica {
       const { raft, stateMachine } = this;
       const isAlone = raft.membership.voters.length + raft.membership.outgoing.length === 1;
       const { clock } = this.#options.platform;
-      if (hasNewLeader && !isAlone && state.term > 1) this.succeededAt = clock.monotonicMs();
+      if (hasNewLeader && !isAlone && state.term > 1) this.succeededAt = Infinity;
       this.proposals.lead(newStamper(clock, raft, stateMachine, isAlone, this.#idle.ms));
       // Waiting writes are routed before the entries of earlier leaders are applied, which may have further records.
       this.#restoreLocks();
-      if (stateMachine.applied.index < raft.lastIndex)
-        this.applyWaiters.wait(raft.lastIndex, () => this.#restoreLocks());
+      this.applyWaiters.wait(raft.lastIndex, () => {
+        if (this.#term === state.term && this.succeededAt === Infinity)
+          this.succeededAt = clock.monotonicMs();
+        this.#restoreLocks();
+      });
     }
     this.#options.hooks.roleChanged(state);
   }

@@ -57,7 +57,7 @@ const MAX_FINISHED = 1024;
 const SLICE_MS = 5;
 /**
  * A driver whose lock the previous leader had not recorded yet may have returned row ids to its application. A new leader
- * lets it commit first, by delaying the other drivers for this long.
+ * lets it commit first, by delaying the other drivers for this long after its own first commit.
  */
 const SUCCESSION_MS = 300;
 /** See `FLAG_SHORT_WAIT`. */
@@ -235,7 +235,7 @@ export class TransactionGate implements WriteGate {
     if (!isOfDriver && !(flags & FLAG_KEEP_ALIVE)) return 0;
     if (this.#mayLackLocks) this.restoreLocks();
     const leftMs = this.#host.replica.succeededAt + SUCCESSION_MS - this.#usedAt;
-    if (isOfDriver && ticket === 0 && leftMs > 0) return leftMs;
+    if (isOfDriver && ticket === 0 && leftMs > 0) return Math.min(leftMs, SUCCESSION_MS);
     return this.#mayLackLocks ? RESTORE_POLL_MS : 0;
   }
 

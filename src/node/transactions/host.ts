@@ -19,7 +19,7 @@ export interface Host {
     readonly proposals: Pick<Proposals, Writing | 'wall' | 'elapsed'>;
     readonly reads: Pick<ReadGate, 'whenFresh'>;
     readonly applyWaiters: Pick<ApplyWaiters, 'applied' | 'wait'>;
-    /** When this node took over from another leader. */
+    /** When this node had applied the entries of an earlier leader. `Infinity` until then. */
     readonly succeededAt: number;
   };
   readonly timeouts: Pick<LinkTimeouts, 'movingLink'>;

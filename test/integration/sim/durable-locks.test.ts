@@ -73,6 +73,25 @@ describe.each(seeds(2))('the holder keeps its lock (seed %i)', (seed) => {
     expect([await values(), records()]).toEqual([['holder', 'rival', 'rival'], 0]);
   });
 
+  test('ahead of other drivers if it is not recorded, and read leases delay the next leader', async () => {
+    const { cluster, leader, follower, other, run, pass, values } = setUp(seed);
+    const [holder, rival] = [cluster.embedded(follower), cluster.embedded(other)];
+    await run(holder.settings.set({ readLeaseMs: 1000 }));
+    for (let round = 0; round < 20; round++) {
+      await run(rival.query('SELECT * FROM t'));
+      await pass(20);
+    }
+    const lock = await run(lockWrites(holder, WAIT));
+    const waiting = lockWrites(rival, WAIT).then((next) => insert(rival, next, 'rival'));
+    cluster.member(leader).process.kill();
+    const { stateMachine } = cluster.opened(follower).service.inside!.replica;
+    const { term } = stateMachine.applied;
+    while (stateMachine.applied.term === term) await pass(10);
+    await pass(100);
+    await run(Promise.all([insert(holder, lock, 'holder'), waiting]));
+    expect(await values()).toEqual(['holder', 'rival']);
+  });
+
   test('in a rolling restart, however young the lock is', async () => {
     const { cluster, observed, run, pass, values } = setUp(seed);
     const expected = [];
