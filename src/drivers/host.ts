@@ -19,9 +19,23 @@ import { temporaryDirectory } from '../runtime/servers/system.ts';
 export const NODE_HOST: LocalHost = {
   wallMs: () => Date.now(),
   monotonicMs: () => performance.now(),
-  random: (out) => void randomFillSync(out),
+  random,
   files: { resolve, open, openTemporary },
 };
+
+/** Each transaction draws a seed, and a call into OpenSSL takes as long as a small statement. */
+const pool = new Uint8Array(4096);
+let drawn = pool.length;
+
+function random(out: Uint8Array): void {
+  for (let at = 0; at < out.length; at++) {
+    if (drawn === pool.length) {
+      randomFillSync(pool);
+      drawn = 0;
+    }
+    out[at] = pool[drawn++]!;
+  }
+}
 
 function open(path: string): LocalFile | null {
   try {

@@ -160,6 +160,9 @@ describe('a commit that the cluster refuses', () => {
     await expect(db.exec(write)).rejects.toMatchObject(OUTDATED);
     await expect(db.exec(`BEGIN; ${write}; COMMIT`)).rejects.toMatchObject(OUTDATED);
     expect([calls, await stored()]).toEqual([2, []]);
+    // The application's error handler may roll back, as it must after a busy COMMIT of SQLite.
+    await db.exec('ROLLBACK');
+    await expect(db.exec('ROLLBACK')).rejects.toThrow('no transaction is active');
   });
 
   test('because the database is full leaves the connection usable', async () => {

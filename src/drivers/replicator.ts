@@ -61,6 +61,8 @@ export class Replicator implements TransactionOwner {
   /** The cursors that read the held snapshots. */
   readonly #cursors = new Set<Cursor>();
   #begunAt = 0;
+  /** SQLite keeps a transaction open after a busy COMMIT, so the application may still roll it back. */
+  #expectsRollback = false;
   #settings = 0;
   #busyTimeoutMs = 0;
   /** The count of PRAGMAs and option changes when `#settings` and `#busyTimeoutMs` were read, or -1 to read them again. */
@@ -171,6 +173,9 @@ export class Replicator implements TransactionOwner {
     const { kind, facts, statement } = compiled;
     const { transaction } = this;
     if (this.local.depth > 0) this.#expectNestable(compiled);
+    const isLateRollback = this.#expectsRollback && kind === 'rollback';
+    this.#expectsRollback = false;
+    if (isLateRollback) return [];
     if (transaction !== null) {
       if (transaction.isEndedBy(compiled)) return yield* this.#commit(compiled);
       // SQLite has the errors for these two.
@@ -419,6 +424,9 @@ export class Replicator implements TransactionOwner {
         this.#expectCurrentCursors();
       }
       return [];
+    } catch (error) {
+      this.#expectsRollback = true;
+      throw error;
     } finally {
       this.#end();
     }

@@ -61,7 +61,8 @@ export class Requests {
     this.#offset.ms = Math.max(this.#offset.ms, sentAt - performance.now());
     try {
       const value = (await this.#run(request))?.();
-      const transfer = value instanceof Uint8Array ? [value.buffer as ArrayBuffer] : [];
+      const bytes = value instanceof Uint8Array ? value : (value as Partial<SnapshotUpdate>)?.bytes;
+      const transfer = bytes ? [bytes.buffer as ArrayBuffer] : [];
       if (id !== 0) this.#respond({ id, value }, isAsync, transfer);
     } catch (error) {
       if (id !== 0) this.#respond({ id, error: sendable(error) }, isAsync);
