@@ -375,7 +375,10 @@ export class Node implements NodeParts {
       isBehind: () => this.transfers.isBehind,
       preloads: () => this.#preloads,
       openGate: () =>
-        new TransactionGate(this, { unused: () => this.replica.proposals.closeGate() }),
+        new TransactionGate(this, {
+          unused: () => this.replica.proposals.closeGate(),
+          admitsBulkWrite: (bytes) => this.checkpointer.admitsBulkWrite(bytes),
+        }),
       takeLocally: (write, body) => this.localTransactions.take(write, body),
       leaderReads: () => {
         const { leader } = this.replica.raft;

@@ -3,7 +3,7 @@ import type { Replica } from '../replica/replica.ts';
 import { CheckpointPriority } from './checkpoint-priority.ts';
 
 /** Shows how slices are scheduled at these applied indexes: `-` immediately, `p` after a pause. */
-function paceOf(indexes: readonly number[], state: Partial<Replica> = {}, grownBytes = 0): string {
+function paceOf(indexes: readonly number[], state: Partial<Replica> = {}): string {
   let pace = '';
   const timers = { soon: () => (pace += '-'), after: () => (pace += 'p').length, cancel() {} };
   const applied = { index: 0 };
@@ -14,7 +14,7 @@ function paceOf(indexes: readonly number[], state: Partial<Replica> = {}, grownB
     throttleApplying() {},
     ...state,
   };
-  const priority = new CheckpointPriority(timers, () => replica as Replica, () => grownBytes);
+  const priority = new CheckpointPriority(timers, () => replica as Replica);
   for (applied.index of indexes) priority.slice(() => {});
   return pace;
 }
@@ -26,12 +26,4 @@ test('a checkpoint pauses only while entries are applied', () => {
 test('a checkpoint does not pause when it is overdue or during startup replay', () => {
   expect(paceOf([5, 6, 7], { appliedMs: 2000 })).toBe('---');
   expect(paceOf([5, 6, 7], { replay: { applied: 5, entries: 9 } })).toBe('---');
-});
-
-test('writes are throttled if the log grows much during a checkpoint', () => {
-  const factors: number[] = [];
-  const state = { throttleApplying: (factor: number) => void factors.push(factor) };
-  expect(paceOf([5, 6], state, 7 * 2 ** 20)).toBe('-p');
-  expect(paceOf([5, 6], state, 16 * 2 ** 20)).toBe('--');
-  expect(factors).toEqual([8, 8]);
 });

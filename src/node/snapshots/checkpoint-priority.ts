@@ -1,7 +1,7 @@
 /**
  * Shares the event loop between applying entries, writing a checkpoint and merging checkpoints.
- * Normally checkpoints pause for writes. Once a restart would have to replay too much log, or the log
- * takes too much memory, writes are throttled for the checkpoint.
+ * Normally checkpoints pause for writes. Once a restart would have to replay too much log, writes
+ * are throttled for the checkpoint.
  */
 import type { Timers } from '../../platform/contract.ts';
 import type { Replica } from '../replica/replica.ts';
@@ -11,8 +11,6 @@ import type { Replica } from '../replica/replica.ts';
  * each would leave it one 1 ms slice apiece, and it would never finish.
  */
 const OVERDUE_MS = 2000;
-/** The same for the log's growth during a checkpoint. Entries stay in memory until a later checkpoint is complete. */
-export const OVERDUE_BYTES: number = 8 * 1024 * 1024;
 /** Pause between the slices of a merge while a checkpoint is overdue. */
 const YIELD_MS = 10;
 /**
@@ -28,7 +26,6 @@ type Applying = Pick<Replica, 'appliedMs' | 'replay' | 'stateMachine' | 'throttl
 export class CheckpointPriority {
   readonly #timers: Timers;
   readonly #replica: () => Applying;
-  readonly #grownBytes: () => number;
   /** `Replica.appliedMs` when the newest checkpoint was cut. */
   #appliedMsThen = 0;
   /** Whether a checkpoint slice has run since the last merge slice. */
@@ -37,9 +34,7 @@ export class CheckpointPriority {
   #seen = 0;
   #pauses = 0;
 
-  /** `grownBytes` is the log's growth since the running checkpoint was cut. */
-  constructor(timers: Timers, replica: () => Applying, grownBytes: () => number) {
-    this.#grownBytes = grownBytes;
+  constructor(timers: Timers, replica: () => Applying) {
     this.#timers = timers;
     this.#replica = replica;
   }
@@ -50,11 +45,7 @@ export class CheckpointPriority {
   }
 
   get isOverdue(): boolean {
-    return this.#urgency >= 1;
-  }
-
-  get #urgency(): number {
-    return Math.max(this.replayMs / OVERDUE_MS, this.#grownBytes() / OVERDUE_BYTES);
+    return this.replayMs >= OVERDUE_MS;
   }
 
   /** Records a completed checkpoint that was cut at `appliedMs`. */
@@ -94,13 +85,13 @@ export class CheckpointPriority {
   }
 
   /**
-   * Throttles applying by the cube of the urgency, because a checkpoint may take several times
+   * Throttles applying by the cube of the replay time, because a checkpoint may take several times
    * as long to write as its changes took to apply. Startup replay is never throttled.
    */
   #throttleApplying(): void {
     const replica = this.#replica();
     if (this.isOverdue && replica.replay === null) {
-      replica.throttleApplying(this.#urgency ** 3);
+      replica.throttleApplying((this.replayMs / OVERDUE_MS) ** 3);
     }
   }
 }

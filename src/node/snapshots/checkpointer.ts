@@ -12,7 +12,7 @@ import type { PartOptions } from '../part-options.ts';
 import type { LinkTimeouts } from '../peers/link-timeouts.ts';
 import type { NodeIdentity } from '../recovery/node-identity.ts';
 import type { Replica } from '../replica/replica.ts';
-import { CheckpointPriority, OVERDUE_BYTES } from './checkpoint-priority.ts';
+import { CheckpointPriority } from './checkpoint-priority.ts';
 import { CheckpointUpkeep } from './checkpoint-upkeep.ts';
 
 /** Log retained for a live but slow follower, to spare it a snapshot. */
@@ -21,6 +21,10 @@ const FOLLOWER_BUDGET_BYTES = 64 * 1024 * 1024;
  * A checkpoint merges older files up to this size itself. Larger ones are merged in the background.
  */
 const MERGED_ALONG_BYTES = 32 * 1024 * 1024;
+/** Bulk writes wait once this much of them has followed the last cut. Raft keeps them in memory for two more checkpoints. */
+const BULK_BYTES = 12 * 1024 * 1024;
+/** They still advance at this interval, so that a long merge fails no transaction. */
+const BULK_WAIT_MS = 1000;
 /** A checkpoint is due when a restart would replay for this long. */
 const REPLAY_MS = 1500;
 /**
@@ -84,8 +88,9 @@ export class Checkpointer {
   #repeats = false;
   #lastAt: number;
   #logBytesThen: number;
-  /** The size of the log when the running checkpoint was cut, or null. */
-  #logBytesAtCut: number | null = null;
+  /** The bulk writes since the last cut. */
+  #bulkBytes = 0;
+  #bulkAdmittedAt = -Infinity;
   #scratchThen = 0;
   #lastDeltaBytes = 0;
   /** `Replica.appliedMs` at the last attempt. */
@@ -97,11 +102,7 @@ export class Checkpointer {
     this.#node = node;
     this.#lastAt = node.now();
     this.#logBytesThen = 0;
-    this.#priority = new CheckpointPriority(
-      node.options.platform.timers,
-      () => node.replica,
-      () => node.options.storage.log.bytes - (this.#logBytesAtCut ?? Infinity),
-    );
+    this.#priority = new CheckpointPriority(node.options.platform.timers, () => node.replica);
     this.upkeep = new CheckpointUpkeep(node, (work) =>
       this.#priority.sliceBeside(work, this.#running),
     );
@@ -156,6 +157,20 @@ export class Checkpointer {
     // A short statement may change many rows, so log size alone does not predict the replay time.
     const costly = appliedMs - this.#appliedMsTried >= Math.min(REPLAY_MS, mostMs);
     if (grown >= due || isOld || costly || this.#scratchGrown()) this.take(() => {});
+  }
+
+  /** Backpressure for the large parts of page commits. If it returns false, it starts the checkpoint that they wait for. */
+  admitsBulkWrite(bytes: number): boolean {
+    const { checkpoint, platform } = this.#node.options;
+    const now = this.#node.now();
+    const isAhead = this.#bulkBytes >= Math.max(BULK_BYTES, checkpoint.bytes);
+    if (isAhead && this.#problem === '') {
+      platform.timers.soon(() => this.#running || this.take(() => {}));
+      if (now < this.#bulkAdmittedAt + BULK_WAIT_MS) return false;
+    }
+    this.#bulkBytes += bytes;
+    this.#bulkAdmittedAt = now;
+    return true;
   }
 
   /**
@@ -289,7 +304,7 @@ export class Checkpointer {
     const cut = stateMachine.cut(snapshots.newest?.index ?? 0, raft.membership);
     this.#lastDeltaBytes = cut.pages.length * PAGE_SIZE;
     this.#appliedMsTried = appliedMs;
-    this.#logBytesAtCut = this.#node.options.storage.log.bytes;
+    this.#bulkBytes = 0;
     this.#stopWriting = snapshots.write(
       cut,
       (work) => this.#priority.slice(work),
@@ -314,9 +329,7 @@ export class Checkpointer {
   #written(index: LogIndex, error: Error | null, done: CheckpointCallback): void {
     const { storage, limits, logger } = this.#node.options;
     const { log, snapshots } = storage;
-    const grown = log.bytes - this.#logBytesAtCut!;
     this.#running = false;
-    this.#logBytesAtCut = null;
     this.#node.replica.throttleApplying(0);
     const { stopped } = this.#node.replica;
     if (stopped) error ??= new QuorliteError('SHUTTING_DOWN', 'this node has stopped');
@@ -336,7 +349,6 @@ export class Checkpointer {
     this.#node.replica.stateMachine.checkpointed(index);
     this.#scratchThen = limits.pageCacheBytes === 0 ? 0 : this.#scratch();
     this.#compact();
-    if (grown >= OVERDUE_BYTES) this.#logBytesThen -= grown;
     this.upkeep.merge();
     this.#node.storedIdentity.savePeers();
     logger.debug('checkpoint', { index, bytes: snapshots.bytes });

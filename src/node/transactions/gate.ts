@@ -64,6 +64,8 @@ const SUCCESSION_MS = 300;
 const SHORT_WAIT_MS = 500;
 /** How often a driver's step checks whether the recorded locks are known. */
 const RESTORE_POLL_MS = 10;
+/** A driver's operation of this size is subject to backpressure, which it checks at this interval. */
+const BULK = { bytes: 1024 * 1024, pollMs: 5 } as const;
 
 /** A commit whose transcript or operation is being proposed. */
 interface Proposal {
@@ -80,11 +82,14 @@ interface Proposal {
 export interface GateHooks extends Pick<ExecutorHooks, 'confirmTokens'> {
   /** Must close the gate. */
   unused(): void;
+  /** See `Checkpointer.admitsBulkWrite`. */
+  admitsBulkWrite?(bytes: number): boolean;
 }
 
 export class TransactionGate implements WriteGate {
   readonly #host: Host;
   readonly #unused: () => void;
+  readonly #admitsBulkWrite: (bytes: number) => boolean;
   readonly #executor: Executor;
   readonly #reports: Reports;
   readonly #holders = new Map<string, Holder>();
@@ -100,9 +105,10 @@ export class TransactionGate implements WriteGate {
   #mayLackLocks: boolean;
   #isClosed = false;
 
-  constructor(host: Host, { unused, confirmTokens }: GateHooks) {
+  constructor(host: Host, { unused, confirmTokens, admitsBulkWrite = () => true }: GateHooks) {
     this.#host = host;
     this.#unused = unused;
+    this.#admitsBulkWrite = admitsBulkWrite;
     this.#mayLackLocks = confirmTokens === undefined;
     this.#executor = new Executor(host, {
       ended: (holder, why) => {
@@ -229,14 +235,16 @@ export class TransactionGate implements WriteGate {
     else this.#begin(request);
   }
 
-  /** A new leader delays the steps of drivers until it knows who holds the lock. */
+  /** A new leader delays the steps of drivers until it knows who holds the lock. Large ones also wait for checkpoints. */
   #delayOf({ ticket, action, flags, operation }: Step): number {
     const isOfDriver = operation !== undefined || isLockOnly(action, flags);
     if (!isOfDriver && !(flags & FLAG_KEEP_ALIVE)) return 0;
     if (this.#mayLackLocks) this.restoreLocks();
     const leftMs = this.#host.replica.succeededAt + SUCCESSION_MS - this.#usedAt;
     if (isOfDriver && ticket === 0 && leftMs > 0) return Math.min(leftMs, SUCCESSION_MS);
-    return this.#mayLackLocks ? RESTORE_POLL_MS : 0;
+    if (this.#mayLackLocks) return RESTORE_POLL_MS;
+    const bytes = operation?.length ?? 0;
+    return bytes < BULK.bytes || this.#admitsBulkWrite(bytes) ? 0 : BULK.pollMs;
   }
 
   restoreLocks(): void {

@@ -1,0 +1,23 @@
+import { expect, test } from 'vitest';
+import { enableImport } from '../../../src/exports/import.ts';
+import { emptyFirstPage, normalizeHeader } from '../../../wasm/file-header.ts';
+import { drive, ServedCluster } from '../../support/virtual-clients.ts';
+
+const MIB = 2 ** 20;
+
+enableImport();
+
+test('a large page commit waits for checkpoints, so that the log in memory stays small', async () => {
+  const cluster = new ServedCluster(1, { size: 1, checkpoint: { bytes: 8 * MIB, ms: 60_000 } });
+  const { id } = cluster.elect();
+  const { raft } = cluster.opened(id).service.inside!.replica;
+  const file = new Uint8Array(96 * MIB).fill(1);
+  file.set(emptyFirstPage());
+  normalizeHeader(file, file.length / 4096);
+  let longest = 0;
+  const onProgress = () => void (longest = Math.max(longest, raft.lastIndex - raft.firstIndex));
+  await drive(cluster.world, cluster.embedded(id).import(file, { pages: true, onProgress }));
+  // The file has 32 parts.
+  expect(longest).toBeGreaterThan(4);
+  expect(longest).toBeLessThan(18);
+});
