@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { enableImport } from '../../../src/exports/import.ts';
+import type { NodeInside } from '../../../src/node/inside.ts';
 import { emptyFirstPage, normalizeHeader } from '../../../wasm/file-header.ts';
 import { drive, ServedCluster } from '../../support/virtual-clients.ts';
 
@@ -10,7 +11,7 @@ enableImport();
 test('a large page commit waits for checkpoints, so that the log in memory stays small', async () => {
   const cluster = new ServedCluster(1, { size: 1, checkpoint: { bytes: 8 * MIB, ms: 60_000 } });
   const { id } = cluster.elect();
-  const { raft } = cluster.opened(id).service.inside!.replica;
+  const { raft } = (cluster.opened(id).service.inside as NodeInside).replica;
   const file = new Uint8Array(96 * MIB).fill(1);
   file.set(emptyFirstPage());
   normalizeHeader(file, file.length / 4096);
