@@ -127,7 +127,7 @@ test('a client follows a database that is replaced by a fork', async () => {
 
 test('an error names the right that the token lacks', async () => {
   const { admin, start } = await servedCluster();
-  async function appWith(...rights: ('observe' | 'write')[]) {
+  async function appWith(...rights: ('observe' | 'write' | 'pages')[]) {
     const { token } = await admin.tokens.create(rights.join('-'), {
       rights,
       databases: ['shop.*'],
@@ -147,6 +147,11 @@ test('an error names the right that the token lacks', async () => {
   });
   await admin.databases.create('shop.app.db');
   expect(await full.run(`return increment(open('app.db'))`)).toBe(1);
+  const paged = await appWith('pages');
+  for (const app of [full, paged]) {
+    expect(await app.run(`return open('app.db').commitsPages`)).toBe(app === paged);
+    await eventually(() => app.stderr.includes('lacks the pages right') === (app === full));
+  }
   expect(await blind.failure(`open('app.db')`)).toMatchObject({
     code: 'FORBIDDEN',
     hint: expect.stringContaining('observe'),

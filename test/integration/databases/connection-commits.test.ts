@@ -1,12 +1,19 @@
 /** The commits of drop-in drivers on a real node: tokens and tenants, listeners, exports and backups. */
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { commitConnection, lockWrites } from '../../../src/client/connection-commits.ts';
+import {
+  commitConnection,
+  type HeldLock,
+  lockWrites,
+  mayCommitPages,
+} from '../../../src/client/connection-commits.ts';
 import type { Client } from '../../../src/client/contract.ts';
 import type { TokenOptions } from '../../../src/client/modules/tokens.ts';
 import { connect } from '../../../src/exports/index.ts';
 import { type LoggedStatement, Setting } from '../../../src/wire/connection-log.ts';
+import { PageCommitWriter } from '../../../src/wire/page-commit.ts';
 import { connectionLog } from '../../support/connection-logs.ts';
 import { nextEvents } from '../../support/feed-reader.ts';
+import { SUMMARY } from '../../support/page-commits.ts';
 import { Site } from '../../support/restores.ts';
 import { Tenants } from './access-kit.ts';
 
@@ -63,6 +70,35 @@ describe('with tenants', () => {
       const log = connectionLog(1, [INSERT]);
       await expect(commitConnection(other, log, null, WAIT)).rejects.toMatchObject({ code });
     }
+  });
+
+  test('only the right pages allows a commit of pages, and only in its own database', async () => {
+    const clientWith = async (grant: Partial<TokenOptions>, name = 'acme') =>
+      (await clientOf(grant)).database(name);
+    const full = await clientWith({ rights: ['pages'] });
+    const base = { index: 1, pageCount: 1, hash: 'of other pages' };
+    const send = async (client: Client, lock: HeldLock | null = null) =>
+      commitConnection(
+        client,
+        new PageCommitWriter(base, 1, 65_536).takeLast(0, SUMMARY)!,
+        lock,
+        WAIT,
+      );
+    await expect(send(full)).rejects.toMatchObject({ code: 'CONFLICT' });
+    const writer = await clientWith({ rights: ['observe', 'write'] });
+    await expect(send(writer)).rejects.toMatchObject(FORBIDDEN);
+    await expect(send(writer, await lockWrites(writer, WAIT))).rejects.toMatchObject(FORBIDDEN);
+    await expect(send(await clientWith({ rights: ['pages'] }, 'globex'))).rejects.toMatchObject({
+      code: 'NOT_FOUND',
+    });
+    expect([await mayCommitPages(full, 5000), await mayCommitPages(writer, 5000)]).toEqual([
+      true,
+      false,
+    ]);
+    for (const list of ['tables', 'readTables', 'caches'])
+      await expect(clientOf({ rights: ['pages'], [list]: ['mine'] })).rejects.toMatchObject({
+        code: 'BAD_REQUEST',
+      });
   });
 
   test('a read token can neither lock nor commit', async () => {
