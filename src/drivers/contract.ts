@@ -78,6 +78,8 @@ export interface Statement {
   reset(): void;
   /** Resets the started statement if the garbage collector frees `owner` before its last row was read. */
   resetAfter(owner: object): void;
+  /** `sqlite3_stmt_status`. */
+  status(counter: number, reset?: boolean): number;
   /** Optional, because a statement is also freed by garbage collection. */
   finalize(): void;
 }

@@ -227,6 +227,10 @@ export class DriverStatement implements Statement, Cursor {
     abandoned.register(owner, this, this);
   }
 
+  status(counter: number, reset: boolean = false): number {
+    return this.#compiled.statement.status(counter, reset);
+  }
+
   finalize(): void {
     this.reset();
     this.#compiled.statement.finalize();

@@ -29,11 +29,30 @@ export type {
 
 /** The default export, which has the same members as the module. */
 const sqlite: {
+  Database: typeof DatabaseSync;
+  Statement: typeof StatementSync;
   DatabaseSync: typeof DatabaseSync;
   StatementSync: typeof StatementSync;
   Session: typeof Session;
   constants: typeof constants;
   backup: typeof backup;
-} = { DatabaseSync, StatementSync, Session, constants, backup };
+} = {
+  Database: DatabaseSync,
+  Statement: StatementSync,
+  DatabaseSync,
+  StatementSync,
+  Session,
+  constants,
+  backup,
+};
 
-export { backup, constants, DatabaseSync, Session, StatementSync, sqlite as default };
+export {
+  backup,
+  constants,
+  DatabaseSync as Database,
+  DatabaseSync,
+  Session,
+  StatementSync as Statement,
+  StatementSync,
+  sqlite as default,
+};

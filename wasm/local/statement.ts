@@ -249,6 +249,13 @@ export class LocalStatement {
     program.isBusy = false;
   }
 
+  /** `sqlite3_stmt_status`. */
+  status(counter: number, reset: boolean): number {
+    const value = this.#instance.x.sqlite3_stmt_status(this.pointer, counter, Number(reset));
+    if (reset && counter === STMTSTATUS_REPREPARE) this.#noteCompilation(0);
+    return value;
+  }
+
   finalize(): void {
     this.#database.programs.free(this.#program);
     this.#sql = null;

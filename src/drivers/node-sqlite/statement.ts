@@ -63,6 +63,19 @@ export type Arguments = SQLInputValue[] | [Record<string, SQLInputValue>, ...SQL
 /** It provides `toArray()` and the other helpers where the runtime has them. */
 const ITERATOR_PROTOTYPE: object = Object.getPrototypeOf(Object.getPrototypeOf([].values()));
 
+/** The `SQLITE_STMTSTATUS_` constants. */
+const COUNTERS = {
+  fullscanStep: 1,
+  sort: 2,
+  autoindex: 3,
+  vmStep: 4,
+  reprepare: 5,
+  run: 6,
+  filterMiss: 7,
+  filterHit: 8,
+  memused: 99,
+} as const;
+
 const parameterCounts = new WeakMap<StatementSync, number>();
 
 export function parameterCountOf(statement: StatementSync): number {
@@ -80,6 +93,7 @@ export class StatementSync {
   /** Counts the runs. An iterator is valid only during its own. */
   #run = 0;
   #isStarted = false;
+  #isClosed = false;
   /** Whether SQLite is inside a step, so that a callback cannot run the statement again. */
   #isStepping = false;
   #names: readonly string[] | null = null;
@@ -172,6 +186,43 @@ export class StatementSync {
       );
   }
 
+  /** Finalizes the statement. Any later use throws. */
+  close(): void {
+    this.#expectIdle();
+    this.#isClosed = true;
+    this.#core.finalize();
+  }
+
+  /** Finalizes the statement if it is still usable. */
+  [Symbol.dispose](): void {
+    if (this.#isLive) this.close();
+  }
+
+  /** Returns a counter of `sqlite3_stmt_status`. It restarts if the driver compiles the statement again. */
+  stat(
+    counter:
+      | 'fullscanStep'
+      | 'sort'
+      | 'autoindex'
+      | 'vmStep'
+      | 'reprepare'
+      | 'run'
+      | 'filterMiss'
+      | 'filterHit'
+      | 'memused',
+  ): number {
+    const core = this.#live;
+    if (!Object.hasOwn(COUNTERS, argument('counter', 'a string', counter)))
+      throw invalidValue('The "counter" argument is not a valid statistic name.');
+    return core.status(COUNTERS[counter]);
+  }
+
+  /** Sets all counters of `stat` to zero, except `memused`. */
+  resetStats(): void {
+    const core = this.#live;
+    for (const counter of Object.values(COUNTERS)) core.status(counter, true);
+  }
+
   /** Sets whether every INTEGER is returned as a `bigint`. */
   setReadBigInts(enabled: boolean): void {
     this.#set('readBigInts', 'readBigInts', enabled);
@@ -197,8 +248,12 @@ export class StatementSync {
     this.#settings[setting] = argument(argumentName, 'a boolean', enabled);
   }
 
+  get #isLive(): boolean {
+    return !this.#isClosed && this.#generation === this.#handle.generation;
+  }
+
   get #live(): Statement {
-    if (this.#generation === this.#handle.generation) return this.#core;
+    if (this.#isLive) return this.#core;
     throw invalidState('statement has been finalized');
   }
 

@@ -10,9 +10,10 @@ export type Authorizer = (
   triggerOrView: string | null,
 ) => number;
 
-/** A parameter. Every `number` binds as a REAL. */
+/** A parameter. Every `number` binds as a REAL, and `undefined` as NULL. */
 export type SQLInputValue =
   | null
+  | undefined
   | number
   | bigint
   | string

@@ -31,7 +31,8 @@ export function toResult(value: unknown): BoundValue {
 
 export function toParameter(value: unknown, position: number): BoundValue {
   if (typeof value === 'number') return realOf(value);
-  if (typeof value === 'string' || value === null) return value;
+  if (typeof value === 'string') return value;
+  if (value === null || value === undefined) return null;
   if (typeof value === 'boolean') return Number(value);
   if (typeof value === 'bigint') {
     if (isInt64(value)) return value;

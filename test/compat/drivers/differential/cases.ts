@@ -181,7 +181,7 @@ const NODE_SQLITE = {
     [$.uses(), $.a.open(), $.uses()]`,
   statements: lines`
     $.a.prepare('SELECT 1 __proto__').get()
-    [[1], [{ a: 2 }, 1], [{ b: 1 }], [{ $a: undefined }], [1, 2], [[]], [new ArrayBuffer(1)], [{}, {}]].map((args) => $.attempt(() => $.a.prepare('SELECT $a, ?').get(...args)))
+    [[1], [{ a: 2 }, 1], [{ b: 1 }], [{ $a: Symbol() }], [1, 2], [[]], [new ArrayBuffer(1)], [{}, {}]].map((args) => $.attempt(() => $.a.prepare('SELECT $a, ?').get(...args)))
     $.a.prepare('SELECT $a, :a').get({ $a: 1 })
     $.a.prepare('SELECT $a, :a', { allowBareNamedParameters: false, allowUnknownNamedParameters: true }).get({ $a: 1, a: 2 })
     void ($.s = $.a.prepare('SELECT a FROM t'), $.i = $.s.iterate())

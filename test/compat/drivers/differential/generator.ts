@@ -379,7 +379,9 @@ class Generator {
 
   #value(kind: string): string {
     const random = this.#random;
-    if (random.chance(0.015)) return random.pick(DOUBTFUL_VALUES);
+    // Node.js 24 rejects `undefined`, which later versions bind as NULL.
+    if (random.chance(0.015))
+      return random.pick(DOUBTFUL_VALUES.slice(this.#driver === 'node-sqlite' ? 1 : 0));
     return random.pick(kind === '#' ? ['1', '1', '2', '2', '3', '4', '5n'] : VALUES);
   }
 }
