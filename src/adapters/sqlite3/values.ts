@@ -41,8 +41,10 @@ function toBinding(value: unknown): Binding {
       return value;
   }
   if (value === null) return null;
-  if (value instanceof Date) return real(value.getTime());
-  if (value instanceof RegExp) return String(value);
+  // `instanceof` would miss the values of another realm, such as Jest's sandbox.
+  const tag = Object.prototype.toString.call(value);
+  if (tag === '[object Date]') return real((value as Date).getTime());
+  if (tag === '[object RegExp]') return String(value);
   const bytes = bytesOf(value);
   return bytes === null ? UNSUPPORTED : new Uint8Array(bytes);
 }
