@@ -21,6 +21,11 @@ const EQUIVALENTS: { readonly [code in ErrorCode]?: CodeName } = {
   CONFIG_INVALID: 'SQLITE_CANTOPEN',
 };
 
+/** V8's errors when it cannot reserve the gigabytes of address space that each WebAssembly memory takes. */
+const NO_ADDRESS_SPACE = /Cannot allocate Wasm memory|WebAssembly\.Memory\(\): could not allocate/;
+const ADDRESS_SPACE_HINT =
+  'if the address space is limited, raise ulimit -v, or start Node.js with --disable-wasm-trap-handler';
+
 export function isClusterError(error: unknown): error is QuorliteError {
   return (error as Error | null)?.name === 'QuorliteError';
 }
@@ -28,7 +33,8 @@ export function isClusterError(error: unknown): error is QuorliteError {
 /** Other errors are returned unchanged. */
 export function asFailure(error: unknown): unknown {
   if (!isClusterError(error)) return error;
-  const { code, sqliteCode, outcome, retryable, message, hint } = error;
+  const { code, sqliteCode, outcome, retryable, message } = error;
+  const hint = NO_ADDRESS_SPACE.test(message) ? ADDRESS_SPACE_HINT : error.hint;
   const details = { outcome, cause: error };
   // Libraries repeat a statement after SQLITE_BUSY, so a write that may have been applied must never get it.
   if (outcome !== 'not-applied') {
