@@ -34,6 +34,7 @@ const ENTRIES = {
   'node-sqlite': 'src/exports/node-sqlite.ts',
   'bun-sqlite': 'src/exports/bun-sqlite.ts',
   register: 'src/exports/register.ts',
+  'register-install': 'src/drivers/register/install.ts',
   sqljs: 'src/exports/sqljs.ts',
   tracing: 'src/exports/tracing.ts',
   'reader-thread': THREAD,
@@ -59,6 +60,7 @@ const REPLACEMENTS = {
     "URL('./placeholders.ts'",
     "URL('../../../node/placeholders.js'",
   ],
+  'src/drivers/register/descendants.js': ["'./inherited.ts'", "'../../../node/inherited.cjs'"],
   'src/drivers/thread/start.js': ["'./worker.js'", "'../../../node/driver-thread.js'"],
 };
 
@@ -188,5 +190,12 @@ export async function bundleForNode(folder) {
   for (const { path, text } of outputFiles) {
     writeFileSync(path, path.endsWith('.js') ? withConstants(text) : lineMap(text));
   }
+  // Child processes load this file on any version of Node.js.
+  const inherited = await bundleThread('src/drivers/register/inherited.ts', {
+    format: 'cjs',
+    target: 'node12',
+    minify: false,
+  });
+  writeFileSync(join(folder, 'inherited.cjs'), inherited);
   chmodSync(join(folder, 'quorlite.js'), 0o755);
 }

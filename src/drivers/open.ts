@@ -6,13 +6,14 @@ import { SqliteFailure } from '../../wasm/local/errors.ts';
 import { type SharedMemory, sharedMemoryOf, splitUri } from '../../wasm/local/memory-uri.ts';
 import type { OpenFlags } from '../../wasm/local/vfs.ts';
 import { SQLITE } from '../../wasm/sqlite/codes.ts';
-import { variable } from '../runtime/servers/system.ts';
+import { allVariables, variable } from '../runtime/servers/system.ts';
 import type { ClusterFile } from './cluster-file.ts';
 import { type ConnectionHost, DriverConnection } from './connection.ts';
 import type { Connection, OpenOptions } from './contract.ts';
 import { asFailure, isClusterError } from './errors.ts';
 import { NODE_HOST } from './host.ts';
 import { driversBuild, officialBuild } from './package-files.ts';
+import { currentProgram, inheritedSettings } from './program.ts';
 import { runAsync, runBlocking, type Task } from './task.ts';
 import { joinCluster, openClusterFile } from './thread/files.ts';
 
@@ -29,10 +30,15 @@ interface Target extends DriverOptions {
   readonly shared: SharedMemory | null;
 }
 
+const INHERITED_BEGIN = currentProgram() && inheritedSettings(allVariables())?.['QUORLITE_BEGIN'];
+
 const HOST: ConnectionHost = { ...NODE_HOST, locksReads: readsTransactionMode, openFile };
 
 // Without `quorlite/register`, the program may run a node of its own with the same environment.
-if (Symbol.for('quorlite/register') in globalThis) joinCluster();
+if (currentProgram() !== undefined) {
+  currentProgram()!.onDriverLoad();
+  joinCluster();
+}
 
 export function openConnection(fileName: string, options: DriverOptions): Connection {
   return runBlocking(open(fileName, options));
@@ -67,7 +73,7 @@ function* openFile(path: string, { readOnly, create }: OpenFlags): Task<ClusterF
 
 /** Whether `QUORLITE_BEGIN` makes every transaction take the write lock. */
 function readsTransactionMode(): boolean {
-  const mode = variable('QUORLITE_BEGIN') || 'deferred';
+  const mode = variable('QUORLITE_BEGIN') || INHERITED_BEGIN || 'deferred';
   if (mode === 'deferred' || mode === 'immediate') return mode === 'immediate';
   throw new SqliteFailure(SQLITE.CANTOPEN, 'QUORLITE_BEGIN must be deferred or immediate');
 }

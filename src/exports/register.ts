@@ -1,7 +1,6 @@
 /** `quorlite/register`: preload it to run a program that uses SQLite on Quorlite, without changing its code. */
 import { answerFileChecks } from '../drivers/register/file-checks.ts';
-import { replaceModules } from '../drivers/register/modules.ts';
+import { install } from '../drivers/register/install.ts';
 
-Reflect.set(globalThis, Symbol.for('quorlite/register'), true);
-replaceModules();
+install(null, null);
 answerFileChecks();

@@ -12,12 +12,15 @@ const fs = process.getBuiltinModule('node:fs');
 const { existsSync } = fs;
 /** Set while the drivers look for a database, so that their own checks are not intercepted. */
 let isLooking = false;
+let isInstalled = false;
 
 type Placeholders = typeof import('./placeholders.ts');
 /** Creates the placeholder of `path` if it is due, and calls `check`, in the manner of the replaced function. */
 type Style = (path: string, check: () => unknown, args: readonly unknown[]) => unknown;
 
 export function answerFileChecks(): void {
+  if (isInstalled) return;
+  isInstalled = true;
   wrap(fs, ['existsSync', 'statSync', 'lstatSync', 'accessSync'], blocking);
   wrap(fs, ['stat', 'lstat', 'access'], withCallback);
   wrap(fs.promises, ['stat', 'lstat', 'access'], withPromise);

@@ -1,6 +1,7 @@
 /** Makes `import` and `require` of a SQLite driver load Quorlite's, whether or not the original is installed. */
 import Module, { createRequire } from 'node:module';
 import { pathToFileURL } from 'node:url';
+import { reportAddons, reportBypass, warnOnce } from './warnings.ts';
 
 /** The entry points of this package, and the modules that each replaces. */
 const REPLACED = {
@@ -10,20 +11,40 @@ const REPLACED = {
   'quorlite/bun-sqlite': ['bun:sqlite'],
 };
 
-/** Captures the name of a module. A package may also be named by its directory or its main file. */
-const SPECIFIER =
-  /^(?:.*\/node_modules\/)?((?:@[\w-]+\/)?[\w:-]*sqlite3?)(?:\/lib\/(?:index|database|sqlite3)(?:\.js)?)?$/;
+/** The entry points that better-sqlite3 has for each platform. */
+const PLATFORMS = ['linux', 'linuxmusl', 'darwin', 'win32'].flatMap((system) => [
+  `${system}-x64`,
+  `${system}-arm64`,
+]);
+
+/**
+ * Captures the name of a module. A package may also be named by its directory or an entry point, with Deno's `npm:` and
+ * version, or with the hash that Turbopack appends.
+ */
+const SPECIFIER = new RegExp(
+  '^(?:.*/node_modules/|npm:/?)?((?:@[\\w-]+/)?[\\w:-]*sqlite3?)(?:-[0-9a-f]{16}|@[^/]+)?' +
+    `(?:/(?:lib/)?(?:index|database|sqlite3|${PLATFORMS.join('|')})(?:\\.js)?)?$`,
+);
+
+/** Captures the name of a known driver that has no replacement, in a specifier or a path. */
+const UNREPLACED =
+  /(?:^|^npm:|\/node_modules\/)(libsql|better-sqlite3-multiple-ciphers|@journeyapps\/sqlcipher|@signalapp\/(?:better-sqlite3|sqlcipher)|@tursodatabase\/database|@photostructure\/sqlite|node-sqlite3-wasm)(?:-[0-9a-f]{16})?(?:$|[@/](?!.*(?:node_modules\/|\.json$)))/;
 
 /** The path of each replacement, by the name of the original. */
 type Paths = ReadonlyMap<string, string>;
 
-type Resolve = (specifier: string, context: unknown, next?: Resolve) => unknown;
+type Resolve = (
+  specifier: string,
+  context: unknown,
+  next?: Resolve,
+) => { url: string; format?: string; shortCircuit?: boolean };
 
 /** Parts of `node:module` that Node.js 20 lacks or does not document. */
 interface Loader {
   registerHooks?(hooks: { resolve: Resolve }): void;
   _load(specifier: string, ...rest: unknown[]): unknown;
-  _resolveFilename(specifier: string, ...rest: unknown[]): unknown;
+  _resolveFilename(specifier: string, ...rest: unknown[]): string;
+  _cache: Record<string, { exports: unknown; loaded: boolean } | undefined>;
 }
 
 interface BunPlugins {
@@ -48,9 +69,16 @@ export function replaceModules(): void {
   );
   const loader = Module as unknown as Loader;
   const bun: BunPlugins | undefined = Reflect.get(globalThis, 'Bun');
-  if (bun !== undefined) addBunPlugin(bun, paths, load);
-  else if (loader.registerHooks !== undefined) addHook(loader, paths);
-  else patchOlderNode(loader, paths);
+  if (bun !== undefined) {
+    reportBunSqlite();
+    addBunPlugin(bun, paths, load);
+  } else {
+    reportEarlierLoads(loader, paths);
+    if (!('Deno' in globalThis)) patchRequire(loader, paths);
+    if (loader.registerHooks !== undefined) addHook(loader, paths);
+    else patchOlderNode(loader, paths);
+  }
+  reportAddons(reportBypass);
 
   const { getBuiltinModule } = process;
   process.getBuiltinModule = (name: string) =>
@@ -66,12 +94,49 @@ function pathFor(paths: Paths, specifier: string): string | undefined {
   return paths.get(SPECIFIER.exec(specifier.replaceAll('\\', '/'))?.[1] ?? '');
 }
 
+function reportUnreplaced(specifier: string): void {
+  const name = UNREPLACED.exec(String(specifier).replaceAll('\\', '/'))?.[1];
+  if (name !== undefined) reportBypass(name);
+}
+
+/** The imports of an ES module are resolved before the first of them runs, so that one cannot replace the others. */
+function reportEarlierLoads(loader: Loader, paths: Paths): void {
+  const builtins: string[] = Reflect.get(process, 'moduleLoadList') ?? [];
+  const isLate =
+    builtins.includes('NativeModule sqlite') ||
+    Object.entries(loader._cache).some(([path, module]) => module?.loaded && pathFor(paths, path));
+  if (!isLate) return;
+  warnOnce(
+    'a SQLite driver was loaded before quorlite/register, and its writes do not reach the cluster. Start the program with --import quorlite/register',
+  );
+}
+
+/** Also needed beside hooks, which cannot redirect `require('node:sqlite')` in Node.js 22.21 and 24.10. */
+function patchRequire(loader: Loader, paths: Paths): void {
+  const { _load: original } = loader;
+  loader._load = function (specifier, ...rest) {
+    const path = pathFor(paths, specifier);
+    const loaded = original.call(this, path ?? specifier, ...rest);
+    // An `import` that was resolved before the preload ran takes its exports from this entry.
+    const linked = path === undefined ? undefined : loader._cache[specifier];
+    if (linked?.loaded === false) linked.exports = loaded;
+    if (path === undefined) reportUnreplaced(specifier);
+    return loaded;
+  };
+}
+
 /** Node.js 22.15 and later, and Deno. */
 function addHook(loader: Loader, paths: Paths): void {
   loader.registerHooks!({
     resolve(specifier, context, next) {
-      const path = pathFor(paths, specifier);
-      if (path === undefined) return next!(specifier, context);
+      let path = pathFor(paths, specifier);
+      if (path === undefined) {
+        // A link or an import map can give a driver any name.
+        const resolved = next!(specifier, context);
+        path = pathFor(paths, resolved.url);
+        if ('Deno' in globalThis) reportUnreplaced(resolved.url);
+        if (path === undefined) return resolved;
+      }
       return { url: pathToFileURL(path).href, format: 'module', shortCircuit: true };
     },
   });
@@ -79,18 +144,34 @@ function addHook(loader: Loader, paths: Paths): void {
 
 /** Here, hooks run in another thread and do not apply to `require`. */
 function patchOlderNode(loader: Loader, paths: Paths): void {
-  for (const method of ['_load', '_resolveFilename'] as const) {
-    const original = loader[method];
-    loader[method] = function (specifier, ...rest) {
-      return original.call(this, pathFor(paths, specifier) ?? specifier, ...rest);
-    };
-  }
+  const { _resolveFilename: original } = loader;
+  loader._resolveFilename = function (specifier, ...rest) {
+    const resolved = original.call(this, pathFor(paths, specifier) ?? specifier, ...rest);
+    return pathFor(paths, resolved) ?? resolved;
+  };
   const urls = [...paths].map(([name, path]) => [name, pathToFileURL(path).href]);
   const hooks = `const urls = new Map(${JSON.stringify(urls)});
-    export function resolve(specifier, context, next) {
-      return next(urls.get(${SPECIFIER}.exec(specifier)?.[1]) ?? specifier, context);
+    const urlFor = (specifier) => urls.get(${SPECIFIER}.exec(specifier)?.[1]);
+    export async function resolve(specifier, context, next) {
+      const resolved = await next(urlFor(specifier) ?? specifier, context);
+      return urlFor(resolved.url) ? next(urlFor(resolved.url), context) : resolved;
     }`;
   Module.register(`data:text/javascript,${encodeURIComponent(hooks)}`);
+}
+
+/** `Bun.SQL` uses the built-in driver without importing it. */
+function reportBunSqlite(): void {
+  const { prototype } = (process.getBuiltinModule('bun:sqlite') as { Database: new () => object })
+    .Database;
+  for (const method of ['prepare', 'run']) {
+    prototype[method] = new Proxy(prototype[method], {
+      apply(original, database, args) {
+        if (database.filename && database.filename !== ':memory:')
+          reportBypass("Bun's own SQLite, which Bun.SQL uses,");
+        return Reflect.apply(original, database, args);
+      },
+    });
+  }
 }
 
 /** Bun does not call `onResolve` for the name of a package, and refuses `module` for a built-in one. */
@@ -104,10 +185,16 @@ function addBunPlugin(bun: BunPlugins, paths: Paths, load: NodeJS.Require): void
           build.onResolve({ filter: /^sqlite$/, namespace }, () => ({ path, namespace: 'file' }));
           continue;
         }
-        build.module(name, () => {
-          const main = load(path);
-          return { loader: 'object', exports: { ...main, default: main, 'module.exports': main } };
-        });
+        const entries =
+          name === 'better-sqlite3' ? PLATFORMS.map((entry) => `${name}/${entry}`) : [];
+        for (const entry of [name, ...entries])
+          build.module(entry, () => {
+            const main = load(path);
+            return {
+              loader: 'object',
+              exports: { ...main, default: main, 'module.exports': main },
+            };
+          });
       }
     },
   });

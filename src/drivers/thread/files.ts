@@ -1,11 +1,12 @@
 /** Opens the databases of the cluster by file name. The first call reads the environment and starts the thread's worker. */
 import { closeSync, openSync, type Stats, statSync } from 'node:fs';
-import { dirname } from 'node:path';
-import { setInterval } from 'node:timers';
+import { dirname, resolve } from 'node:path';
+import { clearInterval, setInterval } from 'node:timers';
 import { allVariables, processMemory } from '../../runtime/servers/system.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { ClusterFile } from '../cluster-file.ts';
-import { DatabaseNames, realPath } from '../names.ts';
+import { DatabaseNames, type Environment, realPath } from '../names.ts';
+import { configuresMember, currentProgram, withInherited } from '../program.ts';
 import { type Task, waitFor } from '../task.ts';
 import { Link } from './link.ts';
 import { PageCache } from './page-cache.ts';
@@ -32,19 +33,23 @@ class ThreadFiles {
   );
   readonly #files = new Map<string, ThreadFile>();
   #link: Link | null = null;
+  /** Runs only while files are open, so that the cache of a reloaded module can be collected. */
+  #timer: NodeJS.Timeout | undefined;
 
   constructor() {
-    const env = { ...allVariables() };
+    const program = currentProgram();
+    const directory = program?.directory ?? process.cwd();
+    const env = readEnvironment(directory);
     this.#names = new DatabaseNames(env);
-    this.#settings = readSettings(env, this.#names.root);
-    setInterval(() => this.#releaseOldPages(), RELEASE_MS).unref();
+    this.#settings = readSettings(env, this.#names.root, directory);
+    if (program !== undefined) program.directory = directory;
   }
 
   /** Replaces a worker that has stopped. Its files stay unusable. */
   #connect(): Link {
     if (this.#link?.failure === null) return this.#link;
     this.#files.clear();
-    this.#link = new Link(this.#settings);
+    this.#link = Link.shared(this.#settings);
     return this.#link;
   }
 
@@ -59,6 +64,7 @@ class ThreadFiles {
     const other = this.#share(name);
     if (other === null) this.#files.set(name, file);
     else file.close();
+    this.#timer ??= setInterval(() => this.#releaseOldPages(), RELEASE_MS).unref();
     return other ?? file;
   }
 
@@ -83,7 +89,28 @@ class ThreadFiles {
       if (file.users === 0) this.#files.delete(name);
       else file.releaseOldPages();
     }
+    if (this.#files.size > 0) return;
+    clearInterval(this.#timer);
+    this.#timer = undefined;
   }
+}
+
+/** Makes the paths in the settings absolute. Throws `CONFIG_INVALID`. */
+function readEnvironment(directory: string): Environment {
+  const env = withInherited(allVariables());
+  if (env === null) {
+    throw new QuorliteError(
+      'CONFIG_INVALID',
+      'this process was started without the QUORLITE_ variables of its parent',
+      { hint: 'add them to its env option; they are not passed on if they may hold credentials' },
+    );
+  }
+  const { QUORLITE_ROOT: root, QUORLITE_CONFIG: config } = env;
+  return {
+    ...env,
+    QUORLITE_ROOT: resolve(directory, root ?? ''),
+    ...(config && { QUORLITE_CONFIG: resolve(directory, config) }),
+  };
 }
 
 let files: ThreadFiles | undefined;
@@ -93,8 +120,7 @@ let files: ThreadFiles | undefined;
  * not vote until then. A failure is reported when a database is opened.
  */
 export function joinCluster(): void {
-  const { QUORLITE_URL, QUORLITE_NODES, QUORLITE_CONFIG } = allVariables();
-  if (!QUORLITE_URL && (QUORLITE_NODES || QUORLITE_CONFIG)) (files ??= new ThreadFiles()).join();
+  if (configuresMember(withInherited(allVariables()) ?? {})) (files ??= new ThreadFiles()).join();
 }
 
 /**

@@ -9,7 +9,9 @@ import {
   receiveMessageOnPort,
   type Worker,
 } from 'node:worker_threads';
+import { VERSION } from '../../runtime/version.ts';
 import { amendError, QuorliteError } from '../../util/error.ts';
+import { settingsIn } from '../program.ts';
 import type { Pending } from '../task.ts';
 import {
   type Envelope,
@@ -29,6 +31,8 @@ const MIN_SILENCE_MS = 10_000;
 /** Bound now, because a test framework may replace the clocks later. */
 export const monotonicMs: () => number = performance.now.bind(performance);
 
+const LINKS = Symbol.for(`quorlite/links/${VERSION}`);
+
 interface Call {
   readonly request: Request;
   settle(error: QuorliteError | null, value: unknown): void;
@@ -43,10 +47,19 @@ export class Link {
   readonly #maxSilenceMs: number;
   readonly #calls = new Map<number, Call>();
   #lastId = 0;
+  #lastHandle = 0;
   #promises = 0;
   #watchdog: NodeJS.Timeout | undefined;
   #heartbeats = 0;
   #silenceMs = 0;
+
+  /** The thread's link with these settings. It outlives this module, which a hot reload evaluates again. */
+  static shared(settings: Settings): Link {
+    const links = ((globalThis as { [LINKS]?: Map<string, Link> })[LINKS] ??= new Map());
+    const key = JSON.stringify({ ...settings, env: settingsIn(settings.env) });
+    if (links.get(key)?.failure !== null) links.set(key, new Link(settings));
+    return links.get(key)!;
+  }
 
   constructor(settings: Settings) {
     const { port1, port2 } = new MessageChannel();
@@ -61,6 +74,11 @@ export class Link {
     this.#worker.unref();
     process.on('exit', this.#shutDown);
     process.on('newListener', this.#onListener);
+  }
+
+  /** An id for a file or a lock. */
+  newHandle(): number {
+    return ++this.#lastHandle;
   }
 
   /** `read` converts the response as it arrives, before any later one. */

@@ -9,6 +9,8 @@ export interface Settings {
   readonly env: Environment;
   /** See `DatabaseNames`. */
   readonly root: string;
+  /** What a relative data directory refers to. In a child process, it can be the parent's working directory. */
+  readonly directory: string;
   readonly timeoutMs: number;
 }
 

@@ -7,7 +7,11 @@ const DEFAULT_TIMEOUT_MS = 30_000;
 const MAX_TIMEOUT_MS = 86_400_000;
 
 /** Throws `CONFIG_INVALID`. */
-export function readSettings(env: Environment, root: string): Settings {
+export function readSettings(
+  env: Environment,
+  root: string,
+  directory: string = process.cwd(),
+): Settings {
   const text = env['QUORLITE_TIMEOUT_MS'] || `${DEFAULT_TIMEOUT_MS}`;
   const timeoutMs = Number(text);
   if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > MAX_TIMEOUT_MS) {
@@ -16,5 +20,5 @@ export function readSettings(env: Environment, root: string): Settings {
       `QUORLITE_TIMEOUT_MS must be a number of milliseconds from 1 to ${MAX_TIMEOUT_MS}, not ${JSON.stringify(text)}`,
     );
   }
-  return { env, root, timeoutMs };
+  return { env, root, directory, timeoutMs };
 }

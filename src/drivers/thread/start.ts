@@ -31,15 +31,25 @@ export function startWorker(data: WorkerData): Worker {
     );
   }
   const { env } = data.settings;
-  return new Worker(entry, {
-    name: 'quorlite',
-    workerData: data,
-    // Buffers of pages are then freed sooner.
-    resourceLimits: { maxYoungGenerationSizeMb: 24 },
-    transferList: [data.port],
-    execArgv: process.execArgv.filter((option) => INHERITED.test(option)),
-    env: { ...env, NODE_OPTIONS: withoutPreloads(env['NODE_OPTIONS'] ?? '') },
-  });
+  const start = (options: string): Worker =>
+    new Worker(entry, {
+      name: 'quorlite',
+      workerData: data,
+      // Buffers of pages are then freed sooner.
+      resourceLimits: { maxYoungGenerationSizeMb: 24 },
+      transferList: [data.port],
+      execArgv: process.execArgv.filter((option) => INHERITED.test(option)),
+      env: { ...env, NODE_OPTIONS: options },
+    });
+  const options = withoutPreloads(env['NODE_OPTIONS'] ?? '');
+  try {
+    return start(options);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ERR_WORKER_INVALID_EXEC_ARGV') throw error;
+    // Node.js rejects an edited NODE_OPTIONS that has an option of the whole process. Those apply to the worker anyway.
+    const inherited = options.split(/\s+/).filter((option) => INHERITED.test(option));
+    return start([...(options.match(PRELOAD) ?? []), ...inherited].join(' '));
+  }
 }
 
 function withoutPreloads(options: string): string {

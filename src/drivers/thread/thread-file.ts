@@ -20,8 +20,6 @@ const RENEW_MS = 50;
 
 const wallMs = Date.now;
 
-let lastId = 0;
-
 export class ThreadFile implements ClusterFile, PageSource {
   readonly name: string;
   readonly cache: PageCache;
@@ -30,7 +28,7 @@ export class ThreadFile implements ClusterFile, PageSource {
   version = 0;
   /** The number of times that it was opened and not closed. */
   users = 1;
-  readonly #id = ++lastId;
+  readonly #id: number;
   readonly #link: Link;
   readonly #shared = new SharedArrayBuffer(FILE.bytes);
   readonly #words = new Int32Array(this.#shared);
@@ -46,6 +44,7 @@ export class ThreadFile implements ClusterFile, PageSource {
   #isUpdating = false;
 
   constructor(link: Link, cache: PageCache, name: string) {
+    this.#id = link.newHandle();
     this.#link = link;
     this.cache = cache;
     this.name = name;
@@ -92,7 +91,7 @@ export class ThreadFile implements ClusterFile, PageSource {
   }
 
   *lock(options: LockOptions): Task<WriteLock> {
-    const id = ++lastId;
+    const id = this.#link.newHandle();
     const { isExclusive = false } = yield* waitFor(
       this.#update({ op: 'lock', lock: id, ...options }),
     );

@@ -148,8 +148,11 @@ describe('nothing makes Deno prompt for a permission', () => {
         pattern: /\bprocess\s*\.\s*(?:\w+edMemory|availableMemory|gete?[ug]id|report)\b/g,
       },
     ];
-    // `main.ts` reads the environment directly only on other runtimes.
-    const others = all.filter(({ path }) => !/(servers\/system|cli\/main)\.ts$/.test(path));
+    // `main.ts` and the preload read the environment directly only on other runtimes.
+    const others = all.filter(
+      ({ path }) =>
+        !/(servers\/system|register\/(descendants|inherited)|cli\/main)\.ts$/.test(path),
+    );
     expect(others.flatMap((source) => violations(source, bans))).toEqual([]);
     const importsOs = /^import (?!\{ availableParallelism \}).* from 'node:os'/m;
     expect(others.filter(({ text }) => importsOs.test(text)).map(({ path }) => path)).toEqual([]);

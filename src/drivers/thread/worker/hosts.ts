@@ -71,7 +71,8 @@ export class Hosts {
     const log = openLog(config, { node: id });
     const isDefault = config.dataDir === undefined && config.nodes === undefined;
     // The application may change its working directory later.
-    const path = resolve(this.#settings.root, isDefault ? DEFAULT_DIRECTORY : resolve(dataDir));
+    const { root, directory } = this.#settings;
+    const path = isDefault ? resolve(root, DEFAULT_DIRECTORY) : resolve(directory, dataDir);
     return { ...config, dataDir: path, log };
   }
 

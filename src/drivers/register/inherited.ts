@@ -1,0 +1,73 @@
+/**
+ * The preload of workers and child processes. Any Node.js program that a child starts loads it, so it is built as
+ * CommonJS for old versions, and loads the rest only for a script of the same program.
+ */
+import { realpathSync } from 'node:fs';
+import Module from 'node:module';
+import { isAbsolute, join, sep } from 'node:path';
+import { getEnvironmentData, isMainThread } from 'node:worker_threads';
+import { currentProgram, INHERITANCE, type Inheritance } from '../program.ts';
+import { reportAddons, reportBypass } from './warnings.ts';
+
+function inherit(): void {
+  if (!isMainThread) {
+    const data = getEnvironmentData?.(INHERITANCE);
+    if (typeof data === 'string') install(...(JSON.parse(data) as [Inheritance, string | null]));
+    return;
+  }
+  const text = process.env[INHERITANCE];
+  if (text === undefined) return;
+  const parent: Inheritance = JSON.parse(text);
+  if (!belongsTo(parent.projects)) {
+    reportDrivers('is outside the project that preloaded quorlite/register');
+    return;
+  }
+  // A process that names the preload itself has always had its own root. Another root would select other databases.
+  const flags = `${process.execArgv.join(' ')} ${process.env['NODE_OPTIONS']}`;
+  const isPreloaded = /(?:quorlite|dist[\\/]+node)[\\/]+register\b/.test(flags);
+  install(parent, isPreloaded && !parent.isMember ? null : parent.directory);
+}
+
+function install(parent: Inheritance, directory: string | null): void {
+  if (!('Bun' in globalThis) && !process.features.require_module) {
+    reportDrivers(`runs on Node.js ${process.version} without require() of ES modules`);
+    return;
+  }
+  const preload: typeof import('./install.ts') = require(join(__dirname, 'register-install.js'));
+  preload.install(parent, directory);
+}
+
+/** Code from `--eval` or standard input belongs to the program. */
+function belongsTo(projects: readonly string[]): boolean {
+  const script = process.argv[1] ?? '';
+  if (
+    !isAbsolute(script) ||
+    process.execArgv.some((flag) => /^(?:-p?e|-p|--eval|--print)\b/.test(flag))
+  )
+    return true;
+  const paths = [script];
+  try {
+    paths.push(realpathSync(require.resolve(script)));
+  } catch {
+    // Node.js reports the missing script.
+  }
+  return paths.some((path) => projects.some((project) => path.startsWith(join(project, sep))));
+}
+
+/** Leaves the drivers of this process as they are, and reports those that it loads. */
+function reportDrivers(reason: string): void {
+  const report = (driver: string): void => {
+    if (currentProgram() === undefined)
+      reportBypass(driver, `because ${process.argv[1] ?? 'this process'} ${reason}`);
+  };
+  reportAddons(report);
+  const loader = Module as unknown as { _load(name: string, ...rest: unknown[]): unknown };
+  const { _load: load } = loader;
+  loader._load = function (name, ...rest) {
+    const loaded = load.call(this, name, ...rest);
+    if (/^(?:node:sqlite|(?:better-)?sqlite3)$/.test(name)) report(name);
+    return loaded;
+  };
+}
+
+if (!('Deno' in globalThis)) inherit();
