@@ -11,6 +11,7 @@ import {
   FLAG_KEEP_LOCK,
   FLAG_LOCK_ONLY,
   FLAG_SHORT_WAIT,
+  FLAG_WORKING,
   State,
   type Step,
   stepResponseOf,
@@ -49,6 +50,8 @@ export interface HeldLock {
   readonly index: LogIndex;
   /** An exclusive lock has no time limit but its database's. Below feature level 5, no lock is exclusive. */
   readonly isExclusive: boolean;
+  /** Asked for each keep-alive. See `FLAG_WORKING`. */
+  isWorking: () => boolean;
   /** Continues on another client of the same database, with the same credentials. */
   moveTo(client: Client): void;
   /** Does not wait. It does nothing after a commit. */
@@ -126,6 +129,7 @@ async function withRetries<T>(
 class Lock implements HeldLock {
   index: LogIndex = 0;
   isExclusive = false;
+  isWorking = (): boolean => false;
   /** False once it is released, committed or known to be lost. */
   #isHeld = true;
   #driver: Driver;
@@ -160,7 +164,8 @@ class Lock implements HeldLock {
     for (;;) {
       await this.#driver.pause(intervalMs, undefined);
       if (!this.#isHeld) return;
-      const fields = { flags: FLAG_KEEP_ALIVE, statement: encodeStatement('SELECT 1', undefined) };
+      const flags = FLAG_KEEP_ALIVE | (this.isWorking() ? FLAG_WORKING : 0);
+      const fields = { flags, statement: encodeStatement('SELECT 1', undefined) };
       const limits = { signal: undefined, timeoutMs: intervalMs * KEEP_ALIVES };
       // On a slow link, the next one is due before this one has its response.
       void this.#send(STEP_CODE, 'statement', limits, fields).then((outcome) => {

@@ -63,6 +63,8 @@ export interface ClusterFile {
    * the operation's base, `LOCK_HELD` if it has no lock and another writer keeps that, and `LOCK_LOST`.
    */
   commit(operation: Uint8Array, lock: WriteLock | null, keepsLock: boolean): Task<LogIndex>;
+  /** Reports that the holder of the lock is running a write or a commit, which does not count towards its time limit. */
+  setWorking?(isWorking: boolean): void;
   /** Runs a statement that must be sent alone, such as VACUUM. */
   maintain(sql: string): Task<Snapshot>;
   /** Called once for each time that the file was opened. */

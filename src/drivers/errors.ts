@@ -1,6 +1,6 @@
 /** Converts the cluster's errors to SQLite's, and words the refusals of what cannot be replicated. */
 import { SqliteFailure } from '../../wasm/local/errors.ts';
-import type { ErrorCode, QuorliteError } from '../util/error.ts';
+import { type ErrorCode, QuorliteError } from '../util/error.ts';
 
 type CodeName = `SQLITE_${string}`;
 
@@ -58,6 +58,14 @@ export function needsPages(what: string, alternative: string): SqliteFailure {
 export function notReplicable(what: string, alternative: string): SqliteFailure {
   const message = `${what} cannot be replicated, so nothing was applied: ${alternative}`;
   return new SqliteFailure('SQLITE_AUTH', message, { outcome: 'not-applied' });
+}
+
+/** For the loss of an exclusive lock that the driver has taken by itself, to repeat a long transaction. */
+export function lockExpired({ message, outcome }: QuorliteError): QuorliteError {
+  return new QuorliteError('CONFLICT', message.replace('exclusive', 'write'), {
+    outcome,
+    hint: 'use shorter transactions, or raise the limit transactionMs of the database',
+  });
 }
 
 /** SQLite's own error for a writer that has to give way. */

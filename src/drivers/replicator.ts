@@ -10,7 +10,13 @@ import type { BoundValue, SqlValue } from '../wire/value.ts';
 import type { Snapshot } from './cluster-file.ts';
 import type { Compiled, Compiler } from './compiler.ts';
 import type { ConnectedFile } from './connected-file.ts';
-import { databaseLocked, isClusterError, needsPages, notReplicable } from './errors.ts';
+import {
+  databaseLocked,
+  isClusterError,
+  lockExpired,
+  needsPages,
+  notReplicable,
+} from './errors.ts';
 import { StatementTransaction, vacuumOnReplicas } from './legacy/statement-transaction.ts';
 import { PageTransaction } from './page-transaction.ts';
 import { readSettings } from './pragmas.ts';
@@ -61,6 +67,8 @@ export class Replicator implements TransactionOwner {
   /** The cursors that read the held snapshots. */
   readonly #cursors = new Set<Cursor>();
   #begunAt = 0;
+  /** Whether the open transaction began with BEGIN EXCLUSIVE. */
+  #isExclusive = false;
   /** SQLite keeps a transaction open after a busy COMMIT, so the application may still roll it back. */
   #expectsRollback = false;
   #settings = 0;
@@ -258,6 +266,7 @@ export class Replicator implements TransactionOwner {
       throw error;
     }
     this.#open();
+    this.#isExclusive = isExclusive;
   }
 
   #open(): LocalTransaction {
@@ -289,10 +298,23 @@ export class Replicator implements TransactionOwner {
   #runStep(compiled: Compiled, values: readonly BoundValue[]): SqlValue[][] {
     if (compiled.kind === 'write') this.#expectCurrentCursors();
     try {
-      return this.transaction!.run(compiled, this.#add(compiled, values));
+      return this.#runRecorded(compiled, values);
     } finally {
       if (this.local.isAutocommit || this.#hasFailed) this.#end();
     }
+  }
+
+  #runRecorded(compiled: Compiled, values: readonly BoundValue[]): SqlValue[][] {
+    this.#setWorking(true);
+    try {
+      return this.transaction!.run(compiled, this.#add(compiled, values));
+    } finally {
+      this.#setWorking(false);
+    }
+  }
+
+  #setWorking(isWorking: boolean): void {
+    for (const { cluster, isWriter } of this.files) if (isWriter) cluster.setWorking?.(isWorking);
   }
 
   #readSettings(): number {
@@ -394,8 +416,7 @@ export class Replicator implements TransactionOwner {
     const before = local.totalChanges;
     let finish: () => SqlValue[][];
     try {
-      const compiled = source();
-      const rows = this.transaction!.run(compiled, this.#add(compiled, values));
+      const rows = this.#runRecorded(source(), values);
       finish = () => rows;
     } catch (error) {
       // `OR FAIL` commits the rows before the failure.
@@ -436,6 +457,7 @@ export class Replicator implements TransactionOwner {
   *#send(attempt: number): Task<boolean> {
     const transaction = this.transaction!;
     const isExclusive = this.files.some(({ lock }) => lock?.isExclusive);
+    this.#setWorking(true);
     try {
       yield* transaction.commit(this.#sendPart, !this.isImplicit);
       return true;
@@ -447,6 +469,8 @@ export class Replicator implements TransactionOwner {
         throw amendError(cause, { message, outcome: 'unknown' });
       }
       if (!isClusterError(error)) throw error;
+      const isAsked = this.#isExclusive || this.files.some(({ pragmas }) => pragmas.keepsLock);
+      if (error.code === 'LOCK_LOST' && !isAsked) throw lockExpired(error);
       const isContended = error.code === 'CONFLICT' || error.code === 'LOCK_HELD';
       const isFinal = isExclusive || attempt === ATTEMPTS_MAX || error.outcome !== 'not-applied';
       if (!isContended || isFinal) throw error;
@@ -454,6 +478,7 @@ export class Replicator implements TransactionOwner {
         if (isWriter) queue.contendedUntil = this.#now() + CONTENDED_MS;
       return false;
     } finally {
+      this.#setWorking(false);
       for (const [{ currentUpTo }, index] of transaction.applied)
         for (const cursor of currentUpTo.keys()) currentUpTo.set(cursor, index);
     }
@@ -545,7 +570,7 @@ export class Replicator implements TransactionOwner {
 
   #release(): void {
     this.transaction = null;
-    this.isImplicit = false;
+    this.isImplicit = this.#isExclusive = false;
     for (const file of this.files) {
       for (const [cursor, index] of file.currentUpTo)
         if (index === null) file.currentUpTo.set(cursor, file.held?.index ?? 0);

@@ -64,6 +64,14 @@ export function contentTableOf(sql: string): string | null {
   return foldCase(fullTextOption(sql, 'content') ?? '') || null;
 }
 
+/** The same for FTS4, which only the drop-in drivers have. Null for any other definition. */
+export function fts4ContentOf(sql: string): string | null {
+  if (!/^\s*create\s+virtual\b/i.test(sql)) return null;
+  const { module, args } = moduleOf(sql);
+  const value = args.map((arg) => /^content\s*=\s*(.+)/is.exec(arg)?.[1]).findLast(Boolean);
+  return (module === 'fts4' && value && foldCase(dequoted(value))) || null;
+}
+
 /** The other table whose rows a virtual table shows, or null. */
 export function sourceOf(definition: string): string | null {
   const { module, args } = moduleOf(definition);

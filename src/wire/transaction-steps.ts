@@ -78,6 +78,11 @@ export const FLAG_UNREAD_IDS = 64;
 export const FLAG_DISTANT = 64;
 /** Flag of a statement that only restarts the idle timeout. See `keepAliveFor`. */
 export const FLAG_KEEP_ALIVE = 128;
+/**
+ * Flag of a driver's keep-alive: it is running a write or sending a commit, so the time since the previous one does not
+ * count towards the node's `transactionMs`. An older leader ignores it.
+ */
+export const FLAG_WORKING = 32;
 /** The number of steps of one transaction that may be in flight. */
 export const PIPELINE_MAX = 32;
 
@@ -226,6 +231,13 @@ export function ownedStep(
     action: isBegin && !mayWrite ? 'readonly' : step.action,
     id: `${owner.length} ${owner}${step.id}`,
   });
+  return out.view();
+}
+
+export function withoutWorking(bytes: Uint8Array): Uint8Array {
+  const step = decodeStep(bytes);
+  const out = new ByteWriter(bytes.length);
+  writeStep(out, bytes[0]!, { ...step, flags: step.flags & ~FLAG_WORKING });
   return out.view();
 }
 

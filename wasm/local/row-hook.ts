@@ -1,7 +1,8 @@
 /** Reports the rows that a local connection changes, for the change feeds of its databases. */
 import { quotedName } from '../../src/sql/names.ts';
 import { ACTION } from '../sqlite/authorizer.ts';
-import { PreUpdate, type RowListener, type RowSource } from '../sqlite/pre-update.ts';
+import { PreUpdate } from '../sqlite/pre-update.ts';
+import type { RowListener, RowSource } from '../sqlite/row-source.ts';
 import type { LocalDatabase } from './database.ts';
 import { SqliteFailure } from './errors.ts';
 

@@ -1,12 +1,12 @@
 /** SQLite's pre-update hook on a connection, and the values of the row that it reports, through SQLite's API. */
 import type { ByteWriter } from '../../src/wire/bytes.ts';
 import { TAG_BLOB, TAG_NULL, TAG_REAL, TAG_TEXT, writeValue } from '../../src/wire/value.ts';
-import type { Statement } from '../engine.ts';
 import { SQLITE, VALUE_TYPE } from './codes.ts';
 import type { Pointer } from './exports.ts';
 import type { Instance } from './instance.ts';
 import type { LinkedInstance } from './linked-instance.ts';
-import { type StoredColumn, writeBytes, writeInteger } from './record.ts';
+import { writeBytes, writeInteger } from './record.ts';
+import type { RowShape } from './row-source.ts';
 
 /** Byte offsets in the block that the `preupdate` trampoline receives. */
 const BLOCK = { callback: 0, value: 4, oldRowid: 8, newRowid: 16, bytes: 24 } as const;
@@ -17,28 +17,6 @@ const BLOCK = { callback: 0, value: 4, oldRowid: 8, newRowid: 16, bytes: 24 } as
  */
 export const VALUE = { bytes: 8, length: 12, flags: 16, connection: 20, size: 40 } as const;
 export const FLAGS = { types: 0x43f, text: 2, integer: 4, blob: 16 } as const;
-
-/** Called for a row that is about to change, with whether it exists before and after. */
-export type RowListener = (table: string, hasBefore: boolean, hasAfter: boolean) => void;
-
-export interface RowShape {
-  readonly hasRowid: boolean;
-  readonly columns: readonly StoredColumn[];
-}
-
-/** The connection whose changes are captured: a replica's writer, or a drop-in driver's. */
-export interface RowSource extends Pick<PreUpdate, 'writeRows'> {
-  /** The quoted name of an attached database. Default: the main one. */
-  readonly schema?: string | undefined;
-  /** False for a build of SQLite without the hook. */
-  readonly reportsRows: boolean;
-  /** Whether another database of the connection may have tables. */
-  readonly hasTemp: boolean;
-  /** For the listener: exhausts the statement's step budget. */
-  interrupt?(): void;
-  /** Runs an internal query, even during another statement, until `take` returns false. Returns whether it ran to completion. */
-  query(sql: string, take: (row: Pick<Statement, 'row' | 'isReal'>) => unknown): boolean;
-}
 
 export class PreUpdate {
   protected readonly instance: Instance;
@@ -67,10 +45,6 @@ export class PreUpdate {
     instance.x.sqlite3_preupdate_hook(this.#db, hook, block);
   }
 
-  /**
-   * For the listener: appends the old and the new row, each as its rowid, if any, and its values.
-   * Returns false if SQLite cannot provide them.
-   */
   writeRows(out: ByteWriter, shape: RowShape, hasBefore: boolean, hasAfter: boolean): boolean {
     return (
       (!hasBefore || this.#writeRow(out, false, shape, false)) &&

@@ -6,15 +6,9 @@ import type { ByteWriter } from '../../src/wire/bytes.ts';
 import { SqlError, type Statement, type Writer } from '../engine.ts';
 import { ACTION } from './authorizer.ts';
 import { WORD } from './control.ts';
-import {
-  FLAGS,
-  PreUpdate,
-  type RowListener,
-  type RowShape,
-  type RowSource,
-  VALUE,
-} from './pre-update.ts';
+import { FLAGS, PreUpdate, VALUE } from './pre-update.ts';
 import { type StoredColumn, writeInteger, writeRecord } from './record.ts';
+import type { RowListener, RowShape, RowSource } from './row-source.ts';
 import type { WriterConnection } from './writer.ts';
 
 /**

@@ -27,7 +27,7 @@ export const LINK = { responses: 0, heartbeats: 1, hasStopped: 2, bytes: 12 } as
 
 export const HEARTBEAT_MS = 100;
 
-/** The memory of an open file, which only the worker writes. */
+/** The memory of an open file, which the worker writes, except for `isWorking`. */
 export const FILE = {
   /** 32 bits: the `stamp` of the last `SnapshotUpdate` while it includes every acknowledged write, and otherwise 0. */
   current: 0,
@@ -36,7 +36,9 @@ export const FILE = {
   /** 64 bits: when `current` expires, on the calling thread's monotonic clock and on the wall clock. */
   untilMonotonicMs: 1,
   untilWallMs: 2,
-  bytes: 24,
+  /** 32 bits: see `ClusterFile.setWorking`. */
+  isWorking: 6,
+  bytes: 32,
 } as const;
 
 /** The state of the newest version that the calling thread has received. */

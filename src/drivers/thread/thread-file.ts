@@ -113,6 +113,10 @@ export class ThreadFile implements ClusterFile, PageSource {
     return (yield* waitFor(this.#update(request))).committedAt!;
   }
 
+  setWorking(isWorking: boolean): void {
+    this.#words[FILE.isWorking] = Number(isWorking);
+  }
+
   maintain(sql: string): Task<Snapshot> {
     return this.#newest({ op: 'maintain', sql });
   }

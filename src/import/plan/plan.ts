@@ -4,7 +4,7 @@
  */
 
 import type { ImportOptions, ImportTable } from '../../client/import-contract.ts';
-import { contentTableOf } from '../../sql/full-text.ts';
+import { contentTableOf, fts4ContentOf } from '../../sql/full-text.ts';
 import { foldCase } from '../../sql/names.ts';
 import { definitionIn } from '../../sql/vector-index.ts';
 import { didYouMean } from '../../util/did-you-mean.ts';
@@ -330,10 +330,19 @@ export class Plan {
     for (const [key, one] of this.live) if (stays(key)) after.set(key, one);
     for (const key of this.survey.droppedLater) after.delete(key);
     for (const [key, { name, module, sql }] of after) {
-      const content = module === 'fts5' ? contentTableOf(sql) : null;
+      const content = module === 'fts5' ? contentTableOf(sql) : fts4ContentOf(sql);
       if (content === null) continue;
       const contentKey = objectKey('table', content);
       if (!after.has(contentKey) || stays(key) === stays(contentKey)) continue;
+      if (module !== 'fts5') {
+        throw new QuorliteError(
+          'NOT_SUPPORTED',
+          `the FTS4 index ${name} would no longer match ${content}, and the nodes cannot rebuild it`,
+          {
+            hint: 'nothing was changed; restore the whole database, or drop that index in the application first',
+          },
+        );
+      }
       this.rebuilds.push(rebuildOf(name));
       this.notes.push(
         `the full-text index ${name} is rebuilt from ${content} at the end, and other writes wait for it`,

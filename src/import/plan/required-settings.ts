@@ -69,8 +69,10 @@ export function limitsOf(
 export function doesNotFit(limits: readonly ImportLimit[]): QuorliteError {
   const reasons = limits.map(({ setting, is, why }) => `${why}, but ${setting} is ${is}`);
   const wanted = limits.map(({ setting, needs }) => `${setting}=${needs}`);
+  const isSize = limits.some(({ setting }) => setting === 'maxPageCount');
+  const own = isSize ? '. If the database has a limit maxBytes, raise that instead' : '';
   return new QuorliteError('TRANSACTION_TOO_LARGE', reasons.join('; '), {
-    hint: `the input needs the cluster settings ${wanted.join(' ')}; \`raiseLimits\` sets them`,
+    hint: `the input needs the cluster settings ${wanted.join(' ')}; \`raiseLimits\` sets them${own}`,
   });
 }
 

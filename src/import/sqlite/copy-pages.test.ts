@@ -78,6 +78,16 @@ test('replaces no table, even if it is created during the import', async () => {
   expect(await node.client.queryColumn('SELECT name FROM sqlite_schema')).toEqual(['mine']);
 });
 
+test('a later import cannot replace the content of an FTS4 index, which the nodes could not rebuild', async () => {
+  const table = "CREATE TABLE docs (a); INSERT INTO docs VALUES ('one')";
+  await node.client.import(
+    await fileOf(`${table}; CREATE VIRTUAL TABLE words USING fts4 (a, content="Docs")`),
+    PAGES,
+  );
+  const replacing = node.client.import(await fileOf(table), { existing: 'replace' });
+  await expect(replacing).rejects.toThrow('FTS4 index words');
+});
+
 test('raises the size limit only if it may', async () => {
   const file = await fileOf(TABLE);
   await node.client.settings.set({ maxPageCount: 64 });

@@ -17,6 +17,7 @@ import {
   FLAG_KEEP_ALIVE,
   FLAG_PIPELINED,
   FLAG_SHORT_WAIT,
+  FLAG_WORKING,
   isLockOnly,
   type Step,
   transactionEnded,
@@ -215,7 +216,7 @@ export class TransactionGate implements WriteGate {
       stateMachine.modules?.admitScope(scope, stateMachine.elapsed);
     if (holder) holder.steps.origin = write.origin;
     if (flags & FLAG_KEEP_ALIVE) {
-      if (holder) executor.send(holder, { type: 'heard' });
+      if (holder) executor.send(holder, { type: flags & FLAG_WORKING ? 'working' : 'heard' });
       proposals.answer(write, outcomeOf(holder, []));
       return;
     }

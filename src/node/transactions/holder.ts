@@ -112,6 +112,8 @@ export class BareLock extends Common {
   record: 'unsupported' | 'none' | 'pending' | 'stored';
   /** Whether it has outlasted a commit. */
   isKept: boolean = false;
+  /** The time that its driver has reported as work. It does not count towards the node's `transactionMs`. */
+  workedMs: number = 0;
 
   constructor(identity: Identity, terms: Terms | null, isExclusive: boolean) {
     super(identity);

@@ -59,8 +59,8 @@ const RECORD_MS = 100;
 const RECALL = { ms: 1000, lookMs: 10 } as const;
 
 export type Input =
-  /** `heard`: its client is alive. `woke` follows the effect `sleep`, and `tokenConfirmed` follows `confirmToken`. */
-  | { type: 'begin' | 'heard' | 'woke' | 'tokenConfirmed' }
+  /** `heard`: its client is alive, and with `working` also busy. `woke` follows the effect `sleep`, and `tokenConfirmed` follows `confirmToken`. */
+  | { type: 'begin' | 'heard' | 'working' | 'woke' | 'tokenConfirmed' }
   /** For a bare lock. `record` asks for its record now, and `recorded` follows the effect `record`. */
   | { type: 'record' | 'recorded' | 'restored' }
   /** A statement, a commit, or a duplicate of the begin. */
@@ -136,7 +136,11 @@ export class Transitions {
         if (holder.mode === 'concurrent') this.#concurrent++;
         return this.#begun(holder);
       case 'heard':
-        if (state.name === 'idle' && state.since < now) holder.state = { name: 'idle', since: now };
+      case 'working':
+        if (state.name !== 'idle' || state.since >= now) return [];
+        if (input.type === 'working' && holder.kind === 'lock')
+          holder.workedMs += now - state.since;
+        holder.state = { name: 'idle', since: now };
         return [];
       case 'step':
         return this.#step(holder, input.request);
@@ -329,7 +333,7 @@ export class Transitions {
       holder.snapshot = null;
       // Pages never become a long write. The time that their parts take does not count towards `transactionMs`.
       if (!isOfPages) holder.isKept = true;
-      else if (!holder.isExclusive) holder.begunAt = this.#now;
+      else if (!holder.isExclusive) [holder.begunAt, holder.workedMs] = [this.#now, 0];
       return [{ type: 'proposeKeepingLock', write: request.write, discarded }];
     }
     holder.state = { name: 'committing', request };
@@ -341,8 +345,8 @@ export class Transitions {
   #overdue(holder: Holder): QuorliteError | null {
     const { state, steps, maxIdleMs, begunAt, machine } = holder;
     const { transactionIdleMs } = this.#facts.limits;
-    const isExclusive = holder.kind === 'lock' && holder.isExclusive;
-    const transactionMs = isExclusive ? Infinity : this.#facts.limits.transactionMs;
+    const { transactionMs } = this.#facts.limits;
+    const exemptMs = holder.kind !== 'lock' ? 0 : holder.isExclusive ? Infinity : holder.workedMs;
     if (state.name === 'beginning') return null;
     if (state.name === 'idle' && this.#now - state.since > maxIdleMs) {
       if (holder.kind === 'lock')
@@ -356,13 +360,13 @@ export class Transitions {
     const work = steps.isAwaited && this.#facts.hasLongWrites() ? holder.work : null;
     const ageMs = (work?.since ?? this.#now) - begunAt;
     const { transactionMs: ownMs = Infinity } = machine.database.limits;
-    if (ageMs > ownMs && ownMs <= transactionMs) {
+    if (ageMs > ownMs && ownMs <= transactionMs + exemptMs) {
       return transactionEnded(
         `it was open for ${ownMs} ms (limit transactionMs of this database)`,
         'use shorter transactions, or raise that limit with databases.setLimits',
       );
     }
-    if (ageMs <= transactionMs) return null;
+    if (ageMs <= transactionMs + exemptMs) return null;
     return transactionEnded(
       `it was open for ${transactionMs} ms (limit transactionMs)`,
       'use shorter transactions, or raise that limit on all nodes',

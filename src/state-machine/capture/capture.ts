@@ -4,8 +4,8 @@
  * without the hook, only the written tables are recorded. Every replica captures the same bytes.
  */
 import { SqlError, type Statement, type Writer } from '../../../wasm/engine.ts';
-import type { RowListener, RowSource } from '../../../wasm/sqlite/pre-update.ts';
 import { RowHook } from '../../../wasm/sqlite/row-hook.ts';
+import type { RowListener, RowSource } from '../../../wasm/sqlite/row-source.ts';
 import { quotedName } from '../../sql/names.ts';
 import { Tokens } from '../../sql/tokenizer.ts';
 import { Item } from '../../wire/modules/changes/format.ts';

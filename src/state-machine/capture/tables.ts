@@ -4,8 +4,8 @@
  * stored.
  */
 
-import type { RowSource } from '../../../wasm/sqlite/pre-update.ts';
 import type { StoredColumn } from '../../../wasm/sqlite/record.ts';
+import type { RowSource } from '../../../wasm/sqlite/row-source.ts';
 import { foldCase, quotedText } from '../../sql/names.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import type { TableLayout } from '../../wire/modules/changes/format.ts';

@@ -146,6 +146,18 @@ describe.skipIf(missing)(`an existing file ${missing}`, () => {
     });
   });
 
+  test('opens again with a schema that the nodes cannot load', async () => {
+    const cwd = scratchDirectory();
+    const damage =
+      "db.enableDefensive?.(false); db.exec(`CREATE TABLE t (a); PRAGMA writable_schema = ON; UPDATE sqlite_schema SET sql = 'CREATE TABLE t (a'`)";
+    withSqlite(join(cwd, 'app.db'), damage);
+    for (let start = 0; start < 2; start++) {
+      const app = new DriverProcess({ cwd });
+      expect(await app.run(`return open('app.db').latest.pageCount`)).toBe(2);
+      await app.end();
+    }
+  });
+
   test('is not replaced by an existing empty database after its import has failed', async () => {
     const cwd = scratchDirectory();
     const path = join(cwd, 'app.db');

@@ -181,6 +181,23 @@ test('a restored lock is revoked if its holder has died with the leader', async 
   expect([await values(), records()]).toEqual([['rival', 'rival'], 0]);
 });
 
+test.each([true, false])(
+  "a driver's work does not count towards the node's transactionMs: %s",
+  async (isWorking) => {
+    const { cluster, follower, other, run, pass, values } = setUp(1, {
+      limits: { transactionMs: 1000 },
+    });
+    const holder = cluster.embedded(follower);
+    const lock = await run(lockWrites(holder, WAIT));
+    lock.isWorking = () => isWorking;
+    const rival = cluster.embedded(other).execute("INSERT INTO t VALUES ('rival')", [], WAIT);
+    await pass(5000);
+    expect(await values()).toEqual(isWorking ? [] : ['rival']);
+    lock.isWorking = () => false;
+    await run(rival);
+  },
+);
+
 describe('an exclusive lock', () => {
   test("outlasts the node's transactionMs, but not its database's", async () => {
     const { cluster, follower, run, pass } = setUp(1, { limits: { transactionMs: 1000 } });

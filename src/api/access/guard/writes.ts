@@ -33,9 +33,11 @@ import { type CommandOutcome, failureOf, type OperationResult } from '../../../w
 import * as Since from '../../../wire/since.ts';
 import {
   decodeStep,
+  FLAG_WORKING,
   isLockOnly,
   ownedStep,
   withoutExclusive,
+  withoutWorking,
 } from '../../../wire/transaction-steps.ts';
 import { MAX_LARGE_UPLOAD_WRITES, readUploadedWrite, UPLOAD_HEAD } from '../../../wire/upload.ts';
 import { readParams } from '../../../wire/value.ts';
@@ -206,12 +208,12 @@ function admitWrite(guard: Guard, operation: Uint8Array): void {
 function admitStep(guard: Guard, step: Uint8Array): Uint8Array {
   const { action, flags, statement, operation } = decodeStep(step);
   if (operation) admitWrite(guard, operation);
+  // These two flags can stop all writes indefinitely, so a token that may write only some gets an ordinary lock.
+  const mayExclude = (): boolean => hasRight(guard.grant, 'write') && !tableScopeOf(guard.grant);
   if (isLockOnly(action, flags)) {
     guard.needs('edit');
-    // An exclusive lock can stop all writes indefinitely, so a token that may write only some gets an ordinary one.
-    const mayExclude = hasRight(guard.grant, 'write') && !tableScopeOf(guard.grant);
-    if (!mayExclude) step = withoutExclusive(step);
-  }
+    if (!mayExclude()) step = withoutExclusive(step);
+  } else if (statement && flags & FLAG_WORKING && !mayExclude()) step = withoutWorking(step);
   const mayWrite = hasRight(guard.grant, 'edit');
   // A rollback releases the lock even if the token is no longer valid.
   if (action !== 'rollback') guard.needs('read');

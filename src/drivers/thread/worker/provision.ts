@@ -107,6 +107,9 @@ export class Provisioner {
       return (await this.#attemptsOf(name).get(this.#limits)) === 0 ? 'used' : 'unused';
     } catch (error) {
       if (hasCode(error, 'NOT_FOUND')) return 'missing';
+      // The application may be able to load the schema, or to repair it.
+      if (hasCode(error, 'SQL_ERROR') && error.sqliteCode?.startsWith('SQLITE_CORRUPT'))
+        return 'used';
       if (!hasCode(error, 'UNAUTHENTICATED')) throw error;
       throw amendError(error, {
         hint: 'set QUORLITE_TOKEN to a token or the API secret of this cluster',

@@ -194,6 +194,7 @@ export class Requests {
     const confirming = this.#whenFresh(replica, null).catch((error: unknown) => error);
     const options = { timeoutMs, waitForLongWrites: true, isExclusive };
     const lock = await lockWrites(replica.client, options).catch(explainWrite);
+    lock.isWorking = () => file.isWorking;
     this.#locks.set(id, { lock, file });
     const fail = (error: unknown): never => {
       this.#unlock(id);

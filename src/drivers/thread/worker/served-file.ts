@@ -103,6 +103,10 @@ export class ServedFile implements LeaseReader {
     Atomics.store(this.#times, FILE.untilWallMs, BigInt(Math.floor(wallMs)));
   }
 
+  get isWorking(): boolean {
+    return Atomics.load(this.#words, FILE.isWorking) !== 0;
+  }
+
   withdraw(): void {
     Atomics.store(this.#words, FILE.current, 0);
   }
