@@ -2,8 +2,8 @@
 import { SQLITE } from '../sqlite/codes.ts';
 import { IO_METHODS, type Pointer, VFS_METHODS } from '../sqlite/exports.ts';
 import type { Instance } from '../sqlite/instance.ts';
-import { pointerTo, typedPointerTo } from './host-functions.ts';
 import type { FileSystem, LocalFile } from './files.ts';
+import { pointerTo, typedPointerTo } from './host-functions.ts';
 import { SpillFile } from './spill-file.ts';
 
 /** Returns the database at an absolute path, or null if it cannot be opened. */
