@@ -46,4 +46,6 @@ export async function allClosed(): Promise<void> {
   await Promise.all(closing);
   // Lets the runtime release the handles, and runs the callbacks that were already scheduled.
   await setImmediate();
+  // libuv closes handles after the immediates of an iteration, and `ws` reports an aborted handshake before that.
+  await setImmediate();
 }
