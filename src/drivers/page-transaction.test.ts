@@ -1,6 +1,6 @@
 /** Commits of pages against a node: what a connection can commit, and the features that must see its writes. */
 import { readFileSync } from 'node:fs';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { openTestConnection, TestFile } from '../../test/support/driver-files.ts';
 import { scratch } from '../../test/support/exports.ts';
 import { loadExtension } from '../../wasm/local/extensions.ts';
@@ -163,6 +163,20 @@ describe('a commit that the cluster refuses', () => {
     // The application's error handler may roll back, as it must after a busy COMMIT of SQLite.
     await db.exec('ROLLBACK');
     await expect(db.exec('ROLLBACK')).rejects.toThrow('no transaction is active');
+  });
+
+  test('after a long transaction is busy, although its second attempt had an exclusive lock', async () => {
+    await db.exec('BEGIN IMMEDIATE; UPDATE t SET v = 1 WHERE 0; INSERT INTO t (v) VALUES (1)');
+    const clock = vi.spyOn(db.connection.local.linked.host, 'monotonicMs');
+    onTestFinished(() => clock.mockRestore());
+    clock.mockReturnValue(performance.now() + 60_000);
+    file.beforeCommit = async () => {
+      file.loseLock();
+      await node.client.execute('INSERT INTO other VALUES (1)');
+    };
+    const message = expect.stringContaining('the write lock was lost');
+    await expect(db.exec('COMMIT')).rejects.toMatchObject({ ...OUTDATED, message });
+    expect([file.commits, await stored()]).toEqual([2, []]);
   });
 
   test('because the database is full leaves the connection usable', async () => {
@@ -345,6 +359,19 @@ describe('the change feed', () => {
     session.close();
     expect(await changesOf(write)).toMatchObject([{ op: 'update', after: { v: 3 } }]);
   });
+});
+
+test('a connection reports its writes and commits as work, but not the time between them', async () => {
+  let isWorking = false;
+  const seen: boolean[] = [];
+  Object.assign(file, { setWorking: (value: boolean) => (isWorking = value) });
+  define('look', () => seen.push(isWorking));
+  file.beforeCommit = async () => void seen.push(isWorking);
+  for (const sql of ['BEGIN; INSERT INTO t (v) VALUES (look())', 'COMMIT']) {
+    await db.exec(sql);
+    seen.push(isWorking);
+  }
+  expect(seen).toEqual([true, false, true, false]);
 });
 
 test('a cursor continues across its own commits, and sees them', async () => {

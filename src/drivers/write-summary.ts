@@ -5,6 +5,7 @@
 import { SqlError } from '../../wasm/engine.ts';
 import { SqliteFailure } from '../../wasm/local/errors.ts';
 import { type LocalRowHook, rowHookOf } from '../../wasm/local/row-hook.ts';
+import { DRIVER_SHADOW_SUFFIXES, SHADOW_SUFFIXES } from '../sql/full-text.ts';
 import { foldCase, quotedName } from '../sql/names.ts';
 import { Capture } from '../state-machine/capture/capture.ts';
 import { Items } from '../state-machine/capture/items.ts';
@@ -19,9 +20,8 @@ const SAMPLE = { inserts: 4, others: 28, length: 200 } as const;
 const TABLES_MAX = 64;
 /** Statements whose tables are not collected yet. SQLite may add to their facts while they run. */
 const PENDING_MAX = 64;
-/** The suffixes of the shadow tables of FTS3 to FTS5, R-Tree, Geopoly and sqlite-vec. */
-const SHADOW =
-  /_(?:config|content|data|docsize|idx|segdir|segments|stat|node|parent|rowid|auxiliary|chunks|info|rowids|(?:vector_chunks|metadatachunks|metadatatext)\d+)$/;
+const SUFFIXES = [...SHADOW_SUFFIXES.values(), ...DRIVER_SHADOW_SUFFIXES.values()].flat();
+const SHADOW = new RegExp(`_(?:${SUFFIXES.join('|')})$`);
 
 /** The tables of a database, by their names in lower case. */
 interface Tables {

@@ -1,7 +1,7 @@
 /** Reads the schema of an export: tables, indexes, triggers, shadow tables and counters. */
 
 import { COLUMNS_MAX } from '../../wasm/limits.ts';
-import { moduleOf } from '../sql/full-text.ts';
+import { DRIVER_SHADOW_SUFFIXES, moduleOf } from '../sql/full-text.ts';
 import { hasImplicitRowid, usesRowidsOf } from '../sql/implicit-rowids.ts';
 import { foldCase, quotedName, quotedText } from '../sql/names.ts';
 import { definitionIn, isVectorIndex, placeholderOf } from '../sql/vector-index.ts';
@@ -23,17 +23,6 @@ export interface SchemaObject {
   /** Null for the index of a constraint. */
   readonly sql: string | null;
 }
-
-/**
- * The suffixes of the shadow tables of modules that only the drop-in drivers have. SQLite lists those as ordinary tables,
- * because it lacks the module.
- */
-const DRIVER_SHADOWS: ReadonlyMap<string, RegExp> = new Map([
-  ['fts3', /^(?:content|segdir|segments|stat)$/],
-  ['fts4', /^(?:content|docsize|segdir|segments|stat)$/],
-  ['geopoly', /^(?:node|parent|rowid)$/],
-  ['vec0', /^(?:auxiliary|chunks|info|rowids|(?:vector_chunks|metadatachunks|metadatatext)\d+)$/],
-]);
 
 type SchemaRow = [SchemaObject['kind'], string, string, number, string | null];
 
@@ -72,10 +61,12 @@ function chosen(objects: readonly SchemaObject[], tables: readonly string[]): Sc
   const wanted = new Set(tables.map(foldCase));
   for (const { kind, name, sql } of objects) {
     if (kind !== 'virtual' || !wanted.has(foldCase(name))) continue;
-    const suffixes = DRIVER_SHADOWS.get(moduleOf(sql!).module);
+    const suffixes = DRIVER_SHADOW_SUFFIXES.get(moduleOf(sql!).module);
+    if (suffixes === undefined) continue;
+    const pattern = new RegExp(`^(?:${suffixes})$`);
     const prefix = `${foldCase(name)}_`;
     for (const table of known)
-      if (table.startsWith(prefix) && suffixes?.test(table.slice(prefix.length))) wanted.add(table);
+      if (table.startsWith(prefix) && pattern.test(table.slice(prefix.length))) wanted.add(table);
   }
   return objects.filter(({ owner }) => wanted.has(foldCase(owner)));
 }

@@ -78,9 +78,17 @@ export function sourceOf(definition: string): string | null {
   return module === 'fts5vocab' ? dequoted(args.at(-2) ?? '') : contentTableOf(definition);
 }
 
-const SHADOW_SUFFIXES: ReadonlyMap<string, readonly string[]> = new Map([
+export const SHADOW_SUFFIXES: ReadonlyMap<string, readonly string[]> = new Map([
   ['fts5', ['data', 'idx', 'docsize', 'config', 'content']],
   ['rtree', ['node', 'rowid', 'parent']],
+]);
+
+/** The same as patterns, for the modules that only the drop-in drivers have. The nodes take these for ordinary tables. */
+export const DRIVER_SHADOW_SUFFIXES: ReadonlyMap<string, string> = /* @__PURE__ */ new Map([
+  ['fts3', 'content|segdir|segments|stat'],
+  ['fts4', 'content|docsize|segdir|segments|stat'],
+  ['geopoly', 'node|parent|rowid'],
+  ['vec0', 'auxiliary|chunks|info|rowids|(?:vector_chunks|metadatachunks|metadatatext)\\d+'],
 ]);
 
 /** The folded names of the tables in which the virtual table `name` may store its data. */

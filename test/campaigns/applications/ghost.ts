@@ -13,6 +13,7 @@ const CONFIG = {
   database: { client: 'better-sqlite3' },
   logging: { level: 'warn', transports: ['stdout'] },
   security: { staffDeviceVerification: false },
+  // Ghost's own name for the transport that sends no mail.
   mail: { transport: 'stub' },
   sendWelcomeEmail: false,
   privacy: { useTinfoil: true },
