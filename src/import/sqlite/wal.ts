@@ -9,11 +9,14 @@ const MAGIC = 0x377f0682;
 const HEADER_BYTES = 32;
 const FRAME_HEADER_BYTES = 24;
 
-export interface CommittedLog {
-  readonly file: ImportFile;
+export interface CommittedFrames {
   /** File offset of the newest image of each page. */
   readonly offsets: ReadonlyMap<number, number>;
   readonly pageCount: number;
+}
+
+export interface CommittedLog extends CommittedFrames {
+  readonly file: ImportFile;
 }
 
 type Sums = [number, number];
@@ -23,8 +26,19 @@ type Sums = [number, number];
  * leave. Throws `BAD_REQUEST` for a WAL of another page size.
  */
 export async function readWal(file: ImportFile, pageSize: number): Promise<CommittedLog | null> {
+  const scan = scanWal(file, pageSize);
+  let step = scan.next();
+  while (!step.done) step = scan.next(await file.read(step.value.offset, step.value.length));
+  return step.value && { file, ...step.value };
+}
+
+/** `readWal` without its I/O: it yields each range that it needs, and is resumed with the bytes. */
+export function* scanWal(
+  file: Pick<ImportFile, 'name' | 'size'>,
+  pageSize: number,
+): Generator<{ offset: number; length: number }, CommittedFrames | null, Uint8Array> {
   if (file.size <= HEADER_BYTES) return null;
-  const header = viewOf(await file.read(0, HEADER_BYTES));
+  const header = viewOf(yield { offset: 0, length: HEADER_BYTES });
   const isLittle = header.getUint32(0) === MAGIC;
   let sums = summed([0, 0], header, 0, 24, isLittle);
   if ((header.getUint32(0) & ~1) !== MAGIC || !holds(sums, header, 24)) return null;
@@ -39,7 +53,7 @@ export async function readWal(file: ImportFile, pageSize: number): Promise<Commi
   const frameBytes = FRAME_HEADER_BYTES + pageSize;
   let pageCount = 0;
   for (let at = HEADER_BYTES; at + frameBytes <= file.size; at += frameBytes) {
-    const frame = viewOf(await file.read(at, frameBytes));
+    const frame = viewOf(yield { offset: at, length: frameBytes });
     if (frame.byteLength < frameBytes || frame.getBigUint64(8) !== header.getBigUint64(16)) break;
     sums = summed(
       summed(sums, frame, 0, 8, isLittle),
@@ -55,7 +69,7 @@ export async function readWal(file: ImportFile, pageSize: number): Promise<Commi
     for (const [page, offset] of open) offsets.set(page, offset);
     open.clear();
   }
-  return pageCount === 0 ? null : { file, offsets, pageCount };
+  return pageCount === 0 ? null : { offsets, pageCount };
 }
 
 function summed(
