@@ -5,6 +5,7 @@ import { clearInterval, setInterval } from 'node:timers';
 import { allVariables, processMemory } from '../../runtime/servers/system.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { ClusterFile } from '../cluster-file.ts';
+import { LocalFiles } from '../local-files.ts';
 import { DatabaseNames, type Environment, realPath } from '../names.ts';
 import { configuresMember, currentProgram, withInherited } from '../program.ts';
 import { type Task, waitFor } from '../task.ts';
@@ -26,6 +27,7 @@ export interface OpenFileOptions {
 }
 
 class ThreadFiles {
+  readonly local: LocalFiles;
   readonly #names: DatabaseNames;
   readonly #settings: Settings;
   readonly #cache = new PageCache(
@@ -41,6 +43,7 @@ class ThreadFiles {
     const directory = program?.directory ?? process.cwd();
     const env = readEnvironment(directory);
     this.#names = new DatabaseNames(env);
+    this.local = new LocalFiles(env, this.#names.root);
     this.#settings = readSettings(env, this.#names.root, directory);
     if (program !== undefined) program.directory = directory;
   }
@@ -140,11 +143,17 @@ export function* openClusterFile(path: string, options: OpenFileOptions): Task<C
   return file;
 }
 
+/** Whether `QUORLITE_LOCAL_FILES` matches a real path. It starts no worker. Throws `CONFIG_INVALID`. */
+export function isLocalFile(path: string): boolean {
+  return (files ??= new ThreadFiles()).local.has(path);
+}
+
 /** Whether the file's database can be opened without creating one: the cluster has it, or a local file has data. */
 export function* databaseExists(path: string): Task<boolean> {
   const real = realPath(path);
   const found = statOf(real);
   if (found?.isFile() && found.size > 0) return true;
+  if (isLocalFile(real)) return false;
   return yield* (files ??= new ThreadFiles()).exists(real);
 }
 
