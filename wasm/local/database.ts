@@ -299,11 +299,14 @@ export class LocalDatabase {
     const name = instance.allocateText(schema).pointer;
     const size = instance.allocate(8);
     const at: Pointer = x['sqlite3_serialize']!(this.db, name, size, 0);
+    const code = x.sqlite3_extended_errcode(this.db);
+    const isKnown = x['sqlite3_txn_state']!(this.db, name) >= 0;
     const bytes = Number(instance.int64(size));
     const copy = instance.u8.slice(at, at === 0 ? 0 : at + bytes);
     x.sqlite3_free(at);
     x.free(size);
     x.free(name);
+    if (bytes < 0 && isKnown && code !== SQLITE.OK) throw this.errorOf(code);
     if (bytes < 0) throw new SqliteFailure(SQLITE.ERROR, `unknown database ${schema}`);
     this.check(copy.length < bytes ? SQLITE.NOMEM : SQLITE.OK);
     return copy;
@@ -366,14 +369,17 @@ export class LocalDatabase {
   /** Rolls back an open transaction, and frees all statements. The last connection frees the instance. */
   close(): void {
     if (this.#isClosed) return;
-    if (--this.#holder.connections === 0) {
-      this.instance.release();
-      this.vfs.closeAll();
-    } else if (!this.instance.dead) {
+    const isLast = --this.#holder.connections === 0;
+    // A transaction on disk does not end with the instance.
+    if (!this.instance.dead && (!isLast || this.vfs.hasLockedFiles)) {
       this.programs.freeAll();
       for (const cleanup of this.cleanups) cleanup();
       this.x.sqlite3_close_v2(this.db);
       for (const pointer of this.#pointers) this.#holder.freePointer(pointer);
+    }
+    if (isLast) {
+      this.instance.release();
+      this.vfs.closeAll();
     }
     this.#isClosed = true;
   }
