@@ -8,6 +8,7 @@ import { rewriteLimitedWrite } from '../../wasm/sqlite/limited-writes.ts';
 import { foldCase, quotedText } from '../sql/names.ts';
 import { firstTokens, tokensOf, unquoted } from '../sql/tokenizer.ts';
 import type { ConnectedFile } from './connected-file.ts';
+import { substituteJournalMode } from './disk/journal-mode.ts';
 import { defeatsReplay, type Pragma, setsForAll, setsKey } from './pragmas.ts';
 
 /** `write` changes a database of the cluster. `local` changes TEMP or memory databases, or the pending foreign keys. */
@@ -118,6 +119,9 @@ export class Compiler {
     if (facts.pragma && !statement.isExplain && this.#isEmulated(facts.pragma)) {
       kind = 'read';
       substitute = this.#substitute(facts.pragma);
+    } else if (facts.pragma && !statement.isExplain) {
+      substitute = substituteJournalMode(this.#local, facts.pragma);
+      if (substitute !== null) kind = 'read';
     }
     if (substitute !== null) {
       statement.finalize();

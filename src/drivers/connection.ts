@@ -1,11 +1,13 @@
-/** The connection of a drop-in driver, to a memory database or to a database of the cluster. */
+/** The connection of a drop-in driver, to a memory database, a local file or a database of the cluster. */
 import {
   type Authorizer,
   CONFIG,
   LocalDatabase,
   type LocalEngine,
+  type MainFile,
 } from '../../wasm/local/database.ts';
-import type { SqliteFailure } from '../../wasm/local/errors.ts';
+import { SqliteFailure } from '../../wasm/local/errors.ts';
+import type { LocalFile } from '../../wasm/local/files.ts';
 import type { LocalHost } from '../../wasm/local/local-instance.ts';
 import { LocalPages } from '../../wasm/local/pages.ts';
 import type { OpenDatabase, OpenFlags } from '../../wasm/local/vfs.ts';
@@ -17,6 +19,8 @@ import type { ClusterFile, Snapshot } from './cluster-file.ts';
 import { type Compiled, Compiler } from './compiler.ts';
 import { ConnectedFile } from './connected-file.ts';
 import type { Connection, OpenOptions, Prepared, Statement } from './contract.ts';
+import { retryWhileBusy } from './disk/busy.ts';
+import { DiskDatabase } from './disk/database.ts';
 import { asFailure, isClusterError, needsPages, notReplicable } from './errors.ts';
 import { Replicator } from './replicator.ts';
 import { DriverStatement, type StatementOwner } from './statement.ts';
@@ -33,6 +37,8 @@ export interface ConnectionHost extends LocalHost {
   locksReads(): boolean;
   /** Opens the database of a file name, for ATTACH. */
   openFile(path: string, flags: OpenFlags): Task<ClusterFile>;
+  /** Whether a real path stays out of the cluster. Default: none does. */
+  isLocalFile?(path: string): boolean;
 }
 
 export interface OpenFile {
@@ -54,7 +60,7 @@ export class DriverConnection implements Connection, StatementOwner {
   constructor(
     engine: LocalEngine,
     host: ConnectionHost,
-    opened: OpenFile | null,
+    opened: OpenFile | MainFile | null,
     options: OpenOptions,
   ) {
     const { readOnly } = options;
@@ -67,11 +73,12 @@ export class DriverConnection implements Connection, StatementOwner {
         else host.random(out);
       },
     };
-    const main = opened && this.#connect(opened.file, readOnly);
+    const file = opened?.file;
+    const main = file && 'commitsPages' in file ? this.#connect(file, readOnly) : null;
     const local = new LocalDatabase(
       engine,
       replaying,
-      main && { path: opened.path, file: main.pages },
+      opened && { path: opened.path, file: main?.pages ?? (file as LocalFile) },
     );
     this.local = local;
     this.isMemory = opened === null;
@@ -114,7 +121,11 @@ export class DriverConnection implements Connection, StatementOwner {
   }
 
   prepareAsync(sql: string, from: number = 0): Promise<Prepared> {
-    return runAsync(this.#prepare(sql, from));
+    return this.retrying(() => runAsync(this.#prepare(sql, from)));
+  }
+
+  retrying<T>(attempt: () => Promise<T>): Promise<T> {
+    return this.replicator === null ? retryWhileBusy(this.local, attempt) : attempt();
   }
 
   *#prepare(sql: string, from: number): Task<Prepared> {
@@ -202,8 +213,9 @@ export class DriverConnection implements Connection, StatementOwner {
     let wanted = null as { readonly path: string; readonly flags: OpenFlags } | null;
     try {
       return yield* this.#runOpening(compiled, values, (path, flags) => {
-        wanted = { path, flags };
-        return null;
+        const file = this.#openLocalFile(path, flags);
+        if (file === null) wanted = { path, flags };
+        return file;
       });
     } catch (error) {
       if (wanted === null) throw error;
@@ -224,7 +236,17 @@ export class DriverConnection implements Connection, StatementOwner {
       local.rows(`PRAGMA ${quotedName(file.schema)}.${setting}`);
   }
 
+  #openLocalFile(path: string, flags: OpenFlags): LocalFile | null {
+    if (!this.#host.isLocalFile?.(path)) return null;
+    if (this.replicator !== null) throw mixedFiles(path);
+    return DiskDatabase.open(path, {
+      readOnly: flags.readOnly || this.isReadOnly,
+      create: flags.create && this.#create,
+    });
+  }
+
   *#openAttached(path: string, flags: OpenFlags): Task<ConnectedFile> {
+    if (this.local.vfs.hasLockedFiles) throw mixedFiles(path);
     const refusal = (): SqliteFailure =>
       needsPages('ATTACH of a file', 'open that file with a second connection');
     if (this.local.build.isOfficial) throw refusal();
@@ -288,6 +310,14 @@ export class DriverConnection implements Connection, StatementOwner {
     this.local.close();
     this.replicator?.dispose();
   }
+}
+
+function mixedFiles(path: string): SqliteFailure {
+  return new SqliteFailure(
+    'SQLITE_AUTH',
+    `${path} was not attached, because one connection cannot use both a file of QUORLITE_LOCAL_FILES and a database of the cluster: open it with a second connection`,
+    { outcome: 'not-applied' },
+  );
 }
 
 function* chunksOf(snapshot: Snapshot): Generator<Uint8Array> {

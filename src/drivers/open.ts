@@ -2,6 +2,7 @@
 import { resolve } from 'node:path';
 
 import type { Dialect } from '../../wasm/local/builds.ts';
+import type { MainFile } from '../../wasm/local/database.ts';
 import { SqliteFailure } from '../../wasm/local/errors.ts';
 import { type SharedMemory, sharedMemoryOf, splitUri } from '../../wasm/local/memory-uri.ts';
 import type { OpenFlags } from '../../wasm/local/vfs.ts';
@@ -10,12 +11,15 @@ import { allVariables, variable } from '../runtime/servers/system.ts';
 import type { ClusterFile } from './cluster-file.ts';
 import { type ConnectionHost, DriverConnection } from './connection.ts';
 import type { Connection, OpenOptions } from './contract.ts';
+import { DiskDatabase } from './disk/database.ts';
+import { JOURNALS } from './disk/journals.ts';
 import { asFailure, isClusterError } from './errors.ts';
 import { NODE_HOST } from './host.ts';
+import { realPath } from './names.ts';
 import { driversBuild, officialBuild } from './package-files.ts';
 import { currentProgram, inheritedSettings } from './program.ts';
 import { runAsync, runBlocking, type Task } from './task.ts';
-import { joinCluster, openClusterFile } from './thread/files.ts';
+import { isLocalFile, joinCluster, openClusterFile } from './thread/files.ts';
 
 export interface DriverOptions extends OpenOptions {
   /** `SQLITE_OPEN_MEMORY`. */
@@ -32,7 +36,14 @@ interface Target extends DriverOptions {
 
 const INHERITED_BEGIN = currentProgram() && inheritedSettings(allVariables())?.['QUORLITE_BEGIN'];
 
-const HOST: ConnectionHost = { ...NODE_HOST, locksReads: readsTransactionMode, openFile };
+const HOST: ConnectionHost = {
+  ...NODE_HOST,
+  // Every SQLite looks for a journal beside the real file.
+  files: { ...NODE_HOST.files, resolve: (path) => realPath(path), journals: JOURNALS },
+  locksReads: readsTransactionMode,
+  openFile,
+  isLocalFile,
+};
 
 // Without `quorlite/register`, the program may run a node of its own with the same environment.
 if (currentProgram() !== undefined) {
@@ -54,12 +65,24 @@ function* open(fileName: string, given: DriverOptions): Task<Connection> {
   const { path, shared, dialect, memory, ...options } = target;
   if (memory || path === '' || path === ':memory:')
     return new DriverConnection({ ...driversBuild(), shared, dialect }, HOST, null, options);
+  const main = openLocalFile(realPath(path), options);
+  if (main !== null)
+    return new DriverConnection({ ...driversBuild(), dialect }, HOST, main, options);
   // An invalid setting must not leave the file open.
   readsTransactionMode();
   const file = yield* openFile(path, options);
   // The replicas repeat the statements of a connection that does not commit pages.
   const build = file.commitsPages || options.readOnly ? driversBuild() : officialBuild();
   return new DriverConnection({ ...build, dialect }, HOST, { file, path: resolve(path) }, options);
+}
+
+/** Null if the file belongs to the cluster. */
+function openLocalFile(path: string, flags: OpenFlags): MainFile | null {
+  try {
+    return isLocalFile(path) ? { path, file: DiskDatabase.open(path, flags) } : null;
+  } catch (error) {
+    throw asFailure(error);
+  }
 }
 
 function* openFile(path: string, { readOnly, create }: OpenFlags): Task<ClusterFile> {

@@ -10,8 +10,10 @@ import { allRows, narrowRow, type Step } from './transaction.ts';
 
 export interface StatementOwner {
   readonly compiler: Compiler;
-  /** Null while it has only had memory databases. */
+  /** Null while it has only had memory databases and local files. */
   readonly replicator: Replicator | null;
+  /** Repeats an asynchronous call while a local file is busy. */
+  retrying<T>(attempt: () => Promise<T>): Promise<T>;
   /** Runs ATTACH, DETACH or VACUUM INTO. */
   runWithFiles(compiled: Compiled, values: readonly BoundValue[]): Task<void>;
 }
@@ -80,7 +82,11 @@ export class DriverStatement implements Statement, Cursor {
     }
   }
 
-  async startAsync(values: readonly BoundValue[]): Promise<void> {
+  startAsync(values: readonly BoundValue[]): Promise<void> {
+    return this.#owner.retrying(() => this.#startAsync(values));
+  }
+
+  async #startAsync(values: readonly BoundValue[]): Promise<void> {
     try {
       if (!this.#tryStart(values)) await runAsync(this.#start(values));
     } catch (error) {
