@@ -16,7 +16,7 @@ test.for([
   ['backups', 'backups/2026/a.db', true],
   ['./backups/', 'backups/a.db', true],
   ['backups', 'backups-old/a.db', false],
-  ['../shared', '../shared/a.db', true],
+  ['../common', '../common/a.db', true],
   ['*.db', '.a.db', true],
   ['*.db', 'data/a.db', false],
   ['tenants/*/cache', 'tenants/1/cache/a.db', true],

@@ -18,6 +18,8 @@ import {
   syncDirectory,
 } from '../../runtime/servers/directory-entries.ts';
 import type { Connection } from '../contract.ts';
+import { FileLock } from '../disk/lock.ts';
+import { realPath } from '../names.ts';
 import type { BackupProgress } from './types.ts';
 
 export function serialize(connection: Connection, schema: string): Uint8Array<ArrayBuffer> {
@@ -74,6 +76,12 @@ export class FileBackup {
       this.#pending = this.#pending.subarray(part.length);
       this.#written += part.length;
     }
+    // Its connections would keep reading the replaced file.
+    if (end === this.#bytes && FileLock.isOpen(realPath(this.#path)))
+      throw new SqliteFailure(
+        'SQLITE_BUSY',
+        `${this.#path} was not replaced, because it is open: close its connections before the backup`,
+      );
     if (end === this.#bytes) this.#io(() => this.#publish());
     return {
       totalPages: this.#bytes / this.#pageSize,

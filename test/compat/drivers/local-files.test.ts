@@ -247,6 +247,7 @@ describe.skipIf(!hasPython)('a local file', () => {
     writeFileSync(`${path}.3.local`, db.serialize());
     for (const copy of [1, 2, 3].map((number) => `${path}.${number}.local`))
       expect([sum(open(copy)), python(copy, '')]).toEqual([500, '500']);
+    await expect(db.backup(`${path}.1.local`)).rejects.toEqual(BUSY);
   });
 
   test('commits together with an attached one, and refuses a database of the cluster', () => {
