@@ -38,7 +38,7 @@ const ENTRIES = {
   sqljs: 'src/exports/sqljs.ts',
   tracing: 'src/exports/tracing.ts',
   'reader-thread': THREAD,
-  placeholders: 'src/drivers/register/placeholders.ts',
+  'file-calls': 'src/drivers/file-calls/handle.ts',
   'driver-thread': DRIVER_THREAD,
   quorlite: 'src/cli/main.ts',
 };
@@ -56,9 +56,9 @@ const REPLACEMENTS = {
     "'./reader-thread.js'",
     "'../../../node/reader-thread.js'",
   ],
-  'src/drivers/register/file-checks.js': [
-    "URL('./placeholders.ts'",
-    "URL('../../../node/placeholders.js'",
+  'src/drivers/register/install.js': [
+    "URL('../file-calls/handle.ts'",
+    "URL('../../../node/file-calls.js'",
   ],
   'src/drivers/register/descendants.js': ["'./inherited.ts'", "'../../../node/inherited.cjs'"],
   'src/drivers/thread/start.js': ["'./worker.js'", "'../../../node/driver-thread.js'"],

@@ -26,7 +26,7 @@ const NEEDED = [
   'dist/node/index.js.map',
   'dist/node/quorlite.js',
   'dist/node/driver-thread.js',
-  'dist/node/placeholders.js',
+  'dist/node/file-calls.js',
   'overrides/better-sqlite3/package.json',
   'overrides/sqlite3/package.json',
   'dist/console/console.json',

@@ -14,6 +14,8 @@ export const HEADER = {
   schemaCookie: 40,
   schemaFormat: 44,
   encoding: 56,
+  /** 20 bytes that SQLite ignores. */
+  reserved: 72,
   validFor: 92,
   libraryVersion: 96,
   bytes: 100,

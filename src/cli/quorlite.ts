@@ -53,6 +53,12 @@ export const quorliteCommand: Command = {
       load: async () => (await import('./databases.ts')).databasesCommand,
     },
     {
+      name: 'file',
+      summary:
+        "Inspect, restore or release an application's database file under the drop-in drivers",
+      load: async () => (await import('./file.ts')).fileCommand,
+    },
+    {
       name: 'cluster',
       summary: 'Show cluster status and manage members',
       load: async () => (await import('./cluster.ts')).clusterCommand,

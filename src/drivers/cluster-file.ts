@@ -67,6 +67,8 @@ export interface ClusterFile {
   setWorking?(isWorking: boolean): void;
   /** Runs a statement that must be sent alone, such as VACUUM. */
   maintain(sql: string): Task<Snapshot>;
+  /** Makes the local file include every acknowledged write. */
+  checkpoint?(): Task<void>;
   /** Called once for each time that the file was opened. */
   close(): void;
 }

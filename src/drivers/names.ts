@@ -75,6 +75,35 @@ export class DatabaseNames {
     return name;
   }
 
+  /** Whether a file may keep `name`, which it got under another root. An explicit setting prevails. */
+  mayKeep(path: string, name: string): boolean {
+    return !this.#assigned.has(path) && name.startsWith(this.#prefix);
+  }
+
+  /** Starts the names of all files below a directory, except those that are assigned or shortened. */
+  prefixOf(directory: string): string {
+    return (this.#prefix + this.#spell(join(directory, 'x')).slice(0, -1)).slice(0, MAX_LENGTH);
+  }
+
+  /** The files that `QUORLITE_FILES` assigns. */
+  get assignedPaths(): string[] {
+    return [...this.#assigned.keys()];
+  }
+
+  /** The file that has this name. Null if there can be none, or the name was shortened. */
+  pathOf(name: string): string | null {
+    const [, base, rest] = /^(_home@|_abs@|_@|)(.*)$/.exec(name.slice(this.#prefix.length))!;
+    const directory = base === '_home@' ? this.#home : base === '_abs@' ? sep : this.root;
+    try {
+      // A separator can precede an escaped byte.
+      const parts = rest!.replace(/@@(?=[0-9A-F]{2})/g, '%').split('@');
+      const path = realPath(join(directory!, ...parts.map(decodeURIComponent)));
+      return this.nameOf(path) === name ? path : null;
+    } catch {
+      return null;
+    }
+  }
+
   #spell(path: string): string {
     const inRoot = within(this.root, path);
     const inHome = within(this.#home, path);
@@ -92,6 +121,11 @@ export class DatabaseNames {
 /** Starts the names of the databases that are being imported for `name`. No file maps to such a name. */
 export function stagingPrefix(name: string): string {
   return `_import@${hashOf(name)}@`;
+}
+
+/** Starts the names of the undo points of `name`, or of all databases. No file maps to such a name. */
+export function undoPrefix(name?: string): string {
+  return name === undefined ? '_undo@' : `_undo@${hashOf(name).slice(0, HASH_DIGITS / 2)}@`;
 }
 
 /** The absolute path without symbolic links. The file and its directories need not exist. */

@@ -14,6 +14,9 @@ import type { Connection, OpenOptions } from './contract.ts';
 import { DiskDatabase } from './disk/database.ts';
 import { JOURNALS } from './disk/journals.ts';
 import { asFailure, isClusterError } from './errors.ts';
+import { FILE_CALLS } from './file-calls/handle.ts';
+import { installHooks } from './file-calls/hooks.ts';
+import { Overwrite } from './file-calls/overwrites.ts';
 import { NODE_HOST } from './host.ts';
 import { realPath } from './names.ts';
 import { driversBuild, officialBuild } from './package-files.ts';
@@ -45,9 +48,11 @@ const HOST: ConnectionHost = {
   isLocalFile,
 };
 
+const hooks = installHooks(() => FILE_CALLS);
+hooks.isDriverLoaded = true;
 // Without `quorlite/register`, the program may run a node of its own with the same environment.
 if (currentProgram() !== undefined) {
-  currentProgram()!.onDriverLoad();
+  hooks.asksForFiles = hooks.asksForDirectories = true;
   joinCluster();
 }
 
@@ -87,6 +92,7 @@ function openLocalFile(path: string, flags: OpenFlags): MainFile | null {
 
 function* openFile(path: string, { readOnly, create }: OpenFlags): Task<ClusterFile> {
   try {
+    yield* Overwrite.finishOpen(realPath(path));
     return yield* openClusterFile(path, { readOnly, create: create && !readOnly });
   } catch (cause) {
     if (!isClusterError(cause) || cause.code !== 'NOT_FOUND') throw asFailure(cause);

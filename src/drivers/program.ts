@@ -13,7 +13,6 @@ export interface Program {
   readonly variables: Environment | null;
   /** The directory that relative settings refer to. It is inherited, or fixed when the drivers first read them. */
   directory: string | null;
-  onDriverLoad(): void;
 }
 
 export interface Inheritance extends Pick<Program, 'projects' | 'variables'> {

@@ -101,13 +101,17 @@ export class DriverStatement implements Statement, Cursor {
     this.reset();
     this.#values = values;
     if (kind === 'read') {
-      if (replicator?.tryRead() === false) return false;
+      if (replicator !== null && (this.#isCheckpoint || !replicator.tryRead())) return false;
       this.#open(values);
       return true;
     }
     if (kind === 'vacuumInto' || kind === 'attach') return false;
     if (replicator === null) return this.#buffer(allRows(this.#compiled, values));
     return kind === 'write' && this.#buffer(replicator.tryWrite(this.#current, values));
+  }
+
+  get #isCheckpoint(): boolean {
+    return this.#compiled.facts.pragma?.name === 'wal_checkpoint';
   }
 
   *#start(values: readonly BoundValue[]): Task<void> {
@@ -117,6 +121,8 @@ export class DriverStatement implements Statement, Cursor {
       yield* this.#owner.runWithFiles(this.#compiled, values);
     else if (kind !== 'read') this.#buffer(yield* replicator!.run(this.#current, values));
     else {
+      if (this.#isCheckpoint)
+        for (const { cluster } of replicator!.files) yield* cluster.checkpoint?.() ?? [];
       yield* replicator!.read();
       this.#open(values);
     }

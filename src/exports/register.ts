@@ -1,6 +1,7 @@
 /** `quorlite/register`: preload it to run a program that uses SQLite on Quorlite, without changing its code. */
-import { answerFileChecks } from '../drivers/register/file-checks.ts';
+import { hookState } from '../drivers/file-calls/state.ts';
 import { install } from '../drivers/register/install.ts';
 
 install(null, null);
-answerFileChecks();
+// A question can start a node, which a child process that never loads a driver must not do.
+hookState()!.asksForFiles = true;

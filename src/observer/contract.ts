@@ -18,6 +18,7 @@ import type { StateMachine } from '../state-machine/contract.ts';
 import type { QuorliteError } from '../util/error.ts';
 import type { TokenFunction } from '../wire/access/token-format.ts';
 import type { LogIndex } from '../wire/entry.ts';
+import type { PageSeed } from './staged-pages.ts';
 
 /**
  * An observer stores its identity and checkpoints. It has no log, and fetches the entries after its
@@ -40,6 +41,8 @@ export interface ObserverOptions {
   readonly engine: Engine;
   readonly extraEngines?: readonly Engine[] | undefined;
   readonly storage: ObserverStorage;
+  /** For empty storage. The first snapshot then transfers only the pages that differ. */
+  readonly seed?: PageSeed | undefined;
   readonly limits: NodeLimits;
   /** JavaScript functions that reads may call. */
   readonly functions?: ReadFunctions | undefined;

@@ -51,7 +51,8 @@ export class Resync {
     this.#options = options;
     this.#store = store;
     this.#events = events;
-    this.#staged = new StagedPages(options.storage.folder);
+    this.#staged = new StagedPages(options.storage.folder, options.seed);
+    if (options.seed !== undefined) this.#wants = 'snapshot';
   }
 
   /** A new request is being prepared, so frames of the current feed are ignored. */

@@ -11,21 +11,39 @@ import { STAGED_MEMORY_PAGES } from './limits.ts';
 const FILE = 'snapshot.scratch';
 export const HASH_BYTES = 8;
 
+/** Pages that the observer has without a download. They may be outdated or wrong, because each is verified by its hash. */
+export interface PageSeed {
+  /** The low and the high half of each page's hash. Both are 0 for a page that is zero or missing. */
+  readonly hashes: Int32Array;
+  read(page: number): Uint8Array;
+}
+
+/** The slot of a page whose bytes are in the seed. */
+const IN_SEED = -2;
+
 interface StagedPage extends FeedPage {
-  /** Its place in the file, which then has its bytes; otherwise -1. */
+  /** Its place in the file, which then has its bytes; otherwise negative. */
   readonly slot: number;
 }
 
 export class StagedPages {
   readonly #folder: FileFolder | undefined;
   readonly #pages = new Map<number, StagedPage>();
+  readonly #seed: PageSeed | undefined;
   #file: PageBacking | null = null;
   #slots = 0;
 
   /** Without a folder, all pages stay in memory. */
-  constructor(folder: FileFolder | undefined) {
+  constructor(folder: FileFolder | undefined, seed?: PageSeed) {
     this.#folder = folder;
+    this.#seed = seed;
     if (folder) removeFileBacking(folder, FILE);
+    const hashes = seed?.hashes ?? [];
+    for (let page = 1; 2 * page <= hashes.length; page++) {
+      const [hashLo, hashHi] = [hashes[2 * page - 2]!, hashes[2 * page - 1]!];
+      if (hashLo !== 0 || hashHi !== 0)
+        this.#pages.set(page, { page, hashLo, hashHi, slot: IN_SEED, bytes: null });
+    }
   }
 
   /** Throws `STORAGE_FAILED`. */
@@ -53,6 +71,7 @@ export class StagedPages {
   /** Throws `STORAGE_FAILED`. */
   get(page: number): FeedPage {
     const staged = this.#pages.get(page)!;
+    if (staged.slot === IN_SEED) return { ...staged, bytes: this.#seed!.read(page) };
     if (staged.slot < 0) return staged;
     const bytes = new Uint8Array(PAGE_SIZE);
     this.#file!.read(staged.slot, bytes);

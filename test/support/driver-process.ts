@@ -24,6 +24,8 @@ export interface DriverProcessOptions {
   readonly env?: Variables;
   /** Runs a module. Default: this Node.js. */
   readonly command?: readonly string[];
+  /** Default: `driver-program.mjs`. */
+  readonly program?: string;
 }
 
 /** A directory that is removed after the test, with `tmp` for the temporary files of its processes. */
@@ -47,8 +49,9 @@ export class DriverProcess {
   readonly #child: ChildProcess;
   readonly #lines: AsyncIterator<string>;
 
-  constructor({ cwd, env, command = [process.execPath, ...SHORT_LIVED] }: DriverProcessOptions) {
-    this.#child = spawn(command[0]!, [...command.slice(1), PROGRAM], {
+  constructor(options: DriverProcessOptions) {
+    const { cwd, env, command = [process.execPath, ...SHORT_LIVED], program = PROGRAM } = options;
+    this.#child = spawn(command[0]!, [...command.slice(1), program], {
       cwd,
       env: { ...process.env, TMPDIR: join(cwd, 'tmp'), ...env },
     });

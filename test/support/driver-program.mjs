@@ -8,7 +8,7 @@ import { createInterface } from 'node:readline';
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads';
 
 const built = (path) => import(new URL(`../../dist/src/${path}.js`, import.meta.url).href);
-const { openClusterFile, databaseExists } = await built('drivers/thread/files');
+const { openClusterFile } = await built('drivers/thread/files');
 const { runBlocking: block, runAsync } = await built('drivers/task');
 const { encodeConnectionLog } = await built('wire/connection-log');
 const { SEED_BYTES } = await built('wire/command');
@@ -69,7 +69,6 @@ const SCOPE = {
   block,
   runAsync,
   openClusterFile,
-  databaseExists,
   current,
   valueIn,
   logOf,

@@ -21,8 +21,8 @@ export function deserialize(
   const copy = x.sqlite3_malloc(file.length);
   if (copy === 0 && file.length > 0) throw local.errorOf(SQLITE.NOMEM);
   instance.u8.set(file, copy);
-  // A memory database has no WAL.
-  if (file[FILE_VERSIONS + 1] === 2)
+  // A memory database has no WAL. A copy of a mirror, with write version 3, can be written.
+  if (file[FILE_VERSIONS + 1] === 2 || (file[FILE_VERSIONS] === 3 && file[FILE_VERSIONS + 1] === 1))
     instance.u8.fill(1, copy + FILE_VERSIONS, copy + FILE_VERSIONS + 2);
   const flags = FREE_ON_CLOSE | RESIZABLE | (readOnly ? READ_ONLY : 0);
   const bytes = BigInt(file.length);

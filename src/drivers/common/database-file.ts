@@ -19,7 +19,11 @@ import {
 } from '../../runtime/servers/directory-entries.ts';
 import type { Connection } from '../contract.ts';
 import { FileLock } from '../disk/lock.ts';
+import { asFailure, isClusterError } from '../errors.ts';
+import { moveDatabases } from '../file-calls/handle.ts';
+import { withoutHooks } from '../file-calls/state.ts';
 import { realPath } from '../names.ts';
+import { runBlocking } from '../task.ts';
 import type { BackupProgress } from './types.ts';
 
 export function serialize(connection: Connection, schema: string): Uint8Array<ArrayBuffer> {
@@ -104,9 +108,10 @@ export class FileBackup {
   #publish(): void {
     fsyncSync(this.#descriptor!);
     this.#closeFile();
+    if (withoutHooks(() => runBlocking(moveDatabases(this.#temporary, this.#path, true)))) return;
     // SQLite would apply the replaced file's journal to the new one.
     for (const suffix of ['-journal', '-wal', '-shm']) removeEntry(this.#path + suffix);
-    renameEntry(this.#temporary, this.#path);
+    withoutHooks(() => renameEntry(this.#temporary, this.#path));
     syncDirectory(dirname(this.#path));
   }
 
@@ -120,6 +125,7 @@ export class FileBackup {
     try {
       run();
     } catch (cause) {
+      if (isClusterError(cause)) throw asFailure(cause);
       const { code, message } = cause as NodeJS.ErrnoException;
       throw new SqliteFailure(
         code === 'ENOSPC' ? 'SQLITE_FULL' : 'SQLITE_IOERR',

@@ -14,12 +14,12 @@ import {
 } from '../program.ts';
 import { warnOnce } from './warnings.ts';
 
-/** See `file-checks.ts` for why built-in modules are not imported. */
+/** See `file-calls/state.ts` for why built-in modules are not imported. */
 const { existsSync, realpathSync } = process.getBuiltinModule('node:fs');
 
 /** The settings that hold no credential. */
 const PUBLIC_SETTING =
-  /^QUORLITE_(?:URL|NODES|NODE_ID|LISTEN|DATA_DIR|READ_LEASES|ROOT|DATABASE_PREFIX|FILES|LOCAL_FILES|TIMEOUT_MS|BEGIN|LIMITS|LOG|LOG_FORMAT)$/;
+  /^QUORLITE_(?:URL|NODES|NODE_ID|LISTEN|DATA_DIR|READ_LEASES|ROOT|DATABASE_PREFIX|FILES|LOCAL_FILES|TIMEOUT_MS|UNDO_MS|BEGIN|LIMITS|LOG|LOG_FORMAT)$/;
 
 function preloadPath(): string {
   return fileURLToPath(new URL('./inherited.ts', import.meta.url));

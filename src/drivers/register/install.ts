@@ -1,7 +1,9 @@
 /** Installs the preload in this thread, once. */
+import { createRequire } from 'node:module';
+import { fileURLToPath } from 'node:url';
+import { installHooks } from '../file-calls/hooks.ts';
 import { currentProgram, type Inheritance, setProgram } from '../program.ts';
 import { passToChildren, passToWorkers, projectDirectories } from './descendants.ts';
-import { answerFileChecks } from './file-checks.ts';
 import { replaceModules } from './modules.ts';
 
 /** `directory` is null if this thread uses its own working directory. */
@@ -14,8 +16,11 @@ export function install(parent: Inheritance | null, directory: string | null): v
     },
     variables: parent === null ? {} : parent.variables,
     directory,
-    // A file check can start a node, which a child that never loads a driver must not do.
-    onDriverLoad: answerFileChecks,
+  });
+  // Libraries keep the functions that `node:fs` has when they load.
+  installHooks(() => {
+    const url = new URL('../file-calls/handle.ts', import.meta.url);
+    return createRequire(url)(fileURLToPath(url)).FILE_CALLS;
   });
   replaceModules();
   passToWorkers();

@@ -1,24 +1,28 @@
 /** Opens the databases of the cluster by file name. The first call reads the environment and starts the thread's worker. */
-import { closeSync, openSync, type Stats, statSync } from 'node:fs';
-import { dirname, resolve } from 'node:path';
+import { existsSync, type Stats, statSync } from 'node:fs';
+import { basename, dirname, join, resolve, sep } from 'node:path';
 import { clearInterval, setInterval } from 'node:timers';
 import { allVariables, processMemory } from '../../runtime/servers/system.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { ClusterFile } from '../cluster-file.ts';
+import { hookState } from '../file-calls/state.ts';
 import { LocalFiles } from '../local-files.ts';
 import { DatabaseNames, type Environment, realPath } from '../names.ts';
 import { configuresMember, currentProgram, withInherited } from '../program.ts';
 import { type Task, waitFor } from '../task.ts';
 import { Link } from './link.ts';
 import { PageCache } from './page-cache.ts';
-import type { Settings } from './protocol.ts';
-import { readSettings } from './settings.ts';
+import type { PathRequest, PathResults, Settings } from './protocol.ts';
+import { DEFAULT_DATA_DIRECTORY, readSettings } from './settings.ts';
 import { ThreadFile } from './thread-file.ts';
 
 /** A thread's page cache grows to this share of the machine's memory, within these bounds. */
 const CACHE = { share: 1 / 16, least: 32 * 1024 * 1024, most: 512 * 1024 * 1024 } as const;
 /** How often idle files give up their old snapshots. */
 const RELEASE_MS = 1000;
+/** How long a call in an `exit` listener waits, which may come after the cluster has stopped. */
+const EXIT_WAIT_MS = 5000;
+const MAX_OWN_FILES = 10_000;
 
 export interface OpenFileOptions {
   /** Whether a missing database is created. */
@@ -26,26 +30,50 @@ export interface OpenFileOptions {
   readonly readOnly: boolean;
 }
 
-class ThreadFiles {
+export class ThreadFiles {
   readonly local: LocalFiles;
-  readonly #names: DatabaseNames;
   readonly #settings: Settings;
+  /** Null for a client. */
+  readonly #dataDirectory: string | null;
   readonly #cache = new PageCache(
     Math.min(Math.max(CACHE.share * processMemory(), CACHE.least), CACHE.most),
   );
+  /** By real path. */
   readonly #files = new Map<string, ThreadFile>();
   #link: Link | null = null;
   /** Runs only while files are open, so that the cache of a reloaded module can be collected. */
   #timer: NodeJS.Timeout | undefined;
 
-  constructor() {
-    const program = currentProgram();
-    const directory = program?.directory ?? process.cwd();
-    const env = readEnvironment(directory);
-    this.#names = new DatabaseNames(env);
-    this.local = new LocalFiles(env, this.#names.root);
-    this.#settings = readSettings(env, this.#names.root, directory);
-    if (program !== undefined) program.directory = directory;
+  /** Throws `CONFIG_INVALID`. */
+  constructor(env: Environment, directory: string) {
+    const { root } = new DatabaseNames(env);
+    const { QUORLITE_URL: url, QUORLITE_DATA_DIR: dataDir } = env;
+    this.local = new LocalFiles(env, root);
+    this.#settings = readSettings(env, root, directory);
+    const own = dataDir ? resolve(directory, dataDir) : join(root, DEFAULT_DATA_DIRECTORY);
+    this.#dataDirectory = url ? null : realPath(own);
+  }
+
+  /** False for a single node that has never run. */
+  get mayHaveDatabases(): boolean {
+    const { env } = this.#settings;
+    return (
+      this.#dataDirectory === null ||
+      configuresMember(env) ||
+      existsSync(this.#dataDirectory) ||
+      this.#link !== null
+    );
+  }
+
+  isInDataDirectory(path: string): boolean {
+    return this.#dataDirectory !== null && (path + sep).startsWith(this.#dataDirectory + sep);
+  }
+
+  hasDataDirectoryIn(directory: string): boolean {
+    return (
+      this.#dataDirectory?.startsWith(directory + sep) === true &&
+      !configuresMember(this.#settings.env)
+    );
   }
 
   /** Replaces a worker that has stopped. Its files stay unusable. */
@@ -57,23 +85,31 @@ class ThreadFiles {
   }
 
   *open(path: string, create: boolean, isReadOnly: boolean): Task<ClusterFile> {
-    const name = this.#names.nameOf(path);
     const link = this.#connect();
-    const known = this.#share(name);
+    const known = this.#share(path);
     if (known !== null) return known;
-    const file = new ThreadFile(link, this.#cache, name);
-    yield* file.open({ name, path, create, isReadOnly });
+    const file = new ThreadFile(link, this.#cache);
+    yield* file.open({ path, create, isReadOnly, isOwnFile: ownFiles.delete(path) });
     // Another call may have opened it meanwhile.
-    const other = this.#share(name);
-    if (other === null) this.#files.set(name, file);
+    const other = this.#share(path);
+    if (other === null) this.#files.set(path, file);
     else file.close();
     this.#timer ??= setInterval(() => this.#releaseOldPages(), RELEASE_MS).unref();
+    const state = hookState();
+    state?.names.add(basename(path));
+    state?.flushes.add(this.#flush);
+    if (state !== undefined) state.asksForFiles = state.asksForDirectories = true;
     return other ?? file;
   }
 
-  #share(name: string): ThreadFile | null {
-    const file = this.#files.get(name);
-    if (file === undefined || file.users === 0) return null;
+  isOpen(path: string): boolean {
+    const file = this.#files.get(path);
+    return file !== undefined && file.users > 0 && !file.isGone;
+  }
+
+  #share(path: string): ThreadFile | null {
+    if (!this.isOpen(path)) return null;
+    const file = this.#files.get(path)!;
     file.users++;
     return file;
   }
@@ -82,19 +118,32 @@ class ThreadFiles {
     this.#connect().notify({ op: 'join' });
   }
 
-  exists(path: string): Task<boolean> {
-    const name = this.#names.nameOf(path);
-    return waitFor(this.#connect().call({ op: 'exists', name }, (exists: boolean) => exists));
+  /** With `fixesSettings`, later calls keep the root and the environment of this one, as after opening a database. */
+  request<R extends PathRequest>(request: R, fixesSettings?: boolean): Task<PathResults[R['op']]> {
+    if (fixesSettings) threadFiles();
+    const waitMs = isExiting() && request.op !== 'move' ? EXIT_WAIT_MS : Infinity;
+    return waitFor(this.#connect().call(request, (result: PathResults[R['op']]) => result, waitMs));
   }
 
+  /** Records that the application has written a file, unless it has only renamed one that it has not written. */
+  addOwnFile(path: string, renamed?: string): void {
+    if (ownFiles.size >= MAX_OWN_FILES) ownFiles.clear();
+    if (renamed === undefined || ownFiles.delete(renamed)) ownFiles.add(path);
+  }
+
+  readonly #flush = (): void => {
+    for (const file of this.#files.values()) file.flush();
+  };
+
   #releaseOldPages(): void {
-    for (const [name, file] of this.#files) {
-      if (file.users === 0) this.#files.delete(name);
+    for (const [path, file] of this.#files) {
+      if (file.users === 0) this.#files.delete(path);
       else file.releaseOldPages();
     }
     if (this.#files.size > 0) return;
     clearInterval(this.#timer);
     this.#timer = undefined;
+    hookState()?.flushes.delete(this.#flush);
   }
 }
 
@@ -117,13 +166,46 @@ function readEnvironment(directory: string): Environment {
 }
 
 let files: ThreadFiles | undefined;
+const ownFiles = new Set<string>();
+
+function readFiles(): ThreadFiles {
+  const directory = currentProgram()?.directory ?? process.cwd();
+  return new ThreadFiles(readEnvironment(directory), directory);
+}
+
+/** The first call fixes the settings. Throws `CONFIG_INVALID`. */
+export function threadFiles(): ThreadFiles {
+  if (files !== undefined) return files;
+  files = readFiles();
+  const program = currentProgram();
+  if (program !== undefined) program.directory ??= process.cwd();
+  return files;
+}
+
+/**
+ * For an intercepted call of `node:fs`, which may precede a change of the working directory or the environment. Null if
+ * there can be no database.
+ */
+export function filesForCalls(): ThreadFiles | null {
+  try {
+    const found = files ?? readFiles();
+    return found.mayHaveDatabases ? found : null;
+  } catch {
+    // Opening a database reports the invalid setting.
+    return null;
+  }
+}
+
+export function isExiting(): boolean {
+  return Reflect.get(process, '_exiting') === true;
+}
 
 /**
  * Starts a member of a cluster in the background. Otherwise an instance that opens its database at the first request would
  * not vote until then. A failure is reported when a database is opened.
  */
 export function joinCluster(): void {
-  if (configuresMember(withInherited(allVariables()) ?? {})) (files ??= new ThreadFiles()).join();
+  if (configuresMember(withInherited(allVariables()) ?? {})) threadFiles().join();
 }
 
 /**
@@ -132,48 +214,26 @@ export function joinCluster(): void {
  */
 export function* openClusterFile(path: string, options: OpenFileOptions): Task<ClusterFile> {
   const real = realPath(path);
-  const found = statOf(real);
-  if (found?.isDirectory()) throw new QuorliteError('NOT_FOUND', `${path} is a directory`);
+  if (statOf(real)?.isDirectory()) throw new QuorliteError('NOT_FOUND', `${path} is a directory`);
   if (!statOf(dirname(real))?.isDirectory())
     throw new QuorliteError('NOT_FOUND', `the directory of ${path} does not exist`);
-  // An empty file is an empty database, which needs no permission to be created.
-  const create = found !== null || (options.create && !options.readOnly);
-  const file = yield* (files ??= new ThreadFiles()).open(real, create, options.readOnly);
-  if (found === null && !options.readOnly) createPlaceholder(real);
-  return file;
+  const create = options.create && !options.readOnly;
+  return yield* threadFiles().open(real, create, options.readOnly);
 }
 
 /** Whether `QUORLITE_LOCAL_FILES` matches a real path. It starts no worker. Throws `CONFIG_INVALID`. */
 export function isLocalFile(path: string): boolean {
-  return (files ??= new ThreadFiles()).local.has(path);
-}
-
-/** Whether the file's database can be opened without creating one: the cluster has it, or a local file has data. */
-export function* databaseExists(path: string): Task<boolean> {
-  const real = realPath(path);
-  const found = statOf(real);
-  if (found?.isFile() && found.size > 0) return true;
-  if (isLocalFile(real)) return false;
-  return yield* (files ??= new ThreadFiles()).exists(real);
+  return threadFiles().local.has(path);
 }
 
 /** Throws `NOT_FOUND` if it is unknown whether the file exists, as without a permission. */
 function statOf(path: string): Stats | null {
   try {
-    // `quorlite/register` does not intercept a Buffer.
+    // The hooks of `node:fs` do not intercept a Buffer.
     return statSync(Buffer.from(path));
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ENOENT' || code === 'ENOTDIR') return null;
     throw new QuorliteError('NOT_FOUND', `${path} cannot be opened: ${code}`);
-  }
-}
-
-/** For programs that test whether their file exists. */
-function createPlaceholder(path: string): void {
-  try {
-    closeSync(openSync(path, 'wx', 0o644));
-  } catch {
-    // The disk may be read-only, which the database is not.
   }
 }

@@ -31,6 +31,9 @@ const MIN_SILENCE_MS = 10_000;
 /** Bound now, because a test framework may replace the clocks later. */
 export const monotonicMs: () => number = performance.now.bind(performance);
 
+/** The requests that may have changed a database when the worker stops. */
+const CHANGES = /^(?:commit|maintain|remove|move|import|undo)$/;
+
 const LINKS = Symbol.for(`quorlite/links/${VERSION}`);
 
 interface Call {
@@ -82,9 +85,9 @@ export class Link {
   }
 
   /** `read` converts the response as it arrives, before any later one. */
-  call<T>(request: Request, read: (value: never) => T): Pending<T> {
+  call<T>(request: Request, read: (value: never) => T, maxBlockMs: number = Infinity): Pending<T> {
     return {
-      block: () => this.#block(request, read, Infinity),
+      block: () => this.#block(request, read, maxBlockMs),
       promise: () => this.#promise(request, read),
     };
   }
@@ -183,7 +186,7 @@ export class Link {
     void this.#worker.terminate();
     const unknown = amendError(this.failure, { outcome: 'unknown' });
     for (const { request, settle } of this.#calls.values())
-      settle(request.op === 'commit' || request.op === 'maintain' ? unknown : this.failure, null);
+      settle(CHANGES.test(request.op) ? unknown : this.failure, null);
     this.#calls.clear();
   }
 

@@ -12,6 +12,8 @@ export interface Settings {
   /** What a relative data directory refers to. In a child process, it can be the parent's working directory. */
   readonly directory: string;
   readonly timeoutMs: number;
+  /** How long the application's delete or overwrite of a file can be undone. */
+  readonly undoMs: number;
 }
 
 export interface WorkerData {
@@ -38,6 +40,8 @@ export const FILE = {
   untilWallMs: 2,
   /** 32 bits: see `ClusterFile.setWorking`. */
   isWorking: 6,
+  /** 32 bits: 1 once the file was deleted or renamed, so that its path needs a new one. */
+  isGone: 7,
   bytes: 32,
 } as const;
 
@@ -48,11 +52,12 @@ export const Latest = { unchanged: 0, outdated: 1, unreadable: 2 } as const;
 export const MAX_CURRENT_MS = 250;
 
 export interface OpenRequest {
-  readonly name: string;
   /** The real path of the local file, which need not exist. */
   readonly path: string;
   readonly create: boolean;
   readonly isReadOnly: boolean;
+  /** Whether the application has written the file itself, so that it need not be kept after its import. */
+  readonly isOwnFile: boolean;
 }
 
 /** The calling thread numbers files and locks. The worker numbers versions, in ascending order. */
@@ -62,13 +67,73 @@ export type Request =
       readonly file: number;
       readonly shared: SharedArrayBuffer;
     } & OpenRequest)
-  | { readonly op: 'exists'; readonly name: string }
+  | PathRequest
+  /** With `isFresh`, it includes the writes of other processes, and throws if it fails. */
+  | { readonly op: 'sync'; readonly file: number; readonly isFresh: boolean }
   | { readonly op: 'join' | 'shutdown' }
   | { readonly op: 'unlock'; readonly lock: number }
   | { readonly op: 'renew' | 'close'; readonly file: number }
   | ({ readonly op: 'pages'; readonly file: number; readonly version: number } & PageRange)
   | (SnapshotRequest & { readonly file: number; readonly released: readonly number[] })
   | { readonly op: 'release'; readonly file: number; readonly released: readonly number[] };
+
+/** A call of the application or the operator on a real path. `PathResults` has the responses. */
+export type PathRequest =
+  | {
+      readonly op: 'exists' | 'isMirrored' | 'status' | 'fetch' | 'import' | 'undo';
+      readonly path: string;
+    }
+  | { readonly op: 'read'; readonly path: string; readonly holds: boolean }
+  | ({ readonly op: 'list'; readonly path: string } & Listing)
+  | { readonly op: 'remove'; readonly paths: readonly string[] }
+  /** `files` are those below `from` if that is a directory, and otherwise null. */
+  | {
+      readonly op: 'move';
+      readonly from: string;
+      readonly to: string;
+      readonly files: readonly string[] | null;
+    };
+
+export interface Listing {
+  readonly isRecursive: boolean;
+  /** The files there that may be databases. */
+  readonly files: readonly string[];
+  /** Whether the directory is empty or missing, as on a new machine. */
+  readonly isEmpty: boolean;
+}
+
+export interface PathResults {
+  exists: undefined;
+  isMirrored: boolean;
+  /** Null if the file is not a mirror. */
+  read: { readonly pageCount: number; readonly hold: string | null } | null;
+  /** The database files there, and whether any has just appeared or disappeared. */
+  list: { readonly files: readonly string[]; readonly hasChanged: boolean };
+  /** The files that it has removed. */
+  remove: readonly string[];
+  /** False if no database is involved, and nothing was done. */
+  move: boolean;
+  status: FileStatus;
+  fetch: FileStatus;
+  import: FileStatus;
+  undo: FileStatus;
+}
+
+export interface FileStatus {
+  readonly path: string;
+  readonly database: string;
+  readonly exists: boolean;
+  /** `untouched` is the behaviour of release 0.4. */
+  readonly file: 'mirror' | 'marker' | 'missing' | 'untouched' | 'ordinary' | 'foreign';
+  /** The file that was moved aside last. */
+  readonly kept: string | null;
+  /** Newest first. Times are in Unix milliseconds. */
+  readonly undoPoints: readonly {
+    readonly database: string;
+    readonly createdAt: number;
+    readonly expiresAt: number;
+  }[];
+}
 
 /** Its response is a `SnapshotUpdate`. */
 export type SnapshotRequest =
@@ -109,6 +174,8 @@ export interface SnapshotUpdate {
   readonly entryBytes: number;
   readonly feedBytes: number;
   /** The results of `open`. `pageCacheBytes` is the replica's limit, or 0. */
+  readonly name?: string;
+  readonly isMirrored?: boolean;
   readonly commitsPages?: boolean;
   readonly pageCacheBytes?: number;
   /** The pages that differ from the version of the previous update. Null if any may. */

@@ -3,8 +3,10 @@ import { QuorliteError } from '../../util/error.ts';
 import type { Environment } from '../names.ts';
 import type { Settings } from './protocol.ts';
 
+/** The data directory of a single node, in the root. */
+export const DEFAULT_DATA_DIRECTORY = '.quorlite';
 const DEFAULT_TIMEOUT_MS = 30_000;
-const MAX_TIMEOUT_MS = 86_400_000;
+const DAY_MS = 86_400_000;
 
 /** Throws `CONFIG_INVALID`. */
 export function readSettings(
@@ -12,13 +14,22 @@ export function readSettings(
   root: string,
   directory: string = process.cwd(),
 ): Settings {
-  const text = env['QUORLITE_TIMEOUT_MS'] || `${DEFAULT_TIMEOUT_MS}`;
-  const timeoutMs = Number(text);
-  if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > MAX_TIMEOUT_MS) {
-    throw new QuorliteError(
-      'CONFIG_INVALID',
-      `QUORLITE_TIMEOUT_MS must be a number of milliseconds from 1 to ${MAX_TIMEOUT_MS}, not ${JSON.stringify(text)}`,
-    );
-  }
-  return { env, root, directory, timeoutMs };
+  const timeoutMs = readMs(env, 'QUORLITE_TIMEOUT_MS', DEFAULT_TIMEOUT_MS, [1, DAY_MS]);
+  const undoMs = readMs(env, 'QUORLITE_UNDO_MS', DAY_MS, [0, 365 * DAY_MS]);
+  return { env, root, directory, timeoutMs, undoMs };
+}
+
+function readMs(
+  env: Environment,
+  name: string,
+  fallback: number,
+  [least, most]: readonly [number, number],
+): number {
+  const text = env[name] || `${fallback}`;
+  const ms = Number(text);
+  if (Number.isInteger(ms) && ms >= least && ms <= most) return ms;
+  throw new QuorliteError(
+    'CONFIG_INVALID',
+    `${name} must be a number of milliseconds from ${least} to ${most}, not ${JSON.stringify(text)}`,
+  );
 }

@@ -21,10 +21,13 @@ const RENEW_MS = 50;
 const wallMs = Date.now;
 
 export class ThreadFile implements ClusterFile, PageSource {
-  readonly name: string;
+  name = '';
   readonly cache: PageCache;
   readonly cached: CachedPages = new Map();
   commitsPages = false;
+  isMirrored = false;
+  /** Whether it has commits that the mirror may lack. */
+  isAhead = false;
   version = 0;
   /** The number of times that it was opened and not closed. */
   users = 1;
@@ -43,11 +46,10 @@ export class ThreadFile implements ClusterFile, PageSource {
   #untilWallMs = 0;
   #isUpdating = false;
 
-  constructor(link: Link, cache: PageCache, name: string) {
+  constructor(link: Link, cache: PageCache) {
     this.#id = link.newHandle();
     this.#link = link;
     this.cache = cache;
-    this.name = name;
   }
 
   open(request: OpenRequest): Task<unknown> {
@@ -55,6 +57,10 @@ export class ThreadFile implements ClusterFile, PageSource {
     return waitFor(
       this.#link.call({ op: 'open', file, shared: this.#shared, ...request }, this.#adopt),
     );
+  }
+
+  get isGone(): boolean {
+    return Atomics.load(this.#words, FILE.isGone) !== 0;
   }
 
   get latest(): Snapshot {
@@ -109,6 +115,7 @@ export class ThreadFile implements ClusterFile, PageSource {
   *commit(operation: Uint8Array, lock: WriteLock | null, keepsLock: boolean): Task<LogIndex> {
     const id = (lock && this.#locks.get(lock)) ?? null;
     if (lock !== null && !keepsLock) this.#locks.delete(lock);
+    this.isAhead = this.isMirrored;
     const request = { op: 'commit', lock: id, keepsLock, operation } as const;
     return (yield* waitFor(this.#update(request))).committedAt!;
   }
@@ -118,7 +125,26 @@ export class ThreadFile implements ClusterFile, PageSource {
   }
 
   maintain(sql: string): Task<Snapshot> {
+    this.isAhead = this.isMirrored;
     return this.#newest({ op: 'maintain', sql });
+  }
+
+  *checkpoint(): Task<void> {
+    if (this.isMirrored) yield* waitFor(this.#sync(true));
+  }
+
+  /** Blocks until the mirror has this thread's commits. The worker reports a failure. */
+  flush(): void {
+    try {
+      if (this.isAhead) this.#sync(false).block();
+    } catch {
+      // The worker has stopped, which the next call reports.
+    }
+  }
+
+  #sync(isFresh: boolean): Pending<void> {
+    this.isAhead = false;
+    return this.#link.call({ op: 'sync', file: this.#id, isFresh }, () => {});
   }
 
   /** Another response may have arrived before an asynchronous task resumes. */
@@ -155,6 +181,8 @@ export class ThreadFile implements ClusterFile, PageSource {
     this.#latest.wallMs = update.wallMs;
     this.#latest.entryBytes = update.entryBytes;
     this.#latest.feedBytes = update.feedBytes;
+    this.name = update.name ?? this.name;
+    this.isMirrored = update.isMirrored ?? this.isMirrored;
     this.commitsPages = update.commitsPages ?? this.commitsPages;
     if (update.pageCacheBytes) this.cache.limit(update.pageCacheBytes);
     this.#stamp = update.stamp;
@@ -192,6 +220,7 @@ export class ThreadFile implements ClusterFile, PageSource {
   }
 
   close(): void {
+    this.flush();
     if (--this.users > 0) return;
     this.cache.drop(this.cached);
     this.#link.notify({ op: 'close', file: this.#id });

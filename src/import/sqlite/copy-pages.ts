@@ -1,4 +1,4 @@
-/** Imports a SQLite file into an empty database as one commit of its pages (decision 0059). It interprets no table. */
+/** Imports a SQLite file as one commit of its pages (decision 0059). It interprets no table. */
 import { HEADER, headerField, headerProblem, normalizeHeader } from '../../../wasm/file-header.ts';
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import { commitConnection } from '../../client/connection-commits.ts';
@@ -16,11 +16,13 @@ import { PageCommitWriter } from '../../wire/page-commit.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 import { ROW_OPTIONS } from '../option-specs.ts';
 import { doesNotFit, exceedsMaxBytes } from '../plan/required-settings.ts';
+import { markImported } from './file-marks.ts';
 import { damaged, Pages } from './pages.ts';
 
 const TIMEOUT_MS = 60_000;
+const UNMARK_MS = 1000;
 const UTF8 = 1;
-const NOT_FOR_PAGES = ['only', 'skip', 'existing', 'tableFiles', ...Object.keys(ROW_OPTIONS)];
+const NOT_FOR_PAGES = ['only', 'skip', 'tableFiles', ...Object.keys(ROW_OPTIONS)];
 const OBJECTS = "SELECT count(*) FROM sqlite_schema WHERE tbl_name NOT GLOB 'sqlite_*'";
 
 /** Why the pages of a file cannot be copied as they are, or null if they can. */
@@ -44,10 +46,11 @@ export async function copyPages(
     ...limits,
     consistency: 'linearizable',
   });
-  if (Number(rows[0]![0]) > 0)
+  const replaces = options.existing === 'replace';
+  if (Number(rows[0]![0]) > 0 && !replaces)
     throw badRequest(
       'the database has tables, which a copy of pages would replace',
-      'nothing was imported; use an empty database, or import without `pages`',
+      'nothing was imported; use an empty database, set `existing` to replace, or import without `pages`',
     );
   const base = { index, pageCount: await cluster.number('PRAGMA page_count'), hash: '' };
   const settings = await cluster.settings();
@@ -62,6 +65,8 @@ export async function copyPages(
   if (options.dryRun) return { ...plan, resumedRows: 0, index: null };
   await raise(cluster, plan.limits, options);
 
+  // A write between the parts would discard them.
+  const mark = replaces ? null : await markImported(client, file, wal, limits);
   const writer = new PageCommitWriter(base, pages.count, settings['entryBytes']!);
   const send = async (part: Uint8Array): Promise<LogIndex> =>
     (await commitConnection(client, part, null, limits)).index;
@@ -74,7 +79,7 @@ export async function copyPages(
       const kept = free.get(page) ?? PAGE_SIZE;
       if (kept > 0) bytes.set(await pages.read(page));
       bytes.fill(0, kept);
-      if (page === 1) normalizeHeader(bytes, pages.count);
+      if (page === 1) normalizeHeader(bytes.fill(0, HEADER.reserved, HEADER.validFor), pages.count);
       writer.add(page, words, null);
       if (!writer.isFull) continue;
       // The next part is read while this one is in transit.
@@ -90,6 +95,7 @@ export async function copyPages(
         "import a copy made with sqlite3's .backup",
       );
   } catch (error) {
+    await mark?.delete({ timeoutMs: UNMARK_MS }).catch(() => {});
     throw amendError(asQuorliteError(error), { outcome: 'not-applied' });
   }
   const summary = {
@@ -113,6 +119,7 @@ async function openPages(
     throw badRequest(
       `\`${misplaced ?? 'format'}\` does not apply to \`pages\`, which copies a whole SQLite file`,
     );
+  if (options.existing === 'append') throw badRequest('`pages` cannot append to a database');
   const pages = await Pages.open(file, wal);
   const obstacle = obstacleOf(pages);
   if (obstacle !== null) {

@@ -1,5 +1,5 @@
 /** The drivers' worker thread with a single embedded node: the link, snapshots, and a shared data directory. */
-import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { ensureBuilt } from '../../support/build.ts';
@@ -102,14 +102,11 @@ test('a file is opened where SQLite would open it', async () => {
     `'tmp'`,
   ])
     expect(await app.failure(`open(${call})`)).toMatchObject({ code: 'NOT_FOUND' });
-  expect(await app.run(`return block(databaseExists('a.db'))`)).toBe(false);
   await app.run(`const file = open('a.db'); increment(file); file.close()`);
-  expect(statSync(join(cwd, 'a.db')).size).toBe(0);
-  const values = await app.run(`
-    fs.rmSync('a.db');
-    return [block(databaseExists('a.db')), read(open('a.db', { create: false, readOnly: true }))]`);
-  expect(values).toEqual([true, 1]);
-  expect(existsSync(join(cwd, 'a.db'))).toBe(false);
+  await app.end();
+  rmSync(join(cwd, 'a.db'));
+  const next = new DriverProcess({ cwd });
+  expect(await next.run(`return read(open('a.db', { create: false, readOnly: true }))`)).toBe(1);
   expect(statSync(join(cwd, '.quorlite/driver.json')).mode & 0o077).toBe(0);
 });
 

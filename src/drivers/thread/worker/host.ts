@@ -2,6 +2,7 @@
 import type { Client } from '../../../client/contract.ts';
 import type { StateMachine } from '../../../state-machine/contract.ts';
 import type { LogIndex } from '../../../wire/entry.ts';
+import type { Origin } from '../../mirror/stamp.ts';
 import type { SharedLease } from './shared-lease.ts';
 
 export interface Host {
@@ -11,8 +12,8 @@ export interface Host {
   readonly isShared: boolean;
   /** The arguments with which `quorlite export` reaches the cluster. */
   readonly exportArguments: readonly string[];
-  /** Resolves when the local copy of an existing database is readable. */
-  openReplica(name: string): Promise<LocalReplica>;
+  /** Resolves when the local copy of an existing database is readable. A download takes what it can from `mirror`. */
+  openReplica(name: string, mirror?: string): Promise<LocalReplica>;
   close(): Promise<void>;
 }
 
@@ -30,6 +31,8 @@ export interface LocalReplica {
   readonly store: object | null;
   /** Throws `NOT_FOUND` if the database was deleted, and `NOT_READY` while there is no data. */
   machine(): StateMachine;
+  /** The database that `machine` has. It throws likewise. */
+  origin(): Origin;
   /** Resolves when `index` is applied, or with null, every acknowledged write. */
   whenFresh(index: LogIndex | null, timeoutMs: number): Promise<void>;
   release(): void;

@@ -11,15 +11,13 @@ import { resolveNodeConfig } from '../../../runtime/servers/config.ts';
 import type { RunningNode } from '../../../runtime/servers/running-node.ts';
 import { QuorliteError } from '../../../util/error.ts';
 import { MAX_CURRENT_MS, type Settings } from '../protocol.ts';
+import { DEFAULT_DATA_DIRECTORY } from '../settings.ts';
 import { type DirectoryConfig, dial, enterDirectory, type OwnerAddress } from './directory.ts';
 import { credentialsOf, readConfig } from './environment.ts';
 import type { Host } from './host.ts';
 import { notice, openLog } from './log.ts';
 import { Member } from './member.ts';
 import type { ObserversOptions } from './observers.ts';
-
-/** The data directory of a single node, in the root. */
-const DEFAULT_DIRECTORY = '.quorlite';
 
 interface Guest {
   readonly host: Host;
@@ -72,7 +70,7 @@ export class Hosts {
     const isDefault = config.dataDir === undefined && config.nodes === undefined;
     // The application may change its working directory later.
     const { root, directory } = this.#settings;
-    const path = isDefault ? resolve(root, DEFAULT_DIRECTORY) : resolve(directory, dataDir);
+    const path = isDefault ? resolve(root, DEFAULT_DATA_DIRECTORY) : resolve(directory, dataDir);
     return { ...config, dataDir: path, log };
   }
 
@@ -109,7 +107,8 @@ export class Hosts {
   }
 
   #reportNewDirectory(dataDir: string): void {
-    if (dataDir !== join(this.#settings.root, DEFAULT_DIRECTORY) || !existsSync(dataDir)) return;
+    if (dataDir !== join(this.#settings.root, DEFAULT_DATA_DIRECTORY) || !existsSync(dataDir))
+      return;
     writeFileSync(join(dataDir, '.gitignore'), '*\n');
     notice(
       `databases are stored in ${dataDir}. Keep this directory, or choose another with QUORLITE_DATA_DIR`,

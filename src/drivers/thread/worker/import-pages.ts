@@ -7,6 +7,7 @@ import { PAGE_SIZE } from '../../../../wasm/page-store.ts';
 import type { Client } from '../../../client/contract.ts';
 import type { ImportFile, ImportOptions } from '../../../client/import-contract.ts';
 import { obstacleOf } from '../../../import/sqlite/copy-pages.ts';
+import { markImported } from '../../../import/sqlite/file-marks.ts';
 import { Pages } from '../../../import/sqlite/pages.ts';
 import type { OpenFile } from '../../../runtime/servers/import-files.ts';
 import { QuorliteError } from '../../../util/error.ts';
@@ -25,6 +26,9 @@ export async function copyPages(
   if (obstacle === 'encoding') return false;
   const copy = obstacle === null ? null : await withClusterPageSize(pages);
   try {
+    // The import would only mark the converted copy.
+    if (copy !== null && options.existing !== 'replace')
+      await markImported(database, file, options.wal, {});
     await database.import(copy ?? file, {
       ...options,
       ...(copy && { wal: undefined }),

@@ -4,6 +4,8 @@ import type { ImportFile } from '../../../client/import-contract.ts';
 import { watchForWriters } from '../../../runtime/servers/file-in-use.ts';
 import { type OpenFile, openFile } from '../../../runtime/servers/import-files.ts';
 import { QuorliteError } from '../../../util/error.ts';
+import { tornCopy } from '../../mirror/release.ts';
+import { inspect } from '../../mirror/stamp.ts';
 
 const FILE_MAGIC = Buffer.from('SQLite format 3\0');
 const JOURNAL_MAGIC = Buffer.from('d9d505f920a163d7', 'hex');
@@ -39,7 +41,10 @@ export function sizeOf(path: string): number | null {
 }
 
 /** Null if the database is empty. Throws an error with `SQLITE_NOTADB`, or `NOT_FOUND` if it cannot be read. */
-export async function openLocalFile(path: string): Promise<LocalFile | null> {
+export async function openLocalFile(
+  path: string,
+  withJournals: boolean = true,
+): Promise<LocalFile | null> {
   // SQLite ignores the journals of an empty file, and treats a file of one byte as empty.
   if ((sizeOf(path) ?? 0) <= 1) return null;
   const expectUnchanged = watchForWriters(path);
@@ -47,7 +52,7 @@ export async function openLocalFile(path: string): Promise<LocalFile | null> {
   const close = async (): Promise<void> =>
     void (await Promise.all(opened.map((one) => one.close())));
   async function open(name: string): Promise<OpenFile | undefined> {
-    if (!sizeOf(name)) return undefined;
+    if (!sizeOf(name) || (name !== path && !withJournals)) return undefined;
     const file = await openFile(name).catch((error: NodeJS.ErrnoException) => {
       throw new QuorliteError('NOT_FOUND', `${name} cannot be read: ${error.code}`);
     });
@@ -65,6 +70,8 @@ export async function openLocalFile(path: string): Promise<LocalFile | null> {
         sqliteErrno: SQLITE_NOTADB,
       });
     }
+    const found = inspect(path);
+    if (found.kind === 'mirror' && found.isTorn) throw tornCopy(path);
     return { file, wal: await open(`${path}-wal`), expectUnchanged, close };
   } catch (error) {
     await close();

@@ -2,10 +2,12 @@
 import type { Client } from '../../../client/contract.ts';
 import type { NodeConfig } from '../../../config/node-config.ts';
 import type { NodeInside } from '../../../node/inside.ts';
+import { formatId } from '../../../node/reports/format-id.ts';
 import type { Logger } from '../../../platform/logger.ts';
 import type { RunningNode } from '../../../runtime/servers/running-node.ts';
 import { amendError, QuorliteError } from '../../../util/error.ts';
 import { databaseDeleted } from '../../../wire/databases.ts';
+import { shortClusterId } from '../../mirror/stamp.ts';
 import type { Host, LocalReplica } from './host.ts';
 import { SharedLease } from './shared-lease.ts';
 
@@ -85,6 +87,7 @@ export class Member implements Host {
 
   async openReplica(name: string): Promise<LocalReplica> {
     const { replica } = this.#inside;
+    const cluster = shortClusterId(formatId(this.#inside.identity.cluster));
     const isClosed = (): boolean => this.#isClosed;
     return {
       client: this.client.database(name),
@@ -101,6 +104,9 @@ export class Member implements Host {
         const machine = replica.stateMachine.databases.find(name);
         if (machine === undefined) throw databaseDeleted();
         return machine;
+      },
+      origin(this: LocalReplica) {
+        return { cluster, id: this.machine().database.id };
       },
       whenFresh: (index, timeoutMs) =>
         new Promise((resolve, reject) => {

@@ -26,6 +26,9 @@ import { openFileBacking } from '../../../storage/page-backing/file.ts';
 import { amendError, QuorliteError } from '../../../util/error.ts';
 import { MAIN } from '../../../wire/databases.ts';
 import type { LogIndex } from '../../../wire/entry.ts';
+import { parseOrigin } from '../../../wire/stream/observe.ts';
+import { openSeed } from '../../mirror/seed.ts';
+import { type Origin, shortClusterId } from '../../mirror/stamp.ts';
 import type { Credentials } from './environment.ts';
 import type { Host, LocalReplica } from './host.ts';
 import { ReplicaDirectory, removeQuietly } from './replica-directory.ts';
@@ -71,12 +74,15 @@ export class Observers implements Host {
     this.exportArguments = options.exportArguments;
   }
 
-  async openReplica(name: string): Promise<LocalReplica> {
+  async openReplica(name: string, mirror?: string): Promise<LocalReplica> {
     this.#common ??= prepare(this.#options).catch((error) => {
       this.#common = null;
       throw error;
     });
     const common = await this.#common;
+    const hashPage = common.engine.pageHash;
+    const needsSeed = !this.#all.get(name)?.isRunning && mirror !== undefined && hashPage;
+    const seed = needsSeed ? await openSeed(mirror, hashPage) : undefined;
     let observed = this.#all.get(name);
     if (observed === undefined || !observed.isRunning) {
       const path = join(common.directory.path, `${++this.#opened}`);
@@ -86,7 +92,7 @@ export class Observers implements Host {
         this.client.database(name),
         onRelease,
         path,
-        common,
+        { ...common, seed },
         this.#options,
       );
       this.#all.set(name, observed);
@@ -99,6 +105,8 @@ export class Observers implements Host {
     } catch (error) {
       if (--observed.users === 0) void this.#stop(observed);
       throw error;
+    } finally {
+      seed?.close();
     }
     return observed;
   }
@@ -222,6 +230,12 @@ class Observed implements LocalReplica {
     if (this.#isClosed || !this.#inside.hasData)
       throw new QuorliteError('NOT_READY', `the local copy of ${this.name} is not available`);
     return this.#inside.machine;
+  }
+
+  origin(): Origin {
+    this.machine();
+    const { cluster, database } = parseOrigin(this.#inside.cluster);
+    return { cluster: shortClusterId(cluster), id: database };
   }
 
   /** Waits for as long as the download progresses. An observer retries a refusal forever, so that is checked here. */

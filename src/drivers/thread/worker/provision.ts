@@ -12,11 +12,11 @@ import type { Client } from '../../../client/contract.ts';
 import type { ImportPlan, ImportProgress } from '../../../client/import-contract.ts';
 import type { Counter } from '../../../client/modules/counters.ts';
 import type { Lock } from '../../../client/modules/locks/client.ts';
+import { markImported, mirroredMark } from '../../../import/sqlite/file-marks.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../../../util/error.ts';
 import { JOURNAL } from '../../../wire/import-steps.ts';
 import * as Since from '../../../wire/since.ts';
 import { stagingPrefix } from '../../names.ts';
-import type { OpenRequest } from '../protocol.ts';
 import type { Host } from './host.ts';
 import { type LocalFile, openLocalFile, sizeOf } from './local-file.ts';
 import { notice } from './log.ts';
@@ -26,6 +26,15 @@ import { hasCode, withRetries } from './retry.ts';
 const HEAD_START_MS = 1000;
 const LOCK_TTL_MS = 5000;
 const POLL_MS = 100;
+
+export interface Provision {
+  readonly name: string;
+  /** The real path of the local file, which need not exist. */
+  readonly path: string;
+  readonly create: boolean;
+  /** See `OpenRequest`. */
+  readonly isOwnFile?: boolean;
+}
 
 /** `unused`: it exists, but has never had a table. `importing`: a direct import is unfinished. */
 type State = 'missing' | 'unused' | 'importing' | 'used';
@@ -39,7 +48,6 @@ export class Provisioner {
   readonly #limits: { readonly timeoutMs: number; readonly waitForLongWrites: true };
   /** When the cluster first responded. */
   #startedAt: number | undefined;
-  readonly #reported = new Set<string>();
   #hasRight: boolean | undefined;
   #hasReportedStatements = false;
 
@@ -49,28 +57,43 @@ export class Provisioner {
     this.#limits = { timeoutMs, waitForLongWrites: true };
   }
 
-  async exists(name: string): Promise<boolean> {
-    return (await this.#stateOf(name)) !== 'missing' || (await this.#stagingOf(name)).length > 0;
+  /** Whether an import into a new database of this name is unfinished. */
+  async isImporting(name: string): Promise<boolean> {
+    return (await this.#stagingOf(name)).length > 0;
   }
 
-  async provide(request: OpenRequest): Promise<void> {
+  /** With `mayImport`, the file is not ours. Returns whether it was imported. */
+  async provide(request: Provision, mayImport: boolean): Promise<boolean> {
     const { name, path } = request;
     const state = await this.#stateOf(name);
-    const hasData = (sizeOf(path) ?? 0) > 1;
-    let wasImported = false;
-    if (state !== 'used' && (state !== 'unused' || hasData)) {
-      const local = await openLocalFile(path);
-      try {
-        wasImported = await this.#prepare(request, state, local);
-      } catch (error) {
-        // A file that is being written can look damaged.
-        local?.expectUnchanged();
-        throw explained(asQuorliteError(error, 'not-applied'), request, state, local !== null);
-      } finally {
-        await local?.close();
-      }
-    } else if (hasData) await this.#dropStaging(name).catch(() => {});
-    if (hasData) this.#reportShadowed(request, wasImported);
+    if (state === 'used' || (state === 'unused' && !mayImport)) {
+      if (mayImport) await this.#dropStaging(name).catch(() => {});
+      if (state === 'unused') await this.#markMirrored(name);
+      return false;
+    }
+    const local = mayImport ? await openLocalFile(path) : null;
+    try {
+      const wasImported = await this.#prepare(request, state, local);
+      if (!wasImported && (await this.#stateOf(name)) === 'unused') await this.#markMirrored(name);
+      return wasImported;
+    } catch (error) {
+      // A file that is being written can look damaged.
+      local?.expectUnchanged();
+      throw explained(asQuorliteError(error, 'not-applied'), request, state, local !== null);
+    } finally {
+      await local?.close();
+    }
+  }
+
+  /** No program can rely on the file of a database that has never had a table. */
+  async #markMirrored(name: string): Promise<void> {
+    const database = this.#client.database(name);
+    if (await this.canCommitPages(database)) await mirroredMark(database).set(1, this.#limits);
+  }
+
+  async canCommitPages(database: Client): Promise<boolean> {
+    const level = (await database.status(this.#limits)).features?.level ?? 1;
+    return this.commitsPages(database, level, false);
   }
 
   /** Whether this process can commit pages in a cluster of that feature level. With `reports`, it says once why not. */
@@ -110,10 +133,7 @@ export class Provisioner {
       // The application may be able to load the schema, or to repair it.
       if (hasCode(error, 'SQL_ERROR') && error.sqliteCode?.startsWith('SQLITE_CORRUPT'))
         return 'used';
-      if (!hasCode(error, 'UNAUTHENTICATED')) throw error;
-      throw amendError(error, {
-        hint: 'set QUORLITE_TOKEN to a token or the API secret of this cluster',
-      });
+      throw error;
     } finally {
       this.#startedAt ??= performance.now();
     }
@@ -139,7 +159,7 @@ export class Provisioner {
   }
 
   /** Returns whether this call has imported the file. */
-  async #prepare(request: OpenRequest, first: State, local: LocalFile | null): Promise<boolean> {
+  async #prepare(request: Provision, first: State, local: LocalFile | null): Promise<boolean> {
     const { name, create } = request;
     if (local === null && create && this.#host.isShared)
       await sleep(Math.max(0, this.#startedAt! + HEAD_START_MS - performance.now()));
@@ -191,13 +211,13 @@ export class Provisioner {
   }
 
   /** False if an import is unfinished. */
-  async #createEmpty({ name, path, create }: OpenRequest): Promise<boolean> {
+  async #createEmpty({ name, path, create, isOwnFile }: Provision): Promise<boolean> {
     // On a single machine, no other instance can have the file.
     if (!this.#host.isShared) await this.#dropStaging(name);
     if (!create || (await this.#stagingOf(name)).length > 0) return false;
     const hadFile = sizeOf(path) !== null;
     await this.#client.databases.create(name, this.#limits);
-    if (hadFile) {
+    if (hadFile && !isOwnFile) {
       notice(
         `${path} is empty, so its database ${name} is new. If it should have data, check QUORLITE_ROOT, QUORLITE_DATA_DIR and the working directory`,
       );
@@ -235,36 +255,20 @@ export class Provisioner {
         if (phase === 'publishing') local.expectUnchanged();
       },
     } as const;
-    const level = (await database.status(this.#limits)).features?.level ?? 1;
+    const commitsPages = await this.canCommitPages(database);
     // An unfinished import of rows has left tables.
-    const mayCopy = state !== 'importing' && (await this.commitsPages(database, level, false));
-    if (mayCopy && (await copyPages(database, file, options))) return;
+    if (commitsPages && state !== 'importing' && (await copyPages(database, file, options))) return;
+    if (commitsPages) await markImported(database, file, wal, this.#limits);
     const ofRows = { allowDangling: true, restart: true, onPlan: refuseOmissions };
     await database.import(file, { ...options, ...ofRows });
   }
 
-  async #abandoned({ name, path }: OpenRequest): Promise<QuorliteError> {
+  async #abandoned({ name, path }: Provision): Promise<QuorliteError> {
     const [staging] = await this.#stagingOf(name);
     const command = staging ? `databases delete ${staging}` : `import --discard --database ${name}`;
     return new QuorliteError('NOT_READY', `another instance has not finished importing ${path}`, {
       hint: `start an instance that has the file, or to begin with an empty database, run: quorlite ${command}`,
     });
-  }
-
-  #reportShadowed({ name, path }: OpenRequest, wasImported: boolean): void {
-    if (this.#reported.has(name)) return;
-    this.#reported.add(name);
-    const words = [
-      'export',
-      `${path}.export.db`,
-      ...this.#host.exportArguments,
-      '--database',
-      name,
-    ];
-    const where = wasImported ? 'It was imported into' : 'The application uses';
-    notice(
-      `${path} is no longer updated. ${where} the database ${name}. To write the data to a file, run: npx quorlite ${words.map(quoted).join(' ')}`,
-    );
   }
 }
 
@@ -277,7 +281,7 @@ function refuseOmissions({ notes }: ImportPlan): void {
 
 function explained(
   error: QuorliteError,
-  { name, path }: OpenRequest,
+  { name, path }: Provision,
   state: State,
   hasFile: boolean,
 ): QuorliteError {
@@ -291,9 +295,4 @@ function explained(
   const message = `${path} cannot be imported: ${error.message}`;
   const hint = 'the file is unchanged; correct it, or move it away to begin with an empty database';
   return amendError(error, { message, hint: error.retryable ? error.hint : hint });
-}
-
-function quoted(word: string): string {
-  if (/^[\w@.,:/=-]+$/.test(word)) return word;
-  return process.platform === 'win32' ? `"${word}"` : `'${word.replaceAll("'", "'\\''")}'`;
 }

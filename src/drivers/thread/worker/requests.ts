@@ -4,6 +4,7 @@ import { amendError, asQuorliteError, QuorliteError } from '../../../util/error.
 import type { LogIndex } from '../../../wire/entry.ts';
 import type {
   Envelope,
+  PathRequest,
   Request,
   Response,
   SentError,
@@ -11,9 +12,10 @@ import type {
   SnapshotRequest,
   SnapshotUpdate,
 } from '../protocol.ts';
-import type { Host, LocalReplica } from './host.ts';
+import { ApplicationFiles } from './files/application-files.ts';
+import { isPathRequest, runPathRequest } from './files/path-requests.ts';
+import type { LocalReplica } from './host.ts';
 import { Hosts } from './hosts.ts';
-import { Provisioner } from './provision.ts';
 import { hasCode, withRetries } from './retry.ts';
 import { ServedFile } from './served-file.ts';
 
@@ -36,7 +38,7 @@ export class Requests {
   readonly #timeoutMs: number;
   readonly #respond: Respond;
   readonly #hosts: Hosts;
-  readonly #provisioners = new WeakMap<Host, Provisioner>();
+  readonly #paths: ApplicationFiles;
   readonly #files = new Map<number, ServedFile>();
   readonly #locks = new Map<number, FileLock>();
   readonly #offset = { ms: -Infinity };
@@ -45,8 +47,12 @@ export class Requests {
     this.#timeoutMs = settings.timeoutMs;
     this.#respond = respond;
     this.#hosts = new Hosts(settings);
+    this.#paths = new ApplicationFiles(settings, this.#hosts, (path) =>
+      [...this.#locks.values()].some(({ file }) => file.mirror?.file.path === path),
+    );
     setInterval(() => {
-      for (const file of this.#files.values()) file.checkReadable();
+      this.#paths.tick();
+      this.#checkFiles();
       // The keep-alives must continue after this process has taken over the data directory.
       for (const held of this.#locks.values()) this.#followHost(held).catch(() => {});
     }, CHECK_MS);
@@ -70,18 +76,16 @@ export class Requests {
   }
 
   async #run(request: Request): Promise<Finish | undefined> {
+    if (isPathRequest(request)) return this.#runOnPath(request);
     switch (request.op) {
       case 'open':
         return this.#open(request);
       case 'join':
         await this.#hosts.current();
         return;
-      case 'exists': {
-        const exists = await this.#provisionerOf(await this.#hosts.current()).exists(request.name);
-        return () => exists;
-      }
       case 'shutdown':
         for (const lock of this.#locks.keys()) this.#unlock(lock);
+        await this.#paths.flush();
         await this.#hosts.close();
         return;
       case 'unlock':
@@ -99,8 +103,10 @@ export class Requests {
         return;
       case 'close':
         this.#files.delete(request.file);
-        for (const [id, held] of this.#locks) if (held.file === file) this.#unlock(id);
-        file.close();
+        this.#close(file);
+        return;
+      case 'sync':
+        await (request.isFresh ? file.mirror?.refresh(false) : file.mirror?.flush());
         return;
       case 'release':
         return;
@@ -109,20 +115,13 @@ export class Requests {
     }
   }
 
-  #provisionerOf(host: Host): Provisioner {
-    if (!this.#provisioners.has(host))
-      this.#provisioners.set(host, new Provisioner(host, this.#timeoutMs));
-    return this.#provisioners.get(host)!;
-  }
-
   async #open(request: Extract<Request, { op: 'open' }>): Promise<Finish> {
-    const host = await this.#hosts.current();
-    const provisioner = this.#provisionerOf(host);
-    await provisioner.provide(request);
-    const file = new ServedFile(request.name, request.shared, this.#offset);
+    const { name, mirror } = await this.#paths.open(request);
+    const file = new ServedFile(name, mirror, request.shared, this.#offset);
     try {
       const finish = await this.#advance(file, { op: 'refresh' });
       const first = finish() as SnapshotUpdate;
+      const { host, provisioner } = await this.#paths.access();
       const replica = await file.replicaOn(host);
       const { level } = replica.machine();
       const commitsPages = await provisioner.commitsPages(
@@ -131,11 +130,39 @@ export class Requests {
         !request.isReadOnly,
       );
       this.#files.set(request.file, file);
+      const { pageCacheBytes } = replica;
       // The calling thread has no earlier version, and cannot ask for a later one yet.
-      return () => ({ ...first, commitsPages, pageCacheBytes: replica.pageCacheBytes });
+      return () => ({ ...first, name, isMirrored: mirror !== null, commitsPages, pageCacheBytes });
     } catch (error) {
-      file.close();
+      this.#close(file);
       throw error;
+    }
+  }
+
+  #close(file: ServedFile): void {
+    this.#unlockFile(file);
+    file.close();
+    if (file.mirror !== null) this.#paths.close(file.mirror);
+  }
+
+  #unlockFile(file: ServedFile): void {
+    for (const [id, held] of this.#locks) if (held.file === file) this.#unlock(id);
+  }
+
+  #checkFiles(): void {
+    for (const file of this.#files.values()) {
+      file.checkReadable();
+      if (file.mirror?.isGone) this.#unlockFile(file);
+    }
+  }
+
+  /** The calling thread must not share a file that this request has ended. */
+  async #runOnPath(request: PathRequest): Promise<Finish> {
+    try {
+      const result = await runPathRequest(this.#paths, request);
+      return () => result;
+    } finally {
+      if (request.op !== 'list' || request.files.length > 0) this.#checkFiles();
     }
   }
 

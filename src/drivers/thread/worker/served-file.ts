@@ -1,5 +1,9 @@
 /** The worker's side of an open file: its replica, its versions, and the memory that it shares with the calling thread. */
+
+import { isSameOrigin } from '../../mirror/stamp.ts';
 import { FILE, Latest, type SnapshotUpdate } from '../protocol.ts';
+import { fileDeleted } from './files/messages.ts';
+import type { Mirror } from './files/mirror.ts';
 import type { Host, LocalReplica } from './host.ts';
 import type { Expiry, LeaseReader } from './shared-lease.ts';
 import { Versions } from './versions.ts';
@@ -11,6 +15,8 @@ export interface ClockOffset {
 
 export class ServedFile implements LeaseReader {
   readonly versions: Versions;
+  /** Null if the file is left alone. The connection then follows its name to a new database. */
+  readonly mirror: Mirror | null;
   readonly #name: string;
   readonly #words: Int32Array;
   readonly #times: BigInt64Array;
@@ -22,8 +28,9 @@ export class ServedFile implements LeaseReader {
   #stamp = 0;
   #isClosed = false;
 
-  constructor(name: string, shared: SharedArrayBuffer, offset: ClockOffset) {
+  constructor(name: string, mirror: Mirror | null, shared: SharedArrayBuffer, offset: ClockOffset) {
     this.#name = name;
+    this.mirror = mirror;
     this.#words = new Int32Array(shared);
     this.#times = new BigInt64Array(shared);
     this.#offset = offset;
@@ -32,6 +39,7 @@ export class ServedFile implements LeaseReader {
 
   /** Moves the file to `host` if it is on another, or if its replica has stopped. */
   async replicaOn(host: Host): Promise<LocalReplica> {
+    if (this.mirror?.isGone) throw fileDeleted(this.mirror.file.path);
     while (host !== this.#host || !this.#replica!.isRunning) {
       if (this.#moving === null) return this.#move(host);
       await this.#moving.catch(() => {});
@@ -41,7 +49,7 @@ export class ServedFile implements LeaseReader {
 
   async #move(host: Host): Promise<LocalReplica> {
     try {
-      const replica = await (this.#moving = host.openReplica(this.#name));
+      const replica = await (this.#moving = host.openReplica(this.#name, this.mirror?.file.path));
       this.#leaveReplica();
       this.#host = host;
       this.#replica = replica;
@@ -66,6 +74,9 @@ export class ServedFile implements LeaseReader {
       last !== null && last !== given && last.isRunning && indexOf(last) > indexOf(given);
     const replica = (this.#lastRead = isBehind ? last : given);
     const machine = replica.machine();
+    const { mirror } = this;
+    if (mirror !== null && !isSameOrigin(replica.origin(), mirror.file))
+      throw fileDeleted(mirror.file.path);
     const version = this.versions.advance(replica, machine);
     this.#stamp = (this.#stamp % 0x7fffffff) + 1;
     this.withdraw();
@@ -113,6 +124,10 @@ export class ServedFile implements LeaseReader {
 
   /** Tells an idle calling thread that it needs a new snapshot before it reads any page. */
   checkReadable(): void {
+    if (this.mirror?.isGone) {
+      this.withdraw();
+      Atomics.store(this.#words, FILE.isGone, 1);
+    }
     if (!this.versions.isNewestReadable) Atomics.store(this.#words, FILE.latest, Latest.unreadable);
   }
 

@@ -1,0 +1,111 @@
+/** `quorlite file`: the operator's commands on the database file of an application that uses a drop-in driver. */
+
+import { resolve } from 'node:path';
+import { releaseMirror } from '../drivers/mirror/release.ts';
+import { realPath } from '../drivers/names.ts';
+import { runAsync } from '../drivers/task.ts';
+import { threadFiles } from '../drivers/thread/files.ts';
+import type { FileStatus } from '../drivers/thread/protocol.ts';
+import { QuorliteError } from '../util/error.ts';
+import type { Command, Definition, Invocation } from './command.ts';
+import { UsageError } from './usage.ts';
+
+const LOCK_WAIT_MS = 30_000;
+const ENVIRONMENT =
+  "Run it in the application's working directory and with its QUORLITE_ variables, which select the cluster and the database.";
+
+const KINDS: { readonly [kind in FileStatus['file']]: string } = {
+  mirror: 'a mirror of the database',
+  marker: 'a marker: the data has not been downloaded',
+  missing: 'missing or empty',
+  untouched: 'not updated, as in release 0.4',
+  ordinary: 'an ordinary file',
+  foreign: 'a mirror or marker of another database',
+};
+
+function onCluster(
+  name: 'status' | 'fetch' | 'import' | 'undo',
+  summary: string,
+  details: string,
+): Command {
+  return {
+    name,
+    summary,
+    argumentSyntax: 'FILE',
+    details: `${details} ${ENVIRONMENT}`.trim(),
+    examples: [`quorlite file ${name} data/app.db`],
+    run: (invocation) => request(name, invocation),
+  };
+}
+
+export const fileCommand: Definition = {
+  commands: [
+    onCluster('status', "Show the file's database and its undo points", ''),
+    {
+      name: 'release',
+      summary: 'Turn a mirror, or a copy of one, into an ordinary SQLite file',
+      argumentSyntax: 'FILE',
+      details:
+        'It needs no cluster, and does not change the database. The file has the data of its last update. Stop the application first. If other instances have written since, run quorlite file fetch before this.',
+      examples: ['quorlite file release data/app.db'],
+      run: release,
+    },
+    onCluster(
+      'fetch',
+      "Make the file a current mirror of the cluster's database",
+      'A file with other data is moved into the directory FILE-quorlite. A database of release 0.4 is mirrored from then on.',
+    ),
+    onCluster(
+      'import',
+      "Replace the cluster's database with the file",
+      'The previous state becomes an undo point. A database of release 0.4 is mirrored from then on.',
+    ),
+    onCluster(
+      'undo',
+      'Undo the last delete or overwrite of the file',
+      'The current state becomes a new undo point.',
+    ),
+  ],
+};
+
+function pathIn({ positionals }: Invocation): string {
+  if (positionals[0] === undefined) throw new UsageError('FILE is missing');
+  return realPath(resolve(positionals[0]));
+}
+
+async function release(invocation: Invocation): Promise<void> {
+  const { output } = invocation;
+  const path = pathIn(invocation);
+  const index = await releaseMirror(path, LOCK_WAIT_MS);
+  output.result({ path, released: index !== null, index }, () =>
+    output.line(
+      index === null
+        ? `${path} is not a mirror, and was not changed`
+        : `${path} is now an ordinary SQLite file, with the data of log index ${index}`,
+    ),
+  );
+}
+
+async function request(
+  op: 'status' | 'fetch' | 'import' | 'undo',
+  invocation: Invocation,
+): Promise<void> {
+  const { output } = invocation;
+  const path = pathIn(invocation);
+  const files = threadFiles();
+  if (op !== 'import' && !files.mayHaveDatabases) {
+    throw new QuorliteError('NOT_FOUND', 'there is no cluster or data directory here', {
+      hint: "run it in the application's working directory, with its QUORLITE_ variables",
+    });
+  }
+  const status = await runAsync(files.request({ op, path }));
+  output.result(status, () => {
+    output.line(`database    ${status.database}${status.exists ? '' : ' (does not exist)'}`);
+    output.line(`file        ${KINDS[status.file]}`);
+    if (status.kept !== null) output.line(`original    ${status.kept}`);
+    for (const { database, createdAt, expiresAt } of status.undoPoints) {
+      const [from, until] = [createdAt, expiresAt].map((ms) => new Date(ms).toISOString());
+      output.line(`undo point  ${from}, kept until ${until} as ${database}`);
+    }
+  });
+}

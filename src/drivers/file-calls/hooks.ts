@@ -1,0 +1,264 @@
+/**
+ * Intercepts the application's calls of `node:fs`, and of the file functions of Bun and Deno. This file only decides by the
+ * name whether a call may concern a database. `handle.ts` does the rest.
+ */
+import { syncBuiltinESMExports } from 'node:module';
+import { hasDatabaseExtension, SIDECAR_SUFFIX } from '../mirror/file-names.ts';
+import {
+  type FileCall,
+  type FileCalls,
+  fs,
+  type HookState,
+  hookState,
+  type Kind,
+  pathIn,
+  setHookState,
+  withoutHooks,
+} from './state.ts';
+
+type Args = readonly unknown[];
+type Original = (...args: unknown[]) => unknown;
+type Style = 'blocking' | 'callback' | 'promise';
+/** Brings a call into the form of `node:fs`. `invoke` makes the original call from that form. */
+type Adapter = (
+  original: Original,
+  receiver: unknown,
+  args: Args,
+) => { readonly kind?: Kind; readonly args: Args; invoke(args: Args): unknown };
+
+const NODE_FUNCTIONS: { readonly [name: string]: Kind } = {
+  access: 'exists',
+  stat: 'stat',
+  lstat: 'stat',
+  readFile: 'read',
+  open: 'open',
+  close: 'close',
+  writeFile: 'write',
+  appendFile: 'append',
+  truncate: 'truncate',
+  copyFile: 'copy',
+  cp: 'copyTree',
+  rename: 'rename',
+  link: 'link',
+  unlink: 'remove',
+  rm: 'remove',
+  rmdir: 'remove',
+  readdir: 'list',
+  opendir: 'list',
+};
+
+const DENO_FUNCTIONS: { readonly [name: string]: Kind } = {
+  stat: 'stat',
+  lstat: 'stat',
+  readFile: 'read',
+  writeFile: 'write',
+  writeTextFile: 'write',
+  truncate: 'truncate',
+  copyFile: 'copy',
+  rename: 'rename',
+  link: 'link',
+  remove: 'remove',
+  create: 'openToWrite',
+};
+
+const { existsSync } = fs;
+
+/** Installs the hooks once. A later call replaces `load`. */
+export function installHooks(load: () => FileCalls): HookState {
+  const known = hookState();
+  if (known !== undefined) return Object.assign(known, { load });
+  const state: HookState = {
+    load,
+    isDriverLoaded: false,
+    asksForFiles: false,
+    asksForDirectories: false,
+    isInside: false,
+    names: new Set(),
+    onClose: new Map(),
+    flushes: new Set(),
+  };
+  setHookState(state);
+  wrap(fs, 'existsSync', 'exists', 'blocking');
+  for (const [name, kind] of Object.entries(NODE_FUNCTIONS)) {
+    wrap(fs, `${name}Sync`, kind, 'blocking');
+    wrap(fs, name, kind, 'callback');
+    wrap(fs.promises, name, kind, 'promise');
+  }
+  wrap(fs, 'openAsBlob', 'stat', 'promise');
+  flushBeforeChildren();
+  if ('Deno' in globalThis) hookDeno(Reflect.get(globalThis, 'Deno'));
+  if ('Bun' in globalThis) hookBun(Reflect.get(globalThis, 'Bun'));
+  if ('Deno' in globalThis || 'Bun' in globalThis) hookStreams();
+  syncBuiltinESMExports();
+  return state;
+}
+
+/** A proxy keeps the function's name and properties, such as its form for `util.promisify`. */
+function intercept(
+  owner: object,
+  name: string,
+  apply: (original: Original, receiver: unknown, args: unknown[]) => unknown,
+): void {
+  const original: unknown = Reflect.get(owner, name);
+  if (typeof original === 'function')
+    Reflect.set(owner, name, new Proxy(original as Original, { apply }));
+}
+
+function wrap(owner: object, name: string, usual: Kind, style: Style, adapt?: Adapter): void {
+  intercept(owner, name, (original, receiver, given) => {
+    const state = hookState()!;
+    const callback = style === 'callback' ? given.at(-1) : null;
+    const adapted = state.isInside ? undefined : adapt?.(original, receiver, given);
+    const kind = adapted?.kind ?? usual;
+    const isValid = style !== 'callback' || typeof callback === 'function' || kind === 'close';
+    if (state.isInside || !isValid || !mayConcernDatabase(state, kind, adapted?.args ?? given))
+      return Reflect.apply(original, receiver, given);
+    const args = adapted?.args ?? (typeof callback === 'function' ? given.slice(0, -1) : given);
+    const invoke = adapted?.invoke ?? ((args: Args) => Reflect.apply(original, receiver, args));
+    const promise = (args: Args): Promise<unknown> =>
+      new Promise((resolve, reject) => {
+        const done = (error: unknown, value: unknown): void =>
+          error ? reject(error) : resolve(value);
+        withoutHooks(() =>
+          style === 'callback' ? invoke([...args, done]) : resolve(invoke(args)),
+        );
+      });
+    const call: FileCall = {
+      kind,
+      name,
+      args,
+      run: (other = args) => ({ block: () => invoke(other), promise: () => promise(other) }),
+    };
+    const { handle, runBlocking, runAsync } = withoutHooks(state.load);
+    if (style === 'blocking') return withoutHooks(() => runBlocking(handle(call)));
+    const result = runAsync(handle(call));
+    if (style === 'promise') return result;
+    const done = (typeof callback === 'function' ? callback : () => {}) as Original;
+    result.then(
+      (value) => process.nextTick(done, null, ...(value === undefined ? [] : [value])),
+      (error) => process.nextTick(done, error),
+    );
+    return undefined;
+  });
+}
+
+/** It runs for every call, including those that load modules. */
+function mayConcernDatabase(state: HookState, kind: Kind, args: Args): boolean {
+  if (kind === 'close') return state.onClose.has(args[0] as number);
+  const path = pathIn(args[0]);
+  if (path === null) return false;
+  switch (kind) {
+    case 'exists':
+    case 'stat':
+    case 'read':
+      return (state.isDriverLoaded || state.asksForFiles) && hasDatabaseName(state, path);
+    case 'open':
+      return args[1] === 'r' || args[1] === undefined || typeof args[1] === 'function'
+        ? mayConcernDatabase(state, 'read', args)
+        : mayBeDatabase(state, path);
+    case 'list':
+      return state.isDriverLoaded && !isPackage(path);
+    case 'copy':
+    case 'link':
+      return mayBeDatabase(state, path) || mayBeDatabase(state, pathIn(args[1]));
+    case 'copyTree':
+    case 'rename':
+      return mayBeTree(path) || mayConcernDatabase(state, 'copy', args);
+    case 'remove': {
+      const isRecursive = (args[1] as { recursive?: boolean } | undefined)?.recursive;
+      return (isRecursive === true && !isPackage(path)) || mayBeDatabase(state, path);
+    }
+    default:
+      return mayBeDatabase(state, path);
+  }
+}
+
+function hasDatabaseName({ names }: HookState, path: string): boolean {
+  if (hasDatabaseExtension(path)) return true;
+  const start = Math.max(path.lastIndexOf('/'), path.lastIndexOf('\\')) + 1;
+  return names.size > 0 && names.has(path.slice(start));
+}
+
+function mayBeDatabase(state: HookState, path: string | null): boolean {
+  return path !== null && (hasDatabaseName(state, path) || existsSync(path + SIDECAR_SUFFIX));
+}
+
+function mayBeTree(path: string): boolean {
+  return !isPackage(path) && existsSync(`${path}/.`);
+}
+
+function isPackage(path: string): boolean {
+  return path.includes('node_modules');
+}
+
+/** A child process may read a database file with its own SQLite. */
+function flushBeforeChildren(): void {
+  const children = process.getBuiltinModule('node:child_process');
+  const { Bun, Deno } = globalThis as { Bun?: object; Deno?: { Command: { prototype: object } } };
+  const starters: readonly (readonly [object | undefined, readonly string[]])[] = [
+    [children.ChildProcess.prototype, ['spawn']],
+    [children, ['spawnSync', 'execFileSync', 'execSync']],
+    [Bun, ['spawn', 'spawnSync']],
+    [Deno?.Command.prototype, ['spawn', 'output', 'outputSync']],
+  ];
+  for (const [owner, names] of starters) {
+    for (const name of owner ? names : [])
+      intercept(owner!, name, (original, receiver, args) => {
+        for (const flush of hookState()!.flushes) flush();
+        return Reflect.apply(original, receiver, args);
+      });
+  }
+}
+
+/** On Node.js, the streams call `fs.open` and `fs.close` by themselves. */
+function hookStreams(): void {
+  for (const name of ['createReadStream', 'createWriteStream']) {
+    intercept(fs, name, (original, receiver, [path, given]) => {
+      const options = typeof given === 'string' ? { encoding: given } : (given as object);
+      const isHooked = mayBeDatabase(hookState()!, pathIn(path));
+      return original.call(receiver, path, isHooked ? { fs: { ...fs }, ...options } : given);
+    });
+  }
+}
+
+function hookDeno(deno: object): void {
+  const open: Adapter = (original, receiver, args) => {
+    const { write, append } = (args[1] ?? {}) as { write?: boolean; append?: boolean };
+    const invoke = (args: Args): unknown => Reflect.apply(original, receiver, args);
+    return { kind: write || append ? 'openToWrite' : 'stat', args, invoke };
+  };
+  for (const [name, kind] of [...Object.entries(DENO_FUNCTIONS), ['open', 'stat'] as const]) {
+    const adapt = name === 'open' ? open : undefined;
+    wrap(deno, `${name}Sync`, kind, 'blocking', adapt);
+    wrap(deno, name, kind, 'promise', adapt);
+  }
+  // Both return an iterator.
+  for (const name of ['readDir', 'readDirSync']) wrap(deno, name, 'list', 'blocking');
+}
+
+function hookBun(bun: { file(path: unknown): object }): void {
+  const prototype: object = Object.getPrototypeOf(bun.file('.'));
+  const nameOf = (file: unknown): unknown =>
+    file instanceof Blob && 'name' in file && !(file instanceof File) ? file.name : file;
+  const method: Adapter = (original, receiver, args) => ({
+    args: [nameOf(receiver), ...args],
+    invoke: ([path, ...rest]) =>
+      Reflect.apply(original, path === nameOf(receiver) ? receiver : bun.file(path), rest),
+  });
+  const methods = { exists: 'exists', stat: 'stat', bytes: 'read', arrayBuffer: 'read' } as const;
+  const changes = { write: 'write', delete: 'remove', unlink: 'remove' } as const;
+  for (const [name, kind] of Object.entries({ ...methods, ...changes }))
+    wrap(prototype, name, kind, 'promise', method);
+  wrap(prototype, 'stream', 'stat', 'blocking', method);
+  wrap(prototype, 'writer', 'openToWrite', 'blocking', method);
+  wrap(bun, 'write', 'write', 'promise', (original, receiver, [to, data, ...rest]) => {
+    const from = data instanceof Blob ? nameOf(data) : null;
+    if (typeof from !== 'string')
+      return {
+        args: [nameOf(to), data, ...rest],
+        invoke: (args) => original.apply(receiver, [...args]),
+      };
+    const invoke = ([, target]: Args): unknown => original.call(receiver, target, data, ...rest);
+    return { kind: 'copy', args: [from, nameOf(to)], invoke };
+  });
+}

@@ -1,0 +1,85 @@
+/** What the hooks of one thread share. It is kept on `node:fs`, which outlives a reloaded module and a test's sandbox. */
+import type { Pending, Task } from '../task.ts';
+
+/** Bun and Deno fix the named exports of `node:fs` at its first import, so nothing that `register` imports may import it. */
+export const fs: typeof import('node:fs') = process.getBuiltinModule('node:fs');
+
+export type Kind =
+  | 'exists'
+  | 'stat'
+  | 'read'
+  | 'open'
+  | 'close'
+  | 'write'
+  | 'append'
+  | 'truncate'
+  | 'copy'
+  | 'copyTree'
+  | 'rename'
+  | 'link'
+  | 'remove'
+  | 'list'
+  /** An open whose writes cannot be intercepted. */
+  | 'openToWrite';
+
+/** An intercepted call, with its arguments in the order of `node:fs` and without a callback. */
+export interface FileCall {
+  readonly kind: Kind;
+  readonly name: string;
+  readonly args: readonly unknown[];
+  /** The original function, by default with the same arguments. */
+  run(args?: readonly unknown[]): Pending;
+}
+
+export interface FileCalls {
+  runBlocking<T>(task: Task<T>): T;
+  runAsync<T>(task: Task<T>): Promise<T>;
+  handle(call: FileCall): Task<unknown>;
+}
+
+export interface HookState {
+  /** Loads the code that talks to the worker. */
+  load(): FileCalls;
+  isDriverLoaded: boolean;
+  /** Whether a file or directory may be looked up in the cluster although nothing here shows that it is a database. */
+  asksForFiles: boolean;
+  asksForDirectories: boolean;
+  /** Set while a hook runs, so that the calls it causes are not intercepted. */
+  isInside: boolean;
+  /** The last parts of the paths that were opened as databases. */
+  readonly names: Set<string>;
+  /** What must follow the closing of a descriptor. */
+  readonly onClose: Map<number, () => Task<void>>;
+  /** Each writes this thread's commits to their mirrors. */
+  readonly flushes: Set<() => void>;
+}
+
+const STATE = Symbol.for('quorlite/file-hooks/1');
+
+/** Undefined until the hooks are installed. */
+export function hookState(): HookState | undefined {
+  return Reflect.get(fs, STATE);
+}
+
+export function setHookState(state: HookState): void {
+  Object.defineProperty(fs, STATE, { value: state });
+}
+
+/** Null for a descriptor. A `Buffer` never counts, which lets the drivers see the real file system. */
+export function pathIn(given: unknown): string | null {
+  if (typeof given === 'string') return given.includes('\0') ? null : given;
+  const isUrl = given instanceof URL && given.protocol === 'file:' && given.host === '';
+  if (!isUrl || /%2f/i.test(given.pathname)) return null;
+  return process.getBuiltinModule('node:url').fileURLToPath(given);
+}
+
+export function withoutHooks<T>(work: () => T): T {
+  const state = hookState();
+  if (state === undefined || state.isInside) return work();
+  state.isInside = true;
+  try {
+    return work();
+  } finally {
+    state.isInside = false;
+  }
+}

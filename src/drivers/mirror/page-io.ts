@@ -1,0 +1,38 @@
+/** Reads and writes of a mirror. They run on the thread of a node, so they yield often, and sync in the background. */
+import { fdatasync, readSync, writeSync } from 'node:fs';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import type { MirrorLock } from './lock.ts';
+
+const SLICE_PAGES = 256;
+
+/** Calls `run` for consecutive ranges of `count` pages, for as long as the lock is held. */
+export async function inSlices(
+  count: number,
+  lock: MirrorLock | null,
+  run: (from: number, to: number) => void,
+): Promise<void> {
+  for (let from = 0; from < count; from += SLICE_PAGES) {
+    if (from > 0) await nextTurn();
+    lock?.expectHeld();
+    run(from, Math.min(count, from + SLICE_PAGES));
+  }
+}
+
+/** Bytes beyond the end of the file are zeros. */
+export function readAt(descriptor: number, length: number, offset: number): Buffer {
+  const bytes = Buffer.allocUnsafeSlow(length);
+  let done = 0;
+  for (let count = 1; done < length && count > 0; done += count)
+    count = readSync(descriptor, bytes, done, length - done, offset + done);
+  return bytes.fill(0, done);
+}
+
+export function writeAt(descriptor: number, bytes: Uint8Array, offset: number): void {
+  for (let done = 0; done < bytes.length; )
+    done += writeSync(descriptor, bytes, done, bytes.length - done, offset + done);
+}
+
+export function syncData(descriptor: number): Promise<void> {
+  return promisify(fdatasync)(descriptor);
+}

@@ -1,0 +1,74 @@
+/** Makes the file at a path that of a database, without reading the database. */
+import { mkdirSync, statSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { HEADER, headerField } from '../../../wasm/file-header.ts';
+import { codeOf } from '../../runtime/servers/directory-entries.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import { Journal } from './journal.ts';
+import type { MirrorLock } from './lock.ts';
+import { copyPermissions, journalBeside, type Sidecar, stateOf } from './sidecar.ts';
+import { editHeader, inspect, markerText, type Origin, placeOf, stampHeader } from './stamp.ts';
+
+export interface MirroredFile extends Origin {
+  readonly path: string;
+  /** The name of its database. */
+  readonly name: string;
+}
+
+function markerOf({ path, name, cluster, id }: MirroredFile): string {
+  return markerText({ cluster, id, index: 0, place: placeOf(path) }, name);
+}
+
+/** Creates the marker and its directory, unless there is a file. */
+export function createMarker(file: MirroredFile): void {
+  mkdirSync(dirname(file.path), { recursive: true });
+  try {
+    writeFileSync(file.path, markerOf(file), { flag: 'wx', mode: 0o644 });
+  } catch (error) {
+    if (codeOf(error) !== 'EEXIST') throw error;
+  }
+}
+
+/**
+ * Replaces the file with the marker. With `keeps`, or if it has a journal, the file moves into the sidecar under `label`,
+ * and its new path is returned. The caller holds the lock.
+ */
+export function placeMarker(
+  sidecar: Sidecar,
+  file: MirroredFile,
+  keeps: boolean,
+  label: string = new Date().toISOString().replace(/\D/g, ''),
+): string | null {
+  const { path, name, cluster, id } = file;
+  const keptName = keeps || journalBeside(path) ? `original-${label}.db` : null;
+  const marker = sidecar.pathOf('marker');
+  const replaced = statSync(path, { throwIfNoEntry: false });
+  writeFileSync(marker, markerOf(file), { mode: 0o644 });
+  if (replaced !== undefined) copyPermissions(replaced, marker);
+  sidecar.replaceFile(marker, keptName);
+  const kept = keptName && ([keptName, stateOf(sidecar.pathOf(keptName))] as const);
+  sidecar.writeRecord({ cluster, id, database: name, kept: kept || sidecar.readRecord()?.kept });
+  return keptName && sidecar.pathOf(keptName);
+}
+
+/** Gives a mirror or marker to another database with the same content, or tells it its new path. */
+export async function restamp(
+  sidecar: Sidecar,
+  lock: MirrorLock,
+  file: MirroredFile,
+  index?: LogIndex,
+): Promise<void> {
+  const { path, name, cluster, id } = file;
+  await new Journal(sidecar, lock).recover();
+  const found = inspect(path);
+  if (found.kind !== 'mirror') return void placeMarker(sidecar, file, found.kind === 'ordinary');
+  const record = sidecar.readRecord();
+  const isKnown = record?.content?.index === found.stamp.index && record.state === stateOf(path);
+  const stamp = { cluster, id, index: index ?? found.stamp.index, place: placeOf(path) };
+  sidecar.removeRecord();
+  editHeader(path, (header) =>
+    stampHeader(header, stamp, headerField(header, HEADER.changeCounter)),
+  );
+  const content = isKnown ? { ...record.content!, index: stamp.index } : undefined;
+  sidecar.writeRecord({ cluster, id, database: name, content, kept: record?.kept });
+}

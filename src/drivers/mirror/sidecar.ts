@@ -1,0 +1,179 @@
+/**
+ * The directory beside a database file, named like it with `-quorlite`. It has the file's record, the lock and the journal
+ * of updates, and the files that a mirror has displaced. Losing it loses no data of the cluster.
+ */
+import { randomUUID } from 'node:crypto';
+import {
+  chmodSync,
+  chownSync,
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  type Stats,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { codeOf, removeEntry, renameEntry } from '../../runtime/servers/directory-entries.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import { SIDECAR_SUFFIX } from './file-names.ts';
+import type { Origin } from './stamp.ts';
+
+const RECORD_FILE = 'record.json';
+const RECORD_VERSION = 1;
+const IGNORE_FILE = '.gitignore';
+const HOLD_PREFIX = 'hold-';
+const JOURNALS = ['-wal', '-journal'];
+
+export interface FileRecord extends Origin {
+  readonly path: string;
+  readonly database: string;
+  /** The `stateOf` the file when this was written. */
+  readonly state: string;
+  /** Absent for a marker, and for a file that is never written. */
+  readonly content?: MirrorContent | undefined;
+  /** The name and the `stateOf` the file that was displaced last. */
+  readonly kept?: readonly [name: string, state: string] | undefined;
+}
+
+export interface MirrorContent {
+  readonly index: LogIndex;
+  /** The database's hash. */
+  readonly hash: string;
+  /** The same without page 1, which differs in the mirror. */
+  readonly restHash: string;
+  readonly pageCount: number;
+}
+
+/** Changes with every write to a SQLite file or its journals. */
+export function stateOf(path: string): string {
+  const states = ['', ...JOURNALS].map((suffix) => {
+    const stats = statSync(Buffer.from(path + suffix), { bigint: true, throwIfNoEntry: false });
+    return stats?.size ? `${stats.size}@${stats.mtimeNs}` : '';
+  });
+  return states.join(' ').trimEnd();
+}
+
+/** A journal that SQLite would apply to the file, if there is one. */
+export function journalBeside(path: string): string | undefined {
+  return JOURNALS.map((suffix) => path + suffix).find(
+    (journal) => statSync(journal, { throwIfNoEntry: false })?.size,
+  );
+}
+
+export class Sidecar {
+  /** The real path of the database file. */
+  readonly file: string;
+  readonly directory: string;
+
+  constructor(file: string) {
+    this.file = file;
+    this.directory = file + SIDECAR_SUFFIX;
+  }
+
+  pathOf(name: string): string {
+    return join(this.directory, name);
+  }
+
+  create(): void {
+    try {
+      mkdirSync(this.directory);
+      writeFileSync(this.pathOf(IGNORE_FILE), '*\n');
+    } catch (error) {
+      if (codeOf(error) !== 'EEXIST') throw error;
+    }
+  }
+
+  readRecord(): FileRecord | null {
+    try {
+      const { version, ...record } = JSON.parse(readFileSync(this.pathOf(RECORD_FILE), 'utf8'));
+      const isValid = typeof record.path === 'string' && typeof record.database === 'string';
+      return version === RECORD_VERSION && isValid ? record : null;
+    } catch {
+      return null;
+    }
+  }
+
+  /** Records the file as it is now. */
+  writeRecord(record: Omit<FileRecord, 'path' | 'state'>): void {
+    const whole = { ...record, path: this.file, state: stateOf(this.file) };
+    const path = this.pathOf(RECORD_FILE);
+    writeFileSync(`${path}.new`, JSON.stringify({ version: RECORD_VERSION, ...whole }));
+    renameEntry(`${path}.new`, path);
+  }
+
+  removeRecord(): void {
+    removeEntry(this.pathOf(RECORD_FILE));
+  }
+
+  /**
+   * Announces a reader of the file's bytes, which removes the returned path when it has finished. Until then, an update
+   * writes a new file, and leaves the old one to that reader. The caller holds the lock.
+   */
+  addHold(): string {
+    const path = this.pathOf(HOLD_PREFIX + randomUUID());
+    writeFileSync(path, '');
+    return path;
+  }
+
+  /** A hard link, such as one of `cp -al`, is a copy that must not change either. */
+  get isHeld(): boolean {
+    return this.#holds().length > 0 || statSync(this.file).nlink > 1;
+  }
+
+  removeHolds(): void {
+    for (const name of this.#holds()) removeEntry(this.pathOf(name));
+  }
+
+  #holds(): string[] {
+    return readdirSync(this.directory).filter((name) => name.startsWith(HOLD_PREFIX));
+  }
+
+  /**
+   * Puts `replacement` in the file's place. The file and its journals are kept here as `keptName`, or else removed. They
+   * must not stay, because SQLite would apply a journal to the replacement and make that writable.
+   */
+  replaceFile(replacement: string, keptName: string | null): void {
+    const { file } = this;
+    if (keptName !== null && existsSync(file)) moveOrCopy(file, this.pathOf(keptName));
+    for (const suffix of [...JOURNALS, '-shm']) {
+      if (keptName === null) removeEntry(file + suffix);
+      else if (existsSync(file + suffix))
+        renameEntry(file + suffix, this.pathOf(keptName + suffix));
+    }
+    moveOrCopy(replacement, file);
+    removeEntry(replacement);
+  }
+
+  /** Removes the directory if it has nothing but its `.gitignore`. */
+  removeIfUnused(): void {
+    if (readdirSync(this.directory).every((name) => name === IGNORE_FILE))
+      removeEntry(this.directory);
+  }
+
+  /** Removes the file and everything that belongs to it. */
+  removeWithFile(): void {
+    for (const suffix of ['', SIDECAR_SUFFIX]) removeEntry(this.file + suffix);
+  }
+}
+
+export function copyPermissions({ mode, uid, gid }: Stats, path: string): void {
+  chmodSync(path, mode & 0o777);
+  try {
+    chownSync(path, uid, gid);
+  } catch {
+    // Only root can give a file away.
+  }
+}
+
+/** A file that is mounted into a container cannot be renamed or replaced. */
+function moveOrCopy(from: string, to: string): void {
+  try {
+    renameEntry(from, to);
+  } catch (error) {
+    if (!/^(?:EBUSY|EXDEV)$/.test(codeOf(error))) throw error;
+    copyFileSync(from, to);
+  }
+}

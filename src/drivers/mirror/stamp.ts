@@ -1,0 +1,151 @@
+/**
+ * Recognizes what is at a database file's path (decision 0060).
+ *
+ * A mirror is a SQLite file with write version 3, which every SQLite treats as read-only. The 20 reserved bytes of its
+ * header hold a stamp. A marker is a short text in the place of a database that has not been downloaded.
+ */
+import { createHash } from 'node:crypto';
+import { closeSync, openSync, readSync, statSync, writeSync } from 'node:fs';
+import { HEADER, setHeaderField } from '../../../wasm/file-header.ts';
+import type { DatabaseId } from '../../wire/databases.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+
+const SQLITE_MAGIC = 'SQLite format 3\0';
+const MARKER_MAGIC = 'Quorlite marker 1\n';
+/** SQLite knows versions 1 and 2. It does not write a file with a higher write version, or read one with a higher read version. */
+const UNKNOWN_VERSION = 3;
+const STAMP = { cluster: 72, id: 78, index: 82, place: 88, end: 92 } as const;
+const HEAD_BYTES = 1024;
+
+/** Identifies a database across clusters. */
+export interface Origin {
+  /** See `shortClusterId`. */
+  readonly cluster: string;
+  readonly id: DatabaseId;
+}
+
+export interface Stamp extends Origin {
+  /** The log index of the content. */
+  readonly index: LogIndex;
+  /** See `placeOf`. */
+  readonly place: string;
+}
+
+export type Found =
+  /** `ordinary` is any other file with content, whether or not it is a database. */
+  | { readonly kind: 'missing' | 'empty' | 'ordinary'; readonly stamp?: undefined }
+  | { readonly kind: 'marker'; readonly stamp: Stamp; readonly database: string }
+  /** It is torn while an update is running, and after a crash during one. */
+  | { readonly kind: 'mirror'; readonly stamp: Stamp; readonly isTorn: boolean };
+
+/** The part of a cluster's id that fits into a stamp. */
+export function shortClusterId(id: string): string {
+  return id.slice(-2 * (STAMP.id - STAMP.cluster));
+}
+
+/** A hash of a real path. It tells a mirror from a copy of it elsewhere. */
+export function placeOf(path: string): string {
+  const digits = 2 * (STAMP.end - STAMP.place);
+  return createHash('sha256').update(path).digest('hex').slice(0, digits);
+}
+
+export function isSameOrigin(one: Partial<Origin> | null | undefined, other: Origin): boolean {
+  return one?.cluster === other.cluster && one.id === other.id;
+}
+
+/** A file that cannot be read is `ordinary`. */
+export function inspect(path: string): Found {
+  const head = Buffer.alloc(HEAD_BYTES);
+  try {
+    // The hooks of `node:fs` do not intercept a Buffer.
+    const stats = statSync(Buffer.from(path));
+    if (!stats.isFile()) return { kind: 'ordinary' };
+    // SQLite treats a file of one byte as empty.
+    if (stats.size <= 1) return { kind: 'empty' };
+    withFile(path, 'r', (descriptor) => readSync(descriptor, head, 0, HEAD_BYTES, 0));
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    return { kind: code === 'ENOENT' || code === 'ENOTDIR' ? 'missing' : 'ordinary' };
+  }
+  if (!isMirrorHeader(head)) return readMarker(head.toString('latin1')) ?? { kind: 'ordinary' };
+  const isTorn = head[HEADER.readVersion] === UNKNOWN_VERSION;
+  return { kind: 'mirror', stamp: readStamp(head.subarray(STAMP.cluster)), isTorn };
+}
+
+export function isMirrorHeader(bytes: Uint8Array): boolean {
+  const start = String.fromCharCode(...bytes.subarray(0, SQLITE_MAGIC.length));
+  return start === SQLITE_MAGIC && bytes[HEADER.writeVersion] === UNKNOWN_VERSION;
+}
+
+function readStamp(bytes: Buffer): Stamp {
+  const field = (from: number, to: number): string =>
+    bytes.toString('hex', from - STAMP.cluster, to - STAMP.cluster);
+  return {
+    cluster: field(STAMP.cluster, STAMP.id),
+    id: Number.parseInt(field(STAMP.id, STAMP.index), 16),
+    index: Number.parseInt(field(STAMP.index, STAMP.place), 16),
+    place: field(STAMP.place, STAMP.end),
+  };
+}
+
+function stampText({ cluster, id, index, place }: Stamp): string {
+  const digits = (value: number, bytes: number): string =>
+    value.toString(16).padStart(2 * bytes, '0');
+  const numbers = digits(id, STAMP.index - STAMP.id) + digits(index, STAMP.place - STAMP.index);
+  return cluster + numbers + place;
+}
+
+/** Makes page 1 of a database that of its mirror. A new `counter` makes open readers drop their caches. */
+export function stampHeader(page: Uint8Array, stamp: Stamp, counter: number): void {
+  page[HEADER.writeVersion] = UNKNOWN_VERSION;
+  page.set(Buffer.from(stampText(stamp), 'hex'), STAMP.cluster);
+  setHeaderField(page, HEADER.changeCounter, counter);
+  setHeaderField(page, HEADER.validFor, counter);
+}
+
+/** A copy of a mirror's header with which SQLite refuses to read the file. */
+export function tornHeader(page: Uint8Array): Uint8Array {
+  const header = new Uint8Array(page.subarray(0, HEADER.bytes));
+  header[HEADER.readVersion] = UNKNOWN_VERSION;
+  return header;
+}
+
+/** Makes the header of a mirror that of an ordinary file. */
+export function clearStamp(header: Uint8Array): void {
+  header[HEADER.writeVersion] = 1;
+  header.fill(0, STAMP.cluster, STAMP.end);
+}
+
+/** Changes the header of a mirror in place. A single small write is atomic. */
+export function editHeader(path: string, edit: (header: Uint8Array) => void): void {
+  withFile(path, 'r+', (descriptor) => {
+    const header = new Uint8Array(HEADER.bytes);
+    readSync(descriptor, header, 0, header.length, 0);
+    edit(header);
+    writeSync(descriptor, header, 0, header.length, 0);
+  });
+}
+
+export function markerText(stamp: Stamp, database: string): string {
+  return `${MARKER_MAGIC}${stampText(stamp)} ${database}
+
+The data of this file is in the database ${database} of a Quorlite cluster, and has not been downloaded yet.
+The application downloads it when it opens the file. To do that now, run: npx quorlite file fetch FILE
+`;
+}
+
+function readMarker(text: string): Found | null {
+  if (!text.startsWith(MARKER_MAGIC)) return null;
+  const [, stamp, database] = /^([0-9a-f]{40}) (\S+)\n/.exec(text.slice(MARKER_MAGIC.length)) ?? [];
+  if (stamp === undefined || database === undefined) return null;
+  return { kind: 'marker', stamp: readStamp(Buffer.from(stamp, 'hex')), database };
+}
+
+function withFile(path: string, flags: string, use: (descriptor: number) => void): void {
+  const descriptor = openSync(Buffer.from(path), flags);
+  try {
+    use(descriptor);
+  } finally {
+    closeSync(descriptor);
+  }
+}

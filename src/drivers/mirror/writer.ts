@@ -1,0 +1,192 @@
+/** Writes one snapshot of a database to its mirror, as a new file or as the pages that differ. The caller holds the lock. */
+import { closeSync, ftruncateSync, openSync, statfsSync, statSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { emptyFirstPage, HEADER, headerField, setHeaderField } from '../../../wasm/file-header.ts';
+import { hashText } from '../../../wasm/page-store/pin.ts';
+import { type HashHalves, PAGE_SIZE, type PageHasher, type Pin } from '../../../wasm/page-store.ts';
+import { removeEntry, syncDirectory } from '../../runtime/servers/directory-entries.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { JOURNAL_FILE, Journal, type JournalEnd } from './journal.ts';
+import type { MirrorLock } from './lock.ts';
+import { inSlices, readAt, syncData, writeAt } from './page-io.ts';
+import { copyPermissions, type MirrorContent, type Sidecar } from './sidecar.ts';
+import { type Stamp, stampHeader } from './stamp.ts';
+
+const ZERO: HashHalves = { lo: 0, hi: 0 };
+/** A large write leaves this much of the disk to the node's log, or a twentieth of a small disk. */
+const RESERVE_BYTES = 256 * 1024 * 1024;
+const LARGE_PAGES = 256;
+
+export interface MirrorSource {
+  readonly database: string;
+  readonly stamp: Stamp;
+  readonly pin: Pin;
+  readonly hashPage: PageHasher;
+}
+
+/** The pages after the first that differ from the source, and the hash that all of them have in the file. */
+interface Difference {
+  readonly pages: number[];
+  readonly restHash: string;
+}
+
+export class MirrorWriter {
+  readonly #sidecar: Sidecar;
+  readonly #lock: MirrorLock;
+  readonly #source: MirrorSource;
+  /** An empty file would be writable, so the mirror of an empty database has a page. */
+  readonly #pageCount: number;
+  readonly #restHash: HashHalves;
+
+  constructor(sidecar: Sidecar, lock: MirrorLock, source: MirrorSource) {
+    const { pin } = source;
+    this.#sidecar = sidecar;
+    this.#lock = lock;
+    this.#source = source;
+    this.#pageCount = Math.max(pin.pageCount, 1);
+    const first = pin.pageHash(1);
+    this.#restHash = {
+      hi: Number.parseInt(pin.hash.slice(0, 8), 16) ^ first.hi,
+      lo: Number.parseInt(pin.hash.slice(8), 16) ^ first.lo,
+    };
+  }
+
+  /** Replaces the marker or the mirror with a new file. */
+  async create(): Promise<void> {
+    const sidecar = this.#sidecar;
+    const temporary = sidecar.pathOf('new');
+    const replaced = statSync(sidecar.file, { throwIfNoEntry: false });
+    this.#expectSpace(this.#pageCount);
+    try {
+      const descriptor = openSync(temporary, 'w', 0o644);
+      try {
+        if (replaced !== undefined) copyPermissions(replaced, temporary);
+        await this.#writeFrom(descriptor, 1);
+        await syncData(descriptor);
+      } finally {
+        closeSync(descriptor);
+      }
+      this.#lock.expectHeld();
+      // An older journal must not be taken for that of the new file.
+      removeEntry(sidecar.pathOf(JOURNAL_FILE));
+      sidecar.replaceFile(temporary, null);
+    } finally {
+      if (this.#lock.isHeld) removeEntry(temporary);
+    }
+    sidecar.removeHolds();
+    sidecar.writeRecord(this.#record());
+    syncDirectory(dirname(sidecar.file));
+  }
+
+  /**
+   * Updates a mirror whose stamp is `base`. `known` is its content according to the record, and `written` probably has the
+   * pages that changed since. Returns false without a change if the file does not have that content.
+   */
+  async update(
+    base: Stamp,
+    known: MirrorContent | undefined,
+    written: ReadonlySet<number> | null,
+  ): Promise<boolean> {
+    const sidecar = this.#sidecar;
+    const descriptor = openSync(sidecar.file, 'r+');
+    try {
+      const header = readAt(descriptor, HEADER.bytes, 0);
+      const oldCount = Math.max(known?.pageCount ?? headerField(header, HEADER.pageCount), 1);
+      let found = known && written && (await this.#compare(descriptor, oldCount, written));
+      if (!found || found.restHash !== known?.restHash)
+        found = await this.#compare(descriptor, oldCount, null);
+      if (known !== undefined && found.restHash !== known.restHash) return false;
+      const pages = [1, ...found.pages];
+      this.#expectSpace(pages.length + Math.max(0, this.#pageCount - oldCount));
+      await this.#append(descriptor, oldCount);
+      const counter = headerField(header, HEADER.changeCounter) + 1;
+      const end = { base: base.index, record: this.#record() };
+      const read = (page: number, out: Uint8Array): void => this.#read(page, out, counter);
+      await new Journal(sidecar, this.#lock).commit(pages, read, end);
+      return true;
+    } finally {
+      closeSync(descriptor);
+    }
+  }
+
+  /** Readers ignore pages beyond the count in the header, so new pages need no journal. */
+  async #append(descriptor: number, oldCount: number): Promise<void> {
+    if (this.#pageCount <= oldCount) return;
+    try {
+      await this.#writeFrom(descriptor, oldCount + 1);
+      await syncData(descriptor);
+    } catch (error) {
+      if (this.#lock.isHeld) ftruncateSync(descriptor, oldCount * PAGE_SIZE);
+      throw error;
+    }
+  }
+
+  /** Reads only `written` and the truncated pages, if that is given, and takes the others to be equal. */
+  async #compare(
+    descriptor: number,
+    oldCount: number,
+    written: ReadonlySet<number> | null,
+  ): Promise<Difference> {
+    const { pin, hashPage } = this.#source;
+    const shared = Math.min(oldCount, this.#pageCount);
+    const pages: number[] = [];
+    let { lo, hi } = this.#restHash;
+    const add = (page: number, had: HashHalves): void => {
+      const has = pin.pageHash(page);
+      if (had.lo === has.lo && had.hi === has.hi) return;
+      lo ^= had.lo ^ has.lo;
+      hi ^= had.hi ^ has.hi;
+      if (page <= shared) pages.push(page);
+    };
+    const addRange = (first: number, last: number): void => {
+      const bytes = readAt(descriptor, (last - first + 1) * PAGE_SIZE, (first - 1) * PAGE_SIZE);
+      for (let page = first, at = 0; page <= last; page++, at += PAGE_SIZE)
+        add(page, hashPage(page, bytes.subarray(at, at + PAGE_SIZE)));
+    };
+    const chosen = [...(written ?? [])].filter((page) => page > 1 && page <= shared);
+    chosen.sort((one, other) => one - other);
+    await inSlices(chosen.length, this.#lock, (from, to) => {
+      for (const page of chosen.slice(from, to)) addRange(page, page);
+    });
+    const done = written === null ? 1 : shared;
+    await inSlices(oldCount - done, this.#lock, (from, to) => addRange(done + from + 1, done + to));
+    for (let page = oldCount + 1; page <= this.#pageCount; page++) add(page, ZERO);
+    return { pages, restHash: hashText(lo, hi) };
+  }
+
+  #writeFrom(descriptor: number, first: number): Promise<void> {
+    return inSlices(this.#pageCount - first + 1, this.#lock, (from, to) => {
+      const bytes = Buffer.allocUnsafeSlow((to - from) * PAGE_SIZE);
+      for (let at = 0; at < to - from; at++)
+        this.#read(first + from + at, bytes.subarray(at * PAGE_SIZE, (at + 1) * PAGE_SIZE), 1);
+      writeAt(descriptor, bytes, (first + from - 1) * PAGE_SIZE);
+    });
+  }
+
+  #read(page: number, out: Uint8Array, counter: number): void {
+    const { pin, stamp } = this.#source;
+    const bytes = pin.page(page) ?? (page === 1 ? emptyFirstPage() : null);
+    if (bytes === null) out.fill(0);
+    else out.set(bytes);
+    if (page > 1) return;
+    stampHeader(out, stamp, counter);
+    setHeaderField(out, HEADER.pageCount, this.#pageCount);
+  }
+
+  #record(): JournalEnd['record'] {
+    const { database, stamp, pin } = this.#source;
+    const { cluster, id, index } = stamp;
+    const restHash = hashText(this.#restHash.lo, this.#restHash.hi);
+    const content = { index, hash: pin.hash, restHash, pageCount: pin.pageCount };
+    return { cluster, id, database, content, kept: this.#sidecar.readRecord()?.kept };
+  }
+
+  /** The mirror must not take the space that a commit needs. */
+  #expectSpace(pages: number): void {
+    if (pages < LARGE_PAGES) return;
+    const { bavail, blocks, bsize } = statfsSync(this.#sidecar.directory);
+    const reserve = Math.min(RESERVE_BYTES, (blocks * bsize) / 20);
+    if (blocks > 0 && pages * PAGE_SIZE > bavail * bsize - reserve)
+      throw new QuorliteError('STORAGE_FAILED', 'its disk is nearly full', { hint: 'free space' });
+  }
+}

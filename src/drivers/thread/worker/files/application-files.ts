@@ -1,0 +1,350 @@
+/** Opens and reads the application's files: it decides what may happen to the file at a path, and shares the mirrors. */
+import { accessSync, constants, mkdirSync, writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { fingerprintOf, importedMark } from '../../../../import/sqlite/file-marks.ts';
+import { codeOf } from '../../../../runtime/servers/directory-entries.ts';
+import { QuorliteError } from '../../../../util/error.ts';
+import { LocalFiles } from '../../../local-files.ts';
+import { withMirrorLock } from '../../../mirror/lock.ts';
+import { hasOtherReaders } from '../../../mirror/other-readers.ts';
+import { createMarker, placeMarker, restamp } from '../../../mirror/placement.ts';
+import { stateOf } from '../../../mirror/sidecar.ts';
+import { inspect, isSameOrigin } from '../../../mirror/stamp.ts';
+import { DatabaseNames } from '../../../names.ts';
+import type { OpenRequest, PathResults, Settings } from '../../protocol.ts';
+import type { Host } from '../host.ts';
+import type { Hosts } from '../hosts.ts';
+import { openLocalFile } from '../local-file.ts';
+import { notice } from '../log.ts';
+import { Provisioner } from '../provision.ts';
+import { hasCode } from '../retry.ts';
+import { InUse } from './in-use.ts';
+import { type Location, Locator, mirroredFileOf } from './locator.ts';
+import {
+  changedOutside,
+  command,
+  databaseMissing,
+  disagreement,
+  removedOutside,
+} from './messages.ts';
+import { Mirror } from './mirror.ts';
+import { UndoPoints } from './undo-points.ts';
+import { reportUntouched } from './untouched.ts';
+
+/** What belongs to one host. */
+export interface Access {
+  readonly host: Host;
+  readonly locator: Locator;
+  readonly provisioner: Provisioner;
+  readonly undoPoints: UndoPoints;
+}
+
+interface SharedMirror {
+  readonly mirror: Mirror;
+  users: number;
+  /** How many of the users are open files. */
+  connections: number;
+  /** Whether one of those could write. */
+  hasWriter: boolean;
+}
+
+export class ApplicationFiles {
+  readonly settings: Settings;
+  readonly names: DatabaseNames;
+  readonly local: LocalFiles;
+  readonly inUse: InUse = new InUse();
+  /** Whether a connection of this thread has the write lock of that file. */
+  readonly holdsLock: (path: string) => boolean;
+  /** The paths whose databases the application has just deleted or renamed. A file that it puts there is imported immediately. */
+  readonly vacated: Set<string> = new Set();
+  readonly #hosts: Hosts;
+  readonly #accesses = new WeakMap<Host, Access>();
+  #latest: Access | null = null;
+  readonly #mirrors = new Map<string, SharedMirror>();
+  readonly #closing = new Set<Promise<void>>();
+  /** The id of the database that each path has had a file of in this process. */
+  readonly #seen = new Map<string, number>();
+  readonly #reported = new Set<string>();
+
+  constructor(settings: Settings, hosts: Hosts, holdsLock: (path: string) => boolean) {
+    this.settings = settings;
+    this.names = new DatabaseNames({ ...settings.env, QUORLITE_ROOT: settings.root });
+    this.local = new LocalFiles(settings.env, settings.root);
+    this.holdsLock = holdsLock;
+    this.#hosts = hosts;
+  }
+
+  async access(): Promise<Access> {
+    const host = await this.#hosts.current();
+    if (!this.#accesses.has(host)) {
+      const { timeoutMs, undoMs } = this.settings;
+      const locator = new Locator(host, this.names, timeoutMs);
+      const provisioner = new Provisioner(host, timeoutMs);
+      const undoPoints = new UndoPoints(locator, undoMs);
+      this.#accesses.set(host, { host, locator, provisioner, undoPoints });
+    }
+    return (this.#latest = this.#accesses.get(host)!);
+  }
+
+  noticeOnce(text: string): void {
+    if (!this.#reported.has(text)) notice(text);
+    this.#reported.add(text);
+  }
+
+  tick(): void {
+    if (this.#latest === null) return;
+    for (const { mirror, connections } of this.#mirrors.values()) {
+      if (connections === 0) continue;
+      mirror.tick();
+      this.inUse.respond(mirror, this.#latest.locator);
+    }
+    this.#latest.undoPoints.tick();
+  }
+
+  /** Updates all mirrors before the host closes. Nothing runs in the background until the next request. */
+  async flush(): Promise<void> {
+    this.#latest = null;
+    const flushing = [...this.#mirrors.values()].map(({ mirror }) => mirror.flush());
+    await Promise.all([...flushing, ...this.#closing]);
+  }
+
+  /** Makes sure that the database exists, and that the file is its mirror. The caller passes that to `close`. */
+  async open(request: OpenRequest): Promise<{ name: string; mirror: Mirror | null }> {
+    const { path, create, isReadOnly, isOwnFile } = request;
+    const { host, locator, provisioner } = await this.access();
+    let location = await locator.locate(path);
+    let imported: string | undefined;
+    if (location.relation === 'orphan' && location.id === null) throw orphaned(location);
+    if (location.relation === 'other') {
+      const { name, found } = location;
+      const state = stateOf(path);
+      const mayImport = found.kind === 'ordinary' || found.kind === 'mirror';
+      if (found.kind === 'marker' && location.id === null) throw orphaned(location);
+      // An empty file is an empty database, which needs no permission to be created.
+      const provision = { name, path, create: create || found.kind !== 'missing', isOwnFile };
+      if (await provisioner.provide(provision, mayImport)) imported = state;
+      location = await locator.locate(path);
+    }
+    const { name } = location;
+    if (location.id === null) throw new QuorliteError('NOT_FOUND', `${path} was deleted`);
+    if (!(await locator.isMirrored(location))) {
+      if (location.relation === 'orphan') throw orphaned(location);
+      const report = { host, wasImported: imported !== undefined, isReadOnly };
+      for (const text of reportUntouched(location, report)) this.noticeOnce(text);
+      return { name, mirror: null };
+    }
+    this.vacated.delete(path);
+    const shared = this.#share(location);
+    shared.connections++;
+    shared.hasWriter ||= !isReadOnly;
+    try {
+      await this.#adopt(location, shared.mirror, imported, isOwnFile);
+    } catch (error) {
+      // The database can be used although its file cannot be written.
+      if (isLocalFailure(error)) shared.mirror.report(error);
+      else {
+        this.close(shared.mirror);
+        throw error;
+      }
+    }
+    return { name, mirror: shared.mirror };
+  }
+
+  close(mirror: Mirror): void {
+    const shared = this.#mirrors.get(mirror.file.path);
+    if (shared?.mirror !== mirror) return;
+    shared.connections--;
+    this.#release(shared);
+  }
+
+  #share(location: Location): SharedMirror {
+    const file = mirroredFileOf(location);
+    let shared = this.#mirrors.get(file.path);
+    if (shared === undefined || shared.mirror.isGone || !isSameOrigin(shared.mirror.file, file)) {
+      void shared?.mirror.close();
+      const deps = { timeoutMs: this.settings.timeoutMs, currentHost: () => this.#hosts.current() };
+      shared = { mirror: new Mirror(file, deps), users: 0, connections: 0, hasWriter: false };
+      this.#mirrors.set(file.path, shared);
+    }
+    shared.users++;
+    return shared;
+  }
+
+  #release(shared: SharedMirror): void {
+    const { mirror } = shared;
+    if (--shared.users > 0 || this.#mirrors.get(mirror.file.path) !== shared) return;
+    this.#mirrors.delete(mirror.file.path);
+    const closing = mirror.flush().then(() => mirror.close());
+    this.#closing.add(closing);
+    void closing.then(() => this.#closing.delete(closing));
+  }
+
+  /** Stops the updates of a file, and fails the later calls of its connections. */
+  async forget(path: string): Promise<void> {
+    const shared = this.#mirrors.get(path);
+    this.#mirrors.delete(path);
+    this.#seen.delete(path);
+    await Promise.all([shared?.mirror.close(), ...this.#closing]);
+  }
+
+  async withMirror<T>(location: Location, work: (mirror: Mirror) => Promise<T>): Promise<T> {
+    const shared = this.#share(location);
+    try {
+      return await work(shared.mirror);
+    } finally {
+      this.#release(shared);
+    }
+  }
+
+  /** Makes the file of a mirrored database its own. `imported` is the `stateOf` the file if this process has just imported it. */
+  async #adopt(
+    location: Location,
+    mirror: Mirror,
+    imported?: string,
+    isOwnFile?: boolean,
+  ): Promise<void> {
+    const { path, found } = location;
+    if (location.relation === 'own') await this.#expectUnchanged(location, mirror);
+    else if (location.relation === 'orphan' && found.kind === 'mirror')
+      await this.#adoptEqual(location, mirror);
+    else await this.#displace(location, imported, isOwnFile);
+    this.#seen.set(path, location.id!);
+    mirror.isAdopted = true;
+    const record = location.sidecar.readRecord();
+    // A mirror that is only outdated is updated in the background.
+    if (
+      inspect(path).kind !== 'mirror' ||
+      record?.content === undefined ||
+      record.state !== stateOf(path)
+    )
+      await mirror.refresh(false);
+  }
+
+  async #expectUnchanged(location: Location, mirror: Mirror): Promise<void> {
+    const { path, name, found, record } = location;
+    if (found.kind !== 'mirror') return;
+    if (isSameOrigin(record, found.stamp) && (record!.content?.index ?? 0) > found.stamp.index)
+      throw changedOutside(path, name);
+    const { index, hash } = await mirror.catchUp();
+    if (found.stamp.index > index) await this.#adoptEqual(location, mirror, { index, hash });
+  }
+
+  /** A mirror of another history, as after a restore of the whole cluster, can continue only if it has the same content. */
+  async #adoptEqual(
+    location: Location,
+    mirror: Mirror,
+    known?: { readonly index: number; readonly hash: string },
+  ): Promise<void> {
+    const { path, name, record, sidecar, relation } = location;
+    const { index, hash } = known ?? (await mirror.catchUp());
+    if (record?.content?.hash !== hash || record.state !== stateOf(path)) {
+      const what = relation === 'own' ? 'is ahead of the cluster' : 'belongs to another database';
+      throw disagreement(path, name, what);
+    }
+    await withMirrorLock(sidecar, this.settings.timeoutMs, (lock) =>
+      restamp(sidecar, lock, mirror.file, index),
+    );
+  }
+
+  /** Puts the marker in the place of a missing or empty file, or of one whose data the database has had. */
+  async #displace(location: Location, imported?: string, isOwnFile?: boolean): Promise<void> {
+    const { path, name, sidecar, record, found } = location;
+    const { host, locator } = await this.access();
+    const hasData = found.kind === 'ordinary' || found.kind === 'mirror';
+    const state = stateOf(path);
+    if (!hasData && this.#seen.get(path) === location.id) throw removedOutside(path, name);
+    const label = hasData && state !== imported ? await importedAs(location, locator) : undefined;
+    if (found.kind !== 'missing') accessSync(path, constants.W_OK);
+    const kept = await withMirrorLock(sidecar, this.settings.timeoutMs, async () => {
+      // Another process on this machine may have been faster.
+      if (isSameOrigin(inspect(path).stamp, mirroredFileOf(location))) return null;
+      if (label === null || stateOf(path) !== state)
+        throw record?.content ? changedOutside(path, name) : unknownFile(location);
+      // What the application has just written itself is no original.
+      const keeps = hasData && !isOwnFile;
+      if (hasData && (await hasOtherReaders(path)))
+        notice(`another program has ${path} open. Stop it: its writes cannot reach the cluster`);
+      return placeMarker(sidecar, mirroredFileOf(location), keeps, label);
+    });
+    if (!hasData && record?.content !== undefined)
+      notice(`${path} was missing or empty, so it is downloaded again from the database ${name}`);
+    if (!hasData || kept === null) return;
+    const how = imported === undefined ? 'had been imported' : 'was imported';
+    notice(
+      `${path} ${how} into the database ${name}, and is now a mirror that other programs can only read. The original is kept as ${kept}, with any -wal file. To make the mirror an ordinary file again, run: ${command('file', 'release', path)}. To copy the data, run: ${command('export', `${path}.export.db`, ...host.exportArguments, '--database', name)}`,
+    );
+  }
+
+  /** Creates the file if the cluster has its database. Returns whether the file has appeared or disappeared. */
+  async exists(path: string): Promise<boolean> {
+    const { locator, provisioner } = await this.access();
+    const existed = inspect(path).kind !== 'missing';
+    const location = await locator.locate(path);
+    const { id, name, found } = location;
+    if (found.kind !== 'missing') return false;
+    if (id !== null && this.#seen.get(path) === id) return false;
+    if (id === null && !(await provisioner.isImporting(name))) {
+      // An import may have finished between the two reads.
+      return (await locator.locate(path)).id === null ? existed : this.exists(path);
+    }
+    if (await locator.isMirrored(location)) createMarker(mirroredFileOf(location));
+    else placeEmptyFile(path);
+    return true;
+  }
+
+  /** Updates the mirror before the application reads it. */
+  async read(path: string, holds: boolean): Promise<PathResults['read']> {
+    const open = this.#mirrors.get(path);
+    try {
+      if (open?.connections && open.mirror.isAdopted && !open.mirror.isGone && inspect(path).kind === 'mirror')
+        return await open.mirror.refresh(holds);
+    } catch (error) {
+      if (!hasCode(error, 'NOT_FOUND')) throw error;
+    }
+    await this.exists(path);
+    const { locator } = await this.access();
+    const location = await locator.locate(path);
+    if (!(await locator.isMirrored(location))) return null;
+    if (location.found.kind === 'missing') return null;
+    try {
+      return await this.withMirror(location, async (mirror) => {
+        await this.#adopt(location, mirror);
+        return mirror.refresh(holds);
+      });
+    } catch (error) {
+      // A file that nobody can write is as current as it would be with SQLite.
+      const isReadOnly = location.relation === 'other' && /^(?:EROFS|EACCES)$/.test(codeOf(error));
+      if (isReadOnly && !open?.hasWriter) return null;
+      throw error;
+    }
+  }
+}
+
+/** A label for a file that the database has imported before, or null for any other. */
+async function importedAs({ path, name }: Location, locator: Locator): Promise<string | null> {
+  const local = await openLocalFile(path).catch(() => null);
+  if (local === null) return null;
+  const fingerprint = await fingerprintOf(local.file, local.wal).finally(() => local.close());
+  const mark = importedMark(locator.database(name), fingerprint);
+  return (await locator.read((options) => mark.get(options))) === 1 ? fingerprint : null;
+}
+
+function unknownFile({ path, name }: Location): QuorliteError {
+  return disagreement(path, name, 'is not the file that was imported');
+}
+
+function orphaned({ path, name, found, record }: Location): QuorliteError {
+  const recorded = found.kind === 'marker' ? found.database : (record?.database ?? name);
+  return databaseMissing(path, recorded, found.kind === 'mirror');
+}
+
+/** Whether it is a failure of this machine's files, and not of the cluster or a disagreement. */
+function isLocalFailure(error: unknown): boolean {
+  if (!(error instanceof QuorliteError)) return /^E[A-Z]+$/.test(codeOf(error));
+  return /^(?:STORAGE_FAILED|LOCK_HELD|LOCK_LOST)$/.test(error.code);
+}
+
+function placeEmptyFile(path: string): void {
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, '', { flag: 'a' });
+}

@@ -1,0 +1,273 @@
+/**
+ * Deletes, renames and overwrites databases along with their files. The cluster changes before the files do, and a new
+ * database exists before the old one is deleted. A crash between two steps therefore leaves a copy too many, never too few.
+ */
+import { accessSync, constants, existsSync, writeFileSync } from 'node:fs';
+import { dirname, join, relative } from 'node:path';
+import { PAGE_SIZE, readPages } from '../../../../../wasm/page-store.ts';
+import { lockWrites } from '../../../../client/connection-commits.ts';
+import type { ImportFile } from '../../../../client/import-contract.ts';
+import { mirroredMark } from '../../../../import/sqlite/file-marks.ts';
+import { removeEntry, renameEntry } from '../../../../runtime/servers/directory-entries.ts';
+import { QuorliteError } from '../../../../util/error.ts';
+import { withMirrorLock } from '../../../mirror/lock.ts';
+import { placeMarker, restamp } from '../../../mirror/placement.ts';
+import { releaseMirror } from '../../../mirror/release.ts';
+import { Sidecar } from '../../../mirror/sidecar.ts';
+import { inspect } from '../../../mirror/stamp.ts';
+import { openLocalFile } from '../local-file.ts';
+import { hasCode, withRetries } from '../retry.ts';
+import type { Access, ApplicationFiles } from './application-files.ts';
+import { type Location, mirroredFileOf } from './locator.ts';
+import { command } from './messages.ts';
+import { withoutEffect } from './untouched.ts';
+
+export class FileChanges {
+  readonly #files: ApplicationFiles;
+  readonly #access: Access;
+
+  constructor(files: ApplicationFiles, access: Access) {
+    this.#files = files;
+    this.#access = access;
+  }
+
+  /** Null unless a change of the file concerns a database. */
+  async locateMirrored(path: string): Promise<Location | null> {
+    if (this.#files.local.has(path)) return null;
+    const { locator } = this.#access;
+    const location = await locator.locate(path);
+    if (await locator.isMirrored(location)) return location;
+    if (location.id !== null) this.#files.noticeOnce(withoutEffect(location));
+    return null;
+  }
+
+  async #locateAll(paths: readonly string[]): Promise<Location[]> {
+    const found: Location[] = [];
+    for (const path of paths) {
+      const location = await this.locateMirrored(path);
+      if (location === null) continue;
+      // The database must stay if the file would.
+      if (existsSync(dirname(path))) accessSync(dirname(path), constants.W_OK);
+      found.push(location);
+    }
+    return found;
+  }
+
+  async #expectUnused(locations: readonly Location[]): Promise<void> {
+    const { inUse } = this.#files;
+    await Promise.all(locations.map((one) => inUse.expectUnused(one, this.#access.locator)));
+  }
+
+  /** Returns the paths that it has removed. */
+  async remove(paths: readonly string[]): Promise<string[]> {
+    const locations = await this.#locateAll(paths);
+    await this.#expectUnused(locations);
+    for (const location of locations) {
+      await this.#withoutWriters([location], async () => {
+        await this.#access.undoPoints.add(location.name);
+        await this.#delete(location);
+      });
+      await this.#removeFile(location);
+    }
+    return locations.map(({ path }) => path);
+  }
+
+  async #delete({ path, name, id }: Location): Promise<void> {
+    const { host, locator } = this.#access;
+    await locator.markDeleted(id!);
+    await host.client.databases.delete(name, locator.limits);
+    await this.#files.forget(path);
+    this.#files.vacated.add(path);
+  }
+
+  async #removeFile({ path, sidecar }: Location): Promise<void> {
+    if (!existsSync(dirname(path))) return;
+    await withMirrorLock(sidecar, this.#files.settings.timeoutMs, () => sidecar.removeWithFile());
+  }
+
+  /** No write may be acknowledged between the fork of a database and its deletion. */
+  async #withoutWriters<T>(locations: readonly Location[], work: () => Promise<T>): Promise<T> {
+    const { locator } = this.#access;
+    const locks: { release(): void }[] = [];
+    try {
+      for (const { path, name } of locations) {
+        // Its own open transaction excludes the others too, and could not end while this call blocks.
+        if (this.#files.holdsLock(path)) continue;
+        locks.push(
+          await lockWrites(locator.database(name), { ...locator.limits, isExclusive: true }),
+        );
+      }
+      return await work();
+    } finally {
+      for (const lock of locks) lock.release();
+    }
+  }
+
+  /** Renames a file, or a directory with `files`. Returns false if it has left that to the caller. */
+  async move(from: string, to: string, files: readonly string[] | null): Promise<boolean> {
+    const sources = await this.#locateAll(files ?? [from]);
+    const target = files === null ? await this.locateMirrored(to) : null;
+    if (target !== null) await this.#moveOnto(sources[0] ?? from, target);
+    else if (sources.length > 0) await this.#rename(sources, from, to, files === null);
+    else if (files === null && this.#files.vacated.has(to)) await this.#moveAndImport(from, to);
+    else return false;
+    return true;
+  }
+
+  /** The target keeps its id, and with that its tokens, webhooks and live queries. */
+  async #moveOnto(source: Location | string, target: Location): Promise<void> {
+    if (typeof source === 'string') {
+      await this.#expectUnused([target]);
+      await this.replaceByFile(target, source, false);
+      return new Sidecar(source).removeWithFile();
+    }
+    await this.#expectUnused([source, target]);
+    await this.#withoutWriters([source], async () => {
+      await this.replaceByDatabase(target, source.name);
+      await this.#delete(source);
+    });
+    await this.#removeFile(source);
+  }
+
+  /** Otherwise the restored data would exist only on this machine until the application opens it. */
+  async #moveAndImport(from: string, to: string): Promise<void> {
+    renameEntry(from, to);
+    const local = await openLocalFile(to).catch(() => null);
+    if (local === null) return;
+    await local.close();
+    const request = { path: to, create: true, isReadOnly: false, isOwnFile: true };
+    const { mirror } = await this.#files.open(request);
+    if (mirror !== null) this.#files.close(mirror);
+  }
+
+  async #rename(sources: Location[], from: string, to: string, isFile: boolean): Promise<void> {
+    const { host, locator } = this.#access;
+    const { local, names, settings } = this.#files;
+    const moves = sources.map((source) => {
+      const path = join(to, relative(from, source.path));
+      return { source, path, name: local.has(path) ? null : names.nameOf(path), id: source.id! };
+    });
+    await this.#expectUnused(sources);
+    await this.#withoutWriters(sources, async () => {
+      const forks: string[] = [];
+      try {
+        for (const move of moves) {
+          const { source, name } = move;
+          // It must be the database's own file that moves, and a local one must be complete.
+          if (source.relation !== 'own' || name === null)
+            await this.#files.read(source.path, false);
+          if (name === null) await this.#access.undoPoints.add(source.name);
+          else if (name !== source.name) {
+            move.id = await this.#fork(source.name, name, move.path);
+            forks.push(name);
+          }
+        }
+        for (const { path } of sources) await this.#files.forget(path);
+        renameEntry(from, to);
+      } catch (error) {
+        for (const name of forks)
+          await host.client.databases.delete(name, locator.limits).catch(() => {});
+        throw error;
+      }
+      if (isFile) moveSidecar(from, to);
+      for (const { source, path, name, id } of moves) {
+        const sidecar = new Sidecar(path);
+        if (name === null) await releaseMirror(path, settings.timeoutMs);
+        else {
+          const file = { path, name, cluster: source.cluster, id };
+          await withMirrorLock(sidecar, settings.timeoutMs, (lock) => restamp(sidecar, lock, file));
+        }
+        if (name !== source.name) await this.#delete(source);
+      }
+    });
+  }
+
+  async #fork(source: string, name: string, path: string): Promise<number> {
+    const { host, locator } = this.#access;
+    try {
+      return (await host.client.databases.fork(source, name, locator.limits)).id;
+    } catch (error) {
+      if (!hasCode(error, 'CONFLICT')) throw error;
+      throw new QuorliteError('LOCK_HELD', `${path} already has the database ${name}`, {
+        hint: `if that is from release 0.4, run: ${command('file', 'fetch', path)}`,
+      });
+    }
+  }
+
+  /** With `withJournals`, it reads the file as SQLite would at its own path. */
+  async replaceByFile(target: Location, path: string, withJournals: boolean): Promise<void> {
+    accessSync(path, constants.R_OK);
+    const local = await openLocalFile(path, withJournals);
+    try {
+      if (local !== null) await this.#replace(target, local.file, local.wal);
+      else await this.#empty(target);
+    } finally {
+      await local?.close();
+    }
+  }
+
+  async replaceByDatabase(target: Location, name: string): Promise<void> {
+    const { host, locator } = this.#access;
+    const replica = await host.openReplica(name);
+    try {
+      await withRetries(locator.limits.timeoutMs, (leftMs) => replica.whenFresh(null, leftMs));
+      const pin = replica.machine().pinPages();
+      const size = pin.pageCount * PAGE_SIZE;
+      const read: ImportFile['read'] = async (offset, length) => {
+        const bytes = new Uint8Array(Math.max(0, Math.min(length, size - offset)));
+        readPages(offset, bytes, (page) => pin.page(page));
+        return bytes;
+      };
+      const replacing =
+        size > 0 ? this.#replace(target, { name, size, read }) : this.#empty(target);
+      await replacing.finally(() => pin.release());
+    } finally {
+      replica.release();
+    }
+  }
+
+  /** An empty file is a database that does not exist yet. */
+  async #empty(target: Location): Promise<void> {
+    await this.#withoutWriters([target], async () => {
+      await this.#access.undoPoints.add(target.name);
+      await this.#delete(target);
+    });
+    await this.#removeFile(target);
+    writeFileSync(target.path, '');
+  }
+
+  async #replace(target: Location, file: ImportFile, wal?: ImportFile): Promise<void> {
+    const { locator, undoPoints } = this.#access;
+    const { path, name, sidecar } = target;
+    const database = locator.database(name);
+    if (this.#files.holdsLock(path))
+      throw new QuorliteError('LOCK_HELD', `a transaction of this program is writing to ${path}`);
+    const { copyPages } = await import('../import-pages.ts');
+    const options = { format: 'sqlite', wal, existing: 'replace', raiseLimits: true } as const;
+    await undoPoints.add(name);
+    if (!(await copyPages(database, file, options)))
+      throw new QuorliteError('NOT_SUPPORTED', `a UTF-16 file cannot replace ${path}`, {
+        hint: 'delete that file first',
+      });
+    await mirroredMark(database).set(1, locator.limits);
+    // The database has been replaced, whatever happens to its mirror.
+    await this.#files.withMirror(target, async (mirror) => {
+      try {
+        await mirror.refresh(false).catch(async () => {
+          await withMirrorLock(sidecar, locator.limits.timeoutMs, () =>
+            placeMarker(sidecar, mirroredFileOf(target), inspect(path).kind === 'ordinary'),
+          );
+          await mirror.refresh(false);
+        });
+      } catch (error) {
+        mirror.report(error);
+      }
+    });
+  }
+}
+
+function moveSidecar(from: string, to: string): void {
+  const [source, target] = [new Sidecar(from), new Sidecar(to)];
+  removeEntry(target.directory);
+  if (existsSync(source.directory)) renameEntry(source.directory, target.directory);
+}

@@ -1,0 +1,144 @@
+/** Finds the database of a path, and how the file at that path relates to it. */
+import type { Client } from '../../../../client/contract.ts';
+import { mirroredMark } from '../../../../import/sqlite/file-marks.ts';
+import { amendError } from '../../../../util/error.ts';
+import { type DatabaseId, MAIN, MAIN_ID } from '../../../../wire/databases.ts';
+import type { MirroredFile } from '../../../mirror/placement.ts';
+import { type FileRecord, Sidecar } from '../../../mirror/sidecar.ts';
+import { type Found, inspect, placeOf, shortClusterId } from '../../../mirror/stamp.ts';
+import type { DatabaseNames } from '../../../names.ts';
+import type { Host } from '../host.ts';
+import { hasCode, withRetries } from '../retry.ts';
+
+/** How long the cluster remembers that the application has deleted a database. */
+const TOMBSTONE_MS = 365 * 86_400_000;
+
+export interface Location {
+  readonly path: string;
+  readonly name: string;
+  readonly cluster: string;
+  /** Null if the database does not exist. */
+  readonly id: DatabaseId | null;
+  readonly sidecar: Sidecar;
+  readonly record: FileRecord | null;
+  readonly found: Found;
+  /**
+   * `own`: the file is the database's mirror or marker. `orphan`: it is that of a database which this cluster lacks, or
+   * no longer has under this name, and may be the last copy. `other`: anything else, including a copy of a mirror.
+   */
+  readonly relation: 'own' | 'orphan' | 'other';
+}
+
+export function mirroredFileOf({ path, name, cluster, id }: Location): MirroredFile {
+  return { path, name, cluster, id: id! };
+}
+
+export class Locator {
+  readonly host: Host;
+  readonly limits: { readonly timeoutMs: number; readonly waitForLongWrites: true };
+  readonly #names: DatabaseNames;
+  #cluster: string | undefined;
+
+  constructor(host: Host, names: DatabaseNames, timeoutMs: number) {
+    this.host = host;
+    this.#names = names;
+    this.limits = { timeoutMs, waitForLongWrites: true };
+  }
+
+  /** It first removes the file if the application has deleted its database, as on another machine. */
+  async locate(path: string): Promise<Location> {
+    const sidecar = new Sidecar(path);
+    // Read before the catalog, so that the file is not newer than that.
+    const record = sidecar.readRecord();
+    const found = inspect(path);
+    let name = this.#names.nameOf(path);
+    let id = await this.#idOf(name);
+    this.#cluster ??= await this.#clusterId();
+    const cluster = this.#cluster;
+    const { stamp } = found;
+    const isHere = stamp?.place === placeOf(path);
+    const earlier =
+      found.kind === 'marker' && isHere
+        ? { ...found.stamp, database: found.database }
+        : record?.path === path && record;
+    // The program may have started in another directory.
+    if (earlier && earlier.cluster === cluster && earlier.database !== name) {
+      if (this.#names.mayKeep(path, earlier.database)) {
+        const earlierId = await this.#idOf(earlier.database);
+        if (earlierId === earlier.id) [name, id] = [earlier.database, earlierId];
+      }
+    }
+    const base = { path, name, cluster, id, sidecar, record, found };
+    if (stamp?.cluster === cluster && stamp.id === id) return { ...base, relation: 'own' };
+    if (stamp === undefined || !isHere) return { ...base, relation: 'other' };
+    if (stamp.cluster !== cluster || !(await this.#wasDeleted(stamp.id)))
+      return { ...base, relation: 'orphan' };
+    // Without its record, a mirror is a backup that was put back.
+    if (found.kind === 'mirror' && record?.id !== stamp.id) return { ...base, relation: 'other' };
+    if (inspect(path).stamp?.id === stamp.id) sidecar.removeWithFile();
+    return this.locate(path);
+  }
+
+  /** Whether the application's calls on the file concern its database. They do not for one of release 0.4. */
+  async isMirrored({ relation, id, name }: Location): Promise<boolean> {
+    if (id === null || relation === 'own') return id !== null;
+    return (await this.read((options) => mirroredMark(this.database(name)).get(options))) === 1;
+  }
+
+  database(name: string): Client {
+    return this.host.client.database(name);
+  }
+
+  /** A linearizable read that waits through a failover. */
+  read<T>(
+    run: (options: Locator['limits'] & { consistency: 'linearizable' }) => Promise<T>,
+  ): Promise<T> {
+    return withRetries(this.limits.timeoutMs, (timeoutMs) =>
+      run({ ...this.limits, timeoutMs, consistency: 'linearizable' }),
+    ).catch((error) => {
+      if (!hasCode(error, 'UNAUTHENTICATED')) throw error;
+      throw amendError(error, {
+        hint: 'set QUORLITE_TOKEN to a token or the API secret of this cluster',
+      });
+    });
+  }
+
+  async #idOf(name: string): Promise<DatabaseId | null> {
+    if (name === MAIN) {
+      // A cluster below feature level 4 has no catalog. The read waits until the cluster has its id.
+      if (this.#cluster === undefined)
+        await this.read((options) => mirroredMark(this.database(MAIN)).get(options));
+      return MAIN_ID;
+    }
+    const { databases } = this.host.client;
+    const [first] = await this.read((options) =>
+      databases.list({ ...options, prefix: name, limit: 1 }),
+    );
+    return first?.name === name ? first.id : null;
+  }
+
+  async #clusterId(): Promise<string> {
+    const status = await withRetries(this.limits.timeoutMs, (timeoutMs) =>
+      this.host.client.status({ timeoutMs }),
+    );
+    return shortClusterId(status.clusterId);
+  }
+
+  #tombstones(): ReturnType<Client['cache']> {
+    return this.host.client.cache('_file.deleted');
+  }
+
+  /** Tells the other machines that they may remove their mirrors once the database is gone. */
+  async markDeleted(id: DatabaseId): Promise<void> {
+    await this.#tombstones().set(`${id}`, 1, { ...this.limits, ttlMs: TOMBSTONE_MS });
+  }
+
+  async #wasDeleted(id: DatabaseId): Promise<boolean> {
+    try {
+      return (await this.read((options) => this.#tombstones().get(`${id}`, options))) !== undefined;
+    } catch (error) {
+      if (hasCode(error, 'FORBIDDEN')) return false;
+      throw error;
+    }
+  }
+}

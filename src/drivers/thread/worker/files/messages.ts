@@ -1,0 +1,55 @@
+/** What the operator is told when a file and its database disagree. */
+import { QuorliteError } from '../../../../util/error.ts';
+
+export function command(...words: readonly string[]): string {
+  return `npx quorlite ${words.map(quoted).join(' ')}`;
+}
+
+function quoted(word: string): string {
+  if (/^[\w@.,:/=-]+$/.test(word)) return word;
+  return process.platform === 'win32' ? `"${word}"` : `'${word.replaceAll("'", "'\\''")}'`;
+}
+
+/** The file and the database may both have data that the other lacks. `what` follows the path. */
+export function disagreement(path: string, name: string, what: string): QuorliteError {
+  return new QuorliteError(
+    'CONFIG_INVALID',
+    `${path} ${what}, so neither it nor the database ${name} was changed`,
+    {
+      hint: `to keep the database, run: ${command('file', 'fetch', path)}; to replace it with the file, run: ${command('file', 'import', path)}`,
+    },
+  );
+}
+
+export function changedOutside(path: string, name: string): QuorliteError {
+  return disagreement(path, name, 'was changed or replaced outside the application');
+}
+
+export function removedOutside(path: string, name: string): QuorliteError {
+  return new QuorliteError(
+    'CONFIG_INVALID',
+    `${path} was removed outside the application, but its database ${name} still exists`,
+    {
+      hint: `restart the application to download it again, or run: ${command('databases', 'delete', name)}`,
+    },
+  );
+}
+
+export function databaseMissing(path: string, recorded: string, hasData: boolean): QuorliteError {
+  const fallback = hasData
+    ? `to create the database from the file, run: ${command('file', 'import', path)}; to use the file without Quorlite, run: ${command('file', 'release', path)}`
+    : 'to begin with an empty database, remove the file';
+  return new QuorliteError(
+    'CONFIG_INVALID',
+    `${path} belongs to the database ${recorded}, which this cluster does not have`,
+    {
+      hint: `check QUORLITE_URL, QUORLITE_DATA_DIR, QUORLITE_ROOT and the working directory; ${fallback}`,
+    },
+  );
+}
+
+export function fileDeleted(path: string): QuorliteError {
+  return new QuorliteError('NOT_FOUND', `${path} was deleted or renamed after it was opened`, {
+    hint: 'open it again',
+  });
+}

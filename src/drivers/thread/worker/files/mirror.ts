@@ -1,0 +1,286 @@
+/** Keeps one file current: in the background while it is open, and on demand. */
+import type { Pin } from '../../../../../wasm/page-store.ts';
+import { codeOf } from '../../../../runtime/servers/directory-entries.ts';
+import type { StateMachine } from '../../../../state-machine/contract.ts';
+import { asQuorliteError } from '../../../../util/error.ts';
+import { Journal } from '../../../mirror/journal.ts';
+import { type MirrorLock, withMirrorLock } from '../../../mirror/lock.ts';
+import type { MirroredFile } from '../../../mirror/placement.ts';
+import { journalBeside, type MirrorContent, Sidecar, stateOf } from '../../../mirror/sidecar.ts';
+import { inspect, isSameOrigin, placeOf } from '../../../mirror/stamp.ts';
+import { MirrorWriter } from '../../../mirror/writer.ts';
+import type { Host, LocalReplica } from '../host.ts';
+import { notice } from '../log.ts';
+import { withRetries } from '../retry.ts';
+import { changedOutside, disagreement, fileDeleted, removedOutside } from './messages.ts';
+
+/** After an update, the next one in the background waits for `factor` times its duration, within these bounds. */
+const PAUSE = { factor: 30, leastMs: 500, mostMs: 30_000 } as const;
+/** How long background updates wait for the application's reads of the file, and after a failure. */
+const POSTPONE_MS = 5000;
+/** With more written pages, an update compares the whole file. */
+const MAX_WRITTEN = 65_536;
+
+export interface MirrorDeps {
+  readonly timeoutMs: number;
+  currentHost(): Promise<Host>;
+}
+
+export class Mirror {
+  readonly file: MirroredFile;
+  /** Set once its database is gone. */
+  isGone = false;
+  /** Set once the file is the database's own. Until then, only `refresh` touches it. */
+  isAdopted = false;
+  readonly #sidecar: Sidecar;
+  readonly #deps: MirrorDeps;
+  #queue: Promise<unknown> = Promise.resolve();
+  #pending = 0;
+  #host: Host | null = null;
+  #replica: LocalReplica | null = null;
+  #machine: StateMachine | null = null;
+  #unwatch = (): void => {};
+  #written = new Set<number>();
+  /** The machine's last change that the file has. */
+  #changedAt = -1;
+  #dueAt = 0;
+  #heldSince: number | null = null;
+  #reported = new Set<string>();
+
+  constructor(file: MirroredFile, deps: MirrorDeps) {
+    this.file = file;
+    this.#sidecar = new Sidecar(file.path);
+    this.#deps = deps;
+  }
+
+  /** The local replica, or null if it is not available now. */
+  get machine(): StateMachine | null {
+    try {
+      return this.#replica?.isRunning ? this.#machineOf(this.#replica) : null;
+    } catch (error) {
+      this.isGone ||= asQuorliteError(error).code === 'NOT_FOUND';
+      return null;
+    }
+  }
+
+  #machineOf(replica: LocalReplica): StateMachine {
+    if (!isSameOrigin(replica.origin(), this.file)) throw fileDeleted(this.file.path);
+    return replica.machine();
+  }
+
+  get #isOutdated(): boolean {
+    const { machine } = this;
+    if (this.isGone || !this.isAdopted) return false;
+    return (
+      machine === null || machine !== this.#machine || machine.lastChangedAt() !== this.#changedAt
+    );
+  }
+
+  /** Starts an update in the background if one is due. */
+  tick(): void {
+    if (!this.#isOutdated || this.#pending > 0 || performance.now() < this.#dueAt) return;
+    void this.#enqueue(() => this.#update(true)).catch((error) => this.report(error));
+  }
+
+  /** Writes what the local replica has. A failure is only reported, because the commits are safe. */
+  async flush(): Promise<void> {
+    if (this.#isOutdated)
+      await this.#enqueue(() => this.#update(false)).catch((error) => this.report(error));
+  }
+
+  /** Waits until the local replica has every acknowledged write. Returns its state then. */
+  catchUp(): Promise<{ readonly index: number; readonly hash: string }> {
+    return this.#enqueue(async () => {
+      const machine = await this.#freshMachine();
+      const pin = machine.pinPages();
+      pin.release();
+      return { index: machine.applied.index, hash: pin.hash };
+    });
+  }
+
+  /** Makes the file include every acknowledged write. With `holds`, it also returns a hold (`Sidecar.addHold`). */
+  refresh(holds: boolean): Promise<{ readonly pageCount: number; readonly hold: string | null }> {
+    return this.#enqueue(async () => {
+      await this.#freshMachine();
+      const pageCount = await this.#update(false);
+      const hold = holds
+        ? await this.#withLock(() => this.#sidecar.addHold()).catch(ifUnwritable)
+        : null;
+      return { pageCount, hold };
+    });
+  }
+
+  /** Prints each kind of failure once. */
+  report(thrown: unknown): void {
+    const { code, hint } = asQuorliteError(thrown);
+    const { message } = thrown as Error;
+    this.#dueAt = performance.now() + (code === 'LOCK_HELD' ? PAUSE.leastMs : POSTPONE_MS);
+    // The application's own calls report a cluster that is unavailable.
+    if (/^(?:NOT_FOUND|NOT_READY|NO_QUORUM|SHUTTING_DOWN|SNAPSHOT_TOO_OLD)$/.test(code)) return;
+    const start = code === 'CONFIG_INVALID' ? '' : `${this.file.path} cannot be updated: `;
+    this.#notice(`${start}${message}${hint ? ` (${hint})` : ''}`);
+  }
+
+  #notice(text: string): void {
+    if (!this.#reported.has(text)) notice(text);
+    this.#reported.add(text);
+  }
+
+  /** Waits for the running updates. */
+  close(): Promise<void> {
+    return this.#enqueue(async () => {
+      this.isGone = true;
+      this.#unwatch();
+      this.#replica?.release();
+      this.#replica = null;
+    });
+  }
+
+  #enqueue<T>(work: () => Promise<T>): Promise<T> {
+    this.#pending++;
+    const result = this.#queue.then(work).finally(() => this.#pending--);
+    this.#queue = result.catch(() => {});
+    return result;
+  }
+
+  #withLock<T>(work: (lock: MirrorLock) => T | Promise<T>): Promise<T> {
+    return withMirrorLock(this.#sidecar, this.#deps.timeoutMs, work);
+  }
+
+  async #currentReplica(): Promise<LocalReplica> {
+    if (this.isGone) throw fileDeleted(this.file.path);
+    const host = await this.#deps.currentHost();
+    if (host !== this.#host || !this.#replica!.isRunning) {
+      const replica = await host.openReplica(this.file.name, this.file.path);
+      this.#replica?.release();
+      this.#host = host;
+      this.#replica = replica;
+    }
+    return this.#replica!;
+  }
+
+  #freshMachine(): Promise<StateMachine> {
+    return withRetries(this.#deps.timeoutMs, async (leftMs) => {
+      const replica = await this.#currentReplica();
+      await replica.whenFresh(null, leftMs);
+      return this.#machineOf(replica);
+    });
+  }
+
+  /** Returns the database's page count. */
+  async #update(mayWait: boolean): Promise<number> {
+    const machine = this.#machineOf(await this.#currentReplica());
+    if (machine !== this.#machine) this.#watch(machine);
+    this.#reportKeptFile();
+    const startedAt = performance.now();
+    const changedAt = machine.lastChangedAt();
+    const { index } = machine.applied;
+    const pin = machine.pinPages();
+    const written = this.#written;
+    this.#written = new Set();
+    let isDone = false;
+    try {
+      isDone =
+        this.#has(pin) ||
+        (await this.#withLock((lock) =>
+          this.#write(lock, { machine, pin, index, written }, mayWait),
+        ));
+      return pin.pageCount;
+    } finally {
+      pin.release();
+      if (isDone) this.#changedAt = changedAt;
+      else for (const page of written) this.#written.add(page);
+      const now = performance.now();
+      const pauseMs = Math.max(PAUSE.factor * (now - startedAt), PAUSE.leastMs);
+      this.#dueAt = now + Math.min(pauseMs, PAUSE.mostMs);
+    }
+  }
+
+  #watch(machine: StateMachine): void {
+    this.#unwatch();
+    this.#machine = machine;
+    this.#changedAt = -1;
+    this.#unwatch = machine.onPageWrite((page) => {
+      if (this.#written.size < MAX_WRITTEN) this.#written.add(page);
+    });
+  }
+
+  /** Whether the file is as its record says, and has that snapshot. */
+  #has(pin: Pin): boolean {
+    const { path } = this.file;
+    const record = this.#sidecar.readRecord();
+    const found = inspect(path);
+    return (
+      found.kind === 'mirror' &&
+      !found.isTorn &&
+      isSameOrigin(found.stamp, this.file) &&
+      record?.content?.hash === pin.hash &&
+      record.content.index === found.stamp.index &&
+      record.path === path &&
+      record.state === stateOf(path)
+    );
+  }
+
+  /** Returns false if it has postponed the update. */
+  async #write(
+    lock: MirrorLock,
+    { machine, pin, index, written }: Update,
+    mayWait: boolean,
+  ): Promise<boolean> {
+    const { path, name, cluster, id } = this.file;
+    const sidecar = this.#sidecar;
+    await new Journal(sidecar, lock).recover();
+    const { kind, stamp: base } = inspect(path);
+    if (kind === 'missing' || kind === 'empty') throw removedOutside(path, name);
+    if (base === undefined || !isSameOrigin(base, this.file)) throw changedOutside(path, name);
+    const journal = journalBeside(path);
+    if (journal !== undefined) throw disagreement(path, name, `has a foreign journal, ${journal}`);
+    const known = kind === 'mirror' ? this.#recordedContent(base.index) : undefined;
+    // Another process on this machine may have been faster.
+    if (kind === 'mirror' && (base.index > index || this.#has(pin))) return true;
+    const stamp = { cluster, id, index, place: placeOf(path) };
+    const source = { database: name, stamp, pin, hashPage: machine.engine.pageHash! };
+    const writer = new MirrorWriter(sidecar, lock, source);
+    const { isHeld } = sidecar;
+    this.#heldSince = isHeld ? (this.#heldSince ?? performance.now()) : null;
+    if (isHeld && mayWait && performance.now() - this.#heldSince! < POSTPONE_MS) return false;
+    const isUntouched = known === undefined || sidecar.readRecord()?.state === stateOf(path);
+    if (kind === 'marker' || (isHeld && isUntouched)) await writer.create();
+    else if (!(await writer.update(base, known, isUntouched ? written : null)))
+      throw changedOutside(path, name);
+    return true;
+  }
+
+  /** Throws if the file is older than the record, as after a restore by another program. */
+  #recordedContent(index: number): MirrorContent | undefined {
+    const record = this.#sidecar.readRecord();
+    const content = isSameOrigin(record, this.file) ? record!.content : undefined;
+    if (content !== undefined && content.index > index)
+      throw changedOutside(this.file.path, this.file.name);
+    return content?.index === index ? content : undefined;
+  }
+
+  /** A connection in WAL mode that was open during the import continues to write to the file that was moved aside. */
+  #reportKeptFile(): void {
+    const [name, state] = this.#sidecar.readRecord()?.kept ?? [];
+    const path = name && this.#sidecar.pathOf(name);
+    if (!path || ['', state].includes(stateOf(path))) return;
+    this.#notice(
+      `${path} has changed since it was moved aside. If a program had ${this.file.path} open then, its later writes are only in that file`,
+    );
+  }
+}
+
+/** This process cannot update such a file either. */
+function ifUnwritable(error: unknown): null {
+  if (/^(?:EROFS|EACCES|ENOSPC)$/.test(codeOf(error))) return null;
+  throw error;
+}
+
+interface Update {
+  readonly machine: StateMachine;
+  readonly pin: Pin;
+  readonly index: number;
+  /** Probably includes the pages that have changed since the last update. */
+  readonly written: ReadonlySet<number>;
+}

@@ -1,0 +1,55 @@
+/** Dispatches the requests that name a path instead of an open file. */
+import { codeOf } from '../../../../runtime/servers/directory-entries.ts';
+import { QuorliteError } from '../../../../util/error.ts';
+import type { PathRequest, Request } from '../../protocol.ts';
+import type { ApplicationFiles } from './application-files.ts';
+import { Listings } from './listing.ts';
+
+const OPERATIONS = /^(?:exists|isMirrored|read|list|remove|move|status|fetch|import|undo)$/;
+const listings = new WeakMap<ApplicationFiles, Listings>();
+
+export function isPathRequest(request: Request): request is PathRequest {
+  return OPERATIONS.test(request.op);
+}
+
+export async function runPathRequest(
+  files: ApplicationFiles,
+  request: PathRequest,
+): Promise<unknown> {
+  try {
+    return await run(files, request);
+  } catch (error) {
+    if (error instanceof QuorliteError || codeOf(error) === '') throw error;
+    // The calling thread takes the system's code from the start of the message.
+    throw new QuorliteError('STORAGE_FAILED', (error as Error).message, { outcome: 'not-applied' });
+  }
+}
+
+async function run(files: ApplicationFiles, request: PathRequest): Promise<unknown> {
+  switch (request.op) {
+    case 'exists':
+      return void (await files.exists(request.path));
+    case 'read':
+      return files.read(request.path, request.holds);
+    case 'list':
+      if (!listings.has(files)) listings.set(files, new Listings(files));
+      return listings.get(files)!.list(request.path, request);
+    case 'isMirrored':
+    case 'remove':
+    case 'move': {
+      const { FileChanges } = await import('./changes.ts');
+      const changes = new FileChanges(files, await files.access());
+      if (request.op === 'remove') return changes.remove(request.paths);
+      if (request.op === 'move') return changes.move(request.from, request.to, request.files);
+      return (
+        (await changes.locateMirrored(request.path)) !== null || files.vacated.has(request.path)
+      );
+    }
+    default: {
+      const { FileCommands } = await import('./commands.ts');
+      const commands = new FileCommands(files, await files.access());
+      if (request.op !== 'status') await commands[request.op](request.path);
+      return commands.status(request.path);
+    }
+  }
+}

@@ -1,0 +1,65 @@
+/** The forks that keep a database's state from before the application deleted or overwrote its file. */
+import { randomBytes } from 'node:crypto';
+import type { DatabaseInfo } from '../../../../wire/databases.ts';
+import { undoPrefix } from '../../../names.ts';
+import type { FileStatus } from '../../protocol.ts';
+import type { Locator } from './locator.ts';
+
+const MAX_NAME_LENGTH = 128;
+const SWEEP_MS = { first: 10_000, later: 600_000 } as const;
+
+export class UndoPoints {
+  readonly #locator: Locator;
+  readonly #keepMs: number;
+  #sweepAt = performance.now() + SWEEP_MS.first;
+
+  constructor(locator: Locator, keepMs: number) {
+    this.#locator = locator;
+    this.#keepMs = keepMs;
+  }
+
+  /** Its name has the prefix, how long it is kept, a random part, and as much of `name` as fits. */
+  async add(name: string): Promise<void> {
+    const { host, limits } = this.#locator;
+    // A short program never reaches its first sweep.
+    await this.#deleteExpired(undoPrefix(name));
+    if (this.#keepMs === 0) return;
+    const fork = `${undoPrefix(name)}${this.#keepMs}@${randomBytes(4).toString('hex')}@${name}`;
+    await host.client.databases.fork(name, fork.slice(0, MAX_NAME_LENGTH), limits);
+    this.#sweepAt = Math.min(this.#sweepAt, performance.now() + this.#keepMs + SWEEP_MS.first);
+  }
+
+  async of(name: string): Promise<FileStatus['undoPoints']> {
+    const newestFirst = (await this.#list(undoPrefix(name))).sort(
+      (one, other) => other.id - one.id,
+    );
+    return newestFirst.map((info) => ({
+      database: info.name,
+      createdAt: info.createdAt!,
+      expiresAt: expiryOf(info),
+    }));
+  }
+
+  /** Every instance with the `admin` right deletes the expired ones. */
+  tick(): void {
+    if (performance.now() < this.#sweepAt) return;
+    this.#sweepAt = performance.now() + SWEEP_MS.later;
+    this.#deleteExpired(undoPrefix()).catch(() => {});
+  }
+
+  async #deleteExpired(prefix: string): Promise<void> {
+    const { host, limits } = this.#locator;
+    for (const info of await this.#list(prefix))
+      if (expiryOf(info) <= Date.now()) await host.client.databases.delete(info.name, limits);
+  }
+
+  #list(prefix: string): Promise<DatabaseInfo[]> {
+    const { databases } = this.#locator.host.client;
+    return this.#locator.read((options) => databases.list({ ...options, prefix }));
+  }
+}
+
+/** NaN for a database that only has such a prefix. */
+function expiryOf({ name, createdAt }: DatabaseInfo): number {
+  return createdAt! + Number(/^_undo@[0-9a-f]{16}@(\d+)@[0-9a-f]{8}@/.exec(name)?.[1]);
+}

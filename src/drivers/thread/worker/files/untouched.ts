@@ -1,0 +1,45 @@
+/** Watches the file of a database that is not mirrored, as under release 0.4. The file is never written. */
+import { writeFileSync } from 'node:fs';
+import { stateOf } from '../../../mirror/sidecar.ts';
+import type { Host } from '../host.ts';
+import type { Location } from './locator.ts';
+import { command } from './messages.ts';
+
+export interface Opening {
+  readonly host: Host;
+  readonly wasImported: boolean;
+  readonly isReadOnly: boolean;
+}
+
+/** Records the file's state at its first opening. Returns the messages for the operator. */
+export function reportUntouched(location: Location, opening: Opening): string[] {
+  const { path, name, cluster, id, sidecar, record, found } = location;
+  const { host, wasImported, isReadOnly } = opening;
+  const isRecorded = record?.path === path && record.id === id && record.cluster === cluster;
+  try {
+    // For programs that test whether their file exists.
+    if (found.kind === 'missing' && !isReadOnly) writeFileSync(path, '', { flag: 'a' });
+    if (!isRecorded && !(found.kind === 'missing' && isReadOnly)) {
+      sidecar.create();
+      sidecar.writeRecord({ cluster, id: id!, database: name });
+    }
+  } catch {
+    // The disk may be read-only, which the database is not.
+  }
+  if (found.kind === 'missing' || found.kind === 'empty') return [];
+  if (isRecorded && record.state !== stateOf(path)) {
+    return [
+      `${path} was changed outside the cluster, and the application does not see that change. To keep the database ${name}, run: ${command('file', 'fetch', path)}; to replace it with the file, run: ${command('file', 'import', path)}`,
+    ];
+  }
+  const where = wasImported ? 'It was imported into' : 'The application uses';
+  const copy = command('export', `${path}.export.db`, ...host.exportArguments, '--database', name);
+  return [
+    `${path} is no longer updated. ${where} the database ${name}. To keep the file current, run: ${command('file', 'fetch', path)}. To write the data to another file, without the old -wal file, run: ${copy}`,
+  ];
+}
+
+/** For a delete, rename or overwrite of the file. */
+export function withoutEffect({ path, name }: Location): string {
+  return `deleting, renaming or overwriting ${path} does nothing to the database ${name}, as in release 0.4. To change that, run: ${command('file', 'fetch', path)}`;
+}

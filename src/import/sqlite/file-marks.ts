@@ -1,0 +1,43 @@
+/** The counters that tell the drop-in drivers about the file of a database (decision 0060). A fork copies them. */
+import type { CallOptions, Client } from '../../client/contract.ts';
+import type { ImportFile } from '../../client/import-contract.ts';
+import type { Counter } from '../../client/modules/counters.ts';
+import { crc32c } from '../../util/crc32c.ts';
+
+const CHUNK_BYTES = 1024 * 1024;
+
+/** It is 1 if the database's file is a mirror. Otherwise the file is left alone, as in release 0.4. */
+export function mirroredMark(database: Client): Counter {
+  return database.counter('_file.mirrored');
+}
+
+/** It is 1 if that file was imported. Another machine with the same file then has nothing new. */
+export function importedMark(database: Client, fingerprint: string): Counter {
+  return database.counter(`_file.imported.${fingerprint}`);
+}
+
+export async function fingerprintOf(
+  file: ImportFile,
+  wal: ImportFile | undefined,
+): Promise<string> {
+  let checksum = 0;
+  for (const part of wal ? [file, wal] : [file]) {
+    for (let at = 0; at < part.size; at += CHUNK_BYTES) {
+      const bytes = await part.read(at, Math.min(CHUNK_BYTES, part.size - at));
+      checksum = crc32c(bytes, 0, bytes.length, checksum);
+    }
+  }
+  return `${file.size + (wal?.size ?? 0)}-${checksum.toString(16)}`;
+}
+
+/** Sets both marks, and returns the second. */
+export async function markImported(
+  database: Client,
+  file: ImportFile,
+  wal: ImportFile | undefined,
+  options: CallOptions,
+): Promise<Counter> {
+  const mark = importedMark(database, await fingerprintOf(file, wal));
+  await Promise.all([mirroredMark(database).set(1, options), mark.set(1, options)]);
+  return mark;
+}

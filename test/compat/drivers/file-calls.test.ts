@@ -1,0 +1,178 @@
+/** The application's own calls on its database files. The same program on real SQLite gives the expected results. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, test, vi } from 'vitest';
+import type { FileStatus } from '../../../src/drivers/thread/protocol.ts';
+import { ensureBuilt } from '../../support/build.ts';
+import { scratchDirectory } from '../../support/driver-process.ts';
+import {
+  fileCommand,
+  NODE_24,
+  runOnce,
+  startApplication,
+  startCluster,
+  startOriginal,
+  withSqlite,
+} from '../../support/file-application.ts';
+import { eventually, freePorts } from '../../support/process-cluster.ts';
+import { SERVER_RUNTIMES } from '../../support/runtimes.ts';
+
+ensureBuilt();
+vi.setConfig({ testTimeout: 120_000 });
+
+/** Each starts with `d/a.db` = [1] and `d/b.db` = [2]. A pair has the code for Node.js, and the runtime's own way. */
+const CALLS: { readonly [name: string]: string | readonly [string, string] } = {
+  unlink: `fs.unlinkSync(a); add(a, 3)`,
+  'unlink with a callback': `await new Promise((done) => fs.unlink(a, done))`,
+  'remove a directory': `await fs.promises.rm(d, { recursive: true }); fs.mkdirSync(d); add(a, 3)`,
+  'remove entry by entry': `for (const name of fs.readdirSync(d)) fs.rmSync(d + '/' + name); fs.rmdirSync(d); fs.mkdirSync(d)`,
+  'unlink while open': `const db = new DatabaseSync(a); db.exec('BEGIN'); insert(db, 3); fs.unlinkSync(a); add(a, 4)`,
+  rename: `fs.renameSync(a, c); add(c, 3)`,
+  'rename onto a database': `await fs.promises.rename(b, a)`,
+  'rename there and back': `fs.renameSync(a, a + '.old'); fs.renameSync(b, a); fs.renameSync(a + '.old', b)`,
+  'rename a directory': `fs.renameSync(d, d + 'x'); add(d + 'x/a.db', 3); fs.renameSync(d + 'x', d)`,
+  'copy while open': `const db = new DatabaseSync(a); insert(db, 3); fs.copyFileSync(a, c); db.close()`,
+  'copy onto a database': `await fs.promises.copyFile(b, a)`,
+  'copy without replacing': `try { fs.copyFileSync(b, a, fs.constants.COPYFILE_EXCL) } catch { add(a, 'failed') }`,
+  'restore a directory': `fs.cpSync(d, d + 'x', { recursive: true }); add(a, 3); add(b, 3);
+    await fs.promises.cp(d + 'x', d, { recursive: true })`,
+  'read and write': `fs.writeFileSync(a, await fs.promises.readFile(b))`,
+  'write through a handle': `const file = await fs.promises.open(a, 'w'); await file.writeFile(fs.readFileSync(b)); await file.close()`,
+  streams: `await pipeline(fs.createReadStream(b), fs.createWriteStream(a))`,
+  'restore from a stream after a delete': `await pipeline(fs.createReadStream(a), fs.createWriteStream(d + '.saved'));
+    add(a, 3); fs.rmSync(a); await pipeline(fs.createReadStream(d + '.saved'), fs.createWriteStream(a))`,
+  truncate: `fs.truncateSync(a); add(a, 3)`,
+  'open without closing': `fs.openSync(a, 'w'); add(a, 3)`,
+  touch: `fs.closeSync(fs.openSync(a, 'a')); fs.appendFileSync(b, '')`,
+  'write during a copy': `const file = fs.openSync(a, 'r'); const { size } = fs.fstatSync(file); const db = new DatabaseSync(a);
+    const bytes = Buffer.alloc(size); fs.readSync(file, bytes, 0, 4096); if (self.isMirrored) { insert(db, 3); fs.statSync(a); }
+    fs.readSync(file, bytes, 4096, size - 4096); fs.closeSync(file); if (!self.isMirrored) insert(db, 3); db.close(); fs.writeFileSync(c, bytes)`,
+  backup: `const db = new DatabaseSync(b); await (await import('node:sqlite')).backup(db, a); db.close()`,
+  'own delete': [`fs.rmSync(a)`, `await (globalThis.Bun?.file(a).delete() ?? globalThis.Deno?.remove(a) ?? fs.rmSync(a))`],
+  'own copy': [
+    `fs.copyFileSync(b, a)`,
+    `await (globalThis.Bun?.write(a, Bun.file(b)) ?? globalThis.Deno?.copyFile(b, a) ?? fs.copyFileSync(b, a))`,
+  ],
+};
+
+const PATHS = (d: string) => `const d = '${d}', [a, b, c] = ['a', 'b', 'c'].map((name) => d + '/' + name + '.db');`;
+const STATE = `return Object.fromEntries(fs.readdirSync(d).sort().map((name) => [name, values(d + '/' + name)]))`;
+
+describe.skipIf(NODE_24.missing)(`calls on database files ${NODE_24.missing}`, () => {
+  for (const runtime of SERVER_RUNTIMES) {
+    test.skipIf(runtime.missing)(`have their usual effect on ${runtime.name}`, async () => {
+      const cwd = scratchDirectory();
+      const original = startOriginal(scratchDirectory());
+      const app = startApplication(cwd, {}, runtime);
+      await app.run('self.isMirrored = true');
+      const states = new Map<string, unknown>();
+      for (const [name, call] of Object.entries(CALLS)) {
+        const paths = PATHS(name.replaceAll(' ', '-'));
+        const [usual, own = usual] = [call].flat();
+        const code = (call?: string) => `${paths} fs.mkdirSync(d); add(a, 1); add(b, 2); { ${call} } ${STATE}`;
+        const expected = await original.run(code(usual));
+        expect.soft(await app.run(code(own)).catch(({ message }) => message), name).toEqual(expected);
+        states.set(paths, expected);
+      }
+      await app.end();
+      expect(app.stderr).not.toMatch(/failed|cannot be updated|is empty/);
+
+      // A machine without the files sees the same.
+      const other = startApplication(scratchDirectory(), { QUORLITE_DATA_DIR: join(cwd, '.quorlite') }, runtime);
+      for (const [paths, expected] of states)
+        expect.soft(await other.run(`${paths} fs.mkdirSync(d, { recursive: true }); ${STATE}`), paths).toEqual(expected);
+    });
+  }
+
+  test('fail where they cannot have their effect', async () => {
+    const cwd = scratchDirectory();
+    const app = startApplication(cwd);
+    await app.run(`add('a.db', 1); add('b.db', 2)`);
+    const failures = {
+      [`fs.appendFileSync('a.db', 'x')`]: 'EPERM',
+      [`fs.truncateSync('a.db', 4096)`]: 'EPERM',
+      [`fs.linkSync('a.db', 'c.db')`]: 'EPERM',
+      [`fs.writeSync(fs.openSync('a.db', 'r+'), 'x')`]: 'EBADF',
+      [`fs.writeFileSync('a.db', 'not a database')`]: 'EIO',
+      [`fs.writeFileSync('a.db', fs.readFileSync('b.db').subarray(0, 4096))`]: 'EIO',
+      [`fs.renameSync('a.db', 'missing/a.db')`]: 'ENOENT',
+      [`fs.renameSync('missing.db', 'a.db')`]: 'ENOENT',
+      [`fs.copyFileSync('missing.db', 'a.db')`]: 'ENOENT',
+    };
+    for (const [call, code] of Object.entries(failures))
+      expect.soft(await app.failure(call), call).toMatchObject({ code });
+    expect(await app.run(`return [values('a.db'), fs.existsSync('missing/a.db')]`)).toEqual([[1], false]);
+
+    // A connection to a deleted file must not reach the next database of that name.
+    await app.run(`self.db = new DatabaseSync('a.db'); fs.rmSync('a.db'); add('a.db', 'next')`);
+    for (const call of ['valuesOf(self.db)', 'insert(self.db, 3)'])
+      expect((await app.failure(call)).message).toContain('was deleted or renamed');
+  });
+
+  test('reach other instances, and fail while one of them has the file open', async () => {
+    const { env } = await startCluster();
+    const [one, two] = [scratchDirectory(), scratchDirectory()].map((cwd) => startApplication(cwd, env));
+    await one!.run(`fs.mkdirSync('tenants/north', { recursive: true }); add('tenants/north/a.db', 1); add('b.db', 2)`);
+    expect(await two!.run(`return fs.readdirSync('tenants')`)).toEqual(['north']);
+    await two!.run(`self.db = new DatabaseSync('tenants/north/' + fs.readdirSync('tenants/north')[0])`);
+    for (const call of [
+      `fs.rmSync('tenants', { recursive: true })`,
+      `fs.renameSync('tenants/north/a.db', 'c.db')`,
+      `fs.copyFileSync('b.db', 'tenants/north/a.db')`,
+    ])
+      expect(await one!.failure(call)).toMatchObject({ code: 'EBUSY' });
+    await two!.run(`insert(self.db, 3); self.db.close()`);
+    const size = await one!.run(`const { size } = fs.statSync('tenants/north/a.db');
+      fs.rmSync('tenants/north/a.db'); return size`);
+    expect(size).toBe(4 * 4096);
+    expect(await two!.run(`return fs.readdirSync('tenants/north')`)).toEqual([]);
+  });
+
+  test('need the admin right to change a database', async () => {
+    const cwd = scratchDirectory();
+    const secret = { secretApi: 'a-secret-for-the-api', secretRaft: 'a-secret-for-raft-too' };
+    const { env, node } = await startCluster(secret);
+    await node.client.databases.create('a.db');
+    const { secret: token } = await node.client.tokens.create('app', { rights: ['pages'], databases: ['a.db'] });
+    const app = startApplication(cwd, { ...env, QUORLITE_TOKEN: token });
+    await app.run(`add('a.db', 1); fs.copyFileSync('a.db', 'saved'); add('a.db', 2)`);
+    for (const call of [`fs.rmSync('a.db')`, `fs.copyFileSync('saved', 'a.db')`, `fs.renameSync('a.db', 'b.db')`])
+      expect(await app.failure(call), call).toMatchObject({ code: 'EACCES' });
+    expect(withSqlite(join(cwd, 'a.db'))).toEqual([1, 2]);
+  });
+
+  test('can be undone until their undo point expires', async () => {
+    const { env, node } = await startCluster();
+    const cwd = scratchDirectory();
+    await runOnce(cwd, env, `add('a.db', 1); fs.rmSync('a.db')`);
+    const { undoPoints } = await fileCommand<FileStatus>(cwd, env, 'undo', 'a.db');
+    expect(undoPoints.map((point) => point.expiresAt - point.createdAt)).toEqual([86_400_000]);
+    expect(withSqlite(join(cwd, 'a.db'))).toEqual([1]);
+
+    const app = startApplication(cwd, { ...env, QUORLITE_UNDO_MS: '1' });
+    await app.run(`add('b.db', 2); fs.rmSync('b.db')`);
+    const count = async () => (await node.client.databases.list({ prefix: '_undo@' })).length;
+    expect(await count()).toBe(2);
+    await eventually(async () => (await count()) === 1 || null);
+  });
+
+  test('leave unrelated directories usable while the cluster is unreachable', async () => {
+    const cwd = scratchDirectory();
+    const env = { QUORLITE_URL: `http://127.0.0.1:${(await freePorts(1))[0]}`, QUORLITE_TIMEOUT_MS: '500' };
+    const app = startApplication(cwd, env);
+    const code = `fs.mkdirSync('views'); fs.writeFileSync('views/a', ''); fs.renameSync('views', 'pages');
+      const names = fs.readdirSync('pages'); fs.rmSync('pages', { recursive: true }); return names`;
+    expect(await app.run(code)).toEqual(['a']);
+    expect(await app.failure(`fs.mkdirSync('tenants'); fs.readdirSync('tenants')`)).toMatchObject({ code: 'EIO' });
+  });
+
+  test('make a file local by moving it to a local directory', async () => {
+    const cwd = scratchDirectory();
+    const env = { QUORLITE_LOCAL_FILES: 'backups' };
+    const code = `add('a.db', 1); fs.mkdirSync('backups'); fs.renameSync('a.db', 'backups/a.db');
+      add('backups/a.db', 2); return fs.existsSync('a.db')`;
+    expect(await runOnce(cwd, env, code)).toBe(false);
+    expect(withSqlite(join(cwd, 'backups/a.db'), 'INSERT INTO t VALUES (3, 0)')).toEqual([1, 2, 3]);
+    expect(readFileSync(join(cwd, 'backups/a.db')).subarray(72, 92)).toEqual(Buffer.alloc(20));
+  });
+});

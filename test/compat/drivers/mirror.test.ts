@@ -1,0 +1,260 @@
+/** The file at the application's path, as other programs and the operator see it. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import {
+  copyFileSync,
+  cpSync,
+  existsSync,
+  linkSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { connect, createServer } from 'node:net';
+import { join } from 'node:path';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import type { FileStatus } from '../../../src/drivers/thread/protocol.ts';
+import { ensureBuilt } from '../../support/build.ts';
+import { scratchDirectory } from '../../support/driver-process.ts';
+import {
+  fileCommand,
+  NODE_24,
+  runOnce,
+  startApplication,
+  startCluster,
+  startOriginal,
+  withSqlite,
+} from '../../support/file-application.ts';
+import { eventually, freePorts } from '../../support/process-cluster.ts';
+
+ensureBuilt();
+vi.setConfig({ testTimeout: 120_000 });
+
+const CREATE = "CREATE TABLE t (value, padding); INSERT INTO t VALUES ('old', 0)";
+const WRITE = "INSERT INTO t VALUES ('foreign', 0)";
+const READ_ONLY = 'attempt to write a readonly database';
+const BOTH_COMMANDS = /file fetch .*file import /;
+
+describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
+  test('is current and read-only for other programs, and can be released without the cluster', async () => {
+    const cwd = scratchDirectory();
+    const path = join(cwd, 'a.db');
+    const app = startApplication(cwd);
+    await app.run(`self.db = new DatabaseSync('a.db')`);
+    expect(withSqlite(path, CREATE)).toBe(READ_ONLY);
+    expect(await app.run(`return fs.statSync('a.db').size`)).toBe(0);
+
+    // A reader that stays open sees the update in the background.
+    const reader = startOriginal(cwd);
+    await reader.run(`self.db = new DatabaseSync('a.db')`);
+    for (const value of [1, 2]) {
+      await app.run(`insert(self.db, ${value})`);
+      await eventually(async () => {
+        const found = await reader.run<number[]>('return valuesOf(self.db)').catch(() => []);
+        return found.length === value || null;
+      });
+    }
+    await app.run(`insert(self.db, 3); self.db.exec('PRAGMA wal_checkpoint')`);
+    expect(withSqlite(path)).toEqual([1, 2, 3]);
+    await app.run(`insert(self.db, 4); children.execFileSync('cp', ['a.db', 'copy'])`);
+    expect(withSqlite(join(cwd, 'copy'))).toEqual([1, 2, 3, 4]);
+    await app.run(`self.db.exec('DELETE FROM t WHERE value < 4; VACUUM'); self.db.close()`);
+    expect(withSqlite(path)).toEqual([4]);
+    expect(statSync(path).size).toBe(2 * 4096);
+    await app.run(`insert(new DatabaseSync('a.db'), 5)`);
+    await app.end();
+    expect(withSqlite(path, WRITE)).toBe(READ_ONLY);
+    expect(app.stderr).not.toContain('a.db');
+
+    rmSync(join(cwd, '.quorlite'), { recursive: true });
+    await expect(runOnce(cwd, {}, `values('a.db')`)).rejects.toMatchObject({
+      message: expect.stringMatching(/this cluster does not have.*file import .*file release /),
+    });
+    for (const file of ['a.db', 'copy']) await fileCommand(cwd, {}, 'release', file);
+    expect(withSqlite(path, WRITE)).toEqual([4, 5, 'foreign']);
+    expect(withSqlite(join(cwd, 'copy'), WRITE)).toEqual([1, 2, 3, 4, 'foreign']);
+    expect(existsSync(`${path}-quorlite`)).toBe(false);
+  });
+
+  test('keeps the imported file with its WAL and its mode, and accepts it again on another machine', async () => {
+    const { env } = await startCluster();
+    const [one, two] = [scratchDirectory(), scratchDirectory()];
+    const original = startOriginal(one);
+    await original.run(`self.db = new DatabaseSync('a.db'); fs.chmodSync('a.db', 0o600);
+      self.db.exec('PRAGMA journal_mode = WAL'); insert(self.db, 'old')`);
+    for (const name of ['a.db', 'a.db-wal']) copyFileSync(join(one, name), join(two, name));
+    await runOnce(one, env, `add('a.db', 'new')`);
+    expect(readdirSync(one).filter((name) => name.startsWith('a.db'))).toEqual([
+      'a.db',
+      'a.db-quorlite',
+    ]);
+    expect(statSync(join(one, 'a.db')).mode & 0o777).toBe(0o600);
+
+    // The connection that was open during the import can only reach the original.
+    await original.run(`insert(self.db, 'late')`);
+    await original.kill();
+    const app = startApplication(one, env);
+    expect(await app.run(`return values('a.db')`)).toEqual(['old', 'new']);
+    await app.end();
+    const { kept } = await fileCommand<FileStatus>(one, env, 'status', 'a.db');
+    expect(app.stderr).toContain(`${kept} has changed since it was moved aside`);
+    expect(withSqlite(kept!)).toEqual(['old', 'late']);
+
+    expect(await runOnce(two, env, `return values('a.db')`)).toEqual(['old', 'new']);
+    expect(withSqlite(join(two, 'a.db'))).toEqual(['old', 'new']);
+  });
+
+  test('reports changes from outside, and overwrites neither side', async () => {
+    const { env, node } = await startCluster();
+    const cwd = scratchDirectory();
+    const path = join(cwd, 'a.db');
+    await runOnce(cwd, env, `add('a.db', 1)`);
+    const older = readFileSync(path);
+    await runOnce(cwd, env, `add('a.db', 2)`);
+    const current = readFileSync(path);
+    withSqlite(join(cwd, 'other'), CREATE);
+    const changes = {
+      'an older copy': () => writeFileSync(path, older),
+      'another database': () => copyFileSync(join(cwd, 'other'), path),
+      'an edit': () => writeFileSync(path, Buffer.from(current).fill(1, 9000, 9001)),
+      'a WAL': () => writeFileSync(`${path}-wal`, 'x'.repeat(100)),
+    };
+    const app = startApplication(cwd, env);
+    for (const [what, change] of Object.entries(changes)) {
+      change();
+      const changed = readFileSync(path);
+      for (const call of [`add('a.db', 3)`, `fs.copyFileSync('a.db', 'backup')`])
+        expect((await app.failure(call)).message, what).toMatch(BOTH_COMMANDS);
+      expect(readFileSync(path).equals(changed), what).toBe(true);
+      const { kept } = await fileCommand<FileStatus>(cwd, env, 'fetch', 'a.db');
+      expect(readFileSync(kept!).equals(changed), what).toBe(true);
+      expect(withSqlite(path), what).toEqual([1, 2]);
+    }
+
+    writeFileSync(path, older);
+    await fileCommand(cwd, env, 'import', 'a.db');
+    expect(await node.client.database('a.db').query('SELECT value FROM t')).toEqual([{ value: 1 }]);
+    await fileCommand(cwd, env, 'undo', 'a.db');
+    expect(await app.run(`return values('a.db')`)).toEqual([1, 2]);
+
+    // The running program may have removed it in a way that was not intercepted.
+    rmSync(path);
+    expect((await app.failure(`add('a.db', 3)`)).message).toContain('was removed outside');
+    expect(await runOnce(cwd, env, `return values('a.db')`)).toEqual([1, 2]);
+    await node.client.databases.delete('a.db');
+    expect((await app.failure(`add('a.db', 3)`)).message).toContain('this cluster does not have');
+    expect(withSqlite(path)).toEqual([1, 2]);
+  });
+
+  test('is not overwritten by a cluster that has lost writes', async () => {
+    const cwd = scratchDirectory();
+    await runOnce(cwd, {}, `add('a.db', 1)`);
+    cpSync(join(cwd, '.quorlite'), join(cwd, 'saved'), { recursive: true });
+    await runOnce(cwd, {}, `for (let i = 2; i < 20; i++) add('a.db', i)`);
+    rmSync(join(cwd, '.quorlite'), { recursive: true });
+    cpSync(join(cwd, 'saved'), join(cwd, '.quorlite'), { recursive: true });
+    await expect(runOnce(cwd, {}, `values('a.db')`)).rejects.toMatchObject({
+      message: expect.stringContaining('is ahead of the cluster'),
+    });
+    expect(withSqlite(join(cwd, 'a.db'))).toHaveLength(19);
+  });
+
+  test('finds its database from another directory, and a copy of it is a new database', async () => {
+    const { env } = await startCluster();
+    const [cwd, other] = [scratchDirectory(), scratchDirectory()];
+    const path = JSON.stringify(join(cwd, 'a.db'));
+    await runOnce(cwd, env, `add('a.db', 1)`);
+    copyFileSync(join(cwd, 'a.db'), join(cwd, 'b.db'));
+    linkSync(join(cwd, 'a.db'), join(cwd, 'linked'));
+    expect(await runOnce(other, env, `add(${path}, 2); return values(${path})`)).toEqual([1, 2]);
+    const both = await runOnce(cwd, env, `add('b.db', 3); return ['a.db', 'b.db'].map(values)`);
+    expect(both).toEqual([
+      [1, 2],
+      [1, 3],
+    ]);
+    expect(withSqlite(join(cwd, 'linked'))).toEqual([1]);
+  });
+
+  test('leaves the file of a database alone until the operator opts in', async () => {
+    const { env, node } = await startCluster();
+    const cwd = scratchDirectory();
+    const path = join(cwd, 'a.db');
+    await node.client.databases.create('a.db');
+    await node.client.database('a.db').batch(CREATE);
+    withSqlite(path, CREATE);
+    const before = readFileSync(path);
+    await runOnce(cwd, env, `add('a.db', 'new')`);
+    expect(readFileSync(path).equals(before)).toBe(true);
+
+    withSqlite(path, WRITE);
+    const app = startApplication(cwd, env);
+    const code = `values('a.db'); fs.rmSync('a.db'); return values('a.db')`;
+    expect(await app.run(code)).toEqual(['old', 'new']);
+    await app.end();
+    expect(app.stderr).toMatch(/changed outside the cluster[^]*does nothing to the database/);
+
+    await fileCommand(cwd, env, 'fetch', 'a.db');
+    expect(withSqlite(path)).toEqual(['old', 'new']);
+    await runOnce(cwd, env, `fs.rmSync('a.db')`);
+    expect(await node.client.databases.list({ prefix: 'a.db' })).toEqual([]);
+  });
+
+  test('a client downloads only the pages that have changed', async () => {
+    const { env, node } = await startCluster();
+    const cwd = scratchDirectory();
+    const fill = `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 2000)
+      INSERT INTO t SELECT i, randomblob(4000) FROM n`;
+    await runOnce(cwd, env, `add('a.db', 0); withFile('a.db', (db) => db.exec(\`${fill}\`))`);
+    await node.client.database('a.db').execute('UPDATE t SET value = -1 WHERE value = 1000');
+    let received = 0;
+    const proxy = createServer((client) => {
+      const server = connect(Number(new URL(node.url).port), '127.0.0.1');
+      server.on('data', ({ length }) => {
+        received += length;
+      });
+      client.pipe(server).pipe(client);
+      for (const socket of [client, server]) socket.on('error', () => {});
+    });
+    const [port] = await freePorts(1);
+    await once(proxy.listen(port, '127.0.0.1'), 'listening');
+    onTestFinished(() => void proxy.close());
+    const proxied = { QUORLITE_URL: `http://127.0.0.1:${port}` };
+    const read = `return values('a.db')[1000]`;
+    expect(await runOnce(cwd, proxied, read)).toBe(-1);
+    expect(received).toBeLessThan(100_000);
+    expect((withSqlite(join(cwd, 'a.db')) as number[])[1000]).toBe(-1);
+    expect(await runOnce(scratchDirectory(), proxied, read)).toBe(-1);
+    expect(received).toBeGreaterThan(8_000_000);
+  });
+
+  test.runIf(process.platform === 'linux')(
+    'shows other programs whole commits while two processes update it',
+    async () => {
+      const cwd = scratchDirectory();
+      const writers = [startApplication(cwd), startApplication(cwd)];
+      await writers[0]!.run(`for (let i = 0; i < 300; i++) insert(self.db ??= new DatabaseSync('a.db'), 0)`);
+      await writers[0]!.run(`self.db.exec('PRAGMA wal_checkpoint')`);
+      const code = `const db = new (require('node:sqlite').DatabaseSync)('a.db');
+        const seen = new Set();
+        while (!seen.has(60)) {
+          try {
+            const { least, most } = db.prepare('SELECT min(value) AS least, max(value) AS most FROM t').get();
+            if (least !== most) process.exit(1);
+            seen.add(most);
+          } catch (error) {
+            if (error.message !== 'file is not a database') throw error;
+          }
+          Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3);
+        }`;
+      const reader = spawn(NODE_24.command[0]!, ['--no-warnings', '-e', code], { cwd, stdio: 'inherit' });
+      onTestFinished(() => void reader.kill());
+      const exit = once(reader, 'exit');
+      const write = `const db = new DatabaseSync('a.db');
+        for (let i = 0; i < 30; i++) db.exec('UPDATE t SET value = value + 1; PRAGMA wal_checkpoint')`;
+      await Promise.all(writers.map((writer) => writer.run(write)));
+      expect((await exit)[0]).toBe(0);
+    },
+  );
+});
