@@ -16,6 +16,8 @@ const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 
 const THREAD = 'src/runtime/servers/reader-thread.ts';
 const DRIVER_THREAD = 'src/drivers/thread/worker.ts';
+/** The packages that every start of a driver loads. Its script contains them, and requires the others. */
+const START_PACKAGES = ['@hono/node-server', '@noble/hashes', 'hono', 're2js', 'smol-toml', 'ws'];
 
 const ENTRIES = {
   index: 'src/exports/index.ts',
@@ -62,6 +64,7 @@ const REPLACEMENTS = {
   ],
   'src/drivers/register/descendants.js': ["'./inherited.ts'", "'../../../node/inherited.cjs'"],
   'src/drivers/thread/start.js': ["'./worker.js'", "'../../../node/driver-thread.js'"],
+  'src/drivers/thread/worker.js': ["'./worker-script.js'", "'../../../node/driver-script.js'"],
 };
 
 /**
@@ -159,6 +162,36 @@ async function bundleThread(entry, options = {}) {
 }
 
 /**
+ * The modules of the drivers' worker as one script, for `cached-script.ts`. Its value is a function that returns their
+ * exports. Names are kept for stack traces, because Node.js applies no source map to a script.
+ */
+async function bundleDriverScript() {
+  const { dependencies, peerDependencies } = JSON.parse(await readFile(join(root, 'package.json')));
+  const script = await bundleThread('src/drivers/thread/worker/requests.ts', {
+    format: 'cjs',
+    minify: false,
+    minifyWhitespace: true,
+    lineLimit: 200,
+    // A script has neither `import()` nor `import.meta`.
+    supported: { 'dynamic-import': false },
+    define: { 'import.meta.url': 'scriptUrl' },
+    banner: { js: "(function (require, scriptUrl) { 'use strict'; const module = {};" },
+    footer: { js: 'return module.exports; })' },
+    external: Object.keys({ ...dependencies, ...peerDependencies }).filter(
+      (name) => !START_PACKAGES.includes(name),
+    ),
+    plugins: [MODULE_URLS],
+  });
+  // esbuild leaves such characters in comments and regular expressions, where an escape has the same meaning.
+  return Buffer.from(script)
+    .toString()
+    .replace(
+      /[\u0080-\uffff]/g,
+      (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`,
+    );
+}
+
+/**
  * esbuild turns top-level constants and classes into `var`, which V8 reloads and checks at each
  * use. This restores `const` for capitalized names, which are never reassigned.
  */
@@ -190,6 +223,7 @@ export async function bundleForNode(folder) {
   for (const { path, text } of outputFiles) {
     writeFileSync(path, path.endsWith('.js') ? withConstants(text) : lineMap(text));
   }
+  writeFileSync(join(folder, 'driver-script.js'), await bundleDriverScript());
   // Child processes load this file on any version of Node.js.
   const inherited = await bundleThread('src/drivers/register/inherited.ts', {
     format: 'cjs',

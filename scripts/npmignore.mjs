@@ -28,6 +28,8 @@ export function writeNpmignore(root) {
     ignored.set(entry.parentPath, `${ignored.get(entry.parentPath) ?? ''}/${entry.name}\n`);
   }
   writeFileSync(join(dist, '.npmignore'), '/.built\n');
+  // A driver that runs in this checkout stores its code cache there.
+  writeFileSync(join(dist, 'node', '.npmignore'), '*.cache\n');
   for (const [directory, names] of ignored) writeFileSync(join(directory, '.npmignore'), names);
 }
 

@@ -27,6 +27,7 @@ const NEEDED = [
   'dist/node/quorlite.js',
   'dist/node/driver-thread.js',
   'dist/node/file-calls.js',
+  'dist/node/driver-script.js',
   'overrides/better-sqlite3/package.json',
   'overrides/sqlite3/package.json',
   'dist/console/console.json',
@@ -47,9 +48,9 @@ const UNWANTED = [
   /\.test\./,
   /^(src|wasm|test|node_modules|data|dist\/demo|dist\/src\/cli)\//,
   /\.tgz$/,
-  /\.built$/,
+  /\.(built|cache)$/,
 ];
-const MAX_UNPACKED_BYTES = 28e6;
+const MAX_UNPACKED_BYTES = 32e6;
 /** Modules that are published unbundled, for users' bundlers. */
 const MODULES = /^dist\/(src|wasm)\/.*\.(js|d\.ts)$/;
 

@@ -1,16 +1,42 @@
 /** The entry module of the worker thread. It loads the rest itself, so that a blocked caller learns of any failure. */
+import { existsSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { fileURLToPath } from 'node:url';
 import { parentPort, workerData } from 'node:worker_threads';
+import { runCachedScript } from './cached-script.ts';
 import { heartbeat } from './heartbeat.ts';
 import { HEARTBEAT_MS, LINK, type Response, type WorkerData } from './protocol.ts';
 
+type Implementation = typeof import('./worker/requests.ts');
+type ScriptResult = (require: NodeJS.Require, url: string) => Implementation;
+
 const { settings, shared, port } = workerData as WorkerData;
 const words = new Int32Array(shared);
+let saveCache: (() => void) | null = null;
 
 function respond(response: Response, isAsync: boolean, transfer: ArrayBuffer[] = []): void {
   port.postMessage(response, transfer);
   Atomics.add(words, LINK.responses, 1);
   Atomics.notify(words, LINK.responses);
   if (isAsync) parentPort!.postMessage(null);
+  // The first result shows that the code of a whole start has been compiled.
+  if (saveCache === null || response.value === undefined) return;
+  saveCache();
+  saveCache = null;
+}
+
+/**
+ * The build also has the modules as one script, which loads faster, and requires packages that are ES modules. A
+ * single-file bundle lacks it. Bun and Deno need their own loaders, for example for Bun's replacement of `ws`.
+ */
+async function load(): Promise<Implementation> {
+  const url = new URL('./worker-script.js', import.meta.url);
+  const isNode = !('Bun' in globalThis || 'Deno' in globalThis);
+  if (!isNode || !process.features.require_module || !existsSync(url))
+    return import('./worker/requests.ts');
+  const { result, save } = runCachedScript(fileURLToPath(url));
+  saveCache = save;
+  return (result as ScriptResult)(createRequire(url), url.href);
 }
 
 function stop(reason: unknown): void {
@@ -30,8 +56,6 @@ process.on('unhandledRejection', crash);
 process.on('exit', (code) => stop(`it exited with code ${code}`));
 setInterval(heartbeat, HEARTBEAT_MS);
 
-const serving = import('./worker/requests.ts').then(
-  ({ Requests }) => new Requests(settings, respond),
-);
+const serving = load().then(({ Requests }) => new Requests(settings, respond));
 serving.catch(crash);
 parentPort!.on('message', (envelope) => void serving.then((requests) => requests.handle(envelope)));
