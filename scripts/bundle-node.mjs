@@ -16,7 +16,7 @@ const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 
 const THREAD = 'src/runtime/servers/reader-thread.ts';
 const DRIVER_THREAD = 'src/drivers/thread/worker.ts';
-/** The packages that every start of a driver loads. Its script contains them, and requires the others. */
+/** The packages that the drivers' script contains. It requires the others, which few programs need. */
 const START_PACKAGES = ['@hono/node-server', '@noble/hashes', 'hono', 're2js', 'smol-toml', 'ws'];
 
 const ENTRIES = {
@@ -161,6 +161,20 @@ async function bundleThread(entry, options = {}) {
   return outputFiles[0].contents;
 }
 
+/** Loads Hono's adapter at its first call. It loads Node.js's `fetch`, which a node without HTTP requests never needs. */
+const LAZY_ADAPTER = {
+  name: 'lazy adapter',
+  setup({ onResolve, onLoad }) {
+    onResolve({ filter: /^@hono\/node-server$/ }, ({ path, kind }) =>
+      kind === 'import-statement' ? { path, namespace: 'lazy' } : undefined,
+    );
+    onLoad({ filter: /./, namespace: 'lazy' }, ({ path }) => ({
+      contents: `export const getRequestListener = (...args) => require('${path}').getRequestListener(...args);`,
+      resolveDir: root,
+    }));
+  },
+};
+
 /**
  * The modules of the drivers' worker as one script, for `cached-script.ts`. Its value is a function that returns their
  * exports. Names are kept for stack traces, because Node.js applies no source map to a script.
@@ -180,7 +194,7 @@ async function bundleDriverScript() {
     external: Object.keys({ ...dependencies, ...peerDependencies }).filter(
       (name) => !START_PACKAGES.includes(name),
     ),
-    plugins: [MODULE_URLS],
+    plugins: [LAZY_ADAPTER, MODULE_URLS],
   });
   // esbuild leaves such characters in comments and regular expressions, where an escape has the same meaning.
   return Buffer.from(script)

@@ -23,10 +23,7 @@ export function serveRequests(
 ): RequestListener {
   // The host program's globals must stay unchanged.
   const options = { hostname, errorHandler: refuseMalformed, overrideGlobalObjects: false };
-  const adapter = getRequestListener(
-    (request, { incoming }) => app.fetch(request, environmentOf(incoming as IncomingMessage)),
-    options,
-  );
+  let adapter: RequestListener | undefined;
   let openBatch: ServerResponse[] | null = null;
 
   function serveBatch(batch: ServerResponse[]): void {
@@ -34,9 +31,17 @@ export function serveRequests(
     for (const outgoing of batch) serve(outgoing.req, outgoing);
   }
 
+  function serveByAdapter(incoming: IncomingMessage, outgoing: ServerResponse): void {
+    adapter ??= getRequestListener(
+      (request, { incoming }) => app.fetch(request, environmentOf(incoming as IncomingMessage)),
+      options,
+    );
+    void adapter(incoming, outgoing);
+  }
+
   function serve(incoming: IncomingMessage, outgoing: ServerResponse): void {
     const request = fastPathRequest(incoming, outgoing);
-    if (request === null) void adapter(incoming, outgoing);
+    if (request === null) serveByAdapter(incoming, outgoing);
     else
       void app
         .handle(request, environmentOf(incoming))
