@@ -11,6 +11,7 @@ import {
 } from 'node:worker_threads';
 import { VERSION } from '../../runtime/version.ts';
 import { amendError, QuorliteError } from '../../util/error.ts';
+import { driversBuild } from '../package-files.ts';
 import { settingsIn } from '../program.ts';
 import type { Pending } from '../task.ts';
 import {
@@ -61,6 +62,8 @@ export class Link {
     const links = ((globalThis as { [LINKS]?: Map<string, Link> })[LINKS] ??= new Map());
     const key = JSON.stringify({ ...settings, env: settingsIn(settings.env) });
     if (links.get(key)?.failure !== null) links.set(key, new Link(settings));
+    // Compiles SQLite for the first connection while the worker starts.
+    driversBuild();
     return links.get(key)!;
   }
 
