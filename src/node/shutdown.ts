@@ -16,7 +16,7 @@ import type { Checkpointer } from './snapshots/checkpointer.ts';
 import type { VolatilePart } from './volatile/contract.ts';
 import type { Watchers } from './watchers.ts';
 
-/** Minimum time between giving up leadership and closing, so that the last responses are sent. */
+/** Minimum time between giving up leadership and closing, so that the last responses to peers are sent. */
 const LINGER_MS = 20;
 /** Maximum wait for pending requests, besides their round trips. */
 const DRAIN_MS = 300;
@@ -30,7 +30,7 @@ interface ShutdownNode {
     Replica,
     'proposals' | 'raft' | 'reads' | 'stateMachine' | 'stopped' | 'withRaft'
   >;
-  readonly peers: Pick<PeerDirectory, 'connected'>;
+  readonly peers: Pick<PeerDirectory, 'all' | 'connected'>;
   readonly timeouts: LinkTimeouts;
   readonly volatile: VolatilePart | null;
   readonly backups: BackupPart | undefined;
@@ -97,6 +97,7 @@ export function handOver(node: ShutdownNode, next: () => void): void {
 function drain(node: ShutdownNode, next: () => void): void {
   const { clock, timers } = node.options.platform;
   const from = clock.monotonicMs();
+  const lingerMs = node.peers.all().length === 0 ? 0 : LINGER_MS;
   const poll = (): void => {
     const { proposals, reads, stopped } = node.replica;
     const passed = clock.monotonicMs() - from;
@@ -104,7 +105,7 @@ function drain(node: ShutdownNode, next: () => void): void {
       proposals.pending === 0 &&
       reads.pending === 0 &&
       !node.volatile?.pending &&
-      passed >= LINGER_MS;
+      passed >= lingerMs;
     if (idle || stopped || passed >= DRAIN_MS + 3 * node.timeouts.quorumRttMs) next();
     else timers.after(POLL_MS, poll);
   };
