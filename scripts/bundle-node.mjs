@@ -16,8 +16,19 @@ const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 
 const THREAD = 'src/runtime/servers/reader-thread.ts';
 const DRIVER_THREAD = 'src/drivers/thread/worker.ts';
-/** The packages that the drivers' script contains. It requires the others, which few programs need. */
-const START_PACKAGES = ['@hono/node-server', '@noble/hashes', 'hono', 're2js', 'smol-toml', 'ws'];
+/**
+ * The packages that the drivers' script contains: those that a start loads, and zip.js, which `require` cannot load. It
+ * requires the others at their first use.
+ */
+const SCRIPT_PACKAGES = [
+  '@hono/node-server',
+  '@noble/hashes',
+  '@zip.js/zip.js',
+  'hono',
+  're2js',
+  'smol-toml',
+  'ws',
+];
 
 const ENTRIES = {
   index: 'src/exports/index.ts',
@@ -192,7 +203,7 @@ async function bundleDriverScript() {
     banner: { js: "(function (require, scriptUrl) { 'use strict'; const module = {};" },
     footer: { js: 'return module.exports; })' },
     external: Object.keys({ ...dependencies, ...peerDependencies }).filter(
-      (name) => !START_PACKAGES.includes(name),
+      (name) => !SCRIPT_PACKAGES.includes(name),
     ),
     plugins: [LAZY_ADAPTER, MODULE_URLS],
   });

@@ -6,6 +6,7 @@ import {
   mkdtempSync,
   readdirSync,
   rmSync,
+  statSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
@@ -162,6 +163,33 @@ describe.each(SERVER_RUNTIMES)('$name $missing', (runtime) => {
     expect(await run(runtime, directory, {}, ['--require', 'quorlite/register'])).toEqual([]);
     const env = { NODE_OPTIONS: '--import quorlite/register' };
     expect(await run(runtime, directory, env, [])).toEqual([]);
+  });
+
+  test('the first start stores the code cache, and the next one keeps it', options, async () => {
+    const directory = project(runtime, COUNTS);
+    const folder = join(directory, 'node_modules/quorlite/dist/node');
+    const caches = (): string[] =>
+      readdirSync(folder)
+        .filter((name) => name.endsWith('.cache'))
+        .map((name) => join(folder, name));
+    for (const path of caches()) rmSync(path);
+    const env = { NODE_DISABLE_COMPILE_CACHE: '' };
+    expect(await run(runtime, directory, env)).toEqual([1, [false], [false]]);
+    const written = caches().map((path) => statSync(path).mtimeMs);
+    expect(written).toHaveLength(1);
+    expect(await run(runtime, directory, env)).toEqual([2, [true], [false]]);
+    expect(caches().map((path) => statSync(path).mtimeMs)).toEqual(written);
+  });
+
+  test("the worker's script can require each package that it lacks", options, async () => {
+    const main = `import { readFileSync } from 'node:fs';
+      import { createRequire } from 'node:module';
+      const script = new URL('node_modules/quorlite/dist/node/driver-script.js', import.meta.url);
+      const names = [...readFileSync(script, 'utf8').matchAll(/\\brequire\\(\\s*"([^"]+)"/g)].map(([, name]) => name);
+      const optional = ['bufferutil', 'utf-8-validate'];
+      for (const name of names) if (!optional.includes(name)) createRequire(script)(name);
+      console.log(names.includes('croner'));`;
+    expect(await run(runtime, project(runtime, main))).toBe(true);
   });
 });
 
