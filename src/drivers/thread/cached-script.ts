@@ -4,11 +4,12 @@
  * The cache is a file beside the script, so only someone who can replace the script can replace the cache. Node.js's own
  * compile cache is not used: Node.js 20 lacks it, and it omits the functions that V8 compiles at their first call.
  */
-import { closeSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { cachedDataVersionTag } from 'node:v8';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { Script } from 'node:vm';
 // Older runtimes lack `crc32`, and a named import would fail there.
 import zlib from 'node:zlib';
+import { removeEntry, renameEntry } from '../../runtime/servers/directory-entries.ts';
+import { variable } from '../../runtime/servers/system.ts';
 
 const CHECKSUM_BYTES = 4;
 
@@ -22,9 +23,9 @@ export interface CachedScript {
 /** The script must be ASCII. */
 export function runCachedScript(path: string): CachedScript {
   const source = readFileSync(path);
-  const isEnabled = !process.env['NODE_DISABLE_COMPILE_CACHE'];
-  // The tag depends on V8's version and flags.
-  const cachePath = `${path}.${cachedDataVersionTag().toString(16)}.cache`;
+  const isEnabled = !variable('NODE_DISABLE_COMPILE_CACHE');
+  // With other flags, V8 rejects the cache, and it is replaced.
+  const cachePath = `${path}.${process.version}-${process.arch}.cache`;
   // V8 checks only the length of the source, and crashes on a damaged cache.
   const seed = zlib.crc32(source);
   const cachedData = isEnabled ? readCache(cachePath, seed) : undefined;
@@ -50,16 +51,15 @@ function writeCache(path: string, seed: number, script: Script): void {
   const temporary = `${path}.${Math.random().toString(36).slice(2)}.cache`;
   try {
     // In a read-only directory, this fails before the work of serializing.
-    const file = openSync(temporary, 'wx', 0o644);
+    writeFileSync(temporary, '', { flag: 'wx', mode: 0o644 });
     try {
       const data = script.createCachedData();
       const checksum = Buffer.alloc(CHECKSUM_BYTES);
       checksum.writeUInt32LE(zlib.crc32(data, seed));
-      writeFileSync(file, Buffer.concat([data, checksum]));
-      renameSync(temporary, path);
+      writeFileSync(temporary, Buffer.concat([data, checksum]));
+      renameEntry(temporary, path);
     } finally {
-      closeSync(file);
-      rmSync(temporary, { force: true });
+      removeEntry(temporary);
     }
   } catch {
     // The next start compiles the script again.
