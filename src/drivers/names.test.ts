@@ -1,9 +1,9 @@
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { isDatabaseName } from '../wire/databases.ts';
-import { DatabaseNames, realPath } from './names.ts';
+import { DatabaseNames, realPath, stagingPrefix, undoPrefix } from './names.ts';
 
 const namesIn = (env: object = {}) =>
   new DatabaseNames({ QUORLITE_ROOT: '/no/app', ...env }, '/no/home');
@@ -86,4 +86,23 @@ test('QUORLITE_FILES assigns existing databases, and never one to two files', ()
   for (const QUORLITE_FILES of ['a=main,b=main', 'main', 'a=b c'])
     expect(() => namesIn({ QUORLITE_FILES })).toThrow(invalid);
   expect(() => namesIn({ QUORLITE_DATABASE_PREFIX: 'a/' })).toThrow(invalid);
+});
+
+test('a name leads back to its file, and to no other', () => {
+  const names = namesIn({ QUORLITE_DATABASE_PREFIX: 'shop.' });
+  const paths = ['/no/app/a.db', '/no/app/.d/ü/@41.db', '/no/home/a b.db', '/var/%41/a.db'];
+  for (const path of paths) {
+    expect(names.pathOf(names.nameOf(path))).toBe(path);
+    expect(names.nameOf(path).startsWith(names.prefixOf(dirname(path)))).toBe(true);
+  }
+  const others = [
+    'a.db',
+    'shop.x@..@..@a.db',
+    'shop.x@@2Fa.db',
+    'shop.@@C3.db',
+    'shop._abs@no@app@a.db',
+  ];
+  for (const name of others) expect(names.pathOf(name), name).toBeNull();
+  for (const prefix of [stagingPrefix('a.db'), undoPrefix('a.db')])
+    expect(namesIn().pathOf(`${prefix}a.db`)).toBeNull();
 });

@@ -62,9 +62,16 @@ export async function fileCommand<T>(cwd: string, env: Variables, ...words: stri
 }
 
 /** A node in this process, which stops with the test. */
-export async function startCluster(config: NodeConfig = {}): Promise<{ node: RunningNode; env: Variables }> {
+export async function startCluster(
+  config: NodeConfig = {},
+): Promise<{ node: RunningNode; env: Variables }> {
   const [port] = await freePorts(1);
-  const node = await startNode({ storage: 'memory', listen: `127.0.0.1:${port}`, log: 'silent', ...config });
+  const node = await startNode({
+    storage: 'memory',
+    listen: `127.0.0.1:${port}`,
+    log: 'silent',
+    ...config,
+  });
   onTestFinished(() => node.shutdown());
   await node.client.ready();
   return { node, env: { QUORLITE_URL: node.url } };

@@ -25,7 +25,8 @@ export class Overwrite {
     const { path, files } = target;
     yield* Overwrite.finishOpen(path);
     files.addOwnFile(path);
-    const isMirrored = existsSync(dirname(path)) && (yield* files.request({ op: 'isMirrored', path }));
+    const isMirrored =
+      existsSync(dirname(path)) && (yield* files.request({ op: 'isMirrored', path }));
     return isMirrored ? new Overwrite(target) : null;
   }
 

@@ -6,7 +6,7 @@
  */
 import { createHash } from 'node:crypto';
 import { closeSync, openSync, readSync, statSync, writeSync } from 'node:fs';
-import { HEADER, setHeaderField } from '../../../wasm/file-header.ts';
+import { HEADER, headerField, setHeaderField } from '../../../wasm/file-header.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 
@@ -103,10 +103,11 @@ export function stampHeader(page: Uint8Array, stamp: Stamp, counter: number): vo
   setHeaderField(page, HEADER.validFor, counter);
 }
 
-/** A copy of a mirror's header with which SQLite refuses to read the file. */
+/** The header with which SQLite refuses to read the file until it has `page`. A reader caches it, so its counter differs. */
 export function tornHeader(page: Uint8Array): Uint8Array {
   const header = new Uint8Array(page.subarray(0, HEADER.bytes));
   header[HEADER.readVersion] = UNKNOWN_VERSION;
+  setHeaderField(header, HEADER.changeCounter, headerField(page, HEADER.changeCounter) - 1);
   return header;
 }
 

@@ -99,7 +99,8 @@ export class MirrorWriter {
       const pages = [1, ...found.pages];
       this.#expectSpace(pages.length + Math.max(0, this.#pageCount - oldCount));
       await this.#append(descriptor, oldCount);
-      const counter = headerField(header, HEADER.changeCounter) + 1;
+      // The torn header has the value in between.
+      const counter = headerField(header, HEADER.changeCounter) + 2;
       const end = { base: base.index, record: this.#record() };
       const read = (page: number, out: Uint8Array): void => this.#read(page, out, counter);
       await new Journal(sidecar, this.#lock).commit(pages, read, end);

@@ -48,14 +48,18 @@ const CALLS: { readonly [name: string]: string | readonly [string, string] } = {
     const bytes = Buffer.alloc(size); fs.readSync(file, bytes, 0, 4096); if (self.isMirrored) { insert(db, 3); fs.statSync(a); }
     fs.readSync(file, bytes, 4096, size - 4096); fs.closeSync(file); if (!self.isMirrored) insert(db, 3); db.close(); fs.writeFileSync(c, bytes)`,
   backup: `const db = new DatabaseSync(b); await (await import('node:sqlite')).backup(db, a); db.close()`,
-  'own delete': [`fs.rmSync(a)`, `await (globalThis.Bun?.file(a).delete() ?? globalThis.Deno?.remove(a) ?? fs.rmSync(a))`],
+  'own delete': [
+    `fs.rmSync(a)`,
+    `await (globalThis.Bun?.file(a).delete() ?? globalThis.Deno?.remove(a) ?? fs.rmSync(a))`,
+  ],
   'own copy': [
     `fs.copyFileSync(b, a)`,
     `await (globalThis.Bun?.write(a, Bun.file(b)) ?? globalThis.Deno?.copyFile(b, a) ?? fs.copyFileSync(b, a))`,
   ],
 };
 
-const PATHS = (d: string) => `const d = '${d}', [a, b, c] = ['a', 'b', 'c'].map((name) => d + '/' + name + '.db');`;
+const PATHS = (d: string) =>
+  `const d = '${d}', [a, b, c] = ['a', 'b', 'c'].map((name) => d + '/' + name + '.db');`;
 const STATE = `return Object.fromEntries(fs.readdirSync(d).sort().map((name) => [name, values(d + '/' + name)]))`;
 
 describe.skipIf(NODE_24.missing)(`calls on database files ${NODE_24.missing}`, () => {
@@ -69,18 +73,27 @@ describe.skipIf(NODE_24.missing)(`calls on database files ${NODE_24.missing}`, (
       for (const [name, call] of Object.entries(CALLS)) {
         const paths = PATHS(name.replaceAll(' ', '-'));
         const [usual, own = usual] = [call].flat();
-        const code = (call?: string) => `${paths} fs.mkdirSync(d); add(a, 1); add(b, 2); { ${call} } ${STATE}`;
+        const code = (call?: string) =>
+          `${paths} fs.mkdirSync(d); add(a, 1); add(b, 2); { ${call} } ${STATE}`;
         const expected = await original.run(code(usual));
-        expect.soft(await app.run(code(own)).catch(({ message }) => message), name).toEqual(expected);
+        expect
+          .soft(await app.run(code(own)).catch(({ message }) => message), name)
+          .toEqual(expected);
         states.set(paths, expected);
       }
       await app.end();
       expect(app.stderr).not.toMatch(/failed|cannot be updated|is empty/);
 
       // A machine without the files sees the same.
-      const other = startApplication(scratchDirectory(), { QUORLITE_DATA_DIR: join(cwd, '.quorlite') }, runtime);
+      const other = startApplication(
+        scratchDirectory(),
+        { QUORLITE_DATA_DIR: join(cwd, '.quorlite') },
+        runtime,
+      );
       for (const [paths, expected] of states)
-        expect.soft(await other.run(`${paths} fs.mkdirSync(d, { recursive: true }); ${STATE}`), paths).toEqual(expected);
+        expect
+          .soft(await other.run(`${paths} fs.mkdirSync(d, { recursive: true }); ${STATE}`), paths)
+          .toEqual(expected);
     });
   }
 
@@ -101,7 +114,10 @@ describe.skipIf(NODE_24.missing)(`calls on database files ${NODE_24.missing}`, (
     };
     for (const [call, code] of Object.entries(failures))
       expect.soft(await app.failure(call), call).toMatchObject({ code });
-    expect(await app.run(`return [values('a.db'), fs.existsSync('missing/a.db')]`)).toEqual([[1], false]);
+    expect(await app.run(`return [values('a.db'), fs.existsSync('missing/a.db')]`)).toEqual([
+      [1],
+      false,
+    ]);
 
     // A connection to a deleted file must not reach the next database of that name.
     await app.run(`self.db = new DatabaseSync('a.db'); fs.rmSync('a.db'); add('a.db', 'next')`);
@@ -111,10 +127,16 @@ describe.skipIf(NODE_24.missing)(`calls on database files ${NODE_24.missing}`, (
 
   test('reach other instances, and fail while one of them has the file open', async () => {
     const { env } = await startCluster();
-    const [one, two] = [scratchDirectory(), scratchDirectory()].map((cwd) => startApplication(cwd, env));
-    await one!.run(`fs.mkdirSync('tenants/north', { recursive: true }); add('tenants/north/a.db', 1); add('b.db', 2)`);
+    const [one, two] = [scratchDirectory(), scratchDirectory()].map((cwd) =>
+      startApplication(cwd, env),
+    );
+    await one!.run(
+      `fs.mkdirSync('tenants/north', { recursive: true }); add('tenants/north/a.db', 1); add('b.db', 2)`,
+    );
     expect(await two!.run(`return fs.readdirSync('tenants')`)).toEqual(['north']);
-    await two!.run(`self.db = new DatabaseSync('tenants/north/' + fs.readdirSync('tenants/north')[0])`);
+    await two!.run(
+      `self.db = new DatabaseSync('tenants/north/' + fs.readdirSync('tenants/north')[0])`,
+    );
     for (const call of [
       `fs.rmSync('tenants', { recursive: true })`,
       `fs.renameSync('tenants/north/a.db', 'c.db')`,
@@ -133,10 +155,17 @@ describe.skipIf(NODE_24.missing)(`calls on database files ${NODE_24.missing}`, (
     const secret = { secretApi: 'a-secret-for-the-api', secretRaft: 'a-secret-for-raft-too' };
     const { env, node } = await startCluster(secret);
     await node.client.databases.create('a.db');
-    const { secret: token } = await node.client.tokens.create('app', { rights: ['pages'], databases: ['a.db'] });
+    const { token } = await node.client.tokens.create('app', {
+      rights: ['pages'],
+      databases: ['a.db'],
+    });
     const app = startApplication(cwd, { ...env, QUORLITE_TOKEN: token });
     await app.run(`add('a.db', 1); fs.copyFileSync('a.db', 'saved'); add('a.db', 2)`);
-    for (const call of [`fs.rmSync('a.db')`, `fs.copyFileSync('saved', 'a.db')`, `fs.renameSync('a.db', 'b.db')`])
+    for (const call of [
+      `fs.rmSync('a.db')`,
+      `fs.copyFileSync('saved', 'a.db')`,
+      `fs.renameSync('a.db', 'b.db')`,
+    ])
       expect(await app.failure(call), call).toMatchObject({ code: 'EACCES' });
     expect(withSqlite(join(cwd, 'a.db'))).toEqual([1, 2]);
   });
@@ -158,12 +187,17 @@ describe.skipIf(NODE_24.missing)(`calls on database files ${NODE_24.missing}`, (
 
   test('leave unrelated directories usable while the cluster is unreachable', async () => {
     const cwd = scratchDirectory();
-    const env = { QUORLITE_URL: `http://127.0.0.1:${(await freePorts(1))[0]}`, QUORLITE_TIMEOUT_MS: '500' };
+    const env = {
+      QUORLITE_URL: `http://127.0.0.1:${(await freePorts(1))[0]}`,
+      QUORLITE_TIMEOUT_MS: '500',
+    };
     const app = startApplication(cwd, env);
     const code = `fs.mkdirSync('views'); fs.writeFileSync('views/a', ''); fs.renameSync('views', 'pages');
       const names = fs.readdirSync('pages'); fs.rmSync('pages', { recursive: true }); return names`;
     expect(await app.run(code)).toEqual(['a']);
-    expect(await app.failure(`fs.mkdirSync('tenants'); fs.readdirSync('tenants')`)).toMatchObject({ code: 'EIO' });
+    expect(await app.failure(`fs.mkdirSync('tenants'); fs.readdirSync('tenants')`)).toMatchObject({
+      code: 'EIO',
+    });
   });
 
   test('make a file local by moving it to a local directory', async () => {

@@ -234,7 +234,9 @@ describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
     async () => {
       const cwd = scratchDirectory();
       const writers = [startApplication(cwd), startApplication(cwd)];
-      await writers[0]!.run(`for (let i = 0; i < 300; i++) insert(self.db ??= new DatabaseSync('a.db'), 0)`);
+      await writers[0]!.run(
+        `for (let i = 0; i < 300; i++) insert(self.db ??= new DatabaseSync('a.db'), 0)`,
+      );
       await writers[0]!.run(`self.db.exec('PRAGMA wal_checkpoint')`);
       const code = `const db = new (require('node:sqlite').DatabaseSync)('a.db');
         const seen = new Set();
@@ -248,7 +250,10 @@ describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
           }
           Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3);
         }`;
-      const reader = spawn(NODE_24.command[0]!, ['--no-warnings', '-e', code], { cwd, stdio: 'inherit' });
+      const reader = spawn(NODE_24.command[0]!, ['--no-warnings', '-e', code], {
+        cwd,
+        stdio: 'inherit',
+      });
       onTestFinished(() => void reader.kill());
       const exit = once(reader, 'exit');
       const write = `const db = new DatabaseSync('a.db');

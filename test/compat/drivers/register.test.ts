@@ -66,7 +66,7 @@ const REQUIRED = `module.exports = [
   require('bun:sqlite').Database,
 ];`;
 
-/** Creates its table only if the file is missing, and counts its runs. Each check looks at a file that was just removed. */
+/** Creates its table only if the file is missing, and counts its runs. Each check has its own directory. */
 const COUNTS = `
 import fs, { existsSync, statSync } from 'node:fs';
 import { access } from 'node:fs/promises';
@@ -80,18 +80,17 @@ const checks = [
   (path) => promisify(fs.lstat)(path).then((stats) => stats.isFile()),
   (path) => globalThis.Bun?.file(path).exists() ?? globalThis.Deno?.stat(path).then(() => true) ?? fs.existsSync(path),
 ];
-const found = { 'data/app.db': new Set(), 'data/other.db': new Set() };
-for (const check of checks) {
-  for (const [path, results] of Object.entries(found)) {
-    fs.rmSync('data', { recursive: true, force: true });
-    results.add(await (async () => check(path))().catch((error) => (error.code === 'ENOENT' ? false : error.message)));
-  }
+const found = { 'app.db': new Set(), 'other.db': new Set() };
+let runs;
+for (const [at, check] of checks.entries()) {
+  for (const [name, results] of Object.entries(found))
+    results.add(await (async () => check(at + '/' + name))().catch((error) => (error.code === 'ENOENT' ? false : error.message)));
+  fs.mkdirSync(String(at), { recursive: true });
+  const isNew = !existsSync(at + '/app.db');
+  const db = new Database(at + '/app.db');
+  if (isNew) db.exec('CREATE TABLE runs (id INTEGER PRIMARY KEY)');
+  runs = db.prepare('INSERT INTO runs DEFAULT VALUES').run().lastInsertRowid;
 }
-fs.mkdirSync('data', { recursive: true });
-const isNew = !existsSync('data/app.db');
-const db = new Database('data/app.db');
-if (isNew) db.exec('CREATE TABLE runs (id INTEGER PRIMARY KEY)');
-const runs = db.prepare('INSERT INTO runs DEFAULT VALUES').run().lastInsertRowid;
 console.log(JSON.stringify([runs, ...Object.values(found).map((results) => [...results])]));`;
 
 let node: RunningNode;

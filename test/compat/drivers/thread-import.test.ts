@@ -58,15 +58,20 @@ function contentOf(path: string): unknown {
 function exportAsTold(app: DriverProcess, path: string): string {
   const lines = app.stderr
     .split('\n')
-    .filter((line) => line.includes(`${path} is no longer updated`));
+    .filter((line) => line.includes(`${path} `) && line.includes('npx quorlite export'));
   expect(lines).toHaveLength(1);
-  const words = lines[0]!.split('npx quorlite ')[1]!.split(' ');
+  const words = lines[0]!.split('npx quorlite ').at(-1)!.split(' ');
   execFileSync(process.execPath, [MAIN, ...words]);
   return words[1]!;
 }
 
+function keptFile(path: string): string {
+  const name = readdirSync(`${path}-quorlite`).find((one) => /^original-.*\.db$/.test(one));
+  return join(`${path}-quorlite`, name!);
+}
+
 describe.skipIf(missing)(`an existing file ${missing}`, () => {
-  test('is imported as SQLite would recover it, stays untouched, and can be exported again', async () => {
+  test('is imported as SQLite would recover it, is kept unchanged, and can be exported again', async () => {
     const cwd = scratchDirectory();
     const [wal, hot, text] = ['wal.db', 'hot.db', 'text.db'].map((name) => join(cwd, name)) as [
       string,
@@ -102,9 +107,12 @@ describe.skipIf(missing)(`an existing file ${missing}`, () => {
     const whileRunning = exportAsTold(app, wal);
     await app.end();
     const whileStopped = exportAsTold(app, hot);
-    expect(files.every((path, i) => readFileSync(path).equals(before[i]!))).toBe(true);
-    expect(contentOf(whileRunning)).toEqual(contentOf(wal));
-    expect(contentOf(whileStopped)).toEqual(contentOf(hot));
+    const [keptWal, keptHot] = [keptFile(wal), keptFile(hot)];
+    const kept = [keptWal, `${keptWal}-wal`, keptHot, `${keptHot}-journal`, text];
+    expect(kept.every((path, i) => readFileSync(path).equals(before[i]!))).toBe(true);
+    expect(contentOf(whileRunning)).toEqual(contentOf(keptWal));
+    expect(contentOf(whileStopped)).toEqual(contentOf(keptHot));
+    expect(contentOf(wal)).toEqual(contentOf(keptWal));
   });
 
   test('is imported once when three members start together, one of them without it', async () => {
@@ -120,10 +128,10 @@ describe.skipIf(missing)(`an existing file ${missing}`, () => {
     );
     expect(Math.min(...values)).toBeGreaterThan(41);
     expect(await apps[0]!.app.run(`return read(open('db/app.db'))`)).toBe(44);
-    expect(apps.filter(({ app }) => app.stderr.includes('It was imported'))).toHaveLength(1);
+    expect(apps.filter(({ app }) => app.stderr.includes('was imported'))).toHaveLength(1);
     const { app, cwd } = apps[1]!;
     expect(statSync(exportAsTold(app, join(cwd, 'db/app.db'))).size).toBeGreaterThan(600_000);
-    expect(readdirSync(join(apps[0]!.cwd, 'db'))).toEqual(['app.db']);
+    expect(readdirSync(join(apps[0]!.cwd, 'db'))).toEqual(['app.db', 'app.db-quorlite']);
   });
 
   test('keeps what only its application can use, unless its encoding needs an import of rows', async () => {

@@ -187,9 +187,9 @@ export class Requests {
     const replica = await file.replicaOn(await this.#hosts.current());
     switch (request.op) {
       case 'latest':
-        return () => file.update(replica);
       case 'refresh':
-        await this.#whenFresh(replica, null, timeoutMs);
+        if (request.op === 'refresh') await this.#whenFresh(replica, null, timeoutMs);
+        if (file.mirror?.isOf(replica) === false) await file.mirror.follow(replica);
         return () => file.update(replica);
       case 'lock':
         return this.#lock(file, replica, request, timeoutMs);
@@ -229,6 +229,7 @@ export class Requests {
     };
     if ((await confirming) !== undefined) await this.#whenFresh(replica, null).catch(fail);
     await this.#whenFresh(replica, lock.index).catch(fail);
+    if (file.mirror?.isOf(replica) === false) await file.mirror.follow(replica).catch(fail);
     return () => attempt(() => ({ ...file.update(replica), isExclusive: lock.isExclusive }), fail);
   }
 

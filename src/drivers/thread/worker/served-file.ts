@@ -1,6 +1,5 @@
 /** The worker's side of an open file: its replica, its versions, and the memory that it shares with the calling thread. */
 
-import { isSameOrigin } from '../../mirror/stamp.ts';
 import { FILE, Latest, type SnapshotUpdate } from '../protocol.ts';
 import { fileDeleted } from './files/messages.ts';
 import type { Mirror } from './files/mirror.ts';
@@ -15,7 +14,7 @@ export interface ClockOffset {
 
 export class ServedFile implements LeaseReader {
   readonly versions: Versions;
-  /** Null if the file is left alone. The connection then follows its name to a new database. */
+  /** Null if the file is left alone, as under release 0.4. */
   readonly mirror: Mirror | null;
   readonly #name: string;
   readonly #words: Int32Array;
@@ -74,9 +73,7 @@ export class ServedFile implements LeaseReader {
       last !== null && last !== given && last.isRunning && indexOf(last) > indexOf(given);
     const replica = (this.#lastRead = isBehind ? last : given);
     const machine = replica.machine();
-    const { mirror } = this;
-    if (mirror !== null && !isSameOrigin(replica.origin(), mirror.file))
-      throw fileDeleted(mirror.file.path);
+    if (this.mirror?.isOf(replica) === false) throw fileDeleted(this.mirror.file.path);
     const version = this.versions.advance(replica, machine);
     this.#stamp = (this.#stamp % 0x7fffffff) + 1;
     this.withdraw();

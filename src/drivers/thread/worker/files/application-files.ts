@@ -161,8 +161,13 @@ export class ApplicationFiles {
     const file = mirroredFileOf(location);
     let shared = this.#mirrors.get(file.path);
     if (shared === undefined || shared.mirror.isGone || !isSameOrigin(shared.mirror.file, file)) {
+      // The connections to an earlier database of this path end.
       void shared?.mirror.close();
-      const deps = { timeoutMs: this.settings.timeoutMs, currentHost: () => this.#hosts.current() };
+      const deps = {
+        timeoutMs: this.settings.timeoutMs,
+        currentHost: () => this.#hosts.current(),
+        wasDeleted: async (id: number) => (await this.access()).locator.wasDeleted(id),
+      };
       shared = { mirror: new Mirror(file, deps), users: 0, connections: 0, hasWriter: false };
       this.#mirrors.set(file.path, shared);
     }
@@ -205,6 +210,8 @@ export class ApplicationFiles {
   ): Promise<void> {
     const { path, found } = location;
     if (location.relation === 'own') await this.#expectUnchanged(location, mirror);
+    else if (location.relation === 'orphan' && found.stamp?.cluster === location.cluster)
+      await mirror.displace(found.stamp);
     else if (location.relation === 'orphan' && found.kind === 'mirror')
       await this.#adoptEqual(location, mirror);
     else await this.#displace(location, imported, isOwnFile);
@@ -238,7 +245,7 @@ export class ApplicationFiles {
     const { path, name, record, sidecar, relation } = location;
     const { index, hash } = known ?? (await mirror.catchUp());
     if (record?.content?.hash !== hash || record.state !== stateOf(path)) {
-      const what = relation === 'own' ? 'is ahead of the cluster' : 'belongs to another database';
+      const what = relation === 'own' ? 'is ahead of the cluster' : 'belongs to another cluster';
       throw disagreement(path, name, what);
     }
     await withMirrorLock(sidecar, this.settings.timeoutMs, (lock) =>
@@ -296,7 +303,12 @@ export class ApplicationFiles {
   async read(path: string, holds: boolean): Promise<PathResults['read']> {
     const open = this.#mirrors.get(path);
     try {
-      if (open?.connections && open.mirror.isAdopted && !open.mirror.isGone && inspect(path).kind === 'mirror')
+      if (
+        open?.connections &&
+        open.mirror.isAdopted &&
+        !open.mirror.isGone &&
+        inspect(path).kind === 'mirror'
+      )
         return await open.mirror.refresh(holds);
     } catch (error) {
       if (!hasCode(error, 'NOT_FOUND')) throw error;

@@ -71,7 +71,7 @@ export class Locator {
     const base = { path, name, cluster, id, sidecar, record, found };
     if (stamp?.cluster === cluster && stamp.id === id) return { ...base, relation: 'own' };
     if (stamp === undefined || !isHere) return { ...base, relation: 'other' };
-    if (stamp.cluster !== cluster || !(await this.#wasDeleted(stamp.id)))
+    if (stamp.cluster !== cluster || !(await this.wasDeleted(stamp.id)))
       return { ...base, relation: 'orphan' };
     // Without its record, a mirror is a backup that was put back.
     if (found.kind === 'mirror' && record?.id !== stamp.id) return { ...base, relation: 'other' };
@@ -133,7 +133,7 @@ export class Locator {
     await this.#tombstones().set(`${id}`, 1, { ...this.limits, ttlMs: TOMBSTONE_MS });
   }
 
-  async #wasDeleted(id: DatabaseId): Promise<boolean> {
+  async wasDeleted(id: DatabaseId): Promise<boolean> {
     try {
       return (await this.read((options) => this.#tombstones().get(`${id}`, options))) !== undefined;
     } catch (error) {

@@ -2,16 +2,16 @@
 import type { Pin } from '../../../../../wasm/page-store.ts';
 import { codeOf } from '../../../../runtime/servers/directory-entries.ts';
 import type { StateMachine } from '../../../../state-machine/contract.ts';
-import { asQuorliteError } from '../../../../util/error.ts';
+import { asQuorliteError, QuorliteError } from '../../../../util/error.ts';
 import { Journal } from '../../../mirror/journal.ts';
 import { type MirrorLock, withMirrorLock } from '../../../mirror/lock.ts';
-import type { MirroredFile } from '../../../mirror/placement.ts';
+import { type MirroredFile, placeMarker } from '../../../mirror/placement.ts';
 import { journalBeside, type MirrorContent, Sidecar, stateOf } from '../../../mirror/sidecar.ts';
-import { inspect, isSameOrigin, placeOf } from '../../../mirror/stamp.ts';
+import { inspect, isSameOrigin, type Origin, placeOf } from '../../../mirror/stamp.ts';
 import { MirrorWriter } from '../../../mirror/writer.ts';
 import type { Host, LocalReplica } from '../host.ts';
 import { notice } from '../log.ts';
-import { withRetries } from '../retry.ts';
+import { hasCode, withRetries } from '../retry.ts';
 import { changedOutside, disagreement, fileDeleted, removedOutside } from './messages.ts';
 
 /** After an update, the next one in the background waits for `factor` times its duration, within these bounds. */
@@ -24,11 +24,13 @@ const MAX_WRITTEN = 65_536;
 export interface MirrorDeps {
   readonly timeoutMs: number;
   currentHost(): Promise<Host>;
+  /** Whether the application has deleted that database. */
+  wasDeleted(id: number): Promise<boolean>;
 }
 
 export class Mirror {
-  readonly file: MirroredFile;
-  /** Set once its database is gone. */
+  file: MirroredFile;
+  /** Set once the application has deleted or renamed its database, here or on another machine. */
   isGone = false;
   /** Set once the file is the database's own. Until then, only `refresh` touches it. */
   isAdopted = false;
@@ -55,17 +57,49 @@ export class Mirror {
 
   /** The local replica, or null if it is not available now. */
   get machine(): StateMachine | null {
+    const replica = this.#replica;
     try {
-      return this.#replica?.isRunning ? this.#machineOf(this.#replica) : null;
-    } catch (error) {
-      this.isGone ||= asQuorliteError(error).code === 'NOT_FOUND';
+      return replica?.isRunning && this.isOf(replica) ? replica.machine() : null;
+    } catch {
       return null;
     }
   }
 
-  #machineOf(replica: LocalReplica): StateMachine {
-    if (!isSameOrigin(replica.origin(), this.file)) throw fileDeleted(this.file.path);
-    return replica.machine();
+  isOf(replica: LocalReplica): boolean {
+    return isSameOrigin(replica.origin(), this.file);
+  }
+
+  /** Continues with the database that now has the name, unless the application has deleted the earlier one. */
+  follow(replica: LocalReplica): Promise<unknown> {
+    return this.#enqueue(() => this.#machineOf(replica));
+  }
+
+  async #machineOf(replica: LocalReplica): Promise<StateMachine> {
+    const old = this.file;
+    const origin = replica.origin();
+    if (isSameOrigin(origin, old)) return replica.machine();
+    const isSameCluster = origin.cluster === old.cluster;
+    if (isSameCluster && origin.id < old.id)
+      throw new QuorliteError('NOT_READY', `the local copy of ${old.name} is outdated`);
+    this.isGone ||= isSameCluster && (await this.#deps.wasDeleted(old.id));
+    if (this.isGone) throw fileDeleted(old.path);
+    this.file = { ...old, ...origin };
+    // The mirror of another cluster may be the last copy of it, and stays in place.
+    if (isSameCluster) await this.displace(old).catch((error) => this.report(error));
+    return this.#machineOf(replica);
+  }
+
+  /** Moves the mirror of a database aside that an operator has replaced by another of the same name. */
+  displace(old: Origin): Promise<void> {
+    const { path, name } = this.file;
+    return this.#withLock(async (lock) => {
+      await new Journal(this.#sidecar, lock).recover();
+      const { kind, stamp } = inspect(path);
+      if (!isSameOrigin(stamp, old)) return;
+      const kept = placeMarker(this.#sidecar, this.file, kind === 'mirror');
+      if (kept !== null)
+        notice(`the database ${name} was replaced. The earlier ${path} is kept as ${kept}`);
+    });
   }
 
   get #isOutdated(): boolean {
@@ -138,7 +172,13 @@ export class Mirror {
 
   #enqueue<T>(work: () => Promise<T>): Promise<T> {
     this.#pending++;
-    const result = this.#queue.then(work).finally(() => this.#pending--);
+    const result = this.#queue
+      .then(work)
+      .catch(async (error) => {
+        if (hasCode(error, 'NOT_FOUND')) this.isGone ||= await this.#deps.wasDeleted(this.file.id);
+        throw error;
+      })
+      .finally(() => this.#pending--);
     this.#queue = result.catch(() => {});
     return result;
   }
@@ -169,7 +209,7 @@ export class Mirror {
 
   /** Returns the database's page count. */
   async #update(mayWait: boolean): Promise<number> {
-    const machine = this.#machineOf(await this.#currentReplica());
+    const machine = await this.#machineOf(await this.#currentReplica());
     if (machine !== this.#machine) this.#watch(machine);
     this.#reportKeptFile();
     const startedAt = performance.now();

@@ -1,0 +1,154 @@
+/**
+ * Random sequences of SQL, file operations, restarts and crashes, on one and on two instances. One program on real SQLite
+ * runs them too. Each step has the same result or fails, and no acknowledged row is lost.
+ */
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { describe, expect, test } from 'vitest';
+import { createRandom, type Random } from '../../../src/runtime/virtual/random.ts';
+import { ensureBuilt } from '../../support/build.ts';
+import { ciOrCampaign, seeds } from '../../support/campaign.ts';
+import { type DriverProcess, scratchDirectory } from '../../support/driver-process.ts';
+import {
+  NODE_24,
+  startApplication,
+  startCluster,
+  startOriginal,
+  withSqlite,
+} from '../../support/file-application.ts';
+
+ensureBuilt();
+
+const FILES = ['a.db', 'b.db', 'd/a.db', 'd/c.db'];
+const STEPS = { 1: ciOrCampaign(120, 300), 2: ciOrCampaign(50, 150) };
+
+type State = { readonly [file: string]: unknown[] | null };
+
+const DIRECTORY = `fs.mkdirSync('d', { recursive: true });`;
+const STATE = `return Object.fromEntries(${JSON.stringify(FILES)}.map((file) => [file, fs.existsSync(file) ? values(file) : null]))`;
+/** A connection that stays open, until a step changes its file. With SQLite, it would continue on the unlinked one. */
+const CLOSE = `for (const db of Object.values(self.open ?? {})) db.close(); self.open = {};`;
+
+/** A new copy is a local file until the program opens it, so the steps that make one open it. */
+function randomStep(random: Random, value: number): { code: string; changesFiles: boolean } {
+  const [file, other] = [0, 1].map(() => JSON.stringify(FILES[random.below(FILES.length)]));
+  const kept = `((self.open ??= {})[${file}] ??= new DatabaseSync(${file}))`;
+  const sql = [
+    `add(${file}, ${value})`,
+    `add(${file}, ${value})`,
+    `insert(${kept}, ${value})`,
+    `insert(${kept}, ${value}); return fs.statSync(${file}).size`,
+    `withFile(${file}, (db) => { insert(db, ${value}); db.exec('DELETE FROM t WHERE value % 3 = 0; VACUUM') })`,
+    `return values(${file})`,
+    `return [fs.existsSync(${file}), fs.readdirSync('d').sort()]`,
+    `return (await fs.promises.stat(${file})).size`,
+  ];
+  const files = [
+    `fs.unlinkSync(${file})`,
+    `await fs.promises.rename(${file}, ${other})`,
+    `fs.copyFileSync(${file}, ${other}); return values(${other})`,
+    `fs.writeFileSync(${other}, fs.readFileSync(${file})); return values(${other})`,
+    `fs.rmSync('d', { recursive: true }); fs.mkdirSync('d')`,
+    `fs.truncateSync(${file}); return values(${file})`,
+  ];
+  const changesFiles = random.below(3) === 0;
+  const choices = changesFiles ? files : sql;
+  return { code: choices[random.below(choices.length)]!, changesFiles };
+}
+
+function outcomeOf(program: DriverProcess, code: string): Promise<unknown> {
+  return program.run(code).then(
+    (value) => ({ value }),
+    (error) => ({ failure: error.code }),
+  );
+}
+
+async function runSequence(seed: number, count: 1 | 2): Promise<void> {
+  const random = createRandom(`${seed} ${count}`);
+  const env = count === 1 ? {} : (await startCluster()).env;
+  const directories = Array.from({ length: count }, scratchDirectory);
+  const original = startOriginal(scratchDirectory());
+  const apps = directories.map((cwd) => startApplication(cwd, env));
+  for (const program of [original, ...apps]) await program.run(DIRECTORY);
+  const history: string[] = [];
+
+  async function restart(at: number): Promise<void> {
+    // The machine may lose its files.
+    if (random.below(3) === 0) {
+      const lost = ['a.db', 'b.db-quorlite', 'd'][random.below(3)]!;
+      history.push(`${at}: loses ${lost}`);
+      rmSync(join(directories[at]!, lost), { recursive: true, force: true });
+    }
+    apps[at] = startApplication(directories[at]!, env);
+    await apps[at].run(DIRECTORY);
+  }
+
+  /** The step may have been applied to some of its files. The original continues from that state. */
+  async function crashDuring(at: number, code: string): Promise<void> {
+    const before = await original.run<State>(STATE);
+    await outcomeOf(original, code);
+    const after = await original.run<State>(STATE);
+    const running = outcomeOf(apps[at]!, code);
+    await Promise.race([running, sleep(random.below(count === 1 ? 40 : 700))]);
+    await apps[at]!.kill();
+    await running;
+    await restart(at);
+    const state = await apps[at]!.run<State>(STATE);
+    const rows = (one: State) => new Set(Object.values(one).flat());
+    const [kept, found] = [rows(after), rows(state)];
+    const lost = [...rows(before)].filter(
+      (row) => row !== null && kept.has(row) && !found.has(row),
+    );
+    expect(lost, history.join('\n')).toEqual([]);
+    for (const file of FILES) {
+      const possible = new Set([...(before[file] ?? []), ...(after[file] ?? []), history.length]);
+      expect(
+        (state[file] ?? []).filter((row) => !possible.has(row)),
+        history.join('\n'),
+      ).toEqual([]);
+    }
+    // The pages must be equal too, for the sizes.
+    for (const file of FILES) {
+      const read = `return fs.existsSync('${file}') && fs.readFileSync('${file}').subarray(0, fs.statSync('${file}').size).toString('base64')`;
+      const bytes = await apps[at]!.run(read);
+      await original.run(`${CLOSE} fs.rmSync('${file}', { force: true });
+        if (${bytes !== false}) fs.writeFileSync('${file}', Buffer.from('${bytes}', 'base64'))`);
+    }
+  }
+
+  for (let step = 0; step < STEPS[count]; step++) {
+    const at = random.below(count);
+    const { code, changesFiles } = randomStep(random, history.length + 1);
+    const event = random.below(25);
+    history.push(`${at}: ${code}${event === 0 ? ', and crashes' : ''}`);
+    if (changesFiles || event === 0)
+      for (const program of [original, ...apps]) await program.run(CLOSE);
+    if (event === 0) await crashDuring(at, code);
+    else {
+      const expected = await outcomeOf(original, code);
+      expect(await outcomeOf(apps[at]!, code), history.join('\n')).toEqual(expected);
+    }
+    if (event !== 1 && event !== 2) continue;
+    history.push(`${at}: ${event === 1 ? 'exits' : 'is killed'}`);
+    await (event === 1 ? apps[at]!.end() : apps[at]!.kill());
+    await restart(at);
+  }
+
+  const state = await original.run<State>(STATE);
+  for (const [at, app] of apps.entries()) {
+    expect(await app.run(STATE), history.join('\n')).toEqual(state);
+    await app.end();
+    for (const file of FILES.filter((one) => state[one]?.length))
+      expect(withSqlite(join(directories[at]!, file)), file).toEqual(state[file]);
+  }
+}
+
+describe.skipIf(NODE_24.missing).for([1, 2] as const)(
+  `%i instances ${NODE_24.missing}`,
+  (count) => {
+    test.for(seeds(1))('match one program on SQLite: seed %i', { timeout: 300_000 }, (seed) =>
+      runSequence(seed, count),
+    );
+  },
+);
