@@ -4,9 +4,12 @@ import { SqliteFailure } from '../../wasm/local/errors.ts';
 import type { LocalStatement } from '../../wasm/local/statement.ts';
 import { ACTION } from '../../wasm/sqlite/authorizer.ts';
 import { SQLITE } from '../../wasm/sqlite/codes.ts';
+import { SqlFailure } from '../../wasm/sqlite/extension.ts';
 import { rewriteLimitedWrite } from '../../wasm/sqlite/limited-writes.ts';
+import { withColumnOption } from '../../wasm/vector/definition.ts';
 import { foldCase, quotedText } from '../sql/names.ts';
 import { firstTokens, tokensOf, unquoted } from '../sql/tokenizer.ts';
+import { parseVectorIndex } from '../sql/vector-index-syntax.ts';
 import type { ConnectedFile } from './connected-file.ts';
 import { substituteJournalMode } from './disk/journal-mode.ts';
 import { defeatsReplay, type Pragma, setsForAll, setsKey } from './pragmas.ts';
@@ -73,6 +76,8 @@ export interface Compiled {
   /** The names of the parameters, if the statement was rewritten. */
   readonly names: readonly (string | undefined)[] | null;
 }
+
+type Parsed = ReturnType<LocalDatabase['compile']>;
 
 const DENY = 1;
 const IGNORE = 2;
@@ -194,7 +199,7 @@ export class Compiler {
     const outer = this.#facts;
     this.#facts = facts;
     try {
-      return { ...local.compile(sql), names: null };
+      return { ...this.#completeVectorIndex(sql, local.compile(sql)), names: null };
     } catch (error) {
       if (!(error instanceof SqliteFailure) || !error.message.endsWith('syntax error')) throw error;
       const rowsOf = (query: string) => local.rows(query, false);
@@ -203,6 +208,21 @@ export class Compiler {
       return { ...local.compile(limited.sql), length: limited.next, names: limited.names };
     } finally {
       this.#facts = outer;
+    }
+  }
+
+  /** Checks the CREATE INDEX of a vector index, and compiles it again with the type of its column, as the nodes do. */
+  #completeVectorIndex(text: string, given: Parsed): Parsed {
+    const { statement, length } = given;
+    const sql = text.slice(0, length);
+    const index = parseVectorIndex(sql);
+    if (index === null || statement === null) return given;
+    statement.finalize();
+    try {
+      const complete = withColumnOption(sql, index, (query) => this.#local.rows(query, false));
+      return { statement: this.#local.compile(complete).statement, length };
+    } catch (error) {
+      throw error instanceof SqlFailure ? new SqliteFailure(error.code, error.message) : error;
     }
   }
 

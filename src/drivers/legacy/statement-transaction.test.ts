@@ -37,6 +37,16 @@ function define(name: string) {
 }
 
 describe('a write', () => {
+  test('creates the same vector index as the replicas', async () => {
+    await db.exec(`
+      BEGIN; CREATE TABLE points (e F32_BLOB(2)); CREATE INDEX points_e ON points (libsql_vector_idx(e));
+      INSERT INTO points VALUES (vector32('[1, 2]'))`);
+    const wrong = "INSERT INTO points VALUES (vector32('[1]'))";
+    await expect(db.exec(wrong)).rejects.toThrow('dimensions are different');
+    await db.exec('COMMIT');
+    expect(await stored("SELECT id FROM vector_top_k('points_e', '[1, 1]', 5)")).toEqual([1]);
+  });
+
   test('copies TEMP tables whatever their constraints, and gives them no statistics', async () => {
     await db.exec(`
       CREATE TEMP TABLE parent (a PRIMARY KEY); CREATE TEMP TABLE copy (a REFERENCES parent CHECK (a > 1));
