@@ -46,6 +46,8 @@ const ENTRIES = {
   'better-sqlite3': 'src/exports/better-sqlite3.ts',
   'node-sqlite': 'src/exports/node-sqlite.ts',
   'bun-sqlite': 'src/exports/bun-sqlite.ts',
+  'libsql-local': 'src/exports/libsql-local.ts',
+  'libsql-local-promise': 'src/exports/libsql-local-promise.ts',
   register: 'src/exports/register.ts',
   'register-install': 'src/drivers/register/install.ts',
   sqljs: 'src/exports/sqljs.ts',

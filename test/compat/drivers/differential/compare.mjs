@@ -7,19 +7,47 @@
  * another's variables as properties of `$`. A program marked `only` runs on Quorlite alone, and its results are printed.
  */
 import { mkdirSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 
 const MODULES = {
   'better-sqlite3': 'better-sqlite3',
   'node-sqlite': 'node:sqlite',
   'bun-sqlite': 'bun:sqlite',
+  'libsql-local': 'libsql',
+  'libsql-local-promise': 'libsql/promise',
+  'libsql-client': '@libsql/client/sqlite3',
+  'libsql-client-0.14': 'libsql-client-0.14/sqlite3',
 };
-const ERROR_FIELDS = ['code', 'errcode', 'errstr', 'errno', 'byteOffset'];
+const ERROR_FIELDS = [
+  'code',
+  'errcode',
+  'errstr',
+  'errno',
+  'byteOffset',
+  'rawCode',
+  'extendedCode',
+  'statementIndex',
+];
 const AsyncFunction = (async () => {}).constructor;
 
 let files = 0;
 
+/** The CommonJS build of `@libsql/client`, on the built driver. The ES module stays on the original. */
+async function builtClient(driver) {
+  const client = createRequire(import.meta.url).resolve(MODULES[driver]);
+  const require = createRequire(client);
+  require('libsql');
+  const libsql = require.cache[require.resolve('libsql')];
+  const { exports: original } = libsql;
+  libsql.exports = (await builtDriver('libsql-local')).default;
+  const loaded = require(client);
+  libsql.exports = original;
+  return loaded;
+}
+
 function builtDriver(driver) {
+  if (driver.startsWith('libsql-client')) return builtClient(driver);
   return import(new URL(`../../../../dist/node/${driver}.js`, import.meta.url).href);
 }
 
@@ -33,9 +61,11 @@ function show(value) {
   if (Array.isArray(value)) return `[${Array.from(value, show).join(', ')}]`;
   const type = Object.getPrototypeOf(value)?.constructor?.name ?? 'null';
   if (value instanceof Uint8Array) return `${type}(${Buffer.from(value).toString('hex')})`;
+  if (value instanceof ArrayBuffer) return `${type}(${Buffer.from(value).toString('hex')})`;
   const isError = value instanceof Error;
   const keys = isError ? ERROR_FIELDS.filter((key) => key in value) : Object.keys(value);
-  const fields = keys.map((key) => `${key}: ${show(value[key])}`).join(', ');
+  const showField = (key) => (key === 'duration' ? typeof value[key] : show(value[key]));
+  const fields = keys.map((key) => `${key}: ${showField(key)}`).join(', ');
   if (isError) return `${type} ${value.name}: ${value.message} {${fields}}`;
   return type === 'Object' ? `{${fields}}` : `${type} {${fields}}`;
 }

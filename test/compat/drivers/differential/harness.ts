@@ -8,11 +8,17 @@ import { type ServerRuntime, serverRuntime } from '../../../support/runtimes.ts'
 
 export const DRIVERS = ['better-sqlite3', 'node-sqlite', 'bun-sqlite'] as const;
 export type Driver = (typeof DRIVERS)[number];
+/** These have their own programs. The clients are two versions of `@libsql/client`. */
+export type LibsqlDriver =
+  | 'libsql-local'
+  | 'libsql-local-promise'
+  | 'libsql-client'
+  | 'libsql-client-0.14';
 export type Storage = 'memory' | 'file';
 
 export interface Program {
   readonly name: string;
-  readonly driver: Driver;
+  readonly driver: Driver | LibsqlDriver;
   /** JavaScript expressions. */
   readonly calls: readonly string[];
   /** For a generated program: the number of first calls that a reproduction keeps. */

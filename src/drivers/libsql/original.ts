@@ -1,0 +1,65 @@
+/** Passes remote URLs and embedded replicas to the installed libsql package. */
+import { existsSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { dirname, join, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { loadOriginal } from '../register/originals.ts';
+import { reportBypass } from '../register/warnings.ts';
+import type { DatabaseOptions } from './types.ts';
+
+/** The file of `libsql` or of `libsql/promise`. */
+export type Entry = 'index.js' | 'promise.js';
+
+interface Original {
+  new (path: string, options?: DatabaseOptions): object;
+  readonly SqliteError: new () => Error;
+}
+
+export const loadedOriginals: Map<Entry, Original> = new Map();
+
+/** The original's connection, or null for a local database. */
+export function openWithOriginal(
+  entry: Entry,
+  path: string,
+  options: DatabaseOptions | undefined,
+): object | null {
+  const isReplica = Boolean(options?.syncUrl);
+  if (!isReplica && !/^(?:libsql|https?|wss?):\/\//.test(path)) return null;
+  const Original = loadedOriginals.get(entry) ?? load(entry, isReplica);
+  loadedOriginals.set(entry, Original);
+  if (isReplica) reportBypass(`The libsql database ${path}`, 'because it has a syncUrl');
+  return new Original(path, options);
+}
+
+function load(entry: Entry, isReplica: boolean): Original {
+  const directory = startDirectories()
+    .flatMap(ancestors)
+    .map((parent) => join(parent, 'node_modules', 'libsql'))
+    // The package for `overrides` has the same name, but not this file.
+    .find((candidate) => existsSync(join(candidate, 'sqlite-error.js')));
+  if (directory === undefined)
+    throw new Error(
+      `${isReplica ? 'An embedded replica (syncUrl)' : 'A remote URL'} needs the original libsql package, which is not installed, so nothing was opened. Install libsql without an override, or ${isReplica ? 'remove syncUrl to keep the database in the cluster' : 'open the URL with @libsql/client'}`,
+    );
+  const path = join(directory, entry);
+  return loadOriginal(() => createRequire(path)(path));
+}
+
+/** Those of the main script, of the process and of this package. */
+function startDirectories(): string[] {
+  const directories = [process.cwd()];
+  try {
+    directories.push(dirname(fileURLToPath(import.meta.url)));
+    // Resolving follows links, and completes a directory or a name without its extension.
+    const main = resolve(process.argv[1]!);
+    directories.unshift(dirname(createRequire(main).resolve(main)));
+  } catch {
+    // There is no main script.
+  }
+  return directories;
+}
+
+function ancestors(directory: string): string[] {
+  const parent = dirname(directory);
+  return parent === directory ? [directory] : [directory, ...ancestors(parent)];
+}
