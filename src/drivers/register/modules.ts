@@ -1,6 +1,7 @@
 /** Makes `import` and `require` of a SQLite driver load Quorlite's, whether or not the original is installed. */
 import Module, { createRequire } from 'node:module';
 import { pathToFileURL } from 'node:url';
+import { isLoadingOriginal } from './originals.ts';
 import { reportAddons, reportBypass, warnOnce } from './warnings.ts';
 
 /** The entry points of this package, and the modules that each replaces. */
@@ -9,6 +10,8 @@ const REPLACED = {
   'quorlite/sqlite3': ['sqlite3', '@louislam/sqlite3', '@vscode/sqlite3', '@appthreat/sqlite3'],
   'quorlite/node-sqlite': ['node:sqlite'],
   'quorlite/bun-sqlite': ['bun:sqlite'],
+  'quorlite/libsql-local': ['libsql'],
+  'quorlite/libsql-local/promise': ['libsql/promise'],
 };
 
 /** The entry points that better-sqlite3 has for each platform. */
@@ -18,17 +21,17 @@ const PLATFORMS = ['linux', 'linuxmusl', 'darwin', 'win32'].flatMap((system) => 
 ]);
 
 /**
- * Captures the name of a module. A package may also be named by its directory or an entry point, with Deno's `npm:` and
- * version, or with the hash that Turbopack appends.
+ * Captures the name of a module in two parts, of which the second is `/promise` or missing. A package may also be named
+ * by its directory or an entry point, with Deno's `npm:` and version, or with the hash that Turbopack appends.
  */
 const SPECIFIER = new RegExp(
-  '^(?:.*/node_modules/|npm:/?)?((?:@[\\w-]+/)?[\\w:-]*sqlite3?)(?:-[0-9a-f]{16}|@[^/]+)?' +
-    `(?:/(?:lib/)?(?:index|database|sqlite3|${PLATFORMS.join('|')})(?:\\.js)?)?$`,
+  '^(?:.*/node_modules/|npm:/?)?((?:@[\\w-]+/)?[\\w:-]*sqlite3?|libsql)(?:-[0-9a-f]{16}|@[^/]+)?' +
+    `(?:(?:(/promise)|/(?:lib/)?(?:index|database|sqlite3|${PLATFORMS.join('|')}))(?:\\.js)?)?$`,
 );
 
 /** Captures the name of a known driver that has no replacement, in a specifier or a path. */
 const UNREPLACED =
-  /(?:^|^npm:|\/node_modules\/)(libsql|better-sqlite3-multiple-ciphers|@journeyapps\/sqlcipher|@signalapp\/(?:better-sqlite3|sqlcipher)|@tursodatabase\/database|@photostructure\/sqlite|node-sqlite3-wasm)(?:-[0-9a-f]{16})?(?:$|[@/](?!.*(?:node_modules\/|\.json$)))/;
+  /(?:^|^npm:|\/node_modules\/)(better-sqlite3-multiple-ciphers|@journeyapps\/sqlcipher|@signalapp\/(?:better-sqlite3|sqlcipher)|@tursodatabase\/database|@photostructure\/sqlite|node-sqlite3-wasm)(?:-[0-9a-f]{16})?(?:$|[@/](?!.*(?:node_modules\/|\.json$)))/;
 
 /** The path of each replacement, by the name of the original. */
 type Paths = ReadonlyMap<string, string>;
@@ -90,8 +93,9 @@ function isBuiltin(name: string): boolean {
 }
 
 function pathFor(paths: Paths, specifier: string): string | undefined {
-  if (typeof specifier !== 'string' || !specifier.includes('sqlite')) return undefined;
-  return paths.get(SPECIFIER.exec(specifier.replaceAll('\\', '/'))?.[1] ?? '');
+  if (typeof specifier !== 'string' || !specifier.includes('sql') || isLoadingOriginal())
+    return undefined;
+  return paths.get(SPECIFIER.exec(specifier.replaceAll('\\', '/'))?.slice(1).join('') ?? '');
 }
 
 function reportUnreplaced(specifier: string): void {
@@ -151,7 +155,7 @@ function patchOlderNode(loader: Loader, paths: Paths): void {
   };
   const urls = [...paths].map(([name, path]) => [name, pathToFileURL(path).href]);
   const hooks = `const urls = new Map(${JSON.stringify(urls)});
-    const urlFor = (specifier) => urls.get(${SPECIFIER}.exec(specifier)?.[1]);
+    const urlFor = (specifier) => urls.get(${SPECIFIER}.exec(specifier)?.slice(1).join(''));
     export async function resolve(specifier, context, next) {
       const resolved = await next(urlFor(specifier) ?? specifier, context);
       return urlFor(resolved.url) ? next(urlFor(resolved.url), context) : resolved;

@@ -1,4 +1,5 @@
 /** Reports SQLite drivers that write to local files although the program was started with the preload. */
+import { isLoadingOriginal } from './originals.ts';
 
 const printed = new Set<string>();
 
@@ -21,6 +22,7 @@ export function reportAddons(report: (driver: string) => void): void {
   const { dlopen } = process;
   process.dlopen = function (...args: Parameters<typeof dlopen>): void {
     dlopen.apply(this, args);
+    if (isLoadingOriginal()) return;
     // Only the package counts, not the directories of the project.
     const path = args[1].replace(/\\/g, '/');
     const start = path.lastIndexOf('/node_modules/');

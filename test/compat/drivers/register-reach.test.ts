@@ -88,17 +88,17 @@ describe.each(SERVER_RUNTIMES)('$name $missing', (runtime) => {
 
   test('reports a driver that is not replaced, once', options, async () => {
     const directory = project({
-      'node_modules/libsql/index.js': ORIGINAL,
+      'node_modules/node-sqlite3-wasm/index.js': ORIGINAL,
       'node_modules/better-sqlite3-multiple-ciphers/index.js': ORIGINAL,
       'main.mjs': `import { createRequire } from 'node:module';
         if (globalThis.Bun) await new Bun.SQL('sqlite://app.db').unsafe('CREATE TABLE t (a)');
-        await import('./node_modules/libsql/index.js');
+        await import('./node_modules/node-sqlite3-wasm/index.js');
         for (const name of ['better-sqlite3-multiple-ciphers', 'better-sqlite3-multiple-ciphers'])
           createRequire(import.meta.url)(name);`,
     });
     const { stderr } = await run(runtime, directory, [...preload(runtime), 'main.mjs']);
     expect(stderr.match(/(?<=^quorlite: )\S+/gm)).toEqual(
-      runtime.name === 'bun' ? ["Bun's"] : ['libsql', 'better-sqlite3-multiple-ciphers'],
+      runtime.name === 'bun' ? ["Bun's"] : ['node-sqlite3-wasm', 'better-sqlite3-multiple-ciphers'],
     );
   });
 
