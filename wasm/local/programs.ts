@@ -20,10 +20,18 @@ export interface Program {
   isRecent: boolean;
 }
 
+/**
+ * It only notes the programs of dropped statements. A callback that freed them would refer to the instance, which Bun
+ * would then keep until the event loop turns, even if the connection is dropped too.
+ */
+const garbage = new FinalizationRegistry<[Program[], Program]>(([dropped, program]) =>
+  dropped.push(program),
+);
+
 export class Programs {
   readonly #instance: Instance;
   readonly #programs = new Set<Program>();
-  readonly #garbage = new FinalizationRegistry<Program>((program) => this.free(program));
+  readonly #dropped: Program[] = [];
   /** The smallest size of the heap that was seen since the last sweep. */
   #baseBytes = Infinity;
 
@@ -34,7 +42,7 @@ export class Programs {
   add(statement: object, pointer: Pointer): Program {
     const program = { pointer, isBusy: false, isRecent: true };
     this.#programs.add(program);
-    this.#garbage.register(statement, program, program);
+    garbage.register(statement, [this.#dropped, program], program);
     return program;
   }
 
@@ -42,7 +50,7 @@ export class Programs {
     if (!this.#programs.delete(program)) return;
     const { pointer } = program;
     program.pointer = 0;
-    this.#garbage.unregister(program);
+    garbage.unregister(program);
     if (!this.#instance.dead) this.#instance.x.sqlite3_finalize(pointer);
   }
 
@@ -52,6 +60,7 @@ export class Programs {
 
   /** Call it for new statements only. A fixed set of statements then stays compiled, whatever its size. */
   sweepIfGrown(): void {
+    for (const program of this.#dropped.splice(0)) this.free(program);
     this.#baseBytes = Math.min(this.#baseBytes, this.#heapBytes);
     if (this.#heapBytes < this.#baseBytes + SWEEP_BYTES) return;
     for (const program of this.#programs) {

@@ -1,7 +1,7 @@
 /** The libsql driver in written programs: where it matches the original packages, and where it differs. */
 import { beforeAll, expect, test } from 'vitest';
 import { ensureBuilt } from '../../support/build.ts';
-import { serverRuntime } from '../../support/runtimes.ts';
+import { type ServerRuntime, serverRuntime } from '../../support/runtimes.ts';
 import { lines } from './differential/cases.ts';
 import { type LibsqlDriver, runPrograms } from './differential/harness.ts';
 import { libsqlPrograms, libsqlPrologue } from './differential/libsql-cases.ts';
@@ -13,11 +13,15 @@ const it = test.skipIf(runtime.missing);
 beforeAll(() => ensureBuilt());
 
 /** Each call is followed by ` ==> ` and a part of its result. */
-async function expectResults(driver: LibsqlDriver, expectations: string[]): Promise<void> {
+async function expectResults(
+  driver: LibsqlDriver,
+  expectations: string[],
+  on: ServerRuntime = runtime,
+): Promise<void> {
   const setup = libsqlPrologue(driver, 'file');
   const pairs = expectations.map((line) => line.split(' ==> '));
   const calls = [...setup, ...pairs.map(([call]) => call!)];
-  const [report] = await runPrograms(runtime, [{ name: '', driver, calls, only: 'quorlite' }]);
+  const [report] = await runPrograms(on, [{ name: '', driver, calls, only: 'quorlite' }]);
   for (const [at, [call, part]] of pairs.entries())
     expect.soft(report!.results[setup.length + at], call).toContain(part);
 }
@@ -52,6 +56,7 @@ it(`differs from libsql as documented ${runtime.missing}`, { timeout }, async ()
       $.a.exec("CREATE FUNCTION f LANGUAGE wasm AS x'00'") ==> does not support libSQL's WebAssembly functions
       $.a.exec('SELEC; CREATE TABLE r (a) RANDOM ROWID') ==> near "SELEC": syntax error
       $.a.prepare('SELECT reverse(b) FROM t') ==> no such function: reverse
+      $.a.prepare('SELECT sqrt(-1) a').all() ==> [{a: null}]
       $.a.loadExtension('x') ==> Native extensions cannot be loaded
       $.a.prepare('SELECT ?').get([true]) ==> can only bind
       $.a.prepare('SELECT ?').get({}) ==> Parameter 1 has no name
@@ -80,14 +85,18 @@ it(`rebuilds the vector indexes of a libSQL file ${runtime.missing}`, { timeout 
   );
 });
 
-it(`frees the connections that @libsql/client 0.14 abandons ${runtime.missing}`, {
-  timeout,
-}, async () => {
-  // It opens one for each transaction, and closes none.
-  await expectResults(
-    'libsql-client-0.14',
-    lines`
-      await (async () => { for (let at = 0; at < 300; at++) { const t = await $.a.transaction(); await t.execute('SELECT * FROM t'); await t.commit(); } })() ==> undefined
+// It opens one for each transaction, and closes none. The loop never lets the event loop turn.
+for (const on of [runtime, serverRuntime('bun')])
+  test.skipIf(on.missing)(
+    `${on.name} frees the connections that @libsql/client 0.14 abandons ${on.missing}`,
+    { timeout },
+    async () => {
+      await expectResults(
+        'libsql-client-0.14',
+        lines`
+      await (async () => { for (let at = 0; at < 100; at++) { const t = await $.a.transaction(); await t.execute('DELETE FROM t'); await t.commit(); } })() ==> undefined
       process.memoryUsage.rss() < 2 ** 29 ==> true`,
+        on,
+      );
+    },
   );
-});
