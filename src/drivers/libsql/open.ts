@@ -3,6 +3,7 @@ import { SqliteFailure } from '../../../wasm/local/errors.ts';
 import type { Connection } from '../contract.ts';
 import { openConnection } from '../open.ts';
 import { converting, expectType, SqliteError, uncodedError } from './errors.ts';
+import { defineMathFunctions } from './functions.ts';
 import type { DatabaseOptions } from './types.ts';
 import { rebuildVectorIndexes } from './vector-indexes.ts';
 
@@ -19,6 +20,7 @@ export function openLocal(path: string, options: DatabaseOptions | undefined): C
   return converting(() => {
     const connection = connect(path, Math.min(timeout, MAX_TIMEOUT_MS));
     try {
+      defineMathFunctions(connection.local);
       // A file's connection already has the vector functions.
       if (connection.isMemory) connection.local.useExtensions();
       else rebuildVectorIndexes(connection);

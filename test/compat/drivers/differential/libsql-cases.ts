@@ -86,6 +86,13 @@ const DATABASE = {
     void ($.b = new m.default($.name), await $.a.exec('BEGIN IMMEDIATE'))
     await $.b.exec('DELETE FROM t')
     await $.a.exec('COMMIT')`,
+  math: lines`
+    await $.all("SELECT quote(ceil(column1)) a, quote(ceiling(column1)) b, quote(floor(column1)) c FROM (VALUES (1.5), (-0.5), (2.0), (9007199254740993), ('2.5 m'), ('x'), (x'37'), (NULL))")
+    await $.all("SELECT log(column1) a, typeof(log(column1)) b FROM (VALUES (1), (100), (0.5), ('100'), (NULL))")
+    await $.all('SELECT log(0)')
+    await $.all('SELECT log(-1)')
+    await $.a.exec('CREATE INDEX i ON t (floor(a / 2.0)); INSERT INTO t (a) VALUES (4)')
+    await $.all("SELECT a FROM t WHERE floor(a / 2.0) = 1 AND b REGEXP '^[a-c]'")`,
   authorizer: lines`
     await $.a.exec('CREATE TABLE u (a); CREATE TABLE v (a)')
     $.a.authorizer({ t: 2 })
