@@ -29,6 +29,7 @@ const NEEDED = [
   'dist/node/file-calls.js',
   'dist/node/driver-script.js',
   'overrides/better-sqlite3/package.json',
+  'overrides/libsql/package.json',
   'overrides/sqlite3/package.json',
   'dist/console/console.json',
   'dist/browser/quorlite.js',

@@ -6,11 +6,14 @@ import { beforeAll, describe, expect, test } from 'vitest';
 import { fencedBlocks } from '../../support/doc-blocks.ts';
 import type { Run } from './single-file.ts';
 
-/** Writes with one driver, and prints the number of rows that the other reads. Only the drivers' own build has FTS4. */
+/** Writes with two drivers, and prints the number of rows that the third reads. Only the drivers' own build has FTS4. */
 const LIBRARY = `const Database = require('better-sqlite3');
 const sqlite3 = require('sqlite3').verbose();
 new Database(':memory:').exec('CREATE VIRTUAL TABLE words USING fts4');
-new Database('app.db').exec('CREATE TABLE IF NOT EXISTS runs (x); INSERT INTO runs VALUES (1)');
+new Database('app.db').exec('CREATE TABLE IF NOT EXISTS runs (x)');
+new (require('libsql'))('app.db').exec('INSERT INTO runs VALUES (1)');
+require('libsql/promise');
+import('libsql/promise').then(({ default: Promised }) => new Promised(':memory:').exec('SELECT 1'));
 new sqlite3.Database('app.db').get('SELECT count(*) AS n FROM runs', (error, row) => console.log(String(error ?? row.n)));
 `;
 
@@ -30,7 +33,7 @@ export function testOverrides(user: () => string, run: Run): void {
       project = join(user(), '..', 'overrides');
       const library = join(user(), '..', 'library');
       for (const directory of [project, library]) mkdirSync(directory);
-      const wanted = { 'better-sqlite3': '^11.0.0', sqlite3: '5.1.7' };
+      const wanted = { 'better-sqlite3': '^11.0.0', libsql: '^0.4.4', sqlite3: '5.1.7' };
       const manifest = { name: 'library', version: '1.0.0', dependencies: wanted };
       writeFileSync(join(library, 'package.json'), JSON.stringify(manifest));
       writeFileSync(join(library, 'index.js'), LIBRARY);
