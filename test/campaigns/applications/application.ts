@@ -21,7 +21,7 @@ export interface Application {
   readonly name: string;
   /** Its SQLite files, relative to its working directory. */
   readonly databases: RegExp;
-  /** Installs what npm cannot. */
+  /** Installs what npm cannot, or builds the application. */
   download?(): void;
   /** The files of its project. */
   readonly files?: Readonly<Record<string, string>>;
@@ -56,6 +56,9 @@ export const DRIVERS = {
   original: new URL('./original-drivers.mjs', import.meta.url).href,
 };
 
+/** The value of `NODE_OPTIONS` that keeps a program on this machine. */
+export const LOOPBACK_ONLY: string = `--import ${new URL('./loopback-only.mjs', import.meta.url).href}`;
+
 /** No install script runs, so no SQLite addon is compiled or downloaded. */
 export function install({ name, download }: Application): void {
   const cwd = join(import.meta.dirname, name);
@@ -65,8 +68,20 @@ export function install({ name, download }: Application): void {
 }
 
 /** Runs a command of an installation, with Node.js 24. */
-export function run(cwd: string, command: string, args: readonly string[]): void {
-  execFileSync(command, args, { cwd, env: { ...process.env, PATH }, stdio: 'pipe' });
+export function run(
+  cwd: string,
+  command: string,
+  args: readonly string[],
+  env: Environment = {},
+): void {
+  execFileSync(command, args, { cwd, env: { ...process.env, PATH, ...env }, stdio: 'pipe' });
+}
+
+export function writeFiles(directory: string, files: Readonly<Record<string, string>> = {}): void {
+  for (const [name, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(directory, name)), { recursive: true });
+    writeFileSync(join(directory, name), text);
+  }
 }
 
 /** Rejects unless the status is 2xx. A plain object is sent as JSON. */
@@ -103,7 +118,7 @@ export class Instance {
     this.#application = application;
     const modules = join(import.meta.dirname, application.name, 'node_modules');
     symlinkSync(modules, join(this.directory, 'node_modules'));
-    this.#write(application.files);
+    writeFiles(this.directory, application.files);
     for (const [name, target] of Object.entries(application.links ?? {}))
       symlinkSync(target, join(this.directory, name));
     onTestFailed(() => void process.stderr.write(`--- ${application.name}\n${this.output}\n`));
@@ -148,18 +163,11 @@ export class Instance {
     await exited;
   }
 
-  #write(files: Readonly<Record<string, string>> = {}): void {
-    for (const [name, text] of Object.entries(files)) {
-      mkdirSync(dirname(join(this.directory, name)), { recursive: true });
-      writeFileSync(join(this.directory, name), text);
-    }
-  }
-
   async #spawn(args: readonly string[], driver: string, env: Environment): Promise<ChildProcess> {
     const ports = await freePorts(2);
     const { directory } = this;
     this.url = `http://127.0.0.1:${ports[0]}`;
-    this.#write(this.#application.settings?.(ports));
+    writeFiles(this.directory, this.#application.settings?.(ports));
     const child = spawn(NODE_24, ['--import', driver, ...args], {
       cwd: directory,
       detached: true,
@@ -170,7 +178,7 @@ export class Instance {
         NO_COLOR: '1',
         DO_NOT_TRACK: '1',
         NODE_ENV: 'production',
-        NODE_OPTIONS: `--import ${new URL('./loopback-only.mjs', import.meta.url).href}`,
+        NODE_OPTIONS: LOOPBACK_ONLY,
         ...this.#application.environment(directory, ports),
         ...env,
       },

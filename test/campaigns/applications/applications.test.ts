@@ -16,7 +16,10 @@ import { cap } from './cap.ts';
 import { directus } from './directus.ts';
 import { ghost } from './ghost.ts';
 import { joplin } from './joplin.ts';
+import { mastra } from './mastra.ts';
 import { n8n } from './n8n.ts';
+import { next } from './next.ts';
+import { payload } from './payload.ts';
 import { qmd } from './qmd.ts';
 import { soul } from './soul.ts';
 import { strapi } from './strapi.ts';
@@ -35,6 +38,9 @@ const APPLICATIONS = [
   joplin,
   cap,
   qmd,
+  payload,
+  mastra,
+  next,
 ];
 const OLD_TITLES = ['old 1', 'old 2'];
 
@@ -137,9 +143,9 @@ describe.skipIf(missing).each(APPLICATIONS)(`$name ${missing}`, (application) =>
     );
     const leader = instances[await leaderAmong(members)]!;
     await (await leader.logIn()).create('new 1');
-    const others = await Promise.all(
-      instances.filter((one) => one !== leader).map((one) => one.logIn()),
-    );
+    // Concurrent logins of one user overwrite each other's sessions in Payload, also on a SQLite file.
+    const others: Records[] = [];
+    for (const one of instances) if (one !== leader) others.push(await one.logIn());
     const titles = await createWhile(
       others.map(({ create }) => create),
       () => leader.stop('SIGKILL'),
