@@ -87,6 +87,7 @@ export interface ImportOptions extends CsvOptions {
   /**
    * Copies the pages of a SQLite file into an empty database. That keeps every row, whatever its constraints or modules
    * are. The plan then lists no tables, progress counts pages instead of rows, and an interrupted import starts again.
+   * With `existing: 'replace'`, the file replaces the whole database.
    */
   readonly pages?: boolean | undefined;
   /** Accepts rows whose foreign keys refer to no parent row. */

@@ -4,6 +4,7 @@ import { resolve } from 'node:path';
 import type { Dialect } from '../../wasm/local/builds.ts';
 import type { MainFile } from '../../wasm/local/database.ts';
 import { SqliteFailure } from '../../wasm/local/errors.ts';
+import type { LocalFile } from '../../wasm/local/files.ts';
 import { type SharedMemory, sharedMemoryOf, splitUri } from '../../wasm/local/memory-uri.ts';
 import type { OpenFlags } from '../../wasm/local/vfs.ts';
 import { SQLITE } from '../../wasm/sqlite/codes.ts';
@@ -13,11 +14,14 @@ import { type ConnectionHost, DriverConnection } from './connection.ts';
 import type { Connection, OpenOptions } from './contract.ts';
 import { DiskDatabase } from './disk/database.ts';
 import { JOURNALS } from './disk/journals.ts';
+import { FileLock } from './disk/lock.ts';
 import { asFailure, isClusterError } from './errors.ts';
 import { FILE_CALLS } from './file-calls/handle.ts';
 import { installHooks } from './file-calls/hooks.ts';
 import { Overwrite } from './file-calls/overwrites.ts';
+import { ownFiles } from './file-calls/own-files.ts';
 import { NODE_HOST } from './host.ts';
+import { inspect } from './mirror/stamp.ts';
 import { realPath } from './names.ts';
 import { driversBuild, officialBuild } from './package-files.ts';
 import { currentProgram, inheritedSettings } from './program.ts';
@@ -42,7 +46,12 @@ const INHERITED_BEGIN = currentProgram() && inheritedSettings(allVariables())?.[
 const HOST: ConnectionHost = {
   ...NODE_HOST,
   // Every SQLite looks for a journal beside the real file.
-  files: { ...NODE_HOST.files, resolve: (path) => realPath(path), journals: JOURNALS },
+  files: {
+    ...NODE_HOST.files,
+    resolve: (path) => realPath(path),
+    journals: JOURNALS,
+    open: openBackup,
+  },
   locksReads: readsTransactionMode,
   openFile,
   isLocalFile,
@@ -81,10 +90,27 @@ function* open(fileName: string, given: DriverOptions): Task<Connection> {
   return new DriverConnection({ ...build, dialect }, HOST, { file, path: resolve(path) }, options);
 }
 
+/** The target of `VACUUM INTO`. */
+function openBackup(path: string): LocalFile | null {
+  const file = NODE_HOST.files.open(path);
+  if (file?.size === 0) ownFiles.add(path, true);
+  return file;
+}
+
 /** Null if the file belongs to the cluster. */
 function openLocalFile(path: string, flags: OpenFlags): MainFile | null {
   try {
-    return isLocalFile(path) ? { path, file: DiskDatabase.open(path, flags) } : null;
+    // A backup that the program only checks must not become a database.
+    const isChecked =
+      flags.readOnly && ownFiles.isBackup(path) && inspect(path).kind === 'ordinary';
+    if (!isChecked && !isLocalFile(path)) {
+      if (!FileLock.isOpen(path)) return null;
+      throw new SqliteFailure(
+        'SQLITE_BUSY',
+        `${path} is open as a backup: close that connection first`,
+      );
+    }
+    return { path, file: DiskDatabase.open(path, flags) };
   } catch (error) {
     throw asFailure(error);
   }

@@ -21,6 +21,7 @@ import type { Connection } from '../contract.ts';
 import { FileLock } from '../disk/lock.ts';
 import { asFailure, isClusterError } from '../errors.ts';
 import { moveDatabases } from '../file-calls/handle.ts';
+import { ownFiles } from '../file-calls/own-files.ts';
 import { withoutHooks } from '../file-calls/state.ts';
 import { realPath } from '../names.ts';
 import { runBlocking } from '../task.ts';
@@ -108,7 +109,8 @@ export class FileBackup {
   #publish(): void {
     fsyncSync(this.#descriptor!);
     this.#closeFile();
-    if (withoutHooks(() => runBlocking(moveDatabases(this.#temporary, this.#path, true)))) return;
+    ownFiles.add(realPath(this.#temporary), true);
+    if (withoutHooks(() => runBlocking(moveDatabases(this.#temporary, this.#path)))) return;
     // SQLite would apply the replaced file's journal to the new one.
     for (const suffix of ['-journal', '-wal', '-shm']) removeEntry(this.#path + suffix);
     withoutHooks(() => renameEntry(this.#temporary, this.#path));

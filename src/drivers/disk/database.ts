@@ -12,8 +12,8 @@ import {
   type OpenFlags,
 } from '../../../wasm/local/files.ts';
 import { codeOf, removeEntry, syncDirectory } from '../../runtime/servers/directory-entries.ts';
+import { hasForeignLock } from '../foreign-locks.ts';
 import { DiskFile } from './file.ts';
-import { hasForeignLock } from './foreign-lock.ts';
 import { JOURNALS, openJournal } from './journals.ts';
 import { FileLock } from './lock.ts';
 import { LeftoverWal } from './wal.ts';

@@ -1,11 +1,11 @@
 /** Gives an intercepted call the effect that it has on a SQLite file, or makes it fail. */
-import { constants, copyFileSync, existsSync, mkdirSync } from 'node:fs';
+import { constants, copyFileSync, existsSync, mkdirSync, truncateSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { removeEntry } from '../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { asFailure, isClusterError } from '../errors.ts';
 import { hasDatabaseExtension, SIDECAR_SUFFIX } from '../mirror/file-names.ts';
-import { clearStamp, editHeader, inspect, isMirrorHeader } from '../mirror/stamp.ts';
+import { clearStamp, editHeader, glance, inspect, isMirrorHeader } from '../mirror/stamp.ts';
 import { realPath } from '../names.ts';
 import { warnOnce } from '../register/warnings.ts';
 import { runAsync, runBlocking, type Task, waitFor } from '../task.ts';
@@ -20,6 +20,7 @@ import {
   suspectIn,
 } from './lookups.ts';
 import { Overwrite } from './overwrites.ts';
+import { ownFiles } from './own-files.ts';
 import {
   type FileCall,
   type FileCalls,
@@ -61,7 +62,8 @@ function* handle(call: FileCall): Task<unknown> {
     if (call.kind === 'exists' || call.kind === 'stat') throw asFailure(error);
     const failure = systemError(error, call);
     // Many programs ignore the failure of a delete.
-    if (!READS.includes(call.kind)) warnOnce(failure.message);
+    if (!READS.includes(call.kind) && !error.message.startsWith('ENOENT'))
+      warnOnce(failure.message);
     // A cleanup at exit may come after the cluster has stopped, and nothing could handle its error.
     if (call.kind === 'remove' && isExiting()) return yield call.run();
     throw failure;
@@ -93,14 +95,14 @@ function withPath({ args }: FileCall, path: string): unknown[] {
 /** Creates the file if only the cluster has its database, and removes it if that was deleted. */
 function* locate(file: Suspect | null): Task<void> {
   if (file === null || file.files.isOpen(file.path)) return;
-  const { kind } = inspect(file.path);
+  const { kind } = glance(file.path);
   if (kind === 'ordinary' || kind === 'empty') return;
   yield* file.files.request({ op: 'exists', path: file.path }, kind === 'missing');
 }
 
 function* update(file: Suspect | null, holds: boolean): Task<PathResults['read']> {
   if (file === null) return null;
-  const isMissing = inspect(file.path).kind === 'missing';
+  const isMissing = glance(file.path).kind === 'missing';
   return yield* file.files.request({ op: 'read', path: file.path, holds }, isMissing);
 }
 
@@ -121,23 +123,25 @@ function* stat(call: FileCall): Task<unknown> {
   return stats;
 }
 
-/** Runs `work` while the mirror is current and does not change. */
-function* reading<T>(file: Suspect | null, work: () => Task<T>): Task<T> {
+/** Runs `work` while the mirror is current and does not change. It learns whether the database is empty. */
+function* reading<T>(file: Suspect | null, work: (isEmpty: boolean) => Task<T>): Task<T> {
   if (file !== null) yield* Overwrite.finishOpen(file.path);
-  const hold = (yield* update(file, true))?.hold;
+  const mirror = yield* update(file, true);
   try {
-    return yield* work();
+    return yield* work(mirror?.pageCount === 0);
   } finally {
-    if (hold) removeEntry(hold);
+    if (mirror?.hold) removeEntry(mirror.hold);
   }
 }
 
-function* read(call: FileCall): Task<unknown> {
-  const content = yield* reading(suspectIn(call.args[0]), () => run(call));
-  const bytes = content instanceof ArrayBuffer ? new Uint8Array(content) : content;
-  if (ArrayBuffer.isView(bytes) && isMirrorHeader(bytes as Uint8Array))
-    clearStamp(bytes as Uint8Array);
-  return content;
+function read(call: FileCall): Task<unknown> {
+  return reading(suspectIn(call.args[0]), function* (isEmpty) {
+    const content = yield* run<string | Uint8Array | ArrayBuffer>(call);
+    if (isEmpty) return content.slice(0, 0);
+    const bytes = content instanceof ArrayBuffer ? new Uint8Array(content) : content;
+    if (typeof bytes !== 'string' && isMirrorHeader(bytes)) clearStamp(bytes);
+    return content;
+  });
 }
 
 type Access = 'read' | 'create' | 'replace' | 'edit';
@@ -185,7 +189,7 @@ function* lifted(work: () => void): Task<void> {
 /** For a call that creates the file if it is missing, and otherwise leaves it as it is. */
 function* create(file: Suspect, call: FileCall): Task<unknown> {
   yield* locate(file);
-  if (!existsSync(file.path)) file.files.addOwnFile(file.path);
+  if (!existsSync(file.path)) ownFiles.add(file.path);
   return yield* run(call);
 }
 
@@ -232,7 +236,7 @@ function* write(call: FileCall): Task<unknown> {
     return yield* overwrite.complete(run(call, withPath(call, overwrite.temporary)));
   }
   yield* locate(file);
-  if (access !== 'edit' || inspect(file.path).stamp === undefined) return yield* create(file, call);
+  if (access !== 'edit' || glance(file.path).stamp === undefined) return yield* create(file, call);
   if ((call.args[1] as { length?: number } | null)?.length === 0) return undefined;
   throw cannotEdit(file.path, 'edited in place');
 }
@@ -240,14 +244,14 @@ function* write(call: FileCall): Task<unknown> {
 function* openToWrite(call: FileCall): Task<unknown> {
   const file = suspectIn(call.args[0]);
   yield* locate(file);
-  if (file === null || inspect(file.path).stamp === undefined) return yield* run(call);
+  if (file === null || glance(file.path).stamp === undefined) return yield* run(call);
   throw cannotEdit(file.path, `opened for writing with ${call.name}`);
 }
 
 function* truncate(call: FileCall): Task<unknown> {
   const file = suspectIn(call.args[0]);
   yield* locate(file);
-  if (file === null || inspect(file.path).stamp === undefined) return yield* run(call);
+  if (file === null || glance(file.path).stamp === undefined) return yield* run(call);
   if (call.args[1]) throw cannotEdit(file.path, 'edited in place');
   const overwrite = yield* Overwrite.begin(file);
   if (overwrite === null) return yield* run(call);
@@ -258,7 +262,7 @@ function* link(call: FileCall): Task<unknown> {
   const [from, to] = [suspectIn(call.args[0]), suspectIn(call.args[1])];
   yield* locate(from);
   yield* locate(to);
-  if (from === null || inspect(from.path).stamp === undefined) return yield* run(call);
+  if (from === null || glance(from.path).stamp === undefined) return yield* run(call);
   throw cannotEdit(from.path, 'given a hard link');
 }
 
@@ -273,11 +277,12 @@ function* copyFile(
   if (isExclusive) yield* locate(to);
   const overwrite = isExclusive ? null : yield* Overwrite.begin(to);
   const destination = overwrite?.temporary ?? target;
-  const copying = reading(from, function* () {
+  const copying = reading(from, function* (isEmpty) {
     const result = yield* write(destination);
     const path = pathIn(destination);
-    if (from !== null && path !== null && inspect(path).kind === 'mirror')
-      editHeader(path, clearStamp);
+    if (from === null || path === null || inspect(path).kind !== 'mirror') return result;
+    if (isEmpty) truncateSync(path);
+    else editHeader(path, clearStamp);
     return result;
   });
   return yield* overwrite === null ? copying : overwrite.complete(copying);
@@ -336,8 +341,8 @@ function* copyTree(call: FileCall): Task<void> {
   }
 }
 
-/** Renames a file or a directory, if that concerns a database. Otherwise it returns false. `isOwn`: the program wrote it. */
-export function* moveDatabases(source: string, target: string, isOwn?: boolean): Task<boolean> {
+/** Renames a file or a directory, if that concerns a database. Otherwise it returns false. */
+export function* moveDatabases(source: string, target: string): Task<boolean> {
   const [from, to] = [entryPath(source), entryPath(target)];
   if (from === to) return false;
   if (fs.lstatSync(Buffer.from(from), { throwIfNoEntry: false })?.isDirectory()) {
@@ -345,10 +350,10 @@ export function* moveDatabases(source: string, target: string, isOwn?: boolean):
     if (files.length === 0) return false;
     return yield* filesForCalls()!.request({ op: 'move', from, to, files });
   }
+  ownFiles.rename(from, to);
   const file = suspect(from) ?? suspect(to);
   if (file === null) return false;
   for (const path of [from, to]) yield* Overwrite.finishOpen(path);
-  file.files.addOwnFile(to, isOwn ? undefined : from);
   return yield* file.files.request({ op: 'move', from, to, files: null });
 }
 

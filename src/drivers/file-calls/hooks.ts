@@ -3,6 +3,7 @@
  * name whether a call may concern a database. `handle.ts` does the rest.
  */
 import { syncBuiltinESMExports } from 'node:module';
+import { isPermitted } from '../../util/permissions.ts';
 import { hasDatabaseExtension, SIDECAR_SUFFIX } from '../mirror/file-names.ts';
 import {
   type FileCall,
@@ -146,7 +147,8 @@ function wrap(owner: object, name: string, usual: Kind, style: Style, adapt?: Ad
 function mayConcernDatabase(state: HookState, kind: Kind, args: Args): boolean {
   if (kind === 'close') return state.onClose.has(args[0] as number);
   const path = pathIn(args[0]);
-  if (path === null) return false;
+  // Looking at the path must not ask for a permission that the call itself does not need.
+  if (path === null || !isPermitted('read', path + SIDECAR_SUFFIX)) return false;
   switch (kind) {
     case 'exists':
     case 'stat':

@@ -2,7 +2,7 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { hasDatabaseExtension, SIDECAR_SUFFIX } from '../mirror/file-names.ts';
-import { inspect } from '../mirror/stamp.ts';
+import { glance } from '../mirror/stamp.ts';
 import { realPath } from '../names.ts';
 import { type Task, waitFor } from '../task.ts';
 import { filesForCalls, type ThreadFiles } from '../thread/files.ts';
@@ -28,7 +28,7 @@ export function suspect(path: string): Suspect | null {
   const stats = fs.lstatSync(Buffer.from(path), { throwIfNoEntry: false });
   if (stats !== undefined && !stats.isFile()) return null;
   const hasName = hasDatabaseExtension(path) || state?.names.has(basename(path));
-  const isKnown = inspect(path).stamp !== undefined || existsSync(path + SIDECAR_SUFFIX);
+  const isKnown = glance(path).stamp !== undefined || existsSync(path + SIDECAR_SUFFIX);
   if (!isKnown && !(hasName && state?.asksForFiles)) return null;
   const files = filesForCalls();
   return files === null || files.local.has(path) ? null : { path, files };
@@ -51,7 +51,7 @@ export function* databasesIn(directory: string, isRecursive: boolean): Task<Path
   const found: string[] = [];
   const count = yield* collect(directory, isRecursive, found);
   const asks = hookState()!.asksForDirectories;
-  const known = asks ? found : found.filter((path) => inspect(path).stamp !== undefined);
+  const known = asks ? found : found.filter((path) => glance(path).stamp !== undefined);
   const files = asks || known.length > 0 ? filesForCalls() : null;
   if (files === null || files.local.has(directory) || files.isInDataDirectory(directory))
     return { files: [], hasChanged: false };

@@ -9,6 +9,7 @@ import { removeEntry, renameEntry } from '../../runtime/servers/directory-entrie
 import { Sidecar } from '../mirror/sidecar.ts';
 import { runBlocking, type Task } from '../task.ts';
 import type { Suspect } from './lookups.ts';
+import { ownFiles } from './own-files.ts';
 import { withoutHooks } from './state.ts';
 
 export class Overwrite {
@@ -24,7 +25,7 @@ export class Overwrite {
     if (target === null) return null;
     const { path, files } = target;
     yield* Overwrite.finishOpen(path);
-    files.addOwnFile(path);
+    ownFiles.add(path);
     const isMirrored =
       existsSync(dirname(path)) && (yield* files.request({ op: 'isMirrored', path }));
     return isMirrored ? new Overwrite(target) : null;

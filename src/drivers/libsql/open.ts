@@ -2,7 +2,7 @@
 import { SqliteFailure } from '../../../wasm/local/errors.ts';
 import type { Connection } from '../contract.ts';
 import { openConnection } from '../open.ts';
-import { converting, expectType, SqliteError, uncodedError } from './errors.ts';
+import { converting, expectType, uncodedError } from './errors.ts';
 import { defineMathFunctions } from './functions.ts';
 import type { DatabaseOptions } from './types.ts';
 import { rebuildVectorIndexes } from './vector-indexes.ts';
@@ -10,12 +10,6 @@ import { rebuildVectorIndexes } from './vector-indexes.ts';
 const MAX_TIMEOUT_MS = 0x7fffffff;
 
 export function openLocal(path: string, options: DatabaseOptions | undefined): Connection {
-  if (options?.encryptionKey)
-    throw new SqliteError(
-      'Quorlite does not encrypt a database with encryptionKey, so nothing was opened: remove the key, and encrypt the disks of the nodes',
-      'SQLITE_AUTH',
-      23,
-    );
   const timeout = expectType(options?.timeout ?? 0, 'number');
   return converting(() => {
     const connection = connect(path, Math.min(timeout, MAX_TIMEOUT_MS));

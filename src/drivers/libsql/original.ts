@@ -1,4 +1,4 @@
-/** Passes remote URLs and embedded replicas to the installed libsql package. */
+/** Passes remote URLs, embedded replicas and encrypted files to the installed libsql package. */
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
@@ -23,15 +23,15 @@ export function openWithOriginal(
   path: string,
   options: DatabaseOptions | undefined,
 ): object | null {
-  const isReplica = Boolean(options?.syncUrl);
-  if (!isReplica && !/^(?:libsql|https?|wss?):\/\//.test(path)) return null;
-  const Original = loadedOriginals.get(entry) ?? load(entry, isReplica);
+  const option = (['syncUrl', 'encryptionKey'] as const).find((name) => options?.[name]);
+  if (option === undefined && !/^(?:libsql|https?|wss?):\/\//.test(path)) return null;
+  const Original = loadedOriginals.get(entry) ?? load(entry, option);
   loadedOriginals.set(entry, Original);
-  if (isReplica) reportBypass(`The libsql database ${path}`, 'because it has a syncUrl');
+  if (option) reportBypass(`The libsql database ${path}`, `because it has the option ${option}`);
   return new Original(path, options);
 }
 
-function load(entry: Entry, isReplica: boolean): Original {
+function load(entry: Entry, option: string | undefined): Original {
   const directory = startDirectories()
     .flatMap(ancestors)
     .map((parent) => join(parent, 'node_modules', 'libsql'))
@@ -39,7 +39,7 @@ function load(entry: Entry, isReplica: boolean): Original {
     .find((candidate) => existsSync(join(candidate, 'sqlite-error.js')));
   if (directory === undefined)
     throw new Error(
-      `${isReplica ? 'An embedded replica (syncUrl)' : 'A remote URL'} needs the original libsql package, which is not installed, so nothing was opened. Install libsql without an override, or ${isReplica ? 'remove syncUrl to keep the database in the cluster' : 'open the URL with @libsql/client'}`,
+      `${option ? `The option ${option}` : 'A remote URL'} needs the original libsql package, which is not installed, so nothing was opened. Install libsql without an override, or ${option ? `remove ${option} to keep the database in the cluster` : 'open the URL with @libsql/client'}`,
     );
   const path = join(directory, entry);
   return loadOriginal(() => createRequire(path)(path));

@@ -12,10 +12,11 @@ import {
   statSync,
   writeSync,
 } from 'node:fs';
-import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { codeOf, removeEntry } from '../../runtime/servers/directory-entries.ts';
+import { hostName } from '../../runtime/servers/system.ts';
 import { QuorliteError } from '../../util/error.ts';
+import { isPermitted, requirePermission } from '../../util/permissions.ts';
 import type { Sidecar } from './sidecar.ts';
 
 const TOUCH_MS = 1000;
@@ -100,7 +101,8 @@ function isAbandoned(path: string): boolean {
   try {
     if (Math.abs(Date.now() - statSync(path).mtimeMs) > STALE_MS) return true;
     const [, pid, space] = /^(\d+) (.*)$/.exec(readFileSync(path, 'utf8')) ?? [];
-    if (space === processSpace()) process.kill(Number(pid), 0);
+    // Signal 0 only tests for the process.
+    if (space === processSpace() && isPermitted('run')) process.kill(Number(pid), 0);
     return false;
   } catch (error) {
     return codeOf(error) === 'ESRCH';
@@ -109,12 +111,13 @@ function isAbandoned(path: string): boolean {
 
 let space: string | undefined;
 
-/** Equal for processes that can see each other's ids. */
+/** Equal for processes that can see each other's ids, as far as this one is allowed to find out. */
 function processSpace(): string {
   try {
-    space ??= `${hostname()} ${process.platform === 'linux' ? readlinkSync('/proc/self/ns/pid') : ''}`;
+    requirePermission('read');
+    space ??= `${hostName()} ${process.platform === 'linux' ? readlinkSync('/proc/self/ns/pid') : ''}`;
   } catch {
-    space = `${Math.random()}`;
+    space ??= `${Math.random()}`;
   }
   return space;
 }

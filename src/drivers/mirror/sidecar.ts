@@ -4,8 +4,10 @@
  */
 import { randomUUID } from 'node:crypto';
 import {
+  accessSync,
   chmodSync,
   chownSync,
+  constants,
   copyFileSync,
   existsSync,
   mkdirSync,
@@ -17,6 +19,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { codeOf, removeEntry, renameEntry } from '../../runtime/servers/directory-entries.ts';
+import { isPermitted } from '../../util/permissions.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { SIDECAR_SUFFIX } from './file-names.ts';
 import type { Origin } from './stamp.ts';
@@ -157,6 +160,11 @@ export class Sidecar {
   removeWithFile(): void {
     for (const suffix of ['', SIDECAR_SUFFIX]) removeEntry(this.file + suffix);
   }
+}
+
+/** Throws the system's error. */
+export function expectWritable(path: string): void {
+  if (isPermitted('sys', 'uid') && isPermitted('sys', 'gid')) accessSync(path, constants.W_OK);
 }
 
 export function copyPermissions({ mode, uid, gid }: Stats, path: string): void {

@@ -5,10 +5,11 @@
  * header hold a stamp. A marker is a short text in the place of a database that has not been downloaded.
  */
 import { createHash } from 'node:crypto';
-import { closeSync, openSync, readSync, statSync, writeSync } from 'node:fs';
+import { closeSync, existsSync, openSync, readSync, statSync, writeSync } from 'node:fs';
 import { HEADER, headerField, setHeaderField } from '../../../wasm/file-header.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
 import type { LogIndex } from '../../wire/entry.ts';
+import { SIDECAR_SUFFIX } from './file-names.ts';
 
 const SQLITE_MAGIC = 'SQLite format 3\0';
 const MARKER_MAGIC = 'Quorlite marker 1\n';
@@ -16,6 +17,8 @@ const MARKER_MAGIC = 'Quorlite marker 1\n';
 const UNKNOWN_VERSION = 3;
 const STAMP = { cluster: 72, id: 78, index: 82, place: 88, end: 92 } as const;
 const HEAD_BYTES = 1024;
+/** A marker is smaller. */
+const LEAST_PAGE_BYTES = 512;
 
 /** Identifies a database across clusters. */
 export interface Origin {
@@ -53,8 +56,16 @@ export function isSameOrigin(one: Partial<Origin> | null | undefined, other: Ori
   return one?.cluster === other.cluster && one.id === other.id;
 }
 
+/**
+ * Like `inspect`, for a file that a native SQLite in this process may be using. Closing a descriptor would release its
+ * locks, so a database without a sidecar is not opened, and counts as ordinary.
+ */
+export function glance(path: string): Found {
+  return inspect(path, existsSync(path + SIDECAR_SUFFIX));
+}
+
 /** A file that cannot be read is `ordinary`. */
-export function inspect(path: string): Found {
+export function inspect(path: string, opensDatabases: boolean = true): Found {
   const head = Buffer.alloc(HEAD_BYTES);
   try {
     // The hooks of `node:fs` do not intercept a Buffer.
@@ -62,6 +73,7 @@ export function inspect(path: string): Found {
     if (!stats.isFile()) return { kind: 'ordinary' };
     // SQLite treats a file of one byte as empty.
     if (stats.size <= 1) return { kind: 'empty' };
+    if (!opensDatabases && stats.size % LEAST_PAGE_BYTES === 0) return { kind: 'ordinary' };
     withFile(path, 'r', (descriptor) => readSync(descriptor, head, 0, HEAD_BYTES, 0));
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
@@ -130,7 +142,7 @@ export function editHeader(path: string, edit: (header: Uint8Array) => void): vo
 export function markerText(stamp: Stamp, database: string): string {
   return `${MARKER_MAGIC}${stampText(stamp)} ${database}
 
-The data of this file is in the database ${database} of a Quorlite cluster, and has not been downloaded yet.
+The data of this file is in a Quorlite cluster, and has not been downloaded yet.
 The application downloads it when it opens the file. To do that now, run: npx quorlite file fetch FILE
 `;
 }

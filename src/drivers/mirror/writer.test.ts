@@ -27,7 +27,7 @@ vi.mock('./page-io.ts', async (original) => {
   };
   return { ...io, writeAt, syncData: async () => {} };
 });
-vi.mock('./other-readers.ts', () => ({ hasOtherReaders: async () => false }));
+vi.mock('../foreign-locks.ts', () => ({ hasOtherReaders: async () => false }));
 
 const hashPage = (page: number, bytes: Uint8Array) =>
   isZeroPage(bytes) ? { lo: 0, hi: 0 } : { lo: crc32c(bytes, 0, PAGE_SIZE, page) | 0, hi: page };

@@ -1,10 +1,11 @@
 /** Writes one snapshot of a database to its mirror, as a new file or as the pages that differ. The caller holds the lock. */
-import { closeSync, ftruncateSync, openSync, statfsSync, statSync } from 'node:fs';
+import { closeSync, ftruncateSync, openSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { emptyFirstPage, HEADER, headerField, setHeaderField } from '../../../wasm/file-header.ts';
 import { hashText } from '../../../wasm/page-store/pin.ts';
 import { type HashHalves, PAGE_SIZE, type PageHasher, type Pin } from '../../../wasm/page-store.ts';
 import { removeEntry, syncDirectory } from '../../runtime/servers/directory-entries.ts';
+import { diskSpace } from '../../runtime/servers/system.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { JOURNAL_FILE, Journal, type JournalEnd } from './journal.ts';
 import type { MirrorLock } from './lock.ts';
@@ -184,10 +185,8 @@ export class MirrorWriter {
 
   /** The mirror must not take the space that a commit needs. */
   #expectSpace(pages: number): void {
-    if (pages < LARGE_PAGES) return;
-    const { bavail, blocks, bsize } = statfsSync(this.#sidecar.directory);
-    const reserve = Math.min(RESERVE_BYTES, (blocks * bsize) / 20);
-    if (blocks > 0 && pages * PAGE_SIZE > bavail * bsize - reserve)
+    const space = pages < LARGE_PAGES ? null : diskSpace(this.#sidecar.directory);
+    if (space?.size && pages * PAGE_SIZE > space.free - Math.min(RESERVE_BYTES, space.size / 20))
       throw new QuorliteError('STORAGE_FAILED', 'its disk is nearly full', { hint: 'free space' });
   }
 }

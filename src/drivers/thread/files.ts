@@ -5,6 +5,7 @@ import { clearInterval, setInterval } from 'node:timers';
 import { allVariables, processMemory } from '../../runtime/servers/system.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { ClusterFile } from '../cluster-file.ts';
+import { ownFiles } from '../file-calls/own-files.ts';
 import { hookState } from '../file-calls/state.ts';
 import { LocalFiles } from '../local-files.ts';
 import { DatabaseNames, type Environment, realPath } from '../names.ts';
@@ -22,7 +23,6 @@ const CACHE = { share: 1 / 16, least: 32 * 1024 * 1024, most: 512 * 1024 * 1024 
 const RELEASE_MS = 1000;
 /** How long a call in an `exit` listener waits, which may come after the cluster has stopped. */
 const EXIT_WAIT_MS = 5000;
-const MAX_OWN_FILES = 10_000;
 
 export interface OpenFileOptions {
   /** Whether a missing database is created. */
@@ -89,7 +89,7 @@ export class ThreadFiles {
     const known = this.#share(path);
     if (known !== null) return known;
     const file = new ThreadFile(link, this.#cache);
-    yield* file.open({ path, create, isReadOnly, isOwnFile: ownFiles.delete(path) });
+    yield* file.open({ path, create, isReadOnly, isOwnFile: ownFiles.take(path) });
     // Another call may have opened it meanwhile.
     const other = this.#share(path);
     if (other === null) this.#files.set(path, file);
@@ -123,12 +123,6 @@ export class ThreadFiles {
     if (fixesSettings) threadFiles();
     const waitMs = isExiting() && request.op !== 'move' ? EXIT_WAIT_MS : Infinity;
     return waitFor(this.#connect().call(request, (result: PathResults[R['op']]) => result, waitMs));
-  }
-
-  /** Records that the application has written a file, unless it has only renamed one that it has not written. */
-  addOwnFile(path: string, renamed?: string): void {
-    if (ownFiles.size >= MAX_OWN_FILES) ownFiles.clear();
-    if (renamed === undefined || ownFiles.delete(renamed)) ownFiles.add(path);
   }
 
   readonly #flush = (): void => {
@@ -166,7 +160,6 @@ function readEnvironment(directory: string): Environment {
 }
 
 let files: ThreadFiles | undefined;
-const ownFiles = new Set<string>();
 
 function readFiles(): ThreadFiles {
   const directory = currentProgram()?.directory ?? process.cwd();

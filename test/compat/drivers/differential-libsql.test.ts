@@ -49,8 +49,6 @@ it(`differs from libsql as documented ${runtime.missing}`, { timeout }, async ()
   await expectResults(
     'libsql-local',
     lines`
-      new m.default(file + '.secret', { encryptionKey: 'key' }) ==> SqliteError: Quorlite does not encrypt
-      (await import('node:fs')).existsSync(file + '.secret') ==> false
       $.a.exec('INSERT INTO t (a) VALUES (4); ALTER TABLE t ALTER COLUMN "b" TO "b" TEXT NOT NULL') ==> does not support libSQL's ALTER COLUMN
       $.a.prepare('CREATE TABLE r (a) RANDOM ROWID') ==> does not support libSQL's RANDOM ROWID
       $.a.exec("CREATE FUNCTION f LANGUAGE wasm AS x'00'") ==> does not support libSQL's WebAssembly functions

@@ -1,5 +1,5 @@
 /** The application's own calls on its database files. The same program on real SQLite gives the expected results. */
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import type { FileStatus } from '../../../src/drivers/thread/protocol.ts';
@@ -198,6 +198,19 @@ describe.skipIf(NODE_24.missing)(`calls on database files ${NODE_24.missing}`, (
     expect(await app.failure(`fs.mkdirSync('tenants'); fs.readdirSync('tenants')`)).toMatchObject({
       code: 'EIO',
     });
+  });
+
+  test('make backups that become databases only when they are opened for writing', async () => {
+    const { env, node } = await startCluster();
+    const cwd = scratchDirectory();
+    const code = `add('a.db', 1); const db = new DatabaseSync('a.db'); db.exec("VACUUM INTO 'b.db'");
+      await (await import('node:sqlite')).backup(db, 'c.db');
+      const checked = ['b.db', 'c.db'].map(values); add('c.db', 2); return [...checked, values('c.db')]`;
+    expect(await runOnce(cwd, env, code)).toEqual([[1], [1], [1, 2]]);
+    const names = (await node.client.databases.list()).map(({ name }) => name);
+    expect(names).toEqual(['a.db', 'c.db', 'main']);
+    expect(withSqlite(join(cwd, 'b.db'), 'INSERT INTO t VALUES (3, 0)')).toEqual([1, 3]);
+    expect(readdirSync(join(cwd, 'c.db-quorlite')).join()).not.toContain('original');
   });
 
   test('make a file local by moving it to a local directory', async () => {

@@ -175,6 +175,10 @@ describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
       [1, 3],
     ]);
     expect(withSqlite(join(cwd, 'linked'))).toEqual([1]);
+
+    // A new release removes the directory of the previous one.
+    const cleanUp = `values('a.db'); fs.rmSync(${path}); return values('a.db')`;
+    expect(await runOnce(other, env, cleanUp)).toEqual([1, 2]);
   });
 
   test('leaves the file of a database alone until the operator opts in', async () => {
@@ -193,7 +197,7 @@ describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
     const code = `values('a.db'); fs.rmSync('a.db'); return values('a.db')`;
     expect(await app.run(code)).toEqual(['old', 'new']);
     await app.end();
-    expect(app.stderr).toMatch(/changed outside the cluster[^]*does nothing to the database/);
+    expect(app.stderr).toMatch(/changed outside the cluster.*does nothing to the database/s);
 
     await fileCommand(cwd, env, 'fetch', 'a.db');
     expect(withSqlite(path)).toEqual(['old', 'new']);

@@ -143,7 +143,7 @@ test('the original opens an embedded replica, with a message', { timeout }, asyn
   // The original has asked the server for the database, which a Quorlite node refuses.
   expect(stdout).toMatch(/^Sync\(PullFrame\(404.*\ntrue,false,false$/m);
   expect(stderr.match(/^quorlite: .*/gm)).toEqual([
-    expect.stringContaining('replica.db is not replaced because it has a syncUrl'),
+    expect.stringContaining('replica.db is not replaced because it has the option syncUrl'),
   ]);
   const names = (await cluster.client.databases.list()).map(({ name }) => name);
   expect(names).not.toContain('replica.db');
@@ -151,13 +151,14 @@ test('the original opens an embedded replica, with a message', { timeout }, asyn
 
 test('without the original, only files can be opened', { timeout }, async () => {
   const main = `import Database from 'libsql';
-    for (const args of [['alone.db'], [process.env.REMOTE], ['replica.db', { syncUrl: process.env.REMOTE }]])
+    for (const args of [['alone.db'], [process.env.REMOTE], ['replica.db', { syncUrl: process.env.REMOTE }], ['secret.db', { encryptionKey: 'key' }]])
       try { console.log(new Database(...args).open); } catch (error) { console.log(error.message); }`;
   const { stdout } = await run(NODE, project(main, false));
   expect(stdout.trim().split('\n')).toEqual([
     'true',
     expect.stringMatching(/^A remote URL needs the original libsql package/),
-    expect.stringMatching(/^An embedded replica \(syncUrl\) needs the original libsql package/),
+    expect.stringMatching(/^The option syncUrl needs the original libsql package/),
+    expect.stringMatching(/^The option encryptionKey needs the original libsql package/),
   ]);
 });
 

@@ -1,15 +1,15 @@
 /** Opens and reads the application's files: it decides what may happen to the file at a path, and shares the mirrors. */
-import { accessSync, constants, mkdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { fingerprintOf, importedMark } from '../../../../import/sqlite/file-marks.ts';
 import { codeOf } from '../../../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../../../util/error.ts';
+import { hasOtherReaders } from '../../../foreign-locks.ts';
 import { LocalFiles } from '../../../local-files.ts';
 import { withMirrorLock } from '../../../mirror/lock.ts';
-import { hasOtherReaders } from '../../../mirror/other-readers.ts';
 import { createMarker, placeMarker, restamp } from '../../../mirror/placement.ts';
-import { stateOf } from '../../../mirror/sidecar.ts';
-import { inspect, isSameOrigin } from '../../../mirror/stamp.ts';
+import { expectWritable, stateOf } from '../../../mirror/sidecar.ts';
+import { glance, inspect, isSameOrigin } from '../../../mirror/stamp.ts';
 import { DatabaseNames } from '../../../names.ts';
 import type { OpenRequest, PathResults, Settings } from '../../protocol.ts';
 import type { Host } from '../host.ts';
@@ -261,7 +261,7 @@ export class ApplicationFiles {
     const state = stateOf(path);
     if (!hasData && this.#seen.get(path) === location.id) throw removedOutside(path, name);
     const label = hasData && state !== imported ? await importedAs(location, locator) : undefined;
-    if (found.kind !== 'missing') accessSync(path, constants.W_OK);
+    if (found.kind !== 'missing') expectWritable(path);
     const kept = await withMirrorLock(sidecar, this.settings.timeoutMs, async () => {
       // Another process on this machine may have been faster.
       if (isSameOrigin(inspect(path).stamp, mirroredFileOf(location))) return null;
@@ -285,8 +285,8 @@ export class ApplicationFiles {
   /** Creates the file if the cluster has its database. Returns whether the file has appeared or disappeared. */
   async exists(path: string): Promise<boolean> {
     const { locator, provisioner } = await this.access();
-    const existed = inspect(path).kind !== 'missing';
-    const location = await locator.locate(path);
+    const existed = existsSync(path);
+    const location = await locator.locate(path, glance);
     const { id, name, found } = location;
     if (found.kind !== 'missing') return false;
     if (id !== null && this.#seen.get(path) === id) return false;
@@ -315,7 +315,7 @@ export class ApplicationFiles {
     }
     await this.exists(path);
     const { locator } = await this.access();
-    const location = await locator.locate(path);
+    const location = await locator.locate(path, glance);
     if (!(await locator.isMirrored(location))) return null;
     if (location.found.kind === 'missing') return null;
     try {

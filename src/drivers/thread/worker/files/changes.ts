@@ -2,7 +2,7 @@
  * Deletes, renames and overwrites databases along with their files. The cluster changes before the files do, and a new
  * database exists before the old one is deleted. A crash between two steps therefore leaves a copy too many, never too few.
  */
-import { accessSync, constants, existsSync, writeFileSync } from 'node:fs';
+import { existsSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { PAGE_SIZE, readPages } from '../../../../../wasm/page-store.ts';
 import { lockWrites } from '../../../../client/connection-commits.ts';
@@ -13,8 +13,8 @@ import { QuorliteError } from '../../../../util/error.ts';
 import { withMirrorLock } from '../../../mirror/lock.ts';
 import { placeMarker, restamp } from '../../../mirror/placement.ts';
 import { releaseMirror } from '../../../mirror/release.ts';
-import { Sidecar } from '../../../mirror/sidecar.ts';
-import { inspect } from '../../../mirror/stamp.ts';
+import { expectWritable, Sidecar } from '../../../mirror/sidecar.ts';
+import { glance, inspect } from '../../../mirror/stamp.ts';
 import { openLocalFile } from '../local-file.ts';
 import { hasCode, withRetries } from '../retry.ts';
 import type { Access, ApplicationFiles } from './application-files.ts';
@@ -35,7 +35,10 @@ export class FileChanges {
   async locateMirrored(path: string): Promise<Location | null> {
     if (this.#files.local.has(path)) return null;
     const { locator } = this.#access;
-    const location = await locator.locate(path);
+    const location = await locator.locate(path, glance);
+    // The directory of an earlier release can have a second mirror of a database that lives on under the current root.
+    const usual = this.#files.names.pathOf(location.name) ?? path;
+    if (usual !== path && glance(usual).stamp?.id === location.id) return null;
     if (await locator.isMirrored(location)) return location;
     if (location.id !== null) this.#files.noticeOnce(withoutEffect(location));
     return null;
@@ -47,7 +50,7 @@ export class FileChanges {
       const location = await this.locateMirrored(path);
       if (location === null) continue;
       // The database must stay if the file would.
-      if (existsSync(dirname(path))) accessSync(dirname(path), constants.W_OK);
+      if (existsSync(dirname(path))) expectWritable(dirname(path));
       found.push(location);
     }
     return found;
@@ -82,7 +85,8 @@ export class FileChanges {
 
   async #removeFile({ path, sidecar }: Location): Promise<void> {
     if (!existsSync(dirname(path))) return;
-    await withMirrorLock(sidecar, this.#files.settings.timeoutMs, () => sidecar.removeWithFile());
+    await withMirrorLock(sidecar, this.#files.settings.timeoutMs, () => removeEntry(path));
+    removeEntry(sidecar.directory);
   }
 
   /** No write may be acknowledged between the fork of a database and its deletion. */
@@ -196,7 +200,8 @@ export class FileChanges {
 
   /** With `withJournals`, it reads the file as SQLite would at its own path. */
   async replaceByFile(target: Location, path: string, withJournals: boolean): Promise<void> {
-    accessSync(path, constants.R_OK);
+    // A missing file must not count as an empty one.
+    statSync(path);
     const local = await openLocalFile(path, withJournals);
     try {
       if (local !== null) await this.#replace(target, local.file, local.wal);

@@ -4,7 +4,7 @@ import { dirname, join, relative, sep } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { QuorliteError } from '../../../../util/error.ts';
 import { hasDatabaseExtension } from '../../../mirror/file-names.ts';
-import { inspect } from '../../../mirror/stamp.ts';
+import { glance } from '../../../mirror/stamp.ts';
 import type { Listing, PathResults } from '../../protocol.ts';
 import type { ApplicationFiles } from './application-files.ts';
 
@@ -77,7 +77,7 @@ export class Listings {
     const found = new Set(files);
     let hasChanged = false;
     for (const path of files) {
-      const { stamp } = inspect(path);
+      const { stamp } = glance(path);
       // Another instance may have deleted it.
       if (stamp === undefined || stamp.id === ids.get(path) || local.has(path)) continue;
       hasChanged = (await this.#files.exists(path)) || hasChanged;

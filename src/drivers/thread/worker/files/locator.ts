@@ -5,7 +5,7 @@ import { amendError } from '../../../../util/error.ts';
 import { type DatabaseId, MAIN, MAIN_ID } from '../../../../wire/databases.ts';
 import type { MirroredFile } from '../../../mirror/placement.ts';
 import { type FileRecord, Sidecar } from '../../../mirror/sidecar.ts';
-import { type Found, inspect, placeOf, shortClusterId } from '../../../mirror/stamp.ts';
+import { type Found, glance, inspect, placeOf, shortClusterId } from '../../../mirror/stamp.ts';
 import type { DatabaseNames } from '../../../names.ts';
 import type { Host } from '../host.ts';
 import { hasCode, withRetries } from '../retry.ts';
@@ -46,13 +46,14 @@ export class Locator {
   }
 
   /** It first removes the file if the application has deleted its database, as on another machine. */
-  async locate(path: string): Promise<Location> {
+  async locate(path: string, look: typeof glance = inspect): Promise<Location> {
     const sidecar = new Sidecar(path);
     // Read before the catalog, so that the file is not newer than that.
     const record = sidecar.readRecord();
-    const found = inspect(path);
+    const found = look(path);
     let name = this.#names.nameOf(path);
     let id = await this.#idOf(name);
+    if (look === glance && id !== null) return this.locate(path);
     this.#cluster ??= await this.#clusterId();
     const cluster = this.#cluster;
     const { stamp } = found;
