@@ -1,15 +1,17 @@
 /** `quorlite file`: the operator's commands on the database file of an application that uses a drop-in driver. */
 
-import { resolve } from 'node:path';
 import { releaseMirror } from '../drivers/mirror/release.ts';
+import { Sidecar } from '../drivers/mirror/sidecar.ts';
+import { inspect, placeOf } from '../drivers/mirror/stamp.ts';
 import { realPath } from '../drivers/names.ts';
 import { runAsync } from '../drivers/task.ts';
-import { threadFiles } from '../drivers/thread/files.ts';
+import { filesWith } from '../drivers/thread/files.ts';
 import type { FileStatus } from '../drivers/thread/protocol.ts';
 import { QuorliteError } from '../util/error.ts';
 import type { Command, Definition, Invocation } from './command.ts';
 import { UsageError } from './usage.ts';
 
+const CLUSTER_WAIT_MS = 5000;
 const LOCK_WAIT_MS = 30_000;
 const ENVIRONMENT =
   "Run it in the application's working directory and with its QUORLITE_ variables, which select the cluster and the database.";
@@ -45,8 +47,7 @@ export const fileCommand: Definition = {
       name: 'release',
       summary: 'Turn a mirror, or a copy of one, into an ordinary SQLite file',
       argumentSyntax: 'FILE',
-      details:
-        'It needs no cluster, and does not change the database. The file has the data of its last update. Stop the application first. If other instances have written since, run quorlite file fetch before this.',
+      details: `Stop the application first. If the cluster responds, the file is updated before that. Otherwise it has the data of its last\nupdate, which can lack the last seconds before a crash. The database is not changed. ${ENVIRONMENT}`,
       examples: ['quorlite file release data/app.db'],
       run: release,
     },
@@ -70,14 +71,38 @@ export const fileCommand: Definition = {
 
 function pathIn({ positionals }: Invocation): string {
   if (positionals[0] === undefined) throw new UsageError('FILE is missing');
-  return realPath(resolve(positionals[0]));
+  return realPath(positionals[0]);
+}
+
+/** Null if the file is now current, and otherwise the reason. */
+async function catchUp(path: string, env: Invocation['env']): Promise<string | null> {
+  try {
+    const files = filesWith({
+      ...env,
+      QUORLITE_TIMEOUT_MS: env['QUORLITE_TIMEOUT_MS'] || `${CLUSTER_WAIT_MS}`,
+    });
+    if (!files.mayHaveDatabases) return 'there is no cluster or data directory here';
+    if (await runAsync(files.request({ op: 'read', path, holds: false }))) return null;
+    return 'this cluster does not have its database';
+  } catch (error) {
+    return (error as Error).message;
+  }
 }
 
 async function release(invocation: Invocation): Promise<void> {
-  const { output } = invocation;
+  const { output, env } = invocation;
   const path = pathIn(invocation);
+  // A copy elsewhere is a backup, which must keep its data.
+  const isLive = inspect(path).stamp?.place === placeOf(path) && new Sidecar(path).exists;
+  const problem = isLive ? await catchUp(path, env) : null;
   const index = await releaseMirror(path, LOCK_WAIT_MS);
-  output.result({ path, released: index !== null, index }, () =>
+  if (index !== null && problem !== null)
+    output.note(
+      `the file may lack the latest writes, because it could not be updated: ${problem}`,
+      'warn',
+    );
+  const isCurrent = isLive && problem === null;
+  output.result({ path, released: index !== null, index, isCurrent }, () =>
     output.line(
       index === null
         ? `${path} is not a mirror, and was not changed`
@@ -92,7 +117,7 @@ async function request(
 ): Promise<void> {
   const { output } = invocation;
   const path = pathIn(invocation);
-  const files = threadFiles();
+  const files = filesWith(invocation.env);
   if (op !== 'import' && !files.mayHaveDatabases) {
     throw new QuorliteError('NOT_FOUND', 'there is no cluster or data directory here', {
       hint: "run it in the application's working directory, with its QUORLITE_ variables",

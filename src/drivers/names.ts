@@ -24,7 +24,7 @@ export class DatabaseNames {
   /** `QUORLITE_ROOT`, or the working directory. */
   readonly root: string;
   readonly #home: string | null;
-  readonly #prefix: string;
+  readonly prefix: string;
   /** The databases that `QUORLITE_FILES` assigns, by real path. */
   readonly #assigned = new Map<string, string>();
 
@@ -32,8 +32,8 @@ export class DatabaseNames {
   constructor(env: Environment, home: string | null = homeDirectory()) {
     this.root = realPath(env['QUORLITE_ROOT'] || '.');
     this.#home = home === null ? null : realPath(home);
-    this.#prefix = env['QUORLITE_DATABASE_PREFIX'] ?? '';
-    if (this.#prefix.length > MAX_PREFIX_LENGTH || !isDatabaseName(`${this.#prefix}x`)) {
+    this.prefix = env['QUORLITE_DATABASE_PREFIX'] ?? '';
+    if (this.prefix.length > MAX_PREFIX_LENGTH || !isDatabaseName(`${this.prefix}x`)) {
       throw new QuorliteError(
         'CONFIG_INVALID',
         `QUORLITE_DATABASE_PREFIX must have at most ${MAX_PREFIX_LENGTH} of A-Z a-z 0-9 _ . @ -, and start with a letter, digit or _`,
@@ -70,19 +70,19 @@ export class DatabaseNames {
 
   /** `path` is a result of `realPath`. Throws `CONFIG_INVALID`. */
   nameOf(path: string): string {
-    const name = this.#assigned.get(path) ?? shortened(this.#prefix + this.#spell(path));
+    const name = this.#assigned.get(path) ?? shortened(this.prefix + this.#spell(path));
     this.#refuseShared(path, name);
     return name;
   }
 
   /** Whether a file may keep `name`, which it got under another root. An explicit setting prevails. */
   mayKeep(path: string, name: string): boolean {
-    return !this.#assigned.has(path) && name.startsWith(this.#prefix);
+    return !this.#assigned.has(path) && name.startsWith(this.prefix);
   }
 
   /** Starts the names of all files below a directory, except those that are assigned or shortened. */
   prefixOf(directory: string): string {
-    return (this.#prefix + this.#spell(join(directory, 'x')).slice(0, -1)).slice(0, MAX_LENGTH);
+    return (this.prefix + this.#spell(join(directory, 'x')).slice(0, -1)).slice(0, MAX_LENGTH);
   }
 
   /** The files that `QUORLITE_FILES` assigns. */
@@ -92,7 +92,7 @@ export class DatabaseNames {
 
   /** The file that has this name. Null if there can be none, or the name was shortened. */
   pathOf(name: string): string | null {
-    const [, base, rest] = /^(_home@|_abs@|_@|)(.*)$/.exec(name.slice(this.#prefix.length))!;
+    const [, base, rest] = /^(_home@|_abs@|_@|)(.*)$/.exec(name.slice(this.prefix.length))!;
     const directory = base === '_home@' ? this.#home : base === '_abs@' ? sep : this.root;
     try {
       // A separator can precede an escaped byte.
@@ -112,7 +112,7 @@ export class DatabaseNames {
       return `_home@${escaped(inHome)}`;
     if (inRoot === null) return `_abs@${escaped(path)}`;
     const name = escaped(inRoot);
-    const whole = this.#prefix + name;
+    const whole = this.prefix + name;
     const isPlain = /^[A-Za-z0-9]/.test(name) && whole !== MAIN && isDatabaseName(shortened(whole));
     return isPlain ? name : `_@${name}`;
   }

@@ -20,7 +20,7 @@ import {
 import type { Connection } from '../contract.ts';
 import { FileLock } from '../disk/lock.ts';
 import { asFailure, isClusterError } from '../errors.ts';
-import { moveDatabases } from '../file-calls/handle.ts';
+import { moveDatabases } from '../file-calls/entries.ts';
 import { ownFiles } from '../file-calls/own-files.ts';
 import { withoutHooks } from '../file-calls/state.ts';
 import { realPath } from '../names.ts';

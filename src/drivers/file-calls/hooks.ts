@@ -3,13 +3,15 @@
  * name whether a call may concern a database. `handle.ts` does the rest.
  */
 import { syncBuiltinESMExports } from 'node:module';
+import { resolve } from 'node:path';
 import { isPermitted } from '../../util/permissions.ts';
-import { hasDatabaseExtension, SIDECAR_SUFFIX } from '../mirror/file-names.ts';
+import { hasDatabaseExtension, JOURNAL_SUFFIX, SIDECAR_SUFFIX } from '../mirror/file-names.ts';
 import {
   type FileCall,
   type FileCalls,
   fs,
   type HookState,
+  hasSidecar,
   hookState,
   type Kind,
   pathIn,
@@ -43,7 +45,7 @@ const NODE_FUNCTIONS: { readonly [name: string]: Kind } = {
   link: 'link',
   unlink: 'remove',
   rm: 'remove',
-  rmdir: 'remove',
+  rmdir: 'removeDirectory',
   readdir: 'list',
   opendir: 'list',
 };
@@ -86,6 +88,7 @@ export function installHooks(load: () => FileCalls): HookState {
     wrap(fs.promises, name, kind, 'promise');
   }
   wrap(fs, 'openAsBlob', 'stat', 'promise');
+  hookDisposableDirectories();
   flushBeforeChildren();
   if ('Deno' in globalThis) hookDeno(Reflect.get(globalThis, 'Deno'));
   if ('Bun' in globalThis) hookBun(Reflect.get(globalThis, 'Bun'));
@@ -117,12 +120,10 @@ function wrap(owner: object, name: string, usual: Kind, style: Style, adapt?: Ad
     const args = adapted?.args ?? (typeof callback === 'function' ? given.slice(0, -1) : given);
     const invoke = adapted?.invoke ?? ((args: Args) => Reflect.apply(original, receiver, args));
     const promise = (args: Args): Promise<unknown> =>
-      new Promise((resolve, reject) => {
+      new Promise((fulfil, reject) => {
         const done = (error: unknown, value: unknown): void =>
-          error ? reject(error) : resolve(value);
-        withoutHooks(() =>
-          style === 'callback' ? invoke([...args, done]) : resolve(invoke(args)),
-        );
+          error ? reject(error) : fulfil(value);
+        withoutHooks(() => (style === 'callback' ? invoke([...args, done]) : fulfil(invoke(args))));
       });
     const call: FileCall = {
       kind,
@@ -152,12 +153,17 @@ function mayConcernDatabase(state: HookState, kind: Kind, args: Args): boolean {
   switch (kind) {
     case 'exists':
     case 'stat':
+      if (mayConcernDatabase(state, 'read', args)) return true;
+      // It may be a directory that only the cluster has.
+      return state.asksForDirectories && !isPackage(path) && !existsSync(path);
     case 'read':
       return (state.isDriverLoaded || state.asksForFiles) && hasDatabaseName(state, path);
     case 'open':
       return args[1] === 'r' || args[1] === undefined || typeof args[1] === 'function'
         ? mayConcernDatabase(state, 'read', args)
         : mayBeDatabase(state, path);
+    case 'removeDirectory':
+      return !isPackage(path);
     case 'list':
       return state.isDriverLoaded && !isPackage(path);
     case 'copy':
@@ -165,7 +171,7 @@ function mayConcernDatabase(state: HookState, kind: Kind, args: Args): boolean {
       return mayBeDatabase(state, path) || mayBeDatabase(state, pathIn(args[1]));
     case 'copyTree':
     case 'rename':
-      return mayBeTree(path) || mayConcernDatabase(state, 'copy', args);
+      return mayBeTree(state, path) || mayConcernDatabase(state, 'copy', args);
     case 'remove': {
       const isRecursive = (args[1] as { recursive?: boolean } | undefined)?.recursive;
       return (isRecursive === true && !isPackage(path)) || mayBeDatabase(state, path);
@@ -182,15 +188,35 @@ function hasDatabaseName({ names }: HookState, path: string): boolean {
 }
 
 function mayBeDatabase(state: HookState, path: string | null): boolean {
-  return path !== null && (hasDatabaseName(state, path) || existsSync(path + SIDECAR_SUFFIX));
+  const file = path?.replace(JOURNAL_SUFFIX, '');
+  return file !== undefined && (hasDatabaseName(state, file) || hasSidecar(file));
 }
 
-function mayBeTree(path: string): boolean {
-  return !isPackage(path) && existsSync(`${path}/.`);
+function mayBeTree(state: HookState, path: string): boolean {
+  if (isPackage(path)) return false;
+  return existsSync(`${path}/.`) || (state.asksForDirectories && !existsSync(path));
 }
 
 function isPackage(path: string): boolean {
   return path.includes('node_modules');
+}
+
+/** These do not call `fs.rm`. */
+function hookDisposableDirectories(): void {
+  const options = { recursive: true, force: true };
+  const withRemove = (made: unknown, symbol: symbol, rm: (path: string) => unknown): object => {
+    const path = resolve((made as { path: string }).path);
+    const remove = (): unknown => rm(path);
+    return Object.assign(made as object, { remove, [symbol]: remove });
+  };
+  intercept(fs, 'mkdtempDisposableSync', (original, receiver, args) =>
+    withRemove(original.apply(receiver, args), Symbol.dispose, (path) => fs.rmSync(path, options)),
+  );
+  intercept(fs.promises, 'mkdtempDisposable', async (original, receiver, args) =>
+    withRemove(await original.apply(receiver, args), Symbol.asyncDispose, (path) =>
+      fs.promises.rm(path, options),
+    ),
+  );
 }
 
 /** A child process may read a database file with its own SQLite. */

@@ -3,36 +3,55 @@
  * in one commit. Until that, and after a crash, the database is unchanged.
  */
 import { randomUUID } from 'node:crypto';
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { removeEntry, renameEntry } from '../../runtime/servers/directory-entries.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { JOURNAL_SUFFIX } from '../mirror/file-names.ts';
 import { Sidecar } from '../mirror/sidecar.ts';
 import { runBlocking, type Task } from '../task.ts';
-import type { Suspect } from './lookups.ts';
+import type { ThreadFiles } from '../thread/files.ts';
+import { isJournalOfMirror, suspectIn, targetPath } from './lookups.ts';
 import { ownFiles } from './own-files.ts';
 import { withoutHooks } from './state.ts';
 
+/** Its commits would never reach the cluster. */
+export function expectEmptyJournal(source: string, journal: string): void {
+  if (!statSync(source, { throwIfNoEntry: false })?.size) return;
+  throw new QuorliteError('NOT_SUPPORTED', `${journal} cannot be added to a mirror`, {
+    hint: 'open the backup with SQLite once, which moves the journal into it, and restore that file alone',
+  });
+}
+
 export class Overwrite {
-  /** Those whose descriptor is open, by the path of the database file. */
+  /** Those whose descriptor is open, by the path that they replace. */
   static readonly #open = new Map<string, Overwrite>();
   static #finishesAtExit = false;
   readonly temporary: string;
-  readonly #target: Suspect;
+  readonly #path: string;
+  readonly #sidecar: Sidecar;
+  /** Null for a journal. */
+  readonly #files: ThreadFiles | null;
   #isFinished = false;
 
   /** Null if the file is an ordinary one. */
-  static *begin(target: Suspect | null): Task<Overwrite | null> {
-    if (target === null) return null;
+  static *begin(given: unknown): Task<Overwrite | null> {
+    const target = suspectIn(given);
+    if (target === null) {
+      const path = targetPath(given);
+      return isJournalOfMirror(path) ? new Overwrite(path, null) : null;
+    }
     const { path, files } = target;
     yield* Overwrite.finishOpen(path);
     ownFiles.add(path);
     const isMirrored =
       existsSync(dirname(path)) && (yield* files.request({ op: 'isMirrored', path }));
-    return isMirrored ? new Overwrite(target) : null;
+    return isMirrored ? new Overwrite(path, files) : null;
   }
 
   /** A stream reports `finish` before it closes its descriptor, and some programs never close theirs. */
   static *finishOpen(path: string): Task<void> {
+    yield* Overwrite.#open.get(`${path}-wal`)?.finish() ?? [];
     yield* Overwrite.#open.get(path)?.finish() ?? [];
   }
 
@@ -41,11 +60,12 @@ export class Overwrite {
     return Overwrite.#open.get(path)?.temporary;
   }
 
-  private constructor(target: Suspect) {
-    const sidecar = new Sidecar(target.path);
-    sidecar.create();
-    this.temporary = sidecar.pathOf(`overwrite-${randomUUID()}`);
-    this.#target = target;
+  private constructor(path: string, files: ThreadFiles | null) {
+    this.#sidecar = new Sidecar(files === null ? path.replace(JOURNAL_SUFFIX, '') : path);
+    this.#sidecar.create();
+    this.temporary = this.#sidecar.pathOf(`overwrite-${randomUUID()}`);
+    this.#path = path;
+    this.#files = files;
   }
 
   /** Runs `write` on the temporary file, and finishes. */
@@ -55,12 +75,12 @@ export class Overwrite {
       yield* this.finish();
       return result;
     } finally {
-      this.abandon();
+      this.#removeTemporary();
     }
   }
 
   keepOpen(): void {
-    Overwrite.#open.set(this.#target.path, this);
+    Overwrite.#open.set(this.#path, this);
     if (Overwrite.#finishesAtExit) return;
     Overwrite.#finishesAtExit = true;
     process.prependListener('exit', () => {
@@ -69,22 +89,22 @@ export class Overwrite {
   }
 
   *finish(): Task<void> {
-    const { path, files } = this.#target;
     if (this.#isFinished) return;
     this.#isFinished = true;
-    Overwrite.#open.delete(path);
+    Overwrite.#open.delete(this.#path);
+    const request = { op: 'move', from: this.temporary, to: this.#path, files: null } as const;
     try {
-      const request = { op: 'move', from: this.temporary, to: path, files: null } as const;
-      // The database may have been deleted meanwhile.
-      if (!(yield* files.request(request))) renameEntry(this.temporary, path);
+      if (this.#files === null) expectEmptyJournal(this.temporary, this.#path);
+      // It does nothing if the database was deleted meanwhile.
+      else if (yield* this.#files.request(request)) return;
+      renameEntry(this.temporary, this.#path);
     } finally {
-      this.abandon();
+      this.#removeTemporary();
     }
   }
 
-  abandon(): void {
+  #removeTemporary(): void {
     removeEntry(this.temporary);
-    const sidecar = new Sidecar(this.#target.path);
-    if (existsSync(sidecar.directory)) sidecar.removeIfUnused();
+    this.#sidecar.removeIfUnused();
   }
 }

@@ -1,4 +1,5 @@
 /** What the hooks of one thread share. It is kept on `node:fs`, which outlives a reloaded module and a test's sandbox. */
+import { SIDECAR_SUFFIX, SIDECAR_TAG } from '../mirror/file-names.ts';
 import type { Pending, Task } from '../task.ts';
 
 /** Bun and Deno fix the named exports of `node:fs` at its first import, so nothing that `register` imports may import it. */
@@ -18,6 +19,7 @@ export type Kind =
   | 'rename'
   | 'link'
   | 'remove'
+  | 'removeDirectory'
   | 'list'
   /** An open whose writes cannot be intercepted. */
   | 'openToWrite';
@@ -71,6 +73,10 @@ export function pathIn(given: unknown): string | null {
   const isUrl = given instanceof URL && given.protocol === 'file:' && given.host === '';
   if (!isUrl || /%2f/i.test(given.pathname)) return null;
   return process.getBuiltinModule('node:url').fileURLToPath(given);
+}
+
+export function hasSidecar(path: string): boolean {
+  return fs.existsSync(Buffer.from(`${path}${SIDECAR_SUFFIX}/${SIDECAR_TAG}`));
 }
 
 export function withoutHooks<T>(work: () => T): T {

@@ -7,3 +7,8 @@ export const SIDECAR_SUFFIX = '-quorlite';
 export function hasDatabaseExtension(name: string): boolean {
   return /\.(?:sqlite3?|db3?)$/i.test(name);
 }
+
+/** Every sidecar has this file. A directory without it is the user's, whatever its name is. */
+export const SIDECAR_TAG = 'quorlite-sidecar';
+
+export const JOURNAL_SUFFIX: RegExp = /-(?:wal|journal)$/;

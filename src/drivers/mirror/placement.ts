@@ -1,5 +1,5 @@
 /** Makes the file at a path that of a database, without reading the database. */
-import { mkdirSync, statSync, writeFileSync } from 'node:fs';
+import { mkdirSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { HEADER, headerField } from '../../../wasm/file-header.ts';
 import { codeOf } from '../../runtime/servers/directory-entries.ts';
@@ -65,10 +65,21 @@ export async function restamp(
   const record = sidecar.readRecord();
   const isKnown = record?.content?.index === found.stamp.index && record.state === stateOf(path);
   const stamp = { cluster, id, index: index ?? found.stamp.index, place: placeOf(path) };
+  const { atime, mtime } = statSync(path);
   sidecar.removeRecord();
   editHeader(path, (header) =>
     stampHeader(header, stamp, headerField(header, HEADER.changeCounter)),
   );
+  keepTimes(path, atime, mtime);
   const content = isKnown ? { ...record.content!, index: stamp.index } : undefined;
   sidecar.writeRecord({ cluster, id, database: name, content, kept: record?.kept });
+}
+
+/** A rename does not change them, and programs prune their backups by age. */
+function keepTimes(path: string, atime: Date, mtime: Date): void {
+  try {
+    utimesSync(path, atime, mtime);
+  } catch {
+    // Only the owner can set them.
+  }
 }

@@ -1,5 +1,4 @@
 /** Turns a mirror, or a copy of one, into an ordinary SQLite file. It needs no cluster. */
-import { existsSync } from 'node:fs';
 import { removeEntry } from '../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
@@ -11,9 +10,23 @@ import { clearStamp, editHeader, inspect } from './stamp.ts';
 /** Returns the log index of its content, or null if it was ordinary already. */
 export async function releaseMirror(path: string, timeoutMs: number): Promise<LogIndex | null> {
   const sidecar = new Sidecar(path);
-  if (!existsSync(sidecar.directory)) return clear(path);
+  if (!sidecar.exists) return clear(path);
   const index = await withMirrorLock(sidecar, timeoutMs, async (lock) => {
     await new Journal(sidecar, lock).recover();
+    const record = sidecar.readRecord();
+    if (
+      record !== null &&
+      record.content === undefined &&
+      /^(?:ordinary|empty)$/.test(inspect(path).kind)
+    ) {
+      throw new QuorliteError(
+        'NOT_SUPPORTED',
+        `${path} lacks the data of the database ${record.database}, because it is not a mirror`,
+        {
+          hint: 'nothing was changed; run quorlite file fetch first, or quorlite export',
+        },
+      );
+    }
     const cleared = clear(path);
     if (cleared === null) return null;
     sidecar.removeRecord();

@@ -19,9 +19,10 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { codeOf, removeEntry, renameEntry } from '../../runtime/servers/directory-entries.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { isPermitted } from '../../util/permissions.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { SIDECAR_SUFFIX } from './file-names.ts';
+import { SIDECAR_SUFFIX, SIDECAR_TAG } from './file-names.ts';
 import type { Origin } from './stamp.ts';
 
 const RECORD_FILE = 'record.json';
@@ -80,13 +81,23 @@ export class Sidecar {
     return join(this.directory, name);
   }
 
+  get exists(): boolean {
+    return existsSync(this.pathOf(SIDECAR_TAG));
+  }
+
   create(): void {
+    if (this.exists) return;
     try {
       mkdirSync(this.directory);
-      writeFileSync(this.pathOf(IGNORE_FILE), '*\n');
     } catch (error) {
       if (codeOf(error) !== 'EEXIST') throw error;
+      if (readdirSync(this.directory).length > 0 && !this.exists)
+        throw new QuorliteError('STORAGE_FAILED', `it needs the name ${this.directory}`, {
+          hint: 'rename that directory',
+        });
     }
+    writeFileSync(this.pathOf(SIDECAR_TAG), '');
+    writeFileSync(this.pathOf(IGNORE_FILE), '*\n');
   }
 
   readRecord(): FileRecord | null {
@@ -150,15 +161,18 @@ export class Sidecar {
     removeEntry(replacement);
   }
 
-  /** Removes the directory if it has nothing but its `.gitignore`. */
   removeIfUnused(): void {
-    if (readdirSync(this.directory).every((name) => name === IGNORE_FILE))
-      removeEntry(this.directory);
+    const isUnused = (name: string): boolean => name === IGNORE_FILE || name === SIDECAR_TAG;
+    if (this.exists && readdirSync(this.directory).every(isUnused)) this.remove();
   }
 
-  /** Removes the file and everything that belongs to it. */
+  remove(): void {
+    if (this.exists) removeEntry(this.directory);
+  }
+
   removeWithFile(): void {
-    for (const suffix of ['', SIDECAR_SUFFIX]) removeEntry(this.file + suffix);
+    removeEntry(this.file);
+    this.remove();
   }
 }
 

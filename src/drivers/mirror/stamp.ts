@@ -9,7 +9,7 @@ import { closeSync, existsSync, openSync, readSync, statSync, writeSync } from '
 import { HEADER, headerField, setHeaderField } from '../../../wasm/file-header.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { SIDECAR_SUFFIX } from './file-names.ts';
+import { SIDECAR_SUFFIX, SIDECAR_TAG } from './file-names.ts';
 
 const SQLITE_MAGIC = 'SQLite format 3\0';
 const MARKER_MAGIC = 'Quorlite marker 1\n';
@@ -61,7 +61,7 @@ export function isSameOrigin(one: Partial<Origin> | null | undefined, other: Ori
  * locks, so a database without a sidecar is not opened, and counts as ordinary.
  */
 export function glance(path: string): Found {
-  return inspect(path, existsSync(path + SIDECAR_SUFFIX));
+  return inspect(path, existsSync(`${path}${SIDECAR_SUFFIX}/${SIDECAR_TAG}`));
 }
 
 /** A file that cannot be read is `ordinary`. */

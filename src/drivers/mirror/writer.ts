@@ -1,5 +1,5 @@
 /** Writes one snapshot of a database to its mirror, as a new file or as the pages that differ. The caller holds the lock. */
-import { closeSync, ftruncateSync, openSync, statSync } from 'node:fs';
+import { closeSync, fstatSync, ftruncateSync, openSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { emptyFirstPage, HEADER, headerField, setHeaderField } from '../../../wasm/file-header.ts';
 import { hashText } from '../../../wasm/page-store/pin.ts';
@@ -97,6 +97,13 @@ export class MirrorWriter {
       if (!found || found.restHash !== known?.restHash)
         found = await this.#compare(descriptor, oldCount, null);
       if (known !== undefined && found.restHash !== known.restHash) return false;
+      const { pin, stamp } = this.#source;
+      const isWhole = fstatSync(descriptor).size === this.#pageCount * PAGE_SIZE;
+      if (known?.hash === pin.hash && base.place === stamp.place && isWhole) {
+        // Only the file's time has changed.
+        sidecar.writeRecord({ ...this.#record(), content: known });
+        return true;
+      }
       const pages = [1, ...found.pages];
       this.#expectSpace(pages.length + Math.max(0, this.#pageCount - oldCount));
       await this.#append(descriptor, oldCount);

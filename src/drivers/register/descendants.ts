@@ -129,7 +129,11 @@ interface SpawnOptions {
 
 /** Changes each child's environment, and leaves `process.env` as it is. */
 export function passToChildren(): void {
-  if ('Deno' in globalThis || 'Bun' in globalThis) return;
+  if ('Bun' in globalThis) {
+    passToBunChildren(Reflect.get(globalThis, 'Bun'));
+    return;
+  }
+  if ('Deno' in globalThis) passToDenoCommands(Reflect.get(globalThis, 'Deno'));
   const children = process.getBuiltinModule('node:child_process');
   // Every asynchronous function ends here, with its arguments normalized.
   intercept(children.ChildProcess.prototype, 'spawn', (args) => {
@@ -156,6 +160,33 @@ export function passToChildren(): void {
     });
   }
   syncBuiltinESMExports();
+}
+
+/** Bun's `node:child_process` calls these too. */
+function passToBunChildren(bun: object): void {
+  for (const name of ['spawn', 'spawnSync']) {
+    intercept(bun, name, (args) => {
+      const at = Array.isArray(args[0]) ? 1 : 0;
+      const options = (args[at] ?? {}) as SpawnOptions & { cmd?: string[] };
+      const env = options.env ?? process.env;
+      const added = additions(options.cmd ?? args.slice(0, at).flat(), { ...options, env });
+      return [...args.slice(0, at), { ...options, env: { ...env, ...added } }];
+    });
+  }
+}
+
+function passToDenoCommands(deno: { Command: Constructor }): void {
+  deno.Command = new Proxy(deno.Command, {
+    construct(original, [command, given = {}], target): object {
+      const env = { ...(given.clearEnv ? {} : process.env), ...given.env };
+      const added = additions(given.args ?? [], { ...given, env });
+      return Reflect.construct(
+        original,
+        [command, { ...given, env: { ...given.env, ...added } }],
+        target,
+      );
+    },
+  });
 }
 
 function intercept(owner: object, name: string, change: (args: unknown[]) => unknown[]): void {
@@ -186,7 +217,10 @@ function additions(command: readonly unknown[], { env = {}, uid }: SpawnOptions)
   const isPublic = Object.entries(inherited.variables ?? {}).every(
     ([name, value]) => PUBLIC_SETTING.test(name) && !/:\/\/[^/]*@/.test(value ?? ''),
   );
+  const bunOptions = env['BUN_OPTIONS'] ?? '';
+  const bunFlag = `--preload=${/\s/.test(path) ? `"${path}"` : path}`;
   return {
+    BUN_OPTIONS: bunOptions.includes(bunFlag) ? bunOptions : `${bunOptions} ${bunFlag}`.trim(),
     NODE_OPTIONS: options.includes(flag) ? options : `${options} ${flag}`.trim(),
     [INHERITANCE]: JSON.stringify(isPublic ? inherited : { ...inherited, variables: null }),
   };

@@ -29,7 +29,7 @@ function inherit(): void {
 }
 
 function install(parent: Inheritance, directory: string | null): void {
-  if (!('Bun' in globalThis) && !process.features.require_module) {
+  if (!('Bun' in globalThis || 'Deno' in globalThis) && !process.features.require_module) {
     reportDrivers(`runs on Node.js ${process.version} without require() of ES modules`);
     return;
   }
@@ -70,4 +70,11 @@ function reportDrivers(reason: string): void {
   };
 }
 
-if (!('Deno' in globalThis)) inherit();
+/** A Deno process with fewer permissions could not run a driver, and would prompt for them. */
+function isRestricted(): boolean {
+  const permissions = Reflect.get(globalThis, 'Deno')?.permissions;
+  const isGranted = (name: string): boolean => permissions.querySync({ name }).state === 'granted';
+  return permissions !== undefined && !['env', 'read', 'write'].every(isGranted);
+}
+
+if (!isRestricted()) inherit();

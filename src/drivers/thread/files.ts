@@ -9,7 +9,7 @@ import { ownFiles } from '../file-calls/own-files.ts';
 import { hookState } from '../file-calls/state.ts';
 import { LocalFiles } from '../local-files.ts';
 import { DatabaseNames, type Environment, realPath } from '../names.ts';
-import { configuresMember, currentProgram, withInherited } from '../program.ts';
+import { configuresMember, currentProgram, settingsIn, withInherited } from '../program.ts';
 import { type Task, waitFor } from '../task.ts';
 import { Link } from './link.ts';
 import { PageCache } from './page-cache.ts';
@@ -31,6 +31,7 @@ export interface OpenFileOptions {
 }
 
 export class ThreadFiles {
+  readonly root: string;
   readonly local: LocalFiles;
   readonly #settings: Settings;
   /** Null for a client. */
@@ -48,6 +49,7 @@ export class ThreadFiles {
   constructor(env: Environment, directory: string) {
     const { root } = new DatabaseNames(env);
     const { QUORLITE_URL: url, QUORLITE_DATA_DIR: dataDir } = env;
+    this.root = root;
     this.local = new LocalFiles(env, root);
     this.#settings = readSettings(env, root, directory);
     const own = dataDir ? resolve(directory, dataDir) : join(root, DEFAULT_DATA_DIRECTORY);
@@ -142,8 +144,8 @@ export class ThreadFiles {
 }
 
 /** Makes the paths in the settings absolute. Throws `CONFIG_INVALID`. */
-function readEnvironment(directory: string): Environment {
-  const env = withInherited(allVariables());
+function readEnvironment(variables: Environment, directory: string): Environment {
+  const env = withInherited(variables);
   if (env === null) {
     throw new QuorliteError(
       'CONFIG_INVALID',
@@ -161,15 +163,24 @@ function readEnvironment(directory: string): Environment {
 
 let files: ThreadFiles | undefined;
 
-function readFiles(): ThreadFiles {
+let provisional: { readonly key: string; readonly files: ThreadFiles } | undefined;
+
+/** Throws `CONFIG_INVALID`. */
+export function filesWith(variables: Environment): ThreadFiles {
   const directory = currentProgram()?.directory ?? process.cwd();
-  return new ThreadFiles(readEnvironment(directory), directory);
+  return new ThreadFiles(readEnvironment(variables, directory), directory);
+}
+
+function provisionalFiles(): ThreadFiles {
+  const key = process.cwd() + JSON.stringify(settingsIn(allVariables()));
+  if (provisional?.key !== key) provisional = { key, files: filesWith(allVariables()) };
+  return provisional.files;
 }
 
 /** The first call fixes the settings. Throws `CONFIG_INVALID`. */
-export function threadFiles(): ThreadFiles {
+function threadFiles(): ThreadFiles {
   if (files !== undefined) return files;
-  files = readFiles();
+  files = filesWith(allVariables());
   const program = currentProgram();
   if (program !== undefined) program.directory ??= process.cwd();
   return files;
@@ -181,7 +192,7 @@ export function threadFiles(): ThreadFiles {
  */
 export function filesForCalls(): ThreadFiles | null {
   try {
-    const found = files ?? readFiles();
+    const found = files ?? provisionalFiles();
     return found.mayHaveDatabases ? found : null;
   } catch {
     // Opening a database reports the invalid setting.

@@ -85,6 +85,7 @@ export type PathRequest =
     }
   | { readonly op: 'read'; readonly path: string; readonly holds: boolean }
   | ({ readonly op: 'list'; readonly path: string } & Listing)
+  | { readonly op: 'directories' }
   | { readonly op: 'remove'; readonly paths: readonly string[] }
   /** `files` are those below `from` if that is a directory, and otherwise null. */
   | {
@@ -95,11 +96,16 @@ export type PathRequest =
     };
 
 export interface Listing {
-  readonly isRecursive: boolean;
+  /** What must exist afterwards: the directory, also its entries, or everything below it. */
+  readonly depth: 'itself' | 'entries' | 'all';
   /** The files there that may be databases. */
   readonly files: readonly string[];
-  /** Whether the directory is empty or missing, as on a new machine. */
-  readonly isEmpty: boolean;
+}
+
+export interface DatabaseDirectories {
+  readonly directories: readonly string[];
+  /** Directories with too many databases below them to list. */
+  readonly trees: readonly string[];
 }
 
 export interface PathResults {
@@ -107,8 +113,10 @@ export interface PathResults {
   isMirrored: boolean;
   /** Null if the file is not a mirror. */
   read: { readonly pageCount: number; readonly hold: string | null } | null;
-  /** The database files there, and whether any has just appeared or disappeared. */
-  list: { readonly files: readonly string[]; readonly hasChanged: boolean };
+  /** The database files there. */
+  list: readonly string[];
+  /** Null if the cluster does not respond soon. */
+  directories: DatabaseDirectories | null;
   /** The files that it has removed. */
   remove: readonly string[];
   /** False if no database is involved, and nothing was done. */

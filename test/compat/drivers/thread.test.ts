@@ -1,5 +1,5 @@
 /** The drivers' worker thread with a single embedded node: the link, snapshots, and a shared data directory. */
-import { existsSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { ensureBuilt } from '../../support/build.ts';

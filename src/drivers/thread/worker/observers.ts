@@ -205,7 +205,12 @@ class Observed implements LocalReplica {
         debug: logAt('debug'),
         info: logAt('info'),
         warn: logAt('info'),
-        error: logAt('error'),
+        // A file that is deleted and created again has a new database.
+        error: (message, fields) =>
+          logAt(message.includes('belongs to another database') ? 'info' : 'error')(
+            message,
+            fields,
+          ),
       },
       storage: {
         folder,

@@ -162,7 +162,7 @@ export class Requests {
       const result = await runPathRequest(this.#paths, request);
       return () => result;
     } finally {
-      if (request.op !== 'list' || request.files.length > 0) this.#checkFiles();
+      this.#checkFiles();
     }
   }
 

@@ -1,5 +1,5 @@
 /** Opens and reads the application's files: it decides what may happen to the file at a path, and shares the mirrors. */
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { fingerprintOf, importedMark } from '../../../../import/sqlite/file-marks.ts';
 import { codeOf } from '../../../../runtime/servers/directory-entries.ts';
@@ -29,7 +29,7 @@ import {
 } from './messages.ts';
 import { Mirror } from './mirror.ts';
 import { UndoPoints } from './undo-points.ts';
-import { reportUntouched } from './untouched.ts';
+import { notCurrent, reportUntouched } from './untouched.ts';
 
 /** What belongs to one host. */
 export interface Access {
@@ -282,21 +282,19 @@ export class ApplicationFiles {
     );
   }
 
-  /** Creates the file if the cluster has its database. Returns whether the file has appeared or disappeared. */
-  async exists(path: string): Promise<boolean> {
+  /** Creates the file if the cluster has its database, and removes it if the application has deleted that. */
+  async exists(path: string): Promise<void> {
     const { locator, provisioner } = await this.access();
-    const existed = existsSync(path);
-    const location = await locator.locate(path, glance);
-    const { id, name, found } = location;
-    if (found.kind !== 'missing') return false;
-    if (id !== null && this.#seen.get(path) === id) return false;
-    if (id === null && !(await provisioner.isImporting(name))) {
+    let location = await locator.locate(path, glance);
+    if (location.found.kind !== 'missing') return;
+    if (location.id === null && !(await provisioner.isImporting(location.name))) {
       // An import may have finished between the two reads.
-      return (await locator.locate(path)).id === null ? existed : this.exists(path);
+      location = await locator.locate(path, glance);
+      if (location.id === null) return;
     }
+    if (this.#seen.get(path) === location.id) return;
     if (await locator.isMirrored(location)) createMarker(mirroredFileOf(location));
     else placeEmptyFile(path);
-    return true;
   }
 
   /** Updates the mirror before the application reads it. */
@@ -316,7 +314,10 @@ export class ApplicationFiles {
     await this.exists(path);
     const { locator } = await this.access();
     const location = await locator.locate(path, glance);
-    if (!(await locator.isMirrored(location))) return null;
+    if (!(await locator.isMirrored(location))) {
+      if (holds && location.id !== null) this.noticeOnce(notCurrent(location));
+      return null;
+    }
     if (location.found.kind === 'missing') return null;
     try {
       return await this.withMirror(location, async (mirror) => {

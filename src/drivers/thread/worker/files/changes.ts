@@ -3,7 +3,7 @@
  * database exists before the old one is deleted. A crash between two steps therefore leaves a copy too many, never too few.
  */
 import { existsSync, statSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+import { dirname, join, relative, sep } from 'node:path';
 import { PAGE_SIZE, readPages } from '../../../../../wasm/page-store.ts';
 import { lockWrites } from '../../../../client/connection-commits.ts';
 import type { ImportFile } from '../../../../client/import-contract.ts';
@@ -32,7 +32,7 @@ export class FileChanges {
   }
 
   /** Null unless a change of the file concerns a database. */
-  async locateMirrored(path: string): Promise<Location | null> {
+  async #locateMirrored(path: string): Promise<Location | null> {
     if (this.#files.local.has(path)) return null;
     const { locator } = this.#access;
     const location = await locator.locate(path, glance);
@@ -44,10 +44,27 @@ export class FileChanges {
     return null;
   }
 
+  /**
+   * For an overwrite. A program that writes a file which is not there may only mean to create it, as its first-run code does
+   * on a new machine. The file then appears instead.
+   */
+  async locateTarget(path: string): Promise<Location | null> {
+    const location = await this.#locateMirrored(path);
+    if (location?.found.kind !== 'missing') return location;
+    await this.#files.exists(path);
+    throw new QuorliteError(
+      'LOCK_HELD',
+      `${path} was missing on this machine, but its database ${location.name} exists`,
+      {
+        hint: 'to replace the database, delete the file first',
+      },
+    );
+  }
+
   async #locateAll(paths: readonly string[]): Promise<Location[]> {
     const found: Location[] = [];
     for (const path of paths) {
-      const location = await this.locateMirrored(path);
+      const location = await this.#locateMirrored(path);
       if (location === null) continue;
       // The database must stay if the file would.
       if (existsSync(dirname(path))) expectWritable(dirname(path));
@@ -86,7 +103,7 @@ export class FileChanges {
   async #removeFile({ path, sidecar }: Location): Promise<void> {
     if (!existsSync(dirname(path))) return;
     await withMirrorLock(sidecar, this.#files.settings.timeoutMs, () => removeEntry(path));
-    removeEntry(sidecar.directory);
+    sidecar.remove();
   }
 
   /** No write may be acknowledged between the fork of a database and its deletion. */
@@ -110,11 +127,15 @@ export class FileChanges {
   /** Renames a file, or a directory with `files`. Returns false if it has left that to the caller. */
   async move(from: string, to: string, files: readonly string[] | null): Promise<boolean> {
     const sources = await this.#locateAll(files ?? [from]);
-    const target = files === null ? await this.locateMirrored(to) : null;
+    const target = files === null ? await this.locateTarget(to) : null;
+    const vacated = [...this.#files.vacated].filter(
+      (path) => path === to || path.startsWith(to + sep),
+    );
     if (target !== null) await this.#moveOnto(sources[0] ?? from, target);
     else if (sources.length > 0) await this.#rename(sources, from, to, files === null);
-    else if (files === null && this.#files.vacated.has(to)) await this.#moveAndImport(from, to);
+    else if (vacated.length > 0) renameEntry(from, to);
     else return false;
+    if (target === null) for (const path of vacated) await this.#importRestored(path);
     return true;
   }
 
@@ -134,12 +155,11 @@ export class FileChanges {
   }
 
   /** Otherwise the restored data would exist only on this machine until the application opens it. */
-  async #moveAndImport(from: string, to: string): Promise<void> {
-    renameEntry(from, to);
-    const local = await openLocalFile(to).catch(() => null);
+  async #importRestored(path: string): Promise<void> {
+    const local = await openLocalFile(path).catch(() => null);
     if (local === null) return;
     await local.close();
-    const request = { path: to, create: true, isReadOnly: false, isOwnFile: true };
+    const request = { path, create: true, isReadOnly: false, isOwnFile: true };
     const { mirror } = await this.#files.open(request);
     if (mirror !== null) this.#files.close(mirror);
   }
@@ -273,6 +293,7 @@ export class FileChanges {
 
 function moveSidecar(from: string, to: string): void {
   const [source, target] = [new Sidecar(from), new Sidecar(to)];
-  removeEntry(target.directory);
-  if (existsSync(source.directory)) renameEntry(source.directory, target.directory);
+  target.remove();
+  if (source.exists && !existsSync(target.directory))
+    renameEntry(source.directory, target.directory);
 }

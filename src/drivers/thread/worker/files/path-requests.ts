@@ -3,10 +3,12 @@ import { codeOf } from '../../../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../../../util/error.ts';
 import type { PathRequest, Request } from '../../protocol.ts';
 import type { ApplicationFiles } from './application-files.ts';
-import { Listings } from './listing.ts';
+import { findDirectories, listDirectory } from './listing.ts';
 
-const OPERATIONS = /^(?:exists|isMirrored|read|list|remove|move|status|fetch|import|undo)$/;
-const listings = new WeakMap<ApplicationFiles, Listings>();
+const OPERATIONS =
+  /^(?:exists|isMirrored|read|list|directories|remove|move|status|fetch|import|undo)$/;
+/** A delete, rename or overwrite begins when the previous one has ended, as it would in the file system. */
+let lastChange: Promise<unknown> = Promise.resolve();
 
 export function isPathRequest(request: Request): request is PathRequest {
   return OPERATIONS.test(request.op);
@@ -28,22 +30,27 @@ export async function runPathRequest(
 async function run(files: ApplicationFiles, request: PathRequest): Promise<unknown> {
   switch (request.op) {
     case 'exists':
-      return void (await files.exists(request.path));
+      return files.exists(request.path);
     case 'read':
       return files.read(request.path, request.holds);
     case 'list':
-      if (!listings.has(files)) listings.set(files, new Listings(files));
-      return listings.get(files)!.list(request.path, request);
+      return listDirectory(files, request.path, request);
+    case 'directories':
+      return findDirectories(files);
     case 'isMirrored':
     case 'remove':
     case 'move': {
-      const { FileChanges } = await import('./changes.ts');
-      const changes = new FileChanges(files, await files.access());
-      if (request.op === 'remove') return changes.remove(request.paths);
-      if (request.op === 'move') return changes.move(request.from, request.to, request.files);
-      return (
-        (await changes.locateMirrored(request.path)) !== null || files.vacated.has(request.path)
-      );
+      const changing = lastChange.then(async () => {
+        const { FileChanges } = await import('./changes.ts');
+        const changes = new FileChanges(files, await files.access());
+        if (request.op === 'remove') return changes.remove(request.paths);
+        if (request.op === 'move') return changes.move(request.from, request.to, request.files);
+        return (
+          (await changes.locateTarget(request.path)) !== null || files.vacated.has(request.path)
+        );
+      });
+      lastChange = changing.catch(() => {});
+      return changing;
     }
     default: {
       const { FileCommands } = await import('./commands.ts');

@@ -6,7 +6,7 @@ import type { FileStatus } from '../../protocol.ts';
 import type { Locator } from './locator.ts';
 
 const MAX_NAME_LENGTH = 128;
-const SWEEP_MS = { first: 10_000, later: 600_000 } as const;
+const SWEEP_MS = { first: 10_000, later: 600_000, afterExpiry: 1000 } as const;
 
 export class UndoPoints {
   readonly #locator: Locator;
@@ -26,7 +26,10 @@ export class UndoPoints {
     if (this.#keepMs === 0) return;
     const fork = `${undoPrefix(name)}${this.#keepMs}@${randomBytes(4).toString('hex')}@${name}`;
     await host.client.databases.fork(name, fork.slice(0, MAX_NAME_LENGTH), limits);
-    this.#sweepAt = Math.min(this.#sweepAt, performance.now() + this.#keepMs + SWEEP_MS.first);
+    this.#sweepAt = Math.min(
+      this.#sweepAt,
+      performance.now() + this.#keepMs + SWEEP_MS.afterExpiry,
+    );
   }
 
   async of(name: string): Promise<FileStatus['undoPoints']> {

@@ -43,3 +43,8 @@ export function reportUntouched(location: Location, opening: Opening): string[] 
 export function withoutEffect({ path, name }: Location): string {
   return `deleting, renaming or overwriting ${path} does nothing to the database ${name}, as in release 0.4. To change that, run: ${command('file', 'fetch', path)}`;
 }
+
+/** For a read or copy of the file. */
+export function notCurrent({ path, name }: Location): string {
+  return `a copy of ${path} lacks the data of the database ${name}, as in release 0.4. To change that, run: ${command('file', 'fetch', path)}`;
+}

@@ -1,0 +1,233 @@
+/** The calls that read or write a single file. */
+import { constants, existsSync, truncateSync } from 'node:fs';
+import { removeEntry } from '../../runtime/servers/directory-entries.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { clearStamp, editHeader, glance, inspect, isMirrorHeader } from '../mirror/stamp.ts';
+import type { Task } from '../task.ts';
+import type { PathResults } from '../thread/protocol.ts';
+import { databasesIn } from './directories.ts';
+import { kindOf, type Suspect, suspectIn, targetPath } from './lookups.ts';
+import { Overwrite } from './overwrites.ts';
+import { ownFiles } from './own-files.ts';
+import { type FileCall, fs, hookState, pathIn } from './state.ts';
+
+export function* run<T>(call: FileCall, args?: readonly unknown[]): Task<T> {
+  return (yield call.run(args)) as T;
+}
+
+function withPath({ args }: FileCall, path: string): unknown[] {
+  return [path, ...args.slice(1)];
+}
+
+/** Creates the file if only the cluster has its database, and removes it if that was deleted. */
+export function* locate(file: Suspect | null): Task<void> {
+  if (file === null || file.files.isOpen(file.path)) return;
+  const { kind } = glance(file.path);
+  if (kind === 'ordinary' || kind === 'empty') return;
+  yield* file.files.request({ op: 'exists', path: file.path }, kind === 'missing');
+}
+
+function* update(file: Suspect | null, holds: boolean): Task<PathResults['read']> {
+  if (file === null) return null;
+  const isMissing = glance(file.path).kind === 'missing';
+  return yield* file.files.request({ op: 'read', path: file.path, holds }, isMissing);
+}
+
+/** Creates a missing directory if the cluster has a database below it. */
+function* locateDirectory(given: unknown): Task<void> {
+  const path = hookState()!.asksForDirectories ? targetPath(given) : null;
+  if (path !== null && kindOf(path) === 'missing') yield* databasesIn(path, 'itself');
+}
+
+export function* exists(call: FileCall): Task<unknown> {
+  const file = suspectIn(call.args[0]);
+  yield* file === null ? locateDirectory(call.args[0]) : locate(file);
+  return yield* run(call);
+}
+
+export function* stat(call: FileCall): Task<unknown> {
+  const file = suspectIn(call.args[0]);
+  const temporary = file && Overwrite.temporaryOf(file.path);
+  if (temporary) return yield* run(call, withPath(call, temporary));
+  if (file === null) yield* locateDirectory(call.args[0]);
+  const mirror = yield* update(file, false);
+  const stats = yield* run<{ size?: number | bigint; isFile?: unknown } | undefined>(call);
+  // The mirror of an empty database has a page, because another SQLite could write to an empty file.
+  if (mirror?.pageCount === 0 && stats?.isFile)
+    stats.size = typeof stats.size === 'bigint' ? 0n : 0;
+  return stats;
+}
+
+/** Runs `work` while the mirror is current and does not change. It learns whether the database is empty. */
+function* reading<T>(file: Suspect | null, work: (isEmpty: boolean) => Task<T>): Task<T> {
+  if (file !== null) yield* Overwrite.finishOpen(file.path);
+  const mirror = yield* update(file, true);
+  try {
+    return yield* work(mirror?.pageCount === 0);
+  } finally {
+    if (mirror?.hold) removeEntry(mirror.hold);
+  }
+}
+
+export function read(call: FileCall): Task<unknown> {
+  return reading(suspectIn(call.args[0]), function* (isEmpty) {
+    const content = yield* run<string | Uint8Array | ArrayBuffer>(call);
+    if (isEmpty) return content.slice(0, 0);
+    const bytes = content instanceof ArrayBuffer ? new Uint8Array(content) : content;
+    if (typeof bytes !== 'string' && isMirrorHeader(bytes)) clearStamp(bytes);
+    return content;
+  });
+}
+
+type Access = 'read' | 'create' | 'replace' | 'edit';
+
+function accessOf(flags: unknown): Access {
+  if (typeof flags !== 'number') {
+    if (typeof flags !== 'string' || /^(?:r|rs|sr)$/.test(flags)) return 'read';
+    return flags.includes('x') ? 'create' : flags.includes('w') ? 'replace' : 'edit';
+  }
+  if (flags & constants.O_EXCL) return 'create';
+  if (flags & constants.O_TRUNC) return 'replace';
+  return flags & (constants.O_WRONLY | constants.O_RDWR | constants.O_CREAT) ? 'edit' : 'read';
+}
+
+export function* open(call: FileCall): Task<unknown> {
+  const file = suspectIn(call.args[0]);
+  const access = accessOf(call.args[1]);
+  if (access === 'replace') {
+    const overwrite = yield* Overwrite.begin(call.args[0]);
+    if (overwrite === null) return yield* run(call);
+    const opened = yield* run(call, [overwrite.temporary, 'w+', ...call.args.slice(2)]);
+    overwrite.keepOpen();
+    return afterClose(opened, () => overwrite.finish());
+  }
+  if (file === null) return yield* run(call);
+  if (access === 'create') return yield* create(file, call);
+  yield* Overwrite.finishOpen(file.path);
+  const mirror = yield* update(file, access === 'read');
+  if (mirror === null) return yield* access === 'edit' ? create(file, call) : run(call);
+  const release = (): void => void (mirror.hold && removeEntry(mirror.hold));
+  try {
+    // Programs open a file for writing only to create or sync it. An actual write fails.
+    return afterClose(yield* run(call, [call.args[0], 'r']), () => lifted(release));
+  } catch (error) {
+    release();
+    throw error;
+  }
+}
+
+// biome-ignore lint/correctness/useYield: it is a task that never waits.
+function* lifted(work: () => void): Task<void> {
+  work();
+}
+
+/** For a call that creates the file if it is missing, and otherwise leaves it as it is. */
+function* create(file: Suspect, call: FileCall): Task<unknown> {
+  yield* locate(file);
+  if (!existsSync(file.path)) ownFiles.add(file.path);
+  return yield* run(call);
+}
+
+function afterClose(opened: unknown, work: () => Task<void>): unknown {
+  if (typeof opened === 'number') {
+    hookState()!.onClose.set(opened, work);
+    return opened;
+  }
+  const handle = opened as { close(): Promise<void> };
+  const close = handle.close.bind(handle);
+  const done = { block: () => {}, promise: close };
+  const call: FileCall = { kind: 'close', name: 'close', args: [work], run: () => done };
+  const calls = hookState()!.load();
+  handle.close = () => calls.runAsync(calls.handle(call)) as Promise<void>;
+  return handle;
+}
+
+/** Its argument is a descriptor, or what follows the closing of a `FileHandle`. */
+export function* close(call: FileCall): Task<void> {
+  const { onClose } = hookState()!;
+  const [given] = call.args;
+  const work =
+    typeof given === 'function' ? (given as () => Task<void>) : onClose.get(given as number)!;
+  onClose.delete(given as number);
+  yield* run(call);
+  yield* work();
+}
+
+function cannotEdit(path: string, how: string): QuorliteError {
+  return new QuorliteError('NOT_SUPPORTED', `${path} is a mirror, which cannot be ${how}`, {
+    hint: 'copy, rename or write a whole file instead, or name it in QUORLITE_LOCAL_FILES',
+  });
+}
+
+export function* write(call: FileCall): Task<unknown> {
+  const file = suspectIn(call.args[0]);
+  const { flag, append, createNew } = (call.args[2] ?? {}) as { [option: string]: unknown };
+  const access = accessOf(
+    flag ?? (createNew ? 'wx' : append || call.kind === 'append' ? 'a' : 'w'),
+  );
+  if (access === 'replace') {
+    const overwrite = yield* Overwrite.begin(call.args[0]);
+    if (overwrite === null) return yield* run(call);
+    return yield* overwrite.complete(run(call, withPath(call, overwrite.temporary)));
+  }
+  if (file === null) return yield* run(call);
+  yield* locate(file);
+  if (access !== 'edit' || glance(file.path).stamp === undefined) return yield* create(file, call);
+  if ((call.args[1] as { length?: number } | null)?.length === 0) return undefined;
+  throw cannotEdit(file.path, 'edited in place');
+}
+
+export function* openToWrite(call: FileCall): Task<unknown> {
+  const file = suspectIn(call.args[0]);
+  yield* locate(file);
+  if (file === null || glance(file.path).stamp === undefined) return yield* run(call);
+  throw cannotEdit(file.path, `opened for writing with ${call.name}`);
+}
+
+export function* truncate(call: FileCall): Task<unknown> {
+  const file = suspectIn(call.args[0]);
+  yield* locate(file);
+  if (file === null || glance(file.path).stamp === undefined) return yield* run(call);
+  if (call.args[1]) throw cannotEdit(file.path, 'edited in place');
+  const overwrite = yield* Overwrite.begin(call.args[0]);
+  if (overwrite === null) return yield* run(call);
+  return yield* overwrite.complete(lifted(() => fs.writeFileSync(overwrite.temporary, '')));
+}
+
+export function* link(call: FileCall): Task<unknown> {
+  const [from, to] = [suspectIn(call.args[0]), suspectIn(call.args[1])];
+  yield* locate(from);
+  yield* locate(to);
+  if (from === null || glance(from.path).stamp === undefined) return yield* run(call);
+  throw cannotEdit(from.path, 'given a hard link');
+}
+
+/** `write` copies to the path that it is given. */
+export function* copyFile(
+  [source, target]: readonly unknown[],
+  isExclusive: boolean,
+  write: (target: unknown) => Task<unknown>,
+): Task<unknown> {
+  const [from, to] = [suspectIn(source), suspectIn(target)];
+  if (from !== null && from.path === to?.path) return yield* write(target);
+  if (isExclusive) yield* locate(to);
+  const overwrite = isExclusive ? null : yield* Overwrite.begin(target);
+  const destination = overwrite?.temporary ?? target;
+  const copying = reading(from, function* (isEmpty) {
+    const result = yield* write(destination);
+    const path = pathIn(destination);
+    if (from === null || path === null || inspect(path).kind !== 'mirror') return result;
+    if (isEmpty) truncateSync(path);
+    else editHeader(path, clearStamp);
+    return result;
+  });
+  return yield* overwrite === null ? copying : overwrite.complete(copying);
+}
+
+export function copy(call: FileCall): Task<unknown> {
+  const [source, , mode = 0] = call.args;
+  const isExclusive = (Number(mode) & constants.COPYFILE_EXCL) !== 0;
+  return copyFile(call.args, isExclusive, (target) =>
+    run(call, [source, target, ...call.args.slice(2)]),
+  );
+}

@@ -1,0 +1,150 @@
+/** The calls that list, copy, rename or remove files and whole directories. */
+import { constants, copyFileSync, existsSync, mkdirSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { hasDatabaseExtension, SIDECAR_SUFFIX } from '../mirror/file-names.ts';
+import { Sidecar } from '../mirror/sidecar.ts';
+import { type Task, waitFor } from '../task.ts';
+import { filesForCalls, isExiting } from '../thread/files.ts';
+import { copyFile, locate, run } from './contents.ts';
+import { databasesIn, isSidecar } from './directories.ts';
+import {
+  endsAsDirectory,
+  entryPath,
+  isJournalOfMirror,
+  kindOf,
+  suspect,
+  suspectIn,
+  targetPath,
+} from './lookups.ts';
+import { expectEmptyJournal, Overwrite } from './overwrites.ts';
+import { ownFiles } from './own-files.ts';
+import { type FileCall, fs, hasSidecar, pathIn, withoutHooks } from './state.ts';
+
+interface TreeOptions {
+  readonly force?: boolean;
+  readonly errorOnExist?: boolean;
+  filter?(from: string, to: string): boolean | Promise<boolean>;
+}
+
+function isRecursive({ args }: FileCall): boolean {
+  return (args[1] as { recursive?: boolean } | undefined)?.recursive === true;
+}
+
+function mayBeDirectory(path: string): boolean {
+  return /^(?:directory|missing)$/.test(kindOf(path));
+}
+
+/** The original copies everything else. */
+export function* copyTree(call: FileCall): Task<void> {
+  const [source, target, given] = call.args;
+  const { filter, force = true, errorOnExist = false } = (given ?? {}) as TreeOptions;
+  const path = targetPath(source);
+  if (path === null || filesForCalls() === null) return yield* run(call);
+  yield* locate(suspectIn(source));
+  if (mayBeDirectory(path)) yield* databasesIn(path, 'all');
+  const pairs: [from: string, to: string][] = [];
+  const mayBe = (file: string): boolean =>
+    (hasDatabaseExtension(file) || hasSidecar(file)) && suspectIn(file) !== null;
+  const divert = (from: string, to: string): boolean => {
+    if (isSidecar(from)) return false;
+    if (isJournalOfMirror(resolve(to))) expectEmptyJournal(from, to);
+    if (!(mayBe(from) || mayBe(to)) || kindOf(from) !== 'file') return true;
+    pairs.push([from, to]);
+    return false;
+  };
+  const both = (from: string, to: string): boolean | Promise<boolean> => {
+    const decide = (isWanted: boolean): boolean => isWanted && withoutHooks(() => divert(from, to));
+    const isWanted = filter?.(from, to) ?? filter === undefined;
+    return isWanted instanceof Promise ? isWanted.then(decide) : decide(isWanted);
+  };
+  yield* run(call, [source, target, { ...(given as object), filter: both }]);
+  for (const [from, to] of pairs) {
+    mkdirSync(dirname(to), { recursive: true });
+    if (!force) yield* locate(suspectIn(to));
+    if (!force && !errorOnExist && existsSync(to)) continue;
+    const mode = force ? 0 : constants.COPYFILE_EXCL;
+    yield* copyFile([from, to], !force, (path) =>
+      waitFor({
+        block: () => copyFileSync(from, path as string, mode),
+        promise: () => withoutHooks(() => fs.promises.copyFile(from, path as string, mode)),
+      }),
+    );
+  }
+}
+
+/** Renames a file or a directory, if that concerns a database. Otherwise it returns false. */
+export function* moveDatabases(source: unknown, target: unknown): Task<boolean> {
+  const [from, to] = [entryPath(source), entryPath(target)];
+  if (from === null || to === null || from === to) return false;
+  const files =
+    mayBeDirectory(from) && suspect(from) === null ? yield* databasesIn(from, 'all') : [];
+  if (kindOf(from) === 'directory') {
+    // A target with databases is not empty.
+    yield* databasesIn(to, 'entries');
+    return files.length > 0 && (yield* filesForCalls()!.request({ op: 'move', from, to, files }));
+  }
+  if (endsAsDirectory(source) || endsAsDirectory(target)) return false;
+  if (isJournalOfMirror(to)) expectEmptyJournal(from, to);
+  ownFiles.rename(from, to);
+  const file = suspect(from) ?? suspect(to);
+  if (file === null) return false;
+  for (const path of [from, to]) yield* Overwrite.finishOpen(path);
+  return yield* file.files.request({ op: 'move', from, to, files: null });
+}
+
+export function* rename(call: FileCall): Task<void> {
+  if (yield* moveDatabases(call.args[0], call.args[1])) return;
+  yield* run(call);
+  removeOrphanedSidecar(entryPath(call.args[0]));
+}
+
+export function* remove(call: FileCall): Task<void> {
+  const path = entryPath(call.args[0]);
+  if (path === null) return yield* run(call);
+  const isOnlyDirectory = call.kind === 'removeDirectory' || endsAsDirectory(call.args[0]);
+  const file = isOnlyDirectory ? null : suspect(path);
+  if (file !== null) {
+    yield* Overwrite.finishOpen(path);
+    if ((yield* file.files.request({ op: 'remove', paths: [path] })).length > 0) return;
+  }
+  // A single node need not delete its databases before its data directory goes.
+  const isLast = isExiting() && filesForCalls()?.hasDataDirectoryIn(path);
+  if (mayBeDirectory(path) && !isLast) {
+    if (isRecursive(call)) {
+      const paths = yield* databasesIn(path, 'all');
+      if (paths.length > 0) yield* filesForCalls()!.request({ op: 'remove', paths });
+    } else if (isOnlyDirectory) yield* databasesIn(path, 'entries');
+  }
+  yield* run(call);
+  removeOrphanedSidecar(path);
+}
+
+/** Otherwise the directory could not be removed. */
+function removeOrphanedSidecar(path: string | null): void {
+  if (path !== null && !existsSync(path)) new Sidecar(path).remove();
+}
+
+type Entry = string | Buffer | { name: string | Buffer; parentPath?: string };
+
+/** It hides the sidecars, because a program may take every entry for a database of its own. */
+export function* list(call: FileCall): Task<unknown> {
+  const directory = targetPath(call.args[0]);
+  if (directory === null) return yield* run(call);
+  yield* databasesIn(directory, isRecursive(call) ? 'all' : 'entries');
+  const entries = yield* run(call);
+  if (!Array.isArray(entries)) return entries;
+  const given = pathIn(call.args[0])!;
+  const pathOf = (entry: Entry): string =>
+    typeof entry === 'string' || ArrayBuffer.isView(entry)
+      ? join(given, `${entry}`)
+      : join(`${entry.parentPath ?? given}`, `${entry.name}`);
+  const isHidden = (path: string): boolean =>
+    isSidecar(path) && existsSync(path.slice(0, -SIDECAR_SUFFIX.length));
+  return entries.filter((entry: Entry) => {
+    const path =
+      `${(entry as { name?: string }).name ?? entry}`.includes(SIDECAR_SUFFIX) || isRecursive(call)
+        ? pathOf(entry)
+        : null;
+    return path === null || !(isHidden(path) || (isRecursive(call) && isHidden(dirname(path))));
+  });
+}
