@@ -1,15 +1,25 @@
 /** Runs published applications, unmodified, with `quorlite/register`. */
+import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { cpSync, lstatSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { cpSync, existsSync, lstatSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { SIDECAR_SUFFIX } from '../../../src/drivers/mirror/file-names.ts';
 import { ensureBuilt } from '../../support/build.ts';
+import { run } from '../../support/cli.ts';
 import { createWhile, embeddedMembers, leaderAmong } from '../../support/embedded-members.ts';
 import { NO_ADDON, realSqlite3 } from '../../support/native-sqlite3.ts';
 import { ProcessCluster } from '../../support/process-cluster.ts';
 import { SERVER_RUNTIMES } from '../../support/runtimes.ts';
 import { actual } from './actual.ts';
-import { type Application, DRIVERS, Instance, install, type Records } from './application.ts';
+import {
+  type Application,
+  DRIVERS,
+  Instance,
+  install,
+  NODE_24,
+  type Records,
+} from './application.ts';
 import { betterAuth } from './better-auth.ts';
 import { bknd } from './bknd.ts';
 import { cap } from './cap.ts';
@@ -44,6 +54,22 @@ const APPLICATIONS = [
 ];
 const OLD_TITLES = ['old 1', 'old 2'];
 
+/** Reads the file with the real SQLite, and then tries to write to it. */
+const PROBE = `
+const database = new (require('node:sqlite').DatabaseSync)(process.argv[1]);
+const first = (sql) => Object.values(database.prepare(sql).get())[0];
+const found = {
+  integrity: first('PRAGMA integrity_check'),
+  hasTables: first('SELECT count(*) FROM sqlite_schema') > 0,
+};
+try {
+  database.exec('CREATE TABLE written_by_another_program (x)');
+} catch (error) {
+  found.writeError = error.message;
+}
+console.log(JSON.stringify(found));
+`;
+
 async function startCluster(): Promise<ProcessCluster> {
   const cluster = await ProcessCluster.create(3);
   onTestFinished(() => cluster.dispose());
@@ -58,7 +84,7 @@ async function expectTitles(records: Records, titles: readonly string[]): Promis
 function databasesOf({ databases }: Application, { directory }: Instance): string[] {
   return readdirSync(directory)
     .flatMap((name) => [name, ...filesIn(join(directory, name)).map((file) => `${name}/${file}`)])
-    .filter((name) => databases.test(name))
+    .filter((name) => databases.test(name) && !name.includes(SIDECAR_SUFFIX))
     .map((name) => join(directory, name));
 }
 
@@ -68,8 +94,48 @@ function filesIn(path: string): string[] {
     : [];
 }
 
+/** Includes the WAL, which an application may leave with commits in it. */
 function hashOf(path: string): string {
-  return createHash('sha256').update(readFileSync(path)).digest('hex');
+  const hash = createHash('sha256').update(readFileSync(path));
+  if (existsSync(`${path}-wal`)) hash.update(readFileSync(`${path}-wal`));
+  return hash.digest('hex');
+}
+
+/** The files that the mirror has displaced. */
+function originalsOf(path: string): string[] {
+  const directory = path + SIDECAR_SUFFIX;
+  return readdirSync(directory)
+    .filter((name) => /^original-.*\.db$/.test(name))
+    .map((name) => join(directory, name));
+}
+
+function expectMirrors(files: readonly string[]): void {
+  expect(files).not.toEqual([]);
+  for (const path of files) {
+    const found = execFileSync(NODE_24, ['--no-warnings', '-e', PROBE, path], { encoding: 'utf8' });
+    expect(JSON.parse(found), path).toEqual({
+      integrity: 'ok',
+      hasTables: true,
+      writeError: 'attempt to write a readonly database',
+    });
+  }
+}
+
+/** Starts a stopped instance on its original driver, as an operator would after the cluster has gone. */
+async function expectToLeave(
+  instance: Instance,
+  files: readonly string[],
+  titles: readonly string[],
+): Promise<void> {
+  for (const path of files) {
+    const { code, stdout, stderr } = await run(['file', 'release', path]);
+    expect(code, stderr).toBe(0);
+    expect(stdout).toContain('is now an ordinary SQLite file');
+  }
+  await instance.start(DRIVERS.original);
+  const records = await instance.logIn();
+  await records.create('after leaving');
+  await expectTitles(records, [...titles, 'after leaving']);
 }
 
 /** A stopped instance whose files the original driver has written. */
@@ -104,14 +170,18 @@ describe.skipIf(missing).each(APPLICATIONS)(`$name ${missing}`, (application) =>
     await expectTitles(records, titles);
 
     await instance.stop('SIGKILL');
-    const placeholders = databasesOf(application, instance);
-    expect(new Set(placeholders.map((path) => statSync(path).size))).toEqual(new Set([0]));
-    for (const path of placeholders) rmSync(path);
+    const files = databasesOf(application, instance);
+    for (const path of files)
+      for (const suffix of ['', SIDECAR_SUFFIX]) rmSync(path + suffix, { recursive: true });
     await instance.start(DRIVERS.quorlite, env);
     await expectTitles(await instance.logIn(), titles);
+    await instance.stop('SIGTERM');
+    expectMirrors(files);
   });
 
-  test('starts from existing files, and leaves them unchanged', { timeout }, async () => {
+  test('starts from existing files, keeps the originals, and leaves Quorlite', {
+    timeout,
+  }, async () => {
     const instance = await withExistingFiles(application);
     const files = databasesOf(application, instance);
     const hashes = files.map(hashOf);
@@ -121,8 +191,11 @@ describe.skipIf(missing).each(APPLICATIONS)(`$name ${missing}`, (application) =>
     await records.create('new 1');
     await expectTitles(records, [...OLD_TITLES, 'new 1']);
     await instance.stop('SIGTERM');
-    expect(files).not.toEqual([]);
-    expect(files.map(hashOf)).toEqual(hashes);
+    await cluster.dispose();
+
+    expectMirrors(files);
+    await expectToLeave(instance, files, [...OLD_TITLES, 'new 1']);
+    expect(files.map((path) => originalsOf(path).map(hashOf))).toEqual(hashes.map((one) => [one]));
   });
 
   if (application.sharing === undefined) return;
