@@ -4,6 +4,7 @@ import { dirname } from 'node:path';
 import { HEADER, headerField } from '../../../wasm/file-header.ts';
 import { codeOf } from '../../runtime/servers/directory-entries.ts';
 import type { LogIndex } from '../../wire/entry.ts';
+import { overwriteFile } from './in-place.ts';
 import { Journal } from './journal.ts';
 import type { MirrorLock } from './lock.ts';
 import { copyPermissions, journalBeside, type Sidecar, stateOf } from './sidecar.ts';
@@ -31,21 +32,25 @@ export function createMarker(file: MirroredFile): void {
 
 /**
  * Replaces the file with the marker. With `keeps`, or if it has a journal, the file moves into the sidecar under `label`,
- * and its new path is returned. The caller holds the lock.
+ * and its new path is returned. The caller holds the lock. `isInPlace` comes from `withCopy`.
  */
 export function placeMarker(
   sidecar: Sidecar,
   file: MirroredFile,
   keeps: boolean,
   label: string = new Date().toISOString().replace(/\D/g, ''),
+  isInPlace: boolean = false,
 ): string | null {
   const { path, name, cluster, id } = file;
   const keptName = keeps || journalBeside(path) ? `original-${label}.db` : null;
-  const marker = sidecar.pathOf('marker');
-  const replaced = statSync(path, { throwIfNoEntry: false });
-  writeFileSync(marker, markerOf(file), { mode: 0o644 });
-  if (replaced !== undefined) copyPermissions(replaced, marker);
-  sidecar.replaceFile(marker, keptName);
+  if (isInPlace) overwriteFile(sidecar, markerOf(file), keptName);
+  else {
+    const marker = sidecar.pathOf('marker');
+    const replaced = statSync(path, { throwIfNoEntry: false });
+    writeFileSync(marker, markerOf(file), { mode: 0o644 });
+    if (replaced !== undefined) copyPermissions(replaced, marker);
+    sidecar.replaceFile(marker, keptName);
+  }
   const kept = keptName && ([keptName, stateOf(sidecar.pathOf(keptName))] as const);
   sidecar.writeRecord({ cluster, id, database: name, kept: kept || sidecar.readRecord()?.kept });
   return keptName && sidecar.pathOf(keptName);

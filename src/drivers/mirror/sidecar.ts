@@ -152,13 +152,18 @@ export class Sidecar {
   replaceFile(replacement: string, keptName: string | null): void {
     const { file } = this;
     if (keptName !== null && existsSync(file)) moveOrCopy(file, this.pathOf(keptName));
+    this.displaceJournals(keptName);
+    moveOrCopy(replacement, file);
+    removeEntry(replacement);
+  }
+
+  displaceJournals(keptName: string | null): void {
+    const { file } = this;
     for (const suffix of [...JOURNALS, '-shm']) {
       if (keptName === null) removeEntry(file + suffix);
       else if (existsSync(file + suffix))
         renameEntry(file + suffix, this.pathOf(keptName + suffix));
     }
-    moveOrCopy(replacement, file);
-    removeEntry(replacement);
   }
 
   removeIfUnused(): void {

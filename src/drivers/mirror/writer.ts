@@ -79,6 +79,27 @@ export class MirrorWriter {
     syncDirectory(dirname(sidecar.file));
   }
 
+  /** Turns the marker into the mirror, which keeps its inode. It remains a marker until page 1 is written. */
+  async fill(): Promise<void> {
+    const sidecar = this.#sidecar;
+    const descriptor = openSync(sidecar.file, 'r+');
+    try {
+      this.#expectSpace(this.#pageCount);
+      ftruncateSync(descriptor, PAGE_SIZE);
+      await this.#append(descriptor, 1);
+      this.#lock.expectHeld();
+      removeEntry(sidecar.pathOf(JOURNAL_FILE));
+      const first = new Uint8Array(PAGE_SIZE);
+      this.#read(1, first, 1);
+      writeAt(descriptor, first, 0);
+      await syncData(descriptor);
+    } finally {
+      closeSync(descriptor);
+    }
+    this.#lock.expectHeld();
+    sidecar.writeRecord(this.#record());
+  }
+
   /**
    * Updates a mirror whose stamp is `base`. `known` is its content according to the record, and `written` probably has the
    * pages that changed since. Returns false without a change if the file does not have that content.

@@ -6,6 +6,7 @@ import { codeOf } from '../../../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../../../util/error.ts';
 import { hasOtherReaders } from '../../../foreign-locks.ts';
 import { LocalFiles } from '../../../local-files.ts';
+import { withCopy } from '../../../mirror/in-place.ts';
 import { withMirrorLock } from '../../../mirror/lock.ts';
 import { createMarker, placeMarker, restamp } from '../../../mirror/placement.ts';
 import { expectWritable, stateOf } from '../../../mirror/sidecar.ts';
@@ -265,13 +266,17 @@ export class ApplicationFiles {
     const kept = await withMirrorLock(sidecar, this.settings.timeoutMs, async () => {
       // Another process on this machine may have been faster.
       if (isSameOrigin(inspect(path).stamp, mirroredFileOf(location))) return null;
-      if (label === null || stateOf(path) !== state)
-        throw record?.content ? changedOutside(path, name) : unknownFile(location);
+      const changed = (): Error =>
+        record?.content ? changedOutside(path, name) : unknownFile(location);
+      if (label === null) throw changed();
       // What the application has just written itself is no original.
       const keeps = hasData && !isOwnFile;
       if (hasData && (await hasOtherReaders(path)))
         notice(`another program has ${path} open. Stop it: its writes cannot reach the cluster`);
-      return placeMarker(sidecar, mirroredFileOf(location), keeps, label);
+      return withCopy(sidecar, keeps, (isInPlace) => {
+        if (stateOf(path) !== state) throw changed();
+        return placeMarker(sidecar, mirroredFileOf(location), keeps, label, isInPlace);
+      });
     });
     if (!hasData && record?.content !== undefined)
       notice(`${path} was missing or empty, so it is downloaded again from the database ${name}`);
@@ -335,9 +340,17 @@ export class ApplicationFiles {
 
 /** A label for a file that the database has imported before, or null for any other. */
 async function importedAs({ path, name }: Location, locator: Locator): Promise<string | null> {
+  const state = stateOf(path);
   const local = await openLocalFile(path).catch(() => null);
   if (local === null) return null;
-  const fingerprint = await fingerprintOf(local.file, local.wal).finally(() => local.close());
+  const fingerprint = await fingerprintOf(local.file, local.wal)
+    .catch((error) => {
+      // Another process on this machine may have overwritten it with the marker.
+      if (stateOf(path) === state) throw error;
+      return null;
+    })
+    .finally(() => local.close());
+  if (fingerprint === null) return null;
   const mark = importedMark(locator.database(name), fingerprint);
   return (await locator.read((options) => mark.get(options))) === 1 ? fingerprint : null;
 }

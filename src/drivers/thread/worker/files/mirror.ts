@@ -285,7 +285,8 @@ export class Mirror {
     this.#heldSince = isHeld ? (this.#heldSince ?? performance.now()) : null;
     if (isHeld && mayWait && performance.now() - this.#heldSince! < POSTPONE_MS) return false;
     const isUntouched = known === undefined || sidecar.readRecord()?.state === stateOf(path);
-    if (kind === 'marker' || (isHeld && isUntouched)) await writer.create();
+    if (kind === 'marker' && !isHeld) await writer.fill();
+    else if (kind === 'marker' || (isHeld && isUntouched)) await writer.create();
     else if (!(await writer.update(base, known, isUntouched ? written : null)))
       throw changedOutside(path, name);
     return true;
