@@ -155,12 +155,13 @@ export class Instance {
     return this.#application.logIn(this.url);
   }
 
-  /** Signals the application and the processes that it has started. */
-  async stop(signal: NodeJS.Signals): Promise<void> {
-    if (this.#child === null) return;
+  /** Signals the application and the processes that it has started. Returns false unless it has exited by itself. */
+  async stop(signal: NodeJS.Signals): Promise<boolean> {
+    if (this.#child === null) return false;
     const exited = once(this.#child, 'exit');
     process.kill(-this.#child.pid!, signal);
-    await exited;
+    const [code] = await exited;
+    return code !== null;
   }
 
   async #spawn(args: readonly string[], driver: string, env: Environment): Promise<ChildProcess> {

@@ -15,6 +15,7 @@ import { actual } from './actual.ts';
 import {
   type Application,
   DRIVERS,
+  type Environment,
   Instance,
   install,
   NODE_24,
@@ -121,6 +122,20 @@ function expectMirrors(files: readonly string[]): void {
   }
 }
 
+async function fetchFiles(
+  { directory }: Instance,
+  files: readonly string[],
+  env: Environment,
+): Promise<void> {
+  for (const path of files) {
+    const { code, stderr } = await run(['file', 'fetch', path], {
+      cwd: directory,
+      env: { ...env, HOME: directory },
+    });
+    expect(code, stderr).toBe(0);
+  }
+}
+
 /** Starts a stopped instance on its original driver, as an operator would after the cluster has gone. */
 async function expectToLeave(
   instance: Instance,
@@ -186,11 +201,13 @@ describe.skipIf(missing).each(APPLICATIONS)(`$name ${missing}`, (application) =>
     const files = databasesOf(application, instance);
     const hashes = files.map(hashOf);
     const cluster = await startCluster();
-    await instance.start(DRIVERS.quorlite, { QUORLITE_URL: cluster.urls.join(',') });
+    const env = { QUORLITE_URL: cluster.urls.join(',') };
+    await instance.start(DRIVERS.quorlite, env);
     const records = await instance.logIn();
     await records.create('new 1');
     await expectTitles(records, [...OLD_TITLES, 'new 1']);
-    await instance.stop('SIGTERM');
+    // A program without a handler for the signal ends before the last update of its mirrors.
+    if (!(await instance.stop('SIGTERM'))) await fetchFiles(instance, files, env);
     await cluster.dispose();
 
     expectMirrors(files);
