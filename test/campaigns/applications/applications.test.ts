@@ -30,6 +30,7 @@ import { joplin } from './joplin.ts';
 import { mastra } from './mastra.ts';
 import { n8n } from './n8n.ts';
 import { next } from './next.ts';
+import { openclaw } from './openclaw.ts';
 import { payload } from './payload.ts';
 import { qmd } from './qmd.ts';
 import { soul } from './soul.ts';
@@ -52,6 +53,7 @@ const APPLICATIONS = [
   payload,
   mastra,
   next,
+  openclaw,
 ];
 const OLD_TITLES = ['old 1', 'old 2'];
 
