@@ -2,7 +2,8 @@
  * The database file of a connection to a local file. SQLite writes it with a rollback journal. A file in WAL mode is shown
  * to SQLite as one in rollback mode, and the first write makes it one, because WAL mode needs shared memory.
  */
-import { type BigIntStats, constants, existsSync, openSync, statSync } from 'node:fs';
+
+import { type BigIntStats, constants } from 'node:fs';
 import { dirname } from 'node:path';
 import { SqliteFailure } from '../../../wasm/local/errors.ts';
 import {
@@ -11,11 +12,12 @@ import {
   type LockedFile,
   type OpenFlags,
 } from '../../../wasm/local/files.ts';
-import { codeOf, removeEntry, syncDirectory } from '../../runtime/servers/directory-entries.ts';
+import { codeOf, syncDirectory } from '../../runtime/servers/directory-entries.ts';
 import { hasForeignLock } from '../foreign-locks.ts';
 import { DiskFile } from './file.ts';
 import { JOURNALS, openJournal } from './journals.ts';
 import { FileLock } from './lock.ts';
+import { existsSync, openSync, removeEntry, statSync } from './system.ts';
 import { LeftoverWal } from './wal.ts';
 
 const HEADER = { bytes: 100, pageSize: 16, versions: [18, 19], changeCounter: 24 } as const;

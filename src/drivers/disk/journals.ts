@@ -1,9 +1,11 @@
 /** The rollback journals and super-journals of local files. */
-import { constants, openSync, statSync } from 'node:fs';
+
+import { constants } from 'node:fs';
 import { dirname } from 'node:path';
 import type { Journals, OpenFlags } from '../../../wasm/local/files.ts';
-import { removeEntry, syncDirectory } from '../../runtime/servers/directory-entries.ts';
+import { syncDirectory } from '../../runtime/servers/directory-entries.ts';
 import { DiskFile } from './file.ts';
+import { openSync, removeEntry, statSync } from './system.ts';
 
 export const JOURNALS: Journals = {
   open: (path, flags) => openJournal(path, flags, 0o644),

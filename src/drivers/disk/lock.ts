@@ -5,21 +5,23 @@
  * others. Of two connections that do so concurrently, at least one sees the other. Each also holds the kernel's lock of
  * its subdirectory `ID`. If another can take that lock, the connection has died, and its markers are removed.
  */
+
 import { randomUUID } from 'node:crypto';
-import {
-  closeSync,
-  existsSync,
-  mkdirSync,
-  openSync,
-  readdirSync,
-  rmdirSync,
-  unlinkSync,
-} from 'node:fs';
+import { closeSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { SqliteFailure } from '../../../wasm/local/errors.ts';
 import { LOCK } from '../../../wasm/local/files.ts';
-import { codeOf, removeEntry } from '../../runtime/servers/directory-entries.ts';
-import { type FolderLock, lockFolder } from '../../runtime/servers/lock.ts';
+import { codeOf } from '../../runtime/servers/directory-entries.ts';
+import type { FolderLock } from '../../runtime/servers/lock.ts';
+import {
+  existsSync,
+  lockFolder,
+  openSync,
+  readdirSync,
+  removeEntry,
+  rmdirSync,
+  unlinkSync,
+} from './system.ts';
 
 const MARKER = /^([\da-f-]{36})\.(\d)$/;
 /**

@@ -4,6 +4,7 @@
  */
 import { readdirSync } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
+import { QuorliteError } from '../../util/error.ts';
 import { hasDatabaseExtension, SIDECAR_SUFFIX } from '../mirror/file-names.ts';
 import { glance } from '../mirror/stamp.ts';
 import { type Task, waitFor } from '../task.ts';
@@ -62,6 +63,18 @@ export function* databasesIn(directory: string, depth: Listing['depth']): Task<r
     if (known === null ? count > 0 : !mayHaveDatabases(known, directory, files.root)) return [];
   }
   return yield* files.request({ op: 'list', path: directory, depth, files: local });
+}
+
+/** Throws `TIMEOUT` if the directory has mirrors, and the cluster does not respond soon. */
+export function* expectResponse(directory: string): Task<void> {
+  const found: string[] = [];
+  yield* collect(directory, true, found);
+  const files = found.some((path) => glance(path).stamp !== undefined) ? filesForCalls() : null;
+  if (files === null || files.hasDataDirectoryIn(directory)) return;
+  if ((yield* files.request({ op: 'directories' })) === null)
+    throw new QuorliteError('TIMEOUT', `the cluster of ${directory} does not respond`, {
+      outcome: 'not-applied',
+    });
 }
 
 /** Returns the number of entries. */

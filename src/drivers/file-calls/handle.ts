@@ -3,7 +3,6 @@ import type { QuorliteError } from '../../util/error.ts';
 import { asFailure, isClusterError } from '../errors.ts';
 import { warnOnce } from '../register/warnings.ts';
 import { runAsync, runBlocking, type Task } from '../task.ts';
-import { isExiting } from '../thread/files.ts';
 import * as contents from './contents.ts';
 import * as entries from './entries.ts';
 import { type FileCall, type FileCalls, type Kind, pathIn, withoutHooks } from './state.ts';
@@ -58,8 +57,7 @@ function* handle(call: FileCall): Task<unknown> {
     // Many programs ignore the failure of a delete.
     if (!READS.includes(call.kind) && !error.message.startsWith('ENOENT'))
       warnOnce(failure.message);
-    // A cleanup at exit may come after the cluster has stopped, and nothing could handle its error.
-    if (call.kind.startsWith('remove') && isExiting()) return yield call.run();
+    if (withoutHooks(() => entries.isTeardown(call))) return yield call.run();
     throw failure;
   }
 }

@@ -14,7 +14,7 @@ import {
   renameEntry,
   syncDirectory,
 } from '../../runtime/servers/directory-entries.ts';
-import { hasOtherReaders } from './other-readers.ts';
+import { hasOtherReaders } from '../foreign-locks.ts';
 import { syncData, writeAt } from './page-io.ts';
 import { copyPermissions, journalBeside, type Sidecar } from './sidecar.ts';
 

@@ -29,6 +29,8 @@ const RECORD_FILE = 'record.json';
 const RECORD_VERSION = 1;
 const IGNORE_FILE = '.gitignore';
 const HOLD_PREFIX = 'hold-';
+/** An older hold is that of a process that has crashed, or of a descriptor that is no longer copying. */
+const MAX_HOLD_MS = 3_600_000;
 const JOURNALS = ['-wal', '-journal'];
 
 export interface FileRecord extends Origin {
@@ -134,7 +136,12 @@ export class Sidecar {
 
   /** A hard link, such as one of `cp -al`, is a copy that must not change either. */
   get isHeld(): boolean {
-    return this.#holds().length > 0 || statSync(this.file).nlink > 1;
+    for (const name of this.#holds()) {
+      const since = statSync(this.pathOf(name), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+      if (Date.now() - since < MAX_HOLD_MS) return true;
+      removeEntry(this.pathOf(name));
+    }
+    return statSync(this.file).nlink > 1;
   }
 
   removeHolds(): void {

@@ -21,8 +21,6 @@ import { ThreadFile } from './thread-file.ts';
 const CACHE = { share: 1 / 16, least: 32 * 1024 * 1024, most: 512 * 1024 * 1024 } as const;
 /** How often idle files give up their old snapshots. */
 const RELEASE_MS = 1000;
-/** How long a call in an `exit` listener waits, which may come after the cluster has stopped. */
-const EXIT_WAIT_MS = 5000;
 
 export interface OpenFileOptions {
   /** Whether a missing database is created. */
@@ -123,8 +121,7 @@ export class ThreadFiles {
   /** With `fixesSettings`, later calls keep the root and the environment of this one, as after opening a database. */
   request<R extends PathRequest>(request: R, fixesSettings?: boolean): Task<PathResults[R['op']]> {
     if (fixesSettings) threadFiles();
-    const waitMs = isExiting() && request.op !== 'move' ? EXIT_WAIT_MS : Infinity;
-    return waitFor(this.#connect().call(request, (result: PathResults[R['op']]) => result, waitMs));
+    return waitFor(this.#connect().call(request, (result: PathResults[R['op']]) => result));
   }
 
   readonly #flush = (): void => {
@@ -198,10 +195,6 @@ export function filesForCalls(): ThreadFiles | null {
     // Opening a database reports the invalid setting.
     return null;
   }
-}
-
-export function isExiting(): boolean {
-  return Reflect.get(process, '_exiting') === true;
 }
 
 /**

@@ -88,9 +88,9 @@ export class Link {
   }
 
   /** `read` converts the response as it arrives, before any later one. */
-  call<T>(request: Request, read: (value: never) => T, maxBlockMs: number = Infinity): Pending<T> {
+  call<T>(request: Request, read: (value: never) => T): Pending<T> {
     return {
-      block: () => this.#block(request, read, maxBlockMs),
+      block: () => this.#block(request, read, Infinity),
       promise: () => this.#promise(request, read),
     };
   }

@@ -1,5 +1,5 @@
 /** The application's own calls on its database files. The same program on real SQLite gives the expected results. */
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import type { FileStatus } from '../../../src/drivers/thread/protocol.ts';
@@ -48,6 +48,16 @@ const CALLS: { readonly [name: string]: string | readonly [string, string] } = {
     const bytes = Buffer.alloc(size); fs.readSync(file, bytes, 0, 4096); if (self.isMirrored) { insert(db, 3); fs.statSync(a); }
     fs.readSync(file, bytes, 4096, size - 4096); fs.closeSync(file); if (!self.isMirrored) insert(db, 3); db.close(); fs.writeFileSync(c, bytes)`,
   backup: `const db = new DatabaseSync(b); await (await import('node:sqlite')).backup(db, a); db.close()`,
+  'swap a directory': `fs.cpSync(d, d + 'x', { recursive: true }); add(a, 3); fs.rmSync(d, { recursive: true }); fs.renameSync(d + 'x', d)`,
+  'restore an empty WAL': `fs.writeFileSync(d + '.wal', ''); fs.copyFileSync(b, a); fs.copyFileSync(d + '.wal', a + '-wal'); fs.rmSync(a + '-wal')`,
+  'follow a link before a parent': `fs.mkdirSync(d + 'x/y', { recursive: true }); fs.symlinkSync(fs.realpathSync(d + 'x/y'), d + '.link');
+    for (const start of [d + '.link', 'missing']) try { fs.unlinkSync(start + '/../' + a) } catch { add(b, 3) }`,
+  'rename to a directory': `try { fs.renameSync(a, c + '/') } catch { add(b, 3) }`,
+  'remove twice': `await Promise.all([a, a].map((path) => fs.promises.rm(path, { force: true }).catch((error) => add(b, error.code))))`,
+  'set the time': `fs.utimesSync(a, 1000, 1000); fs.statSync(a); fs.renameSync(a, c); add(b, fs.statSync(c).mtimeMs)`,
+  'a directory that is named like a sidecar': `const [own, other] = [d + '.own', d + '.own-quorlite']; fs.mkdirSync(other); fs.writeFileSync(other + '/a', '');
+    fs.writeFileSync(own, ''); add(a, fs.readdirSync('.').filter((name) => name.startsWith(own)).length);
+    fs.rmSync(own); fs.rmSync(own, { recursive: true, force: true }); add(a, fs.readdirSync(other).length)`,
   'own delete': [
     `fs.rmSync(a)`,
     `await (globalThis.Bun?.file(a).delete() ?? globalThis.Deno?.remove(a) ?? fs.rmSync(a))`,
@@ -104,6 +114,7 @@ describe.skipIf(NODE_24.missing)(`calls on database files ${NODE_24.missing}`, (
     const failures = {
       [`fs.appendFileSync('a.db', 'x')`]: 'EPERM',
       [`fs.truncateSync('a.db', 4096)`]: 'EPERM',
+      [`fs.copyFileSync('b.db', 'a.db-wal')`]: 'EPERM',
       [`fs.linkSync('a.db', 'c.db')`]: 'EPERM',
       [`fs.writeSync(fs.openSync('a.db', 'r+'), 'x')`]: 'EBADF',
       [`fs.writeFileSync('a.db', 'not a database')`]: 'EIO',
@@ -148,6 +159,31 @@ describe.skipIf(NODE_24.missing)(`calls on database files ${NODE_24.missing}`, (
       fs.rmSync('tenants/north/a.db'); return size`);
     expect(size).toBe(4 * 4096);
     expect(await two!.run(`return fs.readdirSync('tenants/north')`)).toEqual([]);
+  });
+
+  test('do not let first-run code on a new machine replace a database', async () => {
+    const { env } = await startCluster();
+    await runOnce(
+      scratchDirectory(),
+      env,
+      `for (const d of ['d/north', 'e', 'f']) { fs.mkdirSync(d, { recursive: true }); add(d + '/a.db', 1) } add('b.db', 2)`,
+    );
+    const cwd = scratchDirectory();
+    const app = startApplication(cwd, env);
+    expect(
+      await app.run(`return ['d/north', 'd/south', 'other'].map((path) => fs.existsSync(path))`),
+    ).toEqual([true, false, false]);
+    expect(await app.failure(`fs.mkdirSync('e'); fs.rmdirSync('e')`)).toMatchObject({
+      code: 'ENOTEMPTY',
+    });
+    expect(await app.run(`fs.renameSync('f', 'g'); return values('g/a.db')`)).toEqual([1]);
+    expect(await app.failure(`fs.writeFileSync('b.db', '')`)).toMatchObject({ code: 'EBUSY' });
+    expect(await app.run(`return values('b.db')`)).toEqual([2]);
+
+    rmSync(join(cwd, 'b.db'));
+    const ensure = `if (!fs.existsSync('b.db')) fs.writeFileSync('b.db', '')`;
+    expect(await app.failure(ensure)).toMatchObject({ code: 'EBUSY' });
+    expect(await runOnce(cwd, env, `return values('b.db')`)).toEqual([2]);
   });
 
   test('need the admin right to change a database', async () => {
@@ -198,6 +234,19 @@ describe.skipIf(NODE_24.missing)(`calls on database files ${NODE_24.missing}`, (
     expect(await app.failure(`fs.mkdirSync('tenants'); fs.readdirSync('tenants')`)).toMatchObject({
       code: 'EIO',
     });
+  });
+
+  test('fail without the cluster, except in a cleanup', async () => {
+    const { env, node } = await startCluster();
+    const cwd = scratchDirectory();
+    const app = startApplication(cwd, { ...env, QUORLITE_TIMEOUT_MS: '1500' });
+    await app.run(`fs.mkdirSync('d'); add('d/a.db', 1)`);
+    await node.shutdown();
+    expect(await app.failure(`fs.rmSync('d', { recursive: true })`)).toMatchObject({ code: 'EIO' });
+    expect(withSqlite(join(cwd, 'd/a.db'))).toEqual([1]);
+    await app.run(`fs.rmSync(process.cwd(), { recursive: true })`);
+    expect(existsSync(cwd)).toBe(false);
+    await eventually(() => app.stderr.includes('does not respond; the database was not changed'));
   });
 
   test('make backups that become databases only when they are opened for writing', async () => {

@@ -78,6 +78,16 @@ describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
     expect(existsSync(`${path}-quorlite`)).toBe(false);
   });
 
+  test('is updated before its release if the application was killed', async () => {
+    const cwd = scratchDirectory();
+    const app = startApplication(cwd);
+    await app.failure(
+      `const db = new DatabaseSync('a.db'); insert(db, 1); insert(db, 2); process.kill(process.pid, 'SIGKILL')`,
+    );
+    expect(await fileCommand(cwd, {}, 'release', 'a.db')).toMatchObject({ isCurrent: true });
+    expect(withSqlite(join(cwd, 'a.db'), WRITE)).toEqual([1, 2, 'foreign']);
+  });
+
   test('keeps the imported file with its WAL and its mode, and accepts it again on another machine', async () => {
     const { env } = await startCluster();
     const [one, two] = [scratchDirectory(), scratchDirectory()];
@@ -192,6 +202,7 @@ describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
     await runOnce(cwd, env, `add('a.db', 'new')`);
     expect(readFileSync(path).equals(before)).toBe(true);
 
+    await expect(fileCommand(cwd, env, 'release', 'a.db')).rejects.toThrow('Command failed');
     withSqlite(path, WRITE);
     const app = startApplication(cwd, env);
     const code = `values('a.db'); fs.rmSync('a.db'); return values('a.db')`;

@@ -102,6 +102,26 @@ describe.each(SERVER_RUNTIMES)('$name $missing', (runtime) => {
     );
   });
 
+  test.runIf(!isNode)('reaches child processes', options, async () => {
+    const directory = project({
+      'child.mjs':
+        "import { DatabaseSync } from 'node:sqlite'; console.log(String(DatabaseSync) === String((await import('quorlite/node-sqlite')).DatabaseSync) ? 'ours' : 'original');",
+      'plain.mjs': "console.log('plain');",
+      'main.mjs': `import { execSync, fork, spawnSync } from 'node:child_process';
+        import { once } from 'node:events';
+        const args = [...(globalThis.Deno ? ['run', '-A'] : []), 'child.mjs'];
+        const stdio = 'inherit';
+        spawnSync(process.execPath, args, { stdio });
+        await once(fork('child.mjs', { execArgv: [] }), 'exit');
+        execSync([JSON.stringify(process.execPath), ...args].join(' '), { stdio });
+        for (const own of [args, [...args.slice(0, -2), 'plain.mjs']])
+          await (globalThis.Bun?.spawn([process.execPath, ...own], { stdout: stdio }).exited ??
+            new Deno.Command(Deno.execPath(), { args: own }).spawn().status);`,
+    });
+    const { lines } = await run(runtime, directory, [...preload(runtime), 'main.mjs']);
+    expect(lines).toEqual(['ours', 'ours', 'ours', 'ours', 'plain']);
+  });
+
   if (runtime.name === 'deno') {
     test('reports that it does not reach a worker', options, async () => {
       const directory = project({
