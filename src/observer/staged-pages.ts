@@ -15,21 +15,20 @@ export const HASH_BYTES = 8;
 export interface PageSeed {
   /** The low and the high half of each page's hash. Both are 0 for a page that is zero or missing. */
   readonly hashes: Int32Array;
-  read(page: number): Uint8Array;
+  /** The view is valid until the next call. */
+  readonly read: (page: number) => Uint8Array;
 }
 
-/** The slot of a page whose bytes are in the seed. */
-const IN_SEED = -2;
-
 interface StagedPage extends FeedPage {
-  /** Its place in the file, which then has its bytes; otherwise negative. */
+  /** Its place in the file, which then has its bytes; otherwise -1. */
   readonly slot: number;
 }
 
 export class StagedPages {
   readonly #folder: FileFolder | undefined;
   readonly #pages = new Map<number, StagedPage>();
-  readonly #seed: PageSeed | undefined;
+  /** Has the pages that `#pages` lacks. */
+  #seed: PageSeed | undefined;
   #file: PageBacking | null = null;
   #slots = 0;
 
@@ -38,12 +37,6 @@ export class StagedPages {
     this.#folder = folder;
     this.#seed = seed;
     if (folder) removeFileBacking(folder, FILE);
-    const hashes = seed?.hashes ?? [];
-    for (let page = 1; 2 * page <= hashes.length; page++) {
-      const [hashLo, hashHi] = [hashes[2 * page - 2]!, hashes[2 * page - 1]!];
-      if (hashLo !== 0 || hashHi !== 0)
-        this.#pages.set(page, { page, hashLo, hashHi, slot: IN_SEED, bytes: null });
-    }
   }
 
   /** Throws `STORAGE_FAILED`. */
@@ -70,8 +63,16 @@ export class StagedPages {
 
   /** Throws `STORAGE_FAILED`. */
   get(page: number): FeedPage {
-    const staged = this.#pages.get(page)!;
-    if (staged.slot === IN_SEED) return { ...staged, bytes: this.#seed!.read(page) };
+    const staged = this.#pages.get(page);
+    if (staged === undefined) {
+      const { hashes, read } = this.#seed!;
+      return {
+        page,
+        hashLo: hashes[2 * page - 2]!,
+        hashHi: hashes[2 * page - 1]!,
+        bytes: read(page),
+      };
+    }
     if (staged.slot < 0) return staged;
     const bytes = new Uint8Array(PAGE_SIZE);
     this.#file!.read(staged.slot, bytes);
@@ -82,6 +83,10 @@ export class StagedPages {
   union(pageCount: number, others: Int32Array): Int32Array {
     const pages = [...this.#pages.keys()].filter((page) => page <= pageCount);
     for (const page of others) if (!this.#pages.has(page)) pages.push(page);
+    const hashes = this.#seed?.hashes ?? [];
+    const known = new Set(hashes.length > 0 ? pages : []);
+    for (let page = 1; page <= pageCount && 2 * page <= hashes.length; page++)
+      if ((hashes[2 * page - 2] || hashes[2 * page - 1]) && !known.has(page)) pages.push(page);
     return Int32Array.from(pages).sort();
   }
 
@@ -90,7 +95,9 @@ export class StagedPages {
    * not fit in `maxBytes` is discarded, because no node would verify it.
    */
   offer(base: Uint8Array, maxBytes: number): Uint8Array {
-    let length = base.length;
+    const seeded = this.#seed?.hashes.subarray(0, 2 * Math.floor(maxBytes / HASH_BYTES));
+    if (seeded !== undefined) this.#seed = { ...this.#seed!, hashes: seeded };
+    let length = Math.max(base.length, seeded?.byteLength ?? 0);
     for (const page of this.#pages.keys()) {
       if (page * HASH_BYTES > maxBytes) this.#pages.delete(page);
       else length = Math.max(length, page * HASH_BYTES);
@@ -98,6 +105,7 @@ export class StagedPages {
     const hashes = new Uint8Array(length);
     hashes.set(base);
     const view = new DataView(hashes.buffer);
+    for (const [at, half] of seeded?.entries() ?? []) view.setInt32(4 * at, half, true);
     for (const { page, hashLo, hashHi } of this.#pages.values()) {
       view.setInt32((page - 1) * HASH_BYTES, hashLo, true);
       view.setInt32((page - 1) * HASH_BYTES + 4, hashHi, true);
@@ -106,6 +114,7 @@ export class StagedPages {
   }
 
   clear(): void {
+    this.#seed = undefined;
     this.#pages.clear();
     this.#file?.close();
     this.#file = null;

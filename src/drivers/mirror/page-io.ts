@@ -21,7 +21,11 @@ export async function inSlices(
 
 /** Bytes beyond the end of the file are zeros. */
 export function readAt(descriptor: number, length: number, offset: number): Buffer {
-  const bytes = Buffer.allocUnsafeSlow(length);
+  return readInto(descriptor, Buffer.allocUnsafeSlow(length), offset);
+}
+
+export function readInto(descriptor: number, bytes: Buffer, offset: number): Buffer {
+  const { length } = bytes;
   let done = 0;
   for (let count = 1; done < length && count > 0; done += count)
     count = readSync(descriptor, bytes, done, length - done, offset + done);

@@ -2,7 +2,8 @@
 import { closeSync, fstatSync, openSync } from 'node:fs';
 import { PAGE_SIZE, type PageHasher } from '../../../wasm/page-store.ts';
 import type { PageSeed } from '../../observer/staged-pages.ts';
-import { inSlices, readAt } from './page-io.ts';
+import { inSlices, readInto } from './page-io.ts';
+import { Sidecar } from './sidecar.ts';
 import { inspect } from './stamp.ts';
 
 const READ_AHEAD_PAGES = 256;
@@ -11,23 +12,33 @@ export interface OpenSeed extends PageSeed {
   close(): void;
 }
 
-/** Undefined unless there is a readable mirror. It takes no lock, because the observer verifies every page. */
-export async function openSeed(path: string, hashPage: PageHasher): Promise<OpenSeed | undefined> {
-  if (inspect(path).kind !== 'mirror') return undefined;
+/** The mirror, or before its first download the file that was imported. */
+function sourceOf(file: string): string | undefined {
+  if (inspect(file).kind === 'mirror') return file;
+  const sidecar = new Sidecar(file);
+  const record = sidecar.readRecord();
+  return record?.kept && record.content === undefined ? sidecar.pathOf(record.kept[0]) : undefined;
+}
+
+/** Undefined if there is nothing to read. It takes no lock, because the observer verifies every page. */
+export async function openSeed(file: string, hashPage: PageHasher): Promise<OpenSeed | undefined> {
+  const path = sourceOf(file);
+  if (path === undefined) return undefined;
   let descriptor: number | null = null;
-  let run = { first: 0, bytes: new Uint8Array(0) as Uint8Array };
+  const run = Buffer.alloc(READ_AHEAD_PAGES * PAGE_SIZE);
+  let first = Infinity;
   function close(): void {
     if (descriptor !== null) closeSync(descriptor);
     descriptor = null;
   }
   function read(page: number): Uint8Array {
-    if (page < run.first || (page - run.first) * PAGE_SIZE >= run.bytes.length) {
+    if (page < first || page >= first + READ_AHEAD_PAGES) {
       if (descriptor === null) return new Uint8Array(PAGE_SIZE);
-      const bytes = readAt(descriptor, READ_AHEAD_PAGES * PAGE_SIZE, (page - 1) * PAGE_SIZE);
-      run = { first: page, bytes };
+      readInto(descriptor, run, (page - 1) * PAGE_SIZE);
+      first = page;
     }
-    const at = (page - run.first) * PAGE_SIZE;
-    return run.bytes.subarray(at, at + PAGE_SIZE);
+    const at = (page - first) * PAGE_SIZE;
+    return new Uint8Array(run.buffer, run.byteOffset + at, PAGE_SIZE);
   }
   try {
     descriptor = openSync(path, 'r');

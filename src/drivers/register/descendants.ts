@@ -218,7 +218,7 @@ function additions(command: readonly unknown[], { env = {}, uid }: SpawnOptions)
     ([name, value]) => PUBLIC_SETTING.test(name) && !/:\/\/[^/]*@/.test(value ?? ''),
   );
   const bunOptions = env['BUN_OPTIONS'] ?? '';
-  const bunFlag = `--preload=${/\s/.test(path) ? `"${path}"` : path}`;
+  const bunFlag = /\s/.test(path) ? `"--preload=${path}"` : `--preload=${path}`;
   return {
     BUN_OPTIONS: bunOptions.includes(bunFlag) ? bunOptions : `${bunOptions} ${bunFlag}`.trim(),
     NODE_OPTIONS: options.includes(flag) ? options : `${options} ${flag}`.trim(),

@@ -30,12 +30,12 @@ import { diskSpace } from './system.ts';
 
 /**
  * Opens the directory at `path`, creating it if necessary. `label` is its absolute path. Lock it
- * before use.
+ * before use. The syncs of a scratch directory, which nothing reads after a crash, do nothing.
  */
-export function openNodeFolder(path: string): FileFolder {
+export function openNodeFolder(path: string, options: { isScratch?: boolean } = {}): FileFolder {
   const absolute = resolve(path);
   guard(absolute, () => createFolder(absolute));
-  return new NodeFolder(absolute);
+  return new NodeFolder(absolute, options.isScratch === true);
 }
 
 /**
@@ -111,12 +111,14 @@ function finishRemoval(path: string): void {
 
 class NodeFolder implements FileFolder {
   readonly label: string;
+  readonly isScratch: boolean;
   /** Syncs and closes of its files that are running on the thread pool. */
   backgroundCalls = 0;
   #lock: FolderLock | null = null;
 
-  constructor(path: string) {
+  constructor(path: string, isScratch: boolean) {
     this.label = path;
+    this.isScratch = isScratch;
   }
 
   open(name: string, options: { create: boolean }): FileHandle {
@@ -158,7 +160,7 @@ class NodeFolder implements FileFolder {
   }
 
   syncFolder(): void {
-    guard(this.label, () => syncDirectory(this.label));
+    if (!this.isScratch) guard(this.label, () => syncDirectory(this.label));
   }
 
   lock(): void {
@@ -221,7 +223,8 @@ class NodeFile implements FileHandle {
 
   sync(): void {
     try {
-      fdatasyncSync(this.#open());
+      const fd = this.#open();
+      if (!this.#folder.isScratch) fdatasyncSync(fd);
     } catch (error) {
       throw fileError(this.#path, error);
     }
@@ -231,7 +234,8 @@ class NodeFile implements FileHandle {
     const fd = this.#open();
     this.#syncs++;
     this.#folder.backgroundCalls++;
-    fdatasync(fd, (error) => {
+    const sync = this.#folder.isScratch ? skipSync : fdatasync;
+    sync(fd, (error) => {
       this.#syncs--;
       if (this.#closed && this.#syncs === 0) close(fd, () => this.#folder.backgroundCalls--);
       else this.#folder.backgroundCalls--;
@@ -249,6 +253,10 @@ class NodeFile implements FileHandle {
     if (this.#closed) throw new FileError('closed', `${this.#path} is closed`);
     return this.#fd;
   }
+}
+
+function skipSync(_fd: number, done: (error: Error | null) => void): void {
+  setImmediate(done, null);
 }
 
 function openExisting(path: string): number | null {

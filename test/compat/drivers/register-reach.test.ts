@@ -102,7 +102,7 @@ describe.each(SERVER_RUNTIMES)('$name $missing', (runtime) => {
     );
   });
 
-  test.runIf(!isNode)('reaches child processes', options, async () => {
+  test('reaches child processes', { timeout, skip: options.skip || isNode }, async () => {
     const directory = project({
       'child.mjs':
         "import { DatabaseSync } from 'node:sqlite'; console.log(String(DatabaseSync) === String((await import('quorlite/node-sqlite')).DatabaseSync) ? 'ours' : 'original');",

@@ -192,7 +192,7 @@ class Observed implements LocalReplica {
     this.release = release;
     this.pageCacheBytes = common.limits.pageCacheBytes;
     this.#path = path;
-    const folder = openNodeFolder(path);
+    const folder = openNodeFolder(path, { isScratch: true });
     const logAt =
       (level: keyof Logger): Logger['info'] =>
       (message, fields) =>
