@@ -2,7 +2,6 @@
  * Overwrites a database file. The application writes to a temporary file instead, whose content then replaces the database
  * in one commit. Until that, and after a crash, the database is unchanged.
  */
-import { randomUUID } from 'node:crypto';
 import { existsSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { removeEntry, renameEntry } from '../../runtime/servers/directory-entries.ts';
@@ -63,7 +62,7 @@ export class Overwrite {
   private constructor(path: string, files: ThreadFiles | null) {
     this.#sidecar = new Sidecar(files === null ? path.replace(JOURNAL_SUFFIX, '') : path);
     this.#sidecar.create();
-    this.temporary = this.#sidecar.pathOf(`overwrite-${randomUUID()}`);
+    this.temporary = this.#sidecar.newOverwrite();
     this.#path = path;
     this.#files = files;
   }

@@ -29,8 +29,9 @@ const RECORD_FILE = 'record.json';
 const RECORD_VERSION = 1;
 const IGNORE_FILE = '.gitignore';
 const HOLD_PREFIX = 'hold-';
-/** An older hold is that of a process that has crashed, or of a descriptor that is no longer copying. */
-const MAX_HOLD_MS = 3_600_000;
+const OVERWRITE_PREFIX = 'overwrite-';
+/** An older hold or overwrite is that of a process that has crashed, or of a descriptor that is no longer copying. */
+const ABANDONED_MS = 3_600_000;
 const JOURNALS = ['-wal', '-journal'];
 
 export interface FileRecord extends Origin {
@@ -137,11 +138,23 @@ export class Sidecar {
   /** A hard link, such as one of `cp -al`, is a copy that must not change either. */
   get isHeld(): boolean {
     for (const name of this.#holds()) {
-      const since = statSync(this.pathOf(name), { throwIfNoEntry: false })?.mtimeMs ?? 0;
-      if (Date.now() - since < MAX_HOLD_MS) return true;
+      if (!this.#isAbandoned(name)) return true;
       removeEntry(this.pathOf(name));
     }
     return statSync(this.file).nlink > 1;
+  }
+
+  /** A path for the new content of the file. It also removes those that crashed processes have left. */
+  newOverwrite(): string {
+    for (const name of readdirSync(this.directory))
+      if (name.startsWith(OVERWRITE_PREFIX) && this.#isAbandoned(name))
+        removeEntry(this.pathOf(name));
+    return this.pathOf(OVERWRITE_PREFIX + randomUUID());
+  }
+
+  #isAbandoned(name: string): boolean {
+    const changedAt = statSync(this.pathOf(name), { throwIfNoEntry: false })?.ctimeMs ?? 0;
+    return Date.now() - changedAt >= ABANDONED_MS;
   }
 
   removeHolds(): void {

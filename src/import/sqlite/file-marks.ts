@@ -16,6 +16,11 @@ export function importedMark(database: Client, fingerprint: string): Counter {
   return database.counter(`_file.imported.${fingerprint}`);
 }
 
+/** It is 1 while the database takes over the mirror of the database `id`, so that a crash in a rename leaves no unknown file. */
+export function renamedMark(database: Client, id: number): Counter {
+  return database.counter(`_file.renamed.${id}`);
+}
+
 export async function fingerprintOf(
   file: ImportFile,
   wal: ImportFile | undefined,

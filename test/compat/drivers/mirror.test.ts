@@ -8,6 +8,7 @@ import {
   linkSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
   writeFileSync,
@@ -16,6 +17,7 @@ import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { FileStatus } from '../../../src/drivers/thread/protocol.ts';
+import { renamedMark } from '../../../src/import/sqlite/file-marks.ts';
 import { ensureBuilt } from '../../support/build.ts';
 import { scratchDirectory } from '../../support/driver-process.ts';
 import {
@@ -189,6 +191,17 @@ describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
     // A new release removes the directory of the previous one.
     const cleanUp = `values('a.db'); fs.rmSync(${path}); return values('a.db')`;
     expect(await runOnce(other, env, cleanUp)).toEqual([1, 2]);
+  });
+
+  test('opens after a crash in the middle of its rename', async () => {
+    const { env, node } = await startCluster();
+    const cwd = scratchDirectory();
+    await runOnce(cwd, env, `add('a.db', 1)`);
+    const [source] = await node.client.databases.list({ prefix: 'a.db' });
+    await node.client.databases.fork('a.db', 'b.db');
+    await renamedMark(node.client.database('b.db'), source!.id).set(1);
+    renameSync(join(cwd, 'a.db'), join(cwd, 'b.db'));
+    expect(await runOnce(cwd, env, `return ['a.db', 'b.db'].map(values)`)).toEqual([[1], [1]]);
   });
 
   test('leaves the file of a database alone until the operator opts in', async () => {

@@ -1,7 +1,7 @@
 /** Opens and reads the application's files: it decides what may happen to the file at a path, and shares the mirrors. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { fingerprintOf, importedMark } from '../../../../import/sqlite/file-marks.ts';
+import { fingerprintOf, importedMark, renamedMark } from '../../../../import/sqlite/file-marks.ts';
 import { codeOf } from '../../../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../../../util/error.ts';
 import { hasOtherReaders } from '../../../foreign-locks.ts';
@@ -339,7 +339,14 @@ export class ApplicationFiles {
 }
 
 /** A label for a file that the database has imported before, or null for any other. */
-async function importedAs({ path, name }: Location, locator: Locator): Promise<string | null> {
+async function importedAs(
+  { path, name, cluster, found: { stamp } }: Location,
+  locator: Locator,
+): Promise<string | null> {
+  if (stamp?.cluster === cluster) {
+    const renamed = renamedMark(locator.database(name), stamp.id);
+    if ((await locator.read((options) => renamed.get(options))) === 1) return `${stamp.id}`;
+  }
   const state = stateOf(path);
   const local = await openLocalFile(path).catch(() => null);
   if (local === null) return null;

@@ -7,7 +7,7 @@ import { dirname, join, relative, sep } from 'node:path';
 import { PAGE_SIZE, readPages } from '../../../../../wasm/page-store.ts';
 import { lockWrites } from '../../../../client/connection-commits.ts';
 import type { ImportFile } from '../../../../client/import-contract.ts';
-import { mirroredMark } from '../../../../import/sqlite/file-marks.ts';
+import { mirroredMark, renamedMark } from '../../../../import/sqlite/file-marks.ts';
 import { removeEntry, renameEntry } from '../../../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../../../util/error.ts';
 import { withMirrorLock } from '../../../mirror/lock.ts';
@@ -184,6 +184,7 @@ export class FileChanges {
           else if (name !== source.name) {
             move.id = await this.#fork(source.name, name, move.path);
             forks.push(name);
+            await renamedMark(locator.database(name), source.id!).set(1, locator.limits);
           }
         }
         for (const { path } of sources) await this.#files.forget(path);
@@ -201,7 +202,10 @@ export class FileChanges {
           const file = { path, name, cluster: source.cluster, id };
           await withMirrorLock(sidecar, settings.timeoutMs, (lock) => restamp(sidecar, lock, file));
         }
-        if (name !== source.name) await this.#delete(source);
+        if (name === source.name) continue;
+        await this.#delete(source);
+        if (name !== null)
+          await renamedMark(locator.database(name), source.id!).delete(locator.limits);
       }
     });
   }
