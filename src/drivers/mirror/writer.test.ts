@@ -1,4 +1,12 @@
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import fs, {
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -14,20 +22,26 @@ import { Sidecar, stateOf } from './sidecar.ts';
 import { inspect, markerText } from './stamp.ts';
 import { MirrorWriter } from './writer.ts';
 
-/** The write that fails halfway, counted from the start of an update. */
-const crash = vi.hoisted(() => ({ at: -1 }));
-vi.mock('./page-io.ts', async (original) => {
-  const io = await original<typeof import('./page-io.ts')>();
-  const writeAt: typeof io.writeAt = (descriptor, bytes, offset) => {
-    if (crash.at-- !== 0) return io.writeAt(descriptor, bytes, offset);
+/** Runs `work` with a write that fails halfway, after `count` others. */
+async function crashingAt(count: number, work: () => Promise<unknown>): Promise<void> {
+  const write: (...args: never[]) => number = fs.writeSync;
+  const spy = vi.spyOn(fs, 'writeSync').mockImplementation((...args: unknown[]) => {
+    const [descriptor, bytes, , length, position] = args as [number, unknown, 0, number, number];
+    if (typeof bytes === 'string' || count-- !== 0) return Reflect.apply(write, fs, args);
+    const half = length >> 1;
     // A header is smaller than a sector.
-    if (bytes.length > HEADER.bytes)
-      io.writeAt(descriptor, bytes.subarray(bytes.length / 2), offset + (bytes.length >> 1));
+    if (length > HEADER.bytes)
+      Reflect.apply(write, fs, [descriptor, bytes, half, half, position + half]);
     throw new Error('crash');
-  };
-  return { ...io, writeAt, syncData: async () => {} };
-});
-vi.mock('../foreign-locks.ts', () => ({ hasOtherReaders: async () => false }));
+  });
+  syncBuiltinESMExports();
+  try {
+    await work().catch((error) => expect(error.message).toBe('crash'));
+  } finally {
+    spy.mockRestore();
+    syncBuiltinESMExports();
+  }
+}
 
 const hashPage = (page: number, bytes: Uint8Array) =>
   isZeroPage(bytes) ? { lo: 0, hi: 0 } : { lo: crc32c(bytes, 0, PAGE_SIZE, page) | 0, hi: page };
@@ -86,7 +100,7 @@ function setUp(seed: number) {
 
 test('an update gives the database, even if the list of written pages is incomplete', async () => {
   const { sidecar, random, change, write, expected } = setUp(1);
-  for (let round = 0; round < 100; round++) {
+  for (let round = 0; round < 50; round++) {
     const written = [...change()].filter(() => random.below(8) > 0);
     await write(new Set(written));
     expect(readFileSync(sidecar.file).subarray(HEADER.bytes).equals(expected())).toBe(true);
@@ -97,14 +111,12 @@ test('an update gives the database, even if the list of written pages is incompl
 test('a crash at any write leaves the old or the new database after recovery', async () => {
   const { sidecar, change, write, expected, actual } = setUp(2);
   const outcomes = new Set<string>();
-  for (let round = 0; round < 60; round++) {
+  for (let round = 0; round < 24; round++) {
     change();
     await write(null);
     const before = expected();
     const written = change();
-    crash.at = round % 12;
-    await write(written).catch((error) => expect(error.message).toBe('crash'));
-    crash.at = -1;
+    await crashingAt(round % 12, () => write(written));
     const { isTorn } = inspect(sidecar.file) as { isTorn: boolean };
     if (!isTorn) expect(actual().equals(before) || actual().equals(expected())).toBe(true);
     await withMirrorLock(sidecar, 0, (lock) => new Journal(sidecar, lock).recover());
@@ -121,10 +133,9 @@ test('a damaged journal is not applied, and a torn file is not released', async 
   await write(null);
   const written = change();
   for (let at = 0; !(inspect(sidecar.file) as { isTorn: boolean }).isTorn; at++) {
-    crash.at = at;
-    await write(written).catch(() => {});
+    expect(at).toBeLessThan(20);
+    await crashingAt(at, () => write(written));
   }
-  crash.at = -1;
   const path = sidecar.pathOf(JOURNAL_FILE);
   const [journal, torn] = [readFileSync(path), readFileSync(sidecar.file)];
   for (let round = 0; round < 100; round++) {

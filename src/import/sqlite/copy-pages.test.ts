@@ -44,6 +44,14 @@ test('copies rows that violate constraints and tables of unknown modules, but no
   await node.client.execute('INSERT INTO t VALUES (zeroblob(50000))');
 });
 
+test('replaces a database with tables only if it is told to', async () => {
+  await node.client.batch('CREATE TABLE old (v)');
+  const file = await fileOf(TABLE);
+  await expect(node.client.import(file, PAGES)).rejects.toThrow('has tables');
+  await node.client.import(file, { ...PAGES, existing: 'replace' });
+  expect(await node.client.queryColumn('SELECT name FROM sqlite_schema')).toEqual(['t']);
+});
+
 test.each([
   ['another page size', `PRAGMA page_size = 1024; ${TABLE}`, PAGES, 'VACUUM INTO'],
   ['UTF-16', `PRAGMA encoding = 'UTF-16'; ${TABLE}`, PAGES, 'without `pages`'],

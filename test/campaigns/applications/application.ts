@@ -21,6 +21,8 @@ export interface Application {
   readonly name: string;
   /** Its SQLite files, relative to its working directory. */
   readonly databases: RegExp;
+  /** A module that runs after `quorlite file release`, if the manual names a further step for leaving. */
+  readonly leave?: string;
   /** Installs what npm cannot, or builds the application. */
   download?(): void;
   /** The files of its project. */

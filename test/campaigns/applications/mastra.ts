@@ -25,6 +25,14 @@ await new MastraServer({ app, mastra }).init();
 serve({ fetch: app.fetch, hostname: '127.0.0.1', port: Number(process.env.PORT) });
 `;
 
+const REBUILD_INDEXES = `
+import Database from 'libsql';
+const db = new Database('vectors.db');
+const indexes = db.prepare("SELECT name, sql FROM sqlite_schema WHERE sql LIKE '%libsql_vector_idx%'").all();
+if (indexes.length === 0) throw new Error('no vector index');
+for (const { name, sql } of indexes) db.exec('DROP INDEX "' + name + '"; ' + sql);
+`;
+
 const DIMENSION = 8;
 const THREADS = '/api/memory/threads?agentId=notes&resourceId=user';
 
@@ -37,6 +45,7 @@ export const mastra: Application = {
   databases: /^(?:mastra|vectors)\.db$/,
   files: { 'server.mjs': SERVER },
   start: ['server.mjs'],
+  leave: REBUILD_INDEXES,
   readyPath: THREADS,
   sharing: {},
   environment: (_directory, [port]) => ({ PORT: String(port), MASTRA_TELEMETRY_DISABLED: '1' }),

@@ -182,7 +182,10 @@ describe('nothing makes Deno prompt for a permission', () => {
 
 test('files are renamed and removed through the functions that work on Windows', () => {
   const bans = [{ what: 'rmSync or renameSync', pattern: /\b(?:rm|rename)Sync\b/g }];
-  const all = sources(['src']).filter(({ path }) => !path.endsWith('/directory-entries.ts'));
+  // The hooks call `rmSync` on behalf of the application.
+  const all = sources(['src']).filter(
+    ({ path }) => !/\/(?:directory-entries|file-calls\/hooks)\.ts$/.test(path),
+  );
   expect(all.flatMap((source) => violations(source, bans))).toEqual([]);
 });
 
