@@ -27,7 +27,11 @@ export default defineConfig({
     maxWorkers: Math.min(availableParallelism(), 10),
     sequence: { sequencer: SlowFirst },
     pool: 'forks',
-    setupFiles: ['test/support/property-seed.ts', 'test/support/inline-exports.ts'],
+    setupFiles: [
+      'test/support/property-seed.ts',
+      'test/support/inline-exports.ts',
+      'test/support/no-file-hooks.ts',
+    ],
     // Files share their worker's loaded modules, so a test must restore any global that it changes.
     isolate: false,
     // Transforming the sources takes longer than most test files.

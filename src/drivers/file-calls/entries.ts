@@ -41,7 +41,7 @@ export function* copyTree(call: FileCall): Task<void> {
   const [source, target, given] = call.args;
   const { filter, force = true, errorOnExist = false } = (given ?? {}) as TreeOptions;
   const path = targetPath(source);
-  if (path === null || filesForCalls() === null) return yield* run(call);
+  if (path === null) return yield* run(call);
   yield* locate(suspectIn(source));
   if (mayBeDirectory(path)) yield* databasesIn(path, 'all');
   const pairs: [from: string, to: string][] = [];

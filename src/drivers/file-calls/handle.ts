@@ -3,6 +3,7 @@ import type { QuorliteError } from '../../util/error.ts';
 import { asFailure, isClusterError } from '../errors.ts';
 import { warnOnce } from '../register/warnings.ts';
 import { runAsync, runBlocking, type Task } from '../task.ts';
+import { filesForCalls } from '../thread/files.ts';
 import * as contents from './contents.ts';
 import * as entries from './entries.ts';
 import { type FileCall, type FileCalls, type Kind, pathIn, withoutHooks } from './state.ts';
@@ -37,6 +38,8 @@ const READS: readonly Kind[] = ['exists', 'stat', 'read', 'list'];
 
 /** Each step of an asynchronous call runs outside the hooks too. */
 function* handle(call: FileCall): Task<unknown> {
+  // Without a cluster or a data directory, this process is like any other program.
+  if (call.kind !== 'close' && withoutHooks(filesForCalls) === null) return yield call.run();
   const task = HANDLERS[call.kind](call);
   try {
     for (let step = withoutHooks(() => task.next()); ; ) {

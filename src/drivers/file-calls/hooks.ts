@@ -14,6 +14,7 @@ import {
   hasSidecar,
   hookState,
   type Kind,
+  newHookState,
   pathIn,
   setHookState,
   withoutHooks,
@@ -70,16 +71,7 @@ const { existsSync } = fs;
 export function installHooks(load: () => FileCalls): HookState {
   const known = hookState();
   if (known !== undefined) return Object.assign(known, { load });
-  const state: HookState = {
-    load,
-    isDriverLoaded: false,
-    asksForFiles: false,
-    asksForDirectories: false,
-    isInside: false,
-    names: new Set(),
-    onClose: new Map(),
-    flushes: new Set(),
-  };
+  const state = newHookState(load);
   setHookState(state);
   wrap(fs, 'existsSync', 'exists', 'blocking');
   for (const [name, kind] of Object.entries(NODE_FUNCTIONS)) {

@@ -63,6 +63,19 @@ export function hookState(): HookState | undefined {
   return Reflect.get(fs, STATE);
 }
 
+export function newHookState(load: () => FileCalls): HookState {
+  return {
+    load,
+    isDriverLoaded: false,
+    asksForFiles: false,
+    asksForDirectories: false,
+    isInside: false,
+    names: new Set(),
+    onClose: new Map(),
+    flushes: new Set(),
+  };
+}
+
 export function setHookState(state: HookState): void {
   Object.defineProperty(fs, STATE, { value: state });
 }
