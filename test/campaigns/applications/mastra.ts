@@ -30,7 +30,7 @@ import Database from 'libsql';
 const db = new Database('vectors.db');
 const indexes = db.prepare("SELECT name, sql FROM sqlite_schema WHERE sql LIKE '%libsql_vector_idx%'").all();
 if (indexes.length === 0) throw new Error('no vector index');
-for (const { name, sql } of indexes) db.exec('DROP INDEX "' + name + '"; ' + sql);
+for (const { name, sql } of indexes) db.exec('DROP INDEX "' + name + '"; ' + sql.replace(/, *'column=[^']*'/, ''));
 `;
 
 const DIMENSION = 8;
