@@ -104,7 +104,7 @@ function openLocalFile(path: string, flags: OpenFlags): MainFile | null {
     const isChecked =
       flags.readOnly && ownFiles.isBackup(path) && inspect(path).kind === 'ordinary';
     if (!isChecked && !isLocalFile(path)) {
-      if (!FileLock.isOpen(path)) return null;
+      if (!ownFiles.isBackup(path) || !FileLock.isOpen(path)) return null;
       throw new SqliteFailure(
         'SQLITE_BUSY',
         `${path} is open as a backup: close that connection first`,
