@@ -14,6 +14,8 @@ test.each(['node', 'browser'])('error codes in dist/%s map to their source lines
   const wrong: string[] = [];
   let checked = 0;
   for (const file of readdirSync(folder).filter((one) => one.endsWith('.js'))) {
+    // Node.js applies no source map to a script, so this one keeps its names instead.
+    if (file === 'driver-script.js') continue;
     const text = readFileSync(join(folder, file), 'utf8');
     expect(text.trimEnd().split('\n').at(-1)).toBe(`//# sourceMappingURL=${file}.map`);
     const payload = JSON.parse(readFileSync(join(folder, `${file}.map`), 'utf8'));
