@@ -330,7 +330,7 @@ export class ApplicationFiles {
         return mirror.refresh(holds);
       });
     } catch (error) {
-      // A file that nobody can write is as current as it would be with SQLite.
+      // SQLite could not change a read-only file either, so its content is current.
       const isReadOnly = location.relation === 'other' && /^(?:EROFS|EACCES)$/.test(codeOf(error));
       if (isReadOnly && !open?.hasWriter) return null;
       throw error;
