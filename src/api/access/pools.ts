@@ -1,4 +1,4 @@
-/** The pools that all endpoints of a node share. `docs/guides/tokens.md` lists them with the node's own. */
+/** The pools that all endpoints of a node share. `docs/reference/rate-limits.md` lists them with the node's own. */
 import type { NodeLimits } from '../../config/limits.ts';
 import { ADMIN, Claim, type Payer, type PoolSpec, SharedPool } from '../../node/pools.ts';
 import type { Link } from '../../platform/links.ts';
