@@ -1,5 +1,6 @@
 /** Validators for configuration values. */
 import { didYouMean } from '../util/did-you-mean.ts';
+import { withoutUrlSecrets } from '../util/redact-url.ts';
 import { parseHostPort, parseNodeUrl } from './address.ts';
 import { unitsHint } from './units.ts';
 
@@ -36,7 +37,8 @@ export function integerWithin(min: number, max: number, unit: string = ''): Chec
 export function listOf(item: Check): Check {
   return (value) => {
     if (!Array.isArray(value)) return `must be a list, not ${show(value)}`;
-    if (new Set(value).size !== value.length) return `contains a duplicate: ${value.join(', ')}`;
+    if (new Set(value).size !== value.length)
+      return `contains a duplicate: ${withoutUrlSecrets(value.join(', '))}`;
     for (const entry of value as unknown[]) {
       const problem = item(entry);
       if (problem !== null) return problem;
@@ -65,7 +67,7 @@ export function checkNodes(value: unknown): string | null {
     return `must be 1=URL,2=URL,… with unique node IDs, not ${show(value)}; in code, pass { 1: URL, 2: URL }`;
   const seen = new Map<string, string>();
   for (const [id, url] of Object.entries(value)) {
-    if (!/^[1-9]\d{0,8}$/.test(id)) return `must have node IDs of 1 or more, not "${id}"`;
+    if (!/^[1-9]\d{0,8}$/.test(id)) return `must have node IDs of 1 or more, not ${show(id)}`;
     if (typeof url !== 'string') return `.${id} must be a URL, not ${show(url)}`;
     const parsed = parseNodeUrl(url);
     if ('problem' in parsed) return `.${id}: ${parsed.problem}`;
@@ -82,14 +84,23 @@ export function checkAddress(value: unknown): string | null {
     : `must be HOST:PORT such as 127.0.0.1:4001 or 0.0.0.0:4001, not ${show(value)}`;
 }
 
-/** Formats a value for an error message. */
+/** Formats a value for an error message, which may end up in a log or a bug report. */
 export function show(value: unknown): string {
+  return withoutUrlSecrets(quoted(value));
+}
+
+function quoted(value: unknown): string {
   // Escape control characters, so that the CR in "os\r" is visible.
   // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what must be seen
   if (typeof value === 'string' && /[\u0000-\u001f]/.test(value)) return JSON.stringify(value);
   if (typeof value === 'string') return `"${value}"`;
-  if (typeof value === 'object' && value !== null) return JSON.stringify(value);
+  if (typeof value === 'object' && value !== null) return JSON.stringify(value, hideSecret);
   return String(value);
+}
+
+/** In TOML, a secret that is written below a table's heading becomes a member of that table. */
+function hideSecret(name: string, value: unknown): unknown {
+  return /secret|token|key|password/i.test(name) ? '…' : value;
 }
 
 export function isRecord(value: unknown): value is { readonly [name: string]: unknown } {

@@ -13,3 +13,8 @@ export function shownArgument(text: string): string {
   if (/^([\w+/=-]{16,}|ey[\w-]+\.[\w.-]+)$/.test(text)) return `${text.slice(0, 4)}…`;
   return withoutCredentials(text).replace(/([?#]).+/s, '$1…');
 }
+
+/** Removes the credentials and the query from every URL in a longer text. */
+export function withoutUrlSecrets(text: string): string {
+  return text.replace(/\/\/[^/?#\s"]*@/g, '//').replace(/(\/\/[^?#\s"]*[?#])[^\s"]+/g, '$1…');
+}
