@@ -82,6 +82,7 @@ const TIERS = {
       'test/compat/orms/oldest',
       'test/compat/bindings/oldest',
       'test/campaigns/frameworks',
+      'test/campaigns/release',
       'test/campaigns/tools',
       'test/campaigns/vector-stores',
       'scripts/site',

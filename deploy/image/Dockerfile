@@ -1,4 +1,4 @@
-# Run in the repository root: docker build -f deploy/image/Dockerfile -t quorlite:0.5.0 .
+# Run in the repository root: docker build -f deploy/image/Dockerfile -t quorlite:VERSION .
 ARG BASE=docker.io/library/node:24-slim
 FROM ${BASE} AS build
 WORKDIR /src

@@ -1,2 +1,2 @@
-/** Version of this package; a test compares it with `package.json`. */
+/** Version of this package; `npm run release` sets it. */
 export const VERSION = '0.5.0';

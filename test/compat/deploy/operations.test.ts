@@ -248,10 +248,3 @@ test('pods can find each other before they are ready, and only one may be evicte
   expect(names.spec).toMatchObject({ publishNotReadyAddresses: true, selector: labels });
   expect(budget.spec).toEqual({ maxUnavailable: 1, selector: { matchLabels: labels } });
 });
-
-test('the files name the image of this version', () => {
-  const { version } = JSON.parse(deployFile('../package.json'));
-  for (const file of ['kubernetes/quorlite.yaml', 'compose/compose.yaml', 'image/Dockerfile']) {
-    expect(deployFile(file)).toContain(`quorlite:${version}`);
-  }
-});

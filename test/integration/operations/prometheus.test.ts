@@ -46,7 +46,7 @@ const HEALTHY: Series = {
   damage_set_aside: '0+0',
   time_seconds: '0+60',
   tls_certificate_expiry_seconds: '5000000-60',
-  'build_info version="0.5.0"': '1+0',
+  'build_info version="0.4.0"': '1+0',
   config_reload_ok: '1+0',
   log_lines_dropped_total: '9+0',
 };

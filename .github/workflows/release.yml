@@ -1,0 +1,159 @@
+# Publishes the commit of a version tag. docs/development/releases.md describes the setup.
+# Jobs that run dependencies can only read the repository. Jobs that can publish install none.
+name: Release
+on:
+  push:
+    tags: ['v[0-9]+.[0-9]+.[0-9]+']
+permissions: {}
+concurrency:
+  group: release
+  cancel-in-progress: false
+defaults:
+  run:
+    shell: bash
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
+        with:
+          node-version: 20
+          package-manager-cache: false
+      - run: npm ci
+      - run: npm test
+
+  build:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: read
+    outputs:
+      version: ${{ steps.release.outputs.version }}
+      image: ${{ steps.release.outputs.image }}
+      imageUser: ${{ steps.release.outputs.imageUser }}
+      siteUrl: ${{ steps.release.outputs.siteUrl }}
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
+        with:
+          node-version: 24
+          package-manager-cache: false
+      - uses: denoland/setup-deno@667a34cdef165d8d2b2e98dde39547c9daac7282 # v2.0.4
+        with:
+          deno-version: 2.9.5
+      - run: npm ci --ignore-scripts
+      - id: release
+        run: npm run release -- --check
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: package
+          path: dist/release
+          if-no-files-found: error
+      - name: Build the image
+        env:
+          VERSION: ${{ steps.release.outputs.version }}
+        run: |
+          docker build --file deploy/image/Dockerfile --tag quorlite \
+            --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" \
+            --label "org.opencontainers.image.revision=$GITHUB_SHA" \
+            --label "org.opencontainers.image.version=$VERSION" .
+          docker run --rm --network none quorlite --version | grep --fixed-strings "$VERSION"
+          docker save --output "$RUNNER_TEMP/image.tar" quorlite
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: image
+          path: ${{ runner.temp }}/image.tar
+          if-no-files-found: error
+      - name: Build the site
+        env:
+          BASE: ${{ steps.release.outputs.siteBase }}
+          QUORLITE_SOURCE_URL: ${{ github.server_url }}/${{ github.repository }}/blob/${{ github.ref_name }}
+        run: npm run docs -- --base "$BASE"
+      - uses: actions/upload-pages-artifact@fc324d3547104276b827a68afc52ff2a11cc49c9 # v5.0.0
+        with:
+          path: scripts/site/dist/html
+          # An approval of the environment may take longer than the default of one day.
+          retention-days: 30
+
+  packages:
+    needs: [test, build]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    environment: release
+    permissions:
+      contents: read
+      id-token: write # npm and JSR accept it in place of a token, and it signs the provenance
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+        with:
+          persist-credentials: false
+      # Trusted publishing needs npm 11.5.1 or later, which comes with Node.js 24.
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
+        with:
+          node-version: 24
+          package-manager-cache: false
+      - uses: denoland/setup-deno@667a34cdef165d8d2b2e98dde39547c9daac7282 # v2.0.4
+        with:
+          deno-version: 2.9.5
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: package
+          path: dist/release
+      - run: node scripts/release/publish.mjs
+
+  image:
+    needs: [test, build]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    environment: release
+    permissions:
+      id-token: write # signs the provenance
+      attestations: write # stores it
+    env:
+      IMAGE: ${{ needs.build.outputs.image }}
+      VERSION: ${{ needs.build.outputs.version }}
+    steps:
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: image
+      - name: Push the image
+        id: push
+        env:
+          IMAGE_USER: ${{ needs.build.outputs.imageUser }}
+          IMAGE_TOKEN: ${{ secrets.IMAGE_TOKEN }}
+        run: |
+          : "${IMAGE_TOKEN:?is not set. Add this secret to the environment named release, and run this job again}"
+          docker load --input image.tar
+          docker tag quorlite "$IMAGE:$VERSION"
+          docker login "${IMAGE%%/*}" --username "$IMAGE_USER" --password-stdin <<<"$IMAGE_TOKEN"
+          docker push "$IMAGE:$VERSION" | tee push.log
+          digest=$(grep --only-matching --perl-regexp 'digest: \Ksha256:[0-9a-f]{64}' push.log)
+          echo "digest=$digest" >>"$GITHUB_OUTPUT"
+      - uses: actions/attest@1e69f48acb82d1966a394da916b4c1698aa569d6 # v4.2.2
+        with:
+          subject-name: ${{ env.IMAGE }}
+          subject-digest: ${{ steps.push.outputs.digest }}
+          push-to-registry: true
+          create-storage-record: false
+
+  site:
+    # The manual describes this release, so it goes online last.
+    needs: [build, packages, image]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    environment:
+      name: github-pages
+      url: ${{ needs.build.outputs.siteUrl }}
+    permissions:
+      pages: write
+      id-token: write # proves to GitHub Pages which tag is deployed
+    steps:
+      - uses: actions/deploy-pages@cd2ce8fcbc39b97be8ca5fce6e763baed58fa128 # v5.0.0

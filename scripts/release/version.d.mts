@@ -1,0 +1,3 @@
+export declare const VERSIONED_FILES: readonly string[];
+
+export declare function versionProblems(): string[];

@@ -1,0 +1,116 @@
+/** The version, and what the release scripts do without a build. `test/campaigns/release` rehearses a whole release. */
+import { spawnSync } from 'node:child_process';
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { parse } from 'yaml';
+import { VERSIONED_FILES, versionProblems } from '../../../scripts/release/version.mjs';
+import { VERSION } from '../../../src/runtime/version.ts';
+import { works } from '../../support/small-disk.ts';
+import { listFiles, ROOT } from '../../support/source.ts';
+
+const SETTINGS = 'scripts/release/settings.json';
+const WORKFLOWS = listFiles(['.github/workflows'], (path) => path.endsWith('.yml'));
+
+function read(path: string, root = ROOT): string {
+  return readFileSync(join(root, path), 'utf8');
+}
+
+/** A copy of the files that the release command reads and writes, with no settings. */
+function checkout(): string {
+  const root = mkdtempSync(join(tmpdir(), 'quorlite-release-'));
+  onTestFinished(() => rmSync(root, { recursive: true, force: true }));
+  for (const path of [...VERSIONED_FILES, 'scripts/release', 'README.md', 'docs/installation.md'])
+    cpSync(join(ROOT, path), join(root, path), { recursive: true });
+  writeFileSync(join(root, SETTINGS), '{}');
+  writeFileSync(join(root, 'CHANGELOG.md'), `# Changelog\n\n## ${VERSION} (2020-01-01)\n\nNews\n`);
+  return root;
+}
+
+function release(root: string, ...args: string[]): { status: number | null; stderr: string } {
+  const script = join(root, 'scripts/release/release.mjs');
+  return spawnSync(process.execPath, [script, ...args], { encoding: 'utf8' });
+}
+
+describe('the version', () => {
+  test('is the same in every file that holds it', () => {
+    expect(versionProblems()).toEqual([]);
+  });
+
+  test('is in no image tag or tarball name that the release command would miss', () => {
+    const folders = ['docs', 'deploy', 'examples', 'overrides', 'worker', '.github'];
+    const missed = ['README.md', ...listFiles(folders, (path) => !path.endsWith('.png'))]
+      .filter((path) => !VERSIONED_FILES.includes(path))
+      .filter((path) =>
+        [':', '-', '@'].some((sign) => read(path).includes(`quorlite${sign}${VERSION}`)),
+      );
+    expect(missed).toEqual([]);
+  });
+
+  test('is set by --next, which opens a section of the changelog and changes no other version', () => {
+    const root = checkout();
+    expect(release(root, '--next', '10.0.0').status).toBe(0);
+    expect(release(root, '--next', '10.1.0').status).toBe(0);
+    expect(read('CHANGELOG.md', root)).toBe(
+      `# Changelog\n\n## 10.1.0 (unreleased)\n\n## ${VERSION} (2020-01-01)\n\nNews\n`,
+    );
+    for (const path of VERSIONED_FILES) expect(read(path, root)).toContain('10.1.0');
+    const lock = JSON.parse(read('package-lock.json'));
+    lock.version = lock.packages[''].version = '10.1.0';
+    expect(JSON.parse(read('package-lock.json', root))).toEqual(lock);
+  });
+});
+
+describe('the release command refuses', () => {
+  test('while settings are missing or invalid, and names each of them', () => {
+    const root = checkout();
+    writeFileSync(join(root, SETTINGS), JSON.stringify({ image: 'example.invalid/name:tag' }));
+    for (const argument of ['10.0.0', '--check']) {
+      const { status, stderr } = release(root, argument);
+      expect(status).toBe(1);
+      for (const name of Object.keys(JSON.parse(read(SETTINGS))))
+        expect(stderr).toContain(`"${name}" is ${name === 'image' ? 'invalid' : 'not set'}`);
+    }
+    expect(read('package.json', root)).toBe(read('package.json'));
+  });
+
+  test.each([
+    ['v10.0.0', 'is not a version'],
+    ['10.0.0-rc.1', 'is not a version'],
+    [VERSION, 'is not later than'],
+    ['10.0.0', 'no unreleased section'],
+  ])('version %s, with "%s"', (version, reason) => {
+    expect(release(checkout(), version).stderr).toContain(reason);
+  });
+
+  test('while a file has another version', () => {
+    const root = checkout();
+    const path = 'deploy/compose/compose.yaml';
+    writeFileSync(join(root, path), read(path).replace(VERSION, '0.0.1'));
+    expect(release(root, '10.0.0').stderr).toContain(`${path} has 0.0.1`);
+  });
+});
+
+describe('the workflows', () => {
+  test('pin each action to a commit', () => {
+    const actions = WORKFLOWS.flatMap((path) => read(path).match(/(?<=uses: )\S+/g) ?? []);
+    expect(actions).not.toEqual([]);
+    expect(actions.filter((action) => !/@[\da-f]{40}$/.test(action))).toEqual([]);
+  });
+
+  test('run no dependency in a job that can publish', () => {
+    const { permissions, jobs } = parse(read('.github/workflows/release.yml'));
+    expect(permissions).toEqual({});
+    const privileged = Object.values<{ permissions: object; steps: { run?: string }[] }>(jobs)
+      .filter((job) => Object.values(job.permissions).includes('write'))
+      .flatMap(({ steps }) => steps.flatMap(({ run }) => run ?? []));
+    expect(privileged).toContain('node scripts/release/publish.mjs');
+    expect(privileged.filter((run) => /\b(npm|npx|docker (build|run))\b/.test(run))).toEqual([]);
+  });
+
+  test.skipIf(!works('actionlint', ['-version']))('pass actionlint', () => {
+    const { status, stdout } = spawnSync('actionlint', WORKFLOWS, { cwd: ROOT, encoding: 'utf8' });
+    expect(status, stdout).toBe(0);
+  });
+});
