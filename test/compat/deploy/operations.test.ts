@@ -18,7 +18,7 @@ import { buildWholeRelease, RELEASES } from '../../support/released.ts';
 import { ROOT } from '../../support/source.ts';
 import { prepareLoad, startLoad } from '../../support/upgrade-load.ts';
 import { CAN_CONTAIN, Container } from './container.ts';
-import { buildImage, deployFile, type Environment, type Image } from './image.ts';
+import { buildImage, type Environment, type Image } from './image.ts';
 import {
   compose,
   composeService,
