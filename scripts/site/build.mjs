@@ -38,8 +38,9 @@ function buildDemo(folder) {
   execFileSync(process.execPath, [join(ROOT, 'browser-demo', 'build.mjs'), '--out', folder]);
   rmSync(join(folder, 'docs'), { recursive: true });
   mkdirSync(join(folder, 'docs'));
-  for (const page of ['index.html', 'installation.html']) {
+  const pages = { 'index.html': 'contents.html', 'installation.html': 'installation.html' };
+  for (const [name, page] of Object.entries(pages)) {
     const redirect = `<!doctype html><meta http-equiv="refresh" content="0; url=../../${page}">\n`;
-    writeFileSync(join(folder, 'docs', page), redirect);
+    writeFileSync(join(folder, 'docs', name), redirect);
   }
 }

@@ -11,11 +11,16 @@ export const FILES = execFileSync('git', ['ls-files', '-z'], { cwd: ROOT, encodi
   .split('\0')
   .filter((path) => path !== '' && existsSync(join(ROOT, path)));
 
+const RENAMED = new Map([
+  ['scripts/site/home.md', 'index.md'],
+  ['docs/README.md', 'contents.md'],
+]);
+
 /** The path in the site of each document and image, by its path in the repository. */
 export const PAGES = new Map(
   FILES.filter((path) => /^docs\/images\/|^(?!test\/).*\.md$/.test(path)).map((path) => {
     const page = path.startsWith('docs/') ? path.slice('docs/'.length) : `project/${path}`;
-    return [path, page.replace(/README\.md$/, 'index.md')];
+    return [path, RENAMED.get(path) ?? page.replace(/README\.md$/, 'index.md')];
   }),
 );
 

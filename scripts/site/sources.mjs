@@ -32,7 +32,7 @@ export function writeSources(out) {
 <title>${escapeHtml(path)} | Quorlite</title>
 <link rel="icon" href="data:,">
 <style>body { max-width: 60rem; margin: 2rem auto; padding: 0 1rem; font: 1rem/1.5 system-ui } pre { font-size: 13px; white-space: pre-wrap }</style>
-<a href="${posix.relative(posix.dirname(page), 'index.html')}">Quorlite documentation</a>
+<a href="${posix.relative(posix.dirname(page), 'contents.html')}">Quorlite documentation</a>
 <h1>${escapeHtml(path)}</h1>
 ${FILES.includes(path) ? contents(path) : listing(path)}
 </html>

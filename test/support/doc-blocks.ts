@@ -15,10 +15,10 @@ export interface Block {
   readonly run: boolean;
 }
 
-/** The README, SECURITY.md and all Markdown files under `docs`. */
+/** The README, SECURITY.md, the site's front page and all Markdown files under `docs`. */
 export function documents(): string[] {
   const isDocument = (path: string): boolean => path.endsWith('.md');
-  return ['README.md', 'SECURITY.md', ...listFiles(['docs'], isDocument)];
+  return ['README.md', 'SECURITY.md', 'scripts/site/home.md', ...listFiles(['docs'], isDocument)];
 }
 
 /**

@@ -15,6 +15,7 @@ export default {
   markdown: { anchor: { slugify }, attrs: { disable: true }, config: fromGitHub },
   themeConfig: {
     nav: [
+      { text: 'Documentation', link: '/contents' },
       { text: 'Tutorial', link: '/guides/tutorial' },
       { text: 'API', link: '/reference/api/' },
       { text: 'Demo', link: '/demo' },

@@ -78,8 +78,18 @@ describe.skipIf(!isInstalled)('the documentation site', { timeout: 3 * WAIT_MS }
     expect(broken).toEqual([]);
   });
 
-  test('the sidebar lists every guide once, and navigates', async () => {
+  test('the front page shows a sample, and leads to the tutorial and the demo', async () => {
     await open('index');
+    await until(`document.querySelector('.VPHome pre').textContent.includes('startNode')`);
+    await page.locator('.VPHero a[href$="/guides/tutorial.html"]').click();
+    await until(`document.querySelector('.VPSidebar a[href$="/installation.html"]') !== null`);
+    await open('index');
+    await page.locator('.VPHero a[href$="/demo.html"]').click();
+    await until(`document.querySelector('iframe.demo') !== null`);
+  });
+
+  test('the sidebar lists every guide once, and navigates', async () => {
+    await open('contents');
     const listed = await page.evaluate<string[]>(
       `[...document.querySelectorAll('.VPSidebar a[href*="/guides/"]')].map((a) => a.pathname)`,
     );
