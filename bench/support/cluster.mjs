@@ -26,6 +26,7 @@ export async function startNodes(
     prepare = () => {},
     embedded,
     more = [],
+    log = 'warn',
     scheme = 'http',
     cgroupOf = () => {},
   } = {},
@@ -38,7 +39,7 @@ export async function startNodes(
 
   function start(id) {
     const flags = ['--id', id, '--nodes', nodes, '--data-dir', join(folder, `node-${id}`)];
-    const args = [MAIN, 'serve', ...flags.map(String), '--log', 'warn', ...more];
+    const args = [MAIN, 'serve', ...flags.map(String), '--log', log, ...more];
     const stdio = ['ignore', 'ignore', 'inherit'];
     if (watched) {
       args.unshift('--import', new URL('event-loop-monitor.mjs', import.meta.url).href);
