@@ -13,8 +13,8 @@ import type { CallLimits, Driver } from '../driver.ts';
 import { NestedSet } from '../nested-set.ts';
 import { atMostOne, exactlyOne, toExecuteResult, toRowid, wantsArrays } from '../results.ts';
 import type { BeginOptions, InteractiveTransaction, StatementOptions } from './contract.ts';
-import { type Begin, type Pipelining, TransactionHandle } from './handle.ts';
-import { ATTEMPTS, Contention, MANAGED, type Managed, RETURNED, type Returned } from './retries.ts';
+import { type Pipelining, TransactionHandle } from './handle.ts';
+import { ATTEMPTS, MANAGED, type Managed, RETURNED, type Returned } from './retries.ts';
 import { RowIds, withLazyRowId } from './row-ids.ts';
 import { StatementWatch } from './statement-watch.ts';
 
@@ -39,7 +39,6 @@ export class ClientTransactions {
   readonly #parts: ClientParts;
   readonly #open: Set<TransactionHandle>;
   readonly #pipelining: Pipelining;
-  readonly #contention: Contention;
   readonly #prefix: string;
   #count = 0;
 
@@ -48,7 +47,6 @@ export class ClientTransactions {
     this.#parts = parts;
     this.#open = new NestedSet(root ? root.#open : undefined);
     this.#pipelining = root ? root.#pipelining : { isSupported: false, inFlight: 0 };
-    this.#contention = root ? root.#contention : new Contention();
     this.#prefix = [0, 1, 2].map(() => parts.driver.random().toString(36).slice(2, 8)).join('');
   }
 
@@ -109,15 +107,9 @@ export class ClientTransactions {
       stop?.();
     };
     const begin = { mode, slow, locks: managed?.locks };
-    const choose = (sql: string): Begin => {
-      if (mode !== 'concurrent' || managed?.locks !== false) return begin;
-      const record = this.#contention.admit(sql, this.#parts.driver.database);
-      if (record !== null) handle.onValidated = record;
-      return { ...begin, locks: record === null };
-    };
     // The caller of an immediate `begin` may rely on holding the lock when it returns.
     const canWait = this.#pipelining.isSupported && (mode !== 'immediate' || managed);
-    if (canWait) handle.beginWithFirst(choose, limits);
+    if (canWait) handle.beginWithFirst(begin, limits);
     else await handle.begin(begin, limits);
     return handle;
   }
@@ -188,7 +180,10 @@ class OpenTransaction implements InteractiveTransaction {
     checkOptions('commit', options, CALL_OPTIONS);
     const limits = this.#limits(options);
     this.#wasClosed = true;
-    if (this.#exposesIds && !options?.[RETURNED]) this.#handle.rowIds?.freeze();
+    // A callback that is still running may read an id at any time, and other modes have returned plain numbers.
+    const mayRenumber =
+      options?.[RETURNED] || (!this.#watch && this.#defaults.mode === 'concurrent');
+    if (this.#exposesIds && !mayRenumber) this.#handle.rowIds?.freeze();
     if (this.#watch === undefined || this.#watch.isClear) {
       void this.#watch?.finish();
       return { index: await this.#handle.commit(limits) };
@@ -254,7 +249,8 @@ class OpenTransaction implements InteractiveTransaction {
       { sql, params: dated, script: kind === 'script', distinct: !arrays },
       limits,
     );
-    const isLazy = kind !== 'rows' && (this.#watch ?? this.#defaults[MANAGED]) !== undefined;
+    const isManaged = (this.#watch ?? this.#defaults[MANAGED]) !== undefined;
+    const isLazy = kind !== 'rows' && (isManaged || this.#defaults.mode === 'concurrent');
     try {
       return results.map((result) => {
         const converted = toExecuteResult<T>(result, 0, integers, arrays, decode);

@@ -89,8 +89,6 @@ export class TransactionHandle {
   failure: QuorliteError | null = null;
   /** Called once, when the transaction closes. */
   onEnd: () => void = () => {};
-  /** Called when a transaction that has written commits, or any transaction conflicts. */
-  onValidated: (isConflict: boolean) => void = () => {};
   /** Set by a caller that tracks which row ids the application reads. */
   rowIds: RowIds | null = null;
   /** Whether all steps go to the same node. */
@@ -102,7 +100,7 @@ export class TransactionHandle {
   /** Creates the error for calls on the closed transaction. */
   #ended: (() => QuorliteError) | null = null;
   /** Queues a begin that waits for the first statement. */
-  #lateBegin: ((sql: string) => void) | null = null;
+  #lateBegin: (() => void) | null = null;
   readonly #queue: Call[] = [];
   #inFlight = 0;
   #hasBarrier = false;
@@ -143,10 +141,10 @@ export class TransactionHandle {
   }
 
   /** Sends the begin together with the first statement, which also reports its errors. */
-  beginWithFirst(choose: (sql: string) => Begin, limits: CallLimits): void {
-    this.#lateBegin = (sql) => {
+  beginWithFirst(begin: Begin, limits: CallLimits): void {
+    this.#lateBegin = () => {
       this.#lateBegin = null;
-      this.begin(choose(sql), limits).catch(() => {});
+      this.begin(begin, limits).catch(() => {});
     };
   }
 
@@ -163,7 +161,7 @@ export class TransactionHandle {
       return this.#runStep(script ? 'script' : 'statement', limits, flags, statement);
     };
     const statement = params instanceof Promise ? null : encodeStatement(sql, params);
-    if (this.isOpen) this.#lateBegin?.(sql);
+    if (this.isOpen) this.#lateBegin?.();
     let results: Promise<readonly StatementResult[]>;
     if (statement !== null) {
       const mayOverlap = statement.length <= PIPELINED_BYTES ? ALWAYS : NEVER;
@@ -191,6 +189,8 @@ export class TransactionHandle {
       if (this.#steps === 0) return 0;
       const earlier = this.#inFlight > 1 ? this.#started : null;
       const mayLog = earlier !== null || this.#state === State.writing;
+      // An id that is read directly after the call, as in `Promise.all([tx.commit(), use(id)])`, still counts as read.
+      if (this.rowIds?.areUnread) await undefined;
       const unread = this.rowIds?.allowRenumbering() ? this.rowIds : null;
       const flags = unread ? FLAG_UNREAD_IDS : 0;
       this.#commit = this.#send(mayLog ? COMMIT_CODE : STEP_CODE, 'commit', limits, flags);
@@ -205,7 +205,6 @@ export class TransactionHandle {
         throw this.#fail(
           mayLog ? outcome.error : amendError(outcome.error, { outcome: 'not-applied' }),
         );
-      if (mayLog) this.onValidated(false);
       return outcome.index;
     });
   }
@@ -330,7 +329,6 @@ export class TransactionHandle {
   }
 
   #fail(error: QuorliteError): QuorliteError {
-    if (this.failure === null && error.code === 'CONFLICT') this.onValidated(true);
     this.failure ??= error;
     this.#end(() => endedBy(error));
     return error;

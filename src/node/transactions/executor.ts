@@ -16,6 +16,7 @@ import type { Host } from './host.ts';
 import { recordLock } from './lock-records.ts';
 import { LongWrites, nameOf, overWriteSteps } from './long-writes.ts';
 import { type Effect, type Input, Transitions } from './transitions.ts';
+import { Turns } from './turns.ts';
 import { Views } from './views.ts';
 import { type Snapshot, WriteLock } from './write-lock.ts';
 
@@ -32,6 +33,7 @@ export interface ExecutorHooks {
 
 export class Executor {
   readonly databases: Map<DatabaseId, ActiveDatabase> = new Map();
+  readonly turns: Turns;
   readonly #host: Host;
   readonly #hooks: ExecutorHooks;
   readonly #transitions: Transitions;
@@ -48,12 +50,17 @@ export class Executor {
     this.#writing = new Views(options, engine);
     this.#reading = new Views(options, engine);
     this.#floor = replica.raft.lastIndex;
+    this.turns = new Turns({
+      now: () => host.now(),
+      endTurn: (transaction) => this.send(transaction, { type: 'endTurn' }),
+    });
     this.#transitions = new Transitions({
       limits: options.limits,
       mustConfirmTokens: hooks.confirmTokens !== undefined,
       hasLongWrites: () =>
         replica.stateMachine.level >= Since.longWrites && engine().capabilities.stepLimit,
       isShuttingDown: () => host.shuttingDown,
+      turnOf: (transaction, statement) => this.turns.admit(transaction, statement),
     });
   }
 
@@ -83,6 +90,11 @@ export class Executor {
         if (holder.kind === 'transaction') this.#reading.leave(holder);
         effect.discarded?.pages.close();
         database.lock.acquire(holder);
+        break;
+      case 'leaveLock':
+        effect.transaction.view.isSlow =
+          this.#writing.leave(effect.transaction)?.isSlow ?? effect.transaction.view.isSlow;
+        database.lock.release(holder, null, false);
         break;
       case 'sleep':
         if (effect.ms === 0) timers.soon(() => this.send(holder, { type: 'woke' }));
@@ -120,7 +132,10 @@ export class Executor {
         });
         break;
       case 'release':
-        if (holder.kind === 'transaction') this.#viewsOf(holder).leave(holder);
+        if (holder.kind === 'transaction') {
+          this.#viewsOf(holder).leave(holder);
+          if (!effect.isProposed) this.turns.ended(holder, effect.why);
+        }
         this.#hooks.ended(holder, effect.why);
         if (--database.holders === 0)
           for (const views of [this.#writing, this.#reading])
@@ -151,7 +166,7 @@ export class Executor {
         this.#leaveView(effect.transaction);
         break;
       case 'propose':
-        this.#hooks.propose(effect.request, effect.commit);
+        this.#propose(effect.request, effect.commit);
         this.send(holder, { type: 'end', why: null, isCurrent: effect.isKept });
         break;
       default:
@@ -195,6 +210,14 @@ export class Executor {
     const left = this.#viewsOf(transaction).leave(transaction, keep);
     const { isKept, isSlow } = left ?? { isKept: false, isSlow: view.isSlow };
     this.send(transaction, { type: 'leftView', isKept, isSlow });
+  }
+
+  #propose(request: Request, commit: Commit): void {
+    const { transaction } = commit;
+    const propose = (): void => this.#hooks.propose(request, commit);
+    this.turns.committing(transaction, request.write);
+    if (transaction.holdsLock) transaction.database.lock.commit(propose);
+    else propose();
   }
 
   #viewsOf(transaction: Transaction): Views {
@@ -260,14 +283,16 @@ export class Executor {
     let database = this.databases.get(id);
     if (database !== undefined) return database;
     const { proposals } = this.#host.replica;
+    const { sqlOrder } = proposals.queues.of(id);
     const lock = new WriteLock<Holder>({
       enqueue: (write) => proposals.enqueue(write),
+      sqlWrites: () => sqlOrder.count,
       whenDrained: (run) => this.#whenDrained(id, run),
       betweenEntries,
       granted: (holder, inherited, hasWaited) => this.#granted(holder, inherited, hasWaited),
     });
-    const { sqlOrder } = proposals.queues.of(id);
-    database = { lock, long: new LongWrites(this.#host, machine, lock), sqlOrder, holders: 0 };
+    const long = new LongWrites(this.#host, machine, lock);
+    database = { lock, long, sqlOrder, holders: 0, stalledAt: 0 };
     this.databases.set(id, database);
     return database;
   }

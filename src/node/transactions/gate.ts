@@ -153,7 +153,7 @@ export class TransactionGate implements WriteGate {
   }
 
   holds(code: number, database: DatabaseId): boolean {
-    return runsSql(code) && this.#executor.databases.get(database)?.lock.isHeld === true;
+    return runsSql(code) && this.#executor.databases.get(database)?.lock.blocksWrites === true;
   }
 
   has(database: DatabaseId): boolean {
@@ -340,7 +340,7 @@ export class TransactionGate implements WriteGate {
     }
     // Any SQL entry would discard the trial.
     else if (commit === null && database?.long.isActive) database.lock.hold(write);
-    else if (commit?.transaction.draft && database?.lock.isHeld) database.lock.hold(write);
+    else if (commit?.transaction.draft && database?.lock.blocksWrites) database.lock.hold(write);
     else this.#host.replica.proposals.enqueue(write);
   }
 
@@ -391,6 +391,7 @@ export class TransactionGate implements WriteGate {
   #check(): void {
     const now = this.#host.now();
     for (const holder of [...this.#holders.values()]) this.#checkHolder(holder);
+    this.#executor.turns.check(this.#databases);
     this.#limitSnapshots();
     this.#executor.dropIdle(now - LINGER_MS);
     this.#suspects.clear();

@@ -11,6 +11,7 @@ import * as Steps from '../../wire/transaction-steps.ts';
 import type { Claim } from '../pools.ts';
 import type { PendingWrite } from '../writes/pending-write.ts';
 import type { SqlOrder } from '../writes/write-queues.ts';
+import type { Turn } from './contention.ts';
 import type { LongWrites } from './long-writes.ts';
 import { Sequencer } from './sequencer.ts';
 import type { Snapshot, WriteLock } from './write-lock.ts';
@@ -51,6 +52,8 @@ export interface ActiveDatabase {
   readonly long: LongWrites;
   readonly sqlOrder: SqlOrder;
   holders: number;
+  /** When its turns were last ended, because the lock holder had stalled. */
+  stalledAt: number;
 }
 
 /** What the gate gives a new holder. */
@@ -58,7 +61,7 @@ type Admission = Pick<Common, 'machine' | 'database' | 'claim' | 'arrivedAt' | '
 type Identity = Admission & Pick<Common, 'id' | 'ticket' | 'scope' | 'steps'>;
 type Terms = Pick<Transaction, 'mode' | 'seed' | 'budget'>;
 
-/** Only `transitions.ts` assigns its fields. `Views` updates the contents of `view` and `draft`. */
+/** Only `transitions.ts` assigns its fields. `Views` updates the contents of `view` and `draft`, and `Turns` those of `turn`. */
 export type Holder = Transaction | BareLock;
 
 abstract class Common {
@@ -76,6 +79,8 @@ abstract class Common {
   state: State = { name: 'beginning' };
   /** When its begin was answered. It moves forward by the time that does not count towards `transactionMs`. */
   begunAt: number = 0;
+  /** When it got the lock, or else its first statement. */
+  startedAt: number = 0;
   /** Null before its first statement or its lock, and while it waits for the lock. */
   snapshot: Snapshot | null = null;
 
@@ -141,8 +146,12 @@ export class Transaction extends Common {
   readonly view: ViewNotes = { isSlow: false, isInThread: false };
   /** The size of `transcript`. */
   bytes: number = 0;
-  /** Null unless it is concurrent, and once it asks for the lock. */
+  /** Null unless it is concurrent, and while it holds or awaits the lock. */
   draft: Draft | null;
+  /** Set while it holds or awaits the lock because its kind conflicts. */
+  turn: Turn | null = null;
+  /** Whether it lost the lock because its turn took too long. */
+  hasOverrun: boolean = false;
   /** Whether one of its statements has read the time. */
   hasReadClock: boolean = false;
   /** Its commit goes through the log. */
@@ -153,9 +162,16 @@ export class Transaction extends Common {
     this.mode = mode;
     this.seed = seed;
     this.budget = budget;
-    this.draft =
-      mode === 'concurrent' ? { statements: 0, progress: null, maxBytes: 0, reruns: 0 } : null;
+    this.draft = mode === 'concurrent' ? emptyDraft() : null;
   }
+
+  get admitsWrites(): boolean {
+    return this.turn?.blocksWrites === false;
+  }
+}
+
+export function emptyDraft(): Draft {
+  return { statements: 0, progress: null, maxBytes: 0, reruns: 0 };
 }
 
 /** The holder that a begin asks for. `random` has `RANDOM_BYTES`. */

@@ -20,7 +20,13 @@ function setUp() {
   const options = { platform: { entropy }, logger };
   const host = { options, replica: { stateMachine: {} }, now: () => clock.now } as unknown as Host;
   const ignore = (): void => {};
-  const deps = { enqueue: ignore, whenDrained: ignore, betweenEntries: ignore, granted: ignore };
+  const deps = {
+    enqueue: ignore,
+    sqlWrites: () => 0,
+    whenDrained: ignore,
+    betweenEntries: ignore,
+    granted: ignore,
+  };
   const long = { current: null, running: null as object | null, waiting: 0, cancel: () => false };
   const database = { lock: new WriteLock<Holder>(deps), long } as unknown as ActiveDatabase;
   const holder = holderOf(requestOf({ action: 'immediate' }), database) as Transaction;

@@ -7,7 +7,8 @@
  * A statement leads from `idle` back to `idle`, and skips the states in brackets that it does not need:
  *
  *     idle -> [confirmingToken] -> [awaitingSnapshot] -> running -> idle
- *     idle or running -> awaitingLock -> running           when it needs the write lock
+ *     idle or running -> awaitingLock -> running           when it needs the write lock, or takes a turn
+ *     awaitingLock -> awaitingSnapshot                     when that turn is ended
  *
  * A bare lock is recorded in the log once it has lasted a while, and an exclusive one before its begin is answered. The
  * next leader restores it as `idle`. A commit that keeps the lock leaves it `idle` too.
@@ -40,7 +41,15 @@ import { SharedPool } from '../pools.ts';
 import type { PendingWrite } from '../writes/pending-write.ts';
 import { failedOutcome } from '../writes/write-errors.ts';
 import type { Commit } from './commit.ts';
-import { type BareLock, type Holder, type Request, Transaction, type Work } from './holder.ts';
+import type { Turn } from './contention.ts';
+import {
+  type BareLock,
+  emptyDraft,
+  type Holder,
+  type Request,
+  Transaction,
+  type Work,
+} from './holder.ts';
 import type { Snapshot } from './write-lock.ts';
 
 /** Bytes of an entry that are reserved for the headers around a transcript. */
@@ -68,6 +77,8 @@ export type Input =
   | { type: 'snapshotTaken'; snapshot: Snapshot }
   /** It has the lock. With `mustYield`, it continues in a new event-loop tick. */
   | { type: 'granted'; snapshot: Snapshot; mustYield: boolean }
+  /** It continues without the lock that it holds or awaits as a turn. */
+  | { type: 'endTurn' }
   | { type: 'ran'; result: ViewResult }
   | { type: 'leftView'; isKept: boolean; isSlow: boolean }
   /** The periodic check of its time limits. `why` is another reason to revoke it. */
@@ -84,6 +95,8 @@ export type Effect =
   /** Gives a bare lock's place to `transaction`, which then gets the step. */
   | { type: 'replace'; transaction: Transaction; request: Request }
   | { type: 'acquireLock'; discarded: Snapshot | null }
+  /** Leaves the lock or its queue, and the lock holder's view. It keeps its snapshot. */
+  | { type: 'leaveLock'; transaction: Transaction }
   /** With 0, until the next event-loop tick. */
   | { type: 'sleep'; ms: number }
   /** Proposes the transcript, and is followed by `end`. */
@@ -96,7 +109,13 @@ export type Effect =
   | { type: 'conclude' | 'confirm'; write: PendingWrite; index: number; error?: QuorliteError }
   | { type: 'logRevocation'; why: QuorliteError }
   /** Frees its view, snapshot and lock, and forgets it. */
-  | { type: 'release'; why: QuorliteError | null; snapshot: Snapshot | null; isCurrent: boolean };
+  | {
+      type: 'release';
+      why: QuorliteError | null;
+      snapshot: Snapshot | null;
+      isCurrent: boolean;
+      isProposed: boolean;
+    };
 
 export interface Facts {
   readonly limits: Pick<NodeLimits, 'maxPendingBytes' | 'transactionIdleMs' | 'transactionMs'>;
@@ -105,6 +124,8 @@ export interface Facts {
   /** Whether writes may run long. A step budget then stops an endless statement, and `transactionMs` does not. */
   hasLongWrites(): boolean;
   isShuttingDown(): boolean;
+  /** The turn of a concurrent transaction that begins with `statement`, if it must take one. */
+  turnOf(transaction: Transaction, statement: Uint8Array): Turn | null;
 }
 
 export class Transitions {
@@ -146,6 +167,7 @@ export class Transitions {
         return this.#step(holder, input.request);
       case 'granted':
         holder.snapshot = input.snapshot;
+        holder.startedAt = now;
         return input.mustYield ? [{ type: 'sleep', ms: 0 }] : this.#useLock(holder);
       case 'woke':
         return this.#useLock(holder);
@@ -172,6 +194,8 @@ export class Transitions {
       case 'snapshotTaken':
         holder.snapshot = input.snapshot;
         return this.#run(holder);
+      case 'endTurn':
+        return this.#endTurn(holder);
       case 'ran':
         return this.#ran(holder, input.result);
       case 'leftView':
@@ -214,6 +238,12 @@ export class Transitions {
     const statement = { bytes, position, flags, wall: 0, digest: 0 };
     const work = { command, statement, since: this.#now };
     if (mode === 'deferred' && !holder.holdsLock && writes(bytes)) return awaitLock(holder, work);
+    if (holder.draft !== null && holder.snapshot === null) {
+      holder.startedAt = this.#now;
+      // A turn that a write overtakes must be able to commit at the time of its entry.
+      if (holder.machine.level >= Since.commitTime) holder.turn = this.#facts.turnOf(holder, bytes);
+      if (holder.turn !== null) return awaitLock(holder, work);
+    }
     if (!holder.scope || !this.#facts.mustConfirmTokens) return this.#run(holder, work);
     holder.state = { name: 'confirmingToken', work };
     return [{ type: 'confirmToken' }];
@@ -235,6 +265,15 @@ export class Transitions {
     transaction.state = { name: 'running', work };
     this.#discountWork(transaction);
     return [{ type: 'run', transaction }];
+  }
+
+  /** A holder is idle. Its next statement reruns the earlier ones, as after a switch of the view. */
+  #endTurn(transaction: Transaction): Effect[] {
+    transaction.turn = null;
+    transaction.hasOverrun = transaction.holdsLock;
+    transaction.draft = emptyDraft();
+    const leave: Effect = { type: 'leaveLock', transaction };
+    return transaction.holdsLock ? [leave] : [leave, ...this.#run(transaction)];
   }
 
   #ran(transaction: Transaction, result: ViewResult): Effect[] {
@@ -307,7 +346,7 @@ export class Transitions {
 
   /** The transaction ends after this effect, so that its commit precedes the writes that wait for the lock. */
   #propose(transaction: Transaction, isKept: boolean, isSlow: boolean): Effect[] {
-    const { state, snapshot, holdsLock } = transaction;
+    const { state, snapshot, holdsLock, admitsWrites } = transaction;
     const { lock, sqlOrder } = transaction.database;
     assert(state.name === 'committing' && snapshot, 'only a commit leaves its view');
     const { request } = state;
@@ -315,9 +354,10 @@ export class Transitions {
     const isLong =
       this.#facts.hasLongWrites() && (isSlow || snapshot.pages.bytesHeld > LONG_PAGE_BYTES);
     const isOvertaken = holdsLock
-      ? isLong && lock.isReserved
+      ? (isLong && lock.isReserved) || (admitsWrites && lock.isBypassed)
       : lock.isHeld || sqlOrder.hasWriteAfter(snapshot.index);
-    const takesAnyIds = !holdsLock && (request.step.flags & FLAG_UNREAD_IDS) !== 0;
+    const takesAnyIds =
+      (!holdsLock || admitsWrites) && (request.step.flags & FLAG_UNREAD_IDS) !== 0;
     const commit = { transaction, isSlow, isLong, isOvertaken, takesAnyIds };
     return [{ type: 'propose', request, commit, isKept }];
   }
@@ -392,12 +432,13 @@ export class Transitions {
   /** A step in progress fails with `why`. */
   #end(holder: Holder, why: QuorliteError | null, isCurrent: boolean = true): Effect[] {
     const { steps, claim, machine, snapshot } = holder;
+    const isProposed = holder.state.name === 'committing';
     holder.snapshot = null;
     if (holder.mode === 'concurrent') this.#concurrent--;
     holder.state = { name: 'ended' };
     claim.close();
     const effects: Effect[] = [
-      { type: 'release', why, snapshot, isCurrent: isCurrent && !machine.isDeleted },
+      { type: 'release', why, snapshot, isCurrent: isCurrent && !machine.isDeleted, isProposed },
     ];
     if (steps.waiting.length > 0)
       effects.push(...this.#respond(holder, why ?? transactionEnded('it was rolled back'), 0));
@@ -436,7 +477,7 @@ export class Transitions {
 }
 
 /**
- * For the first write of a deferred transaction, or a statement for which a concurrent one needs the lock. The view then
+ * For the first write of a deferred transaction, a turn, or a statement for which a concurrent one needs the lock. The view then
  * checks whether its earlier results are still valid.
  */
 function awaitLock(transaction: Transaction, work: Work): Effect[] {

@@ -19,6 +19,7 @@ function setUp() {
   const draining: (() => void)[] = [];
   const lock = new WriteLock<Named>({
     enqueue: ({ sequence }) => events.push(`write ${sequence}`),
+    sqlWrites: () => 0,
     whenDrained: (run) => draining.push(run),
     betweenEntries: (_, run) => run(),
     granted: ({ name }, inherited, hasWaited) =>

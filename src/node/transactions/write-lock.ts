@@ -1,6 +1,8 @@
 /**
  * A database's write lock, for interactive transactions, drivers and long writes. Other SQL writes wait in the same FIFO queue.
  * The lock avoids conflicts, and lets its holder keep the times of its statements. Results are validated with or without it.
+ *
+ * A holder that `admitsWrites` excludes only other holders. Writes bypass it, and its snapshot then lacks them.
  */
 import type { StateMachine } from '../../state-machine/contract.ts';
 import type { ClusterSettings } from '../../state-machine/settings/settings.ts';
@@ -25,6 +27,8 @@ export interface Snapshot {
 export interface LockDeps<Holder> {
   /** Lets a plain write into the log. */
   enqueue(write: PendingWrite): void;
+  /** The number of SQL writes that have been queued for the log, including commits. */
+  sqlWrites(): number;
   /** Calls `run` when all writes that passed the lock are applied. */
   whenDrained(run: () => void): void;
   /** Calls `run` when a snapshot may be taken, unless the holder or its database is gone by then. */
@@ -37,15 +41,23 @@ interface Holding {
   readonly kind: 'transaction' | 'lock';
   /** It keeps the lock after its commits, so one that becomes a long write must run under it. */
   readonly isKept?: boolean;
+  /** It must not change while it holds the lock. */
+  readonly admitsWrites?: boolean;
 }
 
 export class WriteLock<Holder extends Holding> {
   readonly #deps: LockDeps<Holder>;
   /** In arrival order. */
   #queue = new Map<Holder | PendingWrite, Holder | { kind: 'write'; write: PendingWrite }>();
+  #mayHoldWrites = false;
   #holder: Holder | null = null;
   /** Number of times that the holder's snapshot was inherited. */
   #chain = 0;
+  /** The number of commits that holders have queued for the log. */
+  #commits = 0;
+  /** `#otherWrites` when the holder's snapshot was first requested, and when each waiting holder arrived. */
+  #writesAtSnapshot = 0;
+  readonly #writesAtArrival = new WeakMap<Holder, number>();
   /** The callback of `reserve`, until `unreserve`. */
   #reserved: (() => void) | null = null;
   /** Whether the reservation did not wait for the holder. */
@@ -57,6 +69,20 @@ export class WriteLock<Holder extends Holding> {
 
   get isHeld(): boolean {
     return this.#holder !== null || this.#reserved !== null;
+  }
+
+  /** Whether SQL writes must wait. */
+  get blocksWrites(): boolean {
+    return this.#reserved !== null || (this.#holder !== null && !this.#holder.admitsWrites);
+  }
+
+  /** Whether the log may have a write that the holder's snapshot lacks. */
+  get isBypassed(): boolean {
+    return this.#otherWrites > this.#writesAtSnapshot;
+  }
+
+  get #otherWrites(): number {
+    return this.#deps.sqlWrites() - this.#commits;
   }
 
   /** Whether long writes have the lock, or get it next. */
@@ -82,12 +108,27 @@ export class WriteLock<Holder extends Holding> {
     const [next] = this.#queue.values();
     if (this.#holder?.kind !== 'transaction' || next?.kind !== 'transaction') return false;
     if (this.#reserved !== null || this.#chain >= CHAIN_MAX) return false;
-    return !pages.isExpired && pages.bytesHeld < CHAIN_BYTES;
+    // A holder that admits writes must still see those that preceded its arrival.
+    const needed = next.admitsWrites ? this.#writesAtArrival.get(next)! : this.#otherWrites;
+    return needed <= this.#writesAtSnapshot && !pages.isExpired && pages.bytesHeld < CHAIN_BYTES;
+  }
+
+  /** Makes the next holder wait for the log. */
+  breakChain(): void {
+    this.#chain = CHAIN_MAX;
+  }
+
+  /** Calls `propose`, which queues the holder's commit. Its snapshot has those writes. */
+  commit(propose: () => void): void {
+    const before = this.#deps.sqlWrites();
+    propose();
+    this.#commits += this.#deps.sqlWrites() - before;
   }
 
   /** Queues a plain write. */
   hold(write: PendingWrite): void {
     this.#queue.set(write, { kind: 'write', write });
+    this.#mayHoldWrites = true;
   }
 
   /** Removes a plain write from the queue, if it waits for a transaction or a driver. */
@@ -96,6 +137,7 @@ export class WriteLock<Holder extends Holding> {
   }
 
   acquire(holder: Holder): void {
+    this.#writesAtArrival.set(holder, this.#otherWrites);
     if (this.isHeld) this.#queue.set(holder, holder);
     else this.#grant(holder, null, false);
   }
@@ -117,6 +159,7 @@ export class WriteLock<Holder extends Holding> {
   unreserve(): void {
     this.#reserved = null;
     if (this.#holder === null) this.#pass(null);
+    else if (this.#holder.admitsWrites) this.#admitWrites();
   }
 
   /** Removes a finished holder. Its snapshot is closed, or passed on if it `isCurrent`: equal to what the log will produce. */
@@ -149,6 +192,8 @@ export class WriteLock<Holder extends Holding> {
     const deps = this.#deps;
     this.#holder = holder;
     this.#chain = inherited === null ? 0 : this.#chain + 1;
+    if (holder.admitsWrites) this.#admitWrites();
+    if (inherited === null) this.#writesAtSnapshot = this.#otherWrites;
     const drained = (): void => {
       if (this.#reserved === null) deps.granted(holder, null, hasWaited);
       else {
@@ -159,6 +204,17 @@ export class WriteLock<Holder extends Holding> {
     };
     if (inherited !== null) deps.granted(holder, inherited, hasWaited);
     else deps.whenDrained(() => deps.betweenEntries(holder, drained));
+  }
+
+  /** Empties the queue of writes, so that no later one overtakes them. */
+  #admitWrites(): void {
+    if (!this.#mayHoldWrites) return;
+    this.#mayHoldWrites = false;
+    for (const [key, next] of this.#queue) {
+      if (next.kind !== 'write') continue;
+      this.#queue.delete(key);
+      this.#deps.enqueue(next.write);
+    }
   }
 
   /** Removes abandoned writes from the queue. */

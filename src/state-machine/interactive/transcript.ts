@@ -40,7 +40,7 @@ export interface Recorded extends StatementInputs {
   wall: number;
   /** Set when it has run. */
   digest: number;
-  /** Its digest under `FLAG_ANY_ID`, if it ran in a concurrent transaction. */
+  /** Its digest under `FLAG_ANY_ID`. */
   anyIdDigest?: number;
 }
 

@@ -220,7 +220,7 @@ export class View {
     const answer = yield* statements.run(statement);
     const digest = yield* digestOf(answer, opening.seed, context.slicer);
     const anyIdDigest =
-      opening.mayWrite === 'rows' && rowIdsOf(answer).length > 0
+      opening.mayWrite !== 'nothing' && rowIdsOf(answer).length > 0
         ? yield* digestOf(withAnyIds(answer), opening.seed, context.slicer)
         : digest;
     const { writer, hasWritten, host } = context;

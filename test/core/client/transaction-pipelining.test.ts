@@ -44,7 +44,7 @@ async function open(mode: 'immediate' | 'concurrent' = 'concurrent') {
     'the transaction',
     { isSupported: true, inFlight: 0 },
   );
-  handle.beginWithFirst(() => ({ mode }), LIMITS);
+  handle.beginWithFirst({ mode }, LIMITS);
   const exchange = (step: Sent) => step.deliver().then(step.respond);
   return {
     db,

@@ -4,6 +4,7 @@
  *
  *     set level=N | follower | noLongWrites              before the first begin
  *     set shuttingDown
+ *     turns [blocking] | endTurn A                       concurrent transactions take turns from now on
  *     begin A MODE|lock|exclusive [pipelined] [forwarded] [token]      repeating it sends a duplicate
  *     statement A NUMBER SQL
  *     commit A NUMBER [unreadIds] | operation A [keep] | rollback A | heard A | disconnect A
@@ -13,6 +14,7 @@
  *     write | apply | reserve | unreserve                a plain write, the log, and long writes
  *     pass MS                                            advances the clock, and checks all holders
  */
+import { Kind, type Turn } from '../../../src/node/transactions/contention.ts';
 import type { ActiveDatabase, Holder, Request } from '../../../src/node/transactions/holder.ts';
 import {
   type Effect,
@@ -45,6 +47,7 @@ export class TransactionWorld {
   #transitions: Transitions | undefined;
   #out: string[] = [];
   #now = 0;
+  #turn: Turn | null = null;
   #index = 1;
   /** The callbacks that wait for `apply`. Null while the log is applied. */
   #draining: (() => void)[] | null = null;
@@ -52,6 +55,7 @@ export class TransactionWorld {
   constructor() {
     const lock = new WriteLock<Holder>({
       enqueue: () => this.#enqueue('a plain write enters the log'),
+      sqlWrites: () => this.#database.sqlOrder.count,
       whenDrained: (run) => this.#whenDrained(run),
       betweenEntries: (holder, run) => holder.state.name !== 'ended' && run(),
       granted: (holder, inherited, hasWaited) => {
@@ -80,7 +84,9 @@ export class TransactionWorld {
   #runGlobal(verb: string, argument: string): void {
     const { lock, sqlOrder } = this.#database;
     if (verb === 'set') this.#settings.add(argument);
-    else if (verb === 'write' && lock.isHeld) lock.hold(pendingWrite());
+    else if (verb === 'turns')
+      this.#turn = { kind: new Kind(), blocksWrites: argument === 'blocking' };
+    else if (verb === 'write' && lock.blocksWrites) lock.hold(pendingWrite());
     else if (verb === 'write') this.#enqueue('a plain write enters the log');
     else if (verb === 'reserve') lock.reserve(() => this.#out.push('long writes have the lock'));
     else if (verb === 'unreserve') lock.unreserve();
@@ -102,6 +108,7 @@ export class TransactionWorld {
     else if (verb === 'disconnect') for (const write of holder.steps.waiting) write.done = null;
     else if (verb === 'expire') (holder.snapshot as FakeSnapshot).pages.isExpired = true;
     else if (verb === 'rollback') this.#send(holder, { type: 'end', why: null });
+    else if (verb === 'endTurn') this.#send(holder, { type: 'endTurn' });
     else if (verb === 'heard') this.#send(holder, { type: 'heard' });
     else if (verb === 'recorded') this.#send(holder, { type: 'recorded' });
     else if (verb === 'wake') this.#send(holder, { type: 'woke' });
@@ -156,6 +163,7 @@ export class TransactionWorld {
       mustConfirmTokens: this.#settings.has('follower'),
       hasLongWrites: () => !this.#settings.has('noLongWrites'),
       isShuttingDown: () => this.#settings.has('shuttingDown'),
+      turnOf: () => this.#turn,
     });
     const before = holder.state.name;
     const effects = this.#transitions.apply(holder, input, this.#now);
@@ -167,10 +175,12 @@ export class TransactionWorld {
   #execute(holder: Holder, effect: Effect): void {
     const { lock } = this.#database;
     const line = `${holder.id} ${effect.type} ${detailsOf(effect)}`.trimEnd();
-    if (/^propose(Locked|KeepingLock)?$/.test(effect.type)) this.#enqueue(line);
+    if (effect.type === 'propose' && holder.holdsLock) lock.commit(() => this.#enqueue(line));
+    else if (/^propose(Locked|KeepingLock)?$/.test(effect.type)) this.#enqueue(line);
     else this.#out.push(line);
     if (effect.type === 'respond') for (const write of effect.writes) write.done = null;
     else if (effect.type === 'acquireLock') lock.acquire(holder);
+    else if (effect.type === 'leaveLock') lock.release(holder, null, false);
     else if (effect.type === 'release') lock.release(holder, effect.snapshot, effect.isCurrent);
     else if (effect.type === 'replace') {
       lock.replaceHolder(effect.transaction);
