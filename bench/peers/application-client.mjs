@@ -7,12 +7,17 @@ import { pathToFileURL } from 'node:url';
 import { serveLoads } from './client-protocol.mjs';
 import { ordersMix, ordersSchema } from './orders.mjs';
 
-const { root, port, delayedPort, token, mode, readLeaseMs, config } = JSON.parse(process.argv[2]);
+const { root, port, delayedPort, token, mode, readLeaseMs, sequences, config } = JSON.parse(
+  process.argv[2],
+);
 const ACCOUNTS = 100_000;
 const READ = 'SELECT balance FROM account WHERE id = $1';
 const PAY = 'UPDATE account SET balance = $1 WHERE id = $2';
 const NOTE = 'INSERT INTO history (account, delta) VALUES ($1, $2)';
 const NOTE_WITH_ID = 'INSERT INTO numbered (account, delta) VALUES ($1, $2) RETURNING id';
+
+/** The tables whose ids are generated. */
+const GENERATING = ['history', 'numbered', 'orders', 'line', 'payment'];
 
 const anyAccount = () => 1 + Math.floor(Math.random() * ACCOUNTS);
 
@@ -40,6 +45,7 @@ async function quorlite(port, config) {
   return {
     async create() {
       await db.batch(schema('INTEGER PRIMARY KEY', 'INTEGER PRIMARY KEY AUTOINCREMENT'));
+      for (const table of sequences ? GENERATING : []) await db.sequences.enable(table);
       if (readLeaseMs) await db.settings.set({ readLeaseMs });
     },
     insert: () => db.execute(note, [anyAccount(), 1]),

@@ -37,20 +37,20 @@ export async function overWebSocket(root, id) {
 }
 
 /** An application in its own process, whose transactions use `mode`. */
-export async function forApplication(root, mode, readLeaseMs) {
+export async function forApplication(root, mode, tuning) {
   const { nodes } = await serve(root, [1, 2, 3]);
   await letFirstLead(nodes);
-  return application({ root, port: Number(new URL(nodes[1]).port), token, mode, readLeaseMs });
+  return application({ root, port: Number(new URL(nodes[1]).port), token, mode, ...tuning });
 }
 
 /** The same application with node `id` embedded. */
-export async function inApplication(root, id, readLeaseMs) {
+export async function inApplication(root, id, tuning) {
   const { nodes, configOf } = await serve(
     root,
     [1, 2, 3].filter((other) => other !== id),
   );
   const port = Number(new URL(nodes[id]).port);
-  const measure = await application({ root, port, token, config: configOf(id), readLeaseMs });
+  const measure = await application({ root, port, token, config: configOf(id), ...tuning });
   await letFirstLead(nodes);
   return measure;
 }

@@ -3,13 +3,14 @@
  * rounds. Prints a table of medians. `README.md` describes the requirements and the method.
  *
  *     npm run build && node bench/peers/run.mjs [SECTION…] [--rounds 3] [--ms 500]
- *       [--warm-ms 6000] [--only PATTERN] [--against OTHER]… [--read-lease-ms 0] [--profile]
+ *       [--warm-ms 6000] [--only PATTERN] [--against OTHER]… [--read-lease-ms 0] [--sequences] [--profile]
  *
  * - Sections: postgres, light, in-leader, in-follower, modes, inserts, transactions, cache, http, rqlite, websocket, follower, cores.
  * - `--ms`: the duration of one side's run in a round.
  * - `--only`: selects lines by their name and concurrency, such as 'INSERT.* 64'.
  * - `--against`: adds another built checkout as a side.
  * - `--read-lease-ms`: the cluster setting `readLeaseMs`, in the sections up to `modes`.
+ * - `--sequences`: gives every table with generated ids a sequence, in the same sections.
  * - `--profile`: prints CPU time by layer instead.
  */
 import { resolve } from 'node:path';
@@ -46,11 +47,12 @@ const { values: flags, positionals } = parseArgs({
     only: { type: 'string', default: '' },
     against: { type: 'string', multiple: true, default: [] },
     'read-lease-ms': { type: 'string', default: '0' },
+    sequences: { type: 'boolean' },
     profile: { type: 'boolean' },
   },
 });
 const checkouts = flags.against.map((root) => resolve(root));
-const readLeaseMs = Number(flags['read-lease-ms']);
+const tuning = { readLeaseMs: Number(flags['read-lease-ms']), sequences: flags.sequences };
 const missing = new Set();
 
 async function main() {
@@ -76,13 +78,13 @@ async function compare(name, { ours, others, isCold, lines: all }) {
     new RegExp(flags.only).test(`${what} ${concurrency}`),
   );
   if (lines.length === 0) return;
-  const first = await start(name, () => ours(ROOT, readLeaseMs));
+  const first = await start(name, () => ours(ROOT, tuning));
   if (first === null) return;
   const rest = await Promise.all([
     ...Object.entries(others).map(([other, begin]) =>
       startPeer(other, () => begin(ROOT, first.measure)),
     ),
-    ...checkouts.map((root) => start(root, () => ours(root, readLeaseMs))),
+    ...checkouts.map((root) => start(root, () => ours(root, tuning))),
   ]);
   const sides = [first, ...rest.filter(Boolean)];
   for (const { measure } of isCold ? [] : sides) await warmUp(lines, measure);

@@ -12,14 +12,14 @@ import {
 import { TRANSACTION_ROWS } from './workload.mjs';
 
 const CLIENTS = [1, 16, 64];
-const concurrent = (root, readLeaseMs) => forApplication(root, 'concurrent', readLeaseMs);
+const concurrent = (root, tuning) => forApplication(root, 'concurrent', tuning);
 
 function lines(what, load, counts, rest) {
   return counts.map((concurrency) => ({ what, load, concurrency, ...rest }));
 }
 
 /**
- * `ours(root, readLeaseMs)` starts Quorlite, and each of `others(root, ours)` starts a competitor. A line with
+ * `ours(root, tuning)` starts Quorlite, and each of `others(root, ours)` starts a competitor. A line with
  * `ms: 0` makes one call per caller. A section that `isCold` is measured without a warm-up.
  */
 export const SECTIONS = {
@@ -48,12 +48,12 @@ export const SECTIONS = {
     ],
   },
   'in-leader': {
-    ours: (root, readLeaseMs) => inApplication(root, 1, readLeaseMs),
+    ours: (root, tuning) => inApplication(root, 1, tuning),
     others: { PostgreSQL: postgres },
     lines: lines('point read, embedded in the leader', 'read', [1]),
   },
   'in-follower': {
-    ours: (root, readLeaseMs) => inApplication(root, 2, readLeaseMs),
+    ours: (root, tuning) => inApplication(root, 2, tuning),
     others: { PostgreSQL: postgres },
     lines: lines('point read, embedded in a follower', 'read', [1]),
   },

@@ -89,6 +89,11 @@ export const quorliteCommand: Command = {
       load: async () => (await import('./token.ts')).tokenCommand,
     },
     {
+      name: 'sequences',
+      summary: 'List, enable and disable the sequences of tables',
+      load: async () => (await import('./sequences.ts')).sequencesCommand,
+    },
+    {
       name: 'settings',
       summary: 'Show or change cluster settings',
       load: async () => (await import('./settings.ts')).settingsCommand,

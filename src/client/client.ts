@@ -40,6 +40,7 @@ import { NestedSet } from './nested-set.ts';
 import { createTransactions } from './optimistic-transaction.ts';
 import { createReads, createStreams, routeQueries } from './reads.ts';
 import { createRun } from './run.ts';
+import { createSequences } from './sequences.ts';
 import { createWrites } from './writes.ts';
 
 /** Default timeout of creating, verifying and restoring a backup. */
@@ -163,6 +164,7 @@ function assemble(transport: Driver, shared: Shared, root?: Root): Client {
     databases: createDatabases(catalogCalls, (request) =>
       slowBackupRequest(driver, callLimits, 'fork', request),
     ),
+    sequences: createSequences(execute, reads.queryRaw),
     webhooks: createWebhooks(calls),
     tokens: createTokens(calls.write),
     backups: createBackups(driver, callLimits),

@@ -35,6 +35,7 @@ import type { LeadOptions, Lock, LockEntry, LockOptions } from './modules/locks/
 import type { Tokens } from './modules/tokens.ts';
 import type { Topics } from './modules/topics/client.ts';
 import type { Webhooks } from './modules/webhooks.ts';
+import type { Sequences } from './sequences.ts';
 import type {
   AsArrays,
   CallOptions,
@@ -390,6 +391,8 @@ export interface Client extends ChangeFeed, Topics {
   database(name: string): Client;
   /** Creates, forks, lists and deletes the databases of the cluster. */
   readonly databases: Databases;
+  /** Enables, disables and lists sequences, which generate ids that cause no conflicts. */
+  readonly sequences: Sequences;
   /** Manages webhooks, which post the change feed to a URL. */
   readonly webhooks: Webhooks;
   /** Creates, lists and revokes access tokens. Requires admin rights. */

@@ -10,6 +10,7 @@ import { withColumnOption } from '../../wasm/vector/definition.ts';
 import { foldCase, quotedText } from '../sql/names.ts';
 import { firstTokens, tokensOf, unquoted } from '../sql/tokenizer.ts';
 import { parseVectorIndex } from '../sql/vector-index-syntax.ts';
+import { isSequencePragma } from '../wire/sequences.ts';
 import type { ConnectedFile } from './connected-file.ts';
 import { substituteJournalMode } from './disk/journal-mode.ts';
 import { attachesWithKey, defeatsReplay, type Pragma, setsForAll, setsKey } from './pragmas.ts';
@@ -287,6 +288,10 @@ export class Compiler {
           this.#local.fail(encryptionRefusal('PRAGMA key'));
           return DENY;
         }
+        if (isSequencePragma(pragma.name) && !this.#isMemory) {
+          this.#local.fail(sequenceRefusal(pragma.name));
+          return DENY;
+        }
         facts.pragma ??= pragma;
         this.hasChangedLike ||= pragma.name === 'case_sensitive_like';
         if (second !== null) this.pragmas++;
@@ -318,6 +323,11 @@ function targetOf({ written, pragma }: Facts, sql: string, verb: string): Compil
   const name = verb === 'VACUUM' && [...tokensOf(sql)].filter(({ word }) => word !== ';')[1];
   const target = name ? unquoted(sql.slice(name.from, name.to)) : (pragma?.database ?? 'main');
   return (schema) => foldCase(schema) === foldCase(target);
+}
+
+function sequenceRefusal(pragma: string): SqliteFailure {
+  const message = `a drop-in driver does not use sequences, so PRAGMA ${pragma} was not applied: run it with Quorlite's client, or use quorlite sequences`;
+  return new SqliteFailure('SQLITE_AUTH', message, { outcome: 'not-applied' });
 }
 
 function encryptionRefusal(syntax: string): SqliteFailure {

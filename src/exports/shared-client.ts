@@ -90,6 +90,7 @@ export type {
 } from '../client/modules/webhooks.ts';
 export { real } from '../client/real.ts';
 export { ref } from '../client/ref.ts';
+export type { SequenceEntry, Sequences } from '../client/sequences.ts';
 export { sql } from '../client/sql.ts';
 export { toDate } from '../client/to-date.ts';
 export { withDecoding } from '../client/with-decoding.ts';

@@ -13,6 +13,7 @@ import type { StateMachine } from './contract.ts';
 import { encodeTranscript, FLAG_SCRIPT, type Recorded } from './interactive/transcript.ts';
 import { View } from './interactive/view.ts';
 import type { ViewResult } from './interactive/view-contract.ts';
+import { noSupply } from './sequences/id-ranges.ts';
 import type { ClusterSettings } from './settings/settings.ts';
 import { runToCompletion, TimeSlicer } from './time-slicing.ts';
 
@@ -69,7 +70,11 @@ function interactive(machine: StateMachine, steps: readonly string[], moves = fa
   for (const [position, sql] of steps.entries()) {
     const flags = sql.includes(';') ? FLAG_SCRIPT : 0;
     const statement = { bytes: encodeStatement(sql, []), position, flags, wall: 1, digest: 0 };
-    const work = { opening: position === 0 || moves ? opening : null, statement };
+    const work = {
+      opening: position === 0 || moves ? opening : null,
+      statement,
+      supply: noSupply(),
+    };
     const result = runToCompletion(view.run(work, pages));
     results.push(result);
     if (result.type !== 'answered') break;

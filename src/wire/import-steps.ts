@@ -20,6 +20,8 @@ export const SYSTEM_TABLES: ReadonlyMap<string, string> = new Map([
   ['sqlite_sequence', 'name, seq'],
   ['sqlite_stat1', 'tbl, idx, stat'],
   ['quorlite_migrations', 'id INTEGER PRIMARY KEY, name, hash, applied_at'],
+  // From feature level 5.
+  ['quorlite_sequences', 'name, next'],
 ]);
 /** Conflict clauses of an INSERT. Append only. */
 export const CONFLICTS: readonly string[] = ['', 'OR IGNORE', 'OR REPLACE', 'OR ABORT'];

@@ -130,3 +130,5 @@ export const boundedNames = 5;
 export const lockQueues = 5;
 /** The volatile log has the read-only switches, and each of its writes has the name of its database as its scope. */
 export const volatileCatalog = 5;
+/** The PRAGMAs of `sequences.ts`, the ids that they make tables generate, and those ids in transcripts. */
+export const sequences = 5;

@@ -6,7 +6,7 @@
  */
 import { hexOf } from '../../src/util/hex.ts';
 import type { Engine } from '../engine.ts';
-import { instrument, isInstrumented } from '../meter/instrument.ts';
+import { hasRowidHook, instrument } from '../meter/instrument.ts';
 import { createSqliteEngine } from '../sqlite/engine.ts';
 import { withProbed } from '../sqlite/known.ts';
 import { download, fetchModule, loading } from './fetch-module.ts';
@@ -48,9 +48,10 @@ async function fetchSqlite(
     const bytes = await download(url, cache === 'default' ? {} : { cache });
     const [sqlite, hash] = await Promise.all([WebAssembly.compile(bytes), sha256(bytes)]);
     if (WebAssembly.Module.customSections(sqlite, 'split').length > 0) continue;
-    if (isInstrumented(sqlite)) return { sqlite, hash: engineHash(hash) };
-    // It is an official build, such as the file of Quorlite 0.3.
-    return { sqlite: await WebAssembly.compile(instrument(new Uint8Array(bytes))), hash };
+    if (hasRowidHook(sqlite)) return { sqlite, hash: engineHash(hash) };
+    // It is an official build, such as the file of Quorlite 0.3, or the file of Quorlite 0.4.
+    const instrumented = await WebAssembly.compile(instrument(new Uint8Array(bytes)));
+    return { sqlite: instrumented, hash: engineHash(hash) };
   }
   throw new Error('it belongs to an earlier release; copy it from the package again');
 }

@@ -4,7 +4,15 @@
  * changes: results, memory layout and function indexes stay the same.
  *
  * The amounts decide which writes are deferred, so they are part of feature level 4.
+ *
+ * It also adds the hook with which sequences choose rowids (decision 0066). The hook uses no fuel.
  */
+
+/** The export that `instrument` adds to a build in which it finds `NEW_ROWID`. */
+export interface RowidExports {
+  /** `pointer` is the table index of a function that takes `argument`, the cursor and the result's register. 0 removes it. */
+  setRowidHook(pointer: number, argument: number): void;
+}
 
 /** The exports that `instrument` adds. */
 export interface FuelExports {
@@ -36,6 +44,7 @@ const OP = {
   loop: 0x03,
   if: 0x04,
   end: 0x0b,
+  brIf: 0x0d,
   brTable: 0x0e,
   call: 0x10,
   callIndirect: 0x11,
@@ -43,10 +52,12 @@ const OP = {
   localSet: 0x21,
   globalGet: 0x23,
   globalSet: 0x24,
+  i64Load: 0x29,
   i32Const: 0x41,
   i64Const: 0x42,
   f32Const: 0x43,
   f64Const: 0x44,
+  i64Unequal: 0x52,
   i64Less: 0x53,
   i32ShiftRight: 0x76,
   i64Subtract: 0x7d,
@@ -59,15 +70,35 @@ const OP = {
 const I64_FROM_F64 = [0xfc, 0x06];
 const I64_MAX = [OP.i64Const, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x00];
 
+/**
+ * The opcode `OP_NewRowid` in the official build: the code up to where it has its cursor and its register in these
+ * locals, and the code with which it ends, which branches to the next opcode.
+ */
+const NEW_ROWID = {
+  start:
+    '20 00 20 05 10 d6 07 21 0a 02 40 20 00 28 02 60 20 05 28 02 04 41 02 74 6a 28 02 00 22 08',
+  end: '20 08 41 00 36 02 18 20 08 41 00 3a 00 03 20 0a 20 2e 37 03 00 0c 32',
+  cursor: 8,
+  register: 10,
+  depth: 50,
+} as const;
+
+/** Only a few functions are larger, and the virtual machine is one of them. */
+const LARGE_BYTES = 16_384;
+
 type Bytes = ArrayLike<number>;
 
 export function isInstrumented(module: WebAssembly.Module): boolean {
   return WebAssembly.Module.exports(module).some(({ name }) => name === 'useFuel');
 }
 
+export function hasRowidHook(module: WebAssembly.Module): boolean {
+  return WebAssembly.Module.exports(module).some(({ name }) => name === 'setRowidHook');
+}
+
 /**
- * Returns the instrumented copy of a module, or the module itself if it is such a copy. Throws if it has an instruction
- * that no build of SQLite uses.
+ * Returns the instrumented copy of a module, or the module itself if it is such a copy. The copy of release 0.4 gets
+ * the rowid hook. Throws if the module has an instruction that no build of SQLite uses.
  */
 export function instrument(module: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuffer> {
   if (String.fromCharCode(...module.subarray(0, 4)) !== '\0asm')
@@ -94,36 +125,64 @@ export function instrument(module: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuf
     kind: item.byte(),
     index: item.uint(),
   }));
-  if (exports.some(({ name }) => name === 'useFuel')) return module;
+  if (exports.some(({ name }) => name === 'setRowidHook')) return module;
 
   const imports = read(SECTION.import).list(readImportKind);
   const imported = (kind: number): number => imports.filter((one) => one === kind).length;
   const addGlobal = (type: number, value: number[]): number =>
     imported(KIND.global) + append(SECTION.global, [type, 1, ...value, OP.end]);
-  const fuel = fuelCode(addGlobal(TYPE.i64, I64_MAX), addGlobal(TYPE.i32, [OP.i32Const, 0]));
   const types = read(SECTION.function).list((item) => item.uint());
-  const originals = read(SECTION.code).list((item) => item.sized());
-  const bodies: Bytes[] = originals.map((body) => instrumentBody(body, fuel));
+  const bodies = read(SECTION.code).list((item) => item.sized());
   function addFunction(type: number, body: number[]): number {
-    bodies.push([...body, OP.end]);
+    bodies.push(Uint8Array.from([...body, OP.end]));
     return imported(KIND.function) + append(SECTION.function, uint(type));
   }
-  function addExport(name: keyof FuelExports, signature: number[], code: number[]): void {
-    const type = append(SECTION.type, [TYPE.function, ...signature]);
-    exports.push({ name, kind: KIND.function, index: addFunction(type, [0, ...code]) });
+  const addType = (signature: number[]): number =>
+    append(SECTION.type, [TYPE.function, ...signature]);
+  function addExport(
+    name: keyof (FuelExports & RowidExports),
+    signature: number[],
+    code: number[],
+  ): void {
+    const index = addFunction(addType(signature), [0, ...code]);
+    exports.push({ name, kind: KIND.function, index });
   }
 
-  for (const exported of exports) {
-    const parameters = ALLOCATOR.get(exported.name);
-    if (parameters === undefined) continue;
-    const at = exported.index - imported(KIND.function);
-    bodies[at] = originals[at]!;
-    exported.index = addFunction(types[at]!, unmeteredCall(exported.index, parameters, fuel));
+  function addFuel(): void {
+    const fuel = fuelCode(addGlobal(TYPE.i64, I64_MAX), addGlobal(TYPE.i32, [OP.i32Const, 0]));
+    const originals = [...bodies];
+    for (const [at, body] of originals.entries()) bodies[at] = instrumentBody(body, fuel);
+    for (const exported of exports) {
+      const parameters = ALLOCATOR.get(exported.name);
+      if (parameters === undefined) continue;
+      const at = exported.index - imported(KIND.function);
+      bodies[at] = originals[at]!;
+      exported.index = addFunction(types[at]!, unmeteredCall(exported.index, parameters, fuel));
+    }
+    const amount = [OP.localGet, 0, ...I64_FROM_F64];
+    addExport('getFuel', [0, 1, TYPE.f64], [...fuel.get, OP.f64FromI64]);
+    addExport('setFuel', [1, TYPE.f64, 0], [...amount, ...fuel.set]);
+    addExport('useFuel', [1, TYPE.f64, 0], fuel.use(amount));
   }
-  const amount = [OP.localGet, 0, ...I64_FROM_F64];
-  addExport('getFuel', [0, 1, TYPE.f64], [...fuel.get, OP.f64FromI64]);
-  addExport('setFuel', [1, TYPE.f64, 0], [...amount, ...fuel.set]);
-  addExport('useFuel', [1, TYPE.f64, 0], fuel.use(amount));
+
+  function addRowidHook(): void {
+    const body = bodies.find(
+      (one) => one.length > LARGE_BYTES && offsetAfter(one, NEW_ROWID.end) > 0,
+    );
+    const at = body === undefined ? -1 : offsetAfter(body, NEW_ROWID.start);
+    if (body === undefined || at < 0) return;
+    const pointer = uint(addGlobal(TYPE.i32, [OP.i32Const, 0]));
+    const argument = uint(addGlobal(TYPE.i32, [OP.i32Const, 0]));
+    const call = rowidHookCall(pointer, argument, addType([3, TYPE.i32, TYPE.i32, TYPE.i32, 0]));
+    bodies[bodies.indexOf(body)] = join([body.subarray(0, at), call, body.subarray(at)]);
+    const store = [OP.localGet, 0, OP.globalSet, ...pointer, OP.localGet, 1, OP.globalSet];
+    addExport('setRowidHook', [2, TYPE.i32, TYPE.i32, 0], [...store, ...argument]);
+  }
+
+  const exportCount = exports.length;
+  if (!exports.some(({ name }) => name === 'useFuel')) addFuel();
+  addRowidHook();
+  if (exports.length === exportCount) return module;
 
   section(SECTION.code).content = join([uint(bodies.length), ...bodies.flatMap(sized)]);
   section(SECTION.export).content = join([
@@ -135,6 +194,26 @@ export function instrument(module: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuf
   ]);
   const encoded = sections.flatMap(({ id, content }) => [[id], ...sized(content)]);
   return join([module.subarray(0, HEADER_BYTES), ...encoded]);
+}
+
+/** The offset after the first occurrence of these hexadecimal bytes, or -1. */
+function offsetAfter(body: Uint8Array, hex: string): number {
+  const bytes = hex.split(' ').map((digits) => Number.parseInt(digits, 16));
+  for (let at = body.indexOf(bytes[0]!); at >= 0; at = body.indexOf(bytes[0]!, at + 1))
+    if (bytes.every((byte, i) => body[at + i] === byte)) return at + bytes.length;
+  return -1;
+}
+
+/** Calls the hook if one is set. If it leaves a rowid other than 0 in the register, the rest of the opcode is skipped. */
+function rowidHookCall(pointer: number[], argument: number[], type: number): number[] {
+  const { cursor, register, depth } = NEW_ROWID;
+  return [
+    [OP.globalGet, ...pointer, OP.if, TYPE.none],
+    [OP.globalGet, ...argument, OP.localGet, cursor, OP.localGet, register],
+    [OP.globalGet, ...pointer, OP.callIndirect, ...uint(type), 0],
+    [OP.localGet, register, OP.i64Load, 3, 0, OP.i64Const, 0, OP.i64Unequal, OP.brIf, depth + 1],
+    [OP.end],
+  ].flat();
 }
 
 /** The instruction sequences that access the counter. */

@@ -4,6 +4,7 @@
  * Every refusal names what was refused and an alternative.
  */
 
+import { isSequencePragma } from '../../src/wire/sequences.ts';
 import * as Since from '../../src/wire/since.ts';
 import { leadingWords, statementEnd } from './sql-text.ts';
 
@@ -226,6 +227,8 @@ export function refuse(
       // With `trusted_schema`, a trigger can read it as a table. FTS5 always names the database.
       if (featureLevel >= Since.connectionLogs && first === 'data_version' && database === '')
         return pragmaRefusal(first);
+      // `CommandContext.run` carries these out. SQLite ignores them.
+      if (featureLevel >= Since.sequences && isSequencePragma(first)) return null;
       return (
         refusePragma(first) ??
         (featureLevel >= Since.tempObjects ? refuseTempHeader(first, database) : null)

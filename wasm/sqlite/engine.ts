@@ -13,7 +13,7 @@ import type {
   Writer,
 } from '../engine.ts';
 import { POOLED_BYTES_MAX, SPARE_BYTES_MAX } from '../limits.ts';
-import { isInstrumented } from '../meter/instrument.ts';
+import { hasRowidHook, isInstrumented } from '../meter/instrument.ts';
 import type { PageHasher, PageStore } from '../page-store.ts';
 import { installWrapped } from './charged-functions.ts';
 import { installRowidFunction } from './functions.ts';
@@ -62,8 +62,8 @@ export const SQLITE_CAPABILITIES: EngineCapabilities = {
  */
 export function createSqliteEngine(options: SqliteEngineOptions): Engine {
   const { sqlite, trampolines, hash, start } = options;
-  // Such a node would apply writes that the others defer.
-  if (!isInstrumented(sqlite)) {
+  // Such a node would apply writes that the others defer, or refuse those that they apply.
+  if (!isInstrumented(sqlite) || (hash === SQLITE_PLACES.hash && !hasRowidHook(sqlite))) {
     throw new QuorliteError('CONFIG_INVALID', 'sqlite3.wasm does not belong to this release', {
       hint: 'copy dist/wasm/sqlite/sqlite3.wasm from the package again',
     });

@@ -368,6 +368,11 @@
     (i64.store offset=16 (local.get $block) (local.get $new))
     (call $call (i32.load (local.get $block)) (local.get $action) (local.get $table) (local.get $schema)))
 
+  ;; ---- the hook in OP_NewRowid (rowid-hook.ts)
+
+  (func (export "newRowid") (param $fn i32) (param $cursor i32) (param $register i32)
+    (call $call (local.get $fn) (local.get $cursor) (local.get $register) (i32.const 0)))
+
   ;; ---- SQLite's own functions that scan a large value repeatedly without allocating: charged, then called
 
   (type $call (func (param i32 i32 i32)))

@@ -4,6 +4,7 @@ import { isRowidName } from '../../sql/implicit-rowids.ts';
 import { foldCase } from '../../sql/names.ts';
 import { badRequest } from '../../util/error.ts';
 import { type ImportStep, objectKey, type RowsStep, STAGED } from '../../wire/import-steps.ts';
+import { isSequencePragma } from '../../wire/sequences.ts';
 import type { Part, RowBlock } from '../blocks.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 import { ForeignKeysPragma } from '../plan/foreign-keys.ts';
@@ -126,7 +127,10 @@ function deferred(sql: string, line: number): RoutedStep {
 
 function runs(plan: Plan, meaning: StatementInfo): boolean {
   if (meaning.verb === 'pragma')
-    return PERSISTENT_PRAGMAS.test(meaning.name) && meaning.value !== null;
+    return (
+      (PERSISTENT_PRAGMAS.test(meaning.name) || isSequencePragma(meaning.name)) &&
+      meaning.value !== null
+    );
   if (!('table' in meaning)) return false;
   if (meaning.table === null) return true;
   // Let the database reject a write to a system table, with its own message.

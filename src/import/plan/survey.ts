@@ -14,6 +14,7 @@ import { badRequest, QuorliteError } from '../../util/error.ts';
 import { lookalikeIn } from '../../util/lookalikes.ts';
 import { utf8Length } from '../../util/utf8-length.ts';
 import { CONFLICTS, JOURNAL, objectKey, SYSTEM_TABLES } from '../../wire/import-steps.ts';
+import { isSequencePragma } from '../../wire/sequences.ts';
 import { UPLOADS_TABLE } from '../../wire/upload.ts';
 import type { Part, RowBlock } from '../blocks.ts';
 import type { SourceStatement } from '../source.ts';
@@ -259,6 +260,7 @@ export class Survey {
           !this.tallies.has(foldCase(meaning.table))
         );
       case 'pragma':
+        if (isSequencePragma(meaning.name)) return false;
         if (meaning.value !== null) this.pragmas.set(meaning.name, meaning.value);
         return true;
       default:

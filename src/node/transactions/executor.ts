@@ -13,6 +13,7 @@ import { isLeaderChange } from '../writes/write-errors.ts';
 import { type Commit, restamp } from './commit.ts';
 import type { ActiveDatabase, Holder, Request, Transaction } from './holder.ts';
 import type { Host } from './host.ts';
+import { IdBlocks } from './id-blocks.ts';
 import { recordLock } from './lock-records.ts';
 import { LongWrites, nameOf, overWriteSteps } from './long-writes.ts';
 import { type Effect, type Input, Transitions } from './transitions.ts';
@@ -39,6 +40,7 @@ export class Executor {
   readonly #transitions: Transitions;
   readonly #writing: Views;
   readonly #reading: Views;
+  readonly #ids: IdBlocks;
   /** Every entry committed by earlier leaders is at or before this index. */
   readonly #floor: number;
 
@@ -49,6 +51,7 @@ export class Executor {
     this.#hooks = hooks;
     this.#writing = new Views(options, engine);
     this.#reading = new Views(options, engine);
+    this.#ids = new IdBlocks(host);
     this.#floor = replica.raft.lastIndex;
     this.turns = new Turns({
       now: () => host.now(),
@@ -197,7 +200,7 @@ export class Executor {
       replica.proposals.elapsed() === undefined
         ? Math.max(transaction.machine.wall, Math.floor(options.platform.clock.wallMs()))
         : replica.proposals.wall();
-    this.#viewsOf(transaction).run(transaction, statement, (result) => {
+    this.#ids.run(this.#viewsOf(transaction), transaction, statement, (result) => {
       if (result.type === 'ended')
         result = { ...result, answer: withHint(transaction, result.answer) };
       this.send(transaction, { type: 'ran', result });
@@ -303,6 +306,7 @@ export class Executor {
       if (holders === 0 && !lock.isHeld) this.databases.delete(id);
     this.#writing.closeIdle(before);
     this.#reading.closeIdle(before);
+    this.#ids.dropIdle(before);
   }
 }
 

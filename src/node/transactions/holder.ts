@@ -4,6 +4,7 @@ import type { StateMachine } from '../../state-machine/contract.ts';
 import type { Recorded } from '../../state-machine/interactive/transcript.ts';
 import type { Progress } from '../../state-machine/interactive/view-contract.ts';
 import type { LockRecord } from '../../state-machine/modules/write-locks.ts';
+import { type IdSupply, noSupply } from '../../state-machine/sequences/id-ranges.ts';
 import { type Command, SEED_BYTES } from '../../wire/command.ts';
 import { FLAG_SLOW } from '../../wire/operation.ts';
 import * as Since from '../../wire/since.ts';
@@ -143,7 +144,7 @@ export class Transaction extends Common {
   readonly transcript: Recorded[] = [];
   /** The statements that set savepoints or PRAGMAs. */
   readonly settings: Recorded[] = [];
-  readonly view: ViewNotes = { isSlow: false, isInThread: false };
+  readonly view: ViewNotes = { isSlow: false, isInThread: false, supply: noSupply() };
   /** The size of `transcript`. */
   bytes: number = 0;
   /** Null unless it is concurrent, and while it holds or awaits the lock. */
@@ -214,6 +215,8 @@ interface ViewNotes {
   isSlow: boolean;
   /** It holds the lock, and its writes are in a thread's view. */
   isInThread: boolean;
+  /** Where its statements get the ids of tables with a sequence. */
+  readonly supply: IdSupply;
 }
 
 /** The writes of a concurrent transaction that does not hold the lock. They are in its snapshot's pages, or in a view. */

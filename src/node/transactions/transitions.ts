@@ -21,6 +21,7 @@ import {
   NOTE_BYTES,
 } from '../../state-machine/interactive/transcript.ts';
 import type { ViewResult } from '../../state-machine/interactive/view-contract.ts';
+import { idBytes } from '../../state-machine/sequences/id-ranges.ts';
 import { rowBytes } from '../../state-machine/sessions/result-sizes.ts';
 import { endOfEncoded } from '../../state-machine/validation/well-formed.ts';
 import { assert, must } from '../../util/assert.ts';
@@ -303,7 +304,7 @@ export class Transitions {
     if (isSetting) transaction.settings.push(statement);
     else if (transaction.mode === 'readonly') return null;
     transaction.transcript.push(statement);
-    transaction.bytes += statement.bytes.length + NOTE_BYTES;
+    transaction.bytes += statement.bytes.length + NOTE_BYTES + idBytes(statement.ids);
     transaction.claim.force(this.#transcripts, transaction.bytes);
     const { entryBytes } = must(transaction.snapshot).settings;
     if (transaction.bytes + HEADER_BYTES + 3 * transaction.scope.length > entryBytes)

@@ -22,6 +22,7 @@ import type {
   ViewResult,
   ViewWork,
 } from '../../state-machine/interactive/view-contract.ts';
+import { addRange } from '../../state-machine/sequences/id-ranges.ts';
 import { type Sliced, TimeSlicer } from '../../state-machine/time-slicing.ts';
 import { must } from '../../util/assert.ts';
 import { asQuorliteError } from '../../util/error.ts';
@@ -111,7 +112,7 @@ class Lane {
     }
     const opening = isOpen ? null : this.#opening(transaction, mayLeave);
     this.#current = transaction;
-    const work = { opening, statement };
+    const work = { opening, statement, supply: transaction.view.supply };
     const running = this.#thread
       ? this.#inThread(this.#thread, transaction, work)
       : this.#view.run(work, must(transaction.snapshot).pages);
@@ -187,10 +188,18 @@ class Lane {
     const { pages } = must(transaction.snapshot);
     const ask = (asked: ViewWork): Sliced<ThreadResult | null> =>
       this.#slicer.until((done) => thread.runInView(asked, pages, done));
-    let result = yield* ask(work);
+    // The thread gets a copy of the spare ids, so no other view may have them meanwhile.
+    const { spare, unreserved } = work.supply;
+    const lent = { ...work, supply: { spare: new Map(spare), unreserved } };
+    spare.clear();
+    let result = yield* ask(lent);
     if (work.opening === null)
-      result ??= yield* ask({ ...work, opening: this.#opening(transaction, false) });
+      result ??= yield* ask({ ...lent, opening: this.#opening(transaction, false) });
     if (result === null) return { type: 'takesLong' };
+    for (const [table, ranges] of result.spareIds)
+      for (const range of ranges) addRange(spare, table, range);
+    for (const [position, ids] of result.ids)
+      (transaction.transcript[position] ?? work.statement).ids = ids;
     const outcome = yield* readLongOutcome(new ByteReader(result.outcomes));
     const answer = outcome.ok ? (outcome.result as { results: unknown }).results : outcome.error;
     return { ...result.rest, answer } as ViewResult;

@@ -39,6 +39,13 @@ export class SqlOrder {
     this.#lastIndex = Infinity;
   }
 
+  /** Does not count the writes that `queue` adds. They must change no row of a user. */
+  ignoring(queue: () => void): void {
+    const [count, lastIndex] = [this.count, this.#lastIndex];
+    queue();
+    [this.count, this.#lastIndex] = [count, lastIndex];
+  }
+
   /** The queue is empty, and the log ends at `index`. */
   drained(index: LogIndex): void {
     if (this.#lastIndex === Infinity) this.#lastIndex = index;

@@ -8,6 +8,7 @@ import { DEFAULT_SETTINGS } from '../../state-machine/settings/settings.ts';
 import { engineLimits } from '../../state-machine/settings/state.ts';
 import { must } from '../../util/assert.ts';
 import { demand } from '../contract.ts';
+import { followIds } from './sequence-ids.ts';
 
 /** What a client saw of a statement. Only the fields that are present are compared. */
 export interface Seen {
@@ -29,6 +30,11 @@ export class SerialReplay {
 
   exec(sql: string): void {
     this.#writer.exec(sql);
+  }
+
+  /** See `followIds`. */
+  followIds(tables: readonly string[], log: readonly SqlValue[][]): void {
+    followIds(this.#writer, tables, log);
   }
 
   /** The cluster may choose the time of a statement, but the clock of a serial run never goes back. */

@@ -1,20 +1,23 @@
 /**
  * Random transactions of every mode over a random schema, beside plain writes and many open snapshots. Oracle: a serial
  * replay on SQLite. Each transaction appends its number to `serial_order`, which gives the commit order even if its outcome
- * is unknown.
+ * is unknown. In half of the runs, some tables have a sequence; see `../checkers/sequence-ids.ts`.
  */
+import { SQLITE_HASH } from '../../../wasm/load/sqlite-hash.ts';
 import type { ExecuteResult } from '../../client/contract.ts';
 import type { InteractiveTransaction } from '../../client/interactive/contract.ts';
 import { must } from '../../util/assert.ts';
 import type { ErrorCode, QuorliteError } from '../../util/error.ts';
+import { ENABLE_SEQUENCE, sequenceSql } from '../../wire/sequences.ts';
 import * as Since from '../../wire/since.ts';
 import type { SqlValue } from '../../wire/value.ts';
+import { GeneratedIds, ID_LOG, idLogTrigger } from '../checkers/sequence-ids.ts';
 import { type Seen, SerialReplay } from '../checkers/serial.ts';
 import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
 import { columnOf, eventually } from './kit/attempt.ts';
 import { demandEqual, Ledger } from './kit/oracles.ts';
-import { drawStatement, drawTables } from './kit/random-ledgers.ts';
+import { drawStatement, drawTables, type LedgerTable } from './kit/random-ledgers.ts';
 
 const SCHEMA = `
   CREATE TABLE serial_order (n PRIMARY KEY, txn) WITHOUT ROWID;
@@ -54,9 +57,42 @@ function readId({ sql, result, seen }: Step): void {
     seen.lastInsertRowid ??= result.lastInsertRowid;
 }
 
+function drawSequences(
+  { random, conditions, engine }: WorkloadContext,
+  tables: readonly LedgerTable[],
+): string[] {
+  const choice = random.split('sequences');
+  const isPossible = conditions.firstLevel >= Since.sequences && engine?.id.hash === SQLITE_HASH;
+  if (!isPossible || choice.chance(0.5)) return [];
+  return tables.filter(({ hasKey }) => hasKey && choice.chance(0.8)).map(({ name }) => name);
+}
+
+/** `log` has the ids of the committed rows. Clients have also seen those of attempts that were rolled back. */
+function checkIds(
+  sequenced: readonly string[],
+  log: readonly SqlValue[][],
+  steps: readonly Step[],
+): void {
+  const ids = new GeneratedIds();
+  const explicit = new Set<string>();
+  for (const { sql, tag, seen } of steps) {
+    const [, table = '', rowid] = /^INSERT.*? INTO (\w+) \((rowid)?/.exec(sql) ?? [];
+    if (rowid !== undefined) explicit.add(`${table} ${tag}`);
+    else if (sequenced.includes(table)) {
+      if (seen.lastInsertRowid) ids.add(table, seen.lastInsertRowid, tag);
+      if (/RETURNING (rowid|\*)$/.test(sql))
+        for (const [id] of seen.rows ?? []) ids.add(table, id, tag);
+    }
+  }
+  for (const [table, , id, tag] of log)
+    if (!explicit.has(`${table} ${tag}`)) ids.add(table, id, tag);
+}
+
 function create(context: WorkloadContext): WorkloadRun {
   const tables = drawTables(context.random.split('schema'));
-  const schema = [SCHEMA, ...tables.map((table) => table.schema)].join(';\n');
+  const sequenced = drawSequences(context, tables);
+  const idLog = sequenced.length > 0 ? [ID_LOG, ...sequenced.map(idLogTrigger)] : [];
+  const schema = [SCHEMA, ...tables.map((table) => table.schema), ...idLog].join(';\n');
   const ledger = new Ledger();
   /** The statements of every attempt, by its number. */
   const attempts = new Map<number, Step[]>();
@@ -136,9 +172,12 @@ function create(context: WorkloadContext): WorkloadRun {
     const order = await columnOf(context, 'SELECT txn FROM serial_order ORDER BY n');
     ledger.check(order);
     const times = new Map((await rowsOf('SELECT * FROM serial_times')) as [number, number][]);
+    const ids = sequenced.length > 0 ? await rowsOf('SELECT * FROM serial_ids') : [];
+    checkIds(sequenced, ids, [...attempts.values()].flat());
     const replay = new SerialReplay(must(context.engine));
     try {
       replay.exec(schema);
+      if (sequenced.length > 0) replay.followIds(sequenced, ids);
       for (const txn of order) {
         demand(attempts.has(txn), () => `transaction ${txn} committed without running`);
         replay.exec('BEGIN');
@@ -151,7 +190,8 @@ function create(context: WorkloadContext): WorkloadRun {
       for (const sql of [
         ...tables.map(({ name }) => `SELECT rowid, * FROM ${name} ORDER BY rowid`),
         'SELECT * FROM serial_times',
-        "SELECT * FROM sqlite_sequence WHERE name GLOB 'serial_*' ORDER BY name",
+        // It also counts the ids of ignored rows, which the log lacks.
+        `SELECT * FROM sqlite_sequence WHERE name GLOB 'serial_*' AND name NOT IN ('${sequenced.join("', '")}') ORDER BY name`,
       ])
         replay.expect(sql, { rows: await rowsOf(sql) });
     } finally {
@@ -161,7 +201,11 @@ function create(context: WorkloadContext): WorkloadRun {
 
   return {
     async setup() {
-      await context.connect().batch(schema);
+      await context
+        .connect()
+        .batch(
+          [schema, ...sequenced.map((name) => sequenceSql(ENABLE_SEQUENCE, name))].join(';\n'),
+        );
     },
     actors: [
       ...actors(context, 'transactions', 4, transact),

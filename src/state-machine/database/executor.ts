@@ -21,6 +21,8 @@ import type { SqlValue } from '../../wire/value.ts';
 import { withWholeReals } from '../../wire/whole-reals.ts';
 import type { Capture } from '../capture/capture.ts';
 import { enforceScope } from '../scope/enforce.ts';
+import { sequencePragmaOf } from '../sequences/pragmas.ts';
+import { Sequences } from '../sequences/sequences.ts';
 import { rowBytes } from '../sessions/result-sizes.ts';
 import { type ClusterSettings, DEFAULT_SETTINGS } from '../settings/settings.ts';
 import type { Sliced, TimeSlicer } from '../time-slicing.ts';
@@ -64,6 +66,7 @@ const LONG_TEXT = 131_072;
 export class CommandContext {
   readonly texts: SqlTexts = new SqlTexts();
   readonly host: EntryHost = new EntryHost();
+  readonly sequences: Sequences = new Sequences(this);
   readonly tables: TableMarks;
   readonly modules: () => CommandModules;
   /** Results of this transaction's module operations, by position. */
@@ -200,6 +203,7 @@ export class CommandContext {
   start(): void {
     this.startResult(0);
     this.capture?.next();
+    this.sequences.start();
     this.#wholeReals = null;
     this.undone = false;
     this.crashedPart = null;
@@ -240,6 +244,8 @@ export class CommandContext {
     effect: Effect = text?.effect ?? 'none',
   ): StatementResult {
     const { writer, schema } = this;
+    const pragma = sequencePragmaOf(statement);
+    if (pragma !== null) return this.sequences.runPragma(pragma);
     if (this.scope) enforceScope(writer, statement, this.scope, this.index, this.level);
     this.beforeStatement?.();
     if (this.level >= Since.statementResults) writer.beginStatement();
@@ -248,10 +254,13 @@ export class CommandContext {
       this.foreignKeys?.noteWrite(statement, written);
     const before = writer.totalChanges();
     let rows: SqlValue[][] | undefined;
+    const mayDraw = this.level >= Since.sequences && !statement.readonly && !statement.explain;
     this.capture?.before(statement, effect, this);
     try {
+      if (mayDraw) this.sequences.before(written, effect);
       while (statement.step()) this.#collectRow(statement, (rows ??= []));
     } finally {
+      if (mayDraw) this.sequences.unhook();
       statement.reset();
       if (boundBytes > RETAINED_BYTES) statement.clearBindings();
     }
@@ -264,6 +273,7 @@ export class CommandContext {
     if (!statement.readonly) this.recordWrites(written);
     // SQLite does not report a write to the schema for a rename or a dropped column.
     if (!all && effect === 'none' && !statement.readonly) this.schema++;
+    if (mayDraw) this.sequences.after(statement, effect, writer.totalChanges() !== before);
     if (columns === undefined) return { rowsAffected, lastInsertRowid };
     return { rowsAffected, lastInsertRowid, columns, rows: rows ?? [] };
   }
@@ -367,6 +377,7 @@ export function runExecute(context: CommandContext): OperationResult {
   context.finish();
   const result = context.run(statement, text, bound);
   if (!statement.readonly && context.writer.deferredForeignKeysPending()) throw danglingKeysError();
+  context.sequences.dropOrphans();
   return { type: 'statement', result };
 }
 

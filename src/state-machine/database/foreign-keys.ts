@@ -13,6 +13,7 @@ import type { Statement } from '../../../wasm/engine.ts';
 import { tableChangeAt } from '../../sql/rebuilds.ts';
 import { QuorliteError } from '../../util/error.ts';
 import * as Since from '../../wire/since.ts';
+import type { Sequences } from '../sequences/sequences.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
 import type { Sliced, TimeSlicer } from '../time-slicing.ts';
 import { isCrash } from './errors.ts';
@@ -33,6 +34,7 @@ import { firstTokens } from './sql-text.ts';
 import { allowTemp, dropTemp, withTemp } from './temp-objects.ts';
 
 interface Command extends Undoable {
+  readonly sequences: Pick<Sequences, 'dropOrphans'>;
   readonly slicer: TimeSlicer;
   readonly settings: ClusterSettings;
   readonly level: number;

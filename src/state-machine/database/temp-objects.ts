@@ -5,12 +5,14 @@
  */
 
 import * as Since from '../../wire/since.ts';
+import type { Sequences } from '../sequences/sequences.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { isCrash } from './errors.ts';
 import type { Undoable } from './savepoint.ts';
 
 interface Command extends Undoable {
   readonly level: number;
+  readonly sequences: Pick<Sequences, 'dropOrphans'>;
 }
 
 /** Lets the statements until `dropTemp` create TEMP objects. */
@@ -26,7 +28,7 @@ export function dropTemp(context: Command): void {
   writer.dropTemp();
 }
 
-/** Runs statements that may use TEMP objects. */
+/** Runs statements that may use TEMP objects. A sequence also outlives its table until their end, for a rebuild. */
 export function* withTemp<T>(context: Command, run: () => Sliced<T>): Sliced<T> {
   allowTemp(context);
   let result: T;
@@ -37,5 +39,6 @@ export function* withTemp<T>(context: Command, run: () => Sliced<T>): Sliced<T> 
     throw error;
   }
   dropTemp(context);
+  context.sequences.dropOrphans();
   return result;
 }

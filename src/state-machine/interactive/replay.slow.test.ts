@@ -11,6 +11,7 @@ import { ByteWriter } from '../../wire/bytes.ts';
 import { STEP_CODE } from '../../wire/operation.ts';
 import { decodeStep, encodeStatement, writeStep } from '../../wire/transaction-steps.ts';
 import type { StateMachine } from '../contract.ts';
+import { noSupply } from '../sequences/id-ranges.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
 import { runToCompletion, TimeSlicer } from '../time-slicing.ts';
 import { controlOf } from './control.ts';
@@ -74,7 +75,7 @@ function runInView(
       digest: 0,
     };
     const result = runToCompletion(
-      view.run({ opening: position ? null : opening, statement }, pages),
+      view.run({ opening: position ? null : opening, statement, supply: noSupply() }, pages),
     );
     if (result.type !== 'answered') break;
     recorded.push({ ...statement, digest: result.digest });

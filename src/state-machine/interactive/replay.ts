@@ -10,11 +10,19 @@ import { transactionEnded } from '../../wire/transaction-steps.ts';
 import { CommandEntropy } from '../database/entropy.ts';
 import type { CommandContext } from '../database/executor.ts';
 import { slicedSavepoint } from '../database/savepoint.ts';
+import { type IdRanges, IdSource, readIdRanges } from '../sequences/id-ranges.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { endOfEncoded } from '../validation/well-formed.ts';
 import { DropPlan } from './drop-plan.ts';
 import { Statements, staleRead } from './statements.ts';
-import { digestOf, FLAG_ANY_ID, FLAG_ENTRY_TIME, rowIdsOf, withAnyIds } from './transcript.ts';
+import {
+  digestOf,
+  FLAG_ANY_ID,
+  FLAG_ENTRY_TIME,
+  FLAG_IDS,
+  rowIdsOf,
+  withAnyIds,
+} from './transcript.ts';
 
 /** Runs a `txn` that is a transcript. `context.input` is positioned after its flags. */
 export function* runTranscript(context: CommandContext): Sliced<OperationResult> {
@@ -35,6 +43,7 @@ export function* runTranscript(context: CommandContext): Sliced<OperationResult>
     const run = (): Sliced<void> => replay(context, notes, seed, finalIds);
     yield* slicedSavepoint(context, 'txn', () => context.keys.during(run));
   } finally {
+    context.sequences.source = null;
     host.wall = wall;
     host.entropy = entropy;
   }
@@ -54,14 +63,15 @@ function* replay(
   for (let position = 0; position < count; position++) {
     // A failing statement does not read all its parameters, so find its end first.
     const end = endOfEncoded(input.bytes, input.at, context.end);
-    const [flags, ownWall] = [notes.u8(), notes.uint()];
+    const { flags, wall: ownWall, digest, ids } = readNote(notes, context.level);
+    context.sequences.source = ids ? new IdSource({ ids }, null) : null;
     const wall = context.level >= Since.commitTime && flags & FLAG_ENTRY_TIME ? entryWall : ownWall;
     let answer = yield* statements.run({ position, flags, wall });
     if (context.level >= Since.commitTime && flags & FLAG_ANY_ID) {
       for (const id of rowIdsOf(answer)) finalIds.push({ rowsAffected: 0, lastInsertRowid: id });
       answer = withAnyIds(answer);
     }
-    if ((yield* digestOf(answer, seed, context.slicer)) !== notes.uint()) {
+    if ((yield* digestOf(answer, seed, context.slicer)) !== digest) {
       const isFull = 'code' in answer && answer.code === 'TRANSACTION_TOO_LARGE';
       throw isFull ? answer : staleRead(position);
     }
@@ -69,6 +79,19 @@ function* replay(
     if (slicer.due()) yield;
   }
   context.finish();
+}
+
+interface Note {
+  readonly flags: number;
+  readonly wall: number;
+  readonly digest: number;
+  readonly ids: IdRanges | null;
+}
+
+function readNote(notes: ByteReader, level: number): Note {
+  const [flags, wall, digest] = [notes.u8(), notes.uint(), notes.uint()];
+  const ids = level >= Since.sequences && flags & FLAG_IDS ? readIdRanges(notes) : null;
+  return { flags, wall, digest, ids };
 }
 
 /** Reads ahead through the whole transcript, without moving `notes` or the context's input. */
@@ -79,7 +102,7 @@ function* planOf(context: CommandContext, notes: ByteReader, count: number): Sli
   const ahead = new ByteReader(notes.bytes, notes.at);
   for (let position = 0, { at } = context.input; position < count; position++) {
     const end = endOfEncoded(bytes, at, context.end);
-    const noted = { position, flags: ahead.u8(), wall: ahead.uint(), digest: ahead.uint() };
+    const noted = { position, ...readNote(ahead, context.level) };
     yield* plan.add(context, noted, bytes.subarray(at, end));
     at = end;
     if (context.slicer.due()) yield;

@@ -3,7 +3,8 @@
  * and failed ones, each with its timestamp and a digest of its result. A replay that produces the
  * same digests has run the same transaction.
  *
- *     field `transcript`: 32 B seed, then per statement u8 flags, uint wall, uint digest
+ *     field `transcript`: 32 B seed, then per statement u8 flags, uint wall, uint digest,
+ *     and with `FLAG_IDS` its ids (`../sequences/id-ranges.ts`)
  *     (empty if the transaction was lost)
  */
 import { must } from '../../util/assert.ts';
@@ -12,6 +13,7 @@ import { ByteWriter } from '../../wire/bytes.ts';
 import { Digest } from '../../wire/digest.ts';
 import { FLAG_SLOW, FLAG_TRANSCRIPT, Op } from '../../wire/operation.ts';
 import type { StatementResult } from '../../wire/result.ts';
+import { type IdRanges, writeIdRanges } from '../sequences/id-ranges.ts';
 import type { Sliced, TimeSlicer } from '../time-slicing.ts';
 
 /** The SQL may contain several statements. Shares a byte with `FLAG_DISTINCT`. */
@@ -20,7 +22,9 @@ export const FLAG_SCRIPT = 1;
 export const FLAG_ENTRY_TIME = 2;
 /** From level 4: `lastInsertRowid` may differ from the one that the leader returned. The commit returns the final one. */
 export const FLAG_ANY_ID = 4;
-/** Maximum transcript bytes per statement. */
+/** From level 5: the statement has drawn ids from sequences, and uses them again. */
+export const FLAG_IDS = 8;
+/** Maximum transcript bytes per statement, besides its ids. */
 export const NOTE_BYTES = 17;
 /** Words digested between two clock checks. */
 const WORDS_PER_CLOCK_CHECK = 100_000;
@@ -42,6 +46,8 @@ export interface Recorded extends StatementInputs {
   digest: number;
   /** Its digest under `FLAG_ANY_ID`. */
   anyIdDigest?: number;
+  /** The ids that belong to it, once it has needed any from a sequence. */
+  ids?: IdRanges;
 }
 
 /** The results of a statement or script, or its error. */
@@ -69,9 +75,10 @@ export function encodeTranscript(
   let bytes = 0;
   notes.raw(seed);
   for (const statement of statements) {
-    notes.u8(statement.flags | flags);
+    notes.u8(statement.flags | flags | (statement.ids ? FLAG_IDS : 0));
     notes.uint(statement.wall);
     notes.uint(flags & FLAG_ANY_ID ? must(statement.anyIdDigest) : statement.digest);
+    if (statement.ids) writeIdRanges(notes, statement.ids);
     bytes += statement.bytes.length;
   }
   const out = new ByteWriter(notes.length + bytes + 32);

@@ -1,6 +1,7 @@
 /** Requests and results of a transaction view. They can be sent to and from a thread. */
 import type { Counters } from '../../../wasm/engine.ts';
 import type { QuorliteError } from '../../util/error.ts';
+import type { IdRanges, IdSupply, Shortages } from '../sequences/id-ranges.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
 import type { Answer, Recorded } from './transcript.ts';
 
@@ -39,6 +40,8 @@ export interface Opening {
 export interface ViewWork {
   readonly opening: Opening | null;
   readonly statement: Recorded;
+  /** The view moves ids from here to the statements that draw them. */
+  readonly supply: IdSupply;
 }
 
 /** After any result other than `answered`, the view has left the transaction. */
@@ -54,10 +57,21 @@ export type ViewResult =
       readonly isSetting: boolean;
     }
   | { readonly type: 'ended'; readonly answer: QuorliteError }
+  /** The statement at `position`, which may be an earlier one, must get more ids. Then the work can be repeated. */
+  | {
+      readonly type: 'needsIds';
+      readonly position: number;
+      readonly shortages: Shortages;
+      readonly answer?: undefined;
+    }
   | { readonly type: 'writes' | 'takesLong'; readonly answer?: undefined };
 
 /** A `ViewResult` from a thread, with `answer` encoded as an outcome. */
 export interface ThreadResult {
   readonly rest: Omit<ViewResult, 'answer'>;
   readonly outcomes: Uint8Array;
+  /** What is left of the supply. */
+  readonly spareIds: IdRanges;
+  /** The ids of the work's statements, by position. */
+  readonly ids: ReadonlyMap<number, IdRanges>;
 }

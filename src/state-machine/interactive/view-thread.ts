@@ -6,6 +6,7 @@ import type { Engine } from '../../../wasm/engine.ts';
 import { ScratchPages } from '../../../wasm/page-store/scratch.ts';
 import { PAGE_SIZE, type PageStore } from '../../../wasm/page-store.ts';
 import { encodeOutcome } from '../../wire/result.ts';
+import type { IdRanges } from '../sequences/id-ranges.ts';
 import { runToCompletion, TimeSlicer } from '../time-slicing.ts';
 import { View } from './view.ts';
 import type { ThreadResult, ViewWork } from './view-contract.ts';
@@ -36,7 +37,10 @@ export function openThreadView(engine: Engine, store: PageStore): (work: ViewWor
         ? { ok: false, index: 0, error: answer }
         : { ok: true, index: 0, result: { type: 'statements', results: answer } },
     );
-    return { rest, outcomes };
+    const ids = new Map<number, IdRanges>();
+    for (const statement of [...(work.opening?.past ?? []), work.statement])
+      if (statement.ids) ids.set(statement.position, statement.ids);
+    return { rest, outcomes, spareIds: work.supply.spare, ids };
   };
 }
 

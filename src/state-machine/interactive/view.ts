@@ -29,18 +29,31 @@ import { CommandContext, type CommandModules, EntryHost } from '../database/exec
 import { longFuel } from '../database/fuel.ts';
 import { flushVirtualTables } from '../database/savepoint.ts';
 import { TableMarks } from '../database/table-marks.ts';
+import { IdSource, type IdSupply, noSupply, type Shortages } from '../sequences/id-ranges.ts';
+import { sequencePragmaOf } from '../sequences/pragmas.ts';
 import { cpuBudget } from '../settings/cpu-budget.ts';
 import { engineLimits } from '../settings/state.ts';
 import type { Sliced, TimeSlicer } from '../time-slicing.ts';
 import { DropPlan } from './drop-plan.ts';
 import { Statements, staleRead } from './statements.ts';
-import { digestOf, type Recorded, rowIdsOf, withAnyIds } from './transcript.ts';
+import { type Answer, digestOf, type Recorded, rowIdsOf, withAnyIds } from './transcript.ts';
 import type { Opening, Progress, ViewResult, ViewWork } from './view-contract.ts';
 
 /** An instance with more memory is not reused for the next transaction. */
 const REUSED_BYTES = 32 * 1024 * 1024;
 /** Thrown when a statement needs the write lock. */
 const WRITES = Symbol('writes');
+
+/** Thrown when a statement has used up the reserved ids. */
+class NeedsIds {
+  readonly position: number;
+  readonly shortages: Shortages;
+
+  constructor(position: number, shortages: Shortages) {
+    this.position = position;
+    this.shortages = shortages;
+  }
+}
 
 /** A view runs only SQL. */
 const NO_MODULES = {} as CommandModules;
@@ -64,8 +77,8 @@ class ViewContext extends CommandContext {
   hasWritten = false;
 
   override run(...args: Parameters<CommandContext['run']>): StatementResult {
-    const [{ readonly, explain }] = args;
-    if (!readonly && !explain) {
+    const [statement] = args;
+    if ((!statement.readonly && !statement.explain) || sequencePragmaOf(statement) !== null) {
       if (!this.mayWrite) throw WRITES;
       this.hasWritten = true;
     }
@@ -101,6 +114,7 @@ export class View {
     readonly spill: boolean;
   } | null = null;
   #open: Open | null = null;
+  #supply: IdSupply = noSupply();
   /** The `schemaAt` of the loaded schema; null if that schema may have been rolled back. */
   #schemaAt: number | null = null;
   readonly #claim: InstanceClaim = { use: 'idle' };
@@ -113,7 +127,8 @@ export class View {
   }
 
   /** Never throws. `pages` must stay open until the view has left the transaction. */
-  *run({ opening, statement }: ViewWork, pages: ScratchPages): Sliced<ViewResult> {
+  *run({ opening, statement, supply }: ViewWork, pages: ScratchPages): Sliced<ViewResult> {
+    this.#supply = supply;
     try {
       this.#claim.use = 'busy';
       if (opening !== null) yield* this.#resume(opening, pages, null);
@@ -127,6 +142,7 @@ export class View {
       else this.leave();
       const error = isOutOfFuel(thrown) ? interruptedError('steps') : thrown;
       if (error === WRITES) return { type: 'writes' };
+      if (error instanceof NeedsIds) return { type: 'needsIds', ...error };
       if (isLimit(error) && mayLeave) return { type: 'takesLong' };
       return { type: 'ended', answer: reasonOf(error) };
     } finally {
@@ -217,7 +233,17 @@ export class View {
     const before = statements.settings;
     context.begin(new ByteReader(statement.bytes));
     context.host.hasReadClock = false;
-    const answer = yield* statements.run(statement);
+    const source = new IdSource(statement, this.#supply);
+    context.sequences.source = source;
+    let answer: Answer;
+    try {
+      answer = yield* statements.run(statement);
+    } catch (error) {
+      // An id that was not reserved may have caused the error.
+      if (source.shortages === null || isCrash(error) || isLimit(error)) throw error;
+      answer = [];
+    }
+    if (source.shortages !== null) throw new NeedsIds(statement.position, source.shortages);
     const digest = yield* digestOf(answer, opening.seed, context.slicer);
     const anyIdDigest =
       opening.mayWrite !== 'nothing' && rowIdsOf(answer).length > 0

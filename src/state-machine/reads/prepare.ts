@@ -3,6 +3,7 @@ import type { EngineLimits, Reader, Statement } from '../../../wasm/engine.ts';
 import type { UncheckedRead } from '../../../wasm/reader-thread/protocol.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import { FEATURE_LEVELS } from '../../wire/feature-level.ts';
+import { isSequencePragma } from '../../wire/sequences.ts';
 import { bindValues, shapeOf } from '../database/params.ts';
 import { emulateLonePragma, type Pragma, pragmaAt, refuseMore } from '../database/pragmas.ts';
 import { selectAllOf } from '../database/sql-text.ts';
@@ -23,7 +24,7 @@ export function prepareRead(
   pragma: Pragma | null,
   limits: () => EngineLimits,
 ): Statement {
-  if (pragma?.name === 'optimize') throw readOnlyError();
+  if (pragma?.name === 'optimize' || isSequencePragma(pragma?.name ?? '')) throw readOnlyError();
   if (pragma?.name === 'integrity_check' || pragma?.name === 'quick_check') reconnectTables(reader);
   const answer = pragma === null ? null : emulateReadPragma(pragma, limits);
   if (answer !== null) refuseMore(sql);

@@ -54,7 +54,7 @@ export function* begin(context: CommandContext, sql: Trusted, request: Begin): S
     for (const row of live) sql.run(ADD_TO_SCHEMA, ...row);
     for (const row of created) if (row[3] > 0) sql.run(ADD_TO_SCHEMA, ...hiddenRow(STAGED, row));
   });
-  createJournal(sql, request);
+  createJournal(sql, request, context.level);
   for (const [at, [type, name, table, , text]] of created.entries()) {
     sql.run(
       `INSERT INTO ${STAGED_SCHEMA} VALUES (?, ?, ?, ?, ?)`,

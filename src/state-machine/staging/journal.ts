@@ -13,6 +13,8 @@ import {
   STAGED_SCHEMA,
   SYSTEM_TABLES,
 } from '../../wire/import-steps.ts';
+import { SEQUENCES_TABLE } from '../../wire/sequences.ts';
+import * as Since from '../../wire/since.ts';
 import type { CommandContext } from '../database/executor.ts';
 
 /** Steps that run when the import is published, in pieces of at most `valueBytes`. */
@@ -52,13 +54,14 @@ export function importConflict(message: string): QuorliteError {
   return new QuorliteError('CONFLICT', message, { retryable: false });
 }
 
-export function createJournal(sql: Trusted, { id, name, checksum }: Begin): void {
+export function createJournal(sql: Trusted, { id, name, checksum }: Begin, level: number): void {
   sql.run(`CREATE TABLE ${JOURNAL} (id, name, state, slices, checksum, counts)`);
   sql.run(`INSERT INTO ${JOURNAL} VALUES (?, ?, 'loading', 0, ?, NULL)`, id, name, checksum);
   sql.run(`CREATE TABLE ${STAGED_SCHEMA} (type, name, tbl_name, sql, keys)`);
   sql.run(`CREATE TABLE ${DEFERRED} (slice, piece, bytes, PRIMARY KEY (slice, piece))`);
   for (const [table, columns] of SYSTEM_TABLES)
-    sql.run(`CREATE TABLE ${STAGED}${table} (${columns})`);
+    if (table !== SEQUENCES_TABLE || level >= Since.sequences)
+      sql.run(`CREATE TABLE ${STAGED}${table} (${columns})`);
 }
 
 /**

@@ -11,12 +11,13 @@ import {
   STAGED,
   STAGED_SCHEMA,
 } from '../../wire/import-steps.ts';
+import * as Since from '../../wire/since.ts';
 import type { CommandContext } from '../database/executor.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { runDeferred } from './deferred.ts';
 import { hiddenName, hiddenRow, type SchemaRow } from './hidden-schema.ts';
 import { ADD_TO_SCHEMA, importConflict, journalOf, offloadIfLarge, REPLACED } from './journal.ts';
-import { forgetTable, raiseCounters, takeSystemRows } from './system-rows.ts';
+import { forgetTable, raiseCounters, takeSequences, takeSystemRows } from './system-rows.ts';
 
 /** Returns the counts of deferred rows by table. A repeated request returns the same counts. */
 export function* publish(
@@ -49,6 +50,10 @@ export function* publish(
 
   const counts = yield* runDeferred(context, sql, request);
   if (request.isScript) raiseCounters(sql);
+  if (context.level >= Since.sequences) {
+    const replaced = new Set(outgoing);
+    takeSequences(context, sql, tablesIn(live.filter((row) => !replaced.has(row))));
+  }
   sql.run(`UPDATE ${JOURNAL} SET state = 'published', counts = ?`, JSON.stringify([...counts]));
   return counts;
 }

@@ -1,10 +1,12 @@
 /**
- * Imports into the system tables: AUTOINCREMENT counters, planner statistics and applied
- * migrations.
+ * Imports into the system tables: AUTOINCREMENT counters, planner statistics, applied
+ * migrations and sequences.
  */
 import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
-import { quotedName } from '../../sql/names.ts';
+import { foldCase, quotedName } from '../../sql/names.ts';
 import { objectKey, type Publish, STAGED } from '../../wire/import-steps.ts';
+import { SEQUENCES_TABLE } from '../../wire/sequences.ts';
+import type { CommandContext } from '../database/executor.ts';
 import { CREATE_MIGRATIONS } from '../database/migrations.ts';
 import { type SchemaRow, Tokens } from './hidden-schema.ts';
 import { hasTable } from './journal.ts';
@@ -36,6 +38,22 @@ export function takeSystemRows(
   if (replaced.includes(objectKey('table', 'quorlite_migrations')))
     sql.run('DELETE FROM quorlite_migrations');
   sql.run(`INSERT OR IGNORE INTO quorlite_migrations SELECT * FROM ${STAGED}quorlite_migrations`);
+}
+
+/** Enables the input's sequences, except for the `kept` tables, which the import has not created. */
+export function takeSequences(
+  { sequences }: CommandContext,
+  sql: Trusted,
+  kept: readonly string[],
+): void {
+  // The import may have begun at an earlier feature level.
+  if (!hasTable(sql, STAGED + SEQUENCES_TABLE)) return;
+  const isKept = new Set(kept.map(foldCase));
+  const rows = sql.run<[string, number | bigint]>(
+    `SELECT name, CAST(next AS INTEGER) FROM ${STAGED}${SEQUENCES_TABLE} WHERE typeof(name) = 'text' AND next NOTNULL`,
+  );
+  for (const [table, next] of rows)
+    if (!isKept.has(foldCase(table))) sequences.adopt(table, BigInt(next));
 }
 
 /** Never lowers a counter. */

@@ -15,6 +15,7 @@ const DIFFERENCES = {
   common: lines`
     void $.a.function('twice', (n) => 2 * n) ==> undefined
     $.describe(() => $.a.exec("PRAGMA key = 'secret'")) ==> ["SQLITE_AUTH", "not-applied", undefined]
+    $.describe(() => $.a.exec('PRAGMA quorlite_enable_sequence(t)')) ==> ["SQLITE_AUTH", "not-applied", undefined]
     $.describe(() => $.a.exec('INSERT INTO t VALUES (1, 1)')) ==> ["SQLITE_CONSTRAINT_UNIQUE", undefined, undefined]
     $.a.prepare('SELECT sum(twice(a)) a FROM t').get() ==> {a: 12}
     Object.entries($.a.prepare('SELECT NULL __proto__').get()) ==> [["__proto__", null]]`,

@@ -250,6 +250,23 @@ export function testDrizzle(project: Project, version: DrizzleVersion): void {
       expect(await names()).toHaveLength(12 + 16);
     });
 
+    test('with sequences, concurrent ones that return ids need no retry', async () => {
+      for (const table of ['users', 'posts']) await project.client.sequences.enable(table);
+      const concurrent = drizzle(project.client, { ...OPTIONS, transactionMode: 'concurrent' });
+      const written = barrier(4);
+      let runs = 0;
+      const made = await together(4, (i) =>
+        concurrent.transaction(async (tx) => {
+          runs++;
+          const [user] = await add(tx, `a${i}`, `b${i}`).returning();
+          const post = tx.insert(posts).values({ userId: user!.id }).returning();
+          return (await post.finally(written))[0]!;
+        }),
+      );
+      expect(runs).toBe(4);
+      expect(await db.select().from(posts)).toEqual(made.sort((a, b) => a.id - b.id));
+    });
+
     test('concurrent inserts whose ids are read afterwards need no retry', async () => {
       const written = barrier(4);
       let runs = 0;

@@ -409,6 +409,22 @@ test('withConcurrentTransactions does not retry inserts that return no id', asyn
   expect([runs, await prisma.user.count()]).toEqual([4, 4]);
 });
 
+test('with sequences, concurrent transactions that create rows do not conflict', async () => {
+  for (const table of ['User', 'Post']) {
+    await project.client.sequences.enable(table);
+    onTestFinished(async () => void (await project.client.sequences.disable(table)));
+  }
+  const concurrent = open({ transactionMode: 'concurrent' });
+  const written = barrier(4);
+  const made = await together<{ id: number }>(4, (i) =>
+    concurrent.$transaction((tx: Generated) => add(tx, `a${i}`).finally(written)),
+  );
+  expect(await prisma.user.findMany({ orderBy: { id: 'asc' } })).toEqual(
+    made.sort((a, b) => a.id - b.id),
+  );
+  expect(await prisma.post.count()).toBe(4);
+});
+
 test("with transactionMode 'concurrent', a plain client reports the conflict", async () => {
   const done = open({ transactionMode: 'concurrent' }).$transaction(async (tx: Generated) => {
     await add(tx, 'same');

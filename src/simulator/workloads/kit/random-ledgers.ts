@@ -10,6 +10,8 @@ const KEYS = ['id INTEGER PRIMARY KEY', 'id INTEGER PRIMARY KEY AUTOINCREMENT', 
 export interface LedgerTable {
   readonly name: string;
   readonly schema: string;
+  /** Whether it has an INTEGER PRIMARY KEY. */
+  readonly hasKey: boolean;
 }
 
 export function drawTables(random: Random): LedgerTable[] {
@@ -17,8 +19,9 @@ export function drawTables(random: Random): LedgerTable[] {
   return Array.from({ length: count }, (_, number) => {
     const name = `serial_${number}`;
     const time = random.pick(['0', NOW, NOW, 'CURRENT_TIMESTAMP']);
+    const key = random.pick(KEYS);
     const parts = [
-      `CREATE TABLE ${name} (${random.pick(KEYS)}, tag, k ${random.pick(['', 'UNIQUE'])},
+      `CREATE TABLE ${name} (${key}, tag, k ${random.pick(['', 'UNIQUE'])},
         v DEFAULT ${random.below(9)} CHECK (v >= 0), at DEFAULT (${time}), twice AS (v * 2) ${random.pick(['STORED', 'VIRTUAL'])})`,
     ];
     const trigger = (event: string, body: string): number =>
@@ -39,7 +42,7 @@ export function drawTables(random: Random): LedgerTable[] {
         random.pick(['BEFORE INSERT', 'AFTER INSERT', 'AFTER UPDATE']),
         `INSERT INTO serial_${random.below(number)} (tag, v) VALUES (new.tag, abs(new.rowid))`,
       );
-    return { name, schema: parts.join(';\n') };
+    return { name, schema: parts.join(';\n'), hasKey: key !== 'id' };
   });
 }
 
