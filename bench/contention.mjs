@@ -1,7 +1,7 @@
 /**
  * Compares the forms of a concurrent transaction with the same transaction under the write lock, on three durable nodes.
  * Each updates a random account and inserts a row into one table, and pauses for 1 ms before every call. Prints medians of
- * alternating rounds, and takes about 80 seconds.
+ * alternating rounds, and takes about a minute with up to 64 clients.
  *
  * It fails if a form is slower than 0.8 of the lock, or if reading the id of a sequence leaves less than 0.8 of the rate.
  *
@@ -140,7 +140,7 @@ try {
     INSERT INTO account SELECT value, 0 FROM generate_series(1, ${ACCOUNTS});
     CREATE TABLE history (id INTEGER PRIMARY KEY, account);
     CREATE TABLE numbered (id INTEGER PRIMARY KEY, account)`);
-  await db.sequences?.enable('numbered');
+  await db.sequences.enable('numbered');
   ({ leaderUrl } = await db.cluster.status());
   const chosen = Object.keys(FORMS).filter((name) => name.includes(values.only));
   const lockOf = (name) => FORMS[name].lock ?? 'lock';
