@@ -3,6 +3,7 @@
  * by the engine that was in force when it was written (rule C8).
  */
 import { type Engine, type EngineHost, SqlError, type Writer } from '../../../wasm/engine.ts';
+import { RowidHook } from '../../../wasm/sqlite/rowid-hook.ts';
 import { quotedName, quotedText } from '../../sql/names.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { ByteReader } from '../../wire/bytes.ts';
@@ -10,6 +11,7 @@ import { readBatchHeader, readCommand } from '../../wire/command.ts';
 import { type Entry, EntryKind, entryPayload } from '../../wire/entry.ts';
 import { FEATURE_LEVELS } from '../../wire/feature-level.ts';
 import { Op } from '../../wire/operation.ts';
+import { SEQUENCES_TABLE } from '../../wire/sequences.ts';
 import type { HeldEngines, StateMachine } from '../contract.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
 import { engineLimits } from '../settings/state.ts';
@@ -17,6 +19,7 @@ import { engineLimits } from '../settings/state.ts';
 const WITHOUT_SQL: readonly number[] = [Op.openSession, Op.closeSession, Op.tick, Op.settings];
 const OBJECTS = `SELECT type, name FROM sqlite_schema
   WHERE type IN ('table', 'view') OR (type = 'index' AND sql LIKE '%libsql_vector_idx%')`;
+const SEQUENCES = `SELECT name FROM ${SEQUENCES_TABLE} LIMIT 1`;
 const HOST: EngineHost = { wallMs: () => 0, monotonicMs: () => 0, random: () => {} };
 
 /** The engine's name, as it appears in hellos, identities, checkpoints and the log. */
@@ -129,6 +132,12 @@ function compileSchema(machine: StateMachine, engine: Engine): Map<string, strin
       writer.featureLevel = FEATURE_LEVELS[1];
       return rowsOf(writer, OBJECTS);
     });
+    if (objects !== undefined && !new RowidHook(writer!).isSupported) {
+      // The query fails if there has never been a sequence.
+      const [name] = attempt(SEQUENCES, '', () => rowsOf(writer!, SEQUENCES))?.[0] ?? [];
+      failures.delete(SEQUENCES);
+      if (name !== undefined) failures.set(SEQUENCES, `the sequence of ${quotedName(name)}`);
+    }
     for (const [type, name] of objects ?? []) {
       const [table, what] = [quotedName(name!), `${type} ${quotedName(name!)}`];
       const compile = (sql: string) =>

@@ -142,6 +142,7 @@ describe('an operator', () => {
     ['a full-text table', 'CREATE VIRTUAL TABLE x USING fts5(a)', 'DROP TABLE x'],
     ['an R-Tree', 'CREATE VIRTUAL TABLE x USING rtree(id, a, b)', 'DROP TABLE x'],
     ['a vector index', 'CREATE INDEX x ON v (libsql_vector_idx(embedding))', 'DROP INDEX x'],
+    ['a sequence', 'PRAGMA quorlite_enable_sequence(v)', 'PRAGMA quorlite_disable_sequence(v)'],
     ['a view', 'CREATE VIEW x AS SELECT fts5_source_id() FROM t', 'DROP VIEW x'],
     [
       'a trigger',
@@ -152,7 +153,7 @@ describe('an operator', () => {
     const cluster = new Switching([sqlite, sqljs], { size: 1 });
     // It fails on both engines, and so is no obstacle.
     cluster.execute(1, 'CREATE VIEW broken AS SELECT * FROM nothing_here');
-    cluster.execute(1, 'CREATE TABLE v (embedding F32_BLOB(2))');
+    cluster.execute(1, 'CREATE TABLE v (id INTEGER PRIMARY KEY, embedding F32_BLOB(2))');
     cluster.execute(1, create);
     const before = cluster.converge();
     await expect(cluster.switchTo('sqljs')).rejects.toMatchObject({ code: 'NOT_SUPPORTED' });
