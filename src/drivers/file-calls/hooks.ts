@@ -5,7 +5,12 @@
 import { syncBuiltinESMExports } from 'node:module';
 import { resolve } from 'node:path';
 import { isPermitted } from '../../util/permissions.ts';
-import { hasDatabaseExtension, JOURNAL_SUFFIX, SIDECAR_SUFFIX } from '../mirror/file-names.ts';
+import {
+  hasDatabaseExtension,
+  hasSourceName,
+  JOURNAL_SUFFIX,
+  SIDECAR_SUFFIX,
+} from '../mirror/file-names.ts';
 import {
   type FileCall,
   type FileCalls,
@@ -170,7 +175,9 @@ function mayConcernDatabase(state: HookState, kind: Kind, args: Args): boolean {
     case 'stat':
       if (mayConcernDatabase(state, 'read', args)) return true;
       // It may be a directory that only the cluster has.
-      return state.asksForDirectories && !isPackage(path) && !existsSync(path);
+      return (
+        state.asksForDirectories && !isPackage(path) && !hasSourceName(path) && !existsSync(path)
+      );
     case 'read':
       return (state.isDriverLoaded || state.asksForFiles) && hasDatabaseName(state, path);
     case 'open':

@@ -8,6 +8,13 @@ export function hasDatabaseExtension(name: string): boolean {
   return /\.(?:sqlite3?|db3?)$/i.test(name);
 }
 
+/** Whether a path is that of a module or of settings. Loaders test for many, so none is looked up as a directory. */
+export function hasSourceName(path: string): boolean {
+  return /\.(?:[cm]?[jt]sx?|json[c5]?|map|node|wasm|ya?ml|toml)$|(?:^|[\\/])\.env(?:\.[\w.]+)?$/.test(
+    path,
+  );
+}
+
 /** Every sidecar has this file. A directory without it is the user's, whatever its name is. */
 export const SIDECAR_TAG = 'quorlite-sidecar';
 

@@ -93,7 +93,6 @@ export type PathRequest =
       readonly decrypts?: boolean;
     }
   | ({ readonly op: 'list'; readonly path: string } & Listing)
-  | { readonly op: 'directories' }
   | { readonly op: 'remove'; readonly paths: readonly string[] }
   /** `files` are those below `from` if that is a directory, and otherwise null. */
   | {
@@ -113,12 +112,6 @@ export interface Listing {
   readonly files: readonly string[];
 }
 
-export interface DatabaseDirectories {
-  readonly directories: readonly string[];
-  /** Directories with too many databases below them to list. */
-  readonly trees: readonly string[];
-}
-
 export interface PathResults {
   exists: undefined;
   isMirrored: boolean;
@@ -130,8 +123,6 @@ export interface PathResults {
   } | null;
   /** The database files there. */
   list: readonly string[];
-  /** Null if the cluster does not respond soon. */
-  directories: DatabaseDirectories | null;
   /** The files that it has removed. */
   remove: readonly string[];
   /** False if no database is involved, and nothing was done. */

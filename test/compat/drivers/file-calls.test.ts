@@ -305,15 +305,14 @@ describe.skipIf(NODE_24.missing)(`calls on database files ${NODE_24.missing}`, (
       `fs.rmSync('tenants', { recursive: true })`,
     ])
       expect(await app.failure(call), call).toMatchObject({ code: 'EIO' });
-    expect((await app.failure(`fs.existsSync('archive')`)).message).toContain('127.0.0.1');
-    expect(await app.run(`return ['.env', 'config.json'].map(fs.existsSync)`)).toEqual([
-      false,
-      false,
-    ]);
+    for (const name of ['archive', '.data', 'example.com'])
+      expect((await app.failure(`fs.existsSync('${name}')`)).message).toContain('127.0.0.1');
+    const sources = `['.env', '.env.local', 'config.json', 'lib/a.tsx', 'node_modules/a']`;
+    expect(await app.run(`return ${sources}.filter(fs.existsSync)`)).toEqual([]);
     expect(readdirSync(join(cwd, 'tenants'))).toEqual(['.gitkeep']);
   });
 
-  test('on a tree do not miss the first database that another instance has just put there', async () => {
+  test('do not miss the first database that another instance has just put there', async () => {
     const { env, node } = await startCluster();
     const one = startApplication(scratchDirectory(), { ...env, QUORLITE_TIMEOUT_MS: '1500' });
     const two = startApplication(scratchDirectory(), env);
@@ -324,10 +323,19 @@ describe.skipIf(NODE_24.missing)(`calls on database files ${NODE_24.missing}`, (
     await two.run(`add('new/a.db', 2)`);
     expect(await one.run(`fs.renameSync('new', 'old'); return values('old/a.db')`)).toEqual([2]);
 
-    await one.run(`fs.readdirSync('later')`);
+    const look = `return [fs.readdirSync('later'), fs.existsSync('.hidden'), fs.existsSync('example.com')]`;
+    expect(await one.run(look)).toEqual([[], false, false]);
+    for (const name of ['later@b.db', '_@.hidden@a.db', 'example.com@a.db'])
+      await node.client.databases.create(name);
+    expect(await one.run(look)).toEqual([['b.db'], true, true]);
+    await two.run(`fs.mkdirSync('three.js'); add('three.js/a.db', 1)`);
+    await eventually(() => two.stderr.includes('three.js has a database, but is named like'));
+
+    await one.run(`fs.rmSync('later/b.db'); fs.mkdirSync('idle'); fs.readdirSync('idle')`);
     await two.run(`add('later/a.db', 3)`);
     await node.shutdown();
     for (const call of [
+      `fs.readdirSync('idle')`,
       `fs.rmSync('later', { recursive: true })`,
       `fs.rmdirSync('later')`,
       `fs.renameSync('later', 'other')`,

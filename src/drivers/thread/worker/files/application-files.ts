@@ -1,11 +1,12 @@
 /** Opens and reads the application's files: it decides what may happen to the file at a path, and shares the mirrors. */
 import { mkdirSync, statSync, writeFileSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { dirname, relative, sep } from 'node:path';
 import { fingerprintOf, importedMark, renamedMark } from '../../../../import/sqlite/file-marks.ts';
 import { codeOf } from '../../../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../../../util/error.ts';
 import { hasOtherReaders } from '../../../foreign-locks.ts';
 import { LocalFiles } from '../../../local-files.ts';
+import { hasSourceName } from '../../../mirror/file-names.ts';
 import { withCopy } from '../../../mirror/in-place.ts';
 import { withMirrorLock } from '../../../mirror/lock.ts';
 import { createMarker, placeMarker, restamp } from '../../../mirror/placement.ts';
@@ -27,9 +28,11 @@ import {
   databaseMissing,
   disagreement,
   encryptedImport,
+  namedLikeSource,
   removedOutside,
 } from './messages.ts';
 import { Mirror } from './mirror.ts';
+import { Outage } from './outage.ts';
 import { reportPlainCopies, reportUnopenedFiles } from './plain-files.ts';
 import { UndoPoints } from './undo-points.ts';
 import { notCurrent, reportUntouched } from './untouched.ts';
@@ -61,6 +64,7 @@ export class ApplicationFiles {
   readonly names: DatabaseNames;
   readonly local: LocalFiles;
   readonly inUse: InUse = new InUse();
+  readonly outage: Outage;
   /** Whether a connection of this thread has the write lock of that file. */
   readonly holdsLock: (path: string) => boolean;
   /** The paths whose databases the application has just deleted or renamed. A file that it puts there is imported immediately. */
@@ -83,6 +87,10 @@ export class ApplicationFiles {
     this.local = new LocalFiles(settings.env, settings.root);
     this.holdsLock = holdsLock;
     this.#hosts = hosts;
+    this.outage = new Outage(settings.timeoutMs, async () => {
+      const { host, locator } = await this.access();
+      return locator.read((options) => host.client.databases.list({ ...options, limit: 1 }));
+    });
   }
 
   async access(): Promise<Access> {
@@ -171,6 +179,8 @@ export class ApplicationFiles {
       for (const text of reportUntouched(location, report)) this.noticeOnce(text);
       return { name, mirror: null };
     }
+    const hidden = relative(this.names.root, dirname(path)).split(sep).find(hasSourceName);
+    if (hidden !== undefined) this.noticeOnce(namedLikeSource(hidden));
     this.vacated.delete(path);
     const shared = this.#share(location);
     shared.connections++;

@@ -1,58 +1,22 @@
 /** Makes a directory show the files whose databases the cluster has, before the application lists, copies or removes it. */
 import { existsSync, mkdirSync, statSync } from 'node:fs';
 import { dirname, join, relative, sep } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { DatabaseInfo } from '../../../../wire/databases.ts';
 import { hasDatabaseExtension } from '../../../mirror/file-names.ts';
 import { glance } from '../../../mirror/stamp.ts';
-import type { DatabaseDirectories, Listing, PathResults } from '../../protocol.ts';
+import type { Listing, PathResults } from '../../protocol.ts';
+import { hasCode } from '../retry.ts';
 import type { ApplicationFiles } from './application-files.ts';
 
-const PAGE_SIZE = 1000;
-const MAX_PAGES = 5;
-/** The caller of `findDirectories` is probably about to use a directory without databases. */
-const WAIT_MS = 2000;
-
-async function databasesOf(
-  files: ApplicationFiles,
-  filter: { prefix: string; after?: string | undefined; limit?: number },
-): Promise<DatabaseInfo[]> {
+async function databasesOf(files: ApplicationFiles, prefix: string): Promise<DatabaseInfo[]> {
   const { host, locator } = await files.access();
-  return locator.read((options) => host.client.databases.list({ ...options, ...filter }));
-}
-
-/** Null if the cluster does not respond soon. */
-export async function findDirectories(
-  files: ApplicationFiles,
-): Promise<DatabaseDirectories | null> {
-  const timer = new AbortController();
-  const late = sleep(WAIT_MS, null, timer);
-  return Promise.race([scanDirectories(files), late])
-    .catch(() => null)
-    .finally(() => timer.abort());
-}
-
-/** After a full result page, it skips the rest of that top-level directory. */
-async function scanDirectories(files: ApplicationFiles): Promise<DatabaseDirectories> {
-  const { names } = files;
-  const directories = new Set(names.assignedPaths.map(dirname));
-  const trees: string[] = [];
-  let after: string | undefined;
-  for (let page = 0; page < MAX_PAGES; page++) {
-    const found = await databasesOf(files, { prefix: names.prefix, after, limit: PAGE_SIZE });
-    for (const { name } of found) {
-      const path = hasDatabaseExtension(name) ? names.pathOf(name) : null;
-      if (path !== null) directories.add(dirname(path));
-    }
-    if (found.length < PAGE_SIZE) return { directories: [...directories], trees };
-    const { name } = found.at(-1)!;
-    const top = /^(?:_home@|_abs@|_@)?[\w.-]+@(?!@)/.exec(name.slice(names.prefix.length))?.[0];
-    const inside = top && names.pathOf(`${names.prefix}${top}x`);
-    if (inside) trees.push(dirname(inside));
-    // This character sorts after all that a name can have.
-    after = top ? `${names.prefix}${top}~` : name;
+  try {
+    return await locator.read((options) => host.client.databases.list({ ...options, prefix }));
+  } catch (error) {
+    // A cluster below feature level 4 has no catalog.
+    if (hasCode(error, 'NOT_SUPPORTED')) return [];
+    throw error;
   }
-  return { directories: [...directories], trees: [...trees, names.root] };
 }
 
 export async function listDirectory(
@@ -62,7 +26,7 @@ export async function listDirectory(
 ): Promise<PathResults['list']> {
   const { names, local } = files;
   const ids = new Map<string, number | null>(names.assignedPaths.map((path) => [path, null]));
-  for (const { name, id } of await databasesOf(files, { prefix: names.prefixOf(directory) })) {
+  for (const { name, id } of await databasesOf(files, names.prefixOf(directory))) {
     const path = hasDatabaseExtension(name) ? names.pathOf(name) : null;
     if (path !== null) ids.set(path, id);
   }

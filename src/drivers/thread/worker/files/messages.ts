@@ -65,3 +65,7 @@ export function keyMissing(path: string): QuorliteError {
 export function encryptedImport(path: string, name: string): string {
   return `${path} was imported into the encrypted database ${name}, and is now a marker that other programs cannot open. The original was not kept. To make it an ordinary file again, run: ${command('file', 'release', path)}`;
 }
+
+export function namedLikeSource(directory: string): string {
+  return `the directory ${directory} has a database, but is named like a module or a settings file. On a machine that lacks it, exists and stat report it as missing until it or its parent is listed. Rename it if the application tests for it`;
+}

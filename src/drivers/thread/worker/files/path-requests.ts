@@ -3,10 +3,9 @@ import { codeOf } from '../../../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../../../util/error.ts';
 import type { PathRequest, Request } from '../../protocol.ts';
 import type { ApplicationFiles } from './application-files.ts';
-import { findDirectories, listDirectory } from './listing.ts';
+import { listDirectory } from './listing.ts';
 
-const OPERATIONS =
-  /^(?:exists|isMirrored|read|list|directories|remove|move|status|fetch|import|undo)$/;
+const OPERATIONS = /^(?:exists|isMirrored|read|list|remove|move|status|fetch|import|undo)$/;
 /** A delete, rename or overwrite begins when the previous one has ended, as it would in the file system. */
 let lastChange: Promise<unknown> = Promise.resolve();
 
@@ -30,13 +29,11 @@ export async function runPathRequest(
 async function run(files: ApplicationFiles, request: PathRequest): Promise<unknown> {
   switch (request.op) {
     case 'exists':
-      return files.exists(request.path);
+      return files.outage.guard(() => files.exists(request.path));
     case 'read':
       return files.read(request.path, request.holds, request.decrypts);
     case 'list':
-      return listDirectory(files, request.path, request);
-    case 'directories':
-      return findDirectories(files);
+      return files.outage.guard(() => listDirectory(files, request.path, request));
     case 'isMirrored':
     case 'remove':
     case 'move': {
