@@ -14,7 +14,7 @@ import {
   renameEntry,
   syncDirectory,
 } from '../../runtime/servers/directory-entries.ts';
-import { hasOtherReaders } from '../foreign-locks.ts';
+import { hasOtherReaders, seesAllLocks } from '../foreign-locks.ts';
 import { syncData, writeAt } from './page-io.ts';
 import { copyPermissions, journalBeside, type Sidecar } from './sidecar.ts';
 
@@ -47,6 +47,7 @@ export async function withCopy<T>(
 
 /** A connection in WAL mode would write its checkpoints to the mirror. */
 async function mayBeOpen(file: string): Promise<boolean> {
+  if (!seesAllLocks()) return true;
   return (process.platform !== 'linux' && existsSync(`${file}-wal`)) || hasOtherReaders(file);
 }
 

@@ -7,11 +7,12 @@ import { type HashHalves, PAGE_SIZE, type PageHasher, type Pin } from '../../../
 import { removeEntry, syncDirectory } from '../../runtime/servers/directory-entries.ts';
 import { diskSpace } from '../../runtime/servers/system.ts';
 import { QuorliteError } from '../../util/error.ts';
+import { seesAllLocks } from '../foreign-locks.ts';
 import { JOURNAL_FILE, Journal, type JournalEnd } from './journal.ts';
 import type { MirrorLock } from './lock.ts';
 import { inSlices, readAt, syncData, writeAt } from './page-io.ts';
 import { copyPermissions, type MirrorContent, type Sidecar } from './sidecar.ts';
-import { type Stamp, stampHeader } from './stamp.ts';
+import { type Stamp, stampHeader, tornHeader } from './stamp.ts';
 
 const ZERO: HashHalves = { lo: 0, hi: 0 };
 /** A large write leaves this much of the disk to the node's log, or a twentieth of a small disk. */
@@ -123,6 +124,12 @@ export class MirrorWriter {
       if (known?.hash === pin.hash && base.place === stamp.place && isWhole) {
         // Only the file's time has changed.
         sidecar.writeRecord({ ...this.#record(), content: known });
+        return true;
+      }
+      if (!seesAllLocks()) {
+        await this.create();
+        // A running read finishes on the old file. The next one of that connection must not return the old state.
+        if (fstatSync(descriptor).nlink === 0) writeAt(descriptor, tornHeader(header), 0);
         return true;
       }
       const pages = [1, ...found.pages];

@@ -1,5 +1,5 @@
 /** The file at the application's path, as other programs and the operator see it. */
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import {
   copyFileSync,
@@ -37,6 +37,8 @@ vi.setConfig({ testTimeout: 120_000 });
 const CREATE = "CREATE TABLE t (value, padding); INSERT INTO t VALUES ('old', 0)";
 const WRITE = "INSERT INTO t VALUES ('foreign', 0)";
 const READ_ONLY = 'attempt to write a readonly database';
+const CONTAINER = ['unshare', '-Urpf', '--mount-proc', '--kill-child'];
+const canUnshare = spawnSync(CONTAINER[0]!, [...CONTAINER.slice(1), 'perl', '-e0']).status === 0;
 const BOTH_COMMANDS = /file fetch .*file import /;
 
 describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
@@ -263,6 +265,33 @@ describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
     expect(await runOnce(scratchDirectory(), proxied, read)).toBe(-1);
     expect(received).toBeGreaterThan(8_000_000);
   });
+
+  test.runIf(canUnshare).each(['with', 'without'])(
+    'does not change under a reader outside its container, %s Perl',
+    async (how) => {
+      const cwd = scratchDirectory();
+      const search = how === 'with' ? [] : ['env', 'PATH=/nonexistent'];
+      const command = [...CONTAINER, ...search, ...NODE_24.command];
+      const app = startApplication(cwd, {}, { ...NODE_24, command });
+      await app.run(`self.db = new DatabaseSync('a.db');
+        for (let i = 0; i < 20; i++) insert(self.db, 0); self.db.exec('PRAGMA wal_checkpoint')`);
+      const { ino } = statSync(join(cwd, 'a.db'));
+      const reader = startOriginal(cwd);
+      await reader.run(`self.db = new DatabaseSync('a.db');
+        self.rows = self.db.prepare('SELECT value FROM t').iterate(); self.rows.next()`);
+      const update = `self.db.exec('UPDATE t SET value = 1; PRAGMA wal_checkpoint')`;
+      if (how === 'with') expect((await app.failure(update)).message).toContain('is reading');
+      else await app.run(update);
+      const rest = await reader.run(`return [...self.rows].map(({ value }) => value)`);
+      expect(rest).toEqual(Array(19).fill(0));
+
+      await app.run(update);
+      const next = await reader.run('return valuesOf(self.db)').catch(({ message }) => message);
+      expect(next).toEqual(how === 'with' ? Array(20).fill(1) : 'file is not a database');
+      expect(statSync(join(cwd, 'a.db')).ino === ino).toBe(how === 'with');
+      expect(withSqlite(join(cwd, 'a.db'))).toEqual(Array(20).fill(1));
+    },
+  );
 
   test.runIf(process.platform === 'linux')(
     'shows other programs whole commits while two processes update it',

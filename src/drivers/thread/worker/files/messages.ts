@@ -69,3 +69,7 @@ export function encryptedImport(path: string, name: string): string {
 export function namedLikeSource(directory: string): string {
   return `the directory ${directory} has a database, but is named like a module or a settings file. On a machine that lacks it, exists and stat report it as missing until it or its parent is listed. Rename it if the application tests for it`;
 }
+
+export function rewritesWholeFile(path: string): string {
+  return `each update of ${path} writes the whole file, because this process cannot see the locks of all other programs. To avoid that, install perl, and on Deno also allow running programs`;
+}

@@ -4,6 +4,7 @@ import type { Pin } from '../../../../../wasm/page-store.ts';
 import { codeOf } from '../../../../runtime/servers/directory-entries.ts';
 import type { StateMachine } from '../../../../state-machine/contract.ts';
 import { asQuorliteError, QuorliteError } from '../../../../util/error.ts';
+import { seesAllLocks } from '../../../foreign-locks.ts';
 import { Journal } from '../../../mirror/journal.ts';
 import { type MirrorLock, withMirrorLock } from '../../../mirror/lock.ts';
 import { type MirroredFile, markerOf, placeMarker } from '../../../mirror/placement.ts';
@@ -15,7 +16,7 @@ import type { PathResults } from '../../protocol.ts';
 import type { Host, LocalReplica } from '../host.ts';
 import { notice } from '../log.ts';
 import { hasCode, withRetries } from '../retry.ts';
-import { changedOutside, disagreement, fileDeleted, removedOutside } from './messages.ts';
+import { changedOutside, disagreement, fileDeleted, removedOutside, rewritesWholeFile } from './messages.ts';
 
 /** After an update, the next one in the background waits for `factor` times its duration, within these bounds. */
 const PAUSE = { factor: 30, leastMs: 500, mostMs: 30_000 } as const;
@@ -23,6 +24,8 @@ const PAUSE = { factor: 30, leastMs: 500, mostMs: 30_000 } as const;
 const POSTPONE_MS = 5000;
 /** With more written pages, an update compares the whole file. */
 const MAX_WRITTEN = 65_536;
+/** From this size on, rewriting the whole file at each update is worth a message. */
+const LARGE_PAGES = 2560;
 
 export interface MirrorDeps {
   readonly timeoutMs: number;
@@ -328,6 +331,7 @@ export class Mirror {
     this.#heldSince = isHeld ? (this.#heldSince ?? performance.now()) : null;
     if (isHeld && mayWait && performance.now() - this.#heldSince! < POSTPONE_MS) return false;
     const isUntouched = known === undefined || sidecar.readRecord()?.state === stateOf(path);
+    if (pin.pageCount >= LARGE_PAGES && !seesAllLocks()) this.#notice(rewritesWholeFile(path));
     if (kind === 'marker' && !isHeld) await writer.fill();
     else if (kind === 'marker' || (isHeld && isUntouched)) await writer.create();
     else if (!(await writer.update(base, known, isUntouched ? written : null)))
