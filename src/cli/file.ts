@@ -1,5 +1,6 @@
 /** `quorlite file`: the operator's commands on the database file of an application that uses a drop-in driver. */
 
+import { copyKeys } from '../drivers/mirror/encrypted-copy.ts';
 import { releaseMirror } from '../drivers/mirror/release.ts';
 import { Sidecar } from '../drivers/mirror/sidecar.ts';
 import { inspect, placeOf } from '../drivers/mirror/stamp.ts';
@@ -7,6 +8,7 @@ import { realPath } from '../drivers/names.ts';
 import { runAsync } from '../drivers/task.ts';
 import { filesWith } from '../drivers/thread/files.ts';
 import type { FileStatus } from '../drivers/thread/protocol.ts';
+import { keysOf, readConfig } from '../drivers/thread/worker/environment.ts';
 import { QuorliteError } from '../util/error.ts';
 import type { Command, Definition, Invocation } from './command.ts';
 import { UsageError } from './usage.ts';
@@ -19,7 +21,7 @@ const ENVIRONMENT =
 const KINDS: { readonly [kind in FileStatus['file']]: string } = {
   mirror: 'a mirror of the database',
   marker: 'a marker: the data has not been downloaded',
-  encrypted: 'a marker: the database is encrypted',
+  encrypted: 'an encrypted copy of the database',
   missing: 'missing or empty',
   untouched: 'not updated, as in release 0.4',
   ordinary: 'an ordinary file',
@@ -48,7 +50,7 @@ export const fileCommand: Definition = {
       name: 'release',
       summary: 'Turn a mirror, or a copy of one, into an ordinary SQLite file',
       argumentSyntax: 'FILE',
-      details: `Stop the application first. If the cluster responds, the file is updated before that. Otherwise it has the data of its last\nupdate, which can lack the last seconds before a crash. The database is not changed. The marker of an encrypted database needs\nthe cluster and the key, and becomes an unencrypted file. ${ENVIRONMENT}`,
+      details: `Stop the application first. If the cluster responds, the file is updated before that. Otherwise it has the data of its last\nupdate, which can lack the last seconds before a crash. The database is not changed. An encrypted file needs its key, and\nbecomes an unencrypted one. ${ENVIRONMENT}`,
       examples: ['quorlite file release data/app.db'],
       run: release,
     },
@@ -97,13 +99,8 @@ async function release(invocation: Invocation): Promise<void> {
   const isEncrypted = found.kind === 'marker' && found.isEncrypted;
   const isLive = found.stamp?.place === placeOf(path) && (isEncrypted || new Sidecar(path).exists);
   const problem = isLive ? await catchUp(path, env) : null;
-  if (isEncrypted && problem !== null) {
-    throw new QuorliteError('NOT_READY', `${path} cannot be decrypted: ${problem}`, {
-      retryable: false,
-      hint: "it needs the cluster, and the application's QUORLITE_ variables, including QUORLITE_ENCRYPTION_KEY",
-    });
-  }
-  const index = await releaseMirror(path, LOCK_WAIT_MS);
+  const keys = isEncrypted ? copyKeys(keysOf(readConfig(env))) : [];
+  const index = await releaseMirror(path, LOCK_WAIT_MS, keys);
   if (index !== null && problem !== null)
     output.note(
       `the file may lack the latest writes, because it could not be updated: ${problem}`,

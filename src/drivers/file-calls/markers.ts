@@ -1,4 +1,4 @@
-/** With encryption at rest, a database's file is only a marker. A call gets the database's size, and cannot read the bytes. */
+/** With encryption at rest, a database's file is a marker and an encrypted copy. A call gets the database's size, and cannot read the bytes. */
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { glance } from '../mirror/stamp.ts';
@@ -13,7 +13,7 @@ type Sizes = { size?: number | bigint; isFile?: unknown } | undefined;
 function cannotRead(path: string): QuorliteError {
   return new QuorliteError(
     'NOT_SUPPORTED',
-    `${path} cannot be read or copied, because its database is encrypted and the file is only a marker`,
+    `${path} cannot be read or copied, because it is encrypted`,
     { hint: 'for an unencrypted copy, use backup(), serialize() or VACUUM INTO' },
   );
 }

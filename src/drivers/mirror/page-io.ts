@@ -2,9 +2,15 @@
 import { fdatasync, readSync, writeSync } from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { PAGE_SIZE } from '../../../wasm/page-store.ts';
+import { diskSpace } from '../../runtime/servers/system.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { MirrorLock } from './lock.ts';
 
 const SLICE_PAGES = 256;
+/** A large write leaves this much of the disk to the node's log, or a twentieth of a small disk. */
+const RESERVE_BYTES = 256 * 1024 * 1024;
+const LARGE_PAGES = 256;
 
 /** Calls `run` for consecutive ranges of `count` pages, for as long as the lock is held. */
 export async function inSlices(
@@ -39,4 +45,11 @@ export function writeAt(descriptor: number, bytes: Uint8Array, offset: number): 
 
 export function syncData(descriptor: number): Promise<void> {
   return promisify(fdatasync)(descriptor);
+}
+
+/** The mirror must not take the space that a commit needs. */
+export function expectSpace(path: string, pages: number): void {
+  const space = pages < LARGE_PAGES ? null : diskSpace(path);
+  if (space?.size && pages * PAGE_SIZE > space.free - Math.min(RESERVE_BYTES, space.size / 20))
+    throw new QuorliteError('STORAGE_FAILED', 'its disk is nearly full', { hint: 'free space' });
 }

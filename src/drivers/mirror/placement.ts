@@ -4,22 +4,36 @@ import { dirname } from 'node:path';
 import { HEADER, headerField } from '../../../wasm/file-header.ts';
 import { codeOf } from '../../runtime/servers/directory-entries.ts';
 import type { LogIndex } from '../../wire/entry.ts';
+import { paddedMarker } from './encrypted-copy.ts';
 import { overwriteFile } from './in-place.ts';
 import { Journal } from './journal.ts';
 import type { MirrorLock } from './lock.ts';
 import { copyPermissions, journalBeside, type Sidecar, stateOf } from './sidecar.ts';
-import { editHeader, inspect, markerText, type Origin, placeOf, stampHeader } from './stamp.ts';
+import {
+  editHeader,
+  hasData,
+  inspect,
+  markerText,
+  type Origin,
+  placeOf,
+  stampHeader,
+  writeStart,
+} from './stamp.ts';
 
 export interface MirroredFile extends Origin {
   readonly path: string;
   /** The name of its database. */
   readonly name: string;
-  /** With encryption at rest, the file stays a marker. */
+  /** With encryption at rest, the file is a marker and an encrypted copy. */
   readonly isEncrypted: boolean;
 }
 
-export function markerOf({ path, name, cluster, id, isEncrypted }: MirroredFile): string {
-  return markerText({ cluster, id, index: 0, place: placeOf(path) }, name, isEncrypted);
+/** `index` is that of the encrypted copy that follows it. */
+export function markerOf(
+  { path, name, cluster, id, isEncrypted }: MirroredFile,
+  index: LogIndex = 0,
+): string {
+  return markerText({ cluster, id, index, place: placeOf(path) }, name, isEncrypted);
 }
 
 /** Creates the marker and its directory, unless there is a file. */
@@ -70,18 +84,26 @@ export async function restamp(
   const { path, name, cluster, id } = file;
   await new Journal(sidecar, lock).recover();
   const found = inspect(path);
-  if (found.kind !== 'mirror') return void placeMarker(sidecar, file, found.kind === 'ordinary');
+  if (found.stamp === undefined || !hasData(found))
+    return void placeMarker(sidecar, file, found.kind === 'ordinary');
   const record = sidecar.readRecord();
-  const isKnown = record?.content?.index === found.stamp.index && record.state === stateOf(path);
+  const isUntouched = record?.state === stateOf(path);
   const stamp = { cluster, id, index: index ?? found.stamp.index, place: placeOf(path) };
   const { atime, mtime } = statSync(path);
   sidecar.removeRecord();
-  editHeader(path, (header) =>
-    stampHeader(header, stamp, headerField(header, HEADER.changeCounter)),
-  );
+  if (found.kind === 'marker')
+    writeStart(path, paddedMarker(markerOf({ ...file, isEncrypted: true }, stamp.index)));
+  else
+    editHeader(path, (header) =>
+      stampHeader(header, stamp, headerField(header, HEADER.changeCounter)),
+    );
   keepTimes(path, atime, mtime);
-  const content = isKnown ? { ...record.content!, index: stamp.index } : undefined;
-  sidecar.writeRecord({ cluster, id, database: name, content, kept: record?.kept });
+  const isKnown = (known?: LogIndex): boolean => isUntouched && known === found.stamp.index;
+  const content = isKnown(record?.content?.index)
+    ? { ...record!.content!, index: stamp.index }
+    : undefined;
+  const copyIndex = isKnown(record?.copyIndex) ? stamp.index : undefined;
+  sidecar.writeRecord({ cluster, id, database: name, content, copyIndex, kept: record?.kept });
 }
 
 /** A rename does not change them, and programs prune their backups by age. */

@@ -1,17 +1,26 @@
 /** The unencrypted copies of a database that can be at and beside its path although the driver has a key. */
 import { readdirSync, statSync } from 'node:fs';
 import { removeEntry } from '../../runtime/servers/directory-entries.ts';
-import { Sidecar } from './sidecar.ts';
-import { glance } from './stamp.ts';
+import { journalBeside, Sidecar } from './sidecar.ts';
+import { glance, hasData, hasEncryptedCopy, inspect } from './stamp.ts';
 
 /** The journal of a mirror, and what an interrupted update or import leaves. */
 const WORKING_FILES = ['journal', 'new', 'copy'];
 /** Displaced files, which may have data that the database lacks, and what the application writes over the file. */
 const KEPT = /^(?:original|overwrite)-/;
 
+const MAX_MARKER_BYTES = 512;
+
 /** The caller holds the lock. */
 export function removeWorkingCopies(sidecar: Sidecar): void {
   for (const name of WORKING_FILES) removeEntry(sidecar.pathOf(name));
+}
+
+/** Whether a crash has left pages or a journal of the imported file with the marker that replaced it. */
+export function hasRemains(path: string): boolean {
+  const found = glance(path);
+  if (found.kind !== 'marker' || hasData(found)) return false;
+  return statSync(path).size > MAX_MARKER_BYTES || journalBeside(path) !== undefined;
 }
 
 /** `path` must have a database. */
@@ -20,7 +29,8 @@ export function plainCopiesOf(path: string): string[] {
   const names = sidecar.exists ? readdirSync(sidecar.directory) : [];
   const copies = names
     .filter((name) => KEPT.test(name) || WORKING_FILES.includes(name))
-    .map((name) => sidecar.pathOf(name));
-  if (/^(?:mirror|ordinary)$/.test(glance(path).kind)) copies.unshift(path);
+    .map((name) => sidecar.pathOf(name))
+    .filter((copy) => !hasEncryptedCopy(inspect(copy)));
+  if (/^(?:mirror|ordinary)$/.test(glance(path).kind) || hasRemains(path)) copies.unshift(path);
   return copies.filter((copy) => statSync(copy, { throwIfNoEntry: false })?.size);
 }

@@ -1,16 +1,26 @@
 /** Turns a mirror, or a copy of one, into an ordinary SQLite file. It needs no cluster. */
+import { randomUUID } from 'node:crypto';
+import { statSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import { removeEntry } from '../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
+import { type CopyKeys, type OpenCopy, openCopy } from './encrypted-copy.ts';
 import { JOURNAL_FILE, Journal } from './journal.ts';
 import { withMirrorLock } from './lock.ts';
-import { Sidecar } from './sidecar.ts';
-import { clearStamp, editHeader, inspect } from './stamp.ts';
+import { copyPermissions, Sidecar } from './sidecar.ts';
+import { clearStamp, editHeader, hasEncryptedCopy, inspect } from './stamp.ts';
+
+const CHUNK_BYTES = 1024 * 1024;
 
 /** Returns the log index of its content, or null if it was ordinary already. */
-export async function releaseMirror(path: string, timeoutMs: number): Promise<LogIndex | null> {
+export async function releaseMirror(
+  path: string,
+  timeoutMs: number,
+  keys: CopyKeys = [],
+): Promise<LogIndex | null> {
   const sidecar = new Sidecar(path);
-  if (!sidecar.exists) return clear(path);
+  if (!sidecar.exists) return clear(path, keys);
   const index = await withMirrorLock(sidecar, timeoutMs, async (lock) => {
     await new Journal(sidecar, lock).recover();
     const record = sidecar.readRecord();
@@ -27,7 +37,7 @@ export async function releaseMirror(path: string, timeoutMs: number): Promise<Lo
         },
       );
     }
-    const cleared = clear(path);
+    const cleared = await clear(path, keys);
     if (cleared === null) return null;
     sidecar.removeRecord();
     sidecar.removeHolds();
@@ -38,14 +48,12 @@ export async function releaseMirror(path: string, timeoutMs: number): Promise<Lo
   return index;
 }
 
-function clear(path: string): LogIndex | null {
+async function clear(path: string, keys: CopyKeys): Promise<LogIndex | null> {
   const found = inspect(path);
   if (found.kind === 'missing') throw new QuorliteError('NOT_FOUND', `there is no file ${path}`);
-  if (found.kind === 'marker' && found.isEncrypted) {
-    throw new QuorliteError('NOT_READY', `${path} is only the marker of an encrypted database`, {
-      retryable: false,
-      hint: "nothing was changed; the data is in the cluster, so use the application's own file and its QUORLITE_ variables",
-    });
+  if (hasEncryptedCopy(found)) {
+    await decrypt(path, keys);
+    return found.stamp!.index;
   }
   if (found.kind === 'marker') {
     throw new QuorliteError('NOT_READY', `the data of ${path} has not been downloaded`, {
@@ -57,6 +65,22 @@ function clear(path: string): LogIndex | null {
   if (found.isTorn) throw tornCopy(path);
   editHeader(path, clearStamp);
   return found.stamp.index;
+}
+
+async function decrypt(path: string, keys: CopyKeys): Promise<void> {
+  const temporary = `${path}.${randomUUID()}.tmp`;
+  try {
+    const copy = await openCopy(path, keys);
+    await writeFile(temporary, chunksOf(copy), { mode: 0o600, flush: true }).finally(copy.close);
+    copyPermissions(statSync(path), temporary);
+    new Sidecar(path).replaceFile(temporary, null);
+  } finally {
+    removeEntry(temporary);
+  }
+}
+
+async function* chunksOf(copy: OpenCopy): AsyncIterable<Uint8Array> {
+  for (let at = 0; at < copy.size; at += CHUNK_BYTES) yield copy.read(at, CHUNK_BYTES);
 }
 
 export function tornCopy(path: string): QuorliteError {

@@ -43,8 +43,8 @@ export interface FileRecord extends Origin {
   readonly state: string;
   /** Absent for a marker, and for a file that is never written. */
   readonly content?: MirrorContent | undefined;
-  /** For an encrypted database, the log index of the change that the marker's time stands for. */
-  readonly changedAt?: LogIndex | undefined;
+  /** The log index of an encrypted copy. Its hash is not recorded, because that depends on the data. */
+  readonly copyIndex?: LogIndex | undefined;
   /** The name and the `stateOf` the file that was displaced last. */
   readonly kept?: readonly [name: string, state: string] | undefined;
 }
@@ -152,15 +152,20 @@ export class Sidecar {
 
   /** A path for the new content of the file. It also removes those that crashed processes have left. */
   newOverwrite(): string {
-    for (const name of readdirSync(this.directory))
-      if (name.startsWith(OVERWRITE_PREFIX) && this.#isAbandoned(name))
-        removeEntry(this.pathOf(name));
+    this.removeOverwrites(ABANDONED_MS);
     return this.pathOf(OVERWRITE_PREFIX + randomUUID());
   }
 
-  #isAbandoned(name: string): boolean {
+  /** Removes those that were not written for `idleMs`. If one is still in use, its overwrite fails. */
+  removeOverwrites(idleMs: number): void {
+    for (const name of readdirSync(this.directory))
+      if (name.startsWith(OVERWRITE_PREFIX) && this.#isAbandoned(name, idleMs))
+        removeEntry(this.pathOf(name));
+  }
+
+  #isAbandoned(name: string, idleMs: number = ABANDONED_MS): boolean {
     const changedAt = statSync(this.pathOf(name), { throwIfNoEntry: false })?.ctimeMs ?? 0;
-    return Date.now() - changedAt >= ABANDONED_MS;
+    return Date.now() - changedAt >= idleMs;
   }
 
   removeHolds(): void {

@@ -3,6 +3,7 @@
  *
  * A mirror is a SQLite file with write version 3, which every SQLite treats as read-only. The 20 reserved bytes of its
  * header hold a stamp. A marker is a short text in the place of a database that has not been downloaded, or is encrypted.
+ * In that case, an encrypted copy follows it (`encrypted-copy.ts`).
  */
 
 import { createHash } from 'node:crypto';
@@ -20,14 +21,14 @@ The application downloads it when it opens the file. To do that now, run: npx qu
 `;
 /** Its first line is part of the format. */
 const ENCRYPTED = `Encrypted.
-The data of this file is in a Quorlite cluster. A copy of this file is no backup.
+This file belongs to a Quorlite database. It has no data if this text is all that it contains.
 To make it an ordinary SQLite file, set QUORLITE_ENCRYPTION_KEY and run: npx quorlite file release FILE
 `;
 /** SQLite knows versions 1 and 2. It does not write a file with a higher write version, or read one with a higher read version. */
 const UNKNOWN_VERSION = 3;
 const STAMP = { cluster: 72, id: 78, index: 82, place: 88, end: 92 } as const;
 const HEAD_BYTES = 1024;
-/** A marker is smaller. */
+/** The size of a marker is never a multiple of this. */
 const LEAST_PAGE_BYTES = 512;
 
 /** Identifies a database across clusters. */
@@ -55,6 +56,14 @@ export type Found =
     }
   /** It is torn while an update is running, and after a crash during one. */
   | { readonly kind: 'mirror'; readonly stamp: Stamp; readonly isTorn: boolean };
+
+export function hasEncryptedCopy(found: Found): boolean {
+  return found.kind === 'marker' && found.stamp.index > 0;
+}
+
+export function hasData(found: Found): boolean {
+  return found.kind === 'ordinary' || found.kind === 'mirror' || hasEncryptedCopy(found);
+}
 
 /** The part of a cluster's id that fits into a stamp. */
 export function shortClusterId(id: string): string {
@@ -141,6 +150,11 @@ export function tornHeader(page: Uint8Array): Uint8Array {
 export function clearStamp(header: Uint8Array): void {
   header[HEADER.writeVersion] = 1;
   header.fill(0, STAMP.cluster, STAMP.end);
+}
+
+/** Replaces the start of a file in place. */
+export function writeStart(path: string, bytes: Uint8Array): void {
+  withFile(path, 'r+', (descriptor) => writeSync(descriptor, bytes, 0, bytes.length, 0));
 }
 
 /** Changes the header of a mirror in place. A single small write is atomic. */

@@ -15,6 +15,7 @@ import { createMemoryPageStore } from '../../../wasm/page-store/memory.ts';
 import { isZeroPage, PAGE_SIZE } from '../../../wasm/page-store.ts';
 import { createRandom } from '../../runtime/virtual/random.ts';
 import { crc32c } from '../../util/crc32c.ts';
+import { copyKeys, openCopy, updateCopy } from './encrypted-copy.ts';
 import { JOURNAL_FILE, Journal } from './journal.ts';
 import { MirrorLock, withMirrorLock } from './lock.ts';
 import { releaseMirror } from './release.ts';
@@ -45,6 +46,8 @@ async function crashingAt(count: number, work: () => Promise<unknown>): Promise<
 
 const hashPage = (page: number, bytes: Uint8Array) =>
   isZeroPage(bytes) ? { lo: 0, hi: 0 } : { lo: crc32c(bytes, 0, PAGE_SIZE, page) | 0, hi: page };
+
+const KEYS = copyKeys({ encryptionKey: 'ab'.repeat(32), previousEncryptionKeys: [] });
 
 function setUp(seed: number) {
   const directory = mkdtempSync(join(tmpdir(), 'quorlite-mirror-'));
@@ -84,6 +87,19 @@ function setUp(seed: number) {
     });
   }
 
+  function writeEncrypted(written: Set<number> | null): Promise<void> {
+    writeFileSync(sidecar.file, '', { flag: 'a' });
+    const pin = store.pin();
+    return withMirrorLock(sidecar, 0, (lock) =>
+      updateCopy(sidecar.file, lock, { key: KEYS[0]!, marker: '', pin, written }),
+    ).finally(() => pin.release());
+  }
+
+  async function decrypted(): Promise<Buffer> {
+    const copy = await openCopy(sidecar.file, KEYS);
+    return Buffer.from(await copy.read(HEADER.bytes, copy.size).finally(copy.close));
+  }
+
   function expected(): Buffer {
     const bytes = Buffer.alloc(store.pageCount * PAGE_SIZE);
     store.read(Infinity, 0, bytes);
@@ -95,7 +111,7 @@ function setUp(seed: number) {
     const bytes = readFileSync(sidecar.file);
     return bytes.subarray(HEADER.bytes, bytes.readUInt32BE(HEADER.pageCount) * PAGE_SIZE);
   }
-  return { sidecar, random, change, write, expected, actual };
+  return { sidecar, random, change, write, writeEncrypted, decrypted, expected, actual };
 }
 
 test('an update gives the database, even if the list of written pages is incomplete', async () => {
@@ -161,6 +177,45 @@ test('a file that was edited is not updated', async () => {
   change();
   expect(await write(null)).toBe(false);
   expect(readFileSync(sidecar.file).equals(edited)).toBe(true);
+});
+
+test('an encrypted copy gives the database, even if the list of written pages is incomplete', async () => {
+  const { random, change, writeEncrypted, decrypted, expected } = setUp(7);
+  for (let round = 0; round < 40; round++) {
+    await writeEncrypted(new Set([...change()].filter(() => random.below(8) > 0)));
+    expect((await decrypted()).equals(expected())).toBe(true);
+  }
+});
+
+test('an update rewrites only the changed pages of an encrypted copy', async () => {
+  const { sidecar, change, writeEncrypted } = setUp(8);
+  change();
+  await writeEncrypted(null);
+  const before = readFileSync(sidecar.file).subarray(1024);
+  await writeEncrypted(null);
+  expect(readFileSync(sidecar.file).subarray(1024).equals(before)).toBe(true);
+});
+
+test('an encrypted copy that mixes two states or is damaged is refused, and the next update repairs it', async () => {
+  const { sidecar, random, change, writeEncrypted, decrypted, expected } = setUp(9);
+  let refusals = 0;
+  for (let round = 0; round < 30; round++) {
+    change();
+    await writeEncrypted(null);
+    const [before, old] = [expected(), readFileSync(sidecar.file)];
+    await writeEncrypted(change());
+    const bytes = readFileSync(sidecar.file);
+    // All blocks of the first kind are authentic.
+    if (round % 2) old.copy(bytes, 0, 0, 1023 + random.below(3) * 4152);
+    else bytes[1023 + random.below(bytes.length - 1023)]! ^= 1;
+    writeFileSync(sidecar.file, bytes);
+    const found = await decrypted().catch((error) => expect(error.code).toBe('CORRUPT'));
+    if (found instanceof Buffer) expect(found.equals(before)).toBe(true);
+    else refusals++;
+    await writeEncrypted(null);
+    expect((await decrypted()).equals(expected())).toBe(true);
+  }
+  expect(refusals).toBeGreaterThan(15);
 });
 
 test('a marker has its stamp, and a part of one is an ordinary file', () => {

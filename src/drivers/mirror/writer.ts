@@ -5,19 +5,14 @@ import { emptyFirstPage, HEADER, headerField, setHeaderField } from '../../../wa
 import { hashText } from '../../../wasm/page-store/pin.ts';
 import { type HashHalves, PAGE_SIZE, type PageHasher, type Pin } from '../../../wasm/page-store.ts';
 import { removeEntry, syncDirectory } from '../../runtime/servers/directory-entries.ts';
-import { diskSpace } from '../../runtime/servers/system.ts';
-import { QuorliteError } from '../../util/error.ts';
 import { seesAllLocks } from '../foreign-locks.ts';
 import { JOURNAL_FILE, Journal, type JournalEnd } from './journal.ts';
 import type { MirrorLock } from './lock.ts';
-import { inSlices, readAt, syncData, writeAt } from './page-io.ts';
+import { expectSpace, inSlices, readAt, syncData, writeAt } from './page-io.ts';
 import { copyPermissions, type MirrorContent, type Sidecar } from './sidecar.ts';
 import { type Stamp, stampHeader, tornHeader } from './stamp.ts';
 
 const ZERO: HashHalves = { lo: 0, hi: 0 };
-/** A large write leaves this much of the disk to the node's log, or a twentieth of a small disk. */
-const RESERVE_BYTES = 256 * 1024 * 1024;
-const LARGE_PAGES = 256;
 
 export interface MirrorSource {
   readonly database: string;
@@ -58,7 +53,7 @@ export class MirrorWriter {
     const sidecar = this.#sidecar;
     const temporary = sidecar.pathOf('new');
     const replaced = statSync(sidecar.file, { throwIfNoEntry: false });
-    this.#expectSpace(this.#pageCount);
+    expectSpace(sidecar.directory, this.#pageCount);
     try {
       const descriptor = openSync(temporary, 'w', 0o644);
       try {
@@ -85,7 +80,7 @@ export class MirrorWriter {
     const sidecar = this.#sidecar;
     const descriptor = openSync(sidecar.file, 'r+');
     try {
-      this.#expectSpace(this.#pageCount);
+      expectSpace(sidecar.directory, this.#pageCount);
       ftruncateSync(descriptor, PAGE_SIZE);
       await this.#append(descriptor, 1);
       this.#lock.expectHeld();
@@ -133,7 +128,7 @@ export class MirrorWriter {
         return true;
       }
       const pages = [1, ...found.pages];
-      this.#expectSpace(pages.length + Math.max(0, this.#pageCount - oldCount));
+      expectSpace(sidecar.directory, pages.length + Math.max(0, this.#pageCount - oldCount));
       await this.#append(descriptor, oldCount);
       // The torn header has the value in between.
       const counter = headerField(header, HEADER.changeCounter) + 2;
@@ -216,12 +211,5 @@ export class MirrorWriter {
     const restHash = hashText(this.#restHash.lo, this.#restHash.hi);
     const content = { index, hash: pin.hash, restHash, pageCount: pin.pageCount };
     return { cluster, id, database, content, kept: this.#sidecar.readRecord()?.kept };
-  }
-
-  /** The mirror must not take the space that a commit needs. */
-  #expectSpace(pages: number): void {
-    const space = pages < LARGE_PAGES ? null : diskSpace(this.#sidecar.directory);
-    if (space?.size && pages * PAGE_SIZE > space.free - Math.min(RESERVE_BYTES, space.size / 20))
-      throw new QuorliteError('STORAGE_FAILED', 'its disk is nearly full', { hint: 'free space' });
   }
 }

@@ -1,7 +1,16 @@
 /** The drop-in drivers with an encryption key. */
-import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
+import { inspect, markerText } from '../../../src/drivers/mirror/stamp.ts';
 import type { FileStatus } from '../../../src/drivers/thread/protocol.ts';
 import { ensureBuilt } from '../../support/build.ts';
 import { runHere } from '../../support/cli.ts';
@@ -34,7 +43,7 @@ function leaks(directory: string): string[] {
 }
 
 describe.skipIf(NODE_24.missing)(`a driver with a key ${NODE_24.missing}`, () => {
-  test('leaves a marker, on which a call has its usual effect or fails', async () => {
+  test('leaves an encrypted file, on which a call has its usual effect or fails', async () => {
     const { env: cluster } = await startCluster();
     const cwd = scratchDirectory();
     const env = { ...cluster, ...KEY, QUORLITE_LOCAL_FILES: 'local' };
@@ -105,12 +114,73 @@ describe.skipIf(NODE_24.missing)(`a driver with a key ${NODE_24.missing}`, () =>
     await expect(runOnce(cwd, env, `values('a.db')`)).rejects.toThrow('has no encryption key');
     await expect(fileCommand(cwd, env, 'release', 'a.db')).rejects.toThrow('cannot be decrypted');
     copyFileSync(join(cwd, 'a.db'), join(cwd, 'copy'));
-    await expect(fileCommand(cwd, withKey, 'release', 'copy')).rejects.toThrow('only the marker');
+    await expect(fileCommand(cwd, env, 'release', 'copy')).rejects.toThrow('cannot be decrypted');
     expect(leaks(cwd)).toEqual([original]);
     await fileCommand(cwd, withKey, 'release', 'a.db');
     expect(withSqlite(join(cwd, 'a.db'), 'DELETE FROM t WHERE value = 1')).toEqual([SECRET, 2]);
     await runOnce(cwd, { ...env, QUORLITE_ENCRYPTION_KEY: 'none' }, `values('idle.db')`);
     expect(withSqlite(join(cwd, 'idle.db'))).toEqual([SECRET]);
+  });
+
+  test("makes another program's copy a whole backup", async () => {
+    const { env: cluster, node } = await startCluster();
+    const cwd = scratchDirectory();
+    const env = { ...cluster, ...KEY };
+    const app = startApplication(cwd, env);
+    await app.run(`const db = new DatabaseSync('first.db'); insert(db, '${SECRET}'); db.close();
+      fs.renameSync('first.db', 'a.db'); children.execSync('cp a.db renamed && ln a.db linked');
+      self.db = new DatabaseSync('a.db'); insert(self.db, 1); children.execSync('cp a.db one && cp a.db b.db');
+      insert(self.db, 2); self.db.close()`);
+    expect(await app.run(`return values('b.db')`)).toEqual([SECRET, 1]);
+    expect(await app.run(`fs.copyFileSync('renamed', 'b.db'); return values('b.db')`)).toEqual([
+      SECRET,
+    ]);
+
+    // Putting a backup back must not pass without an effect.
+    copyFileSync(join(cwd, 'one'), join(cwd, 'a.db'));
+    expect((await app.failure(`values('a.db')`)).message).toContain('file import');
+    await fileCommand(cwd, env, 'import', 'a.db');
+    expect(await app.run(`return values('a.db')`)).toEqual([SECRET, 1]);
+    await app.end();
+    const next = { QUORLITE_ENCRYPTION_KEY: 'cd'.repeat(32) };
+    await runOnce(cwd, { ...cluster, ...next }, `values('a.db')`);
+    expect(leaks(cwd)).toEqual([]);
+
+    await node.shutdown();
+    await fileCommand(cwd, next, 'release', 'a.db');
+    expect(withSqlite(join(cwd, 'a.db'))).toEqual([SECRET, 1]);
+    const both = { ...next, QUORLITE_PREVIOUS_ENCRYPTION_KEYS: KEY.QUORLITE_ENCRYPTION_KEY };
+    await fileCommand(cwd, both, 'release', 'linked');
+    expect(withSqlite(join(cwd, 'linked'))).toEqual([SECRET]);
+  });
+
+  test('removes what crashes have left, unless the cluster lacks it', async () => {
+    const { env: cluster } = await startCluster();
+    const cwd = scratchDirectory();
+    const env = { ...cluster, ...KEY };
+    const names = ['before.db', 'during.db', 'other.db'];
+    const at = (name: string) => join(cwd, name);
+    withSqlite(at('before.db'), CREATE);
+    const original = readFileSync(at('before.db'));
+    for (const name of names) writeFileSync(at(name), original);
+    const crashing = startApplication(cwd, env);
+    await crashing.run(`${JSON.stringify(names)}.forEach(values); add('a.db', 1);
+      fs.writeSync(fs.openSync('a.db', 'w'), '${SECRET}')`);
+    await crashing.kill();
+    // The states before and while an import replaces its file.
+    const { stamp } = inspect(at('during.db'));
+    const marker = markerText({ ...stamp!, index: 0 }, 'during.db', true);
+    for (const name of names) writeFileSync(at(name), original);
+    writeFileSync(at('during.db'), marker, { flag: 'r+' });
+    writeFileSync(at('during.db-wal'), SECRET);
+    withSqlite(at('other.db'), 'INSERT INTO t VALUES (1, 0)');
+    expect(leaks(cwd)).toHaveLength(5);
+
+    const app = startApplication(cwd, env);
+    expect(await app.run(`return values('a.db')`)).toEqual([1]);
+    await expect.poll(() => app.stderr).toContain('other.db is not encrypted');
+    await app.end();
+    expect(leaks(cwd)).toEqual(['other.db']);
   });
 
   test('encrypts its data directory, which only processes with that key can share', async () => {

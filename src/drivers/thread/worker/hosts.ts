@@ -11,6 +11,7 @@ import { resolveNodeConfig } from '../../../runtime/servers/config.ts';
 import type { RunningNode } from '../../../runtime/servers/running-node.ts';
 import { QuorliteError } from '../../../util/error.ts';
 import { encryptTemporaryFiles } from '../../host.ts';
+import { type CopyKeys, copyKeys } from '../../mirror/encrypted-copy.ts';
 import { MAX_CURRENT_MS, type Settings } from '../protocol.ts';
 import { DEFAULT_DATA_DIRECTORY } from '../settings.ts';
 import {
@@ -21,7 +22,7 @@ import {
   type OwnerAddress,
   secretOf,
 } from './directory.ts';
-import { credentialsOf, type Encryption, encryptionOf, readConfig } from './environment.ts';
+import { credentialsOf, type Encryption, encryptionOf, keysOf, readConfig } from './environment.ts';
 import type { Host } from './host.ts';
 import { notice, openLog } from './log.ts';
 import { Member } from './member.ts';
@@ -35,6 +36,8 @@ interface Guest {
 export class Hosts {
   /** Known once `current` has resolved. */
   encryption: Encryption = 'unset';
+  /** Known likewise. */
+  keys: CopyKeys = [];
   /** False if the databases end with this process. Known likewise. */
   isDurable = true;
   readonly #settings: Settings;
@@ -62,6 +65,7 @@ export class Hosts {
     const { env } = this.#settings;
     const config = readConfig(env);
     this.encryption = encryptionOf(config);
+    this.keys = copyKeys(keysOf(config));
     if (this.encryption === 'on') encryptTemporaryFiles();
     this.isDurable = Boolean(env['QUORLITE_URL']) || config.storage !== 'memory';
     if (!env['QUORLITE_URL']) return this.#enter(this.#withDirectory(config), null);

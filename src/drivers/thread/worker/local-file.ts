@@ -4,8 +4,9 @@ import type { ImportFile } from '../../../client/import-contract.ts';
 import { watchForWriters } from '../../../runtime/servers/file-in-use.ts';
 import { type OpenFile, openFile } from '../../../runtime/servers/import-files.ts';
 import { QuorliteError } from '../../../util/error.ts';
+import { type CopyKeys, openCopy } from '../../mirror/encrypted-copy.ts';
 import { tornCopy } from '../../mirror/release.ts';
-import { inspect } from '../../mirror/stamp.ts';
+import { hasEncryptedCopy, inspect } from '../../mirror/stamp.ts';
 
 const FILE_MAGIC = Buffer.from('SQLite format 3\0');
 const JOURNAL_MAGIC = Buffer.from('d9d505f920a163d7', 'hex');
@@ -43,12 +44,13 @@ export function sizeOf(path: string): number | null {
 /** Null if the database is empty. Throws an error with `SQLITE_NOTADB`, or `NOT_FOUND` if it cannot be read. */
 export async function openLocalFile(
   path: string,
+  keys: CopyKeys,
   withJournals: boolean = true,
 ): Promise<LocalFile | null> {
   // SQLite ignores the journals of an empty file, and treats a file of one byte as empty.
   if ((sizeOf(path) ?? 0) <= 1) return null;
   const expectUnchanged = watchForWriters(path);
-  const opened: OpenFile[] = [];
+  const opened: Pick<OpenFile, 'close'>[] = [];
   const close = async (): Promise<void> =>
     void (await Promise.all(opened.map((one) => one.close())));
   async function open(name: string): Promise<OpenFile | undefined> {
@@ -60,7 +62,9 @@ export async function openLocalFile(
     return file;
   }
   try {
-    const stored = (await open(path))!;
+    const copy = hasEncryptedCopy(inspect(path)) ? await openCopy(path, keys) : null;
+    if (copy !== null) opened.push(copy);
+    const stored = copy ?? (await open(path))!;
     const journal = await open(`${path}-journal`);
     const file = journal ? await rolledBack(stored, journal) : stored;
     if (file.size === 0) return await close().then(() => null);

@@ -16,6 +16,7 @@ import { markImported, mirroredMark } from '../../../import/sqlite/file-marks.ts
 import { amendError, asQuorliteError, QuorliteError } from '../../../util/error.ts';
 import { JOURNAL } from '../../../wire/import-steps.ts';
 import * as Since from '../../../wire/since.ts';
+import type { CopyKeys } from '../../mirror/encrypted-copy.ts';
 import { stagingPrefix } from '../../names.ts';
 import type { Host } from './host.ts';
 import { type LocalFile, openLocalFile, sizeOf } from './local-file.ts';
@@ -45,13 +46,15 @@ const OBJECTS = `SELECT count(*) FILTER (WHERE name = '${JOURNAL}'),
 export class Provisioner {
   readonly #host: Host;
   readonly #client: Client;
+  readonly #keys: CopyKeys;
   readonly #limits: { readonly timeoutMs: number; readonly waitForLongWrites: true };
   /** When the cluster first responded. */
   #startedAt: number | undefined;
   #hasRight: boolean | undefined;
   #hasReportedStatements = false;
 
-  constructor(host: Host, timeoutMs: number) {
+  constructor(host: Host, timeoutMs: number, keys: CopyKeys) {
+    this.#keys = keys;
     this.#host = host;
     this.#client = host.client;
     this.#limits = { timeoutMs, waitForLongWrites: true };
@@ -71,7 +74,7 @@ export class Provisioner {
       if (state === 'unused') await this.#markMirrored(name);
       return false;
     }
-    const local = mayImport ? await openLocalFile(path) : null;
+    const local = mayImport ? await openLocalFile(path, this.#keys) : null;
     try {
       const wasImported = await this.#prepare(request, state, local);
       if (!wasImported && (await this.#stateOf(name)) === 'unused') await this.#markMirrored(name);

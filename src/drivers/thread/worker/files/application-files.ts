@@ -6,12 +6,13 @@ import { codeOf } from '../../../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../../../util/error.ts';
 import { hasOtherReaders } from '../../../foreign-locks.ts';
 import { LocalFiles } from '../../../local-files.ts';
+import { type CopyKeys, hashOfCopy } from '../../../mirror/encrypted-copy.ts';
 import { hasSourceName } from '../../../mirror/file-names.ts';
 import { withCopy } from '../../../mirror/in-place.ts';
 import { withMirrorLock } from '../../../mirror/lock.ts';
 import { createMarker, placeMarker, restamp } from '../../../mirror/placement.ts';
 import { expectWritable, stateOf } from '../../../mirror/sidecar.ts';
-import { glance, inspect, isSameOrigin } from '../../../mirror/stamp.ts';
+import { glance, hasData, hasEncryptedCopy, inspect, isSameOrigin } from '../../../mirror/stamp.ts';
 import { DatabaseNames } from '../../../names.ts';
 import type { OpenRequest, PathResults, Settings } from '../../protocol.ts';
 import type { Host } from '../host.ts';
@@ -98,11 +99,16 @@ export class ApplicationFiles {
     if (!this.#accesses.has(host)) {
       const { timeoutMs, undoMs } = this.settings;
       const locator = new Locator(host, this.names, timeoutMs, this.#hosts.encryption);
-      const provisioner = new Provisioner(host, timeoutMs);
+      const provisioner = new Provisioner(host, timeoutMs, this.keys);
       const undoPoints = new UndoPoints(locator, undoMs);
       this.#accesses.set(host, { host, locator, provisioner, undoPoints });
     }
     return (this.#latest = this.#accesses.get(host)!);
+  }
+
+  /** Known once `access` has resolved. */
+  get keys(): CopyKeys {
+    return this.#hosts.keys;
   }
 
   noticeOnce(text: string): void {
@@ -163,8 +169,8 @@ export class ApplicationFiles {
     if (location.relation === 'other') {
       const { name, found } = location;
       const state = stateOf(path);
-      const mayImport = found.kind === 'ordinary' || found.kind === 'mirror';
-      if (found.kind === 'marker' && location.id === null) throw orphaned(location);
+      const mayImport = hasData(found);
+      if (found.kind === 'marker' && !mayImport && location.id === null) throw orphaned(location);
       if (location.id === null && !isReadOnly) expectOneName(path);
       // An empty file is an empty database, which needs no permission to be created.
       const provision = { name, path, create: create || found.kind !== 'missing', isOwnFile };
@@ -213,6 +219,8 @@ export class ApplicationFiles {
       void shared?.mirror.close();
       const deps = {
         timeoutMs: this.settings.timeoutMs,
+        keys: this.keys,
+        isDurable: this.#hosts.isDurable,
         currentHost: () => this.#hosts.current(),
         wasDeleted: async (id: number) => (await this.access()).locator.wasDeleted(id),
       };
@@ -260,26 +268,24 @@ export class ApplicationFiles {
     if (location.relation === 'own') await this.#expectUnchanged(location, mirror);
     else if (location.relation === 'orphan' && found.stamp?.cluster === location.cluster)
       await mirror.displace(found.stamp);
-    else if (location.relation === 'orphan' && found.kind === 'mirror')
+    else if (location.relation === 'orphan' && hasData(found))
       await this.#adoptEqual(location, mirror);
     else await this.#displace(location, imported, isOwnFile);
     this.#seen.set(path, location.id!);
     mirror.isAdopted = true;
     const record = location.sidecar.readRecord();
     // A mirror that is only outdated is updated in the background.
-    if (
-      location.isEncrypted ||
-      inspect(path).kind !== 'mirror' ||
-      record?.content === undefined ||
-      record.state !== stateOf(path)
-    )
-      await mirror.refresh(false);
+    const isComplete = location.isEncrypted
+      ? hasEncryptedCopy(inspect(path)) && record?.copyIndex !== undefined
+      : inspect(path).kind === 'mirror' && record?.content !== undefined;
+    if (!isComplete || record!.state !== stateOf(path)) await mirror.refresh(false);
   }
 
   async #expectUnchanged(location: Location, mirror: Mirror): Promise<void> {
     const { path, name, found, record } = location;
-    if (found.kind !== 'mirror') return;
-    if (isSameOrigin(record, found.stamp) && (record!.content?.index ?? 0) > found.stamp.index)
+    if (found.stamp === undefined || !hasData(found)) return;
+    const recorded = record?.content?.index ?? record?.copyIndex ?? 0;
+    if (isSameOrigin(record, found.stamp) && recorded > found.stamp.index)
       throw changedOutside(path, name);
     const { index, hash } = await mirror.catchUp();
     if (found.stamp.index > index) await this.#adoptEqual(location, mirror, { index, hash });
@@ -291,9 +297,10 @@ export class ApplicationFiles {
     mirror: Mirror,
     known?: { readonly index: number; readonly hash: string },
   ): Promise<void> {
-    const { path, name, record, sidecar, relation } = location;
+    const { path, name, record, sidecar, relation, found } = location;
     const { index, hash } = known ?? (await mirror.catchUp());
-    if (record?.content?.hash !== hash || record.state !== stateOf(path)) {
+    const own = found.kind === 'marker' ? hashOfCopy(path, this.keys) : record?.content?.hash;
+    if (own !== hash || record?.state !== stateOf(path)) {
       const what = relation === 'own' ? 'is ahead of the cluster' : 'belongs to another cluster';
       throw disagreement(path, name, what);
     }
@@ -306,22 +313,23 @@ export class ApplicationFiles {
   async #displace(location: Location, imported?: string, isOwnFile?: boolean): Promise<void> {
     const { path, name, sidecar, record, found } = location;
     const { host, locator } = await this.access();
-    const hasData = found.kind === 'ordinary' || found.kind === 'mirror';
+    const hadData = hasData(found);
     const state = stateOf(path);
-    if (!hasData && this.#seen.get(path) === location.id) throw removedOutside(path, name);
-    const label = hasData && state !== imported ? await importedAs(location, locator) : undefined;
+    if (!hadData && this.#seen.get(path) === location.id) throw removedOutside(path, name);
+    const label =
+      hadData && state !== imported ? await importedAs(location, locator, this.keys) : undefined;
     if (found.kind !== 'missing') expectWritable(path);
     const kept = await withMirrorLock(sidecar, this.settings.timeoutMs, async () => {
       // Another process on this machine may have been faster.
       if (isSameOrigin(inspect(path).stamp, mirroredFileOf(location))) return null;
       const changed = (): Error =>
-        record?.content ? changedOutside(path, name) : unknownFile(location);
+        record?.content || record?.copyIndex ? changedOutside(path, name) : unknownFile(location);
       if (label === null) throw changed();
       // What the application has just written itself is no original.
-      const keeps = hasData && !isOwnFile;
-      if (hasData && (await hasOtherReaders(path)))
+      const keeps = hadData && !isOwnFile;
+      if (hadData && (await hasOtherReaders(path)))
         notice(`another program has ${path} open. Stop it: its writes cannot reach the cluster`);
-      else if (hasData && location.isEncrypted && this.#hosts.isDurable) {
+      else if (hadData && location.isEncrypted && this.#hosts.isDurable) {
         // The database has had this data, and no unencrypted copy of it may stay.
         if (stateOf(path) !== state) throw changed();
         if (keeps) notice(encryptedImport(path, name));
@@ -332,9 +340,9 @@ export class ApplicationFiles {
         return placeMarker(sidecar, mirroredFileOf(location), keeps, label, isInPlace);
       });
     });
-    if (!hasData && record?.content !== undefined && !location.isEncrypted)
+    if (!hadData && record?.content !== undefined && !location.isEncrypted)
       notice(`${path} was missing or empty, so it is downloaded again from the database ${name}`);
-    if (!hasData || kept === null || location.isEncrypted) return;
+    if (!hadData || kept === null || location.isEncrypted) return;
     const how = imported === undefined ? 'had been imported' : 'was imported';
     notice(
       `${path} ${how} into the database ${name}, and is now a mirror that other programs can only read. The original is kept as ${kept}, with any -wal file. To make the mirror an ordinary file again, run: ${command('file', 'release', path)}. To copy the data, run: ${command('export', `${path}.export.db`, ...host.exportArguments, '--database', name)}`,
@@ -398,13 +406,14 @@ export class ApplicationFiles {
 async function importedAs(
   { path, name, cluster, found: { stamp } }: Location,
   locator: Locator,
+  keys: CopyKeys,
 ): Promise<string | null> {
   if (stamp?.cluster === cluster) {
     const renamed = renamedMark(locator.database(name), stamp.id);
     if ((await locator.read((options) => renamed.get(options))) === 1) return `${stamp.id}`;
   }
   const state = stateOf(path);
-  const local = await openLocalFile(path).catch(() => null);
+  const local = await openLocalFile(path, keys).catch(() => null);
   if (local === null) return null;
   const fingerprint = await fingerprintOf(local.file, local.wal)
     .catch((error) => {
@@ -433,7 +442,7 @@ function unknownFile({ path, name }: Location): QuorliteError {
 
 function orphaned({ path, name, found, record }: Location): QuorliteError {
   const recorded = found.kind === 'marker' ? found.database : (record?.database ?? name);
-  return databaseMissing(path, recorded, found.kind === 'mirror');
+  return databaseMissing(path, recorded, hasData(found));
 }
 
 /** Whether it is a failure of this machine's files, and not of the cluster or a disagreement. */

@@ -160,7 +160,7 @@ export class FileChanges {
 
   /** Otherwise the restored data would exist only on this machine until the application opens it. */
   async #importRestored(path: string): Promise<void> {
-    const local = await openLocalFile(path).catch(() => null);
+    const local = await openLocalFile(path, this.#files.keys).catch(() => null);
     if (local === null) return;
     await local.close();
     const request = { path, create: true, isReadOnly: false, isOwnFile: true };
@@ -230,7 +230,7 @@ export class FileChanges {
   async replaceByFile(target: Location, path: string, withJournals: boolean): Promise<void> {
     // A missing file must not count as an empty one.
     statSync(path);
-    const local = await openLocalFile(path, withJournals);
+    const local = await openLocalFile(path, this.#files.keys, withJournals);
     try {
       if (local !== null) await this.#replace(target, local.file, local.wal);
       else await this.#empty(target);

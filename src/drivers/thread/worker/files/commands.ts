@@ -9,7 +9,7 @@ import { Journal } from '../../../mirror/journal.ts';
 import { withMirrorLock } from '../../../mirror/lock.ts';
 import { placeMarker } from '../../../mirror/placement.ts';
 import { plainCopiesOf } from '../../../mirror/plain-copies.ts';
-import { inspect } from '../../../mirror/stamp.ts';
+import { hasData, inspect } from '../../../mirror/stamp.ts';
 import type { FileStatus } from '../../protocol.ts';
 import type { Access, ApplicationFiles } from './application-files.ts';
 import { FileChanges } from './changes.ts';
@@ -52,9 +52,9 @@ export class FileCommands {
       } catch (error) {
         if (!(error instanceof QuorliteError) || error.code !== 'CONFIG_INVALID') throw error;
       }
-      const hasData = /^(?:ordinary|mirror)$/.test(inspect(path).kind);
+      const keeps = hasData(inspect(path));
       await withMirrorLock(sidecar, this.#files.settings.timeoutMs, () =>
-        placeMarker(sidecar, mirroredFileOf(location), hasData),
+        placeMarker(sidecar, mirroredFileOf(location), keeps),
       );
       await mirror.refresh(false);
     });
@@ -65,8 +65,7 @@ export class FileCommands {
     const { provisioner } = this.#access;
     const location = await this.#locate(path);
     const { name, found, sidecar } = location;
-    if (found.kind !== 'ordinary' && found.kind !== 'mirror')
-      throw badRequest(`${path} has no data`, 'nothing was changed');
+    if (!hasData(found)) throw badRequest(`${path} has no data`, 'nothing was changed');
     if (found.kind === 'mirror')
       await withMirrorLock(sidecar, this.#files.settings.timeoutMs, (lock) =>
         new Journal(sidecar, lock).recover(),
@@ -122,8 +121,7 @@ export class FileCommands {
 
 function kindOf({ found, relation, id }: Location, isMirrored: boolean): FileStatus['file'] {
   if (relation === 'own' && found.kind !== 'marker') return 'mirror';
-  if (relation === 'own')
-    return found.kind === 'marker' && found.isEncrypted ? 'encrypted' : 'marker';
+  if (relation === 'own') return hasData(found) ? 'encrypted' : 'marker';
   if (relation === 'other' && id !== null && !isMirrored) return 'untouched';
   if (found.kind === 'missing' || found.kind === 'empty') return 'missing';
   return found.kind === 'ordinary' ? 'ordinary' : 'foreign';

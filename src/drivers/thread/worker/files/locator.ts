@@ -5,7 +5,14 @@ import { amendError } from '../../../../util/error.ts';
 import { type DatabaseId, MAIN, MAIN_ID } from '../../../../wire/databases.ts';
 import type { MirroredFile } from '../../../mirror/placement.ts';
 import { type FileRecord, Sidecar } from '../../../mirror/sidecar.ts';
-import { type Found, glance, inspect, placeOf, shortClusterId } from '../../../mirror/stamp.ts';
+import {
+  type Found,
+  glance,
+  hasData,
+  inspect,
+  placeOf,
+  shortClusterId,
+} from '../../../mirror/stamp.ts';
 import type { DatabaseNames } from '../../../names.ts';
 import type { Encryption } from '../environment.ts';
 import type { Host } from '../host.ts';
@@ -83,7 +90,7 @@ export class Locator {
     if (stamp.cluster !== cluster || !(await this.wasDeleted(stamp.id)))
       return { ...base, relation: 'orphan' };
     // Without its record, a mirror is a backup that was put back.
-    if (found.kind === 'mirror' && record?.id !== stamp.id) return { ...base, relation: 'other' };
+    if (hasData(found) && record?.id !== stamp.id) return { ...base, relation: 'other' };
     if (inspect(path).stamp?.id === stamp.id) sidecar.removeWithFile();
     return this.locate(path);
   }

@@ -63,7 +63,7 @@ export function keyMissing(path: string): QuorliteError {
 }
 
 export function encryptedImport(path: string, name: string): string {
-  return `${path} was imported into the encrypted database ${name}, and is now a marker that other programs cannot open. The original was not kept. To make it an ordinary file again, run: ${command('file', 'release', path)}`;
+  return `${path} was imported into the encrypted database ${name}, and is now encrypted, so other programs cannot open it. The original was not kept. To make it an ordinary file again, run: ${command('file', 'release', path)}`;
 }
 
 export function namedLikeSource(directory: string): string {

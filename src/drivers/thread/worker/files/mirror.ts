@@ -1,22 +1,43 @@
-/** Keeps one file current: in the background while it is open, and on demand. With a key, it keeps the file a marker. */
-import { statSync, utimesSync } from 'node:fs';
+/** Keeps one file current: in the background while it is open, and on demand. With a key, it keeps an encrypted copy there. */
+import { statSync } from 'node:fs';
+import { copyFile } from 'node:fs/promises';
 import type { Pin } from '../../../../../wasm/page-store.ts';
 import { codeOf } from '../../../../runtime/servers/directory-entries.ts';
 import type { StateMachine } from '../../../../state-machine/contract.ts';
 import { asQuorliteError, QuorliteError } from '../../../../util/error.ts';
 import { seesAllLocks } from '../../../foreign-locks.ts';
+import { type CopyKeys, hashOfCopy, updateCopy } from '../../../mirror/encrypted-copy.ts';
 import { Journal } from '../../../mirror/journal.ts';
 import { type MirrorLock, withMirrorLock } from '../../../mirror/lock.ts';
 import { type MirroredFile, markerOf, placeMarker } from '../../../mirror/placement.ts';
 import { removeWorkingCopies } from '../../../mirror/plain-copies.ts';
-import { journalBeside, type MirrorContent, Sidecar, stateOf } from '../../../mirror/sidecar.ts';
-import { inspect, isSameOrigin, type Origin, placeOf } from '../../../mirror/stamp.ts';
+import {
+  copyPermissions,
+  journalBeside,
+  type MirrorContent,
+  Sidecar,
+  stateOf,
+} from '../../../mirror/sidecar.ts';
+import {
+  hasData,
+  hasEncryptedCopy,
+  inspect,
+  isSameOrigin,
+  type Origin,
+  placeOf,
+} from '../../../mirror/stamp.ts';
 import { MirrorWriter } from '../../../mirror/writer.ts';
 import type { PathResults } from '../../protocol.ts';
 import type { Host, LocalReplica } from '../host.ts';
 import { notice } from '../log.ts';
 import { hasCode, withRetries } from '../retry.ts';
-import { changedOutside, disagreement, fileDeleted, removedOutside, rewritesWholeFile } from './messages.ts';
+import {
+  changedOutside,
+  disagreement,
+  fileDeleted,
+  removedOutside,
+  rewritesWholeFile,
+} from './messages.ts';
 
 /** After an update, the next one in the background waits for `factor` times its duration, within these bounds. */
 const PAUSE = { factor: 30, leastMs: 500, mostMs: 30_000 } as const;
@@ -29,6 +50,9 @@ const LARGE_PAGES = 2560;
 
 export interface MirrorDeps {
   readonly timeoutMs: number;
+  readonly keys: CopyKeys;
+  /** False if the databases end with this process. */
+  readonly isDurable: boolean;
   currentHost(): Promise<Host>;
   /** Whether the application has deleted that database. */
   wasDeleted(id: number): Promise<boolean>;
@@ -100,9 +124,9 @@ export class Mirror {
     const { path, name } = this.file;
     return this.#withLock(async (lock) => {
       await new Journal(this.#sidecar, lock).recover();
-      const { kind, stamp } = inspect(path);
-      if (!isSameOrigin(stamp, old)) return;
-      const kept = placeMarker(this.#sidecar, this.file, kind === 'mirror');
+      const found = inspect(path);
+      if (!isSameOrigin(found.stamp, old)) return;
+      const kept = placeMarker(this.#sidecar, this.file, hasData(found));
       if (kept !== null)
         notice(`the database ${name} was replaced. The earlier ${path} is kept as ${kept}`);
     });
@@ -233,12 +257,12 @@ export class Mirror {
     this.#written = new Set();
     let isDone = false;
     try {
-      if (this.file.isEncrypted) await this.#keepMarker(changedAt);
+      const update = { machine, pin, index, written };
+      const { isEncrypted } = this.file;
       isDone =
-        this.file.isEncrypted ||
-        this.#has(pin) ||
+        (isEncrypted ? this.#hasCopy(pin) : this.#has(pin)) ||
         (await this.#withLock((lock) =>
-          this.#write(lock, { machine, pin, index, written }, mayWait),
+          isEncrypted ? this.#writeCopy(lock, update) : this.#write(lock, update, mayWait),
         ));
       return pin.pageCount;
     } finally {
@@ -276,35 +300,62 @@ export class Mirror {
     );
   }
 
-  /** Replaces a mirror with the marker, whose modification time follows the database. */
-  async #keepMarker(changedAt: number): Promise<void> {
+  /** Like `#has`, for an encrypted copy. It must have the current key. */
+  #hasCopy(pin: Pin): boolean {
+    const { path } = this.file;
+    const record = this.#sidecar.readRecord();
+    const { stamp } = inspect(path);
+    return (
+      isSameOrigin(stamp, this.file) &&
+      record?.copyIndex === stamp!.index &&
+      record.path === path &&
+      record.state === stateOf(path) &&
+      hashOfCopy(path, this.#deps.keys.slice(0, 1)) === pin.hash
+    );
+  }
+
+  /** Updates the encrypted copy, or replaces a mirror with one. */
+  async #writeCopy(lock: MirrorLock, { pin, index, written }: Update): Promise<true> {
     const { path, name, cluster, id } = this.file;
     const sidecar = this.#sidecar;
-    // An interrupted download leaves pages after the text.
-    const isInPlace = (): boolean => {
-      const found = inspect(path);
-      const isOwn = found.kind === 'marker' && isSameOrigin(found.stamp, this.file);
-      return isOwn && found.isEncrypted && statSync(path).size === markerOf(this.file).length;
-    };
-    if (isInPlace() && sidecar.readRecord()?.changedAt === changedAt) return;
-    await this.#withLock(async (lock) => {
-      await new Journal(sidecar, lock).recover();
-      const { kind, stamp } = inspect(path);
-      if (kind === 'missing' || kind === 'empty') throw removedOutside(path, name);
-      if (!isSameOrigin(stamp, this.file)) throw changedOutside(path, name);
+    await new Journal(sidecar, lock).recover();
+    const found = inspect(path);
+    const { kind, stamp: base } = found;
+    if (kind === 'missing' || kind === 'empty') throw removedOutside(path, name);
+    if (base === undefined || !isSameOrigin(base, this.file)) throw changedOutside(path, name);
+    const record = sidecar.readRecord();
+    const isUntouched = record?.state === stateOf(path);
+    removeWorkingCopies(sidecar);
+    if (hasEncryptedCopy(found)) {
+      if (isSameOrigin(record, base) && (record!.copyIndex ?? 0) > base.index)
+        throw changedOutside(path, name);
+      // Another process on this machine may have been faster.
+      if (base.index > index || this.#hasCopy(pin)) return true;
+      if (sidecar.isHeld) await this.#unshare();
+    } else if (kind === 'mirror') {
       // A mirror that another program has changed may have data that the database lacks.
-      const keeps = kind === 'mirror' && sidecar.readRecord()?.state !== stateOf(path);
-      removeWorkingCopies(sidecar);
-      if (isInPlace()) utimesSync(path, new Date(), new Date());
-      else placeMarker(sidecar, this.file, keeps);
-      sidecar.writeRecord({
-        cluster,
-        id,
-        database: name,
-        changedAt,
-        kept: sidecar.readRecord()?.kept,
-      });
-    });
+      placeMarker(sidecar, this.file, !isUntouched);
+    } else {
+      // An import writes an encrypted marker only once the cluster has the data.
+      const isImported = found.kind === 'marker' && found.isEncrypted && this.#deps.isDurable;
+      const isInPlace = isImported && !sidecar.isHeld;
+      placeMarker(sidecar, this.file, isImported && 'nothing', undefined, isInPlace);
+    }
+    const marker = markerOf(this.file, index);
+    const hint = isUntouched && record!.copyIndex === base.index ? written : null;
+    await updateCopy(path, lock, { key: this.#deps.keys[0]!, marker, pin, written: hint });
+    const kept = sidecar.readRecord()?.kept;
+    sidecar.writeRecord({ cluster, id, database: name, copyIndex: index, kept });
+    return true;
+  }
+
+  /** Leaves the file's inode to its hard links. */
+  async #unshare(): Promise<void> {
+    const { path } = this.file;
+    const temporary = this.#sidecar.pathOf('new');
+    await copyFile(path, temporary);
+    copyPermissions(statSync(path), temporary);
+    this.#sidecar.replaceFile(temporary, null);
   }
 
   /** Returns false if it has postponed the update. */

@@ -1,7 +1,9 @@
-/** Tells the operator about the unencrypted copies that a driver with a key has not removed. */
+/** With a key, removes the unencrypted copies that a crash has left, and tells the operator about the others. */
 import type { LocalFiles } from '../../../local-files.ts';
 import { hasDatabaseExtension } from '../../../mirror/file-names.ts';
-import { plainCopiesOf } from '../../../mirror/plain-copies.ts';
+import { hasRemains, plainCopiesOf } from '../../../mirror/plain-copies.ts';
+import { Sidecar } from '../../../mirror/sidecar.ts';
+import { glance } from '../../../mirror/stamp.ts';
 import type { DatabaseNames } from '../../../names.ts';
 import type { Locator } from './locator.ts';
 import { command } from './messages.ts';
@@ -14,17 +16,24 @@ interface Files {
   readonly names: DatabaseNames;
   readonly local: LocalFiles;
   access(): Promise<{ readonly locator: Locator }>;
+  read(path: string, holds: boolean): Promise<unknown>;
   isInUse(path: string): boolean;
   noticeOnce(text: string): void;
 }
 
 /** Returns whether there are any. */
-export function reportPlainCopies(files: Files, path: string): boolean {
+export function reportPlainCopies(files: Files, path: string, isQuiet: boolean = false): boolean {
+  const sidecar = new Sidecar(path);
+  try {
+    if (sidecar.exists) sidecar.removeOverwrites(process.uptime() * 1000);
+  } catch {
+    // On a read-only disk, they are reported instead.
+  }
   const copies = plainCopiesOf(path);
-  for (const copy of copies) {
+  for (const copy of isQuiet ? [] : copies) {
     const advice =
       copy === path
-        ? `To replace it with a marker, run: ${command('file', 'fetch', path)}`
+        ? `To encrypt it, run: ${command('file', 'fetch', path)}`
         : 'Delete it when you no longer need it';
     files.noticeOnce(`${copy} is not encrypted. ${advice}`);
   }
@@ -43,8 +52,11 @@ export async function reportUnopenedFiles(files: Files): Promise<void> {
     for (const { name } of found) {
       const path = hasDatabaseExtension(name) ? files.names.pathOf(name) : null;
       if (path === null || files.isInUse(path) || files.local.has(path)) continue;
-      if (reportPlainCopies(files, path) && ++reports === MAX_REPORTS)
-        return files.noticeOnce('further database files may not be encrypted either');
+      // This finishes an import. It leaves a file alone unless the database has imported that very content.
+      if (glance(path).kind === 'ordinary' || hasRemains(path))
+        await files.read(path, false).catch(() => {});
+      if (reportPlainCopies(files, path, reports >= MAX_REPORTS) && ++reports === MAX_REPORTS)
+        files.noticeOnce('further database files may not be encrypted either');
     }
     if (found.length < PAGE_SIZE) return;
     after = found.at(-1)!.name;
