@@ -180,10 +180,7 @@ class OpenTransaction implements InteractiveTransaction {
     checkOptions('commit', options, CALL_OPTIONS);
     const limits = this.#limits(options);
     this.#wasClosed = true;
-    // A callback that is still running may read an id at any time, and other modes have returned plain numbers.
-    const mayRenumber =
-      options?.[RETURNED] || (!this.#watch && this.#defaults.mode === 'concurrent');
-    if (this.#exposesIds && !mayRenumber) this.#handle.rowIds?.freeze();
+    if (this.#exposesIds && !options?.[RETURNED]) this.#handle.rowIds?.freeze();
     if (this.#watch === undefined || this.#watch.isClear) {
       void this.#watch?.finish();
       return { index: await this.#handle.commit(limits) };
@@ -249,8 +246,7 @@ class OpenTransaction implements InteractiveTransaction {
       { sql, params: dated, script: kind === 'script', distinct: !arrays },
       limits,
     );
-    const isManaged = (this.#watch ?? this.#defaults[MANAGED]) !== undefined;
-    const isLazy = kind !== 'rows' && (isManaged || this.#defaults.mode === 'concurrent');
+    const isLazy = kind !== 'rows' && (this.#watch ?? this.#defaults[MANAGED]) !== undefined;
     try {
       return results.map((result) => {
         const converted = toExecuteResult<T>(result, 0, integers, arrays, decode);

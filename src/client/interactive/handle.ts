@@ -189,8 +189,6 @@ export class TransactionHandle {
       if (this.#steps === 0) return 0;
       const earlier = this.#inFlight > 1 ? this.#started : null;
       const mayLog = earlier !== null || this.#state === State.writing;
-      // An id that is read directly after the call, as in `Promise.all([tx.commit(), use(id)])`, still counts as read.
-      if (this.rowIds?.areUnread) await undefined;
       const unread = this.rowIds?.allowRenumbering() ? this.rowIds : null;
       const flags = unread ? FLAG_UNREAD_IDS : 0;
       this.#commit = this.#send(mayLog ? COMMIT_CODE : STEP_CODE, 'commit', limits, flags);

@@ -18,11 +18,6 @@ export class RowIds {
   #areFrozen = false;
   #areKnown = true;
 
-  /** Whether there are ids, and a commit may change them. */
-  get areUnread(): boolean {
-    return !this.#areFrozen && this.#ids.size > 0;
-  }
-
   add(results: readonly StatementResult[]): void {
     if (this.#areFrozen) return;
     for (const result of results)
@@ -47,7 +42,7 @@ export class RowIds {
 
   /** Lets the commit change the ids, which are then unknown until `settle`. Returns false if they are frozen, or there are none. */
   allowRenumbering(): boolean {
-    if (!this.areUnread) return false;
+    if (this.#areFrozen || this.#ids.size === 0) return false;
     this.#areKnown = false;
     return true;
   }
@@ -87,7 +82,7 @@ function notKnown(): QuorliteError {
     'lastInsertRowid is not known: the commit assigns it, and its result has not arrived',
     {
       outcome: 'unknown',
-      hint: 'read lastInsertRowid before the commit, or after it has succeeded',
+      hint: 'read lastInsertRowid inside the callback, or after the transaction has succeeded',
     },
   );
 }

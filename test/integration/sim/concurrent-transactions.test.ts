@@ -106,22 +106,6 @@ test('unread row ids do not conflict, and the counters survive a switch of the v
   ]);
 });
 
-test('after begin, an id conflicts only if it was read by the time of the commit', async () => {
-  const { db } = await open();
-  async function inserted() {
-    const tx = await db.begin(CONCURRENT);
-    return { tx, result: await tx.execute('INSERT INTO plain DEFAULT VALUES') };
-  }
-  const [first, unread, before, beside] = await Promise.all(range(4).map(inserted));
-  await first!.tx.commit();
-  await unread!.tx.commit();
-  expect([first!.result.lastInsertRowid, unread!.result.lastInsertRowid]).toEqual([1, 2]);
-  expect(before!.result.lastInsertRowid).toBe(1);
-  expect(await codeOf(before!.tx.commit())).toBe('CONFLICT');
-  const both = [codeOf(beside!.tx.commit()), beside!.result.lastInsertRowid];
-  expect(await Promise.all(both)).toEqual(['CONFLICT', 1]);
-});
-
 test.each([
   'INSERT INTO plain (v) VALUES (1)',
   'INSERT OR REPLACE INTO plain (v) VALUES (1)',
@@ -134,7 +118,7 @@ test.each([
   const { db, two } = await open(`${SCHEMA} ${replacing}`);
   const table = sql.includes('plain') ? 'plain' : 'replacing';
   const [tx] = await two();
-  expect((await tx!.execute(sql)).lastInsertRowid).toBe(1);
+  await tx!.execute(sql);
   await db.execute(`INSERT INTO ${table} (v) VALUES ('first')`);
   expect(await codeOf(tx!.commit())).toBe('CONFLICT');
   expect(await db.query(`SELECT id, v FROM ${table}`)).toEqual([{ id: 1, v: 'first' }]);
