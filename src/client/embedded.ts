@@ -272,7 +272,7 @@ function withTables(
 ): void {
   let tables: readonly string[];
   try {
-    tables = result.tables ?? service.tablesRead(sql);
+    tables = service.tablesRead(sql, undefined, result.tables);
   } catch (error) {
     done(asQuorliteError(error, 'not-applied'), null);
     return;

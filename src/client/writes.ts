@@ -236,8 +236,10 @@ function ofPart(one: Statement, position: number): Statement {
 }
 
 function checkGuard(guard: Guard | undefined): void {
-  if (guard === undefined || (isWhole(guard?.index) && areStrings(guard.tables))) return;
-  throw badRequest('guard must be { index, tables }');
+  if (guard === undefined) return;
+  if (isWhole(guard?.index) && areStrings(guard.tables) && areStrings([guard.history ?? '']))
+    return;
+  throw badRequest('guard must be { index, tables }, with an optional string history');
 }
 
 /** Throws `NOT_SUPPORTED` for a directory, which only some runtimes can read. */

@@ -484,8 +484,8 @@ export interface NodeService {
   openExport(tables?: readonly string[], database?: DatabaseId): DatabaseExport;
   /** The schema, for explaining failed statements. */
   schema?(database?: DatabaseId): SchemaSource | undefined;
-  /** The tables that a read accesses, in lower case, for guarded transactions. */
-  tablesRead(sql: string, database?: DatabaseId): readonly string[];
+  /** The `tables` of a guard for a read: those that it accesses, in lower case. `known` is `QueryResult.tables`. */
+  tablesRead(sql: string, database?: DatabaseId, known?: readonly string[]): readonly string[];
   databaseHash(database?: DatabaseId): { readonly index: LogIndex; readonly hash: string };
   live(): Health;
   readiness(): Health;

@@ -35,7 +35,7 @@ function bind(service: NodeService, database: DatabaseId): NodeService {
     settings: () => service.settings(database),
     openExport: (tables) => service.openExport(tables, database),
     schema: () => service.schema?.(database),
-    tablesRead: (sql) => service.tablesRead(sql, database),
+    tablesRead: (sql, _, known) => service.tablesRead(sql, database, known),
     databaseHash: () => service.databaseHash(database),
     onApplied: (listener, tables) => service.onApplied(listener, tables, database),
   });

@@ -7,6 +7,7 @@ import { PAGE_SIZE } from '../../wasm/page-store.ts';
 import { randomId } from '../platform/contract.ts';
 import type { SchemaSource, StateMachine } from '../state-machine/contract.ts';
 import type { DurableCaches } from '../state-machine/modules/cache/state.ts';
+import { withHistory } from '../state-machine/move/guards.ts';
 import { deadlineOf, startCountdown } from '../util/deadline.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../util/error.ts';
 import { KEY_HASH_BYTES } from '../wire/command.ts';
@@ -419,8 +420,13 @@ class Service implements NodeService {
     return this.#machine().databases.get(database)?.schema;
   }
 
-  tablesRead(sql: string, database?: DatabaseId): readonly string[] {
-    return this.#machine(database).tablesRead(sql);
+  tablesRead(sql: string, database?: DatabaseId, known?: readonly string[]): readonly string[] {
+    // This node may not have the database of a read that another node has served.
+    const machine = known
+      ? this.inside.replica.stateMachine.databases.get(database ?? MAIN_ID)
+      : this.#machine(database);
+    const tables = known ?? machine!.tablesRead(sql);
+    return machine ? withHistory(tables, machine, this.summary().clusterId) : tables;
   }
 
   databaseHash(database?: DatabaseId): { readonly index: number; readonly hash: string } {

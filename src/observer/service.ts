@@ -35,6 +35,7 @@ import type { StatementList, StatementsRequest } from '../node/statements-contra
 import { Watchers } from '../node/watchers.ts';
 import { codeOf } from '../node/writes/encode-command.ts';
 import type { TimerHandle } from '../platform/contract.ts';
+import { withHistory } from '../state-machine/move/guards.ts';
 import { deadlineOf, hardLimitMs } from '../util/deadline.ts';
 import { QuorliteError } from '../util/error.ts';
 import { type DatabaseId, MAIN, MAIN_ID } from '../wire/databases.ts';
@@ -388,8 +389,9 @@ class Service implements ObserverService, ObserverDeps {
     };
   }
 
-  tablesRead(sql: string): readonly string[] {
-    return this.#observer.machine.tablesRead(sql);
+  tablesRead(sql: string, _?: number, known?: readonly string[]): readonly string[] {
+    const { machine } = this.#observer;
+    return withHistory(known ?? machine.tablesRead(sql), machine, this.#observer.history());
   }
 
   openExport(): ReturnType<NodeService['openExport']> {

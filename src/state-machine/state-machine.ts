@@ -37,7 +37,7 @@ import { TrialThreads } from './database/trial-threads.ts';
 import { type DatabaseState, openPageStore } from './database-state.ts';
 import { DatabaseViews, type MachineCore } from './database-view.ts';
 import { erasures } from './modules/erasures.ts';
-import { movedKeys } from './move/arrival.ts';
+import { arrival, movedKeys } from './move/arrival.ts';
 import { receive } from './move/receive.ts';
 import { Admission, Verdict } from './sessions/admission.ts';
 import { SkippedCommandLog } from './sessions/skipped-commands.ts';
@@ -150,6 +150,7 @@ class ReplicatedStateMachine implements MachineCore {
     if (state !== undefined) admission.pause = state.isRestricted ? state : null;
     else admission.pause = { refusal: () => absenceOf(known?.record), isFinal: true };
     admission.movedKeys = state?.modules?.recordsIfAny(movedKeys);
+    admission.arrived = state?.modules?.recordsIfAny(arrival) && state;
     admission.admitAll(cluster.elapsed, state?.record, catalog.named.size + 1);
     if (admission.skips > 0) {
       this.skipped.note(index, admission.verdicts, admission.count, Verdict.denied);

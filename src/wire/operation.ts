@@ -97,7 +97,15 @@ export interface Guard {
   readonly index: number;
   /** Names of the tables or views that must be unchanged. */
   readonly tables: readonly string[];
+  /**
+   * The id of the cluster that returned `index`. Another cluster fails the transaction with `CLUSTER_MISMATCH`. A database
+   * that was moved, or restored from another cluster, may require it. Feature level 5.
+   */
+  readonly history?: string | undefined;
 }
+
+/** Precedes a guard's `history`, which is encoded as one of its tables. */
+export const HISTORY_PREFIX = 'quorlite_history_';
 
 /** A schema migration. Each one is applied once, as one transaction. */
 export interface Migration {
@@ -202,7 +210,7 @@ export const MIGRATIONS: Layout<readonly Migration[]> = list(
     sql: MIGRATION_TEXT,
   }),
 );
-const GUARD = record<Guard>({ index: UINT, tables: list(TEXT) });
+const GUARD = record<Omit<Guard, 'history'>>({ index: UINT, tables: list(TEXT) });
 const COMMON_FLAGS = { slow: FLAG_SLOW, distinct: FLAG_DISTINCT };
 
 type Body<K> = Omit<Extract<Operation, { readonly op: K }>, 'op' | 'statements'>;
@@ -301,7 +309,10 @@ function writeTransaction(out: ByteWriter, operation: Operation & { op: 'txn' })
 
 /** Writes the part of a transaction before its statements. */
 export function beginTransaction(out: ByteWriter, operation: Operation & { op: 'txn' }): void {
-  const { statements, slow, distinct, guard, imports, calls = statements.some(isCall) } = operation;
+  const { statements, slow, distinct, imports, calls = statements.some(isCall) } = operation;
+  let { guard } = operation;
+  if (guard?.history)
+    guard = { ...guard, tables: [...guard.tables, HISTORY_PREFIX + guard.history] };
   out.u8(Op.txn);
   LAYOUTS.txn.write(out, { slow, distinct, guard, calls, imports });
   out.uint(statements.length);

@@ -1,6 +1,7 @@
 /** `POST /v1/execute`, `/v1/query`, `/v1/txn` and `/v1/batch`. */
 
 import { refuseLongStatement } from '../../state-machine/database/sql-text.ts';
+import { requireHistory } from '../../state-machine/move/guards.ts';
 import type { Outcome } from '../../util/error.ts';
 import type { Expectation } from '../../wire/expectation.ts';
 import {
@@ -29,7 +30,7 @@ import { batchSchema, executeSchema, querySchema, txnSchema } from '../openapi/s
 import { toProblem } from '../problem.ts';
 import { readOnce } from '../read.ts';
 import { consistencyShape } from '../read-consistency.ts';
-import { indexedResponse, restartingTimeoutOf, timeoutShape } from '../responses.ts';
+import { indexedResponse, restartingTimeoutOf, summaryOf, timeoutShape } from '../responses.ts';
 import { type AnyRoute, type BodyOf, bodyShape, route } from '../route.ts';
 import { write } from '../write.ts';
 
@@ -170,6 +171,7 @@ const txnBody = bodyShape(['statements'], {
       text('Table name', 1, 1024),
       'Fail with CONFLICT if one of these tables changed after that index',
     ),
+    history: text('ID of the cluster that the index belongs to', 0, 64),
   }),
   ...MODULE_CONDITIONS,
   slow,
@@ -179,6 +181,11 @@ const txnBody = bodyShape(['statements'], {
 
 async function txn(call: Call<BodyOf<typeof txnBody>>): Promise<ApiResponse> {
   const { statements, guard, slow, format } = call.body;
+  if (guard?.history) {
+    // The other cluster may have applied an earlier attempt with this key.
+    const outcome = call.request.headers.get('idempotency-key') ? 'unknown' : 'not-applied';
+    requireHistory(guard.history, summaryOf(call.api).clusterId, outcome);
+  }
   const conditions = Object.keys(MODULE_CONDITIONS).flatMap(
     (field) => (call.body as unknown as Conditions)[field] ?? [],
   );

@@ -350,7 +350,7 @@ export class Requests implements OpenRequests {
         return;
       }
       const tables = () =>
-        result.tables ?? (query.tables ? service.tablesRead(query.sql, read.database) : undefined);
+        query.tables ? service.tablesRead(query.sql, read.database, result.tables) : undefined;
       if (areLong(result.rows)) {
         this.#sendLong(request, StreamFrame.result, function* (out) {
           writeResultHead(out, { ...result, tables: tables() });

@@ -1,12 +1,14 @@
 /** Finds the database that a request names, in the running cluster and in a replayed backup. */
+
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { BoundDatabase } from '../../node/backup-contract.ts';
 import { machineOf } from '../../node/in-database.ts';
 import { areRelated } from '../../node/recovery/successor-cluster.ts';
-import type { RestoreRequest, RestoreResult } from '../../node/restore-contract.ts';
+import type { RestorePoint, RestoreRequest, RestoreResult } from '../../node/restore-contract.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import { type DatabaseRecord, DRAFT, databases } from '../../state-machine/modules/databases.ts';
 import { restore } from '../../state-machine/modules/restore/state.ts';
+import { mayBeForeign } from '../../state-machine/move/numbering.ts';
 import { amendError, badRequest, QuorliteError } from '../../util/error.ts';
 import {
   type DatabaseId,
@@ -21,7 +23,8 @@ import type { Replayed } from './replay.ts';
 
 type Request = Pick<RestoreRequest, 'database'> & BoundDatabase;
 /** One database of a replayed backup. */
-export type ReplayedDatabase = Pick<Replayed, 'machine' | 'report'>;
+export type ReplayedDatabase = Pick<Replayed, 'machine' | 'report'> &
+  Partial<Pick<Replayed, 'endIndex'>>;
 
 /** Throws `BAD_REQUEST`, `NOT_FOUND`. */
 export function requestedName(main: StateMachine, { database, databaseId }: Request): string {
@@ -41,6 +44,21 @@ export function restoreTarget(main: StateMachine, request: Request): DatabaseRec
   if (target !== undefined) return target.database;
   throw amendError(noSuchDatabase(name), {
     hint: `nothing was changed: to recover a deleted database, run quorlite databases fork ${name} ${name} --at TIME`,
+  });
+}
+
+/** Refuses a point whose index names no cluster, if this cluster and another have both returned it for the database. */
+export function requireOwnIndex(
+  { index, cluster }: RestorePoint,
+  machine: StateMachine | undefined,
+  own: string,
+): void {
+  const numbering = machine?.modules?.numbering;
+  if (index === undefined || cluster !== undefined || numbering === undefined) return;
+  if (!mayBeForeign(index, numbering)) return;
+  const message = `the database was moved or restored, and index ${index} may belong to another cluster`;
+  throw new QuorliteError('INDEX_GONE', message, {
+    hint: `nothing was changed: select the cluster that returned it, such as this one with --cluster ${own}`,
   });
 }
 

@@ -16,9 +16,11 @@ import { topics } from '../../state-machine/modules/topics/state.ts';
 import { type Arrival, arrival } from '../../state-machine/move/arrival.ts';
 import {
   afterRenumbering,
+  earlierIndexes,
   hasIdsOf,
   positionAt,
   UNMOVED,
+  withLost,
 } from '../../state-machine/move/numbering.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
@@ -35,6 +37,8 @@ export interface Destination {
   /** The index at which its writes paused. */
   readonly index: LogIndex;
   readonly numbering: Arrival;
+  /** For the backup of another cluster: the last log index of that cluster in the store. */
+  readonly otherEnd: LogIndex | undefined;
   readonly level: number;
   /** A fork gets only the counters. */
   readonly isFork: boolean;
@@ -61,18 +65,24 @@ export function* stagedModules(machine: StateMachine, to: Destination): Generato
   yield* stagedRecords(STAGED_ENTRY, allShifted(entriesOf(cachesOf(machine)), to));
   const backup = { index: machine.applied.index, numbering: machine.modules?.numbering ?? UNMOVED };
   const hasEvents = !recordsIn(machine, topics).isEmpty || !recordsIn(machine, changes).isEmpty;
-  if (!hasEvents || hasIdsOf(to, backup)) {
-    yield* stagedRecords(topics, restoredTopics(machine, to, null));
-    return;
-  }
+  const renumbers = hasEvents && !hasIdsOf(to, backup);
   let { numbering } = to;
   if (to.level >= Since.moves) {
     // A new series makes the listeners fail whose ids have lost their meaning.
-    numbering = { ...numbering, ...afterRenumbering(to, backup) };
+    if (renumbers) numbering = { ...numbering, ...afterRenumbering(to, backup) };
     if (numbering.start >= LAST_SERIES + SERIES_STEP) throw noIdsLeft();
-    yield* stagedRecords(arrival, [['', numbering]]);
+    if (to.otherEnd !== undefined) {
+      // Indexes up to the pause precede the restore in either log.
+      const others = [[0, to.otherEnd] as const, ...earlierIndexes(backup.numbering)];
+      numbering = withLost(
+        numbering,
+        ...others.map(([first, last]) => [Math.max(first, to.index + 1), last] as const),
+      );
+    }
+    if (numbering !== to.numbering) yield* stagedRecords(arrival, [['', numbering]]);
   }
-  yield* stagedRecords(topics, restoredTopics(machine, to, positionAt({ ...to, numbering })));
+  const position = renumbers ? positionAt({ ...to, numbering }) : null;
+  yield* stagedRecords(topics, restoredTopics(machine, to, position));
 }
 
 function noIdsLeft(): QuorliteError {

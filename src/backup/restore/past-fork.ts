@@ -18,7 +18,7 @@ import type { ModuleOperation } from '../../wire/module-operation.ts';
 import { BEGIN_DRAFT, END_DRAFT, FORK } from '../../wire/modules/databases.ts';
 import { writeOperation } from '../../wire/operation.ts';
 import type { SqlInput } from '../../wire/value.ts';
-import { databaseIn, idleDraft } from './find-database.ts';
+import { databaseIn, idleDraft, requireOwnIndex } from './find-database.ts';
 import { discardReplay, type ReplayOptions, replay } from './replay.ts';
 import {
   type RestoringNode,
@@ -54,6 +54,9 @@ export async function forkPast(
   let isPublishing = false;
   try {
     const { report } = replayed;
+    // A database that was deleted since is known only to the backup.
+    for (const { databases } of [node.replica.stateMachine, replayed.machine])
+      requireOwnIndex(request, databases.find(from), node.cluster);
     const machine = await databaseIn(replayed, from);
     requireCompatible(machine, node.replica.stateMachine);
     const overrides = Object.entries(request.limits ?? {}).filter(

@@ -58,6 +58,8 @@ export interface Replayed {
   /** Holds the base that the replay started from. */
   readonly snapshots: SnapshotStore;
   readonly base: Base;
+  /** The last log index that the store has of the backup's cluster. */
+  readonly endIndex: LogIndex;
   readonly report: Verification;
 }
 
@@ -76,7 +78,9 @@ export async function replay(
     throw new QuorliteError('NOT_FOUND', notShared(current, store));
   if (chains.length === 0) throw noBackup(store, point, warnings);
   const chain = chooseChain(chains, bound, point.cluster === undefined ? own : undefined, current);
-  return new Replay(options, chain, bound, warnings).run();
+  const ends = chains.map(({ cluster, end }) => (cluster === chain.cluster ? end.index : 0));
+  const replayed = await new Replay(options, chain, bound, warnings).run();
+  return { ...replayed, endIndex: Math.max(replayed.report.index, ...ends) };
 }
 
 export function clearReplay({ folder, prefix }: Pick<ReplayOptions, 'folder' | 'prefix'>): void {
@@ -142,7 +146,7 @@ class Replay {
     this.#begunAt = options.platform.clock.wallMs();
   }
 
-  async run(): Promise<Replayed> {
+  async run(): Promise<Omit<Replayed, 'endIndex'>> {
     try {
       const base = await this.#openNewestBase();
       const machine = must(this.#machine);

@@ -27,7 +27,12 @@ import type { CommandOutcome } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
 import type { SqlInput } from '../../wire/value.ts';
 import { fastForward, versionFloor } from './fast-forward.ts';
-import { nameField, type ReplayedDatabase, restoreSource } from './find-database.ts';
+import {
+  nameField,
+  type ReplayedDatabase,
+  requireOwnIndex,
+  restoreSource,
+} from './find-database.ts';
 import { stagedModules } from './module-records.ts';
 import { validTokens } from './new-cluster.ts';
 import { discardReplay, pacer, type ReplayOptions, replay } from './replay.ts';
@@ -57,6 +62,7 @@ export async function restoreRunning(
   node: RestoringNode,
   request: RestoreRequest,
 ): Promise<RestoreResult> {
+  requireOwnIndex(request, node.replica.stateMachine.databases.get(node.database.id), node.cluster);
   const replayed = await replay(options, request, node.cluster);
   try {
     const { machine, report: found } = await restoreSource(replayed, node.database, node.cluster);
@@ -69,7 +75,7 @@ export async function restoreRunning(
       warnings.push(ONLY_MAIN);
     const report = { ...found, warnings };
     if (request.dryRun) return { ...report, appliedIndex: null, undo: null };
-    return await replaceWith(options, node, { machine, report });
+    return await replaceWith(options, node, { machine, report, endIndex: replayed.endIndex });
   } finally {
     replayed.machine.close();
     await discardReplay(options);
@@ -282,7 +288,7 @@ class Replacement {
   }
 
   *#staged(current: FrozenState['meta'], differing: readonly number[]): Generator<Uint8Array> {
-    const { machine } = this.#replayed;
+    const { machine, report, endIndex } = this.#replayed;
     yield* stagedPages(this.#restored, current.pageCount, differing);
     const shiftMs = current.elapsed - current.wall - (machine.elapsed - machine.wall);
     const running = this.#node.replica.stateMachine.databases.get(this.#node.database.id);
@@ -290,6 +296,7 @@ class Replacement {
       shiftMs,
       index: this.#since,
       numbering: arrivalIn(running?.modules?.recordsIfAny(arrival)),
+      otherEnd: report.cluster === this.#node.cluster ? undefined : endIndex,
       level: this.#node.replica.stateMachine.level,
       isFork: this.#isFork,
     });

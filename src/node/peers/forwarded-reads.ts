@@ -174,7 +174,7 @@ export class FollowerReads {
         if (result && request.tables)
           response = {
             ...result,
-            tables: result.tables ?? service.tablesRead(request.sql, request.database),
+            tables: service.tablesRead(request.sql, request.database, result.tables),
           };
       } catch (thrown) {
         return this.#respond(id, asQuorliteError(thrown, 'not-applied'), null);

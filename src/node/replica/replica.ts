@@ -12,6 +12,7 @@ import { measuredClock, type Platform } from '../../platform/contract.ts';
 import type { Effects, Raft, RaftStart, SoftState, StorageWrite } from '../../raft/contract.ts';
 import { createRaft } from '../../raft/raft.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
+import { checkHistory } from '../../state-machine/move/guards.ts';
 import { needsOwnEntry } from '../../state-machine/validation/own-entry.ts';
 import type { LogStore } from '../../storage/contract.ts';
 import type { NodeTracing } from '../../tracing/contract.ts';
@@ -178,10 +179,10 @@ export class Replica {
       },
       databases: () => this.stateMachine.databases,
       // The log decides whether the database exists: this node may lag, or the write may be a retry.
-      validate: (body, database) =>
-        ((database && this.stateMachine.databases.get(database)) || this.stateMachine).validate(
-          body,
-        ),
+      validate: (body, id) => {
+        ((id && this.stateMachine.databases.get(id)) || this.stateMachine).validate(body);
+        checkHistory(body, hooks.history);
+      },
       level: () => this.stateMachine.level,
       maxEntryBytes: () => this.stateMachine.settings()['entryBytes'] ?? Number.POSITIVE_INFINITY,
       timeouts: options.timeouts,

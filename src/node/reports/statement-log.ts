@@ -149,7 +149,7 @@ export function withStatementLog(service: NodeService, options: StatementLogOpti
     checkpoint: (done, timeoutMs) => service.checkpoint(done, timeoutMs),
     ...(service.compact && { compact: service.compact.bind(service) }),
     openExport: (tables, database) => service.openExport(tables, database),
-    tablesRead: (sql, database) => service.tablesRead(sql, database),
+    tablesRead: (sql, database, known) => service.tablesRead(sql, database, known),
     databaseHash: (database) => service.databaseHash(database),
     live: () => service.live(),
     readiness: () => service.readiness(),

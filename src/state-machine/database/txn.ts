@@ -2,6 +2,7 @@
  * The `txn` operation: statements that take effect together or not at all, with their `guard`,
  * `expect` and `$ref`. Statements are decoded as they run.
  */
+
 import { SqlError } from '../../../wasm/engine.ts';
 import { RebuildFinder } from '../../sql/rebuilds.ts';
 import { assert } from '../../util/assert.ts';
@@ -21,6 +22,7 @@ import type { OperationResult, StatementResult } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
 import { type Ref, readParams, type SqlValue } from '../../wire/value.ts';
 import { runTranscript } from '../interactive/replay.ts';
+import { isHistory } from '../move/guards.ts';
 import { runImport } from '../staging/run-import.ts';
 import { runToCompletion, type Sliced } from '../time-slicing.ts';
 import { endOfEncoded } from '../validation/well-formed.ts';
@@ -98,6 +100,7 @@ function checkGuard(context: CommandContext, { index, tables }: Guard): void {
     );
   }
   for (const table of tables) {
+    if (isHistory(table) && context.level >= Since.moves) continue;
     // Check the name first: a dropped table counts as changed.
     refuseChanged(context, table, index);
     for (const read of underlyingTables(context, table)) refuseChanged(context, read, index);

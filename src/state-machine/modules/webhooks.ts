@@ -6,7 +6,7 @@ import { readJsonText } from '../../wire/json-text.ts';
 import { DELETE, LIST, SET, TRIED, UPDATE } from '../../wire/modules/webhooks.ts';
 import * as Since from '../../wire/since.ts';
 import type { BoundValue } from '../../wire/value.ts';
-import { positionAt, resolveFeedPosition } from '../move/numbering.ts';
+import { positionAt, resolvePosition } from '../move/numbering.ts';
 import { requireFormat } from '../state-module.ts';
 import { integerIn, textIn } from './arguments.ts';
 import { feedIsOff, tablesIn } from './changes/state.ts';
@@ -93,7 +93,7 @@ const set: Operate<Webhook> = ([name, given, key, named = null, from = null, kin
     const after =
       from === null
         ? (old?.after ?? String(positionAt(at) - 1))
-        : resolveFeedPosition(from as string, kind, at);
+        : resolvePosition(from as string, kind, at);
     const fresh = { setAt: index, turn: index, failures: 0, error: null, ...nextMessage(level) };
     const kept = level >= Since.webhookOptions && {
       // Applications call `set` at every start, which must not end a rotation.
@@ -127,7 +127,7 @@ const update: Operate<Webhook> = (
       ...old,
       ...(secret !== null && { secret, previous }),
       ...(from !== null && {
-        after: resolveFeedPosition(from as string, kind, at),
+        after: resolvePosition(from as string, kind, at),
         setAt: index,
         ...nextMessage(level),
       }),

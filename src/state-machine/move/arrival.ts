@@ -19,9 +19,9 @@ export interface Arrival extends Numbering {
 /** A database has at most one record, under the key ''. Observers receive it. */
 export const arrival: RecordModule<Arrival> = {
   section: 'arrival',
-  write(out, { origins, start, offset, earlier }) {
+  write(out, { origins, start, offset, earlier, lost }) {
     out.uint(ARRIVAL_VERSION);
-    out.text(JSON.stringify({ origins, start, offset, earlier }));
+    out.text(JSON.stringify({ origins, start, offset, earlier, lost }));
   },
   read(input) {
     requireFormat(input.uint(), ARRIVAL_VERSION, 'an arrival');

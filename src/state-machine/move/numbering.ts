@@ -8,7 +8,7 @@ import { SERIES_STEP } from '../../wire/modules/positions.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import type { BoundValue } from '../../wire/value.ts';
 
-/** A replica lags by fewer entries than this. */
+/** A replica lags by fewer entries than this, and no log grows by as many. */
 const MAX_LAG = SERIES_STEP / 10;
 
 /** The positions above `start`, up to `end`. Each is a log index of one cluster plus `offset`, which may be negative. */
@@ -23,7 +23,11 @@ interface Series {
 /** The current series, and the earlier ones. */
 export interface Numbering extends Pick<Series, 'start' | 'offset'> {
   readonly earlier: readonly Series[];
+  /** The log indexes that another cluster may have returned for states of the database which have no position here. */
+  readonly lost?: readonly Range[] | undefined;
 }
+
+type Range = readonly [first: LogIndex, last: LogIndex];
 
 export const UNMOVED: Numbering = { start: 0, offset: 0, earlier: [] };
 
@@ -52,12 +56,41 @@ function seriesAfter(earlier: readonly Series[], index: LogIndex, steps: number)
 
 /** The numbering of a target that activates a move at `index`. */
 export function afterMove(committed: Moment, index: LogIndex): Numbering {
-  return seriesAfter(seriesUntil(committed), index, 1);
+  return { ...committed.numbering, ...seriesAfter(seriesUntil(committed), index, 1) };
 }
 
-/** The numbering of a source that aborts a committed move at `index`. It skips the series that the target may have used. */
+/** The numbering of a source that aborts a committed move at `index`. It skips the series that the target may have used. The target's log may have any length. */
 export function afterForcedAbort(committed: Moment, index: LogIndex): Numbering {
-  return seriesAfter(seriesUntil(committed), index, 2);
+  const { lost } = withLost(committed.numbering, [1, index + MAX_LAG]);
+  return { ...seriesAfter(seriesUntil(committed), index, 2), lost };
+}
+
+/** Merges overlapping ranges, so that repeated restores do not lengthen the list. */
+export function withLost<N extends Numbering>(numbering: N, ...added: Range[]): N {
+  const lost: [LogIndex, LogIndex][] = [];
+  for (const [first, last] of [...(numbering.lost ?? []), ...added].sort(([a], [b]) => a - b)) {
+    const previous = lost.at(-1);
+    if (previous && first <= previous[1]) previous[1] = Math.max(previous[1], last);
+    else if (first <= last) lost.push([first, last]);
+  }
+  return lost.length === 0 ? numbering : { ...numbering, lost };
+}
+
+function isLost(index: LogIndex, { lost = [] }: Numbering): boolean {
+  return lost.some(([first, last]) => index >= first && index <= last);
+}
+
+/** The log indexes of a database's earlier series, and the lost ones. */
+export function earlierIndexes({ earlier, lost = [] }: Numbering): Range[] {
+  return [
+    ...lost,
+    ...earlier.map(({ start, offset, end }): Range => [start - offset, end - offset]),
+  ];
+}
+
+/** Whether another cluster may have returned an index for this database. */
+export function mayBeForeign(index: LogIndex, numbering: Numbering): boolean {
+  return isLost(index, { ...numbering, lost: earlierIndexes(numbering) });
 }
 
 /** Whether `running` recognizes every id that the events of `backup` may have. */
@@ -106,12 +139,13 @@ const UNKNOWN_POSITION = 'the database was moved or restored, and cannot place t
  */
 export function resolvePosition(after: string, kind: BoundValue | undefined, at: Moment): string {
   const number = Number.parseInt(after, 10);
-  if (at.numbering.start === 0 || number === 0) return after;
   const isId = kind === 'id' || after.includes('.');
   const isIndex = kind === 'index' && !isId;
+  const mayBeLost = !isId && !isIndex && isLost(number, at.numbering);
+  if (number === 0 || (at.numbering.start === 0 && !mayBeLost)) return after;
   const all = seriesUntil(at.mayLag ? { ...at, index: at.index + MAX_LAG } : at);
   // Null is a meaning at which no listener can resume.
-  const meanings = new Set<number | null>();
+  const meanings = new Set<number | null>(mayBeLost ? [null] : []);
   for (const { start, offset, end, isVoid } of isIndex ? all.slice(-1) : all) {
     for (const position of isId
       ? [number]
@@ -133,19 +167,6 @@ export function resolvePosition(after: string, kind: BoundValue | undefined, at:
         ? `pass id:${after} if it is the id of an event, or index:${after} if this cluster has returned it as a log index`
         : 'read the data again, and resume after the index of that read; or pass 0 for all retained events',
   });
-}
-
-/**
- * Like `resolvePosition`, for the change feed. The ids of its events have a fraction, and a restore empties it. So a whole
- * number is not taken for a position from before a restore, which would make the log indexes of this cluster ambiguous.
- */
-export function resolveFeedPosition(
-  after: string,
-  kind: BoundValue | undefined,
-  at: Moment,
-): string {
-  const earlier = at.numbering.earlier.filter(({ isVoid }) => !isVoid);
-  return resolvePosition(after, kind, { ...at, numbering: { ...at.numbering, earlier } });
 }
 
 /** A replica that lags also reports this for a position that it has not reached yet. */

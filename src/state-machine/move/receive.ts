@@ -93,7 +93,7 @@ function noteArrival(
   const records = state.section(arrival.section) as ModuleRecords<Arrival>;
   const numbering = arrivalIn(records);
   const origins = [...numbering.origins, origin].slice(-MAX_ORIGINS);
-  records.put('', { origins, ...afterMove({ index: sourceIndex, numbering }, index) });
+  records.put('', { ...afterMove({ index: sourceIndex, numbering }, index), origins });
 }
 
 /** Once a move is committed, the target may have issued ids, which this cluster must never issue or accept. */
@@ -103,4 +103,5 @@ function noteAbort(state: DatabaseState, index: LogIndex): void {
   const records = state.section(arrival.section) as ModuleRecords<Arrival>;
   const numbering = arrivalIn(records);
   records.put('', { ...numbering, ...afterForcedAbort({ index: committedAt, numbering }, index) });
+  state.tables.schemaChanged(index);
 }

@@ -33,6 +33,7 @@ import * as Since from '../../wire/since.ts';
 import type { ClusterState } from '../cluster-state.ts';
 import type { ModuleRecords } from '../modules/records.ts';
 import { admitScope } from '../modules/tokens.ts';
+import { ambiguousGuard } from '../move/guards.ts';
 import { isDeferred, isPostponed, isUnresolved, postponed } from './deferral.ts';
 import { refuseMovedRetry } from './deleted-keys.ts';
 import type { KeyOwner, KeyRecord } from './idempotency-keys.ts';
@@ -111,6 +112,8 @@ export class Admission implements AdmittedEntry {
   } | null = null;
   /** The idempotency keys that the database has brought from another cluster. */
   movedKeys: Pick<ModuleRecords<unknown>, 'committed'> | undefined;
+  /** The entry's database, if it was moved or restored from another cluster. */
+  arrived: Parameters<typeof ambiguousGuard>[1] | undefined;
   readonly verdicts: number[] = [];
   readonly starts: number[] = [];
   readonly ends: number[] = [];
@@ -245,13 +248,21 @@ export class Admission implements AdmittedEntry {
       this.#cluster.sessions.clear(session, sequence, database, resolves);
     session?.assign(sequence, database);
     session?.set(sequence, ordinal);
-    const error = resolution && 'error' in resolution ? resolution.error : paused;
+    const error =
+      resolution && 'error' in resolution
+        ? resolution.error
+        : (paused ?? this.#ambiguousGuard(ordinal));
     if (error) {
       const isDenied = paused?.code === 'READ_ONLY';
       if (isDenied) this.skips++;
       this.verdicts[ordinal] = isDenied ? Verdict.denied : Verdict.answered;
       this.outcomes[ordinal] = { ok: false, index: this.#index, error };
     } else this.#route(ordinal);
+  }
+
+  #ambiguousGuard(ordinal: number): QuorliteError | undefined {
+    const { arrived, input, starts, ends } = this;
+    return arrived && ambiguousGuard(input.bytes.subarray(starts[ordinal], ends[ordinal]), arrived);
   }
 
   /** The error for an operation that a node must not put in this entry. */

@@ -155,8 +155,10 @@ test.each([0, 60])(
       const [kept, lost] = known[kind]!;
       for (const after of [lost!.id, `id:${lost!.id}`])
         expect(await codeOf(read(shop, after, 'd'))).toBe('INDEX_GONE');
-      expect(valuesOf(await read(shop, kept!.id, 'd'))).toEqual(['b', 'c', 'd']);
-      expect(await read(shop, index, 'd')).toMatchObject([{ value: 'd', index: index + 1 }]);
+      expect(valuesOf(await read(shop, `id:${kept!.id}`, 'd'))).toEqual(['b', 'c', 'd']);
+      const after = await read(shop, `index:${index}`, 'd');
+      expect(after).toMatchObject([{ value: 'd', index: index + 1 }]);
+      expect(valuesOf(await read(shop, (await read(shop, 0, 'c')).at(-1)!.id, 'd'))).toEqual(['d']);
     }
   },
 );
@@ -200,7 +202,7 @@ test('a restore keeps the ids of a moved database, and ends its change feed', as
   const { index } = await target.backups.flush();
   await write(shop, 'undone');
   const [, , undone] = await notes(shop, 0, 'undone');
-  await shop.backups.restore({ index });
+  await shop.backups.restore({ index, cluster: (await target.status()).clusterId });
   await write(shop, 'c');
   expect(await news(shop, 0, 'b')).toEqual(before);
   expect(valuesOf(await news(shop, before[1]!.id, 'c'))).toEqual(['c']);
@@ -228,7 +230,7 @@ test('a restore from a longer log refuses the ids that it has replaced', async (
     for (const after of [stored[0]!, `id:${stored[0]}`, previous])
       expect(await codeOf(news(db, after, 'd'))).toBe('INDEX_GONE');
     expect(await codeOf(notes(db, stored[1]!, 'd'))).toBe('INDEX_GONE');
-    expect(valuesOf(await notes(db, index, 'd'))).toEqual(['d']);
+    expect(valuesOf(await notes(db, `index:${index}`, 'd'))).toEqual(['d']);
     const all = await news(db, 0, 'd');
     expect(valuesOf(all)).toEqual(['a', 'b', 'c', 'd']);
     expect(all[2]!.index).toBe(index);

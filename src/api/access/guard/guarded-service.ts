@@ -116,9 +116,9 @@ function guardedService(guard: Guard): EveryCall {
       unrestricted('news of tables', database ?? MAIN_ID, () =>
         service.onApplied(listener, tables, database),
       ),
-    tablesRead(sql, database) {
+    tablesRead(sql, database, known) {
       databases.check(database);
-      return service.tablesRead(sql, database);
+      return service.tablesRead(sql, database, known);
     },
     settings(database) {
       // Those of `main` are the cluster's, which every client needs.

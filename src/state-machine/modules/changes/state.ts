@@ -4,7 +4,7 @@ import { foldCase } from '../../../sql/names.ts';
 import { badRequest, QuorliteError } from '../../../util/error.ts';
 import { type BlockRow, CHANGES } from '../../../wire/modules/changes/operations.ts';
 import type { BoundValue, SqlValue } from '../../../wire/value.ts';
-import { positionAt, resolveFeedPosition, seriesValues } from '../../move/numbering.ts';
+import { positionAt, resolvePosition, seriesValues } from '../../move/numbering.ts';
 import type { ClusterSettings } from '../../settings/settings.ts';
 import { waitIn } from '../arguments.ts';
 import {
@@ -52,7 +52,7 @@ const read: Operate<Segment> = ([asked = null, named = null, given, kind]) => {
     const index = positionAt(at);
     const { changeMs, changeBytes } = at.settings;
     if (changeMs === 0) throw feedIsOff();
-    const after = asked === null ? null : resolveFeedPosition(asked as string, kind, at);
+    const after = asked === null ? null : resolvePosition(asked as string, kind, at);
     const from = positionIn(after);
     const view = new FeedView(records, tables);
     // A lagging replica must not move a listener backwards.

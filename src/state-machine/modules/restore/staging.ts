@@ -263,7 +263,7 @@ class RestoredModules {
   readonly counters = new ModuleRecords(counters);
   readonly topics = new ModuleRecords(topics);
   readonly caches = cache.open();
-  /** Present if the events were renumbered, from feature level 5. */
+  /** Present if the events were renumbered, or another log has higher indexes. From feature level 5. */
   arrival: Arrival | undefined;
 
   /** Restored cache entries get new versions, so that versions never decrease. */
