@@ -17,6 +17,9 @@ export class ThreadRequired extends QuorliteError {
   }
 }
 
+/** Either PRAGMA, or its table. A false match only costs time. */
+const CHECK = /(?:integrity|quick)_check/i;
+
 /** Compiles exactly one read-only statement, or the substitute for an emulated PRAGMA. */
 export function prepareRead(
   reader: Reader,
@@ -25,7 +28,7 @@ export function prepareRead(
   limits: () => EngineLimits,
 ): Statement {
   if (pragma?.name === 'optimize' || isSequencePragma(pragma?.name ?? '')) throw readOnlyError();
-  if (pragma?.name === 'integrity_check' || pragma?.name === 'quick_check') reconnectTables(reader);
+  if (CHECK.test(sql)) reconnectTables(reader);
   const answer = pragma === null ? null : emulateReadPragma(pragma, limits);
   if (answer !== null) refuseMore(sql);
   const statement = reader.prepare(answer ?? sql);
