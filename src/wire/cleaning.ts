@@ -9,7 +9,7 @@ import type { OperationResult } from './result.ts';
 import { ERASING_HEAD, OUTCOMES, resultBlob, type UploadHead } from './upload.ts';
 
 export interface CleaningStep {
-  readonly kind: 'fts5' | 'rtree' | 'samples' | 'uploads';
+  readonly kind: 'fts5' | 'rtree' | 'geopoly' | 'samples' | 'uploads';
   readonly table: string;
   /** From the result of the previous step. */
   readonly after?: readonly (string | number)[] | undefined;

@@ -1,9 +1,11 @@
 /** Runs the steps of `wire/cleaning.ts`. Each does a bounded amount of work, and changes no row of an application's table. */
+
 import { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { quotedName } from '../../sql/names.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { malformed } from '../../wire/bytes.ts';
 import type { CleaningResult, CleaningStep } from '../../wire/cleaning.ts';
+import { deferred } from '../sessions/deferral.ts';
 import { expireUploads } from './erase-uploads.ts';
 import { damagedTable } from './errors.ts';
 import type { CommandContext } from './executor.ts';
@@ -16,6 +18,10 @@ const STEP_ROWS = 64;
 const STRUCTURE_ROW = 10;
 /** An R-Tree node has a depth and a cell count. Each cell has an id and its coordinates. */
 const NODE_BYTES = { header: 4, id: 8, coordinate: 4 } as const;
+/** Geopoly stores its bounding boxes in an R-Tree. */
+const GEOPOLY_COORDINATES = 4;
+/** A full-text index with more pages is merged in long writes. */
+const SMALL_INDEX_ROWS = 32;
 
 export function clean(
   context: CommandContext,
@@ -29,8 +35,11 @@ export function clean(
       refuseTriggers(sql, `${table}_data`, `${table}_idx`);
       return mergeSegments(context, table, after === undefined);
     case 'rtree':
+    case 'geopoly': {
       refuseTriggers(sql, `${table}_node`, `${table}_node`);
-      return zeroNodes(sql, table, after?.[0] ?? 0);
+      const coordinates = kind === 'rtree' ? coordinatesOf(sql, table) : GEOPOLY_COORDINATES;
+      return zeroNodes(sql, table, coordinates, after?.[0] ?? 0);
+    }
     case 'samples':
       sql.run(
         `DELETE FROM sqlite_stat4 WHERE rowid IN (SELECT rowid FROM sqlite_stat4 LIMIT ${STEP_ROWS})`,
@@ -53,6 +62,13 @@ function mergeSegments(context: CommandContext, table: string, isFirst: boolean)
   const { writer } = context;
   const sql = new Trusted(writer);
   const [name, data] = [quotedName(table), quotedName(`${table}_data`)];
+  // FTS5 stops a merge only between two words, and a frequent word fills any number of pages. If such a step moved to the
+  // apply thread, the entries of all databases would wait for it, and for the thread's start. A trial delays none of them.
+  if (
+    context.mayDefer &&
+    sql.run(`SELECT 1 FROM ${data} LIMIT 1 OFFSET ${SMALL_INDEX_ROWS}`).length > 0
+  )
+    throw deferred(new QuorliteError('SQL_TIMEOUT', 'this merge must run as a long write'));
   flushVirtualTables(writer);
   if (isFirst) {
     const [[block] = []] = sql.run(`SELECT block FROM ${data} WHERE id = ${STRUCTURE_ROW}`);
@@ -73,13 +89,22 @@ function mergeSegments(context: CommandContext, table: string, isFirst: boolean)
   return writer.totalChanges() - before < STEP_ROWS ? {} : { after: [] };
 }
 
-/** An R-Tree removes a cell without overwriting the last one of its node. */
-function zeroNodes(sql: Trusted, table: string, after: string | number): CleaningResult {
+function coordinatesOf(sql: Trusted, table: string): number {
   const columnsOf = (name: string): number =>
     sql.run(`PRAGMA main.table_info(${quotedName(name)})`).length;
   // `%_rowid` has two columns, and the auxiliary ones.
   const coordinates = columnsOf(table) - 1 - (columnsOf(`${table}_rowid`) - 2);
   if (coordinates < 2 || coordinates % 2 !== 0) throw damagedTable(table);
+  return coordinates;
+}
+
+/** An R-Tree removes a cell without overwriting the last one of its node. */
+function zeroNodes(
+  sql: Trusted,
+  table: string,
+  coordinates: number,
+  after: string | number,
+): CleaningResult {
   const cellBytes = NODE_BYTES.id + coordinates * NODE_BYTES.coordinate;
   const nodes = quotedName(`${table}_node`);
   const rows = sql.run<[string, Uint8Array]>(

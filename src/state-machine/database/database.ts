@@ -26,7 +26,7 @@ import * as Since from '../../wire/since.ts';
 import type { Capture } from '../capture/capture.ts';
 import { runConnectionLog } from '../connection/run-log.ts';
 import { type AdmittedEntry, Verdict } from '../sessions/admission.ts';
-import { deferred, postponed } from '../sessions/deferral.ts';
+import { deferred, isDeferral, postponed } from '../sessions/deferral.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
 import type { Sliced, TimeSlicer } from '../time-slicing.ts';
 import { runBatch } from './batch.ts';
@@ -168,6 +168,7 @@ export class Database {
     context.wall = context.host.wall = wall;
     context.host.entropy.seed(seed);
     context.mayOffload = mode === 'auto' && this.#thread?.isUsable === true;
+    context.mayDefer = context.level >= Since.longWrites && this.#hasLimits && long === null;
     const hasWriter = this.#transaction.start(mode === 'fresh' || long !== null);
     this.tables.begin();
     if (trial && (yield* adopt(trial, this.store, context, admission)))
@@ -328,15 +329,10 @@ export class Database {
 
   /** The result of a final attempt that threw `error`. */
   #failureOf(error: unknown): QuorliteError {
-    if (!isLimit(error) || !this.#mayDefer) return publicError(error);
-    this.#hasDeferred = true;
-    return deferred(publicError(error));
-  }
-
-  get #mayDefer(): boolean {
-    return (
-      this.context.level >= Since.longWrites && this.#hasLimits && this.#admission!.long === null
-    );
+    const mustDefer = isLimit(error) && this.context.mayDefer;
+    const failure = mustDefer ? deferred(publicError(error)) : publicError(error);
+    this.#hasDeferred ||= isDeferral(failure);
+    return failure;
   }
 
   *#attempt(
@@ -658,7 +654,7 @@ export class Database {
       context: this.context,
       transaction: this.#transaction,
       store: this.store,
-      mayDefer: this.#mayDefer,
+      mayDefer: this.context.mayDefer,
       budget: (canonical) => this.#budgets.ofCommand(admission, 0, canonical, this.watch),
       run: () => this.#run(0),
       endCommand: () => this.#endCommand(),

@@ -109,6 +109,8 @@ export class CommandContext {
   isRedo = false;
   /** Whether a long entry may move to a thread. */
   mayOffload = false;
+  /** Whether a command may be deferred, to run again as a long write. */
+  mayDefer = false;
   /** Set when a failed command was rolled back to its savepoint. */
   undone = false;
   /**

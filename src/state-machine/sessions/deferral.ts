@@ -20,7 +20,11 @@ export function postponed(): QuorliteError {
 }
 
 export function isDeferred(outcome: CommandOutcome): boolean {
-  return !outcome.ok && outcome.error.sqliteCode === DEFERRED;
+  return !outcome.ok && isDeferral(outcome.error);
+}
+
+export function isDeferral(error: QuorliteError): boolean {
+  return error.sqliteCode === DEFERRED;
 }
 
 /** Whether a write has not run yet, so that the later SQL writes of its session must wait. */

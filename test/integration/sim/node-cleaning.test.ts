@@ -1,4 +1,5 @@
 /** The periodic cleaning in virtual time: parts of deleted rows leave every file without a command. */
+
 import { expect, test } from 'vitest';
 import { collect } from '../../../src/backup/async-helpers.ts';
 import type { Client } from '../../../src/client/contract.ts';
@@ -6,6 +7,7 @@ import type { NodeInside } from '../../../src/node/inside.ts';
 import { retainedInState } from '../../../src/node/space/retained.ts';
 import type { VirtualProcess } from '../../../src/runtime/virtual/process.ts';
 import { DATA_FOLDER } from '../../../src/simulator/cluster/virtual-node.ts';
+import { entryIsSlow } from '../../../src/wire/entry.ts';
 import { ADD, deafen, INCREMENT, TALLY, withCluster, withDevice } from '../../support/offline.ts';
 import type { VirtualCluster } from '../../support/virtual-cluster.ts';
 
@@ -131,6 +133,46 @@ test('the bound holds while writes continue and leaders change', async () => {
   expect(await server.queryValue('PRAGMA integrity_check')).toBe('ok');
   expect(await server.queryValue("SELECT count(*) FROM small ('later')")).toBe(count);
   cluster.converge();
+});
+
+test('no ordinary entry merges a large full-text index, because all databases would wait for it', async () => {
+  const { cluster, server, pass } = await withCluster({ limits: LIMITS });
+  // One word fills more pages than a step should write.
+  await server.execute('CREATE VIRTUAL TABLE notes USING fts5 (body)');
+  const ROWS = `INSERT INTO notes SELECT replace(hex(zeroblob(500)), '00', 'the ') FROM generate_series(1, 100)`;
+  for (let left = 7; left > 0; left--) await server.execute(ROWS);
+  await server.execute("INSERT INTO notes (rowid, body) VALUES (0, 'zqxwordqz')");
+  await server.execute('DELETE FROM notes WHERE rowid = 0');
+  const { stateMachine } = (cluster.leader()!.service.inside as NodeInside).replica;
+  const merges: boolean[] = [];
+  const apply = stateMachine.apply.bind(stateMachine);
+  stateMachine.apply = (entry, listener, done) => {
+    const before = stateMachine.lastChangedAt();
+    apply(entry, listener, (error) => {
+      const isMerge = Buffer.from(entry.bytes).includes('"fts5"');
+      if (isMerge && stateMachine.lastChangedAt() > before) merges.push(entryIsSlow(entry));
+      done(error);
+    });
+  };
+  await pass(BOUND_MS);
+  expect([new Set(merges), found(cluster.members)]).toEqual([new Set([true]), []]);
+  cluster.converge();
+});
+
+test.each([
+  'PRAGMA quick_check',
+  'SELECT * FROM pragma_integrity_check',
+  'SELECT * FROM "Pragma_Quick_Check"',
+])('%s finds no damage after a merge', async (check) => {
+  const { server } = await withCluster();
+  await server.execute('CREATE VIRTUAL TABLE notes USING fts5 (body)');
+  for (const body of ['a', 'b']) await server.execute('INSERT INTO notes VALUES (?)', [body]);
+  for (const body of ['c', 'd']) {
+    await server.query("SELECT * FROM notes ('a')");
+    await server.execute('INSERT INTO notes VALUES (?)', [body]);
+    await server.execute("INSERT INTO notes (notes) VALUES ('optimize')");
+    expect(await server.queryValue(check)).toBe('ok');
+  }
 });
 
 test('the samples of a driver are deleted, and no change reaches the change feed', async () => {
