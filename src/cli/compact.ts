@@ -31,7 +31,7 @@ export const compactCommand: Definition = {
   },
   details: `Runs VACUUM, rewrites the checkpoints and compacts the log of every member, and takes a full backup if backups are configured. This erases deleted data from their files, and the command lists what may still hold some. It also finishes a change of the encryption key. Reads continue; writes wait during VACUUM. The compaction continues if this command is interrupted.
 ${URL_DETAILS}
-Exits with code 1 if a step or a member failed.`,
+Exits with code 1 if a step or a member failed, or if a virtual table keeps deleted data that only the application can erase.`,
   examples: ['quorlite compact', 'quorlite compact --skip-vacuum http://127.0.0.1:4001'],
   run: compact,
 };

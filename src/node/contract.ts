@@ -248,6 +248,8 @@ export interface ClusterStatus {
   readonly backup?: BackupStatus | undefined;
   /** The encryption at rest of the reporting node. Absent if it has none. */
   readonly encryption?: EncryptionStatus | undefined;
+  /** The ids of up to 100 databases in which the daily cleaning has left deleted data. Only the leader reports them. */
+  readonly unerased?: readonly number[] | undefined;
   /** True while writes wait for a long write, or for data that is moving over a slow link between nodes. Otherwise absent. */
   readonly longWrite?: boolean | undefined;
 }

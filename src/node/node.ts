@@ -90,7 +90,7 @@ export class Node implements NodeParts {
   readonly observers: KnownObservers = new KnownObservers();
   readonly reclaimer: Reclaimer = new Reclaimer(this);
   readonly #statistics = new PlannerStatistics(this);
-  readonly #cleaner = new Cleaner(this);
+  readonly cleaner: Cleaner = new Cleaner(this);
   readonly admin: Admin = new Admin(this);
   readonly features: FeatureLevels = new FeatureLevels(this);
   readonly engines: EngineSwitch;
@@ -557,7 +557,7 @@ export class Node implements NodeParts {
     this.checkpointer.consider();
     this.reclaimer.consider(this.disk.isFull);
     this.#statistics.step();
-    this.#cleaner.consider();
+    this.cleaner.consider();
   }
 
   halt(): void {

@@ -8,6 +8,7 @@ import type { NodeInside } from './inside.ts';
 import type { HibernatingLearners } from './members/hibernation.ts';
 import type { Checkpointer } from './snapshots/checkpointer.ts';
 import type { SnapshotExchange } from './snapshots/exchange.ts';
+import type { Cleaner } from './space/cleaner.ts';
 import type { Reclaimer } from './space/reclaimer.ts';
 import type { NodeSession } from './writes/node-session.ts';
 
@@ -19,4 +20,5 @@ export interface NodeParts extends NodeInside {
   readonly sleepers: HibernatingLearners;
   readonly checkpointer: Checkpointer;
   readonly reclaimer: Reclaimer;
+  readonly cleaner: Cleaner;
 }

@@ -39,6 +39,7 @@ export class TestFile {
   latest!: Snapshot & { isExpired: boolean };
   /** The snapshots that connections retain. */
   retained = 0;
+  readonly #pins: { release(): void }[] = [];
   commits = 0;
   locks = 0;
   /** Makes every page of the snapshots up to now unreadable. */
@@ -71,6 +72,7 @@ export class TestFile {
       pin.release();
       return Object.assign(this.latest, current);
     }
+    this.#pins.push(pin);
     const snapshot = {
       ...current,
       hash: pin.hash,
@@ -141,6 +143,11 @@ export class TestFile {
   }
 
   close() {}
+
+  /** Ends all snapshots, whose old pages a compaction would wait for. */
+  releasePins(): void {
+    for (const pin of this.#pins.splice(0)) pin.release();
+  }
 }
 
 interface TestOptions extends Partial<typeof OPTIONS> {

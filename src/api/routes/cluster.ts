@@ -91,6 +91,11 @@ const clusterSchema = responseSchema('ClusterStatus', [], {
       'SQL type as which the D1 and Prisma adapters bind whole numbers; null if not yet known',
   },
   backup: field('object', 'Backup status, if backups are configured'),
+  unerased: {
+    type: 'array',
+    items: { type: 'integer' },
+    description: 'On the leader: IDs of the databases in which the cleaning has left deleted data',
+  },
   encryption: {
     type: 'object',
     description: 'Encryption at rest of the reporting node, if it has any',

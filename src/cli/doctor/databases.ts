@@ -13,7 +13,8 @@ const SHOWN_NAMES = 3;
 
 export async function checkDatabases({ best }: Survey, target: Target): Promise<Finding[]> {
   const count = total(best.samples, 'databases') ?? 1;
-  if (count === 1 || best.status.leader === null) return [];
+  const { leader, unerased = [] } = best.status;
+  if ((count === 1 && unerased.length === 0) || leader === null) return [];
   let listed: DatabaseInfo[];
   try {
     listed = await withClient(target, (db, { timeoutMs }) => db.databases.list({ timeoutMs }));
@@ -38,6 +39,11 @@ export async function checkDatabases({ best }: Survey, target: Target): Promise<
       `quorlite databases limits NAME maxBytes=SIZE ${best.url}; the setting maxPageCount also applies`,
     ),
     ...warning(
+      unerased.map((id) => listed.find((database) => database.id === id) ?? { name: `id ${id}` }),
+      'deleted data that the daily cleaning could not erase',
+      `quorlite compact --database NAME ${best.url} erases it, or prints the statement that the application must run`,
+    ),
+    ...warning(
       inState('paused'),
       'read-only because of an unfinished move',
       `${finish}; --abort cancels it`,
@@ -55,7 +61,7 @@ export async function checkDatabases({ best }: Survey, target: Target): Promise<
   ];
 }
 
-function warning(databases: readonly DatabaseInfo[], problem: string, fix: string): Finding[] {
+function warning(databases: readonly { name: string }[], problem: string, fix: string): Finding[] {
   if (databases.length === 0) return [];
   const names = databases.slice(0, SHOWN_NAMES).map(({ name }) => name);
   const more =

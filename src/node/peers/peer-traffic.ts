@@ -29,6 +29,7 @@ import type { Replica } from '../replica/replica.ts';
 import { JOIN_MS } from '../replica/timing.ts';
 import { clusterStatus } from '../reports/status.ts';
 import type { SnapshotExchange } from '../snapshots/exchange.ts';
+import type { Cleaner } from '../space/cleaner.ts';
 import { compactMember } from '../space/compaction.ts';
 import type { DiskGuard } from '../space/disk-guard.ts';
 import type { Reclaimer } from '../space/reclaimer.ts';
@@ -109,6 +110,7 @@ interface TrafficNode {
   readonly sleepers: HibernatingLearners;
   readonly joining: Joining;
   readonly reclaimer: Pick<Reclaimer, 'diskBytes' | 'eraser'>;
+  readonly cleaner: Pick<Cleaner, 'unerased'>;
   readonly observers: KnownObservers;
   readonly admin: Pick<Admin, 'lead'>;
   readonly features: Pick<FeatureLevels, 'coming' | 'status'>;

@@ -19,6 +19,7 @@ import type { Replica } from '../replica/replica.ts';
 import type { Checkpointer } from '../snapshots/checkpointer.ts';
 import type { SnapshotExchange } from '../snapshots/exchange.ts';
 import { cannotTake } from '../snapshots/snapshot-installer.ts';
+import type { Cleaner } from '../space/cleaner.ts';
 import type { DiskGuard } from '../space/disk-guard.ts';
 import type { Reclaimer } from '../space/reclaimer.ts';
 import { formatId } from './format-id.ts';
@@ -38,6 +39,7 @@ interface StatusNode {
   readonly lag: LagMeter;
   readonly disk: Pick<DiskGuard, 'isFullAt' | 'isPaused' | 'problem'>;
   readonly reclaimer: Pick<Reclaimer, 'eraser'>;
+  readonly cleaner: Pick<Cleaner, 'unerased'>;
   readonly identity: Identity;
   readonly backups: BackupPart | undefined;
   readonly pristine: boolean;
@@ -57,6 +59,7 @@ export function clusterStatus(node: StatusNode): ClusterStatus {
   const { members } = raft.membership;
   const leader = members.find(({ replica }) => replica === raft.leader);
   const encryption = node.reclaimer.eraser.keyChange.status();
+  const { unerased } = node.cleaner;
   return {
     clusterId: formatId(node.identity.cluster),
     leader: leader?.node ?? null,
@@ -77,6 +80,7 @@ export function clusterStatus(node: StatusNode): ClusterStatus {
     ...(node.replica.areWritesDelayed && { longWrite: true }),
     ...(node.backups && { backup: node.backups.status() }),
     ...(encryption && { encryption }),
+    ...(unerased.length > 0 && { unerased }),
   };
 }
 

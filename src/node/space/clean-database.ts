@@ -11,7 +11,8 @@ import type { CommandOutcome, OperationResult } from '../../wire/result.ts';
 import { UPLOADS_TABLE } from '../../wire/upload.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { WriteRequest } from '../contract.ts';
-import { moduleOf } from './retained.ts';
+import { checkDriverTable } from './driver-tables.ts';
+import { moduleOf, stepKindOf } from './retained.ts';
 
 /** Yields a write and receives its outcome, or yields null for a pause. */
 export type Cleaning<T> = Generator<
@@ -46,7 +47,7 @@ export function* cleanDatabase(machine: StateMachine): Cleaning<Cleaned> {
   for (const [name, sql] of tables) {
     const table = String(name);
     try {
-      if (yield* cleanTable(table, String(sql))) cleaned.isPending = true;
+      if (yield* cleanTable(machine, table, String(sql))) cleaned.isPending = true;
     } catch (error) {
       cleaned.errors.push({ table, error: asQuorliteError(error) });
     }
@@ -66,12 +67,15 @@ function* write(operation: WriteRequest['operation']): Cleaning<OperationResult>
 }
 
 /** Returns whether the table has data that expires later. */
-function* cleanTable(table: string, sql: string): Cleaning<boolean> {
+function* cleanTable(machine: StateMachine, table: string, sql: string): Cleaning<boolean> {
+  const module = moduleOf(sql);
   const kind =
-    table === UPLOADS_TABLE ? 'uploads' : table === 'sqlite_stat4' ? 'samples' : moduleOf(sql);
-  if (kind === 'fts5vocab') return false;
-  if (kind !== 'uploads' && kind !== 'samples' && kind !== 'fts5' && kind !== 'rtree')
-    throw new QuorliteError('NOT_SUPPORTED', 'only a drop-in driver can rebuild this table');
+    table === UPLOADS_TABLE ? 'uploads' : table === 'sqlite_stat4' ? 'samples' : stepKindOf(module);
+  if (kind === undefined) {
+    const error = yield* checkDriverTable(machine, table, module);
+    if (error !== null) throw error;
+    return false;
+  }
   let isPending = false;
   for (let after: CleaningStep['after']; ; ) {
     const operation = cleaningOperation({ kind, table, after });

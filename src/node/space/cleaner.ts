@@ -5,12 +5,14 @@
  * Only the leader cleans, one database and one small log entry at a time. Each member records its own last round, so a new
  * leader cleans immediately unless it has done so within the interval.
  */
+
 import type { StateMachine } from '../../state-machine/contract.ts';
-import { decodeEnvelope, encodeEnvelope } from '../../storage/envelope.ts';
-import { readWhole, replaceFile, unlessFileError } from '../../storage/file-io.ts';
+import { unlessFileError } from '../../storage/file-io.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { MAINTENANCE_STEPS } from '../../wire/command.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import { list, record, TEXT, UINT } from '../../wire/layout.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
 import { reportedName } from '../in-database.ts';
@@ -18,11 +20,21 @@ import type { PartOptions } from '../part-options.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { NodeSession } from '../writes/node-session.ts';
 import { type Cleaning, cleanDatabase } from './clean-database.ts';
+import { loadRun, type RunFile, saveRun } from './last-run.ts';
 
-const FILE = 'cleaned';
-/** `QCLN`. */
-const FORMAT = { magic: 0x4e4c4351, version: 1 };
-const FILE_BYTES_MAX = 1024;
+const FILE: RunFile<Round> = {
+  name: 'cleaned',
+  /** `QCLN`. */
+  magic: 0x4e4c4351,
+  version: 2,
+  layout: record<Round>({
+    wallMs: { write: (out, ms) => out.f64(ms), read: (input) => input.f64() },
+    hash: TEXT,
+    unerased: list(UINT),
+  }),
+};
+/** The most databases in `Round.unerased`. */
+const UNERASED_LISTED = 100;
 /** The pause after each step, which leaves most of the time to clients. */
 const PAUSE_MS = 10;
 /** Delay before a database is cleaned again after a failure that may pass. */
@@ -34,6 +46,8 @@ interface Round {
   readonly wallMs: number;
   /** The hash of all databases if it found nothing to do, otherwise ''. */
   readonly hash: string;
+  /** The databases in which it, or a later retry, has left deleted data. */
+  readonly unerased: readonly DatabaseId[];
 }
 
 /** What `Cleaner` needs from its node. */
@@ -53,6 +67,8 @@ export class Cleaner {
   readonly #clean = new WeakMap<StateMachine, string>();
   #failed: DatabaseId[] = [];
   #retryAt = 0;
+  /** The last compaction after which the unerased databases were cleaned again. */
+  #erasureIndex: LogIndex = 0;
   /** The database that the running round writes to. */
   #database: DatabaseId = 0;
 
@@ -60,15 +76,27 @@ export class Cleaner {
     this.#node = node;
   }
 
+  /** The databases in which the cleaning has left deleted data. Only the leader knows them. */
+  get unerased(): DatabaseId[] {
+    const { databases } = this.#node.replica.stateMachine;
+    return this.#isLeading ? (this.#last?.unerased ?? []).filter((id) => databases.get(id)) : [];
+  }
+
   /** Starts a round if one is due. Called periodically. */
   consider(): void {
     const { replica, options } = this.#node;
     const { eraseMs } = options.limits;
     if (this.#isRunning || eraseMs === 0 || replica.stateMachine.level < Since.erasure) return;
-    this.#last ??= this.#load();
-    if (!this.#isLeading) return;
     const wallMs = options.platform.clock.wallMs();
+    this.#last ??= loadRun(options.storage, FILE, { wallMs, hash: '', unerased: [] });
+    if (!this.#isLeading) return;
+    const { unerased } = this.#last;
+    const { erasureIndex } = replica.stateMachine.databases;
+    const wasCompacted = erasureIndex !== this.#erasureIndex;
+    this.#erasureIndex = erasureIndex;
     if (Math.abs(wallMs - this.#last.wallMs) >= eraseMs) this.#run(this.#round(wallMs));
+    else if (wasCompacted && unerased.length > 0)
+      this.#run(this.#cleanEach([...new Set([...unerased, ...this.#failed])]));
     else if (this.#failed.length > 0 && this.#node.now() >= this.#retryAt)
       this.#run(this.#cleanEach(this.#failed));
   }
@@ -82,11 +110,11 @@ export class Cleaner {
     const { databases } = this.#node.replica.stateMachine;
     const hash = databases.hash();
     if (hash === this.#last!.hash) {
-      this.#last = { wallMs, hash };
+      this.#last = { ...this.#last!, wallMs };
       return;
     }
     const isClean = yield* this.#cleanEach(databases.all().map(({ database }) => database.id));
-    this.#last = this.#save({ wallMs, hash: isClean && hash === databases.hash() ? hash : '' });
+    this.#save({ wallMs, hash: isClean && hash === databases.hash() ? hash : '' });
     this.#node.options.logger.info('databases cleaned', { failed: this.#failed.length });
   }
 
@@ -94,6 +122,7 @@ export class Cleaner {
   *#cleanEach(ids: readonly DatabaseId[]): Cleaning<boolean> {
     const { replica, options } = this.#node;
     const failed: DatabaseId[] = [];
+    const unerased = new Set(this.unerased);
     let isClean = true;
     for (const id of ids) {
       const machine = replica.stateMachine.databases.get(id);
@@ -102,7 +131,9 @@ export class Cleaner {
       if (this.#clean.get(machine) === hash) continue;
       this.#database = id;
       const { errors, isPending } = yield* cleanDatabase(machine);
+      unerased.delete(id);
       if (machine.isDeleted) continue;
+      if (errors.length > 0) unerased.add(id);
       for (const { table, error } of errors) {
         const database = reportedName(machine, id);
         const reason = error.message;
@@ -115,6 +146,7 @@ export class Cleaner {
       yield null;
     }
     this.#failed = failed;
+    this.#save({ unerased: [...unerased].slice(0, UNERASED_LISTED) });
     this.#retryAt = this.#node.now() + RETRY_MS;
     return isClean;
   }
@@ -145,32 +177,11 @@ export class Cleaner {
     pause();
   }
 
-  #load(): Round {
-    const { platform, storage } = this.#node.options;
-    const folder = storage.folder ?? storage.files;
-    const first = { wallMs: platform.clock.wallMs(), hash: '' };
-    if (folder === undefined) return first;
-    const stored = unlessFileError(() => {
-      if (!folder.exists(FILE)) return this.#save(first);
-      const bytes = readWhole(folder, FILE, FILE_BYTES_MAX);
-      return (
-        bytes &&
-        decodeEnvelope(FORMAT, bytes, (input) => ({ wallMs: input.f64(), hash: input.text() }))
-      );
-    });
-    return stored ?? { wallMs: 0, hash: '' };
-  }
-
   /** Without the file, a restart only repeats the round. */
-  #save(round: Round): Round {
-    const { storage } = this.#node.options;
-    const folder = storage.folder ?? storage.files;
-    const bytes = encodeEnvelope(FORMAT, (out) => {
-      out.f64(round.wallMs);
-      out.text(round.hash);
-    });
-    if (folder) unlessFileError(() => replaceFile(folder, FILE, bytes));
-    return round;
+  #save(changes: Partial<Round>): void {
+    const round = { ...this.#last!, ...changes };
+    this.#last = round;
+    unlessFileError(() => saveRun(this.#node.options.storage, FILE, round));
   }
 }
 

@@ -29,6 +29,7 @@ import type {
   MemberCompaction,
   Retained,
 } from './contract.ts';
+import { checkDriverTable } from './driver-tables.ts';
 import { sizeOf } from './page-usage.ts';
 import type { Reclaimer } from './reclaimer.ts';
 import { cleanupOf, listed, retainedInState, SPECIAL_TABLES } from './retained.ts';
@@ -231,7 +232,11 @@ export class Compaction {
         skipVacuum();
         return;
       }
-      this.#cleanTables(retained, () =>
+      const keeps = (message: string): void => {
+        retained.push({ kind: 'table', message });
+        report.error ||= `deleted data was not erased: ${message}`;
+      };
+      this.#cleanTables(retained, keeps, () =>
         this.#vacuum((error) => {
           if (error === null) return reclaim();
           note('VACUUM', error);
@@ -277,24 +282,35 @@ export class Compaction {
     });
   }
 
-  /** Erases the parts of deleted rows that VACUUM would copy, and adds the tables where it cannot to `retained`. */
-  #cleanTables(retained: Retained[], done: () => void): void {
+  /** Erases the parts of deleted rows that VACUUM would copy, and adds the tables where it cannot to `retained`. `keeps` also fails the compaction. */
+  #cleanTables(retained: Retained[], keeps: (message: string) => void, done: () => void): void {
     const clean = (tables: ReturnType<typeof cleanupOf>[]): void => {
       let table = tables.pop();
-      for (; table !== undefined && !table.sql && !table.step; table = tables.pop())
+      for (
+        ;
+        table !== undefined && !table.sql && !table.step && !table.checked;
+        table = tables.pop()
+      )
         if (table.retained) retained.push(table.retained);
       if (table === undefined) {
         done();
         return;
       }
-      const { sql, step } = table;
+      const { sql, step, checked } = table;
+      if (checked) {
+        this.#check(...checked, (error) => {
+          if (error) keeps(error.message);
+          clean(tables);
+        });
+        return;
+      }
       const operation: Operation = step
         ? cleaningOperation(step)
         : { op: 'execute', sql: sql!, slow: true };
       this.#run(operation, (outcome) => {
         const after = step && outcome.ok && readCleaningResult(outcome.result).after;
         if (after) tables.push({ ...table, step: { ...step, after } });
-        if (!outcome.ok) retained.push(table.retained!);
+        if (!outcome.ok) keeps(`${table.retained!.message} (${outcome.error.message})`);
         clean(tables);
       });
     };
@@ -304,6 +320,23 @@ export class Compaction {
       const rows = found.ok && found.result.type === 'statement' ? found.result.result.rows : [];
       clean(rows?.map((row) => cleanupOf(row, this.#node.replica.stateMachine.level)) ?? []);
     });
+  }
+
+  #check(table: string, module: string | undefined, done: (error: Error | null) => void): void {
+    const { replica, options } = this.#node;
+    const { databases } = replica.stateMachine;
+    const machine = databases.get(this.#database);
+    const steps = machine && checkDriverTable(machine, table, module);
+    const step = (): void => {
+      if (replica.stopped) {
+        done(new QuorliteError('SHUTTING_DOWN', 'this node has stopped'));
+        return;
+      }
+      const next = steps?.next() ?? { done: true, value: databases.absence(this.#database) };
+      if (next.done) done(next.value);
+      else options.platform.timers.soon(step);
+    };
+    step();
   }
 
   #vacuum(done: (error: Error | null) => void): void {

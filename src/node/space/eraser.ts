@@ -6,22 +6,31 @@
  * takes them from a reader, a follower or the fallback checkpoint. Only a complete run is recorded, so one that a crash
  * interrupts is repeated.
  */
+
 import { FileError, type FileFolder } from '../../platform/files.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import type { Done } from '../../storage/contract.ts';
-import { decodeEnvelope, encodeEnvelope } from '../../storage/envelope.ts';
-import { readWhole, replaceFile, unlessFileError } from '../../storage/file-io.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { Callback } from '../contract.ts';
 import type { PartOptions } from '../part-options.ts';
 import type { NodeStorage } from '../recovery/recover.ts';
 import { KeyChange } from './key-change.ts';
+import { loadRun, type RunFile, saveRun } from './last-run.ts';
 
-const FILE = 'erased';
-/** `QERS`. */
-const FORMAT = { magic: 0x53524551, version: 1 };
-const FILE_BYTES_MAX = 1024;
+const FILE: RunFile<Erasure> = {
+  name: 'erased',
+  /** `QERS`. */
+  magic: 0x53524551,
+  version: 1,
+  layout: {
+    write(out, { index, wallMs }) {
+      out.u53(index);
+      out.f64(wallMs);
+    },
+    read: (input) => ({ index: input.u53(), wallMs: input.f64() }),
+  },
+};
 /** A caller waits this long for old data to be released. The run then continues without it. */
 const PATIENCE_MS = 10_000;
 /** Interval between two checks for that. */
@@ -77,11 +86,11 @@ export class Eraser {
 
   /** Starts a run if one is due. Called periodically. */
   consider(): void {
-    const { limits, platform } = this.#replica.options;
+    const { limits, platform, storage } = this.#replica.options;
     if (this.isRunning || platform.clock.monotonicMs() < this.#notBefore) return;
     const { applied, databases } = this.#replica.machine();
-    const last = this.#running ?? (this.#last ??= this.#load());
     const wallMs = platform.clock.wallMs();
+    const last = this.#running ?? (this.#last ??= loadRun(storage, FILE, { index: 0, wallMs }));
     const isOld = limits.eraseMs > 0 && Math.abs(wallMs - last.wallMs) >= limits.eraseMs;
     const isRequested =
       databases.erasureIndex > last.index && databases.erasureIndex <= applied.index;
@@ -110,31 +119,6 @@ export class Eraser {
   get #folder(): FileFolder | undefined {
     const { folder, files } = this.#replica.options.storage;
     return folder ?? files;
-  }
-
-  #load(): Erasure {
-    const folder = this.#folder;
-    const first = { index: 0, wallMs: this.#replica.options.platform.clock.wallMs() };
-    if (folder === undefined) return first;
-    const stored = unlessFileError(() => {
-      if (!folder.exists(FILE)) return this.#save(first);
-      const bytes = readWhole(folder, FILE, FILE_BYTES_MAX);
-      return (
-        bytes &&
-        decodeEnvelope(FORMAT, bytes, (input) => ({ index: input.u53(), wallMs: input.f64() }))
-      );
-    });
-    return stored ?? { index: 0, wallMs: folder.exists(FILE) ? 0 : first.wallMs };
-  }
-
-  /** Syncing the folder also makes the removal of the old files durable. Throws `FileError`. */
-  #save(erasure: Erasure): Erasure {
-    const bytes = encodeEnvelope(FORMAT, (out) => {
-      out.u53(erasure.index);
-      out.f64(erasure.wallMs);
-    });
-    if (this.#folder) replaceFile(this.#folder, FILE, bytes);
-    return erasure;
   }
 
   /** It supersedes a run that only waits for old data to be released. */
@@ -166,7 +150,11 @@ export class Eraser {
       void timers.after(ms, () => then(next)(null));
     const wipe = (steps: Iterator<void>): void => {
       if (!steps.next().done) later(0, () => wipe(steps));
-      else this.#end(this.#save(run), null);
+      else {
+        // Its sync of the folder also makes the removal of the old files durable.
+        saveRun(replica.options.storage, FILE, run);
+        this.#end(run, null);
+      }
     };
     const drain = (oldFiles: readonly string[], since: number, releasedAt: number): void => {
       const holder = this.#holderOf(oldFiles, hasOldPages());

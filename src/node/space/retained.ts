@@ -27,6 +27,11 @@ export function moduleOf(sql: string): string | undefined {
   return MODULE.exec(sql)?.[1]?.toLowerCase();
 }
 
+/** The cleaning step for the tables of a module; undefined if the nodes have none. */
+export function stepKindOf(module: string | undefined): CleaningStep['kind'] | undefined {
+  return module === 'fts5' || module === 'rtree' || module === 'geopoly' ? module : undefined;
+}
+
 /** For a row of `SPECIAL_TABLES`: the statement or first step that erases those parts, if any, and the finding if it does not run. */
 export function cleanupOf(
   [table, sql]: readonly SqlValue[],
@@ -35,6 +40,8 @@ export function cleanupOf(
   readonly sql?: string;
   readonly step?: CleaningStep;
   readonly retained?: Retained;
+  /** Present for a table that the nodes can only check (`driver-tables.ts`). */
+  readonly checked?: readonly [table: string, module: string | undefined];
 } {
   const name = quotedName(String(table));
   const retained = (message: string): Retained => ({ kind: 'table', message });
@@ -48,10 +55,10 @@ export function cleanupOf(
       retained: retained(`${name} holds samples of index keys`),
     };
   const module = moduleOf(String(sql));
-  if (module === 'fts5vocab') return {};
   const left = retained(`the virtual table ${name} may hold parts of deleted rows; rebuild it`);
-  if (level >= Since.erasure && (module === 'fts5' || module === 'rtree'))
-    return { step: { kind: module, table: String(table) }, retained: left };
+  const kind = stepKindOf(module);
+  if (kind === undefined) return { checked: [String(table), module] };
+  if (level >= Since.erasure) return { step: { kind, table: String(table) }, retained: left };
   if (module !== 'fts5') return { retained: left };
   return { sql: `INSERT INTO ${name} (${name}) VALUES ('optimize')`, retained: left };
 }
