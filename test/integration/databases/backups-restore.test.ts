@@ -412,7 +412,7 @@ test('a database that had moved away can be forked and restored as it was at its
   await db.databases.fork('a', 'from-base', { index: (await db.backups.flush()).index });
   await abortMove({ ...move, force: true });
   await insert(a, 3);
-  await a.backups.restore({ index });
+  await a.backups.restore({ index, cluster: (await db.status()).clusterId });
   for (const name of ['from-log', 'from-base', 'a']) {
     expect(await numbers(db.database(name)), name).toEqual([1, 2]);
     expect(await db.database(name).counter('n').get(), name).toBe(8);
