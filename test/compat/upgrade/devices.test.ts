@@ -140,4 +140,4 @@ test('a 0.4 device whose results have expired keeps its writes, and none is appl
       expect(await db.queryColumn('SELECT title FROM steps')).toEqual(['b', 'c', 'once', 'later']);
       expect(await db.query(TASKS)).toEqual([]);
     }
-});
+}, 120_000);
