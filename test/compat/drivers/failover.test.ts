@@ -109,3 +109,22 @@ test('without a majority, calls fail and say whether they applied', async () => 
   await expect.poll(async () => Array.isArray(await run('SELECT v FROM t'))).toBe(true);
   expect(possible).toContainEqual(await run('SELECT v FROM t'));
 }, 120_000);
+
+test('a driver bypasses a sequence without duplicates, and keeps its lock while ids are needed', async () => {
+  const { run, other } = await open(60_000);
+  const ADD = 'INSERT INTO t DEFAULT VALUES RETURNING id';
+  await other.sequences.enable('t');
+  const add = () => other.transaction((tx) => tx.queryValue(ADD), { mode: 'concurrent' });
+  await run('BEGIN IMMEDIATE');
+  expect(await run(ADD)).toEqual([1]);
+  const waiting = add();
+  await expect
+    .poll(async () => (await other.statements.list()).statements)
+    .toContainEqual(expect.objectContaining({ waitingWriters: 1 }));
+  expect(await run('COMMIT')).toHaveProperty('changes');
+  expect([await waiting, await add()]).toEqual([2, 3]);
+  // The leader has reserved this id.
+  expect(await run(ADD)).toEqual([4]);
+  expect(await add()).toBe(5);
+  expect(await other.queryColumn('SELECT id FROM t')).toEqual([1, 2, 3, 4, 5]);
+}, 120_000);
