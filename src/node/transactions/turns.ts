@@ -11,6 +11,8 @@ import type { ActiveDatabase, Holder, Transaction } from './holder.ts';
 
 /** Turns wait this long for a holder that has asked for the lock. */
 const HOLDER_MS = 1000;
+/** A longer queue would let calls time out that might not conflict at all. It is half of the clients' default timeout. */
+const WAIT_MS = 5000;
 /** A transaction that has written more keeps its turn, because a concurrent one would need the lock again. */
 const LARGE_BYTES = 2 * 1024 * 1024;
 
@@ -74,7 +76,14 @@ export class Turns {
   check(databases: readonly ActiveDatabase[]): void {
     const now = this.#deps.now();
     this.#contention.forgetOld(now);
-    for (const database of databases) this.#checkHolder(database, now);
+    for (const database of databases) {
+      this.#checkHolder(database, now);
+      for (const waiter of database.lock.waiters.filter(hasTurn)) {
+        const { state } = waiter;
+        if (state.name === 'awaitingLock' && now - state.work.since > WAIT_MS)
+          this.#deps.endTurn(waiter);
+      }
+    }
   }
 
   #checkHolder(database: ActiveDatabase, now: number): void {

@@ -273,6 +273,18 @@ test('a hot transaction runs inside an immediate one of its own program', async 
   await inner.commit();
 });
 
+test('slow transactions on different rows do not time out in the queue of a hot kind', async () => {
+  const { db, heat, concurrent, deposit, load, beside } = await open();
+  await heat();
+  const { attempts } = await beside(
+    4,
+    () => concurrent(deposit(0)),
+    () => load((client) => concurrent(deposit(1 + (client % 90), 150)), 1, 90),
+  );
+  expect(attempts).toBe(1);
+  expect(await db.queryValue('SELECT sum(balance) FROM account WHERE id > 0')).toBe(90);
+});
+
 test('the conflicts of one token do not make another take turns', async () => {
   const { holder, heat, concurrent, deposit, load, beside } = await open();
   const [noisy, quiet] = [
