@@ -107,6 +107,18 @@ describe.skipIf(NO_CHROMIUM !== null)(`engine files in Chromium ${NO_CHROMIUM ??
     });
   }, 60_000);
 
+  test("an earlier release's trampolines are rejected", async () => {
+    const current = readFileSync(join(folder, URLS.trampolines), 'latin1');
+    writeFileSync(
+      join(folder, URLS.trampolines),
+      current.replace('newRowid', 'newRowiX'),
+      'latin1',
+    );
+    expect(await start({ wasm: '/engine' })).toMatchObject({
+      message: expect.stringContaining('trampolines.wasm does not belong to this release'),
+    });
+  }, 60_000);
+
   test('a change feed that is opened before a write sees it', async () => {
     await start({ wasm: '/engine' });
     await page.evaluate("node.client.execute('CREATE TABLE t (n)')");

@@ -63,11 +63,10 @@ export const SQLITE_CAPABILITIES: EngineCapabilities = {
 export function createSqliteEngine(options: SqliteEngineOptions): Engine {
   const { sqlite, trampolines, hash, start } = options;
   // Such a node would apply writes that the others defer, or refuse those that they apply.
-  if (!isInstrumented(sqlite) || (hash === SQLITE_PLACES.hash && !hasRowidHook(sqlite))) {
-    throw new QuorliteError('CONFIG_INVALID', 'sqlite3.wasm does not belong to this release', {
-      hint: 'copy dist/wasm/sqlite/sqlite3.wasm from the package again',
-    });
-  }
+  if (!isInstrumented(sqlite) || (hash === SQLITE_PLACES.hash && !hasRowidHook(sqlite)))
+    throw outdatedFile('sqlite3.wasm');
+  if (!WebAssembly.Module.exports(trampolines).some(({ name }) => name === 'newRowid'))
+    throw outdatedFile('trampolines.wasm');
   const probed = hash === SQLITE_PLACES.hash ? SQLITE_PLACES.probed : options.probed;
   return new HostedEngine(
     { name: 'sqlite', hash, modules: { sqlite, trampolines } },
@@ -75,6 +74,12 @@ export function createSqliteEngine(options: SqliteEngineOptions): Engine {
     SQLITE_CAPABILITIES,
     must(probed),
   );
+}
+
+function outdatedFile(name: string): QuorliteError {
+  return new QuorliteError('CONFIG_INVALID', `${name} does not belong to this release`, {
+    hint: `copy dist/wasm/sqlite/${name} from the package again`,
+  });
 }
 
 /** An engine for any SQLite build that runs under this host. */
