@@ -55,11 +55,12 @@ async function load(options) {
   return results;
 }
 
-/** Both directories of a pair get the same data, whatever their write rates. */
+/** Both directories get the same checkpoint and log. A shutdown takes a checkpoint only if it has time for one. */
 async function fill(options) {
   const node = await startNode(options);
   await node.client.execute('CREATE TABLE big (body)');
   for (let mib = 0; mib < values.mib; mib++) await node.client.execute(FILL);
+  await node.client.snapshot({ timeoutMs: 60_000 });
   for (let i = 0; i < 2000; i++) await node.client.execute("INSERT INTO big VALUES ('x')");
   await node.shutdown();
   return {};
