@@ -91,53 +91,53 @@ test('a 0.3 cluster does not run a write that uses the key of a rejected one', a
 });
 
 test('a 0.4 device whose results have expired keeps its writes, and none is applied twice after its upgrade', async () => {
-    const entry = join(releasedBuild('d56d9884'), 'dist', 'node', 'index.js');
-    const startOld: typeof startNode = (await import(pathToFileURL(entry).href)).startNode;
-    const { device, ofServer, ofDevice } = await disconnected(startOld);
-    await device.client.execute("INSERT INTO steps VALUES ('once') RETURNING title");
-    await device.client.execute("INSERT INTO tasks VALUES ('taken', 'mine')");
-    await device.shutdown();
-    // The copy is a device that has sent its writes, and has missed the response.
-    const ofUnaware = { ...ofDevice, dataDir: `${ofDevice.dataDir}-unaware` };
-    cpSync(ofDevice.dataDir, ofUnaware.dataDir, { recursive: true });
-    const hidden = await startReleased({ ...ofServer, listen: false });
-    await hidden.client.execute("INSERT INTO tasks VALUES ('taken', 'theirs')");
-    await hidden.shutdown();
-    const released = closing(await startOld(ofServer));
-    const sender = closing(await startOld(ofDevice));
-    await expect.poll(() => sender.sync.status()).toMatchObject({ pending: 0, rejected: 1 });
-    await sender.shutdown();
-    await released.shutdown();
+  const entry = join(releasedBuild('d56d9884'), 'dist', 'node', 'index.js');
+  const startOld: typeof startNode = (await import(pathToFileURL(entry).href)).startNode;
+  const { device, ofServer, ofDevice } = await disconnected(startOld);
+  await device.client.execute("INSERT INTO steps VALUES ('once') RETURNING title");
+  await device.client.execute("INSERT INTO tasks VALUES ('taken', 'mine')");
+  await device.shutdown();
+  // The copy is a device that has sent its writes, and has missed the response.
+  const ofUnaware = { ...ofDevice, dataDir: `${ofDevice.dataDir}-unaware` };
+  cpSync(ofDevice.dataDir, ofUnaware.dataDir, { recursive: true });
+  const hidden = await startReleased({ ...ofServer, listen: false });
+  await hidden.client.execute("INSERT INTO tasks VALUES ('taken', 'theirs')");
+  await hidden.shutdown();
+  const released = closing(await startOld(ofServer));
+  const sender = closing(await startOld(ofDevice));
+  await expect.poll(() => sender.sync.status()).toMatchObject({ pending: 0, rejected: 1 });
+  await sender.shutdown();
+  await released.shutdown();
 
-    const server = closing(await startNode({ ...ofServer, limits: { eraseMs: 200 } }));
-    // A second attempt of the rejected write would now succeed.
-    await server.client.execute('DELETE FROM tasks');
-    await server.client.settings.set({ keyMs: 60_000 });
-    const STORED = `SELECT count(*) FROM quorlite_uploads
+  const server = closing(await startNode({ ...ofServer, limits: { eraseMs: 200 } }));
+  // A second attempt of the rejected write would now succeed.
+  await server.client.execute('DELETE FROM tasks');
+  await server.client.settings.set({ keyMs: 60_000 });
+  const STORED = `SELECT count(*) FROM quorlite_uploads
       WHERE results IS NOT NULL OR instr(rejection, CAST('UNIQUE constraint' AS BLOB))`;
-    expect(await server.client.queryValue(STORED)).toBeGreaterThan(0);
-    const { now } = Date;
-    let skippedMs = 0;
-    const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + skippedMs);
-    onTestFinished(() => clock.mockRestore());
-    await expect
-      .poll(() => {
-        skippedMs += 60_000;
-        return server.client.queryValue(STORED);
-      })
-      .toBe(0);
+  expect(await server.client.queryValue(STORED)).toBeGreaterThan(0);
+  const { now } = Date;
+  let skippedMs = 0;
+  const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + skippedMs);
+  onTestFinished(() => clock.mockRestore());
+  await expect
+    .poll(() => {
+      skippedMs += 60_000;
+      return server.client.queryValue(STORED);
+    })
+    .toBe(0);
 
-    const old = closing(await startOld(ofUnaware));
-    await old.client.execute("INSERT INTO steps VALUES ('later')");
-    await expect.poll(() => old.sync.status().lastError?.message).toMatch(/level|release/);
-    expect(old.sync.status()).toMatchObject({ pending: 3, rejected: 0 });
-    await old.shutdown();
-    const { client, sync } = closing(await startNode(ofUnaware));
-    await expect.poll(() => sync.status()).toMatchObject({ pending: 0, rejected: 1 });
-    const error = { code: 'SQL_CONSTRAINT', outcome: 'not-applied' };
-    expect(await sync.rejected()).toMatchObject([{ error }]);
-    for (const db of [server.client, client]) {
-      expect(await db.queryColumn('SELECT title FROM steps')).toEqual(['b', 'c', 'once', 'later']);
-      expect(await db.query(TASKS)).toEqual([]);
-    }
+  const old = closing(await startOld(ofUnaware));
+  await old.client.execute("INSERT INTO steps VALUES ('later')");
+  await expect.poll(() => old.sync.status().lastError?.message).toMatch(/level|release/);
+  expect(old.sync.status()).toMatchObject({ pending: 3, rejected: 0 });
+  await old.shutdown();
+  const { client, sync } = closing(await startNode(ofUnaware));
+  await expect.poll(() => sync.status()).toMatchObject({ pending: 0, rejected: 1 });
+  const error = { code: 'SQL_CONSTRAINT', outcome: 'not-applied' };
+  expect(await sync.rejected()).toMatchObject([{ error }]);
+  for (const db of [server.client, client]) {
+    expect(await db.queryColumn('SELECT title FROM steps')).toEqual(['b', 'c', 'once', 'later']);
+    expect(await db.query(TASKS)).toEqual([]);
+  }
 }, 120_000);
