@@ -9,9 +9,13 @@ import type { Listing } from '../thread/protocol.ts';
 import { fs, hasSidecar, hookState, withoutHooks } from './state.ts';
 
 /** Creates the files and directories that only the cluster has, up to `depth`. Returns the database files there. */
-export function* databasesIn(directory: string, depth: Listing['depth']): Task<readonly string[]> {
+export function* databasesIn(
+  directory: string,
+  depth: Listing['depth'],
+  walksTree: boolean = depth === 'all',
+): Task<readonly string[]> {
   const found: string[] = [];
-  if (depth !== 'itself') yield* collect(directory, depth === 'all', found);
+  if (depth !== 'itself') yield* collect(directory, walksTree, found);
   const asks = hookState()!.asksForDirectories;
   const local = asks ? found : found.filter((path) => glance(path).stamp !== undefined);
   const files = asks || local.length > 0 ? filesForCalls() : null;

@@ -21,7 +21,7 @@ import {
 } from './lookups.ts';
 import { expectEmptyJournal, Overwrite } from './overwrites.ts';
 import { ownFiles } from './own-files.ts';
-import { type FileCall, fs, hasSidecar, pathIn, withoutHooks } from './state.ts';
+import { type FileCall, fs, hasSidecar, isPackage, pathIn, withoutHooks } from './state.ts';
 
 interface TreeOptions {
   readonly force?: boolean;
@@ -153,6 +153,34 @@ function removeOrphanedSidecar(path: string | null): void {
 type Entry = string | Buffer | { name: string | Buffer; parentPath?: string };
 
 /** It hides the sidecars, because a program may take every entry for a database of its own. */
+export function* glob(call: FileCall): Task<unknown> {
+  const [patterns, cwd] = call.args;
+  for (const pattern of [patterns].flat()) {
+    if (typeof pattern !== 'string') continue;
+    // The directories before the first special character, and what remains.
+    const [, fixed = '', rest = ''] = /^([^*?[{(!]*\/)?(.*)$/s.exec(pattern)!;
+    const directory = targetPath(resolve(pathIn(cwd) ?? '.', fixed));
+    if (directory !== null && !isPackage(directory))
+      yield* databasesIn(directory, /\/|\*\*/.test(rest) ? 'all' : 'entries', false);
+  }
+  const found = yield* run(call);
+  if (!call.name.startsWith('scan')) return found;
+  // Bun has listed the directories natively, so it may show a database that another instance has deleted.
+  const isShown = (path: Entry): boolean =>
+    !hasDatabaseExtension(`${path}`) || fs.existsSync(resolve(pathIn(cwd) ?? '.', `${path}`));
+  // The filter must run after this call has returned, where its own calls are intercepted.
+  return call.name === 'scan'
+    ? filterEntries(found as object, isShown)
+    : filterLazily(found as Iterable<Entry>, isShown);
+}
+
+function* filterLazily(
+  entries: Iterable<Entry>,
+  isShown: (entry: Entry) => boolean,
+): Iterable<Entry> {
+  for (const entry of entries) if (isShown(entry)) yield entry;
+}
+
 export function* list(call: FileCall): Task<unknown> {
   const directory = targetPath(call.args[0]);
   if (directory === null) return yield* run(call);

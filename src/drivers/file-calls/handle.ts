@@ -34,6 +34,7 @@ const HANDLERS: { readonly [kind in Kind]: (call: FileCall) => Task<unknown> } =
   remove: entries.remove,
   removeDirectory: entries.remove,
   list: entries.list,
+  glob: entries.glob,
 };
 
 /** The system's nearest equivalents of the cluster's errors. */

@@ -18,6 +18,7 @@ import {
   type HookState,
   hasSidecar,
   hookState,
+  isPackage,
   type Kind,
   newHookState,
   pathIn,
@@ -100,10 +101,17 @@ export function installHooks(load: () => FileCalls): HookState {
     return isOfMirror ? handle!.readFile(args[1]) : Reflect.apply(original, receiver, args);
   });
   wrap(fs, 'openAsBlob', 'stat', 'promise');
+  // Its callback has no parameter for an error, so it throws as `existsSync` does.
+  intercept(fs, 'exists', (original, receiver, args) => {
+    fs.existsSync(args[0] as string);
+    return Reflect.apply(original, receiver, args);
+  });
+  hookGlobs();
   hookDisposableDirectories();
   flushBeforeChildren();
   if ('Deno' in globalThis) hookDeno(Reflect.get(globalThis, 'Deno'));
   if ('Bun' in globalThis) hookBun(Reflect.get(globalThis, 'Bun'));
+  if ('Bun' in globalThis) hookBunGlobs(Reflect.get(globalThis, 'Bun'));
   if ('Deno' in globalThis || 'Bun' in globalThis) hookStreams();
   syncBuiltinESMExports();
   return state;
@@ -163,6 +171,7 @@ function wrap(owner: object, name: string, usual: Kind, style: Style, adapt?: Ad
 
 /** It runs for every call, including those that load modules. */
 function mayConcernDatabase(state: HookState, kind: Kind, args: Args): boolean {
+  if (kind === 'glob') return state.isDriverLoaded && isPermitted('read', pathIn(args[1]) ?? '.');
   if (kind === 'close') return state.descriptors.has(args[0] as number);
   if (kind === 'sync') return !!state.descriptors.get(args[0] as number)?.synced;
   if (typeof args[0] === 'number')
@@ -219,8 +228,28 @@ function mayBeTree(state: HookState, path: string): boolean {
   return existsSync(`${path}/.`) || (state.asksForDirectories && !existsSync(path));
 }
 
-function isPackage(path: string): boolean {
-  return path.includes('node_modules');
+/** The promise form returns an iterator. */
+function hookGlobs(): void {
+  const adapt: Adapter = (original, receiver, args) => {
+    const given = args.filter((arg) => typeof arg !== 'function');
+    return {
+      args: [given[0], (given[1] as { cwd?: unknown } | undefined)?.cwd],
+      // A callback follows those two.
+      invoke: (adapted) => Reflect.apply(original, receiver, [...given, ...adapted.slice(2)]),
+    };
+  };
+  wrap(fs, 'globSync', 'glob', 'blocking', adapt);
+  wrap(fs, 'glob', 'glob', 'callback', adapt);
+  wrap(fs.promises, 'glob', 'glob', 'blocking', adapt);
+}
+
+/** A `Glob` does not reveal its pattern, so the whole directory is looked up. */
+function hookBunGlobs({ Glob }: { Glob: { prototype: object } }): void {
+  for (const name of ['scan', 'scanSync'])
+    wrap(Glob.prototype, name, 'glob', 'blocking', (original, receiver, args) => ({
+      args: ['**', (args[0] as { cwd?: unknown } | undefined)?.cwd ?? args[0]],
+      invoke: () => Reflect.apply(original, receiver, args),
+    }));
 }
 
 /** These do not call `fs.rm`. */

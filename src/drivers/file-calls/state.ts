@@ -22,6 +22,8 @@ export type Kind =
   | 'remove'
   | 'removeDirectory'
   | 'list'
+  /** A search that ignores the errors of its listings, or makes them natively. Its arguments are the patterns and the directory. */
+  | 'glob'
   /** An open whose writes cannot be intercepted. */
   | 'openToWrite';
 
@@ -119,4 +121,8 @@ export function withoutHooks<T>(work: () => T): T {
   } finally {
     state.isInside = false;
   }
+}
+
+export function isPackage(path: string): boolean {
+  return path.includes('node_modules');
 }

@@ -307,6 +307,7 @@ describe.skipIf(NODE_24.missing)(`calls on database files ${NODE_24.missing}`, (
       expect(await app.failure(call), call).toMatchObject({ code: 'EIO' });
     for (const name of ['archive', '.data', 'example.com'])
       expect((await app.failure(`fs.existsSync('${name}')`)).message).toContain('127.0.0.1');
+    expect((await app.failure(`fs.exists('archive', () => {})`)).message).toContain('127.0.0.1');
     const sources = `['.env', '.env.local', 'config.json', 'lib/a.tsx', 'node_modules/a']`;
     expect(await app.run(`return ${sources}.filter(fs.existsSync)`)).toEqual([]);
     expect(readdirSync(join(cwd, 'tenants'))).toEqual(['.gitkeep']);
@@ -336,6 +337,9 @@ describe.skipIf(NODE_24.missing)(`calls on database files ${NODE_24.missing}`, (
     await node.shutdown();
     for (const call of [
       `fs.readdirSync('idle')`,
+      `fs.globSync('idle/*.db')`,
+      `await Array.fromAsync(fs.promises.glob('*/*.db'))`,
+      `await new Promise((done, fail) => fs.glob('*.db', { cwd: 'idle' }, (error) => (error ? fail(error) : done())))`,
       `fs.rmSync('later', { recursive: true })`,
       `fs.rmdirSync('later')`,
       `fs.renameSync('later', 'other')`,
@@ -343,6 +347,30 @@ describe.skipIf(NODE_24.missing)(`calls on database files ${NODE_24.missing}`, (
     ])
       expect(await one.failure(call), call).toMatchObject({ code: 'EIO' });
   });
+
+  test.for(SERVER_RUNTIMES.filter(({ name, missing }) => !missing && name !== 'node'))(
+    'find the databases of another instance by a pattern, on $name',
+    async (runtime) => {
+      const { env } = await startCluster();
+      const other = startApplication(scratchDirectory(), env);
+      const app = startApplication(scratchDirectory(), env, runtime);
+      await app.run(`add('own.db', 1)`);
+      const searches = [
+        `fs.globSync('d0/*.db')`,
+        `await Array.fromAsync(fs.promises.glob('d1/**/*.db'))`,
+        `await new Promise((done) => fs.glob('d2/*.db', (_, found) => done(found)))`,
+        `globalThis.Bun ? [...new Bun.Glob('d3/*.db').scanSync()] : fs.globSync(['d3/*.db'], { cwd: '.' })`,
+      ];
+      for (const [n, search] of searches.entries()) {
+        await other.run(`fs.mkdirSync('d${n}'); add('d${n}/a.db', 1)`);
+        expect(await app.run(`return ${search}`), search).toEqual([join(`d${n}`, 'a.db')]);
+      }
+      await other.run(`fs.unlinkSync('d3/a.db')`);
+      expect(await app.run(`return ${searches[3]}`)).toEqual([]);
+      const scan = `Array.fromAsync(globalThis.Bun ? new Bun.Glob('*.db').scan('d0') : ['a.db'])`;
+      expect(await app.run(`return await ${scan}`)).toEqual(['a.db']);
+    },
+  );
 
   test('fail without the cluster, also in a cleanup', async () => {
     const { env, node } = await startCluster();
