@@ -18,6 +18,7 @@ const LOCK_WAIT_MS = 30_000;
 const ENVIRONMENT =
   "Run it in the application's working directory and with its QUORLITE_ variables, which select the cluster and the database.";
 
+const RESTORED = 'it was copied here, so it may be a backup';
 const KINDS: { readonly [kind in FileStatus['file']]: string } = {
   mirror: 'a mirror of the database',
   marker: 'a marker: the data has not been downloaded',
@@ -97,8 +98,10 @@ async function release(invocation: Invocation): Promise<void> {
   // A copy elsewhere is a backup, which must keep its data.
   const found = inspect(path);
   const isEncrypted = found.kind === 'marker' && found.isEncrypted;
-  const isLive = found.stamp?.place === placeOf(path) && (isEncrypted || new Sidecar(path).exists);
-  const problem = isLive ? await catchUp(path, env) : null;
+  const sidecar = new Sidecar(path);
+  const isLive = found.stamp?.place === placeOf(path) && (isEncrypted || sidecar.exists);
+  const isRestored = isLive && sidecar.isCopy;
+  const problem = isRestored ? RESTORED : isLive ? await catchUp(path, env) : null;
   const keys = isEncrypted ? copyKeys(keysOf(readConfig(env))) : [];
   const index = await releaseMirror(path, LOCK_WAIT_MS, keys);
   if (index !== null && problem !== null)

@@ -25,7 +25,7 @@ import { isPermitted } from '../../util/permissions.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { withoutHooks } from '../file-calls/state.ts';
 import { SIDECAR_SUFFIX, SIDECAR_TAG } from './file-names.ts';
-import type { Origin } from './stamp.ts';
+import { inspect, type Origin } from './stamp.ts';
 
 const RECORD_FILE = 'record.json';
 const RECORD_VERSION = 1;
@@ -41,6 +41,8 @@ export interface FileRecord extends Origin {
   readonly database: string;
   /** The `stateOf` the file when this was written. */
   readonly state: string;
+  /** When the file was created, in milliseconds. A copy of it has another time. */
+  readonly createdAt: number;
   /** Absent for a marker, and for a file that is never written. */
   readonly content?: MirrorContent | undefined;
   /** The log index of an encrypted copy. Its hash is not recorded, because that depends on the data. */
@@ -67,6 +69,11 @@ export function stateOf(path: string): string {
     return stats?.size ? `${stats.size}@${stats.mtimeNs}` : '';
   });
   return states.join(' ').trimEnd();
+}
+
+function createdAt(path: string): number {
+  const stats = withoutHooks(() => statSync(path, { throwIfNoEntry: false }));
+  return Math.floor(stats?.birthtimeMs ?? 0);
 }
 
 /** A journal that SQLite would apply to the file, if there is one. */
@@ -120,11 +127,21 @@ export class Sidecar {
   }
 
   /** Records the file as it is now. */
-  writeRecord(record: Omit<FileRecord, 'path' | 'state'>): void {
-    const whole = { ...record, path: this.file, state: stateOf(this.file) };
+  writeRecord(record: Omit<FileRecord, 'path' | 'state' | 'createdAt'>): void {
+    const { file } = this;
+    const whole = { ...record, path: file, state: stateOf(file), createdAt: createdAt(file) };
     const path = this.pathOf(RECORD_FILE);
     writeFileSync(`${path}.new`, JSON.stringify({ version: RECORD_VERSION, ...whole }));
     renameEntry(`${path}.new`, path);
+  }
+
+  /** Whether the mirror was copied here together with its record, as when a backup of the directory is extracted. */
+  get isCopy(): boolean {
+    const record = this.readRecord();
+    const index = record?.content?.index ?? record?.copyIndex;
+    if (index === undefined || record!.createdAt === createdAt(this.file)) return false;
+    // After a crash, the file may be newer than its record.
+    return inspect(this.file).stamp?.index === index;
   }
 
   removeRecord(): void {

@@ -1,5 +1,5 @@
 /** The file at the application's path, as other programs and the operator see it. */
-import { spawn, spawnSync } from 'node:child_process';
+import { execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import {
   copyFileSync,
@@ -15,6 +15,7 @@ import {
 } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { FileStatus } from '../../../src/drivers/thread/protocol.ts';
 import { renamedMark } from '../../../src/import/sqlite/file-marks.ts';
@@ -30,6 +31,7 @@ import {
   withSqlite,
 } from '../../support/file-application.ts';
 import { eventually, freePorts } from '../../support/process-cluster.ts';
+import { ROOT } from '../../support/source.ts';
 
 ensureBuilt();
 vi.setConfig({ testTimeout: 120_000 });
@@ -80,6 +82,44 @@ describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
     expect(withSqlite(path, WRITE)).toEqual([4, 5, 'foreign']);
     expect(withSqlite(join(cwd, 'copy'), WRITE)).toEqual([1, 2, 3, 4, 'foreign']);
     expect(existsSync(`${path}-quorlite`)).toBe(false);
+  });
+
+  test.for([{}, { QUORLITE_ENCRYPTION_KEY: 'ab12'.repeat(16) }])(
+    'is not overwritten after a backup of its directory was put back, with %j',
+    async (key) => {
+      const env = { ...(await startCluster()).env, ...key };
+      const [cwd, backup] = [scratchDirectory(), scratchDirectory()];
+      const putBack = () => {
+        rmSync(join(cwd, 'd'), { recursive: true });
+        cpSync(backup, join(cwd, 'd'), { recursive: true, preserveTimestamps: true });
+      };
+      await runOnce(cwd, env, `fs.mkdirSync('d'); add('d/a.db', 1)`);
+      cpSync(join(cwd, 'd'), backup, { recursive: true, preserveTimestamps: true });
+      await runOnce(cwd, env, `add('d/a.db', 2)`);
+      putBack();
+      expect(await fileCommand(cwd, env, 'release', 'd/a.db')).toMatchObject({ isCurrent: false });
+      expect(withSqlite(join(cwd, 'd/a.db'))).toEqual([1]);
+
+      putBack();
+      const app = startApplication(cwd, env);
+      expect(await app.run(`return values('d/a.db')`)).toEqual([1, 2]);
+      await app.end();
+      const [, kept] = /older data.*kept as (\S+)\. To restore/.exec(app.stderr)!;
+      copyFileSync(kept!, join(cwd, 'd/a.db'));
+      await fileCommand(cwd, env, 'import', 'd/a.db');
+      expect(await runOnce(cwd, env, `return values('d/a.db')`)).toEqual([1]);
+    },
+  );
+
+  test('follows its database to another cluster that has newer writes', async () => {
+    const [source, target, cwd] = [await startCluster(), await startCluster(), scratchDirectory()];
+    await runOnce(cwd, source.env, `add('a.db', 1)`);
+    const move = ['databases', 'move', 'a.db', '--to', target.env.QUORLITE_URL!];
+    const cli = join(ROOT, 'dist/node/quorlite.js');
+    await promisify(execFile)(process.execPath, [cli, ...move, source.env.QUORLITE_URL!]);
+    await target.node.client.database('a.db').execute('INSERT INTO t (value) VALUES (2)');
+    expect(await runOnce(cwd, target.env, `return values('a.db')`)).toEqual([1, 2]);
+    expect(withSqlite(join(cwd, 'a.db'))).toEqual([1, 2]);
   });
 
   test('is updated before its release if the application was killed', async () => {

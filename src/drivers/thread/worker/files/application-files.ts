@@ -289,6 +289,12 @@ export class ApplicationFiles {
       throw changedOutside(path, name);
     const { index, hash } = await mirror.catchUp();
     if (found.stamp.index > index) await this.#adoptEqual(location, mirror, { index, hash });
+    else if (location.sidecar.isCopy && this.#hashOfFile(location) !== hash)
+      await mirror.displaceCopy();
+  }
+
+  #hashOfFile({ path, found, record }: Location): string | null | undefined {
+    return found.kind === 'marker' ? hashOfCopy(path, this.keys) : record?.content?.hash;
   }
 
   /** A mirror of another history, as after a restore of the whole cluster, can continue only if it has the same content. */
@@ -299,8 +305,9 @@ export class ApplicationFiles {
   ): Promise<void> {
     const { path, name, record, sidecar, relation, found } = location;
     const { index, hash } = known ?? (await mirror.catchUp());
-    const own = found.kind === 'marker' ? hashOfCopy(path, this.keys) : record?.content?.hash;
-    if (own !== hash || record?.state !== stateOf(path)) {
+    if (this.#hashOfFile(location) !== hash || record?.state !== stateOf(path)) {
+      if (relation === 'orphan' && (await mirror.cameFrom(found.stamp!)))
+        return mirror.displace(found.stamp!);
       const what = relation === 'own' ? 'is ahead of the cluster' : 'belongs to another cluster';
       throw disagreement(path, name, what);
     }

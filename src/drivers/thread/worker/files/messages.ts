@@ -25,6 +25,10 @@ export function changedOutside(path: string, name: string): QuorliteError {
   return disagreement(path, name, 'was changed or replaced outside the application');
 }
 
+export function copyDisplaced(path: string, name: string, kept: string): string {
+  return `${path} was copied here with older data than the database ${name} has. The database was not changed, and is downloaded again. The file is kept as ${kept}. To restore it, copy it to ${path} and run: ${command('file', 'import', path)}`;
+}
+
 export function removedOutside(path: string, name: string): QuorliteError {
   return new QuorliteError(
     'CONFIG_INVALID',

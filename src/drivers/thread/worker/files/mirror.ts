@@ -4,7 +4,9 @@ import { copyFile } from 'node:fs/promises';
 import type { Pin } from '../../../../../wasm/page-store.ts';
 import { codeOf } from '../../../../runtime/servers/directory-entries.ts';
 import type { StateMachine } from '../../../../state-machine/contract.ts';
+import { arrival, arrivalIn } from '../../../../state-machine/move/arrival.ts';
 import { asQuorliteError, QuorliteError } from '../../../../util/error.ts';
+import { parseOrigin } from '../../../../wire/stream/observe.ts';
 import { seesAllLocks } from '../../../foreign-locks.ts';
 import { type CopyKeys, hashOfCopy, updateCopy } from '../../../mirror/encrypted-copy.ts';
 import { Journal } from '../../../mirror/journal.ts';
@@ -25,6 +27,7 @@ import {
   isSameOrigin,
   type Origin,
   placeOf,
+  shortClusterId,
 } from '../../../mirror/stamp.ts';
 import { MirrorWriter } from '../../../mirror/writer.ts';
 import type { PathResults } from '../../protocol.ts';
@@ -33,6 +36,7 @@ import { notice } from '../log.ts';
 import { hasCode, withRetries } from '../retry.ts';
 import {
   changedOutside,
+  copyDisplaced,
   disagreement,
   fileDeleted,
   removedOutside,
@@ -129,6 +133,28 @@ export class Mirror {
       const kept = placeMarker(this.#sidecar, this.file, hasData(found));
       if (kept !== null)
         notice(`the database ${name} was replaced. The earlier ${path} is kept as ${kept}`);
+    });
+  }
+
+  /** Moves a copy of the mirror aside, because it may be a backup that an update would overwrite. */
+  displaceCopy(): Promise<void> {
+    const { path, name } = this.file;
+    return this.#withLock(async (lock) => {
+      if (!this.#sidecar.isCopy) return;
+      await new Journal(this.#sidecar, lock).recover();
+      notice(copyDisplaced(path, name, placeMarker(this.#sidecar, this.file, true)!));
+    });
+  }
+
+  /** Whether the database was moved here from that origin, and so has all its writes. */
+  cameFrom(other: Origin): Promise<boolean> {
+    return this.#enqueue(async () => {
+      const { origins } = arrivalIn((await this.#freshMachine()).modules?.recordsIfAny(arrival));
+      return origins
+        .map(parseOrigin)
+        .some(({ cluster, database }) =>
+          isSameOrigin(other, { cluster: shortClusterId(cluster), id: database }),
+        );
     });
   }
 
