@@ -31,7 +31,9 @@ const POLL_MS = 20;
 export interface JournalEnd {
   /** The index in the mirror's stamp before the update. */
   readonly base: LogIndex;
-  readonly record: Omit<FileRecord, 'path' | 'state'> & { readonly content: MirrorContent };
+  readonly record: Omit<FileRecord, 'path' | 'state' | 'createdAt'> & {
+    readonly content: MirrorContent;
+  };
 }
 
 export class Journal {
