@@ -157,41 +157,47 @@ describe.runIf(engineUnderTest().id.name === 'sqlite')('fuel', { timeout: 120_00
     };
   }
 
-  it.each([0, 1e9])('is exact in fresh runs, and bounded in others (changeMs %i)', (changeMs) => {
-    const choose = seededChooser(changeMs + 5);
-    const used: { fuel: number; saved: number }[][] = [[], [], [], []];
-    const engines = used.map((list, i) => recording(list, i < 3));
-    const machines = engines.map((one, i) =>
-      open(one, null, i === 1 ? sameThread(one) : undefined),
-    );
-    for (const machine of machines) {
-      raiseLevel(machine);
-      applyNext(machine, { op: 'settings', patch: { changeMs } });
-      applyNext(machine, { op: 'batch', sql: SCHEMA, atomic: true });
-    }
-    const regexp = execute(
-      "DELETE FROM a WHERE printf('%.3000c', name) || name REGEXP '[b-d]{1,90}ta7'",
-    );
-    for (let entry = 0; entry < 40; entry++) {
-      const commands = Array.from({ length: 8 }, () => MAKERS[choose(MAKERS.length)]!(choose));
-      for (const machine of machines) applyNext(machine, ...(entry % 10 ? commands : [regexp]));
-      const checkpoint = new MemoryCheckpoint().add(machines[2]!.cut(0, EMPTY_MEMBERSHIP));
-      machines[2]!.close();
-      machines[2] = open(engines[2]!, checkpoint.content());
-    }
-    const [local, threaded, restored, warm] = used.map((list) =>
-      list.filter(({ fuel }) => fuel > 0),
-    );
-    expect(threaded).toEqual(local);
-    expect(restored).toEqual(local);
-    expect(warm).toHaveLength(local!.length);
-    // The database is so small that its page cache saves less than two steps.
-    for (const [i, { fuel, saved }] of warm!.entries())
-      expect(local![i]!.fuel).toBeLessThan(1.1 * fuel + saved + 2 * FUEL_PER_STEP);
-    // Part of feature level 4: another total could change which writes of a stored log are deferred.
-    expect(local!.reduce((sum, { fuel }) => sum + fuel, 0)).toBe(
-      changeMs ? 1_473_173_769 : 928_986_283,
-    );
-    for (const machine of machines) machine.close();
-  });
+  // The totals are part of their feature levels: others could change which writes of a stored log are deferred.
+  it.each([
+    [4, 0, 928_986_283],
+    [4, 1e9, 1_473_173_769],
+    [5, 0, 929_036_847],
+    [5, 1e9, 1_473_315_755],
+  ])(
+    'is exact in fresh runs, and bounded in others (level %i, changeMs %i)',
+    (level, changeMs, total) => {
+      const choose = seededChooser(changeMs + 5);
+      const used: { fuel: number; saved: number }[][] = [[], [], [], []];
+      const engines = used.map((list, i) => recording(list, i < 3));
+      const machines = engines.map((one, i) =>
+        open(one, null, i === 1 ? sameThread(one) : undefined),
+      );
+      for (const machine of machines) {
+        raiseLevel(machine, level);
+        applyNext(machine, { op: 'settings', patch: { changeMs } });
+        applyNext(machine, { op: 'batch', sql: SCHEMA, atomic: true });
+      }
+      const regexp = execute(
+        "DELETE FROM a WHERE printf('%.3000c', name) || name REGEXP '[b-d]{1,90}ta7'",
+      );
+      for (let entry = 0; entry < 40; entry++) {
+        const commands = Array.from({ length: 8 }, () => MAKERS[choose(MAKERS.length)]!(choose));
+        for (const machine of machines) applyNext(machine, ...(entry % 10 ? commands : [regexp]));
+        const checkpoint = new MemoryCheckpoint().add(machines[2]!.cut(0, EMPTY_MEMBERSHIP));
+        machines[2]!.close();
+        machines[2] = open(engines[2]!, checkpoint.content());
+      }
+      const [local, threaded, restored, warm] = used.map((list) =>
+        list.filter(({ fuel }) => fuel > 0),
+      );
+      expect(threaded).toEqual(local);
+      expect(restored).toEqual(local);
+      expect(warm).toHaveLength(local!.length);
+      // The database is so small that its page cache saves less than two steps.
+      for (const [i, { fuel, saved }] of warm!.entries())
+        expect(local![i]!.fuel).toBeLessThan(1.1 * fuel + saved + 2 * FUEL_PER_STEP);
+      expect(local!.reduce((sum, { fuel }) => sum + fuel, 0)).toBe(total);
+      for (const machine of machines) machine.close();
+    },
+  );
 });
