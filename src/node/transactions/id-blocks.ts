@@ -6,7 +6,7 @@
 
 import type { Recorded } from '../../state-machine/interactive/transcript.ts';
 import type { ViewResult } from '../../state-machine/interactive/view-contract.ts';
-import { addRange, type IdRanges } from '../../state-machine/sequences/id-ranges.ts';
+import { addRange, countIds, type IdRanges } from '../../state-machine/sequences/id-ranges.ts';
 import type { QuorliteError } from '../../util/error.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
 import { writeOperation } from '../../wire/operation.ts';
@@ -25,6 +25,11 @@ import type { Views } from './views.ts';
  */
 const SPARE_IDS: readonly bigint[] = [0n, 8n, 32n, 128n, 512n, 2048n, 8192n];
 const PREFETCHED = 32n;
+/**
+ * A statement that runs out of ids gives them up, and gets one range for all its rows, because ORMs compute the ids of a bulk
+ * insert from the last one. After this many attempts it keeps them: its own explicit ids may fall into every range.
+ */
+const CONSECUTIVE_ATTEMPTS = 3;
 
 /** A statement that lacks `count` ids, which should be `from` or above. */
 interface Waiter {
@@ -32,6 +37,9 @@ interface Waiter {
   readonly statement: Recorded;
   readonly count: bigint;
   readonly from: bigint;
+  /** False once a range has not been enough. Rows may have taken the spare ids, whereas a new block is above all rows. */
+  readonly mayUseSpare: boolean;
+  isWaiting(): boolean;
   /** Runs the statement again, or ends its transaction. */
   resume(error: QuorliteError | null): void;
 }
@@ -66,13 +74,15 @@ export class IdBlocks {
     transaction: Transaction,
     statement: Recorded,
     done: (result: ViewResult) => void,
+    attempt: number = 0,
   ): void {
     const blocks = this.#blocksOf(transaction);
     const { view, transcript } = transaction;
     view.supply.spare = blocks.spare;
+    const isWaiting = (): boolean => transaction.work?.statement === statement;
     const resume = (error: QuorliteError | null): void => {
-      if (transaction.work?.statement !== statement) return;
-      if (error === null) this.run(views, transaction, statement, done);
+      if (!isWaiting()) return;
+      if (error === null) this.run(views, transaction, statement, done, attempt + 1);
       else done({ type: 'ended', answer: error });
     };
     views.run(transaction, statement, (result) => {
@@ -87,13 +97,21 @@ export class IdBlocks {
         const resumeOnce = (error: QuorliteError | null): void => {
           if (error !== null || --left === 0) resume(error);
         };
-        for (const [table, shortage] of result.shortages)
+        // The client may have seen the ids of an earlier statement.
+        const startsOver = lacking === statement && attempt < CONSECUTIVE_ATTEMPTS;
+        for (const [table, { count, from }] of result.shortages) {
+          const givenUp = startsOver ? countIds(statement.ids?.get(table)) : 0n;
+          if (startsOver) statement.ids?.delete(table);
           this.#await(blocks, table, {
             transaction,
             statement: lacking,
-            ...shortage,
+            count: count + givenUp,
+            from,
+            mayUseSpare: attempt === 0,
+            isWaiting,
             resume: resumeOnce,
           });
+        }
       }
     });
   }
@@ -113,7 +131,9 @@ export class IdBlocks {
     let sequence = blocks.sequences.get(table);
     if (sequence === undefined)
       blocks.sequences.set(table, (sequence = { blocks: 0, waiters: null }));
-    if (sequence.waiters !== null) sequence.waiters.push(waiter);
+    if (grantSpare(blocks, table, waiter) || !mayReserve(waiter.transaction))
+      this.#host.options.platform.timers.soon(() => waiter.resume(null));
+    else if (sequence.waiters !== null) sequence.waiters.push(waiter);
     else this.#reserve(blocks, table, waiter.transaction, waiter);
   }
 
@@ -121,8 +141,7 @@ export class IdBlocks {
     const sequence = blocks.sequences.get(table);
     if (sequence === undefined || sequence.waiters !== null) return;
     const size = spareIds(sequence.blocks - 1);
-    let left = 0n;
-    for (const [first, last] of blocks.spare.get(table) ?? []) left += last - first + 1n;
+    const left = countIds(blocks.spare.get(table));
     if (size >= PREFETCHED && left <= size / 2n && mayReserve(transaction))
       this.#reserve(blocks, table, transaction, null);
   }
@@ -152,16 +171,22 @@ export class IdBlocks {
         sequence.blocks = 0;
         asking?.transaction.view.supply.unreserved.add(table);
       } else {
-        if (asking)
-          addRange((asking.statement.ids ??= new Map()), table, [first, first + needed - 1n]);
+        if (asking) {
+          grant(asking, table, first);
+          // The transaction's next statement should not get lower ids.
+          blocks.spare.delete(table);
+        }
         if (count > needed) addRange(blocks.spare, table, [first + needed, first + count - 1n]);
       }
       const error = outcome.ok ? null : reasonOf(outcome.error);
       // The entry is still being applied.
       this.#host.options.platform.timers.soon(() => {
         sequence.waiters = null;
+        for (const waiter of others) {
+          if (error !== null) waiter.resume(null);
+          else if (waiter.isWaiting()) this.#await(blocks, table, waiter);
+        }
         asking?.resume(error);
-        for (const waiter of others) waiter.resume(null);
       });
     };
     database.sqlOrder.ignoring(() =>
@@ -173,6 +198,23 @@ export class IdBlocks {
   dropIdle(before: number): void {
     for (const [id, { usedAt }] of this.#databases) if (usedAt < before) this.#databases.delete(id);
   }
+}
+
+function grant({ statement, count }: Waiter, table: string, first: bigint): void {
+  addRange((statement.ids ??= new Map()), table, [first, first + count - 1n]);
+}
+
+/** Returns false unless the next spare range has all the ids of the waiter. */
+function grantSpare({ spare }: Blocks, table: string, waiter: Waiter): boolean {
+  const ranges = spare.get(table);
+  if (!waiter.mayUseSpare || ranges?.[0] === undefined) return false;
+  const [first, last] = ranges[0];
+  const next = first + waiter.count;
+  if (next > last + 1n) return false;
+  if (next > last) ranges.shift();
+  else ranges[0] = [next, last];
+  grant(waiter, table, first);
+  return true;
 }
 
 function spareIds(block: number): bigint {

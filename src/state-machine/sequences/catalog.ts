@@ -4,6 +4,7 @@ import { Inspector } from '../../../wasm/sqlite/inspector.ts';
 import { RowidHook } from '../../../wasm/sqlite/rowid-hook.ts';
 import { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { foldCase, quotedName, quotedText } from '../../sql/names.ts';
+import { Tokens } from '../../sql/tokenizer.ts';
 import { SEQUENCES_TABLE } from '../../wire/sequences.ts';
 import { NEXT_MAX } from './id-ranges.ts';
 
@@ -18,6 +19,7 @@ export interface NumberedTable {
   readonly name: string;
   readonly folded: string;
   readonly root: number;
+  readonly hasAutoincrement: boolean;
   /** The queries behind `Catalog.highest` and `Catalog.counter`. */
   readonly highestSql: string;
   readonly counterSql: string;
@@ -77,7 +79,7 @@ export class Catalog {
   #find(folded: string): NumberedTable | null {
     const { inspector } = this;
     const text = quotedText(folded);
-    const [found] = inspector.rows(`SELECT name, rootpage FROM main.sqlite_schema
+    const [found] = inspector.rows(`SELECT name, rootpage, sql FROM main.sqlite_schema
       WHERE name = ${text} COLLATE NOCASE AND type = 'table' AND rootpage > 0`);
     if (found === undefined) return null;
     const [key] = inspector.rows(`PRAGMA main.table_info(${text})`).filter((row) => row[5] !== 0);
@@ -94,6 +96,7 @@ export class Catalog {
       name,
       folded,
       root: Number(found[1]),
+      hasAutoincrement: new Tokens(String(found[2])).pass('AUTOINCREMENT'),
       highestSql: `SELECT ${id} FROM main.${quotedName(name)} WHERE ${id} BETWEEN ? AND ? ORDER BY 1 DESC LIMIT 1`,
       counterSql: `SELECT max(iif(typeof(next) = 'integer' AND next <= ${NEXT_MAX}, next, 1), ${floor}, 1)
         FROM ${TABLE} WHERE name = ${text}`,

@@ -37,6 +37,12 @@ export function addRange(ids: IdRanges, table: string, range: IdRange): void {
   else ranges.push(range);
 }
 
+export function countIds(ranges: readonly IdRange[] = []): bigint {
+  let count = 0n;
+  for (const [first, last] of ranges) count += last - first + 1n;
+  return count;
+}
+
 /** The highest id of the table's rows in a range, or 0n. */
 type Highest = (first: bigint, last: bigint) => bigint;
 
@@ -77,7 +83,12 @@ export class IdSource {
   take(table: string, highest: Highest): bigint {
     const owned = takeFree(this.#unused?.get(table), highest);
     if (owned !== 0n || this.#supply === null) return owned;
-    const spare = takeFree(this.#supply.spare.get(table), highest);
+    const ranges = this.#supply.spare.get(table);
+    const last = this.#owner.ids?.get(table)?.at(-1)?.[1];
+    // A statement's ids are consecutive, so it does not continue in another block or beyond a row.
+    if (last !== undefined && (ranges?.[0]?.[0] !== last + 1n || highest(...ranges[0]) !== 0n))
+      return 0n;
+    const spare = takeFree(ranges, last === undefined ? highest : () => 0n);
     if (spare !== 0n) this.#keep(table, spare);
     return spare;
   }

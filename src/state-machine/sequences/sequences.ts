@@ -21,6 +21,9 @@ import type { SequencePragma } from './pragmas.ts';
 export const SEQUENCES_MAX = 256;
 
 const CREATE_SEQUENCES = `CREATE TABLE IF NOT EXISTS ${TABLE} (name TEXT PRIMARY KEY COLLATE NOCASE, next INTEGER NOT NULL)`;
+const START_AUTOINCREMENT = `INSERT INTO main.sqlite_sequence SELECT ?1, 0
+  WHERE NOT EXISTS (SELECT 1 FROM main.sqlite_sequence WHERE name = ?1)`;
+const RAISE_AUTOINCREMENT = 'UPDATE main.sqlite_sequence SET seq = ?2 WHERE name = ?1 AND seq < ?2';
 const RESERVATION = /^([1-9]\d{0,9}),(\d{1,19}),(.+)$/s;
 const NOTHING: StatementResult = { rowsAffected: 0, lastInsertRowid: 0 };
 
@@ -199,6 +202,8 @@ export class Sequences {
     if (catalog.all.length >= SEQUENCES_MAX) throw tooMany();
     this.#edit(CREATE_SEQUENCES);
     this.#edit(`INSERT INTO ${TABLE} VALUES (?, 1)`, table.name);
+    // A reservation must not add this row: that would change the result of a lock holder that resets AUTOINCREMENT.
+    if (table.hasAutoincrement) this.#edit(START_AUTOINCREMENT, table.name);
     // Deleting the newest rows must not free their ids.
     this.#advance(table, 0n, 1n);
     this.#changeSchema();
@@ -220,6 +225,11 @@ export class Sequences {
     const table = catalog.has(name) ? catalog.table(name) : null;
     if (table === null) return NOTHING;
     const first = this.#advance(table, BigInt(count!), BigInt(from!));
+    if (table.hasAutoincrement) {
+      // Drivers then number their rows above the block, and the counter follows them.
+      const last = first + BigInt(count!) - 1n;
+      this.#unnoticed(() => new Trusted(catalog.writer).run(RAISE_AUTOINCREMENT, table.name, last));
+    }
     this.#context.recordWrites([]);
     const lastInsertRowid = first <= Number.MAX_SAFE_INTEGER ? Number(first) : first;
     return { rowsAffected: 0, lastInsertRowid };

@@ -128,3 +128,29 @@ test('a driver bypasses a sequence without duplicates, and keeps its lock while 
   expect(await add()).toBe(5);
   expect(await other.queryColumn('SELECT id FROM t')).toEqual([1, 2, 3, 4, 5]);
 }, 120_000);
+
+test('a driver and a sequence share no id of an AUTOINCREMENT table', async () => {
+  const { run, other } = await open(60_000);
+  const ADD = 'INSERT INTO counted DEFAULT VALUES RETURNING id';
+  await run('CREATE TABLE counted (id INTEGER PRIMARY KEY AUTOINCREMENT)');
+  await other.sequences.enable('counted');
+  const ids: unknown[] = [];
+  for (let i = 0; i < 4; i++) {
+    ids.push(await other.transaction((tx) => tx.queryValue(ADD), { mode: 'concurrent' }));
+    ids.push(...(await run(ADD)));
+    await run('DELETE FROM counted');
+  }
+  expect([...new Set(ids)]).toEqual(ids);
+}, 120_000);
+
+test('running nodes notice when a driver edits the list of sequences', async () => {
+  const { run, other } = await open(60_000);
+  const add = async () => (await other.execute('INSERT INTO t DEFAULT VALUES')).lastInsertRowid;
+  await other.sequences.enable('t');
+  await other.execute('INSERT INTO t (id) VALUES (-5)');
+  expect(await run('DELETE FROM quorlite_sequences')).toMatchObject({ changes: 1 });
+  // A sequence would give 1, and so differ from a node that has restarted.
+  expect(await add()).toBe(-4);
+  await run("INSERT INTO quorlite_sequences VALUES ('t', 100)");
+  expect(await add()).toBe(100);
+}, 120_000);

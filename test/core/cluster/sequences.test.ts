@@ -159,6 +159,20 @@ describe('concurrent transactions', () => {
     }
   });
 
+  test('a reservation does not change the result of resetting AUTOINCREMENT', async () => {
+    const { db } = await withOrders(
+      {},
+      'CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT)',
+    );
+    for (const rowsAffected of [1, 0]) {
+      const tx = await db.begin({ mode: 'immediate' });
+      expect(await tx.execute('DELETE FROM sqlite_sequence')).toMatchObject({ rowsAffected });
+      await addIn(tx);
+      await tx.commit();
+      await db.execute('DELETE FROM sqlite_sequence');
+    }
+  });
+
   test('rows that only the replay inserts get ids too', async () => {
     const { db } = await withOrders(
       {},
@@ -181,7 +195,54 @@ describe('concurrent transactions', () => {
   });
 });
 
+// Sequelize and TypeORM compute the ids of a bulk insert from the last id and the number of rows.
+describe('the ids of one statement', () => {
+  const BULK = 'INSERT INTO orders (note) SELECT null FROM generate_series(1, ?) RETURNING id';
+
+  test.each([1, 5])('are consecutive at the end of a block: %i clients', async (clients) => {
+    const { db } = await withOrders();
+    const seen: number[] = [];
+    async function insertAll(): Promise<void> {
+      for (const length of [2, 7, 7, 20, 20, 3, 90, 90, 400, 1]) {
+        seen.push(await add(db));
+        const tx = await db.begin(CONCURRENT);
+        const ids = await tx.queryColumn<number>(BULK, [length]);
+        expect(ids).toEqual(Array.from({ length }, (_, i) => ids[0]! + i));
+        const next = await addIn(tx);
+        expect(next).toBeGreaterThan(ids.at(-1)!);
+        await tx.commit();
+        seen.push(...ids, next);
+      }
+    }
+    await Promise.all(Array.from({ length: clients }, insertAll));
+    expect(await db.queryColumn(IDS)).toEqual(seen.sort((a, b) => a - b));
+  });
+
+  test('are found even if it takes a part of every block as explicit ids', async () => {
+    const { db } = await withOrders(
+      {},
+      `${ORDERS}; CREATE TRIGGER twin AFTER INSERT ON orders BEGIN INSERT INTO orders (id) VALUES (new.id + 1); END`,
+    );
+    await db.transaction((tx) => tx.query(BULK, [20]), CONCURRENT);
+    expect(await db.queryValue('SELECT count(*) FROM orders')).toBe(40);
+  });
+});
+
 describe('an id is not reused', () => {
+  test('by AUTOINCREMENT without the sequence', async () => {
+    const { db } = await withOrders(
+      {},
+      `CREATE TABLE Orders (id INTEGER PRIMARY KEY autoincrement);
+      CREATE TABLE plain (id INTEGER PRIMARY KEY /* AUTOINCREMENT */, "AUTOINCREMENT")`,
+    );
+    await db.sequences.enable('plain');
+    await db.transaction((tx) => tx.execute('INSERT INTO plain DEFAULT VALUES'), CONCURRENT);
+    const ids = await warm(db);
+    await db.sequences.disable('orders');
+    expect(await add(db)).toBeGreaterThan(Math.max(...ids));
+    expect(await db.queryColumn('SELECT name FROM sqlite_sequence')).toEqual(['Orders']);
+  });
+
   test('after a delete, a rollback or a savepoint, in any mode', async () => {
     const { db } = await withOrders({}, `${ORDERS}; INSERT INTO orders (id) VALUES (7)`);
     await db.execute('DELETE FROM orders');

@@ -45,6 +45,20 @@ test('an import enables the sequences of an export or a script', async () => {
   expect(await db.sequences.list()).toEqual([{ table: 'orders', next: 7 }]);
 });
 
+test('an import leaves one AUTOINCREMENT counter for a table with a sequence', async () => {
+  const source = await nodeWith();
+  await source.db.batch(
+    `CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT); ${ENABLE}; ${ADD}; DELETE FROM orders`,
+  );
+  for (const format of ['sql', 'sqlite']) {
+    const { db, ok } = await nodeWith('CREATE TABLE other (a)');
+    const file = scratch()(`copy.${format}`);
+    await source.ok('export', file, '--format', format);
+    await ok('import', file);
+    expect(await db.query('SELECT * FROM sqlite_sequence')).toEqual([{ name: 'orders', seq: 1 }]);
+  }
+});
+
 test('a transaction keeps its ids in a thread, and after the loss of that thread', async () => {
   const threads = await testThreads();
   const limits = { transactionIdleMs: 60_000, transactionMs: 120_000, requestTimeoutMs: 60_000 };
@@ -64,6 +78,7 @@ test('a transaction keeps its ids in a thread, and after the loss of that thread
   for (const thread of [...threads.running]) thread.crash();
   ids.push(await tx.queryValue(ADD));
   const sum = await tx.queryValue('SELECT sum(id) FROM orders WHERE note NOTNULL');
+  expect(await tx.queryValue('SELECT max(id) - min(id) FROM orders WHERE note NOTNULL')).toBe(2999);
   await tx.commit();
   await other.commit();
   expect(new Set(await db.queryColumn('SELECT id FROM orders WHERE note ISNULL'))).toEqual(
