@@ -153,8 +153,12 @@ describe.skipIf(NO_CHROMIUM !== null)(`without a network in Chromium ${NO_CHROMI
     await tab.evaluate("node.client.execute('CREATE VIRTUAL TABLE words USING fts5(text)')");
     const kept = "caches.match('/assets/sqlite3-hot.wasm').then((file) => file !== undefined)";
     await eventually(() => tab.evaluate<boolean>(kept));
+    // A hard reload bypasses the service worker.
+    await tab.evaluate('delete globalThis.node');
+    await (await profile.newCDPSession(tab)).send('Page.reload', { ignoreCache: true });
+    await tab.waitForFunction('globalThis.node');
     files.close();
-    await tab.reload();
+    await tab.goto(`${files.url}/index.html?list=2`);
     await tab.waitForFunction('globalThis.node');
     expect(await tab.evaluate("node.client.query('SELECT * FROM words')")).toEqual([]);
     expect(await tab.evaluate("node.client.counter('visits').add()")).toMatchObject({ value: 1 });

@@ -33,6 +33,7 @@ interface DevTools {
 
 /** The same of a page. */
 interface PageTools {
+  send(method: 'Page.reload', params: { ignoreCache: boolean }): Promise<unknown>;
   send(
     method: 'Storage.clearDataForOrigin',
     options: { readonly origin: string; readonly storageTypes: string },
