@@ -72,7 +72,7 @@ export function removeOnSignal(path: string): () => void {
 }
 
 /**
- * Runs `work`, which resolves to an exit code. The first SIGINT or SIGTERM aborts its signal, so that it can clean up,
+ * Runs `work`, which resolves to an exit code. The first SIGINT, SIGTERM or SIGHUP aborts its signal, so that it can clean up,
  * and decides the exit code. The second stops the process.
  */
 export async function interruptibly(
@@ -83,17 +83,20 @@ export async function interruptibly(
   let code: number | undefined;
   let interruptedAt = 0;
   function interrupted(signal: NodeJS.Signals): void {
+    // The terminal has closed. Failed output must not end the cleanup.
+    if (signal === 'SIGHUP') process.stderr.on('error', () => {});
     if (code !== undefined) {
-      if (performance.now() - interruptedAt > SAME_SIGNAL_MS) process.exit(code);
+      if (signal !== 'SIGHUP' && performance.now() - interruptedAt > SAME_SIGNAL_MS)
+        process.exit(code);
       return;
     }
-    code = signal === 'SIGINT' ? 130 : 143;
+    code = signal === 'SIGHUP' ? 129 : signal === 'SIGINT' ? 130 : 143;
     interruptedAt = performance.now();
     if (!output.json) output.note('stopping; interrupt again to exit without cleaning up');
     controller.abort();
   }
   setMaxListeners(0, controller.signal);
-  process.on('SIGINT', interrupted).on('SIGTERM', interrupted);
+  process.on('SIGINT', interrupted).on('SIGTERM', interrupted).on('SIGHUP', interrupted);
   try {
     const result = await work(controller.signal);
     return code ?? result;
@@ -101,6 +104,6 @@ export async function interruptibly(
     if (code === undefined) throw error;
     return code;
   } finally {
-    process.off('SIGINT', interrupted).off('SIGTERM', interrupted);
+    process.off('SIGINT', interrupted).off('SIGTERM', interrupted).off('SIGHUP', interrupted);
   }
 }
