@@ -1,6 +1,7 @@
 /** `quorlite databases move`: its flags and its output. */
 import type { Client } from '../../client/contract.ts';
 import { formatBytes } from '../../config/units.ts';
+import { resolveDeadline } from '../../util/deadline.ts';
 import { databaseNameIn } from '../../wire/databases.ts';
 import type { Definition, Flags, Invocation } from '../command.ts';
 import {
@@ -13,7 +14,7 @@ import {
 } from '../connection.ts';
 import { interruptibly } from '../stop-request.ts';
 import { asUsage, UsageError } from '../usage.ts';
-import { abortMove, type MoveStep, moveDatabase } from './move.ts';
+import { abortMove, type MoveStep, moveDatabase, reserveName } from './move.ts';
 
 /** Long enough for an election and a checkpoint. */
 const TIMEOUT_MS = 30_000;
@@ -48,6 +49,10 @@ export const moveCommand: Definition = {
       ...CONNECTION_FLAGS['tls']!,
       help: 'Like --tls, for the target (or QUORLITE_TO_TLS)',
     },
+    reserve: {
+      type: 'boolean',
+      help: 'Only check the target and reserve the name there, so that you can create its tokens before the move',
+    },
     abort: {
       type: 'boolean',
       help: 'Keep the database on the source. With --to, also delete the incomplete copy',
@@ -76,10 +81,12 @@ async function run(invocation: Invocation): Promise<number | void> {
   const name = asUsage(() => databaseNameIn(word));
   const from = withoutDatabase(targetOf(invocation, positionals.slice(1)));
   const to = destinationOf(invocation, name);
-  const timeoutMs = flags.integer('timeout') ?? TIMEOUT_MS;
+  const deadline = resolveDeadline({ timeoutMs: flags.integer('timeout') }, TIMEOUT_MS);
+  if (flags.on('abort') && flags.on('reserve'))
+    throw new UsageError('--reserve cannot be combined with --abort');
   if (flags.on('abort')) {
     const abort = (source: Client, target?: Client) =>
-      abortMove({ name, source, target, timeoutMs, force: flags.on('force') });
+      abortMove({ name, source, target, ...deadline, force: flags.on('force') });
     const discarded = await withClient(from, (source) =>
       to ? withClient(to, (target) => abort(source, target)) : abort(source),
     );
@@ -98,16 +105,21 @@ async function run(invocation: Invocation): Promise<number | void> {
     note(`sent ${formatBytes(sentBytes)}; the database has ${formatBytes(databaseBytes)}`);
   }
   const onStep = (step: MoveStep): void => note(STEP_NOTES[step]);
-  const options = { name, url: to.urls[0]!, timeoutMs, onStep, onProgress };
+  const options = { name, url: to.urls[0]!, ...deadline, onStep, onProgress };
+  const perform = flags.on('reserve') ? reserveName : moveDatabase;
   return interruptibly(output, async (signal) => {
     const result = await withClient(from, (source) =>
-      withClient(to, (target) => moveDatabase({ ...options, source, target, signal })),
+      withClient(to, async (target) => perform({ ...options, source, target, signal })),
     ).catch((error) => {
       // The error of an interruption is not printed, but the state of the move matters.
       if (signal.aborted && error.hint) output.note(error.hint, 'warn');
       if (error.code !== 'UNAUTHENTICATED' || !error.message.startsWith('target')) throw error;
       throw new UsageError(error.message, 'pass its API secret or an admin token with --to-token');
     });
+    if (!result)
+      return output.result({ name, reserved: true }, () =>
+        output.line(`reserved ${name} on the target; the source still serves it`),
+      );
     output.result(result, () => {
       const pause = result.pausedMs === null ? '' : `; writes paused for ${result.pausedMs} ms`;
       output.line(`moved ${name} to ${result.url}${pause}`);

@@ -5,7 +5,9 @@
  */
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { Client } from '../../client/contract.ts';
-import { amendError, asQuorliteError, badRequest, QuorliteError } from '../../util/error.ts';
+import { areRelated } from '../../node/recovery/successor-cluster.ts';
+import { type Deadline, deadlineOf } from '../../util/deadline.ts';
+import { amendError, asQuorliteError, badRequest, type QuorliteError } from '../../util/error.ts';
 import { noSuchDatabase } from '../../wire/databases.ts';
 import {
   ABORT,
@@ -25,6 +27,14 @@ import {
   WRITE_RECORDS,
 } from '../../wire/modules/moves.ts';
 import { originOf } from '../../wire/stream/observe.ts';
+import {
+  alreadyArrived,
+  cameFrom,
+  type Database,
+  nameTaken,
+  refusal,
+  requireCopy,
+} from './copies.ts';
 import { copyPages } from './pages.ts';
 import { requireFit } from './requirements.ts';
 import { Site } from './site.ts';
@@ -47,14 +57,13 @@ export const MOVE_STEPS = [
 ] as const;
 export type MoveStep = (typeof MOVE_STEPS)[number];
 
-export interface MoveOptions {
+/** The deadline applies to each request. */
+export interface MoveOptions extends Deadline {
   readonly name: string;
   readonly source: Client;
   readonly target: Client;
   /** The URL of the target cluster, which the source reports from then on. */
   readonly url: string;
-  /** Of each request. */
-  readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
   /** Awaited before each step. `copy` is repeated for each round. */
   onStep?(step: MoveStep): void | Promise<void>;
@@ -71,46 +80,76 @@ export interface MoveResult {
   readonly pausedMs: number | null;
 }
 
-type Database = NonNullable<MoveFacts['database']>;
-
 export async function moveDatabase(options: MoveOptions): Promise<MoveResult> {
-  const { name, timeoutMs, signal } = options;
-  const source = new Site('source', options.source, name, { timeoutMs, signal });
-  const target = new Site('target', options.target, name, { timeoutMs, signal });
-  const [from, to] = await Promise.all([source.describe(), target.describe()]);
+  const sides = await survey(options);
+  return (await begin(options, sides)).finish(sides.to);
+}
+
+/** Creates the hidden database on the target, so that tokens can name it. A later move fills it. */
+export async function reserveName(options: MoveOptions): Promise<void> {
+  const sides = await survey(options);
+  const { outgoing } = sides.database;
+  if (outgoing !== undefined)
+    throw refusal(`a move to ${outgoing.url} has already begun`, 'omit --reserve to finish it');
+  await (await begin(options, sides)).reserve();
+}
+
+interface Sides {
+  readonly source: Site;
+  readonly target: Site;
+  readonly database: Database;
+  readonly origin: string;
+  readonly to: MoveFacts;
+  readonly targetId: string;
+}
+
+/** Reads both clusters, and refuses a move that cannot succeed. */
+async function survey(options: MoveOptions): Promise<Sides> {
+  const { name, signal } = options;
+  const limits = { ...deadlineOf(options), signal };
+  const source = new Site('source', options.source, name, limits);
+  const target = new Site('target', options.target, name, limits);
+  // In this order, a copy that a concurrent run has activated is seen with its commit.
+  const to = await target.describe();
+  const from = await source.describe();
   const [sourceId, targetId] = await Promise.all([source.clusterId(), target.clusterId()]);
   if (sourceId === targetId) throw badRequest('the source and the target are the same cluster');
-  if (from.database === null) throw noSuchDatabase(name);
-  const origin = originOf(sourceId, from.database.id);
-  if (from.database.outgoing?.committedAt === undefined) {
-    if (to.database !== null && to.database.incoming?.origin !== origin) throw nameTaken(name, to);
+  const { database } = from;
+  if (database === null) throw noSuchDatabase(name);
+  const origin = originOf(sourceId, database.id);
+  if (database.outgoing?.committedAt === undefined) {
+    if (to.database !== null && to.database.incoming?.origin !== origin)
+      throw nameTaken(name, to.database, origin);
     requireFit(from, to);
   }
+  return { source, target, database, origin, to, targetId };
+}
+
+async function begin(options: MoveOptions, sides: Sides): Promise<Run> {
+  const { source, target, database, to } = sides;
+  let { origin, targetId } = sides;
+  const { outgoing } = database;
+  if (
+    outgoing?.committedAt !== undefined &&
+    outgoing.cluster !== targetId &&
+    areRelated(outgoing.cluster, targetId)
+  ) {
+    if (!cameFrom(to.database?.incoming ?? to.database?.arrived, origin))
+      throw refusal(
+        `"${options.name}" has moved to ${outgoing.url}, but this recovered or restored cluster has no copy of it`,
+        'do not delete the source. If no cluster serves the database, reopen it with --abort --force',
+      );
+    // A recovered target continues the move under its earlier id.
+    targetId = outgoing.cluster;
+  }
   await options.onStep?.('begin');
-  const url = `${options.url}/databases/${name}`;
-  const { value } = await source.step<Outgoing>(BEGIN, from.database.id, targetId, url);
-  if (value.committedAt !== undefined) await requireCopy(target, name, origin);
-  return new Run(options, { source, target }, from.database, origin, value).finish(to);
-}
-
-/** After a move, the operator deletes the source. A repeated run must not report success unless that is safe. */
-async function requireCopy(target: Site, name: string, origin: string): Promise<void> {
-  const { database } = await target.describe();
-  if ((database?.incoming ?? database?.arrived)?.origin === origin) return;
-  const other = database === null ? '' : ' (another database has that name now)';
-  const message = `the target cluster no longer has its copy of "${name}"${other}: the source has the only copy, unless you have moved or forked it from the target`;
-  throw new QuorliteError('CONFLICT', message, {
-    retryable: false,
-    hint: `nothing was changed; do not delete the source. To reopen it with the data that it had at the cutover, run: quorlite databases move ${name} --abort --force`,
-  });
-}
-
-function nameTaken(name: string, { database }: MoveFacts): QuorliteError {
-  const what = database!.outgoing?.state === 'moved' ? 'an old copy of' : 'a database';
-  return new QuorliteError('CONFLICT', `the target cluster already has ${what} "${name}"`, {
-    retryable: false,
-    hint: 'nothing was changed; delete it there, or choose another cluster',
-  });
+  const url = `${options.url}/databases/${options.name}`;
+  const { value: move } = await source.step<Outgoing>(BEGIN, database.id, targetId, url);
+  if (move.committedAt !== undefined) {
+    const { database: found } = await target.describe();
+    origin = requireCopy(options.name, found, { origin, run: move.run });
+  }
+  return new Run(options, sides, database, origin, move);
 }
 
 class Run {
@@ -139,16 +178,25 @@ class Run {
     this.#move = move;
   }
 
+  async reserve(): Promise<void> {
+    try {
+      await this.#options.onStep?.('receive');
+      await this.#onTarget(RECEIVE);
+      await this.#source.step(ABORT, this.#database.id, this.#move.run);
+    } catch (thrown) {
+      throw await this.#failed(asQuorliteError(thrown));
+    }
+  }
+
   async finish(target: MoveFacts): Promise<MoveResult> {
     let pausedMs: number | null = null;
     try {
       if (this.#move.committedAt === undefined) await this.#handOver(target);
-      if (this.#move.state === 'committed') {
-        await this.#options.onStep?.('activate');
-        await this.#onTarget(ACTIVATE, this.#move.committedAt!);
-        if (this.#pausedAt !== null) pausedMs = Math.round(this.#source.now() - this.#pausedAt);
-        await this.#onSource('finish', FINISH);
-      }
+      // Also after a finished move, because a recovered target may have lost this step.
+      await this.#options.onStep?.('activate');
+      await this.#onTarget(ACTIVATE, this.#move.committedAt!);
+      if (this.#pausedAt !== null) pausedMs = Math.round(this.#source.now() - this.#pausedAt);
+      await this.#onSource('finish', FINISH);
     } catch (thrown) {
       throw await this.#failed(asQuorliteError(thrown));
     }
@@ -247,8 +295,8 @@ class Run {
 
   /** Ends this run's pause if that is still possible, and adds the state of the move to the error. */
   async #failed(error: QuorliteError): Promise<QuorliteError> {
-    const { name, source, timeoutMs } = this.#options;
-    const other = await new Site('source', source, name, { timeoutMs })
+    const { name, source } = this.#options;
+    const other = await new Site('source', source, name, deadlineOf(this.#options))
       .step<Outgoing | null>(ABORT, this.#database.id, this.#move.run)
       .then(({ value }) => value)
       .catch(() => undefined);
@@ -262,7 +310,7 @@ class Run {
   }
 }
 
-export interface AbortOptions extends Pick<MoveOptions, 'name' | 'source' | 'timeoutMs'> {
+export interface AbortOptions extends Deadline, Pick<MoveOptions, 'name' | 'source'> {
   /** The cluster whose incomplete copy is deleted. */
   readonly target?: Client | undefined;
   /** Also aborts a committed move, although the target may be serving the database. */
@@ -271,16 +319,21 @@ export interface AbortOptions extends Pick<MoveOptions, 'name' | 'source' | 'tim
 
 /** Makes the source serve the database. Resolves to whether it deleted a copy on the target. */
 export async function abortMove(options: AbortOptions): Promise<boolean> {
-  const { name, timeoutMs, force = false } = options;
-  const source = new Site('source', options.source, name, { timeoutMs });
+  const { name, force = false } = options;
+  const source = new Site('source', options.source, name, deadlineOf(options));
+  const target = options.target && new Site('target', options.target, name, deadlineOf(options));
   const { database } = await source.describe();
   if (database === null) throw noSuchDatabase(name);
   const origin = originOf(await source.clusterId(), database.id);
+  if (!force && database.outgoing?.committedAt === undefined) {
+    // A recovered source may have lost its commit. An unreachable target must not prevent the abort.
+    const arrived = (await target?.describe().catch(() => null))?.database?.arrived;
+    if (cameFrom(arrived, origin) && arrived.origin !== origin) throw alreadyArrived(name);
+  }
   // No run that began before this entry can commit any more.
   const { index } = await source.step(ABORT, database.id, null, Number(force));
-  if (options.target === undefined) return false;
+  if (target === undefined) return false;
   try {
-    const target = new Site('target', options.target, name, { timeoutMs });
     return (await target.step<boolean>(DISCARD, origin, index)).value;
   } catch (error) {
     const hint = 'the source serves the database again; repeat the command to delete the copy';
