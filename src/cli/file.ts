@@ -9,7 +9,8 @@ import { runAsync } from '../drivers/task.ts';
 import { filesWith } from '../drivers/thread/files.ts';
 import type { FileStatus } from '../drivers/thread/protocol.ts';
 import { keysOf, readConfig } from '../drivers/thread/worker/environment.ts';
-import { QuorliteError } from '../util/error.ts';
+import { hasCode } from '../drivers/thread/worker/retry.ts';
+import { amendError, QuorliteError } from '../util/error.ts';
 import type { Command, Definition, Invocation } from './command.ts';
 import { UsageError } from './usage.ts';
 
@@ -88,6 +89,11 @@ async function catchUp(path: string, env: Invocation['env']): Promise<string | n
       return null;
     return 'this cluster does not have its database';
   } catch (error) {
+    // The cluster is there, and may have newer writes.
+    if (hasCode(error, 'UNAUTHENTICATED') || hasCode(error, 'FORBIDDEN'))
+      throw amendError(error, {
+        hint: "nothing was changed; set QUORLITE_TOKEN to the application's token, or unset QUORLITE_URL to release the file as it is",
+      });
     return (error as Error).message;
   }
 }

@@ -272,6 +272,35 @@ describe.skipIf(NODE_24.missing)(`calls on database files ${NODE_24.missing}`, (
     expect(withSqlite(join(cwd, 'a.db'))).toEqual([1, 2]);
   });
 
+  test('fail on the mirror of a database that the token cannot see', async () => {
+    const cwd = scratchDirectory();
+    const secret = { secretApi: 'a-secret-for-the-api', secretRaft: 'a-secret-for-raft-too' };
+    const { env, node } = await startCluster(secret);
+    const admin = { ...env, QUORLITE_TOKEN: secret.secretApi };
+    await runOnce(cwd, admin, `fs.mkdirSync('d'); add('d/a.db', 1); add('gone.db', 1)`);
+    await node.client.databases.delete('gone.db');
+    const { token } = await node.client.tokens.create('other', {
+      rights: ['pages'],
+      databases: ['other.*'],
+    });
+    const app = startApplication(cwd, { ...env, QUORLITE_TOKEN: token });
+    for (const call of [
+      `fs.rmSync('d/a.db')`,
+      `fs.rmSync('d', { recursive: true })`,
+      `fs.renameSync('d/a.db', 'b.db')`,
+      `fs.writeFileSync('d/a.db', '')`,
+      `fs.copyFileSync('d/a.db', 'saved')`,
+    ])
+      expect(await app.failure(call), call).toMatchObject({ code: 'EACCES' });
+    await runOnce(cwd, admin, `fs.rmSync('gone.db')`);
+    expect(await app.run(`return fs.readdirSync('d')`)).toEqual(['a.db']);
+    for (const QUORLITE_TOKEN of [token, 'wrong']) {
+      const release = fileCommand(cwd, { ...env, QUORLITE_TOKEN }, 'release', 'd/a.db');
+      await expect(release).rejects.toThrow(/FORBIDDEN|UNAUTHENTICATED/);
+    }
+    expect(await fileCommand(cwd, {}, 'release', 'd/a.db')).toMatchObject({ released: true });
+  });
+
   test('can be undone until their undo point expires', async () => {
     const { env, node } = await startCluster();
     const cwd = scratchDirectory();

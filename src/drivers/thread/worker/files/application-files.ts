@@ -22,7 +22,7 @@ import { notice } from '../log.ts';
 import { Provisioner } from '../provision.ts';
 import { hasCode } from '../retry.ts';
 import { InUse } from './in-use.ts';
-import { type Location, Locator, mirroredFileOf } from './locator.ts';
+import { type Location, Locator, mirroredFileOf, recordedName } from './locator.ts';
 import {
   changedOutside,
   command,
@@ -390,6 +390,7 @@ export class ApplicationFiles {
     const { locator } = await this.access();
     const location = await locator.locate(path, glance);
     if (!(await locator.isMirrored(location))) {
+      await locator.expectVisible(location);
       if (holds && location.id !== null) this.noticeOnce(notCurrent(location));
       return null;
     }
@@ -447,9 +448,8 @@ function unknownFile({ path, name }: Location): QuorliteError {
   return disagreement(path, name, 'is not the file that was imported');
 }
 
-function orphaned({ path, name, found, record }: Location): QuorliteError {
-  const recorded = found.kind === 'marker' ? found.database : (record?.database ?? name);
-  return databaseMissing(path, recorded, hasData(found));
+function orphaned(location: Location): QuorliteError {
+  return databaseMissing(location.path, recordedName(location), hasData(location.found));
 }
 
 /** Whether it is a failure of this machine's files, and not of the cluster or a disagreement. */

@@ -36,6 +36,7 @@ export class FileChanges {
     if (this.#files.local.has(path)) return null;
     const { locator } = this.#access;
     const location = await locator.locate(path, glance);
+    await locator.expectVisible(location);
     // The directory of an earlier release can have a second mirror of a database that lives on under the current root.
     const usual = this.#files.names.pathOf(location.name) ?? path;
     if (usual !== path && glance(usual).stamp?.id === location.id) return null;

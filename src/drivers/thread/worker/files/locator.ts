@@ -1,5 +1,6 @@
 /** Finds the database of a path, and how the file at that path relates to it. */
 import type { Client } from '../../../../client/contract.ts';
+import { DRIVER, type Driver } from '../../../../client/driver.ts';
 import { mirroredMark } from '../../../../import/sqlite/file-marks.ts';
 import { amendError } from '../../../../util/error.ts';
 import { type DatabaseId, MAIN, MAIN_ID } from '../../../../wire/databases.ts';
@@ -17,7 +18,7 @@ import type { DatabaseNames } from '../../../names.ts';
 import type { Encryption } from '../environment.ts';
 import type { Host } from '../host.ts';
 import { hasCode, withRetries } from '../retry.ts';
-import { keyMissing } from './messages.ts';
+import { databaseHidden, keyMissing } from './messages.ts';
 
 /** How long the cluster remembers that the application has deleted a database. */
 const TOMBSTONE_MS = 365 * 86_400_000;
@@ -41,6 +42,11 @@ export interface Location {
 
 export function mirroredFileOf({ path, name, cluster, id, isEncrypted }: Location): MirroredFile {
   return { path, name, cluster, id: id!, isEncrypted };
+}
+
+/** The name of the database that the file had last. */
+export function recordedName({ name, found, record }: Location): string {
+  return found.kind === 'marker' ? found.database : (record?.database ?? name);
 }
 
 export class Locator {
@@ -99,6 +105,17 @@ export class Locator {
   async isMirrored({ relation, id, name }: Location): Promise<boolean> {
     if (id === null || relation === 'own') return id !== null;
     return (await this.read((options) => mirroredMark(this.database(name)).get(options))) === 1;
+  }
+
+  /** Throws `FORBIDDEN` for an orphan whose database may only be hidden from the token. Nothing is hidden from `admin`. */
+  async expectVisible(location: Location): Promise<void> {
+    const { path, relation, id, found, cluster } = location;
+    if (relation !== 'orphan' || id !== null || found.stamp?.cluster !== cluster) return;
+    const driver: Driver = Reflect.get(this.host.client, DRIVER);
+    const rights = await this.read(async ({ timeoutMs }) =>
+      driver.rights?.({ timeoutMs, signal: undefined }),
+    );
+    if (rights && !rights.includes('admin')) throw databaseHidden(path, recordedName(location));
   }
 
   database(name: string): Client {

@@ -47,8 +47,16 @@ export function databaseMissing(path: string, recorded: string, hasData: boolean
     'CONFIG_INVALID',
     `${path} belongs to the database ${recorded}, which this cluster does not have`,
     {
-      hint: `check QUORLITE_URL, QUORLITE_DATA_DIR, QUORLITE_ROOT and the working directory; ${fallback}`,
+      hint: `check QUORLITE_URL, QUORLITE_TOKEN, QUORLITE_DATA_DIR, QUORLITE_ROOT and the working directory; ${fallback}`,
     },
+  );
+}
+
+export function databaseHidden(path: string, recorded: string): QuorliteError {
+  return new QuorliteError(
+    'FORBIDDEN',
+    `${path} belongs to the database ${recorded}, which was deleted or is not open to this token`,
+    { hint: 'check QUORLITE_TOKEN; if the database was deleted, remove the file by hand' },
   );
 }
 
