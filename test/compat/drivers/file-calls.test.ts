@@ -301,6 +301,17 @@ describe.skipIf(NODE_24.missing)(`calls on database files ${NODE_24.missing}`, (
     expect(await fileCommand(cwd, {}, 'release', 'd/a.db')).toMatchObject({ released: true });
   });
 
+  test('do not turn a renamed symbolic link into a copy of its target', async () => {
+    const app = startApplication(scratchDirectory());
+    await app.run(`add('a.db', 1); add('b.db', 2); fs.symlinkSync('b.db', 'link')`);
+    const rename = `fs.renameSync('link', 'a.db')`;
+    expect(await app.failure(rename)).toMatchObject({ code: 'EPERM' });
+    await app.run(`fs.rmSync('a.db'); ${rename}; add('a.db', 3)`);
+    expect(await app.run(`return values('b.db')`)).toEqual([2, 3]);
+    await app.run(`add('c.db', 4); fs.renameSync('c.db', 'a.db')`);
+    expect(await app.run(`return ['a.db', 'b.db'].map(values)`)).toEqual([[4], [2, 3]]);
+  });
+
   test('can be undone until their undo point expires', async () => {
     const { env, node } = await startCluster();
     const cwd = scratchDirectory();

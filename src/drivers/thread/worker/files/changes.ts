@@ -2,7 +2,7 @@
  * Deletes, renames and overwrites databases along with their files. The cluster changes before the files do, and a new
  * database exists before the old one is deleted. A crash between two steps therefore leaves a copy too many, never too few.
  */
-import { chmodSync, existsSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, lstatSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative, sep } from 'node:path';
 import { PAGE_SIZE, readPages } from '../../../../../wasm/page-store.ts';
 import { lockWrites } from '../../../../client/connection-commits.ts';
@@ -127,6 +127,12 @@ export class FileChanges {
 
   /** Renames a file, or a directory with `files`. Returns false if it has left that to the caller. */
   async move(from: string, to: string, files: readonly string[] | null): Promise<boolean> {
+    if (files === null && lstatSync(from, { throwIfNoEntry: false })?.isFile() === false) {
+      if ((await this.#locateMirrored(to)) === null) return false;
+      throw new QuorliteError('NOT_SUPPORTED', `only a regular file can replace ${to}`, {
+        hint: 'delete that file first',
+      });
+    }
     const sources = await this.#locateAll(files ?? [from]);
     const target = files === null ? await this.locateTarget(to) : null;
     const vacated = [...this.#files.vacated].filter(
