@@ -111,6 +111,26 @@ describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
     },
   );
 
+  test.for([{}, { QUORLITE_ENCRYPTION_KEY: 'ab12'.repeat(16) }])(
+    'does not ignore a restore by a child process, with %j',
+    async (key) => {
+      const env = { ...(await startCluster()).env, ...key };
+      const cwd = scratchDirectory();
+      withSqlite(join(cwd, 'template'), CREATE);
+      const app = startApplication(cwd, env);
+      await app.run(`children.execSync('mkdir d && cp template d/a.db'); values('d/a.db');
+        children.execSync('cp -a d saved')`);
+      for (const restore of ['cp template d/a.db', 'cp -a saved/. d', 'rm -r d; cp -a saved d']) {
+        await app.run(
+          `add('d/a.db', 'new'); fs.statSync('d/a.db'); children.execSync('${restore}')`,
+        );
+        expect((await app.failure(`values('d/a.db')`)).message, restore).toMatch(BOTH_COMMANDS);
+        await fileCommand(cwd, env, 'import', 'd/a.db');
+        expect(await app.run(`return values('d/a.db')`), restore).toEqual(['old']);
+      }
+    },
+  );
+
   test('follows its database to another cluster that has newer writes', async () => {
     const [source, target, cwd] = [await startCluster(), await startCluster(), scratchDirectory()];
     await runOnce(cwd, source.env, `add('a.db', 1)`);

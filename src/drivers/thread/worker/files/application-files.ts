@@ -32,7 +32,7 @@ import {
   namedLikeSource,
   removedOutside,
 } from './messages.ts';
-import { Mirror } from './mirror.ts';
+import { Mirror, type MirrorDeps } from './mirror.ts';
 import { Outage } from './outage.ts';
 import { reportPlainCopies, reportUnopenedFiles } from './plain-files.ts';
 import { UndoPoints } from './undo-points.ts';
@@ -77,6 +77,7 @@ export class ApplicationFiles {
   readonly #closing = new Set<Promise<void>>();
   /** The id of the database that each path has had a file of in this process. */
   readonly #seen = new Map<string, number>();
+  readonly #stamps: MirrorDeps['stamps'] = new Map();
   readonly #reported = new Set<string>();
   /** How many calls of `open` are running for each path. */
   readonly #opening = new Map<string, number>();
@@ -221,6 +222,7 @@ export class ApplicationFiles {
         timeoutMs: this.settings.timeoutMs,
         keys: this.keys,
         isDurable: this.#hosts.isDurable,
+        stamps: this.#stamps,
         currentHost: () => this.#hosts.current(),
         wasDeleted: async (id: number) => (await this.access()).locator.wasDeleted(id),
       };
@@ -245,6 +247,7 @@ export class ApplicationFiles {
     const shared = this.#mirrors.get(path);
     this.#mirrors.delete(path);
     this.#seen.delete(path);
+    this.#stamps.delete(path);
     await Promise.all([shared?.mirror.close(), ...this.#closing]);
   }
 
@@ -287,6 +290,7 @@ export class ApplicationFiles {
     const recorded = record?.content?.index ?? record?.copyIndex ?? 0;
     if (isSameOrigin(record, found.stamp) && recorded > found.stamp.index)
       throw changedOutside(path, name);
+    mirror.expectNotOlder();
     const { index, hash } = await mirror.catchUp();
     if (found.stamp.index > index) await this.#adoptEqual(location, mirror, { index, hash });
     else if (location.sidecar.isCopy && this.#hashOfFile(location) !== hash)
@@ -314,6 +318,7 @@ export class ApplicationFiles {
     await withMirrorLock(sidecar, this.settings.timeoutMs, (lock) =>
       restamp(sidecar, lock, mirror.file, index),
     );
+    this.#stamps.delete(path);
   }
 
   /** Puts the marker in the place of a missing or empty file, or of one whose data the database has had. */
@@ -331,7 +336,8 @@ export class ApplicationFiles {
       if (isSameOrigin(inspect(path).stamp, mirroredFileOf(location))) return null;
       const changed = (): Error =>
         record?.content || record?.copyIndex ? changedOutside(path, name) : unknownFile(location);
-      if (label === null) throw changed();
+      // An imported file that returns while this process runs is meant to reset the database.
+      if (label === null || (hadData && this.#seen.get(path) === location.id)) throw changed();
       // What the application has just written itself is no original.
       const keeps = hadData && !isOwnFile;
       if (hadData && (await hasOtherReaders(path)))

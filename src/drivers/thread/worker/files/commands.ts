@@ -7,13 +7,14 @@ import { noSuchDatabase } from '../../../../wire/databases.ts';
 import * as Since from '../../../../wire/since.ts';
 import { Journal } from '../../../mirror/journal.ts';
 import { withMirrorLock } from '../../../mirror/lock.ts';
-import { placeMarker } from '../../../mirror/placement.ts';
+import { placeMarker, restamp } from '../../../mirror/placement.ts';
 import { plainCopiesOf } from '../../../mirror/plain-copies.ts';
 import { hasData, inspect } from '../../../mirror/stamp.ts';
 import type { FileStatus } from '../../protocol.ts';
 import type { Access, ApplicationFiles } from './application-files.ts';
 import { FileChanges } from './changes.ts';
 import { type Location, mirroredFileOf } from './locator.ts';
+import type { Mirror } from './mirror.ts';
 
 export class FileCommands {
   readonly #files: ApplicationFiles;
@@ -48,7 +49,7 @@ export class FileCommands {
     mkdirSync(dirname(path), { recursive: true });
     await this.#files.withMirror(location, async (mirror) => {
       try {
-        if (location.relation === 'own') return void (await this.#files.read(path, false));
+        if (location.relation === 'own') return await this.#update(location, mirror);
       } catch (error) {
         if (!(error instanceof QuorliteError) || error.code !== 'CONFIG_INVALID') throw error;
       }
@@ -57,6 +58,17 @@ export class FileCommands {
         placeMarker(sidecar, mirroredFileOf(location), keeps),
       );
       await mirror.refresh(false);
+    });
+  }
+
+  /** An older copy can have the database's content. It gets the current index, because a running application rejects the old one. */
+  async #update({ path, sidecar }: Location, mirror: Mirror): Promise<void> {
+    const { index } = await mirror.catchUp();
+    await this.#files.read(path, false);
+    await withMirrorLock(sidecar, this.#files.settings.timeoutMs, async (lock) => {
+      const { stamp } = inspect(path);
+      if (stamp !== undefined && stamp.index < index)
+        await restamp(sidecar, lock, mirror.file, index);
     });
   }
 

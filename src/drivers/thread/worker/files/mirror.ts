@@ -27,6 +27,7 @@ import {
   isSameOrigin,
   type Origin,
   placeOf,
+  type Stamp,
   shortClusterId,
 } from '../../../mirror/stamp.ts';
 import { MirrorWriter } from '../../../mirror/writer.ts';
@@ -57,6 +58,8 @@ export interface MirrorDeps {
   readonly keys: CopyKeys;
   /** False if the databases end with this process. */
   readonly isDurable: boolean;
+  /** The stamp that each path had after its last update by this process. */
+  readonly stamps: Map<string, Stamp | undefined>;
   currentHost(): Promise<Host>;
   /** Whether the application has deleted that database. */
   wasDeleted(id: number): Promise<boolean>;
@@ -144,6 +147,15 @@ export class Mirror {
       await new Journal(this.#sidecar, lock).recover();
       notice(copyDisplaced(path, name, placeMarker(this.#sidecar, this.file, true)!));
     });
+  }
+
+  /** Throws if another program has put an older copy back while this process ran. That may have replaced the record too. */
+  expectNotOlder(): void {
+    const { path, name } = this.file;
+    const known = this.#deps.stamps.get(path);
+    const found = inspect(path);
+    if (known === undefined || !hasData(found) || !isSameOrigin(found.stamp, known)) return;
+    if (found.stamp!.index < known.index) throw changedOutside(path, name);
   }
 
   /** Whether the database was moved here from that origin, and so has all its writes. */
@@ -275,6 +287,7 @@ export class Mirror {
     const machine = await this.#machineOf(await this.#currentReplica());
     if (machine !== this.#machine) this.#watch(machine);
     this.#reportKeptFile();
+    this.expectNotOlder();
     const startedAt = performance.now();
     const changedAt = machine.lastChangedAt();
     const { index } = machine.applied;
@@ -284,12 +297,13 @@ export class Mirror {
     let isDone = false;
     try {
       const update = { machine, pin, index, written };
-      const { isEncrypted } = this.file;
+      const { path, isEncrypted } = this.file;
       isDone =
         (isEncrypted ? this.#hasCopy(pin) : this.#has(pin)) ||
         (await this.#withLock((lock) =>
           isEncrypted ? this.#writeCopy(lock, update) : this.#write(lock, update, mayWait),
         ));
+      if (isDone) this.#deps.stamps.set(path, inspect(path).stamp);
       return pin.pageCount;
     } finally {
       pin.release();
