@@ -137,7 +137,7 @@ function* removeEntry(call: FileCall, path: string): Task<void> {
   const isLast = isExiting() && filesForCalls()?.hasDataDirectoryIn(path);
   if (mayBeDirectory(path) && !isLast) {
     if (isRecursive(call)) {
-      const paths = yield* databasesIn(path, 'all');
+      const paths = yield* databasesIn(path, 'names', true);
       if (paths.length > 0) yield* filesForCalls()!.request({ op: 'remove', paths });
     } else if (isOnlyDirectory) yield* databasesIn(path, 'obstacle');
   }

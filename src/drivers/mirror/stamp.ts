@@ -61,6 +61,11 @@ export function hasEncryptedCopy(found: Found): boolean {
   return found.kind === 'marker' && found.stamp.index > 0;
 }
 
+/** Whether its download is running, or was interrupted. */
+export function isBareMarker(found: Found): boolean {
+  return found.kind === 'marker' && !hasEncryptedCopy(found);
+}
+
 export function hasData(found: Found): boolean {
   return found.kind === 'ordinary' || found.kind === 'mirror' || hasEncryptedCopy(found);
 }

@@ -105,9 +105,10 @@ export type PathRequest =
 export interface Listing {
   /**
    * What must exist afterwards: the directory, also its entries, or everything below it. `obstacle` is one mirrored file
-   * below it, which makes a call fail that needs an empty directory.
+   * below it, which makes a call fail that needs an empty directory. `names` finds everything below it, but creates only the
+   * directory.
    */
-  readonly depth: 'itself' | 'entries' | 'all' | 'obstacle';
+  readonly depth: 'itself' | 'entries' | 'all' | 'obstacle' | 'names';
   /** The files there that may be databases. */
   readonly files: readonly string[];
 }

@@ -131,6 +131,27 @@ describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
     },
   );
 
+  test.for([{}, { QUORLITE_ENCRYPTION_KEY: 'ab12'.repeat(16) }])(
+    'has its data as soon as a new machine has seen its name, with %j',
+    async (key) => {
+      const env = { ...(await startCluster()).env, ...key };
+      const cwd = scratchDirectory();
+      const create = `fs.mkdirSync('d'); fs.mkdirSync('e'); for (const name of ['a.db', 'd/a.db', 'e/a.db']) add(name, 1)`;
+      await runOnce(scratchDirectory(), env, create);
+      const app = startApplication(cwd, env);
+      for (const [name, call] of Object.entries({
+        'a.db': `fs.existsSync('a.db')`,
+        'd/a.db': `fs.readdirSync('d')`,
+        'f/a.db': `fs.renameSync('e', 'f')`,
+      })) {
+        await app.run(call);
+        copyFileSync(join(cwd, name), join(cwd, 'copy'));
+        await fileCommand(cwd, key, 'release', 'copy');
+        expect(withSqlite(join(cwd, 'copy')), call).toEqual([1]);
+      }
+    },
+  );
+
   test('follows its database to another cluster that has newer writes', async () => {
     const [source, target, cwd] = [await startCluster(), await startCluster(), scratchDirectory()];
     await runOnce(cwd, source.env, `add('a.db', 1)`);

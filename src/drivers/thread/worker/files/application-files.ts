@@ -12,7 +12,14 @@ import { withCopy } from '../../../mirror/in-place.ts';
 import { withMirrorLock } from '../../../mirror/lock.ts';
 import { createMarker, placeMarker, restamp } from '../../../mirror/placement.ts';
 import { expectWritable, stateOf } from '../../../mirror/sidecar.ts';
-import { glance, hasData, hasEncryptedCopy, inspect, isSameOrigin } from '../../../mirror/stamp.ts';
+import {
+  glance,
+  hasData,
+  hasEncryptedCopy,
+  inspect,
+  isBareMarker,
+  isSameOrigin,
+} from '../../../mirror/stamp.ts';
 import { DatabaseNames } from '../../../names.ts';
 import type { OpenRequest, PathResults, Settings } from '../../protocol.ts';
 import type { Host } from '../host.ts';
@@ -362,8 +369,27 @@ export class ApplicationFiles {
     );
   }
 
-  /** Creates the file if the cluster has its database, and removes it if the application has deleted that. */
+  /**
+   * Downloads the file if only the cluster has its database, and removes it if the application has deleted that. No marker
+   * may stay, because another program would copy it as if it were the database.
+   */
   async exists(path: string): Promise<void> {
+    await this.#place(path);
+    if (!isBareMarker(glance(path))) return;
+    const { locator } = await this.access();
+    const location = await locator.locate(path);
+    if (location.relation !== 'own') return;
+    await this.withMirror(location, (mirror) =>
+      this.#adopt(location, mirror).catch(async (error) => {
+        if (isLocalFailure(error)) mirror.report(error);
+        // Another instance may have deleted it meanwhile.
+        else if ((await locator.locate(path)).id !== null) throw error;
+      }),
+    );
+  }
+
+  /** Like `exists`, but it leaves the download to its caller. */
+  async #place(path: string): Promise<void> {
     const { locator, provisioner } = await this.access();
     let location = await locator.locate(path, glance);
     if (location.found.kind !== 'missing') return;
@@ -392,7 +418,7 @@ export class ApplicationFiles {
     } catch (error) {
       if (!hasCode(error, 'NOT_FOUND')) throw error;
     }
-    await this.exists(path);
+    await this.#place(path);
     const { locator } = await this.access();
     const location = await locator.locate(path, glance);
     if (!(await locator.isMirrored(location))) {

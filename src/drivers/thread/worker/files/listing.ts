@@ -3,10 +3,12 @@ import { existsSync, mkdirSync, statSync } from 'node:fs';
 import { dirname, join, relative, sep } from 'node:path';
 import type { DatabaseInfo } from '../../../../wire/databases.ts';
 import { hasDatabaseExtension } from '../../../mirror/file-names.ts';
-import { glance } from '../../../mirror/stamp.ts';
+import { glance, isBareMarker } from '../../../mirror/stamp.ts';
 import type { Listing, PathResults } from '../../protocol.ts';
 import { hasCode } from '../retry.ts';
 import type { ApplicationFiles } from './application-files.ts';
+
+const CONCURRENT_DOWNLOADS = 8;
 
 async function databasesOf(files: ApplicationFiles, prefix: string): Promise<DatabaseInfo[]> {
   const { host, locator } = await files.access();
@@ -37,6 +39,7 @@ export async function listDirectory(
     if (stamp !== undefined && stamp.id !== ids.get(path) && !local.has(path))
       await files.exists(path);
   }
+  const missing: string[] = [];
   for (const path of ids.keys()) {
     if (!path.startsWith(join(directory, sep)) || local.has(path)) continue;
     if (isBelowFile(path)) continue;
@@ -44,13 +47,18 @@ export async function listDirectory(
       const { locator } = await files.access();
       if (await locator.isMirrored(await locator.locate(path, glance))) await files.exists(path);
       if (existsSync(path)) break;
+    } else if (listing.depth === 'names') {
+      found.add(path);
+      mkdirSync(directory, { recursive: true });
     } else if (listing.depth === 'itself') mkdirSync(directory, { recursive: true });
     else if (listing.depth === 'all' || dirname(path) === directory) {
       found.add(path);
-      if (!existsSync(path)) await files.exists(path);
+      if (!existsSync(path) || isBareMarker(glance(path))) missing.push(path);
     } else
       mkdirSync(join(directory, relative(directory, path).split(sep)[0]!), { recursive: true });
   }
+  while (missing.length > 0)
+    await Promise.all(missing.splice(0, CONCURRENT_DOWNLOADS).map((path) => files.exists(path)));
   return [...found];
 }
 
