@@ -106,8 +106,8 @@ export async function restamp(
   sidecar.writeRecord({ cluster, id, database: name, content, copyIndex, kept: record?.kept });
 }
 
-/** A rename does not change them, and programs prune their backups by age. */
-function keepTimes(path: string, atime: Date, mtime: Date): void {
+/** For a write that leaves the data as it was, because programs prune their backups by age. */
+export function keepTimes(path: string, atime: Date, mtime: Date): void {
   try {
     utimesSync(path, atime, mtime);
   } catch {

@@ -5,6 +5,7 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  rmSync,
   statSync,
   writeFileSync,
 } from 'node:fs';
@@ -152,6 +153,23 @@ describe.skipIf(NODE_24.missing)(`a driver with a key ${NODE_24.missing}`, () =>
     const both = { ...next, QUORLITE_PREVIOUS_ENCRYPTION_KEYS: KEY.QUORLITE_ENCRYPTION_KEY };
     await fileCommand(cwd, both, 'release', 'linked');
     expect(withSqlite(join(cwd, 'linked'))).toEqual([SECRET]);
+  });
+
+  test('reports an unknown key, keeps the times that were set, and lists no deleted original', async () => {
+    const { env } = await startCluster();
+    const cwd = scratchDirectory();
+    const status = () => fileCommand<FileStatus>(cwd, { ...env, ...KEY }, 'status', 'a.db');
+    withSqlite(join(cwd, 'a.db'), CREATE);
+    await runOnce(cwd, env, `values('a.db')`);
+    const touch = `values('a.db'); fs.utimesSync('a.db', 1, 1); return fs.statSync('a.db').mtimeMs`;
+    expect(await runOnce(cwd, { ...env, ...KEY }, touch)).toBe(1000);
+    rmSync((await status()).kept!);
+    expect(await status()).toMatchObject({ kept: null, plainCopies: [] });
+
+    const app = startApplication(cwd, { ...env, QUORLITE_ENCRYPTION_KEY: 'cd'.repeat(32) });
+    expect(await app.run(`return values('a.db')`)).toEqual([SECRET]);
+    await app.end();
+    expect(app.stderr).toContain('check QUORLITE_ENCRYPTION_KEY');
   });
 
   test('removes what crashes have left, unless the cluster lacks it', async () => {

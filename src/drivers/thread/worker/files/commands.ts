@@ -1,5 +1,5 @@
 /** The operator's commands on a file (`quorlite file`). They also opt a database of release 0.4 in. */
-import { mkdirSync } from 'node:fs';
+import { existsSync, mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { mirroredMark } from '../../../../import/sqlite/file-marks.ts';
 import { badRequest, QuorliteError } from '../../../../util/error.ts';
@@ -29,12 +29,13 @@ export class FileCommands {
     const { locator, undoPoints } = this.#access;
     const location = await this.#locate(path);
     const { name, id, record, sidecar } = location;
+    const kept = record?.kept && sidecar.pathOf(record.kept[0]);
     return {
       path,
       database: name,
       exists: id !== null,
       file: kindOf(location, await locator.isMirrored(location)),
-      kept: record?.kept ? sidecar.pathOf(record.kept[0]) : null,
+      kept: kept && existsSync(kept) ? kept : null,
       plainCopies: location.isEncrypted ? plainCopiesOf(path) : null,
       undoPoints: await undoPoints.of(name),
     };

@@ -74,6 +74,10 @@ export function keyMissing(path: string): QuorliteError {
   );
 }
 
+export function keyReplaced(path: string): string {
+  return `${path} cannot be decrypted with the keys that are set, so it is downloaded again and encrypted with the current key. Earlier copies of it need the earlier key. If you did not mean to change the key, check QUORLITE_ENCRYPTION_KEY`;
+}
+
 export function encryptedImport(path: string, name: string): string {
   return `${path} was imported into the encrypted database ${name}, and is now encrypted, so other programs cannot open it. The original was not kept. To make it an ordinary file again, run: ${command('file', 'release', path)}`;
 }

@@ -11,7 +11,7 @@ import { seesAllLocks } from '../../../foreign-locks.ts';
 import { type CopyKeys, hashOfCopy, updateCopy } from '../../../mirror/encrypted-copy.ts';
 import { Journal } from '../../../mirror/journal.ts';
 import { type MirrorLock, withMirrorLock } from '../../../mirror/lock.ts';
-import { type MirroredFile, markerOf, placeMarker } from '../../../mirror/placement.ts';
+import { keepTimes, type MirroredFile, markerOf, placeMarker } from '../../../mirror/placement.ts';
 import { removeWorkingCopies } from '../../../mirror/plain-copies.ts';
 import {
   copyPermissions,
@@ -40,6 +40,7 @@ import {
   copyDisplaced,
   disagreement,
   fileDeleted,
+  keyReplaced,
   removedOutside,
   rewritesWholeFile,
 } from './messages.ts';
@@ -371,6 +372,7 @@ export class Mirror {
         throw changedOutside(path, name);
       // Another process on this machine may have been faster.
       if (base.index > index || this.#hasCopy(pin)) return true;
+      if (hashOfCopy(path, this.#deps.keys) === null) this.#notice(keyReplaced(path));
       if (sidecar.isHeld) await this.#unshare();
     } else if (kind === 'mirror') {
       // A mirror that another program has changed may have data that the database lacks.
@@ -381,11 +383,17 @@ export class Mirror {
       const isInPlace = isImported && !sidecar.isHeld;
       placeMarker(sidecar, this.file, isImported && 'nothing', undefined, isInPlace);
     }
-    const marker = markerOf(this.file, index);
+    // After `utimes`, the update only verifies the file.
+    const isSame =
+      hasEncryptedCopy(found) && hashOfCopy(path, this.#deps.keys.slice(0, 1)) === pin.hash;
+    const { atime, mtime } = statSync(path);
+    const copyIndex = isSame ? base.index : index;
+    const marker = markerOf(this.file, copyIndex);
     const hint = isUntouched && record!.copyIndex === base.index ? written : null;
     await updateCopy(path, lock, { key: this.#deps.keys[0]!, marker, pin, written: hint });
+    if (isSame) keepTimes(path, atime, mtime);
     const kept = sidecar.readRecord()?.kept;
-    sidecar.writeRecord({ cluster, id, database: name, copyIndex: index, kept });
+    sidecar.writeRecord({ cluster, id, database: name, copyIndex, kept });
     return true;
   }
 
