@@ -45,7 +45,8 @@ async function compact(invocation: Invocation): Promise<number> {
   const steps = { vacuum: !flags.on('skip-vacuum'), backup: !flags.on('skip-backup') };
   let report: CompactionReport = JSON.parse(await request(url, path, 'POST', steps));
   for (let shown: string | null = null; report.step !== null; ) {
-    if (report.step !== shown && !output.json) output.note(STEPS[report.step]);
+    const isSkipped = report.step === 'vacuum' && !steps.vacuum;
+    if (report.step !== shown && !isSkipped && !output.json) output.note(STEPS[report.step]);
     shown = report.step;
     report = JSON.parse(await request(url, path).catch(throwUnknown));
   }
