@@ -30,6 +30,8 @@ import { inspect, type Origin } from './stamp.ts';
 const RECORD_FILE = 'record.json';
 const RECORD_VERSION = 1;
 const IGNORE_FILE = '.gitignore';
+/** An empty file has the record's log index in its name. A backup that is copied over the directory leaves it there. */
+const INDEX_PREFIX = 'index-';
 const HOLD_PREFIX = 'hold-';
 const OVERWRITE_PREFIX = 'overwrite-';
 /** An older hold or overwrite is that of a process that has crashed, or of a descriptor that is no longer copying. */
@@ -133,19 +135,35 @@ export class Sidecar {
     const path = this.pathOf(RECORD_FILE);
     writeFileSync(`${path}.new`, JSON.stringify({ version: RECORD_VERSION, ...whole }));
     renameEntry(`${path}.new`, path);
+    this.#markIndex(record.content?.index ?? record.copyIndex);
+  }
+
+  #markIndex(index: LogIndex | undefined): void {
+    if (index !== undefined) writeFileSync(this.pathOf(INDEX_PREFIX + index), '');
+    for (const marked of this.#markedIndexes())
+      if (marked !== index) removeEntry(this.pathOf(INDEX_PREFIX + marked));
+  }
+
+  #markedIndexes(): LogIndex[] {
+    return (this.exists ? readdirSync(this.directory) : [])
+      .filter((name) => name.startsWith(INDEX_PREFIX))
+      .map((name) => Number(name.slice(INDEX_PREFIX.length)));
   }
 
   /** Whether the mirror was copied here together with its record, as when a backup of the directory is extracted. */
   get isCopy(): boolean {
     const record = this.readRecord();
     const index = record?.content?.index ?? record?.copyIndex;
-    if (index === undefined || record!.createdAt === createdAt(this.file)) return false;
+    if (index === undefined) return false;
+    const isSameFile = record!.createdAt === createdAt(this.file);
+    if (isSameFile && this.#markedIndexes().every((marked) => marked <= index)) return false;
     // After a crash, the file may be newer than its record.
     return inspect(this.file).stamp?.index === index;
   }
 
   removeRecord(): void {
     removeEntry(this.pathOf(RECORD_FILE));
+    this.#markIndex(undefined);
   }
 
   /**

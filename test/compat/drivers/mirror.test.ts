@@ -152,6 +152,23 @@ describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
     },
   );
 
+  test.for([{}, { QUORLITE_ENCRYPTION_KEY: 'ab12'.repeat(16) }])(
+    'is kept and reported after a backup has overwritten its directory in place, with %j',
+    async (key) => {
+      const env = { ...(await startCluster()).env, ...key };
+      const cwd = scratchDirectory();
+      await runOnce(cwd, env, `fs.mkdirSync('d'); add('d/a.db', 1)`);
+      expect(spawnSync('cp', ['-a', 'd', 'backup'], { cwd }).status).toBe(0);
+      await runOnce(cwd, env, `add('d/a.db', 2)`);
+      expect(spawnSync('cp', ['-a', 'backup/.', 'd'], { cwd }).status).toBe(0);
+      const app = startApplication(cwd, env);
+      expect(await app.run(`return values('d/a.db')`)).toEqual([1, 2]);
+      await app.end();
+      const [, kept] = /older data.*kept as (\S+)\. To restore/.exec(app.stderr)!;
+      expect(readFileSync(kept!).equals(readFileSync(join(cwd, 'backup/a.db')))).toBe(true);
+    },
+  );
+
   test('follows its database to another cluster that has newer writes', async () => {
     const [source, target, cwd] = [await startCluster(), await startCluster(), scratchDirectory()];
     await runOnce(cwd, source.env, `add('a.db', 1)`);
