@@ -6,22 +6,22 @@ const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 /** Up to this length, a JavaScript loop is faster than the platform's coder. */
 const SHORT = 48;
 
-/** One string per ASCII character, to avoid allocating intermediate strings. */
-const ASCII: readonly string[] = Array.from({ length: 128 }, (_, code) =>
-  String.fromCharCode(code),
+/** One argument list for each length. Concatenation would allocate a string for each character. */
+const CODES: readonly number[][] = Array.from({ length: SHORT + 1 }, (_, length) =>
+  Array.from({ length }, () => 0),
 );
 
 /** Decodes `length` bytes of UTF-8 at `at`; invalid sequences become U+FFFD. */
 export function decodeText(bytes: Uint8Array, at: number, length: number): string {
   if (length <= SHORT) {
-    let text = '';
-    const end = at + length;
-    for (let i = at; i < end; i++) {
-      const code = bytes[i]!;
-      if (code > 127) return decoder.decode(bytes.subarray(at, end));
-      text += ASCII[code];
+    const codes = CODES[length]!;
+    let bits = 0;
+    for (let i = 0; i < length; i++) {
+      const code = bytes[at + i]!;
+      codes[i] = code;
+      bits |= code;
     }
-    return text;
+    if (bits <= 127) return String.fromCharCode.apply(null, codes);
   }
   return decoder.decode(bytes.subarray(at, at + length));
 }
