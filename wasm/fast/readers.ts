@@ -17,7 +17,7 @@ import {
 import { STACK_BYTES_MAX } from '../limits.ts';
 import { PAGE_SIZE, type PageStore } from '../page-store.ts';
 import { TOO_DEEP, WORD } from '../sqlite/control.ts';
-import type { SqliteExports } from '../sqlite/exports.ts';
+import type { SqliteExports, TrampolineExports } from '../sqlite/exports.ts';
 import type { EngineModules } from '../sqlite/instance.ts';
 import { LinkedInstance } from '../sqlite/linked-instance.ts';
 import { type StartModule, startSqlite } from '../sqlite/module-imports.ts';
@@ -43,6 +43,8 @@ const STACK = {
 interface FastExports extends SqliteExports {
   sharePageCache(pageBytes: number, pages: number): void;
   chargeFunctions(progress: number): void;
+  readRow: TrampolineExports['row'];
+  rowBytes: TrampolineExports['rowBytes'];
 }
 
 const startWithCache: StartModule = (...args) => {
@@ -68,7 +70,9 @@ export function openFastReaders(
     options,
   );
   const { instance } = linked;
-  (instance.x as FastExports).chargeFunctions(instance.callback('progress'));
+  const { chargeFunctions, readRow, rowBytes } = instance.x as FastExports;
+  chargeFunctions(instance.callback('progress'));
+  instance.t = { ...instance.t, row: readRow, rowBytes };
   function validate(sql: string, mode: CompileMode): void {
     const readers = official.openReaders(store, host, limits, { functions: options?.functions });
     try {

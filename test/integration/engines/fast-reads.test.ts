@@ -153,6 +153,41 @@ describe('both builds', () => {
     }
   });
 
+  test('match patterns that share a prefix of any length with the text identically', () => {
+    const { writer, same } = open(['CREATE TABLE t (a)']);
+    const random = generator(7);
+    const letters = [...'aA%_*?[]\\éèĥ\0'];
+    for (let i = 0; i < 360; i++) {
+      const rest = list(random(4), () => letters[random(letters.length)]!, '');
+      all(writer, 'INSERT INTO t VALUES (?)', ['a'.repeat(i % 36) + rest]);
+    }
+    for (const match of [
+      ...['LIKE p.a', "LIKE '%' || p.a", 'GLOB p.a', "GLOB '*' || p.a", '< p.a', '= p.a'],
+      ...[...'\\%_aéĥ'].map((character) => `LIKE p.a ESCAPE '${character}'`),
+    ]) {
+      const sql = `SELECT (SELECT sum(rowid) FROM t WHERE t.a ${match}) FROM t p`;
+      expect(same(sql).rows).toHaveLength(360);
+    }
+  });
+
+  test('return the same values, sizes and whole reals for every type', () => {
+    const { sides } = open([
+      'CREATE TABLE t (r REAL, s, b)',
+      `${numbers(70)} INSERT INTO t SELECT i / 2.0, substr(hex(randomblob(40)), 1, i - 1), randomblob(i) FROM n`,
+    ]);
+    const sql = `SELECT *, NULL, x'', zeroblob(rowid), s || 'é', CAST(b AS TEXT), substr(s, 2),
+      CAST(zeroblob(2) AS TEXT), 9007199254740960 + rowid, -9007199254740960 - rowid, 1 << 63 FROM t`;
+    const [theirs, ours] = sides.map(({ reader }) => {
+      const statement = reader.prepare(sql)!;
+      const rows: unknown[] = [];
+      while (statement.step())
+        rows.push([statement.rowBytes(), statement.row(), statement.wholeReals]);
+      return rows;
+    });
+    expect(theirs).toHaveLength(70);
+    expect(ours).toEqual(theirs);
+  });
+
   // A sorter that may spill links its records differently.
   test.each([false, true])('sort integers and text in the same order, spill: %s', (spill) => {
     const { writer, same } = open(['CREATE TABLE t (i, s, other)'], spill);

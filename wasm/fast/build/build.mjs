@@ -23,7 +23,7 @@ const MATH = {
   folder: 'usr/share/emscripten/system/lib/libc/musl',
 };
 
-/** Replacements in SQLite's source, which make it call the functions in `sorter.h` and `rowid-search.h`. */
+/** Replacements in SQLite's source, which make it call the functions in the headers beside this file. */
 const EDITS = [
   [
     'static int vdbeSorterSort(SortSubtask *pTask, SorterList *pList){',
@@ -35,6 +35,38 @@ const EDITS = [
     'typedef struct BtCursor BtCursor;',
     'typedef struct BtCursor BtCursor; static int firstRowidProbe(BtCursor*, i64, int);',
   ],
+  [
+    'memcpy(pDest->z, zData, len);\n        pDest->z[len] = 0;\n        pDest->z[len+1] = 0;',
+    'copyTerminated(pDest->z, pDest->szMalloc, zData, len);',
+  ],
+  before(
+    'while( (c = Utf8Read(zPattern))!=0 ){',
+    'skipEqualPrefix(&zPattern, &zString, matchAll, MIN(matchOther, 0x80));',
+  ),
+  after('u64 sqlite3Get8byte(const u8 *p){', 'return loadBigEndian(p);'),
+  // Indirect calls are slow, so these two inline their usual targets.
+  before(
+    'return pColl->xCmp(pColl->pUser,pMem1->n,pMem1->z,pMem2->n,pMem2->z);',
+    'if( pColl->xCmp==sqlite3BinaryCompare )',
+    '  return compareText((u8*)pMem1->z, pMem1->n, (u8*)pMem2->z, pMem2->n);',
+  ),
+  after(
+    'u32 sqlite3BtreePayloadSize(BtCursor *pCur){',
+    'if( pCur->info.nSize==0 && pCur->pPage->xParseCell==btreeParseCellPtr ){',
+    '  pCur->curFlags |= BTCF_ValidNKey;',
+    '  [[clang::always_inline]] btreeParseCellPtr(pCur->pPage, findCell(pCur->pPage, pCur->ix), &pCur->info);',
+    '  return pCur->info.nPayload;',
+    '}',
+  ),
+  // Unrolls the loop over a record's header for up to four columns before the requested one.
+  after(
+    'zEndHdr = zData + aOffset[0];',
+    'do{',
+    `if( (u32)i>=p2 || zHdr+1>=zEndHdr || zHdr[0]>=0x80 ) break; \
+    offset64 += sqlite3VdbeOneByteSerialTypeLen(pC->aType[i] = *zHdr++); \
+    aOffset[++i] = (u32)offset64;`.repeat(4),
+    '}while( 0 );',
+  ),
 ];
 
 /**
@@ -115,9 +147,13 @@ buildModule({
 
 /** `flags` apply only to SQLite's own source. */
 function commands(flags) {
-  const exported = [...requiredExports(), 'sharePageCache', 'chargeFunctions'].filter(
-    (name) => name !== 'memory',
-  );
+  const exported = [
+    ...requiredExports(),
+    'sharePageCache',
+    'chargeFunctions',
+    'readRow',
+    'rowBytes',
+  ].filter((name) => name !== 'memory');
   return [
     [...CLANG, ...FOR_SPEED, ...flags, '-iquote', SQLITE.folder, '-c', beside('metered.c')],
     [
@@ -138,6 +174,14 @@ function commands(flags) {
       'built.wasm',
     ],
   ];
+}
+
+function before(anchor, ...code) {
+  return [anchor, [...code, anchor].join(' ')];
+}
+
+function after(anchor, ...code) {
+  return [anchor, [anchor, ...code].join(' ')];
 }
 
 function beside(name) {

@@ -5,10 +5,12 @@
  */
 #include "options.h"
 #include "bytes.h"
+#include "text.h"
 #include "sqlite3.c"
 
 #include "page-cache.h"
 #include "rowid-search.h"
+#include "rows.h"
 #include "sorter.h"
 
 #define UNIT_BITS 16
