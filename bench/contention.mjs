@@ -12,6 +12,7 @@ import { parseArgs } from 'node:util';
 import { connect } from '../dist/node/index.js';
 import { closedLoop, median } from './support/closed-loop.mjs';
 import { startNodes } from './support/cluster.mjs';
+import { missedGoal, record } from './support/record.mjs';
 
 const { values } = parseArgs({
   options: {
@@ -153,6 +154,7 @@ try {
   const ratios = [];
   for (const name of chosen) {
     ratios.push(of(name, 'rate') / of(lockOf(name), 'rate'));
+    record(name, { rate: of(name, 'rate'), ratio: ratios.at(-1), attempts: of(name, 'attempts') });
     const rate = `${of(name, 'rate').toFixed(0).padStart(6)}/s  ${ratios.at(-1).toFixed(2)} of the lock`;
     const rest = `${of(name, 'attempts').toFixed(2)} attempts  slowest ${of(name, 'max').toFixed(0)} ms`;
     process.stdout.write(`${name.padEnd(30)}${rate}  ${rest}\n`);
@@ -166,7 +168,7 @@ try {
     UNION ALL SELECT (SELECT count(*) FROM history) + (SELECT count(*) FROM numbered)`);
   if (totals.some((total) => total !== commits))
     throw new Error(`${commits} commits left the totals ${totals}`);
-  if (Math.min(...ratios) < GOAL) process.exitCode = 1;
+  if (Math.min(...ratios) < GOAL) missedGoal();
 } finally {
   await db.close();
   await cluster.end();

@@ -6,6 +6,7 @@
  * - `idle`: memory, descriptors and restart of one node with `count` databases of 160 KB, and with one of their total size.
  * - `fork`: a fork of `--mib 1024` on one node, and a synced copy of a file of that size.
  * - `writes`: creates, and INSERTs into `main` and into 100 databases, on three nodes with `count` databases.
+ *   `--ms 2000` is the duration of one run.
  * - `memory`: the growth of a follower while `count` new databases get a table and one row.
  * - `neighbour`: one client's failures and latency on three nodes, beside each workload of a tenant at its limits.
  *   `--only TEXT` selects workloads by name, and `--samples 400` sets the number of timed calls of each kind.
@@ -31,6 +32,7 @@ import { connect } from '../dist/node/index.js';
 import { NEIGHBOURS, TENANT_LIMITS } from './databases/neighbours.mjs';
 import { closedLoop, median } from './support/closed-loop.mjs';
 import { startNodes } from './support/cluster.mjs';
+import { record } from './support/record.mjs';
 
 const MIB = 2 ** 20;
 const TABLE = 'CREATE TABLE t (id INTEGER PRIMARY KEY, v)';
@@ -42,6 +44,7 @@ const { values: flags, positionals } = parseArgs({
   options: {
     count: { type: 'string', default: '1000' },
     mib: { type: 'string', default: '1024' },
+    ms: { type: 'string', default: '2000' },
     only: { type: 'string', default: '' },
     samples: { type: 'string', default: '400' },
   },
@@ -49,7 +52,8 @@ const { values: flags, positionals } = parseArgs({
 });
 const count = Number(flags.count);
 
-function report(what, figures) {
+function report(what, figures, recordedAs = what) {
+  record(recordedAs, figures);
   const parts = Object.entries(figures).map(
     ([name, value]) => `${name} ${Number(value.toPrecision(3))}`,
   );
@@ -62,7 +66,7 @@ async function timed(work) {
   return performance.now() - from;
 }
 
-function load(concurrency, call, ms = 2000) {
+function load(concurrency, call, ms = Number(flags.ms)) {
   const until = performance.now() + ms;
   return closedLoop(concurrency, call, (now) => now < until);
 }
@@ -287,12 +291,16 @@ async function beside(what, name, admin, { urls, pid }, appToken) {
   report(`beside ${what}`, { 'failed calls': failures.length, elections, ...figures });
   if (failures.length > 0) process.stdout.write(`  errors: ${[...new Set(failures)].join(', ')}\n`);
   for (const [kind, { p50, p99 }] of Object.entries(busy)) {
-    report(`  ${kind}`, {
-      'median ratio': p50 / alone[kind].p50,
-      'p99 ratio': p99 / alone[kind].p99,
-      'median ms': p50,
-      'p99 ms': p99,
-    });
+    report(
+      `  ${kind}`,
+      {
+        'median ratio': p50 / alone[kind].p50,
+        'p99 ratio': p99 / alone[kind].p99,
+        'median ms': p50,
+        'p99 ms': p99,
+      },
+      `${kind} beside ${what}`,
+    );
   }
 }
 

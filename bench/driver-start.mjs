@@ -17,6 +17,7 @@ import { connect } from '../dist/node/client.js';
 import { report, scratch, serve, urlOf } from './network/kit.mjs';
 import { median } from './support/closed-loop.mjs';
 import { freePort } from './support/free-port.mjs';
+import { record } from './support/record.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const { values: flags } = parseArgs({
@@ -71,6 +72,11 @@ for (const [side, run] of Object.entries(sides)) {
     `${Math.round(middle((ours) => ours[key]))} against ${Math.round(middle((_, theirs) => theirs[key]))}`;
   const ratio = middle((ours, theirs) => ours.ms / theirs.ms);
   const extra = Math.round(middle((ours, theirs) => ours.mib - theirs.mib));
+  record(side, { ms: middle((ours) => ours.ms), mib: middle((ours) => ours.mib) });
+  record('original', {
+    ms: middle((_, theirs) => theirs.ms),
+    mib: middle((_, theirs) => theirs.mib),
+  });
   report(side, 'start / better-sqlite3', ratio, { max: 4, detail: `${both('ms')} ms` });
   report(side, 'peak MiB beyond better-sqlite3', extra, { max: 60, detail: `${both('mib')} MiB` });
 }

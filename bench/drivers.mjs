@@ -4,6 +4,7 @@
  *
  *     npm run build && npm ci --ignore-scripts --prefix test/compat/drivers
  *     node bench/drivers.mjs [read|batch|single|update|application|start|memory]… [--nodes 3] [--seconds 2] [--rounds 5]
+ *       [--warm-seconds 3]
  *
  * - `read`: point reads by primary key.
  * - `batch`: transactions of 10,000 INSERTs. Each row has 200 bytes, and a random value in an index.
@@ -31,11 +32,11 @@ const { values: flags, positionals } = parseArgs({
   options: {
     nodes: { type: 'string', default: '3' },
     seconds: { type: 'string', default: '2' },
+    'warm-seconds': { type: 'string', default: '3' },
     rounds: { type: 'string', default: '5' },
     megabytes: { type: 'string', default: '1000' },
   },
 });
-const ms = 1000 * Number(flags.seconds);
 const isSingle = flags.nodes === '1';
 const children = [];
 process.on('exit', () => {
@@ -49,7 +50,7 @@ async function start(driver, env) {
   children.push(child);
   child.once('exit', () => process.exit(1));
   await once(child, 'message');
-  return async (load) => {
+  return async (load, ms) => {
     child.send({ load, options: { ms } });
     return (await once(child, 'message'))[0].result;
   };
@@ -74,7 +75,7 @@ const ROLES = isSingle
 /** Compares a write, and reports the mean size of its commits. */
 async function compareWrite(what, min, load) {
   await instances[leader - 1]('bytesPerCommit');
-  await compare(what, min, (app) => app(load));
+  await compare(what, min, (app, ms) => app(load, ms));
   report('', `${what}, bytes per commit`, await instances[leader - 1]('bytesPerCommit'));
 }
 
@@ -82,8 +83,9 @@ async function compareWrite(what, min, load) {
 async function compare(what, min, measure) {
   const rounds = [];
   for (let round = 0; round <= Number(flags.rounds); round++) {
-    const rates = { native: await measure(native) };
-    for (const [role, instance] of Object.entries(ROLES)) rates[role] = await measure(instance);
+    const ms = 1000 * flags[round === 0 ? 'warm-seconds' : 'seconds'];
+    const rates = { native: await measure(native, ms) };
+    for (const [role, instance] of Object.entries(ROLES)) rates[role] = await measure(instance, ms);
     if (round > 0) rounds.push(rates);
   }
   const rateOf = (side) => Math.round(median(rounds.map((rates) => rates[side])));
@@ -91,11 +93,15 @@ async function compare(what, min, measure) {
     const ratios = rounds.map((rates) => rates[role] / rates.native);
     const range = `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)}`;
     const detail = `${range}; ${rateOf(role)} against ${rateOf('native')} per second`;
-    report(role, `${what} / better-sqlite3`, median(ratios), { min, detail });
+    report(role, `${what} / better-sqlite3`, median(ratios), {
+      min,
+      detail,
+      figures: { native: rateOf('native') },
+    });
   }
 }
 
-async function requestRate(port, method) {
+async function requestRate(port, method, ms) {
   const agent = new Agent({ keepAlive: true });
   const begin = performance.now();
   let calls = 0;
@@ -113,7 +119,7 @@ async function requestRate(port, method) {
 }
 
 const SECTIONS = {
-  read: () => compare('point reads', 0.5, (app) => app('read')),
+  read: () => compare('point reads', 0.5, (app, ms) => app('read', ms)),
   batch: () => compareWrite('10,000 INSERTs', isSingle ? 0.5 : 0.4, 'batch'),
   single: () => compareWrite('single INSERTs', isSingle ? 0.5 : 0.25, 'single'),
   async update() {
@@ -123,8 +129,8 @@ const SECTIONS = {
   async application() {
     const ports = new Map();
     for (const app of [native, ...Object.values(ROLES)]) ports.set(app, await app('serve'));
-    await compare('HTTP reads', 0.8, (app) => requestRate(ports.get(app), 'GET'));
-    await compare('HTTP creates', 0.5, (app) => requestRate(ports.get(app), 'POST'));
+    await compare('HTTP reads', 0.8, (app, ms) => requestRate(ports.get(app), 'GET', ms));
+    await compare('HTTP creates', 0.5, (app, ms) => requestRate(ports.get(app), 'POST', ms));
   },
   start: () => firstStart(OURS, Number(flags.rounds)),
   memory: () => peakMemory(OURS, Number(flags.megabytes)),

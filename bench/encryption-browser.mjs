@@ -2,7 +2,7 @@
  * Measures a node in Chromium with and without an encryption key, in alternating pairs on a profile on disk. Prints a
  * Markdown table of medians. A ratio is the speed with the key, relative to that without.
  *
- *     npm ci --prefix test/runtimes && npm run build && node bench/encryption-browser.mjs [PAIRS]
+ *     npm ci --prefix test/runtimes && npm run build && node bench/encryption-browser.mjs [PAIRS] [opfs|indexedDb]
  *
  * The restart follows a load of 10 MB, and ends with the first result. The scan then reads every row once.
  */
@@ -14,8 +14,10 @@ import { serve } from '@hono/node-server';
 import { serveStatic } from '@hono/node-server/serve-static';
 import { Hono } from 'hono';
 import { loadChromium } from './support/chromium.mjs';
+import { record } from './support/record.mjs';
 
 const PAIRS = Number(process.argv[2] ?? 3);
+const KINDS = process.argv[3] ? [process.argv[3]] : ['opfs', 'indexedDb'];
 const TITLES = ['Write, 1 caller', 'Write, 64 callers', 'Cached read', 'Restart', 'First scan'];
 
 /** Runs in the page. Returns milliseconds per operation, in the order of `TITLES`. */
@@ -86,7 +88,7 @@ try {
   await page.goto(origin);
   print(['Storage', 'Milliseconds per', 'Without a key', 'With a key', 'Ratio']);
   print(Array(5).fill('---'));
-  for (const kind of ['opfs', 'indexedDb']) {
+  for (const kind of KINDS) {
     const [plain, encrypted] = [[], []];
     for (let pair = 0; pair < PAIRS; pair++) {
       const runs = [[plain], [encrypted, randomBytes(32).toString('hex')]];
@@ -96,6 +98,7 @@ try {
     for (const [at, title] of TITLES.entries()) {
       const times = [plain, encrypted].map((runs) => median(runs.map((run) => run[at])));
       const ratio = median(plain.map((run, pair) => run[at] / encrypted[pair][at]));
+      record(`${kind}: ${title}`, { ratio });
       print([kind, title, ...times.map((ms) => ms.toPrecision(3)), ratio.toFixed(2)]);
     }
   }

@@ -17,6 +17,7 @@ import { parseArgs } from 'node:util';
 import { startNode } from '../dist/node/index.js';
 import { closedLoop, median } from './support/closed-loop.mjs';
 import { freePort } from './support/free-port.mjs';
+import { record } from './support/record.mjs';
 
 const { values } = parseArgs({
   options: {
@@ -107,6 +108,7 @@ async function compare(directory) {
     encrypted: Math.round(median(encrypted.map((run) => run[name]))),
     ratio: median(plain.map((run, at) => encrypted[at][name] / run[name])).toFixed(2),
   }));
+  for (const { name, ...row } of rows) record(name, { ...row, ratio: Number(row.ratio) });
   console.table(rows);
 }
 

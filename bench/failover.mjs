@@ -7,6 +7,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '../dist/node/client.js';
 import { startThree } from './support/cluster.mjs';
+import { record } from './support/record.mjs';
 
 const at = process.argv.indexOf('--rounds');
 const rounds = at < 0 ? 24 : Number(process.argv[at + 1]);
@@ -57,6 +58,7 @@ async function measureFailover() {
 const pauses = [];
 for (let round = 0; round < rounds; round++) pauses.push(await measureFailover());
 pauses.sort((a, b) => a - b);
+record('pause', { median: pauses[rounds >> 1], longest: pauses.at(-1) });
 process.stdout.write(
   `ms without a write: median ${pauses[rounds >> 1]}, longest ${pauses.at(-1)} of ${rounds}\n`,
 );

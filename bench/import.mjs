@@ -13,12 +13,13 @@ import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { connect } from '../dist/node/client.js';
 import { startNodes } from './support/cluster.mjs';
+import { record } from './support/record.mjs';
 
 const MAIN = fileURLToPath(new URL('../dist/node/quorlite.js', import.meta.url));
 const { values } = parseArgs({
@@ -97,6 +98,7 @@ async function measure(file) {
       [early, samples]
         .map((some) => some.reduce((most, sample) => Math.max(most, sample[who]), 0))
         .join(' → ');
+    record(basename(file), { bytes: statSync(file).size, seconds });
     const pauses = await Promise.all(ids.map(cluster.longestPause));
     return [
       `${Math.round(statSync(file).size / 1e6)} MB in ${seconds.toFixed(1)} s, ${Math.round(rows / seconds)} rows/s`,

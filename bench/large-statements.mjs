@@ -33,6 +33,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { connect } from '../dist/node/client.js';
 import { MAIN, startNodes } from './support/cluster.mjs';
+import { missedGoal, record } from './support/record.mjs';
 
 const { values } = parseArgs({
   options: {
@@ -93,6 +94,7 @@ const cluster = await startNodes(ids, {
 const db = connect(cluster.urls);
 const file = join(cluster.folder, 'same.db');
 const problems = [];
+const missedTargets = [];
 try {
   await fill();
   await writeFile(file, db.export());
@@ -106,13 +108,20 @@ try {
   }
   await compareRows();
   const disk = await compact();
-  const summary = { rows, 'database, MB': Math.round(fileBytes / 1e6), ...disk, problems };
+  const summary = {
+    rows,
+    'database, MB': Math.round(fileBytes / 1e6),
+    ...disk,
+    problems,
+    missedTargets,
+  };
   if (values.json) console.log(JSON.stringify({ ...summary, statements }));
   else {
     console.table(statements);
     console.log(summary);
   }
   process.exitCode = problems.length > 0 ? 1 : 0;
+  if (missedTargets.length > 0) missedGoal();
 } finally {
   await db.close();
   await cluster.end();
@@ -153,10 +162,11 @@ async function measure(name, sql) {
   if (ids.length > 1) await killFollower(ms / 3);
   await settle();
   const peakBytes = Math.max(...ids.map(peakBytesOf));
-  if (peakBytes > memoryBytes) problems.push(`${name}: too much memory`);
+  if (peakBytes > memoryBytes) missedTargets.push(`${name}: too much memory`);
   if (ids.length === 1 && ms > Math.max(RATED_FROM_MS, RATIO_MAX * nativeMs)) {
-    problems.push(`${name}: more than ${RATIO_MAX} times the time of sqlite3`);
+    missedTargets.push(`${name}: more than ${RATIO_MAX} times the time of sqlite3`);
   }
+  record(name, { ms, nativeMs });
   return {
     name,
     'Quorlite, ms': Math.round(ms),
@@ -237,7 +247,8 @@ async function compact() {
   sqlite3('VACUUM');
   const liveBytes = statSync(file).size;
   const diskBytes = Math.max(...ids.map((id) => bytesIn(join(cluster.folder, `node-${id}`))));
-  if (diskBytes > allowedDiskBytes(liveBytes)) problems.push('the data directory is too large');
+  if (diskBytes > allowedDiskBytes(liveBytes))
+    missedTargets.push('the data directory is too large');
   return {
     'compact, ms': Math.round(ms),
     'live data afterwards, MB': Math.round(liveBytes / 1e6),

@@ -92,6 +92,7 @@ function reads(where, profiles, pauseMs) {
         const [p50, p99, ofStale] = [linearizable.p50, linearizable.p99, stale.p50].map(micros);
         report(where, `node ${id} ${leases}: read / stale read`, linearizable.p50 / stale.p50, {
           max: readLeaseMs > 0 ? 2 : undefined,
+          figures: linearizable,
           detail: `median ${p50} µs, p99 ${p99} µs, stale ${ofStale} µs`,
         });
       }
@@ -139,6 +140,7 @@ function failure() {
     const [longest, next] = (await latencies).sort((a, b) => b - a);
     report('loopback', 'pause after a holder is killed / lease', longest / leaseMs, {
       max: 1,
+      figures: { ms: longest },
       detail: `${Math.round(longest)} ms; the next longest write took ${Math.round(next)} ms`,
     });
   });

@@ -11,6 +11,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs, promisify } from 'node:util';
 import { connect } from 'quorlite';
 import { MAIN, startNodes } from './support/cluster.mjs';
+import { record } from './support/record.mjs';
 
 const ROWS_PER_MIB = 1024;
 /** One MiB, in rows that fill a page to 98%. */
@@ -91,6 +92,7 @@ try {
   const stored = await target.queryValue('SELECT sum(writes) FROM t');
   if (stored !== acknowledged) throw new Error(`${acknowledged} writes, but ${stored} arrived`);
   const { sentBytes, pausedMs } = JSON.parse(stdout);
+  record('move', { seconds, longestGapMs });
   console.table({
     'database, MiB': mib,
     'sent, MiB': Math.round(sentBytes / 2 ** 20),

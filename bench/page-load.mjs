@@ -14,6 +14,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { brotliCompressSync, gzipSync } from 'node:zlib';
 import { loadChromium } from './support/chromium.mjs';
+import { record } from './support/record.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const folder = argument('--folder') ?? join(root, 'dist', 'browser');
@@ -92,7 +93,8 @@ for (const encoding of Object.keys(ENCODINGS)) {
   const first = [];
   const second = [];
   let sent = [];
-  for (let round = 0; round < rounds; round++) {
+  // Round 0 does not count, because the server compresses the files during it.
+  for (let round = 0; round <= rounds; round++) {
     const profile = mkdtempSync(join(tmpdir(), 'quorlite-page-'));
     const browser = await launch(profile);
     server.sent.length = 0;
@@ -110,10 +112,11 @@ for (const encoding of Object.keys(ENCODINGS)) {
     wasm: sum(sent.filter(({ name }) => name.endsWith('.wasm'))),
     scripts: sum(sent.filter(({ name }) => name.endsWith('.js'))),
     all: sum(sent),
-    firstMs: median(first),
-    secondMs: median(second),
+    firstMs: median(first.slice(1)),
+    secondMs: median(second.slice(1)),
   });
 }
+for (const { encoding, ...figures } of results) record(encoding, figures);
 if (process.argv.includes('--json')) {
   process.stdout.write(`${JSON.stringify(results, null, 2)}\n`);
 } else {

@@ -13,6 +13,7 @@ import { join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import { alternate, LOOKUPS, SCANS, tablesOf } from './support/read-queries.mjs';
+import { missedGoal, record } from './support/record.mjs';
 
 const GOAL = 0.8;
 const STALE = { consistency: 'stale' };
@@ -37,9 +38,10 @@ try {
   for (const query of queries) await compareRows(query);
   const table = {};
   for (const query of queries) table[query.name] = await measure(query);
+  record('queries', table);
   if (flags.json) process.stdout.write(`${JSON.stringify(table, null, 2)}\n`);
   else console.table(table);
-  if (Object.values(table).some((line) => line['of native'] < GOAL)) process.exitCode = 1;
+  if (Object.values(table).some((line) => line['of native'] < GOAL)) missedGoal();
 } finally {
   for (const side of sides) await side.close();
   rmSync(folder, { recursive: true, force: true });
@@ -67,7 +69,12 @@ async function measure(query) {
 }
 
 function openNative() {
-  const Database = createRequire(resolve(flags.native, 'index.js'))('better-sqlite3');
+  const require = createRequire(resolve(flags.native, 'index.js'));
+  const Database = require('better-sqlite3');
+  record('versions', {
+    node: process.versions.node,
+    native: require('better-sqlite3/package.json').version,
+  });
   const db = new Database(join(folder, 'native.db'));
   db.exec('PRAGMA journal_mode = WAL; PRAGMA cache_size = -200000');
   for (const sql of tablesOf(rows)) db.exec(sql);

@@ -26,6 +26,7 @@ import { parseArgs } from 'node:util';
 import { gunzipSync } from 'node:zlib';
 import { connect } from 'quorlite';
 import { freePort } from './support/free-port.mjs';
+import { record } from './support/record.mjs';
 
 const MAIN = fileURLToPath(new URL('../dist/node/quorlite.js', import.meta.url));
 /** 8 MiB of rows that compress to about half. */
@@ -82,6 +83,7 @@ async function withNode(name, flags, work) {
 async function timed(what, work) {
   const from = performance.now();
   const note = (await work()) ?? '';
+  record(what.trim(), { seconds: (performance.now() - from) / 1000 });
   console.log(
     `${what.padEnd(34)}${((performance.now() - from) / 1000).toFixed(2).padStart(7)} s  ${note}`,
   );

@@ -12,6 +12,7 @@ import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync 
 import { join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { freePort } from './support/free-port.mjs';
+import { record } from './support/record.mjs';
 import * as here from './support/workerd.mjs';
 
 const NANOS_PER_MS = 1e6;
@@ -174,6 +175,7 @@ const results = runs.map(({ kind, cpu, later, wall }) => ({
   laterMs: median(later),
   wallMs: median(wall),
 }));
+for (const { name, ...figures } of results) record(name, figures);
 if (process.argv.includes('--json')) {
   process.stdout.write(`${JSON.stringify(results, null, 2)}\n`);
 } else {

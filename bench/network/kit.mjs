@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SlowLink } from '../../test/support/slow-link.mjs';
 import { MAIN } from '../support/cluster.mjs';
+import { record } from '../support/record.mjs';
 
 const root = mkdtempSync(join(process.env.BENCH_DIR ?? tmpdir(), 'quorlite-network-'));
 const children = [];
@@ -92,8 +93,9 @@ export async function plainCopy(profile, bytes) {
   return ms;
 }
 
-/** `min` and `max` are the goal, if there is one. */
-export function report(where, what, value, { min, max, detail = '' } = {}) {
+/** `min` and `max` are the goal, if there is one. `figures` are recorded with the value. */
+export function report(where, what, value, { min, max, detail = '', figures } = {}) {
+  record(`${where}: ${what}`, { value, ...figures });
   const isMet = value >= (min ?? -Infinity) && value <= (max ?? Infinity);
   const bounds = [min !== undefined && `>= ${min}`, max !== undefined && `<= ${max}`].filter(
     Boolean,

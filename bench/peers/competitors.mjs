@@ -4,10 +4,11 @@
  */
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { startClient } from './client-protocol.mjs';
 import { startPostgres } from './postgres.mjs';
-import { freePorts, launch, newFolder, requireProgram, untilOk } from './processes.mjs';
+import { freePorts, launch, Missing, newFolder, requireProgram, untilOk } from './processes.mjs';
 import { post, wrk } from './wrk.mjs';
 
 const HERE = import.meta.dirname;
@@ -32,14 +33,19 @@ export async function application(options) {
 
 /** `sync` is 'synced' (before each response) or 'unsynced' (synced every 200 ms). */
 export async function hiqlite(sync) {
-  const program = process.env.HIQLITE_NODE ?? buildHiqlite();
+  const program = hiqliteProgram();
   const ports = await freePorts(6);
   const argsOf = (id) => [id, newFolder(), sync, ...ports];
   for (const id of [2, 3]) launch(program, argsOf(id));
   return startClient(program, argsOf(1));
 }
 
-function buildHiqlite() {
+/** Builds the driver if necessary. */
+export function hiqliteProgram() {
+  const prebuilt = process.env.HIQLITE_NODE;
+  if (prebuilt && !existsSync(prebuilt))
+    throw new Missing('the file in HIQLITE_NODE does not exist');
+  if (prebuilt) return prebuilt;
   requireProgram('cargo', 'install Rust 1.95 or later and a C compiler');
   const cwd = join(HERE, 'hiqlite');
   execFileSync('cargo', ['build', '--release', '--target-dir', 'target'], {

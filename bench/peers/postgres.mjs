@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { appendFileSync, chownSync, existsSync, readdirSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
+import { record } from '../support/record.mjs';
 import { atEnd, freePorts, Missing, newFolder } from './processes.mjs';
 
 const DEBIAN = '/usr/lib/postgresql';
@@ -39,6 +40,7 @@ export async function startPostgres() {
       stdio: 'pipe',
       ...user,
     });
+  record('PostgreSQL', { version: /\d[\d.]*/.exec(run('pg_ctl', '--version'))[0] });
   const ports = await freePorts(3);
   for (const [at, port] of ports.entries()) {
     const data = join(folder, `server-${at}`);

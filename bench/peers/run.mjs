@@ -6,7 +6,7 @@
  *       [--warm-ms 6000] [--only PATTERN] [--against OTHER]… [--read-lease-ms 0] [--sequences] [--profile]
  *
  * - Sections: postgres, light, in-leader, in-follower, modes, inserts, transactions, cache, http, rqlite, websocket, follower, cores.
- * - `--ms`: the duration of one side's run in a round.
+ * - `--ms`: the duration of one side's run in a round. Slow loads run for a multiple of it.
  * - `--only`: selects lines by their name and concurrency, such as 'INSERT.* 64'.
  * - `--against`: adds another built checkout as a side.
  * - `--read-lease-ms`: the cluster setting `readLeaseMs`, in the sections up to `modes`.
@@ -17,6 +17,7 @@ import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { median } from '../support/closed-loop.mjs';
+import { record } from '../support/record.mjs';
 import { endAll, Missing } from './processes.mjs';
 import { LAYERS, prepareProfiles, profile, sum } from './profile.mjs';
 import { SECTIONS } from './sections.mjs';
@@ -71,6 +72,7 @@ async function main() {
     endAll();
   }
   for (const sentence of missing) process.stdout.write(`\n${sentence}\n`);
+  if (missing.size > 0) record('incomplete', { problems: missing.size });
 }
 
 async function compare(name, { ours, others, isCold, lines: all }) {
@@ -125,14 +127,17 @@ async function startPeer(name, begin) {
 
 /** Warms up each load at low concurrency, then at the concurrency of its last line. */
 async function warmUp(lines, measure) {
-  for (const [load, { concurrency, ms }] of new Map(lines.map((line) => [line.load, line]))) {
-    await measure(load, WARM_UP_CONCURRENCY, ms ?? Number(flags['warm-ms']));
-    await measure(load, concurrency, ms ?? Number(flags.ms));
+  for (const [load, { concurrency, length = 1 }] of new Map(
+    lines.map((line) => [line.load, line]),
+  )) {
+    await measure(load, WARM_UP_CONCURRENCY, length === 0 ? 0 : Number(flags['warm-ms']));
+    await measure(load, concurrency, length * flags.ms);
   }
 }
 
 /** Rotates the side that starts each round. */
-async function measureAlternating({ load, concurrency, ms = Number(flags.ms) }, sides) {
+async function measureAlternating({ load, concurrency, length = 1 }, sides) {
+  const ms = length * flags.ms;
   const measured = sides.map((side) => ({ ...side, rounds: [] }));
   for (let round = 0; round < Number(flags.rounds); round++) {
     for (let turn = 0; turn < sides.length; turn++) {
@@ -145,13 +150,18 @@ async function measureAlternating({ load, concurrency, ms = Number(flags.ms) }, 
 }
 
 function printLine({ what, concurrency, perCall = 1 }, [ours, ...others]) {
-  function cells({ rounds }) {
+  function medians({ rounds }) {
     const [rate, p50, p99] = ['rate', 'p50', 'p99'].map((key) =>
       median(rounds.map((round) => round[key])),
     );
-    return [short(rate * perCall, 3), `${short(p50, 2)} / ${short(p99, 2)}`];
+    return { rate: rate * perCall, p50, p99 };
+  }
+  function cells(side) {
+    const { rate, p50, p99 } = medians(side);
+    return [short(rate, 3), `${short(p50, 2)} / ${short(p99, 2)}`];
   }
   const own = [what, concurrency || 'light', ...cells(ours)];
+  const figures = medians(ours);
   if (others.length === 0) printRow([...own, '', '', '', '']);
   for (const other of others) {
     if (other.rounds.includes(null)) {
@@ -161,11 +171,14 @@ function printLine({ what, concurrency, perCall = 1 }, [ours, ...others]) {
     const ratios = ours.rounds.map(({ rate }, round) => rate / other.rounds[round].rate);
     const range = `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)}`;
     printRow([...own, other.name, ...cells(other), `${median(ratios).toFixed(2)} (${range})`]);
+    figures[other.name] = { ...medians(other), ratio: median(ratios) };
   }
+  record(`${what} ${concurrency}`, figures);
 }
 
 /** Prints a row per busy process. Skips lines that make single calls. */
-async function printProfiles({ what, load, concurrency, ms = Number(flags.ms) }, sides) {
+async function printProfiles({ what, load, concurrency, length = 1 }, sides) {
+  const ms = length * flags.ms;
   if (ms === 0) return;
   for (const { name, measure } of sides) {
     const { rate, processes } = await profile((ms) => measure(load, concurrency, ms), ms);

@@ -19,8 +19,8 @@ function lines(what, load, counts, rest) {
 }
 
 /**
- * `ours(root, tuning)` starts Quorlite, and each of `others(root, ours)` starts a competitor. A line with
- * `ms: 0` makes one call per caller. A section that `isCold` is measured without a warm-up.
+ * `ours(root, tuning)` starts Quorlite, and each of `others(root, ours)` starts a competitor. A line runs for `length`
+ * times `--ms`; with 0, it makes one call per caller. A section that `isCold` is measured without a warm-up.
  */
 export const SECTIONS = {
   postgres: {
@@ -33,8 +33,8 @@ export const SECTIONS = {
       ...lines('transaction', 'transfer', CLIENTS),
       ...lines('transaction, RETURNING id', 'transferWithId', CLIENTS),
       ...lines('transaction, 1 ms apart', 'transferDelayed', CLIENTS),
-      ...lines('orders through Drizzle', 'orders', CLIENTS, { ms: 1500 }),
-      ...lines('orders through Drizzle, 1 ms apart', 'ordersDelayed', CLIENTS, { ms: 1500 }),
+      ...lines('orders through Drizzle', 'orders', CLIENTS, { length: 3 }),
+      ...lines('orders through Drizzle, 1 ms apart', 'ordersDelayed', CLIENTS, { length: 3 }),
     ],
   },
   light: {
@@ -42,9 +42,9 @@ export const SECTIONS = {
     others: { PostgreSQL: postgres },
     isCold: true,
     lines: [
-      ...lines('INSERT, light traffic', 'insert', [0], { ms: 1200 }),
-      ...lines('point read, light traffic', 'read', [0], { ms: 1200 }),
-      ...lines('transaction, light traffic', 'transfer', [0], { ms: 1200 }),
+      ...lines('INSERT, light traffic', 'insert', [0], { length: 2 }),
+      ...lines('point read, light traffic', 'read', [0], { length: 2 }),
+      ...lines('transaction, light traffic', 'transfer', [0], { length: 2 }),
     ],
   },
   'in-leader': {
@@ -69,7 +69,7 @@ export const SECTIONS = {
   },
   inserts: {
     ours: embedded,
-    others: { hiqlite: () => hiqlite('synced') },
+    others: { hiqlite: () => hiqlite('synced'), 'hiqlite, unsynced': () => hiqlite('unsynced') },
     lines: lines('INSERT, embedded', 'insert', [1, 4, 16, 64, 256]),
   },
   transactions: {
@@ -79,7 +79,7 @@ export const SECTIONS = {
       'hiqlite, unsynced': () => hiqlite('unsynced'),
     },
     lines: lines('rows in transactions of 25,000', 'transaction', [4], {
-      ms: 0,
+      length: 0,
       perCall: TRANSACTION_ROWS,
     }),
   },
@@ -120,8 +120,8 @@ export const SECTIONS = {
     ours: (root) => alone(root, { readerThreads: 64 }),
     others: { 'Quorlite, one thread': (root) => alone(root, { readerThreads: 0 }) },
     lines: [
-      ...lines('scan of 20,000 rows, all cores', 'shortScan', [16], { ms: 1000 }),
-      ...lines('scan of 400,000 rows, all cores', 'longScan', [4], { ms: 1000 }),
+      ...lines('scan of 20,000 rows, all cores', 'shortScan', [16], { length: 2 }),
+      ...lines('scan of 400,000 rows, all cores', 'longScan', [4], { length: 2 }),
     ],
   },
 };

@@ -11,6 +11,7 @@ import { appendFileSync, existsSync, mkdtempSync, rmSync, writeFileSync } from '
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { record } from '../support/record.mjs';
 import { EMBEDDINGS, K, loadSet, trueNeighbours } from './data.mjs';
 import { SYSTEMS } from './systems.mjs';
 
@@ -179,6 +180,13 @@ function report(measured) {
     sweeps.push(...points.map((point) => [system, whole(rows), ...cells(point)]));
     const sufficient = points.filter(({ recall }) => recall >= wantedRecall);
     const best = sufficient.sort((a, b) => a.ms - b.ms)[0] ?? points.at(-1);
+    record(`${system} ${rows}`, {
+      ...best,
+      indexSeconds,
+      indexBytes,
+      scanMs: scan.ms,
+      inserts: inserts.rate,
+    });
     return [
       system,
       whole(rows),

@@ -1,0 +1,78 @@
+/**
+ * What `figures.mjs` runs, in order. In a command, `{A|B}` is A in a full run and B with `--quick`. `seconds` is the usual
+ * duration of a full run on two cores. better-sqlite3 needs the Node.js of `test/runtimes`, which `newNode` selects.
+ * `prepare` runs before the section's time limit starts.
+ */
+import { hiqliteProgram } from '../peers/competitors.mjs';
+
+const ROUNDS = '--rounds {3|1} --ms {500|50}';
+const DRIVER_ROUNDS = '--rounds {3|1} --seconds {0.7|0.1} --warm-seconds {2.5|0.1}';
+
+export const SECTIONS = {
+  postgres: { seconds: 225, command: `peers/run.mjs postgres ${ROUNDS} --warm-ms {5000|50}` },
+  'postgres-sequences': {
+    seconds: 130,
+    command: `peers/run.mjs postgres --sequences --only 'RETURNING|orders' ${ROUNDS} --warm-ms {6000|50}`,
+  },
+  'postgres-leases': {
+    seconds: 30,
+    command: `peers/run.mjs postgres --read-lease-ms 1000 --only linearizable ${ROUNDS} --warm-ms {5000|50}`,
+  },
+  'postgres-light': { seconds: 30, command: `peers/run.mjs light ${ROUNDS}` },
+  hiqlite: {
+    seconds: 110,
+    prepare: hiqliteProgram,
+    command: `peers/run.mjs inserts transactions cache --only ' (1|16|64)$|rows' ${ROUNDS} --warm-ms {6000|50}`,
+  },
+  reads: {
+    seconds: 20,
+    newNode: true,
+    command: 'reads.mjs --native test/compat/drivers --rows {200000|4000} --rounds {5|1}',
+  },
+  drivers: {
+    seconds: 75,
+    newNode: true,
+    command: `drivers.mjs read single batch application ${DRIVER_ROUNDS}`,
+  },
+  'drivers-alone': {
+    seconds: 30,
+    newNode: true,
+    command: `drivers.mjs read single batch --nodes 1 ${DRIVER_ROUNDS}`,
+  },
+  'driver-start': { seconds: 15, newNode: true, command: 'driver-start.mjs --rounds {7|1}' },
+  contention: {
+    seconds: 50,
+    command: 'contention.mjs --clients 32 --rounds {3|1} --ms {1000|50} --warm {6000|50}',
+  },
+  leases: {
+    seconds: 40,
+    command: 'leases.mjs reads regions failure --lease-ms 1000 --seconds {2|0.2}',
+  },
+  failover: { seconds: 25, command: 'failover.mjs --rounds {5|1}' },
+  databases: { seconds: 40, command: 'databases.mjs writes --count {1000|100} --ms {1000|50}' },
+  neighbour: {
+    seconds: 115,
+    command: 'databases.mjs neighbour --count {1000|3} --samples {200|5}',
+  },
+  encryption: {
+    seconds: 55,
+    command: 'encryption.mjs --pairs {3|1} --seconds {1.5|0.1} --mib {64|2}',
+  },
+  'encryption-browser': { seconds: 35, command: 'encryption-browser.mjs {3|1} opfs' },
+  browser: { seconds: 20, command: 'page-load.mjs --rounds {3|1}' },
+  move: { seconds: 25, command: 'move.mjs --mib {128|2} --rate 100' },
+  import: { seconds: 15, command: 'import.mjs --formats db --rows {500000|5000}' },
+  restore: { seconds: 25, command: 'restore.mjs --encrypt --mib {128|8} --writes {2000|20}' },
+  'durable-objects': { seconds: 25, command: 'worker-start.mjs --rounds {3|1}' },
+  'large-statements': { seconds: 35, command: 'large-statements.mjs --rows {1000000|10000}' },
+  'slow-link': { seconds: 20, command: 'network.mjs bulk --profile mobile --scale {0.3|0.03}' },
+  vectors: {
+    seconds: 60,
+    command:
+      'vectors/run.mjs clustered --systems quorlite,pglite,sqlite-vec --rows {10000|500} --recall 0.95 --build-seconds 300',
+  },
+};
+
+export function commandOf(name, isQuick) {
+  return SECTIONS[name].command.replace(/\{(.+?)\|(.+?)\}/g, isQuick ? '$2' : '$1');
+}
