@@ -1,6 +1,6 @@
 /** AES-256-GCM from `node:crypto`, for Node.js, Deno and Bun. */
 import { createCipheriv, createDecipheriv, createSecretKey } from 'node:crypto';
-import type { CipherKey } from '../../storage/encryption/contract.ts';
+import type { CipherKey, EncryptOnce } from '../../storage/encryption/contract.ts';
 
 const TAG_BYTES = 16;
 const OPTIONS = { authTagLength: TAG_BYTES };
@@ -8,15 +8,19 @@ const OPTIONS = { authTagLength: TAG_BYTES };
 /** The `Cipher` of the server runtimes. */
 export function nodeCipher(bytes: Uint8Array): CipherKey {
   const key = createSecretKey(bytes);
-  return {
-    encrypt(nonce, associated, plain, out) {
-      const cipher = createCipheriv('aes-256-gcm', key, nonce, OPTIONS);
+  function prepare(nonce: Uint8Array): EncryptOnce {
+    const cipher = createCipheriv('aes-256-gcm', key, nonce, OPTIONS);
+    return (associated, plain, out) => {
       cipher.setAAD(associated);
       const text = cipher.update(plain);
       out.set(text);
       out.set(cipher.final(), text.length);
       out.set(cipher.getAuthTag(), plain.length);
-    },
+    };
+  }
+  return {
+    prepare,
+    encrypt: (nonce, ...rest) => prepare(nonce)(...rest),
     decrypt(nonce, associated, sealed) {
       const end = sealed.length - TAG_BYTES;
       const decipher = createDecipheriv('aes-256-gcm', key, nonce, OPTIONS);

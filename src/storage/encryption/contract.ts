@@ -17,9 +17,14 @@ import type { FileFolder } from '../../platform/files.ts';
 /** Synchronous AES-256-GCM with nonces of 12 bytes and tags of 16. */
 export type Cipher = (key: Uint8Array) => CipherKey;
 
+/** `CipherKey.encrypt` with a fixed nonce. It must be called at most once. */
+export type EncryptOnce = (associated: Uint8Array, plain: Uint8Array, out: Uint8Array) => void;
+
 export interface CipherKey {
   /** Writes the ciphertext and then the tag to `out`, which is 16 bytes longer than `plain`. */
   encrypt(nonce: Uint8Array, associated: Uint8Array, plain: Uint8Array, out: Uint8Array): void;
+  /** Does the part of `encrypt` that needs only the nonce. */
+  prepare?(nonce: Uint8Array): EncryptOnce;
   /** `sealed` is the ciphertext and the tag. Returns new bytes, or null if the tag is wrong. */
   decrypt(nonce: Uint8Array, associated: Uint8Array, sealed: Uint8Array): Uint8Array | null;
 }

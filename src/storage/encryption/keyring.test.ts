@@ -71,6 +71,14 @@ it('would repeat nonces if the entropy were rolled back too, so that test can fa
   expect(encryptions(() => createRandom(1)).repeated).toBeGreaterThan(100);
 });
 
+it('uses each prepared cipher once, with the nonce that it stores', () => {
+  const keys = singleKey(new Uint8Array(32), CIPHER);
+  const plain = Uint8Array.of(1, 2, 3);
+  const sealed = Array.from({ length: 200 }, () => keys.seal('name', 0, plain));
+  expect(new Set(sealed.map((one) => hexOf(one))).size).toBe(200);
+  for (const one of sealed) expect(keys.open('name', 0, one)).toEqual(plain);
+});
+
 it('changes the AES key long before random nonces can collide', () => {
   const uses: number[] = [];
   const cipher: Cipher = () => {

@@ -11,7 +11,7 @@ import { hkdf } from '@noble/hashes/hkdf.js';
 import { sha256 } from '@noble/hashes/sha2.js';
 import { assert, must } from '../../util/assert.ts';
 import { setU53 } from '../../wire/bytes.ts';
-import type { CipherKey, CipherOptions, Keyring } from './contract.ts';
+import type { CipherKey, CipherOptions, EncryptOnce, Keyring } from './contract.ts';
 
 export const KEY_BYTES = 32;
 /** The id of a key that is not in the key file: the user's, or an ephemeral one. */
@@ -25,7 +25,7 @@ export const SEAL_BYTES = 48;
 
 /** With this many random nonces, a collision under one AES key has a probability below 2^-56. */
 const SEALS_PER_SALT = 2 ** 20;
-const NONCES_PER_DRAW = 256;
+const NONCES_PER_DRAW = 32;
 const DERIVED_KEYS_MAX = 256;
 const INFO = /* @__PURE__ */ new TextEncoder().encode('quorlite storage 1');
 
@@ -34,6 +34,8 @@ interface DerivedKey {
   readonly prefix: Uint8Array;
   readonly key: CipherKey;
   seals: number;
+  /** A nonce is removed before it is used. */
+  readonly unused: { nonce: Uint8Array; encrypt: EncryptOnce }[];
 }
 
 /** The associated data of the values of one file: a position, and then the file's binding. */
@@ -65,8 +67,6 @@ export class DataKeys implements Keyring {
   readonly #sealing = new Map<number, DerivedKey>();
   readonly #opening = new Map<string, DerivedKey>();
   #lastOpened: DerivedKey | null = null;
-  readonly #nonces = new Uint8Array(NONCES_PER_DRAW * NONCE_BYTES);
-  #nextNonce = NONCES_PER_DRAW;
 
   constructor(
     keys: ReadonlyMap<number, Uint8Array>,
@@ -105,15 +105,20 @@ export class DataKeys implements Keyring {
       this.#sealing.set(id, derived);
     }
     derived.seals++;
-    if (this.#nextNonce === NONCES_PER_DRAW) {
-      this.options.entropy.fill(this.#nonces);
-      this.#nextNonce = 0;
-    }
-    const at = this.#nextNonce++ * NONCE_BYTES;
-    const nonce = this.#nonces.subarray(at, at + NONCE_BYTES);
+    if (derived.unused.length === 0) this.#drawNonces(derived);
+    const { nonce, encrypt } = derived.unused.pop()!;
     out.set(derived.prefix);
     out.set(nonce, NONCE_AT);
-    derived.key.encrypt(nonce, associated, plain, out.subarray(TEXT_AT));
+    encrypt(associated, plain, out.subarray(TEXT_AT));
+  }
+
+  /** Preparing the cipher is cheaper in a loop than once after each sync. */
+  #drawNonces({ key, unused }: DerivedKey): void {
+    const nonces = randomBytes(this.options, NONCES_PER_DRAW * NONCE_BYTES);
+    for (let at = 0; at < nonces.length; at += NONCE_BYTES) {
+      const nonce = nonces.subarray(at, at + NONCE_BYTES);
+      unused.push({ nonce, encrypt: key.prepare?.(nonce) ?? key.encrypt.bind(key, nonce) });
+    }
   }
 
   openBound(associated: Uint8Array, sealed: Uint8Array): Uint8Array | null {
@@ -141,7 +146,7 @@ export class DataKeys implements Keyring {
     const dataKey = this.#keys.get(u32At(prefix, 0));
     if (dataKey === undefined) return null;
     const key = hkdf(sha256, dataKey, prefix.subarray(SALT_AT), INFO, KEY_BYTES);
-    return { prefix, key: this.options.cipher(key), seals: 0 };
+    return { prefix, key: this.options.cipher(key), seals: 0, unused: [] };
   }
 }
 
