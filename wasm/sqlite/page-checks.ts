@@ -24,6 +24,13 @@ const FIXED_BYTES: Uint8Array = /* @__PURE__ */ Uint8Array.of(0, 1, 2, 3, 4, 6, 
 /** The end of the cell or free block at each offset. All zero between two checks. */
 let ends: Uint16Array | undefined;
 
+/**
+ * Copies of sound pages, direct-mapped by page number and shared by all writers. A transaction's view reads the upper levels of
+ * its b-trees again for each statement, and comparing a page is several times faster than checking it.
+ */
+const soundPages: (Int32Array | undefined)[] = [];
+const SOUND_PAGES = 127;
+
 export class PageChecks {
   /** Bytes of a page without those that the header reserves. */
   #usable: number = PAGE_SIZE;
@@ -41,7 +48,20 @@ export class PageChecks {
     if (bytes.length !== PAGE_SIZE || !isTreeKind(bytes[0]!)) return SQLITE.OK;
     // Overflow and freelist pages begin with a page number, which in a huge database looks like a kind.
     if (u32(bytes, 0) <= 2 * pages || this.#isPointerMap(offset / PAGE_SIZE + 1)) return SQLITE.OK;
-    return this.#isSound(bytes, 0) ? SQLITE.OK : SQLITE.CORRUPT;
+    return this.#isSoundCached(bytes, offset / PAGE_SIZE) ? SQLITE.OK : SQLITE.CORRUPT;
+  }
+
+  /** Without reserved bytes, the result depends only on the page. */
+  #isSoundCached(page: Uint8Array, position: number): boolean {
+    if (this.#usable !== PAGE_SIZE || page.byteOffset % 4 !== 0) return this.#isSound(page, 0);
+    const words = new Int32Array(page.buffer, page.byteOffset, PAGE_SIZE / 4);
+    const known = (soundPages[position % SOUND_PAGES] ??= new Int32Array(PAGE_SIZE / 4));
+    let same = 0;
+    while (same < words.length && known[same] === words[same]) same++;
+    if (same === words.length) return true;
+    if (!this.#isSound(page, 0)) return false;
+    known.set(words);
+    return true;
   }
 
   /**
