@@ -91,6 +91,10 @@ class Lane {
   }
 
   run(transaction: Transaction, job: Job): void {
+    if (this.#queue.size === 0 && !this.#slicer.busy) {
+      this.#start(transaction, job);
+      return;
+    }
     this.#queue.set(transaction, job);
     this.#next();
   }
@@ -98,8 +102,11 @@ class Lane {
   #next(): void {
     const [first] = this.#queue;
     if (first === undefined || this.#slicer.busy) return;
-    const [transaction, { statement, mayLeave, done }] = first;
-    this.#queue.delete(transaction);
+    this.#queue.delete(first[0]);
+    this.#start(...first);
+  }
+
+  #start(transaction: Transaction, { statement, mayLeave, done }: Job): void {
     if (transaction !== this.#current) this.#suspend();
     const { id } = transaction.machine.database;
     if (id !== this.database) this.#view.close();
