@@ -57,12 +57,25 @@ export class RowIds {
   }
 }
 
+const READ_ID = Symbol('readId');
+/** Shared by all results. V8 would keep a getter for each one, and with it the transaction, until a full collection. */
+const LAZY_ID: PropertyDescriptor = {
+  get(this: { [READ_ID](): RowId }): RowId {
+    return this[READ_ID]();
+  },
+  enumerable: true,
+  configurable: true,
+};
+
+function inspect(this: object): object {
+  return { ...this };
+}
+
 /** Makes `lastInsertRowid` a getter. Logging the result shows its value. */
 export function withLazyRowId<R extends object>(result: R, get: () => RowId): R {
-  return Object.defineProperties(result, {
-    lastInsertRowid: { get, enumerable: true, configurable: true },
-    [INSPECT]: { value: () => ({ ...result }) },
-  });
+  Object.defineProperty(result, 'lastInsertRowid', LAZY_ID);
+  Object.defineProperty(result, READ_ID, { value: get });
+  return Object.defineProperty(result, INSPECT, { value: inspect });
 }
 
 /** Copies a result with other rows, without reading a lazy `lastInsertRowid`. */
@@ -70,10 +83,11 @@ export function withRows<R extends { readonly rows: unknown }, Rows>(
   result: R,
   rows: Rows,
 ): Omit<R, 'rows'> & { readonly rows: Rows } {
-  if (!(INSPECT in result)) return { ...result, rows };
-  const { lastInsertRowid, ...others } = Object.getOwnPropertyDescriptors<object>(result);
-  const copy = { ...Object.defineProperties({} as R, others), rows };
-  return withLazyRowId(copy, lastInsertRowid!.get!);
+  if (!(READ_ID in result)) return { ...result, rows };
+  const copy = {} as R;
+  for (const key of Object.keys(result) as (keyof R)[])
+    if (key !== 'lastInsertRowid') copy[key] = result[key];
+  return withLazyRowId({ ...copy, rows }, result[READ_ID] as () => RowId);
 }
 
 function notKnown(): QuorliteError {
