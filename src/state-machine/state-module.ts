@@ -1,6 +1,6 @@
 /** Replicated state that owns one section of the checkpoint. */
 
-import { VersionedMap } from '../storage/versioned-map.ts';
+import { type Fork, VersionedMap } from '../storage/versioned-map.ts';
 import { QuorliteError } from '../util/error.ts';
 import { ByteWriter } from '../wire/bytes.ts';
 import type { ClusterSettings } from './settings/settings.ts';
@@ -81,10 +81,7 @@ export abstract class MapSection<K extends string | number, V> {
     };
     return {
       mark: fork.mark,
-      *changes(since) {
-        if (since === null) for (const [key, value] of fork.entries()) yield encode(key, value);
-        else for (const key of fork.dirtySince(since)) yield encode(key, fork.get(key));
-      },
+      changes: (since) => changesOf(fork, since, encode),
       release: () => fork.release(),
     };
   }
@@ -96,6 +93,16 @@ export abstract class MapSection<K extends string | number, V> {
   forget(mark: ModuleMark): void {
     this.map.forget(mark);
   }
+}
+
+/** Not a closure: V8 gives each generator function its own prototype, and a checkpoint freezes every database. */
+function* changesOf<K extends string | number, V>(
+  fork: Fork<K, V>,
+  since: ModuleMark | null,
+  encode: (key: K, value: V | undefined) => SectionChange,
+): Iterable<SectionChange> {
+  if (since === null) for (const [key, value] of fork.entries()) yield encode(key, value);
+  else for (const key of fork.dirtySince(since)) yield encode(key, fork.get(key));
 }
 
 /** Throws `CORRUPT` unless a stored record has the known format version. */
