@@ -192,7 +192,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     return this.#state === 'closed';
   }
 
-  /** Responds immediately if no request is left running, as after a leased read or a statement of a transaction. */
+  /** Sends the responses that are ready, such as those to statements of transactions, before the log is synced. */
   #readMessage(input: ByteReader): void {
     const isScheduled = this.#flushing;
     this.#flushing = true;
@@ -201,8 +201,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     } finally {
       this.#flushing = isScheduled;
     }
-    if (this.#requests.size === 0 && input.remaining === 0) this.#flush();
-    else if (this.frames.length > 0) this.flushSoon();
+    this.#flush();
   }
 
   #readFrames(input: ByteReader): void {
