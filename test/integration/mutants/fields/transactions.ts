@@ -41,8 +41,8 @@ export const TRANSACTIONS: readonly Mutant[] = [
   {
     name: 'an interactive one commits although its reads have changed',
     file: 'src/state-machine/interactive/replay.ts',
-    find: '(yield* digestOf(answer, seed, context.slicer)) !== notes.uint()',
-    put: 'notes.uint() < 0',
+    find: '(yield* digestOf(answer, seed, context.slicer)) !== digest',
+    put: 'digest < 0',
     runs: nodes({ workloads: ['interactive'], faults: ['deposed', 'isolate'] }),
   },
   ...(
