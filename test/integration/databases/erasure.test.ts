@@ -114,6 +114,9 @@ test('compact drops the samples of a driver, and names a virtual table that only
   await db.databases.delete('source');
   await cli('compact', '--skip-vacuum', url);
   expect(found(site.path('data'), 'x')).toEqual(['sample']);
-  expect(await cli('compact', url)).toContain('"boxes"');
+  expect(await runHere(['compact', url])).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('"boxes"'),
+  });
   expect(found(site.path('data'), 'x')).toEqual([]);
 });
