@@ -109,6 +109,22 @@ describe.skipIf(NO_CHROMIUM !== null)(`a node in Chromium ${NO_CHROMIUM ?? ''}`,
     }, 60_000);
   }
 
+  test('the removal of a storage waits for a file that is still open after the shutdown', async () => {
+    await newProfile();
+    const page = await openTab();
+    await start(page, `{ storage: Q.opfs('late'), log: 'warn' }`);
+    const left = await page.evaluate(`(async () => {
+      await node.shutdown();
+      const all = await (await navigator.storage.getDirectory()).getDirectoryHandle('quorlite');
+      const file = await (await all.getDirectoryHandle('late')).getFileHandle('index');
+      const open = await file.createWritable();
+      setTimeout(() => open.abort(), 200);
+      await Q.removeBrowserStorage(Q.opfs('late'));
+      return Array.fromAsync(all.keys());
+    })()`);
+    expect(left).toEqual([]);
+  }, 60_000);
+
   test.each([true, false])(
     'the change feed is turned on by the first call (in a worker: %s)',
     async (inWorker) => {

@@ -36,6 +36,7 @@ export const FOLDER: string = 'quorlite';
 
 /** A closed tab releases its lock with a short delay. */
 export const RELEASE_MS: number = 2_000;
+const RETRY_MS = 20;
 
 export function hasOpfs(): boolean {
   return (
@@ -105,10 +106,23 @@ async function removeData({ kind, name }: BrowserStorage): Promise<void> {
     const root = await navigator.storage.getDirectory();
     const folder = await root.getDirectoryHandle(FOLDER, { create: true });
     for await (const key of folder.keys()) {
-      if (key === name) await folder.removeEntry(name, { recursive: true });
+      if (key === name) await removeWhenClosed(folder, name);
     }
   } catch (error) {
     const { message } = error as Error;
     throw new QuorliteError('STORAGE_FAILED', `opfs:${name}: ${message}`, { cause: error });
+  }
+}
+
+/** A file can outlast its node's lock, for example a spare that was being created during the shutdown. */
+async function removeWhenClosed(folder: FileSystemDirectoryHandle, name: string): Promise<void> {
+  const deadline = AbortSignal.timeout(RELEASE_MS);
+  for (;;) {
+    try {
+      return await folder.removeEntry(name, { recursive: true });
+    } catch (error) {
+      if ((error as Error).name !== 'NoModificationAllowedError' || deadline.aborted) throw error;
+      await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+    }
   }
 }
