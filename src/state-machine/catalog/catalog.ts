@@ -47,7 +47,7 @@ export class Catalog {
   changedIds: DatabaseId[] = [];
   readonly #host: DatabaseHost;
   readonly #shared: SharedPages;
-  readonly #pageTables: PageTables;
+  readonly #pageTables = new PageTables();
   readonly #databaseSections = new DatabaseSections(this.named);
   readonly #expiries = new DueHeap<DatabaseId>();
   readonly #places = new Map<DatabaseId, Place<DatabaseId>>();
@@ -61,7 +61,6 @@ export class Catalog {
     const { settings, sessions, keys, deletedKeys } = host.cluster;
     this.#host = host;
     this.#shared = new SharedPages(store, (page, bytes) => host.engine.pageHash!(page, bytes));
-    this.#pageTables = new PageTables(this.#shared.chunkPool);
     this.sections = [settings, sessions, keys, deletedKeys];
     this.main = this.#newState(MAIN_RECORD, this.sections);
   }

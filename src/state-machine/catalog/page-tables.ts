@@ -6,7 +6,6 @@
 import {
   CHUNK_PAGES,
   type Chunk,
-  type ChunkPool,
   EMPTY_CHUNK,
   PAGE_WORDS,
   type PageTable,
@@ -14,13 +13,7 @@ import {
 import type { ChunkListener } from '../../../wasm/page-store/volumes/volume.ts';
 import { ByteReader, type ByteWriter, malformed } from '../../wire/bytes.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
-import {
-  type FrozenModule,
-  MapSection,
-  requireFormat,
-  type SectionPair,
-  type StateModule,
-} from '../state-module.ts';
+import { MapSection, requireFormat, type SectionPair, type StateModule } from '../state-module.ts';
 
 const TABLE_VERSION = 1;
 /** Exceeds the number of chunks in a table. It is odd, so that small databases spread over the map's shards. */
@@ -33,17 +26,6 @@ interface StoredChunk {
 
 export class PageTables extends MapSection<number, StoredChunk> implements StateModule {
   readonly section = 'page-tables';
-  readonly #pool: ChunkPool;
-
-  constructor(pool: ChunkPool) {
-    super();
-    this.#pool = pool;
-  }
-
-  override freeze(): FrozenModule {
-    this.#pool.share();
-    return super.freeze();
-  }
 
   /** Records the committed chunks of a database. */
   listenerOf(id: DatabaseId): ChunkListener {

@@ -7,36 +7,12 @@ export const PAGE_WORDS = 3;
 export const CHUNK_WORDS: number = CHUNK_PAGES * PAGE_WORDS;
 
 /**
- * The part of a table for `CHUNK_PAGES` consecutive pages. A commit replaces it instead of changing it, so forks, pins
- * and checkpoints share it.
+ * The part of a table for `CHUNK_PAGES` consecutive pages. It never changes once committed, so forks, pins and
+ * checkpoints share it.
  */
 export type Chunk = Int32Array;
 
 export const EMPTY_CHUNK: Chunk = new Int32Array(CHUNK_WORDS);
-
-const SPARE_CHUNKS = 8;
-
-/** Reuses the memory of replaced chunks. Allocating a typed array would take an eighth of a small commit. */
-export class ChunkPool {
-  /** A chunk that was committed in an earlier generation may be shared, and must not be recycled. */
-  generation = 0;
-  readonly #spares: Chunk[] = [];
-
-  /** Must be called before a fork or a checkpoint takes references to committed chunks. */
-  share(): void {
-    this.generation++;
-  }
-
-  copy(chunk: Chunk): Chunk {
-    const spare = this.#spares.pop();
-    spare?.set(chunk);
-    return spare ?? chunk.slice();
-  }
-
-  recycle(chunk: Chunk): void {
-    if (chunk !== EMPTY_CHUNK && this.#spares.length < SPARE_CHUNKS) this.#spares.push(chunk);
-  }
-}
 
 export interface PageTable {
   readonly pageCount: number;

@@ -6,7 +6,6 @@ import { fitsShare } from '../../../src/util/shares.ts';
 import type { PageHasher, PageNumber } from '../../page-store.ts';
 import { grown } from '../slots.ts';
 import type { VersionedPageStore } from '../versions.ts';
-import { ChunkPool } from './page-table.ts';
 
 /** A commit truncates at most this many free pages, which bounds its time. */
 const TRIM_PAGES = 8192;
@@ -24,7 +23,6 @@ interface Retainer {
 export class SharedPages {
   readonly store: VersionedPageStore;
   readonly hash: PageHasher;
-  readonly chunkPool: ChunkPool = new ChunkPool();
   /** The number of pages with a reference. */
   used = 0;
   /** The snapshots of the volumes that retain old page versions. */

@@ -34,7 +34,7 @@ import type { SharedPages } from './shared-pages.ts';
 import { type Snapshot, VolumeSnapshots } from './snapshots.ts';
 import { VolumePin } from './volume-pin.ts';
 
-/** Receives each committed chunk. It is undefined after the end of the volume. See `ChunkPool.share`. */
+/** Receives each committed chunk. It is undefined after the end of the volume. */
 export type ChunkListener = (number: number, chunk: Chunk | undefined, pageCount: number) => void;
 
 /** A chunk in the open transaction. */
@@ -63,8 +63,6 @@ export class Volume implements PageStore, PageTable {
   #hashHi = 0;
   #isOpen = false;
   readonly #drafts = new Map<number, Draft>();
-  /** The pool's generation in which each chunk was committed, by the chunk's number. */
-  readonly #generations: (number | undefined)[] = [];
   #beforeCommit: readonly (() => void)[] = [];
   #onCommit: readonly (() => void)[] = [];
   #onWrite: readonly ((page: PageNumber) => void)[] = [];
@@ -82,7 +80,6 @@ export class Volume implements PageStore, PageTable {
 
   /** Adopts a page table, and shares its pages. No volume may commit between the steps. Throws `CORRUPT`. */
   *load({ chunks, pageCount }: PageTable): Generator<void, void, void> {
-    this.#shared.chunkPool.share();
     for (const [number, chunk] of chunks.entries()) {
       this.#retain(chunk);
       this.#onChunk(number, chunk, pageCount);
@@ -231,7 +228,7 @@ export class Volume implements PageStore, PageTable {
   #draft(number: number): Draft {
     let draft = this.#drafts.get(number);
     if (draft === undefined) {
-      draft = { chunk: this.#shared.chunkPool.copy(this.#committed(number)), staged: [] };
+      draft = { chunk: this.#committed(number).slice(), staged: [] };
       this.#drafts.set(number, draft);
     }
     return draft;
@@ -279,19 +276,10 @@ export class Volume implements PageStore, PageTable {
       this.#publish(number, draft, old);
       this.chunks[number] = draft.chunk;
       this.#onChunk(number, number < count ? draft.chunk : undefined, this.pendingPageCount);
-      this.#recycle(number, old);
     }
     this.chunks.length = count;
     this.#drafts.clear();
     this.#shared.commit();
-  }
-
-  /** Returns a replaced chunk to the pool, unless a fork, a checkpoint or a pin may have it. */
-  #recycle(number: number, old: Chunk): void {
-    const { chunkPool } = this.#shared;
-    const isPinned = this.snapshots.oldestEpoch !== Infinity;
-    if (this.#generations[number] === chunkPool.generation && !isPinned) chunkPool.recycle(old);
-    this.#generations[number] = chunkPool.generation;
   }
 
   #publish(number: number, { chunk, staged }: Draft, old: Chunk): void {
