@@ -140,3 +140,16 @@ test('a replica that restarts from deltas and keeps one database open has the sa
   steady.databases.closeIdle(60_000);
   expect(steady.databases.openCount).toBe(0);
 });
+
+test('a checkpoint has the page tables of its cut, although commits continue while it is written', () => {
+  const main = forked();
+  const insert = within(1, execute('INSERT INTO t VALUES (randomblob(5000))'));
+  apply(main, insert, insert);
+  const hash = main.databases.find('copy')!.databaseHash();
+  const cut = main.cut(0, EMPTY_MEMBERSHIP);
+  apply(main, insert, insert, insert);
+  const restored = openTestMachine({ checkpoint: new MemoryCheckpoint().add(cut).content() });
+  const copy = restored.databases.find('copy')!;
+  expect(copy.databaseHash()).toBe(hash);
+  expect(rowsOf(copy, 'SELECT count(*) FROM t')).toEqual([[3]]);
+});

@@ -178,6 +178,7 @@ export class Catalog {
     // Guards and cached results from an earlier database of this name must not match.
     state.tables.schemaChanged(index);
     this.named.set(record.id, state);
+    this.changed(state);
     return state;
   }
 

@@ -1,11 +1,12 @@
 /** A move whose source or target continues under a new cluster id, possibly without its last steps. */
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import {
   abortMove,
   type MoveOptions,
   type MoveStep,
   moveDatabase,
 } from '../../../src/cli/move/move.ts';
+import { Site as MoveSite } from '../../../src/cli/move/site.ts';
 import { runHere } from '../../support/cli.ts';
 import { Site } from '../../support/restores.ts';
 import { ADD, codeOf, createNotes, NEW_URL, NOTES } from './move-kit.ts';
@@ -54,7 +55,7 @@ async function setUp() {
     expect(await shop('target').queryColumn(NOTES)).toEqual(['first', 'second']);
     await nodes.source.client.databases.delete('shop');
   }
-  return { options, move, shop, recover, moveAndLose, expectMoved };
+  return { sites, nodes, options, move, shop, recover, moveAndLose, expectMoved };
 }
 
 test.for(['source', 'target'] as const)(
@@ -72,6 +73,31 @@ test.for(['source', 'target'] as const)(
     await expectMoved();
   },
 );
+
+test('a full backup after any log entry of a move can be restored', async () => {
+  const { sites, nodes, move } = await setUp();
+  await nodes.source.client.database('shop').counter('visits').add(1);
+  const { step } = MoveSite.prototype;
+  let restores = 0;
+  let previous: Promise<unknown> = Promise.resolve();
+  const spy = vi.spyOn(MoveSite.prototype, 'step');
+  onTestFinished(() => spy.mockRestore());
+  spy.mockImplementation(function (this: MoveSite, ...args) {
+    const next = previous.then(async () => {
+      const result = await step.apply(this, args);
+      for (const side of ['source', 'target'] as const) {
+        await nodes[side].client.backups.create();
+        // A restore that falls back to an older full backup only warns.
+        expect((await sites[side].restored(`restored-${++restores}`)).warnings).toEqual([]);
+      }
+      return result;
+    });
+    previous = next;
+    return next;
+  });
+  await move();
+  expect(restores).toBeGreaterThanOrEqual(18);
+});
 
 test('a target that has lost the activation gets it again', async () => {
   const { move, moveAndLose, expectMoved } = await setUp();
