@@ -32,6 +32,8 @@ describe.skipIf(MISSING_MINIFLARE !== '')('backups to R2', () => {
     const publicKey = await identityToRecipient(identities[0]!);
     const { worker, db, storeAt } = await started({ publicKey, interval: '1h', cron: 'off' });
     await db.execute('INSERT INTO t (a, luck) VALUES (1, randomblob(1500000))');
+    await db.backups.create();
+    // The second full backup repeats the checkpoint, which must not compact the entry where the backup ends.
     const { name } = await db.backups.create();
     await db.execute(INSERT, [2]);
     await worker.kill();

@@ -305,6 +305,8 @@ export class Checkpointer {
     const { stateMachine, raft, appliedMs } = this.#node.replica;
     const { index } = stateMachine.applied;
     const cut = stateMachine.cut(snapshots.newest?.index ?? 0, raft.membership, this.#isThorough);
+    // A thorough checkpoint may precede a full backup, which a restarted leader recognizes as its own by the last entry.
+    const compactable = this.#isThorough ? index - 1 : index;
     this.#isThorough = false;
     this.#lastDeltaBytes = cut.pages.length * PAGE_SIZE;
     this.#appliedMsTried = appliedMs;
@@ -314,7 +316,7 @@ export class Checkpointer {
       (work) => this.#priority.slice(work),
       (error) => {
         if (error === null) this.#priority.taken(appliedMs);
-        this.#written(index, error, done);
+        this.#written(index, compactable, error, done);
       },
       this.#mergeBytes(cut),
     );
@@ -330,7 +332,12 @@ export class Checkpointer {
     return this.#priority.isOverdue ? 0 : MERGED_ALONG_BYTES;
   }
 
-  #written(index: LogIndex, error: Error | null, done: CheckpointCallback): void {
+  #written(
+    index: LogIndex,
+    compactable: LogIndex,
+    error: Error | null,
+    done: CheckpointCallback,
+  ): void {
     const { storage, limits, logger } = this.#node.options;
     const { log, snapshots } = storage;
     this.#running = false;
@@ -352,7 +359,7 @@ export class Checkpointer {
     this.#problem = '';
     this.#node.replica.stateMachine.checkpointed(index);
     this.#scratchThen = limits.pageCacheBytes === 0 ? 0 : this.#scratch();
-    this.#compact();
+    this.#compact(compactable);
     this.upkeep.merge();
     this.#node.storedIdentity.savePeers();
     logger.debug('checkpoint', { index, bytes: snapshots.bytes });
@@ -363,13 +370,13 @@ export class Checkpointer {
   }
 
   /**
-   * Discards the log entries that neither the previous checkpoint nor a live follower needs (rule
-   * S6).
+   * Discards the log entries up to `upTo` that neither the previous checkpoint nor a live follower
+   * needs (rule S6).
    */
-  #compact(): void {
+  #compact(upTo: LogIndex): void {
     const { log, snapshots } = this.#node.options.storage;
     const { raft } = this.#node.replica;
-    let floor = snapshots.previousIndex;
+    let floor = Math.min(upTo, snapshots.previousIndex);
     if (log.bytes < FOLLOWER_BUDGET_BYTES) {
       floor = Math.min(floor, ...this.snapshotsInTransit.values());
       for (const { replica, match, active } of raft.progress()) {
