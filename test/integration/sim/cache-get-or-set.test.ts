@@ -24,6 +24,8 @@ test.each([false, true])(
     const make = async (): Promise<number> => {
       made++;
       await pass(11_000);
+      const claims = db.cache('quorlite.claims slow', { volatile });
+      expect(await (volatile ? claims.keys() : db.locks())).toHaveLength(1);
       return made;
     };
     expect(await Promise.all([1, 2].map(() => cache.getOrSet('n', make)))).toEqual([1, 1]);

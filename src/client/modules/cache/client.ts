@@ -27,7 +27,7 @@ export type * from './contract.ts';
 export function createCaches(
   { change: write, read, list }: ModuleCalls,
   lock: Locks['lock'],
-  { peek }: Pick<Driver, 'peek'>,
+  { peek, pause }: Pick<Driver, 'peek' | 'pause'>,
 ): <T>(name: string, options?: CacheOptions) => Cache<T> {
   return function open<T>(cache: string, kind: CacheOptions = {}): Cache<T> {
     checkOptions('cache', kind, ['volatile', 'encoding']);
@@ -114,7 +114,8 @@ export function createCaches(
             return decode(typeof content === 'string' ? content : new Uint8Array(content));
           },
         };
-        return getOrSet(own, { name: cache, volatile, open, lock }, filling, key, make, options);
+        const claiming = { name: cache, volatile, open, lock, pause };
+        return getOrSet(own, claiming, filling, key, make, options);
       },
     };
     return own;

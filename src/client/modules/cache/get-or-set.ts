@@ -6,6 +6,7 @@
  */
 
 import type { QuorliteError } from '../../../util/error.ts';
+import type { Driver } from '../../driver.ts';
 import type { CallOptions } from '../../statements.ts';
 import type { Locks } from '../locks/client.ts';
 import type { Cache, CacheOptions, CacheResult, GetOrSetOptions } from './contract.ts';
@@ -23,7 +24,7 @@ const MAX_POLL_MS = 250;
 const NO_RESERVATIONS: readonly string[] = ['NOT_SUPPORTED', 'BAD_REQUEST', 'FORBIDDEN'];
 
 /** Dependencies for claiming a key of one cache. */
-export interface Claiming extends CacheOptions, Pick<Locks, 'lock'> {
+export interface Claiming extends CacheOptions, Pick<Locks, 'lock'>, Pick<Driver, 'pause'> {
   readonly name: string;
   open(name: string, options: CacheOptions): Cache;
 }
@@ -57,7 +58,7 @@ export async function getOrSet<T>(
     if (found !== undefined) return found.value;
     const claim = await tryClaim(claiming, key, call);
     if (claim === null) {
-      await new Promise((resolve) => setTimeout(resolve, pause));
+      await claiming.pause(pause, call.signal);
       continue;
     }
     try {
@@ -105,7 +106,7 @@ function claimByLock(
 }
 
 async function claimByEntry(
-  { name, open }: Claiming,
+  { name, open, pause }: Claiming,
   key: string,
   call: CallOptions,
 ): Promise<Claim | null> {
@@ -114,18 +115,22 @@ async function claimByEntry(
   const claims = open(`quorlite.claims ${name.slice(0, 1000).toWellFormed()}`, { volatile: true });
   const first = await claims.set(key, 0, { ...call, ttlMs: CLAIM_MS, onlyIf: 'absent' });
   if (!first.changed) return null;
-  let held: Promise<{ readonly version: number }> = Promise.resolve(first);
-  const renewal = setInterval(() => {
-    held = held.then(async (onlyIf) => {
-      const renewed = await claims.set(key, 0, { ttlMs: CLAIM_MS, onlyIf }).catch(() => null);
-      return renewed?.changed ? renewed : onlyIf;
-    });
-  }, CLAIM_MS / 3);
+  const released = new AbortController();
+  let held: { readonly version: number } = first;
+  async function renew(): Promise<void> {
+    for (;;) {
+      await pause(CLAIM_MS / 3, released.signal);
+      const renewed = await claims.set(key, 0, { ttlMs: CLAIM_MS, onlyIf: held }).catch(() => null);
+      if (renewed?.changed) held = renewed;
+    }
+  }
+  const renewal = renew().catch(() => null);
   return {
     async release() {
-      clearInterval(renewal);
+      released.abort();
+      await renewal;
       // A claim that cannot be removed expires.
-      await claims.delete(key, { onlyIf: await held }).catch(() => null);
+      await claims.delete(key, { onlyIf: held }).catch(() => null);
     },
   };
 }
