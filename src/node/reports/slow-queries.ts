@@ -54,8 +54,11 @@ export class SlowQueries {
     this.#logger = logger;
   }
 
-  /** Sorted by total time, descending. */
+  /** Sorted by total time, descending. Forgets the statements of deleted databases. */
   list(): SlowQuery[] {
+    const databases = this.#core.inside?.replica.stateMachine.databases;
+    for (const [key, { databaseId }] of this.#byShape)
+      if (databaseId && databases?.get(databaseId) === undefined) this.#byShape.delete(key);
     return [...this.#byShape.values()].sort((a, b) => b.totalMs - a.totalMs);
   }
 

@@ -206,7 +206,7 @@ test.for([false, true])(
   },
 );
 
-test('log lines and the doctor name the database', async () => {
+test('log lines and the doctor name the database, until it is deleted', async () => {
   await admin.databases.create('named', { limits: { writeSteps: 1000 } });
   logged.length = 0;
   await expectCode(admin.database('named').execute(`CREATE TABLE t AS ${SLOW}`), 'SQL_TIMEOUT');
@@ -215,6 +215,8 @@ test('log lines and the doctor name the database', async () => {
   const { queries } = await http('GET', '/v1/slow-queries');
   const slow = (queries as { database: string }[]).filter(({ database }) => database === 'named');
   expect(slowQueries({ slow: slow as never, skewMs: 0, url: '' })![1]).toContain('named');
+  await admin.databases.delete('named');
+  expect(JSON.stringify(await http('GET', '/v1/slow-queries'))).not.toContain('named');
 }, 60_000);
 
 test("an import may exceed a tenant's schemaSteps, and a later CREATE TABLE may not", async () => {
