@@ -12,18 +12,37 @@ import { startNode } from '../../../src/runtime/node/start-node.ts';
 import { connect } from '../../../src/runtime/servers/connect.ts';
 import type { RunningNode } from '../../../src/runtime/servers/running-node.ts';
 
-/** Takes several slices and gives few rows. */
-const LONG =
-  'WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c LIMIT 200000) SELECT x FROM c WHERE x % 10000 = 0';
 const READS = 12;
+/** Ten slices. A short read waits for one slice of each running read. */
+const LONG_MS = 200;
 
 let node: RunningNode;
+let longRead: string;
+
+/** Gives 20 rows, each after `steps` iterations. */
+function counting(steps: number): string {
+  return `WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c LIMIT ${20 * steps}) SELECT x FROM c WHERE x % ${steps} = 0`;
+}
+
+/** A read that takes at least `LONG_MS` here. Processor time is not inflated by other processes. */
+async function calibratedRead(): Promise<string> {
+  const steps = 10_000;
+  let fastestMs = LONG_MS;
+  for (let run = 0; run < 10; run++) {
+    const [cpu, start] = [process.cpuUsage(), performance.now()];
+    await node.client.query(counting(steps), [], { consistency: 'stale' });
+    const { user, system } = process.cpuUsage(cpu);
+    fastestMs = Math.min(fastestMs, performance.now() - start, (user + system) / 1000);
+  }
+  return counting(Math.ceil((steps * LONG_MS) / fastestMs));
+}
 
 beforeAll(async () => {
   // Without threads, a row must arrive within a quarter of this, even on a stalled machine.
   const electionMs = 20_000;
   node = await startNode({ listen: '127.0.0.1:0', storage: 'memory', log: 'silent', electionMs });
   await node.client.ready();
+  longRead = await calibratedRead();
 });
 afterAll(() => node.shutdown());
 
@@ -74,7 +93,7 @@ test('long reads over the client protocol do not starve other clients', async ()
   await greedy.ready();
   let done = false;
   const reads = Array.from({ length: READS }, () =>
-    greedy.query(LONG, [], { consistency: 'stale' }),
+    greedy.query(longRead, [], { consistency: 'stale' }),
   );
   const all = Promise.all(reads).finally(() => {
     done = true;
@@ -87,7 +106,7 @@ test('long reads over the client protocol do not starve other clients', async ()
 
 async function pipelineTo(url: string): Promise<void> {
   const { hostname, port } = new URL(url);
-  const body = JSON.stringify({ sql: LONG, consistency: 'stale', timeoutMs: 60_000 });
+  const body = JSON.stringify({ sql: longRead, consistency: 'stale', timeoutMs: 60_000 });
   const head = `POST /v1/query HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\ncontent-length: ${body.length}\r\n\r\n`;
   const socket = connectSocket(Number(port), hostname);
   let answers = '';
@@ -121,7 +140,7 @@ test.each<[string, (port: number) => unknown]>([
 ])(
   'each connection that %s identifies is limited to its share',
   async (_, besideOf) => {
-    const body = JSON.stringify({ sql: LONG, consistency: 'stale', timeoutMs: 60_000 });
+    const body = JSON.stringify({ sql: longRead, consistency: 'stale', timeoutMs: 60_000 });
     const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body };
     let done = false;
     const asked = Array.from({ length: READS }, (_, i) =>
