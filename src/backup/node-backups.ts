@@ -303,6 +303,13 @@ export class NodeBackups implements BackupPart {
     return this.#leading?.shipper.newest?.end.index ?? this.#leaderStatus?.index ?? 0;
   }
 
+  get compactableIndex(): LogIndex | undefined {
+    const { continuous, spoolBytes } = this.#setup.config;
+    if (!continuous || this.#node.options.storage.log.bytes >= spoolBytes) return undefined;
+    // The backup's last entry proves that it has the same history.
+    return Math.max(0, this.#backedUpIndex - 1);
+  }
+
   #lagMs(): number {
     return this.#lag.measure(this.#node.now(), this.#spool.last, this.#backedUpIndex);
   }

@@ -211,6 +211,8 @@ export interface BackupPart {
   ask(request: BackupRequest, timeoutMs: number, isForwarded?: boolean): Promise<unknown>;
   /** Whether the store fails a transfer that stops progressing. */
   readonly detectsStalls?: boolean | undefined;
+  /** A restarted node needs the log after this index to continue the backup. Undefined if it retains none for that. */
+  readonly compactableIndex?: LogIndex | undefined;
   /** Uploads the remaining log before shutdown, for a bounded time. */
   last(done: () => void): void;
 }

@@ -36,6 +36,10 @@ describe.skipIf(MISSING_MINIFLARE !== '')('backups to R2', () => {
     // The second full backup repeats the checkpoint, which must not compact the entry where the backup ends.
     const { name } = await db.backups.create();
     await db.execute(INSERT, [2]);
+    // Nor may later checkpoints compact the entries that wait for upload.
+    await db.snapshot();
+    await db.counter('visits').add(1);
+    await db.snapshot();
     await worker.kill();
     await worker.start();
     expect(await db.backups.flush()).toMatchObject({ name });

@@ -69,7 +69,9 @@ export class ChainWriter {
   async shipTo(index: LogIndex): Promise<void> {
     while (this.end.index < index && this.broken === '') {
       const piece = this.#deps.spool.pieceAfter(this.end, Math.min(this.#pieceBytes, PIECE_BYTES));
-      if (piece === null) this.broken = 'the log waiting for upload exceeded backup.spoolBytes';
+      if (piece === null)
+        this.broken =
+          'the log waiting for upload exceeded backup.spoolBytes, or was compacted before a restart';
       else if (await this.#write(piece)) {
         this.#contested ??= piece.header;
         this.logBytes += piece.bytes.length;

@@ -36,6 +36,7 @@ const PRUNE_MS = 3_600_000;
 const CHECK_MS = 60_000;
 const LOG_PAUSE_MS = 5000;
 const COPY_PAUSE_MS = 60_000;
+const NEW_CHAIN = 'cannot continue the backup, starting a new one';
 
 /** What `Shipper` needs from its node. */
 interface ShipperNode extends FullBackupNode {
@@ -145,7 +146,7 @@ export class Shipper {
 
   async #takeOver(): Promise<void> {
     if (this.#hasTakenOver) return;
-    const { node, store, schedule, catchUp } = this.#deps;
+    const { node, config, store, schedule, catchUp } = this.#deps;
     const names = await chainNames(store);
     const cluster = formatId(node.identity.cluster);
     const own = names.filter((name) => name.startsWith(cluster));
@@ -159,6 +160,10 @@ export class Shipper {
     if (found !== undefined) {
       this.#chain = new ChainWriter(this.#deps, found);
       this.copyAt = schedule(found.bases.at(-1)!.takenAt);
+    } else if (chains.length > 0 && config.continuous) {
+      const { name, end } = chains.at(-1)!;
+      const reason = "it has another key, or its last entry is not in this node's log";
+      node.options.logger.warn(NEW_CHAIN, { name, index: end.index, reason });
     } else if (own.length === 0 && foreign.length > 0) {
       const fields = { to: store.label, backups: foreign.length };
       node.options.logger.warn(
@@ -230,7 +235,7 @@ export class Shipper {
       await chain.shipTo(index);
       if (chain.broken === '') return { chain, piece: chain.pieceAfter(index) };
       const fields = { name: chain.name, index: chain.end.index, reason: chain.broken };
-      node.options.logger.warn('cannot continue the backup, starting a new one', fields);
+      node.options.logger.warn(NEW_CHAIN, fields);
     }
     const name = newChainName(
       formatId(node.identity.cluster),

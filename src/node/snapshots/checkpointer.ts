@@ -1,12 +1,13 @@
 /**
- * Decides when to take a checkpoint, and how much log to retain for slow followers. A checkpoint is
- * cut in O(1) and written in time slices, so it never stalls writes or heartbeats.
+ * Decides when to take a checkpoint, and how much log to retain for slow followers and backups. A
+ * checkpoint is cut in O(1) and written in time slices, so it never stalls writes or heartbeats.
  */
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { TimerHandle } from '../../platform/contract.ts';
 import type { CheckpointCut } from '../../storage/contract.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
+import type { BackupPart } from '../backup-contract.ts';
 import type { Callback } from '../contract.ts';
 import type { PartOptions } from '../part-options.ts';
 import type { LinkTimeouts } from '../peers/link-timeouts.ts';
@@ -15,7 +16,7 @@ import type { Replica } from '../replica/replica.ts';
 import { CheckpointPriority } from './checkpoint-priority.ts';
 import { CheckpointUpkeep } from './checkpoint-upkeep.ts';
 
-/** Log retained for a live but slow follower, to spare it a snapshot. */
+/** Log retained for a live but slow follower, to spare it a snapshot, and for a backup that lags. */
 const FOLLOWER_BUDGET_BYTES = 64 * 1024 * 1024;
 /**
  * A checkpoint merges older files up to this size itself. Larger ones are merged in the background.
@@ -64,6 +65,7 @@ interface CheckpointerNode {
     | 'throttleApplying'
   >;
   readonly timeouts: LinkTimeouts;
+  readonly backups: Pick<BackupPart, 'compactableIndex'> | undefined;
   readonly storedIdentity: NodeIdentity;
   now(): number;
 }
@@ -88,6 +90,8 @@ export class Checkpointer {
   #repeats = false;
   /** The next checkpoint has every record. */
   #isThorough = false;
+  /** The running checkpoint was requested to free the log, so it retains nothing for a backup. */
+  #freesLog = false;
   #lastAt: number;
   #logBytesThen: number;
   /** The bulk writes since the last cut. */
@@ -294,6 +298,7 @@ export class Checkpointer {
       return;
     }
     this.#running = true;
+    this.#freesLog = this.#repeats && !this.#isThorough;
     this.#repeats = false;
     if (applying) applyWaiters.wait(index + 1, () => this.#cut(done));
     else this.#cut(done);
@@ -305,8 +310,6 @@ export class Checkpointer {
     const { stateMachine, raft, appliedMs } = this.#node.replica;
     const { index } = stateMachine.applied;
     const cut = stateMachine.cut(snapshots.newest?.index ?? 0, raft.membership, this.#isThorough);
-    // A thorough checkpoint may precede a full backup, which a restarted leader recognizes as its own by the last entry.
-    const compactable = this.#isThorough ? index - 1 : index;
     this.#isThorough = false;
     this.#lastDeltaBytes = cut.pages.length * PAGE_SIZE;
     this.#appliedMsTried = appliedMs;
@@ -316,7 +319,7 @@ export class Checkpointer {
       (work) => this.#priority.slice(work),
       (error) => {
         if (error === null) this.#priority.taken(appliedMs);
-        this.#written(index, compactable, error, done);
+        this.#written(index, error, done);
       },
       this.#mergeBytes(cut),
     );
@@ -332,12 +335,7 @@ export class Checkpointer {
     return this.#priority.isOverdue ? 0 : MERGED_ALONG_BYTES;
   }
 
-  #written(
-    index: LogIndex,
-    compactable: LogIndex,
-    error: Error | null,
-    done: CheckpointCallback,
-  ): void {
+  #written(index: LogIndex, error: Error | null, done: CheckpointCallback): void {
     const { storage, limits, logger } = this.#node.options;
     const { log, snapshots } = storage;
     this.#running = false;
@@ -359,7 +357,7 @@ export class Checkpointer {
     this.#problem = '';
     this.#node.replica.stateMachine.checkpointed(index);
     this.#scratchThen = limits.pageCacheBytes === 0 ? 0 : this.#scratch();
-    this.#compact(compactable);
+    this.#compact();
     this.upkeep.merge();
     this.#node.storedIdentity.savePeers();
     logger.debug('checkpoint', { index, bytes: snapshots.bytes });
@@ -370,15 +368,16 @@ export class Checkpointer {
   }
 
   /**
-   * Discards the log entries up to `upTo` that neither the previous checkpoint nor a live follower
-   * needs (rule S6).
+   * Discards the log entries that are not needed by the previous checkpoint (rule S6), a live
+   * follower or the backup.
    */
-  #compact(upTo: LogIndex): void {
+  #compact(): void {
     const { log, snapshots } = this.#node.options.storage;
     const { raft } = this.#node.replica;
-    let floor = Math.min(upTo, snapshots.previousIndex);
+    let floor = snapshots.previousIndex;
     if (log.bytes < FOLLOWER_BUDGET_BYTES) {
       floor = Math.min(floor, ...this.snapshotsInTransit.values());
+      if (!this.#freesLog) floor = Math.min(floor, this.#node.backups?.compactableIndex ?? floor);
       for (const { replica, match, active } of raft.progress()) {
         // Each quorum check clears `active` until the next response.
         if (active || this.#node.timeouts.movingLink(replica)) floor = Math.min(floor, match);

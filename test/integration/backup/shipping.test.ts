@@ -16,6 +16,7 @@ import { type BackupConfig, type Client, startNode } from '../../../src/exports/
 import { createServerCodec, openServerStore } from '../../../src/runtime/servers/backup-store.ts';
 import { INSERT, nodeWith, replayed, scratch } from '../../support/backups.ts';
 import { LOAD_PAUSE_MS } from '../../support/campaign.ts';
+import { runHere } from '../../support/cli.ts';
 import { eventually } from '../../support/process-cluster.ts';
 import { FaultyS3 } from './faulty-s3.ts';
 
@@ -103,6 +104,26 @@ test('a full backup requested during an outage captures the state when the store
   await copy;
   const [, ...later] = await listChains(store);
   expect(later.map(({ bases }) => bases[0]!.index)).toEqual([index]);
+});
+
+test('a restarted node that lacks the end of its backup warns of the new one', async (t) => {
+  const { node, store, config, dataDir } = await onS3(t);
+  await node.shutdown();
+  const without = await startNode({ dataDir, listen: '127.0.0.1:0', log: 'silent' });
+  t.onTestFinished(() => without.shutdown());
+  await without.client.execute(INSERT, [1]);
+  expect(await runHere(['compact', without.url])).toMatchObject({ code: 0 });
+  await without.shutdown();
+  const log = { debug() {}, info() {}, warn: vi.fn(), error() {} };
+  const restarted = await startNode({ backup: config, dataDir, log });
+  t.onTestFinished(() => restarted.shutdown());
+  await restarted.client.backups.flush(PATIENT);
+  const [old] = await listChains(store);
+  expect(log.warn).toHaveBeenCalledWith(
+    'cannot continue the backup, starting a new one',
+    expect.objectContaining({ name: old!.name, index: old!.end.index }),
+  );
+  expect(await replayed(store)).toEqual([1]);
 });
 
 test('a conflicting log piece from another writer starts a new backup', async (t) => {
