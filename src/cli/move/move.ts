@@ -323,7 +323,10 @@ export async function abortMove(options: AbortOptions): Promise<boolean> {
   const source = new Site('source', options.source, name, deadlineOf(options));
   const target = options.target && new Site('target', options.target, name, deadlineOf(options));
   const { database } = await source.describe();
-  if (database === null) throw noSuchDatabase(name);
+  if (database === null) {
+    const hint = `if the target lists a copy as incoming, delete it there: quorlite databases delete ${name}`;
+    throw amendError(noSuchDatabase(name), { hint });
+  }
   const origin = originOf(await source.clusterId(), database.id);
   if (!force && database.outgoing?.committedAt === undefined) {
     // A recovered source may have lost its commit. An unreachable target must not prevent the abort.

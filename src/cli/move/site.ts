@@ -18,6 +18,7 @@ export class Site {
   readonly #options: CallOptions & { readonly timeoutMs: number };
   readonly #driver: Driver;
   readonly #calls: ModuleCalls;
+  #reads = 0;
 
   constructor(
     role: 'source' | 'target',
@@ -46,7 +47,8 @@ export class Site {
   }
 
   async read(operation: ModuleOperation, ...args: SqlInput[]): Promise<SqlValue[]> {
-    const call = { operation, params: [this.#name, ...args] };
+    const request = `${this.#reads++} ${this.#driver.random()}`;
+    const call = { operation, params: [this.#name, request, ...args] };
     const options = { ...this.#options, consistency: 'linearizable' } as const;
     return (await this.#retrying(() => this.#calls.read(call, options)))[0]!;
   }

@@ -13,6 +13,7 @@ import {
   MAX_HASHED_PAGES,
   MAX_SENT_PAGES,
   type MoveFacts,
+  type Outgoing,
   READ_HASHES,
   READ_PAGES,
   READ_RECORDS,
@@ -22,7 +23,7 @@ import * as Since from '../../wire/since.ts';
 import type { BoundValue, SqlValue } from '../../wire/value.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import type { DatabaseHost, DatabaseState } from '../database-state.ts';
-import { integerIn } from '../modules/arguments.ts';
+import { integerIn, textIn } from '../modules/arguments.ts';
 import { movedKeyOf, movedKeys } from './arrival.ts';
 import { RecordSender, type RecordSource } from './record-sender.ts';
 import { movableNameIn, superseded } from './steps.ts';
@@ -30,6 +31,14 @@ import { movableNameIn, superseded } from './steps.ts';
 const MAX_PART_BYTES = 1024 * 1024;
 /** The length of the row of `readRecords`. */
 export const RECORDS_COLUMNS = 4;
+
+/** Exceeds the number of reads that the command has in flight. */
+const RECENT_ROWS = 4;
+/**
+ * A source's last responses by request id, until its move changes state. A request that is sent again after a lost connection
+ * gets the same bytes, so their transfer resumes although the database has changed.
+ */
+const recentRows = new WeakMap<Outgoing, Map<string, SqlValue[]>>();
 
 /** The statistic that each capacity setting bounds. */
 const USAGE = {
@@ -57,14 +66,28 @@ export function readForMove(
   if (host.cluster.settings.level < Since.moves)
     throw new QuorliteError('NOT_SUPPORTED', `a move needs ${releaseOf(Since.moves)} on all nodes`);
   if (!Array.isArray(given)) throw badRequest(`${read} takes a list of values`);
-  const [name, ...args] = given as BoundValue[];
+  const [name, request, ...args] = given as BoundValue[];
   const state = host.catalog.find(movableNameIn(name));
   if (read === DESCRIBE.name) return [JSON.stringify(describe(host, state))];
   if (state === undefined) throw noSuchDatabase(name as string);
-  if (read === READ_RECORDS.name) return readRecords(host, state, args);
-  if (read === READ_HASHES.name) return [withPin(state, (pin) => readHashes(pin, args))];
-  if (read === READ_PAGES.name) return [withPin(state, (pin) => readPages(pin, args))];
+  const id = textIn(request, 'a request id', 64);
+  const recent = recentRowsOf(state.record.outgoing);
+  const earlier = recent.get(id);
+  if (earlier !== undefined) return earlier;
+  function keep(row: SqlValue[]): SqlValue[] {
+    if (recent.set(id, row).size > RECENT_ROWS) recent.delete(recent.keys().next().value!);
+    return row;
+  }
+  if (read === READ_RECORDS.name) return readRecords(host, state, args, keep);
+  if (read === READ_HASHES.name) return keep([withPin(state, (pin) => readHashes(pin, args))]);
+  if (read === READ_PAGES.name) return keep([withPin(state, (pin) => readPages(pin, args))]);
   throw malformed(`read ${read}`);
+}
+
+function recentRowsOf(move: Outgoing | undefined): Map<string, SqlValue[]> {
+  const rows = (move && recentRows.get(move)) ?? new Map();
+  if (move !== undefined) recentRows.set(move, rows);
+  return rows;
 }
 
 function withPin<T>(state: DatabaseState, read: (pin: Pin) => T): T {
@@ -136,6 +159,7 @@ function* readRecords(
   host: Host,
   state: DatabaseState,
   args: readonly BoundValue[],
+  keep: (row: SqlValue[]) => SqlValue[],
 ): Steps<SqlValue[]> {
   const [run, part, size] = args;
   const partBytes = integerIn(size, 'a size', 1, MAX_PART_BYTES);
@@ -161,7 +185,7 @@ function* readRecords(
   const bytes = yield* sender.take(partBytes);
   sending.parts = (part as number) + 1;
   sending.checksum = crc32c(bytes, 0, bytes.length, sending.checksum);
-  return [bytes, sending.checksum, sending.elapsed, Number(!sender.isInPass)];
+  return keep([bytes, sending.checksum, sending.elapsed, Number(!sender.isInPass)]);
 }
 
 function usedKeys({ cluster }: Host, { record, modules }: DatabaseState): RecordSource['keys'] {

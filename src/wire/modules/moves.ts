@@ -59,7 +59,7 @@ export function isMoveStep(code: number): boolean {
   );
 }
 
-// Reads, which never enter the log and so have no code. Each starts with the name, and returns one row.
+// Reads, which never enter the log and so have no code. Each starts with the name and a unique request id, and returns one row.
 
 /** Returns a `MoveFacts` as JSON. */
 export const DESCRIBE: ModuleOperation = step(0, 'describe');

@@ -4,6 +4,7 @@ import { createInterface } from 'node:readline';
 import { expect, onTestFinished, test } from 'vitest';
 import { STEP_NOTES } from '../../../src/cli/move/command.ts';
 import { ended, run, start } from '../../support/cli.ts';
+import { freePorts } from '../../support/process-cluster.ts';
 import { SlowLink } from '../../support/slow-link.mjs';
 import { ADD, codeOf, createNotes, NOTES, withTwoNodes } from './move-kit.ts';
 
@@ -50,6 +51,53 @@ test('a part may take longer than the default timeout', { timeout: 240_000 }, as
     move('down', await relay(from.url, slow), to.url),
     move('up', from.url, await relay(to.url, slow)),
   ]);
+});
+
+test.for(['pages', 'records'])(
+  'changing %s cross a link that is cut before any part is complete',
+  { timeout: 120_000 },
+  async (kind) => {
+    const link = new SlowLink({ bitsPerSecond: 4e6 });
+    const listen = `127.0.0.1:${(await freePorts(1))[0]}`;
+    // Otherwise the command would reconnect directly.
+    const advertise = await link.relay(`http://${listen}`);
+    const { from, to, shop, moved } = await withTwoNodes({ listen, advertise });
+    await from.db.settings.set({ changeMs: 0 });
+    for (let n = 0; n < 20; n++) {
+      const bytes = randomBytes(100_000);
+      if (kind === 'pages') await shop.execute('INSERT INTO filler VALUES (?)', [bytes]);
+      else await shop.cache('large').set(`${n}`, bytes);
+    }
+    let cutAt = 0;
+    const writes: Promise<string>[] = [];
+    const timer = setInterval(() => {
+      if (link.bytesDown < cutAt + 600_000) return;
+      cutAt = link.bytesDown;
+      writes.push(codeOf(shop.execute(ADD, ['meanwhile'])));
+      link.cut();
+    }, 20);
+    onTestFinished(() => {
+      clearInterval(timer);
+      return link.close();
+    });
+    const env = { QUORLITE_TOKEN: from.secret, QUORLITE_TO_TOKEN: to.secret };
+    const args = ['databases', 'move', 'shop', '--to', to.url, advertise];
+    const { code, stderr } = await run(args, { env });
+    expect(code, stderr).toBe(0);
+    const applied = (await Promise.all(writes)).filter((result) => result === 'ok');
+    expect(applied.length).toBeGreaterThan(0);
+    expect(await moved.queryColumn(NOTES)).toHaveLength(applied.length);
+    expect(await moved.cache('large').keys()).toHaveLength(kind === 'records' ? 20 : 0);
+  },
+);
+
+test('an abort without its source says how to delete the copy', async () => {
+  const { from, to, command } = await withTwoNodes();
+  const target = ['--to', to.url, '--to-token', to.secret];
+  await command(...target, '--reserve');
+  await from.db.databases.delete('shop');
+  expect((await command(...target, '--abort')).stderr).toContain('quorlite databases delete shop');
+  expect(await to.db.databases.delete('shop')).toBe(true);
 });
 
 test('a command that loses its terminal ends its pause', async () => {

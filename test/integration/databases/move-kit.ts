@@ -7,7 +7,7 @@ import {
   moveDatabase,
 } from '../../../src/cli/move/move.ts';
 import type { Client } from '../../../src/client/contract.ts';
-import { connect, startNode } from '../../../src/exports/index.ts';
+import { connect, type NodeConfig, startNode } from '../../../src/exports/index.ts';
 import type { QuorliteError } from '../../../src/util/error.ts';
 import { runHere } from '../../support/cli.ts';
 import { keepDriving, ServedCluster } from '../../support/virtual-clients.ts';
@@ -87,7 +87,7 @@ export function codeOf(call: Promise<unknown>): Promise<string> {
 }
 
 /** A node in this process, with the change feed on. */
-export async function realSite(secret: string) {
+export async function realSite(secret: string, more: NodeConfig = {}) {
   const logged: unknown[] = [];
   const write = (event: string, fields?: object): void => void logged.push([event, fields]);
   const node = await startNode({
@@ -95,6 +95,7 @@ export async function realSite(secret: string) {
     listen: '127.0.0.1:0',
     secretApi: secret,
     log: { debug: write, info: write, warn: write, error: write },
+    ...more,
   });
   onTestFinished(() => node.shutdown());
   await node.client.settings.set({ changeMs: 3_600_000 });
@@ -121,8 +122,8 @@ export async function realSite(secret: string) {
   return { db: node.client, url, secret, logged, connectTo, http, cli };
 }
 
-export async function withTwoNodes() {
-  const from = await realSite('the secret of the source');
+export async function withTwoNodes(source: NodeConfig = {}) {
+  const from = await realSite('the secret of the source', source);
   const to = await realSite('the secret of the target');
   const shop = await createNotes(from.db, 'shop');
   const command = (...flags: string[]) => from.cli('databases', 'move', 'shop', ...flags);
