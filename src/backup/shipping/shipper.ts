@@ -115,7 +115,7 @@ export class Shipper {
       this.#chain?.base != null && this.#chain.broken === '' && this.#chain.end.index >= index;
     this.#checkAt = 0;
     await this.log.run();
-    if (!isBackedUp() && this.copy.failure === null) {
+    if (!isBackedUp() && this.copy.running && this.copy.failure === null) {
       await this.copy.running;
       await this.log.run();
     }
