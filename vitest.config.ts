@@ -32,6 +32,7 @@ export default defineConfig({
       'test/support/inline-exports.ts',
       'test/support/no-file-hooks.ts',
       'test/support/restore-environment.ts',
+      'test/support/stalls.ts',
     ],
     // Files share their worker's loaded modules, so a test must restore any global that it changes.
     isolate: false,
