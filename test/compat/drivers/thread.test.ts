@@ -230,11 +230,15 @@ test('the garbage collector releases the lock of a connection, and the snapshot 
     const { DatabaseSync } = await import(${driver});
     [self.writer, self.reader] = [1, 2].map(() => new DatabaseSync('app.db'));
     self.writer.exec('CREATE TABLE t (v); INSERT INTO t VALUES (1), (2)');
-    self.reader.prepare('SELECT v FROM t').iterate().next();
-    new DatabaseSync('app.db').exec('BEGIN; INSERT INTO t VALUES (100)')`);
+    self.rows = self.reader.prepare('SELECT v FROM t').iterate();
+    self.rows.next();
+    self.holder = new DatabaseSync('app.db');
+    self.holder.exec('BEGIN; INSERT INTO t VALUES (100)');
+    gc()`);
   expect(await app.failure(`self.writer.exec('INSERT INTO t VALUES (3)')`)).toMatchObject({
     errcode: 5,
   });
+  await app.run('self.rows = self.holder = null');
   await eventually(() =>
     app.run(`gc(); self.writer.exec('INSERT INTO t VALUES (3)'); return true`).catch(() => false),
   );
