@@ -19,7 +19,7 @@ spec:
         - { topologyKey: topology.kubernetes.io/zone, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway, labelSelector: { matchLabels: { app: quorlite } } }
       containers:
         - name: quorlite
-          image: quorlite:0.5.0
+          image: quorlite:0.6.0
           envFrom: [{ secretRef: { name: quorlite } }] # QUORLITE_SECRET_RAFT, QUORLITE_SECRET_API
           env:
             - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }

@@ -58,6 +58,7 @@ export const ERROR_STATUS = {
   READ_ONLY: 409,
   MOVED: 410,
   ENCRYPTION_KEY: 500,
+  KEY_REFUSED: 409,
 } as const;
 
 /** A stable error code. `docs/reference/errors.md` describes the cause and remedy of each. */

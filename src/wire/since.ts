@@ -132,3 +132,14 @@ export const lockQueues = 5;
 export const volatileCatalog = 5;
 /** The PRAGMAs of `sequences.ts`, the ids that they make tables generate, and those ids in transcripts. */
 export const sequences = 5;
+
+// Release 0.6
+
+/** The idempotency keys of `short-key.ts` expire after minutes, and have their own budget. */
+export const shortKeys = 6;
+/** An idempotency key is recognized across the JWTs of one subject. */
+export const subjectKeys = 6;
+/** At a limit, the longest-idle session is evicted, and its id cannot be opened again. */
+export const sessionEviction = 6;
+/** The `edit` right cannot evade a trigger with a conflict clause. */
+export const conflictClauses = 6;

@@ -16,6 +16,7 @@ export const RELEASED_LEVELS: { readonly [commit: string]: number } = {
   '55af0e44': 2,
   '3518af9e': 3,
   d56d9884: 4,
+  '4ece1772': 5,
 };
 
 /** The commits that were released, oldest first. */
