@@ -1,6 +1,6 @@
 /**
  * The request loop of `connectSql`, which rotates through the nodes under the shared retry policy.
- * Every attempt of a write has the same idempotency key.
+ * A write keeps its idempotency key once an attempt may have been applied.
  */
 
 import { type Outcome, QuorliteError } from '../../util/error.ts';
@@ -24,6 +24,7 @@ import {
   withOutcome,
   withSqliteDetails,
 } from './retry-policy.ts';
+import type { WriteKey } from './sql-client-key.ts';
 import { holderChanged, type IssuedToken, TokenSource } from './token-source.ts';
 import { webClock } from './web-clock.ts';
 
@@ -33,7 +34,7 @@ export interface HttpCall {
   readonly body: { readonly [name: string]: unknown } | null;
   readonly limits: CallLimits;
   /** The idempotency key of a write; null for a read. */
-  readonly key: string | null;
+  readonly key: WriteKey | null;
 }
 
 export interface ResponseBody {
@@ -124,6 +125,10 @@ export class HttpExchange {
       if (source instanceof TokenSource) error = source.checkRefusal(issued!, error);
       if (signal?.aborted) throw aborted(signal, call.key ? 'unknown' : 'not-applied');
       const { again, outcome } = judge(retry, { error, decided: DECIDED.test(error.code) });
+      if (call.key && error.code === 'KEY_REFUSED') {
+        if (outcome === 'not-applied' && call.key.fallBack()) continue;
+        throw refusedInDoubt(error);
+      }
       if (!again) throw withOutcome(error, outcome);
       // Another call may already have advanced to the next node.
       if (this.#first === urlIndex) this.#first = (urlIndex + 1) % this.#options.urls.length;
@@ -147,11 +152,11 @@ export class HttpExchange {
     const timeoutMs = mayWaitLong ? undefined : nodeTimeoutMs(left);
     const headers: Record<string, string> = { 'content-type': 'application/json' };
     if (token !== undefined) headers['authorization'] = bearerHeader(token);
-    if (key) headers['idempotency-key'] = key;
     const sent = body && jsonText({ ...body, timeoutMs });
     const outcome = key ? 'unknown' : 'not-applied';
     const finished = new AbortController();
     const bytes = sent?.length ?? 0;
+    if (key) headers['idempotency-key'] = key.forAttempt(bytes, limits.timeoutMs);
     // `fetch` does not report the progress of an upload. It is presumed while its node responds.
     let uploadsUntil = bytes > UPLOAD_BYTES ? performance.now() + bytes / SLOWEST_BYTES_PER_MS : 0;
     let hasProgressed = false;
@@ -227,6 +232,15 @@ function restartingTimer(
   }, timeoutMs / POLLS);
   finished.addEventListener('abort', () => clearInterval(timer));
   return expired.signal;
+}
+
+function refusedInDoubt(cause: QuorliteError): QuorliteError {
+  const message = 'the cluster refused the key of a write that may already have been applied';
+  return new QuorliteError('KEY_REFUSED', message, {
+    outcome: 'unknown',
+    cause,
+    hint: "check the data before you repeat the write, and check this client's clock",
+  });
 }
 
 function slowTransfer(outcome: Outcome, cause: unknown): QuorliteError {

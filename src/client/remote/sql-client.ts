@@ -5,7 +5,6 @@
 
 import type { ClusterStatus } from '../../node/contract.ts';
 import { badRequest } from '../../util/error.ts';
-import { hexOf } from '../../util/hex.ts';
 import { withoutCredentials } from '../../util/redact-url.ts';
 import type { TokenFunction } from '../../wire/access/token-format.ts';
 import { refuseForeignLock } from '../../wire/modules/locks/fencing.ts';
@@ -36,6 +35,7 @@ import {
   statementFromJson,
   statementsFromJson,
 } from './http-json.ts';
+import { WriteKey } from './sql-client-key.ts';
 import { HttpExchange, type ResponseBody } from './sql-client-requests.ts';
 
 /** The subset of {@link Client} that `connectSql` implements. */
@@ -68,8 +68,6 @@ export interface SqlClientOptions {
 
 /** A write without this keyword returns no rows. */
 const RETURNING = /returning/i;
-/** Random bytes in an idempotency key. */
-const KEY_BYTES = 16;
 
 /**
  * Creates a small SQL-only client that sends each call as an HTTP request. Use it where bundle size
@@ -145,7 +143,7 @@ export function connectSql(
     options: ExecuteOptions | undefined,
     read: (response: ResponseBody) => T,
   ): Promise<T> {
-    const key = hexOf(crypto.getRandomValues(new Uint8Array(KEY_BYTES)));
+    const key = new WriteKey();
     const limits = callLimits(options);
     if (!wantsArrays(options) && knowsFormat && texts.some((sql) => RETURNING.test(sql))) {
       try {

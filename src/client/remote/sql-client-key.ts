@@ -1,0 +1,47 @@
+/**
+ * The idempotency key of one `connectSql` write. It is a short key, which the cluster soon forgets, unless the write may take
+ * too long for one or the cluster refuses it.
+ */
+import { hexOf } from '../../util/hex.ts';
+import { SLOWEST_BYTES_PER_MS } from '../../util/slow-transfer.ts';
+import { SHORT_KEY_RETRY_MS, shortKey } from '../../wire/short-key.ts';
+
+const RANDOM_BYTES = 16;
+/** The slowest link can send this twice while a short key's record is sure to be kept. */
+const MAX_SHORT_BODY = (SHORT_KEY_RETRY_MS * SLOWEST_BYTES_PER_MS) / 2;
+
+export class WriteKey {
+  #text: string | null = null;
+  /** When the short key was first sent, by both clocks. Null for an ordinary key. */
+  #sent: { readonly date: number; readonly monotonicMs: number } | null = null;
+
+  /** The first attempt decides the key, and the others repeat it. */
+  forAttempt(bodyLength: number, timeoutMs: number): string {
+    if (this.#text !== null) return this.#text;
+    this.#text = randomText();
+    if (bodyLength <= MAX_SHORT_BODY && timeoutMs <= SHORT_KEY_RETRY_MS) {
+      this.#sent = { date: Date.now(), monotonicMs: performance.now() };
+      this.#text = shortKey(this.#sent.date, this.#text);
+    }
+    return this.#text;
+  }
+
+  /**
+   * Replaces a refused short key with an ordinary one. Returns false if it is too late: a browser or a proxy may have sent the
+   * request twice, and the cluster may have dropped the record of the first.
+   */
+  fallBack(): boolean {
+    const sent = this.#sent;
+    if (sent === null) return false;
+    // The date can be set back, and the monotonic clock can stop while the device sleeps.
+    const elapsedMs = Math.max(Date.now() - sent.date, performance.now() - sent.monotonicMs);
+    if (elapsedMs >= SHORT_KEY_RETRY_MS) return false;
+    this.#sent = null;
+    this.#text = randomText();
+    return true;
+  }
+}
+
+function randomText(): string {
+  return hexOf(crypto.getRandomValues(new Uint8Array(RANDOM_BYTES)));
+}
