@@ -5,7 +5,7 @@ import type { Clock } from '../../platform/contract.ts';
 import type { Raft } from '../../raft/contract.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { ByteReader, type ByteWriter } from '../../wire/bytes.ts';
-import { readBatchHeader, readCommand } from '../../wire/command.ts';
+import { KEY_HASH_BYTES, readBatchHeader, readCommand } from '../../wire/command.ts';
 import { type EntryKind, entryPayload, stampEntry } from '../../wire/entry.ts';
 import { COMMIT_CODE, Op, readOperation, writeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
@@ -353,6 +353,52 @@ test('the leader also omits repeated SQL of forwarded writes', () => {
   leader.write(10_000, 4);
   leader.pass(1);
   expect(leader.texts).toEqual(['xxx', null, null, 'xxxx', null, 'xxx', 'xxxx']);
+});
+
+describe.each([
+  ['SESSION_EXPIRED', 'session', 'RESULT_NOT_KEPT', 'unknown'],
+  ['KEY_REFUSED', 'key', 'KEY_REFUSED', 'unknown'],
+  ['OVERLOADED', 'key', 'OVERLOADED', 'unknown'],
+  ['READ_ONLY', 'key', 'READ_ONLY', 'unknown'],
+  ['READ_ONLY', 'session', 'READ_ONLY', 'not-applied'],
+  ['SQL_CONSTRAINT', 'key', 'SQL_CONSTRAINT', 'not-applied'],
+] as const)('%s from the log, for a write with a %s', (code, by, ...resent) => {
+  const refusal = { ok: false, index: 1, error: new QuorliteError(code, 'refused') } as const;
+
+  function forwarded(): Stage {
+    const stage = new Stage();
+    const key = { scope: '', key: 'k', hash: new Uint8Array(KEY_HASH_BYTES) };
+    stage.proposals.submit(
+      { operation: (out) => writeOperation(out, { op: 'execute', sql: 'x' }), timeoutMs: 10_000 },
+      by === 'key' ? { ...NO_SESSION, key } : { session: 1, sequence: 1, acknowledged: 1 },
+      (outcome) => stage.outcomes.set(1, outcome),
+    );
+    stage.follow(LEADER);
+    return stage;
+  }
+
+  test('is not applied if no other attempt is in doubt', () => {
+    const stage = forwarded();
+    stage.refuse(1, 'NOT_LEADER', 'not-applied');
+    stage.flush();
+    stage.proposals.forwardedOutcome(2, refusal);
+    expect(stage.answer(1)).toEqual([code, 'not-applied']);
+  });
+
+  test.each([1, 2])(`is ${resent[1]} as the response to attempt %i of two`, (id) => {
+    const stage = forwarded();
+    stage.pass(1000);
+    stage.proposals.forwardedOutcome(id, refusal);
+    expect(stage.answer(1)).toEqual(resent);
+  });
+
+  test(`is ${resent[1]} if the follower has become the leader`, () => {
+    const stage = forwarded();
+    stage.lead();
+    stage.flush();
+    stage.proposals.failed(stage.proposals.takeWaiters(1, 1)![0]!, refusal);
+    expect(stage.answer(1)).toEqual(resent);
+  });
 });
 
 /** A `NodeSession` on a leader. `apply` completes the only write of an entry, and returns its operation. */

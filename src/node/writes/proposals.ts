@@ -56,9 +56,11 @@ import { PendingWrites } from './pending-writes.ts';
 import type { ProposalsOptions } from './proposals-options.ts';
 import type { Stamper } from './timestamps.ts';
 import {
+  afterResend,
   failedOutcome,
   isLeaderChange,
   rejectedInDoubt,
+  stoppedByOperator,
   tooLarge,
   writeTimeout,
 } from './write-errors.ts';
@@ -166,10 +168,7 @@ export class Proposals {
 
   /** Stops a long write, which then fails with `error`. Returns false if it has finished or is already proposed. */
   cancelLongWrite(id: number, error?: QuorliteError): boolean {
-    const why =
-      error ??
-      new QuorliteError('ABORTED', 'an operator stopped this write, and nothing was applied');
-    return this.#gate?.cancel(id, why) === true;
+    return this.#gate?.cancel(id, error ?? stoppedByOperator()) === true;
   }
 
   // Step 1: accepting writes.
@@ -487,7 +486,7 @@ export class Proposals {
     this.#pending.remove(write);
     write.own?.settle(write.sequence);
     if (write.forwardedAs !== 0) this.#forwarding.forget(write);
-    done(outcome);
+    done(write.attempts > 1 ? afterResend(write, outcome) : outcome);
   }
 
   /** Handles the leader's response to a forwarded write. The write completes once this node has applied its entry. */

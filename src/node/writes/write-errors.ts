@@ -1,6 +1,16 @@
 /** The errors of failed writes. Each states whether the write may have been applied, and never guesses (rule C2). */
 import { type ErrorCode, type Outcome, QuorliteError } from '../../util/error.ts';
+import { decodeCommand } from '../../wire/command.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
+import { commandBytes, type PendingWrite } from './pending-write.ts';
+
+/** The refusals that leave an idempotency key without a record: its limits, and a paused database. */
+const LEAVES_KEY_FREE: readonly ErrorCode[] = [
+  'OVERLOADED',
+  'RATE_LIMITED',
+  'READ_ONLY',
+  'NOT_READY',
+];
 
 /** A failure that did not come from a log entry. */
 export function failedOutcome(code: ErrorCode, message: string, outcome: Outcome): CommandOutcome {
@@ -44,6 +54,39 @@ export function tooLarge(bytes: number): QuorliteError {
 export function rejectedInDoubt({ code, message, hint }: QuorliteError): CommandOutcome {
   const error = new QuorliteError(code, message, { outcome: 'unknown', hint });
   return { ok: false, index: 0, error };
+}
+
+/**
+ * The outcome of a write that this node has sent more than once. A refusal that the state machine does not retain says
+ * nothing about the other attempts, which may have been applied or may still arrive.
+ */
+export function afterResend(write: PendingWrite, outcome: CommandOutcome): CommandOutcome {
+  if (outcome.ok || outcome.error.outcome !== 'not-applied') return outcome;
+  const { error } = outcome;
+  // A client that has sent the write once would repeat it in a new session. `NodeSession` counts the attempts itself.
+  if (error.code === 'SESSION_EXPIRED' && write.own === null)
+    return { ...outcome, error: sessionLostInDoubt() };
+  const isKeyFree =
+    error.code === 'KEY_REFUSED' ||
+    (LEAVES_KEY_FREE.includes(error.code) && decodeCommand(commandBytes(write)).key !== undefined);
+  return isKeyFree ? { ...outcome, error: refusedInDoubt(error) } : outcome;
+}
+
+function refusedInDoubt({ code, message, hint }: QuorliteError): QuorliteError {
+  const both = `another attempt of this write may have been applied, but this one was refused: ${message}`;
+  return new QuorliteError(code, both, { outcome: 'unknown', hint });
+}
+
+export function sessionLostInDoubt(): QuorliteError {
+  return new QuorliteError(
+    'RESULT_NOT_KEPT',
+    'the session expired while this write was being resent; an earlier attempt may have been applied',
+    { outcome: 'unknown', hint: 'check whether it was applied before you send it again' },
+  );
+}
+
+export function stoppedByOperator(): QuorliteError {
+  return new QuorliteError('ABORTED', 'an operator stopped this write, and nothing was applied');
 }
 
 /** Whether a rejected write should be resent to the next leader. */
