@@ -1,7 +1,7 @@
 /**
  * One client connection of the binary client protocol: handshake, frame dispatch, output batching
- * and draining. It is closed if the client does not authenticate, sends too much, or stops reading
- * (`limits.ts`).
+ * and draining. It is closed if the client does not authenticate, sends too much, stops reading or
+ * stays silent (`limits.ts`).
  */
 
 import { flowRuntime } from '../../flow/contract.ts';
@@ -31,7 +31,7 @@ import { payerOf, SMALL_BACKLOG_BYTES, SocketClaim } from '../access/pools.ts';
 import type { ConnectedClient, RequestContext } from './contract.ts';
 import { errorAtLevel } from './error-codes.ts';
 import { commonVersion, type HandshakeContext, ServerHandshake } from './handshake.ts';
-import { MESSAGE_EXTRA_BYTES } from './limits.ts';
+import { MESSAGE_EXTRA_BYTES, SILENCE } from './limits.ts';
 import { Requests } from './requests.ts';
 import type { Proved } from './token-proofs.ts';
 import { userOf } from './uploads.ts';
@@ -57,6 +57,8 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   /** Null until the client starts it. */
   #flow: StreamFlow | null = null;
   #welcomedAt = 0;
+  /** Calls of `checkSilence` since the client last sent anything. */
+  #silentChecks = 0;
   /** Bytes of incomplete messages in the socket and in the flow layer. */
   readonly #incomplete = { socket: 0, flow: 0 };
   /** Messages with frames that wait for a later tick. */
@@ -132,6 +134,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   opened(): void {}
 
   receiving(bytes: number): void {
+    this.#silentChecks = 0;
     try {
       this.#chargeUpload('socket', bytes);
     } catch (error) {
@@ -145,6 +148,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   }
 
   message(bytes: Uint8Array): void {
+    this.#silentChecks = 0;
     if (bytes[0] === FlowMessage.start && this.#state === 'open' && this.#admitted === null)
       this.#flow ??= this.#startFlow();
     if (this.#flow === null) this.#receive(bytes);
@@ -367,6 +371,15 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   /** Reports a long write to a client whose timeouts restart during one. */
   sendWaiting(): void {
     if (this.#requests.mayWaitLong) this.#sendEmpty(StreamFrame.waiting);
+  }
+
+  /** A device that loses its network closes no socket, and would keep its place in every limit on connections. */
+  checkSilence(): void {
+    // A client cannot send anything more in an HTTP request.
+    if (this.#state !== 'open' || this.#admitted !== null) return;
+    this.#silentChecks++;
+    if (this.#silentChecks === SILENCE.pingAt) this.#sendEmpty(StreamFrame.ping);
+    if (this.#silentChecks === SILENCE.closeAt) this.#close('the client did not respond to a ping');
   }
 
   sendError(request: number, error: QuorliteError): void {

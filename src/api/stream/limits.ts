@@ -48,6 +48,12 @@ export const MESSAGE_EXTRA_BYTES: number = 512 * KIB;
 /** A long write outlives its connection by this long, so that a client that reconnects and resends it gets the result. */
 export const RESEND_MS = 5_000;
 
+/**
+ * A silent client is pinged at the third check, and disconnected at the fifth. Checks are counted instead of time, so a stall
+ * of the node disconnects no client.
+ */
+export const SILENCE = { checkMs: 60_000, pingAt: 3, closeAt: 5 } as const;
+
 const FIXED = {
   handshakeMs: 5_000,
   handshakeBytes: 4 * KIB,

@@ -2,7 +2,7 @@
 
 import { beforeEach, describe, expect, test } from 'vitest';
 import { STREAM_LIMITS } from '../../../test/support/connection-limits.ts';
-import { gateWith } from '../../../test/support/gates.ts';
+import { gateOf, gateWith } from '../../../test/support/gates.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
 import { silentLogger } from '../../platform/logger.ts';
@@ -157,6 +157,30 @@ describe('stream server', () => {
       gate: role === 'admin' ? undefined : gateWith(service as unknown as NodeService, role),
     });
   }
+
+  test('disconnects a silent client, but not one that responds to pings or is sending a message', () => {
+    const server = serve();
+    const [silent, responding, sending] = [greeted(server), greeted(server), greeted(server)];
+    for (let minute = 1; minute <= 12; minute++) {
+      world.run(60_100);
+      const frames = responding.received.splice(0);
+      if (frames.some(({ type }) => type === StreamFrame.ping))
+        responding.frame(StreamFrame.pong, 0);
+      sending.events.receiving!(minute);
+      expect(silent.closedWith !== null).toBe(minute >= 5);
+    }
+    expect([responding.closedWith, sending.closedWith]).toEqual([null, null]);
+    expect(server.stats().connections).toBe(2);
+  });
+
+  test('does not take a long HTTP request for a silent client', () => {
+    const server = serve();
+    const frames = new FrameWriter();
+    writeFrame(frames, 1, OPERATION);
+    server.exchange(frames.take(), 'test', gateOf(service as unknown as NodeService).owner);
+    world.run(600_000);
+    expect(server.stats()).toMatchObject({ connections: 1, running: 1 });
+  });
 
   function greeted(server: StreamServer): Peer {
     const peer = new Peer(server);

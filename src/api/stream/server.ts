@@ -16,7 +16,7 @@ import { writeLeader } from '../../wire/stream/handshake-server.ts';
 import { type ConnectionContext, StreamConnection } from './connection.ts';
 import type { RequestContext, StreamServer } from './contract.ts';
 import { HttpLink } from './http-link.ts';
-import { MESSAGE_EXTRA_BYTES } from './limits.ts';
+import { MESSAGE_EXTRA_BYTES, SILENCE } from './limits.ts';
 import { PinnedSnapshots } from './pinned-snapshots.ts';
 import type { TokenProofs } from './token-proofs.ts';
 
@@ -34,6 +34,7 @@ export function createStreamServer(options: StreamServerOptions): StreamServer {
   let accepted = 0;
   let leader: Uint8Array = new Uint8Array(0);
   let poll: TimerHandle | null = null;
+  let silenceCheckedAt = 0;
   let stopping = false;
   let stopped: (() => void) | null = null;
 
@@ -63,6 +64,14 @@ export function createStreamServer(options: StreamServerOptions): StreamServer {
     poll = platform.timers.after(limits.leaderPollMs, pollLeader);
     announceLeader();
     if (service.hasLongWrite?.()) for (const connection of connections) connection.sendWaiting();
+    checkSilence();
+  }
+
+  function checkSilence(): void {
+    const now = platform.clock.monotonicMs();
+    if (now - silenceCheckedAt < SILENCE.checkMs) return;
+    silenceCheckedAt = now;
+    for (const connection of connections) connection.checkSilence();
   }
 
   function announceLeader(): void {

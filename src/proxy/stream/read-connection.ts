@@ -112,6 +112,9 @@ export class ReadConnection implements PeerEvents {
       case StreamFrame.welcome:
         this.#state = 'open';
         break;
+      case StreamFrame.ping:
+        this.#peer.send(frameOf(StreamFrame.pong));
+        break;
       case StreamFrame.error:
         this.ended(errorIn(message, frame));
         break;

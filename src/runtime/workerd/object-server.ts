@@ -244,12 +244,12 @@ class ObjectServer implements ObjectNode {
     );
   }
 
-  /** Pings from idle clients do not count as activity. */
+  /** Pings and pongs of idle clients do not count as activity. */
   #trackActivity(events: LinkEvents): LinkEvents {
     return {
       opened: () => events.opened(),
       message: (bytes) => {
-        if (!isPing(bytes)) this.lastUse = Date.now();
+        if (!isPingOrPong(bytes)) this.lastUse = Date.now();
         events.message(bytes);
       },
       closed: (reason) => events.closed(reason),
@@ -312,8 +312,9 @@ class ObjectServer implements ObjectNode {
 
 const PING_BYTES = 6;
 
-function isPing(message: Uint8Array): boolean {
-  return message.length === PING_BYTES && message[0] === StreamFrame.ping;
+function isPingOrPong(message: Uint8Array): boolean {
+  if (message.length !== PING_BYTES) return false;
+  return message[0] === StreamFrame.ping || message[0] === StreamFrame.pong;
 }
 
 /** A response body in progress. */
