@@ -10,6 +10,7 @@ import { DeletedKeys } from './sessions/deleted-keys.ts';
 import { Keys, type MovedKeys } from './sessions/idempotency-keys.ts';
 import { RetainedResults } from './sessions/result-sizes.ts';
 import { Sessions } from './sessions/sessions.ts';
+import { ShortKeys } from './sessions/short-keys.ts';
 import { Settings } from './settings/state.ts';
 
 export class ClusterState {
@@ -18,6 +19,7 @@ export class ClusterState {
   readonly sessions: Sessions = new Sessions(this.#retained, this.settings);
   readonly deletedKeys: DeletedKeys = new DeletedKeys(this.settings);
   readonly keys: Keys = new Keys(this.#retained, this.deletedKeys, this.settings);
+  readonly shortKeys: ShortKeys = new ShortKeys(this);
   /** Module operations change them, in order with the other commands of their entry. */
   readonly tokens: ModuleRecords<StoredToken> = new ModuleRecords(tokens);
   wall = 0;
@@ -31,6 +33,7 @@ export class ClusterState {
     this.wall = wall;
     this.elapsed = now;
     if (now >= this.#expiryAt) this.#expire(now);
+    this.shortKeys.expire();
   }
 
   #expire(now: number): void {
@@ -60,12 +63,15 @@ export class ClusterState {
   *deleteDatabase(id: DatabaseId, name: string, moved: MovedKeys): Generator<void, void, void> {
     if (this.settings.level < Since.erasure) return;
     yield* this.keys.deleteDatabase(id, name, moved);
-    if (this.#retained.has(id)) yield* this.sessions.eraseResults((database) => database === id);
+    const isDeleted = (database: DatabaseId): boolean => database === id;
+    if (this.#retained.has(id)) yield* this.sessions.eraseResults(isDeleted);
+    if (this.shortKeys.hasRecordsOf(id)) yield* this.shortKeys.eraseResults(isDeleted);
   }
 
   /** Drops the rows and messages that are stored for retries of writes to some databases. */
   *eraseResults(isErased: (database: DatabaseId) => boolean): Generator<void, void, void> {
     yield* this.keys.eraseResults(isErased);
+    yield* this.shortKeys.eraseResults(isErased);
     yield* this.sessions.eraseResults(isErased);
   }
 

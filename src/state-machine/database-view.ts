@@ -402,6 +402,7 @@ class DatabaseView implements StateMachine {
       pages: this.#state.pageCount,
       sessions: cluster.sessions.size,
       keys: cluster.keys.size,
+      shortKeyBytes: cluster.shortKeys.bytes,
       ...modules?.stats(),
       readerBytes: reads.pool.memoryBytes(),
       readerCrashes: reads.pool.crashes,

@@ -13,3 +13,10 @@ export function keyOfBytes(bytes: Uint8Array): string {
   }
   return key;
 }
+
+/** The inverse of `keyOfBytes`. */
+export function bytesOfKey(key: string): Uint8Array {
+  const bytes = new Uint8Array(key.length);
+  for (let at = 0; at < key.length; at++) bytes[at] = key.charCodeAt(at);
+  return bytes;
+}

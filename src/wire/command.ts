@@ -50,6 +50,8 @@ export const MAINTENANCE_STEPS: number = Number.MAX_SAFE_INTEGER;
 export interface IdempotencyKey {
   /** The name of the owning token. Each token has its own key space. */
   readonly scope: string;
+  /** Equal for all JWTs of one user. Requires `Since.subjectKeys`. It is encoded after a line feed in the scope. */
+  readonly subject?: string | undefined;
   readonly key: string;
   /** First 16 bytes of SHA-256 over the operation. */
   readonly hash: Uint8Array;
@@ -161,7 +163,7 @@ export class BatchBuilder implements SqlDeduplicator {
     writer.uint(acknowledged);
     writer.u8((key ? FLAG_KEY : 0) | (scope ? FLAG_SCOPE : 0) | (extras ? flagOf(extras) : 0));
     if (key) {
-      writer.text(key.scope);
+      writer.text(key.subject ? `${key.scope}\n${key.subject}` : key.scope);
       writer.text(key.key);
       writer.raw(key.hash);
     }
@@ -309,6 +311,11 @@ export function writeExtras(
   }
 }
 
+function readKey(input: ByteReader): IdempotencyKey {
+  const [scope = '', subject] = input.text().split('\n');
+  return { scope, subject, key: input.text(), hash: input.raw(KEY_HASH_BYTES) };
+}
+
 function readExtras(input: ByteReader, flags: number): CommandExtras {
   if (flags & FLAG_DATABASE) {
     const database = input.uint();
@@ -390,10 +397,7 @@ export class CommandReader implements CommandHeader {
     this.acknowledged = input.uint();
     const flags = input.u8();
 
-    this.key =
-      flags & FLAG_KEY
-        ? { scope: input.text(), key: input.text(), hash: input.raw(KEY_HASH_BYTES) }
-        : undefined;
+    this.key = flags & FLAG_KEY ? readKey(input) : undefined;
     this.scope = flags & FLAG_SCOPE ? input.text() : '';
     this.extras = flags < FLAG_MAX_STEPS ? undefined : readExtras(input, flags);
     const length = input.u32();

@@ -84,6 +84,7 @@ const HELP: { readonly [name: string]: string } = {
   sessions: 'Open client sessions',
   ...MODULE_METRICS,
   idempotency_keys: 'Stored idempotency keys',
+  short_key_bytes: 'Size of the records of short idempotency keys, which shortKeyBytes limits',
   observer_fed: '1 while this observer is receiving the log from a node',
   observer_feeders_total: 'Replication streams started',
   observer_feed_bytes_total: 'Replication stream bytes received',

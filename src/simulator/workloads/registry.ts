@@ -23,6 +23,7 @@ import { retention } from './retention.ts';
 import { retries } from './retries.ts';
 import { serial } from './serial.ts';
 import { sets } from './sets.ts';
+import { shortKeys } from './short-keys.ts';
 import { tokens } from './tokens.ts';
 import { topics } from './topics.ts';
 import { volatile } from './volatile.ts';
@@ -50,6 +51,7 @@ export const WORKLOADS: readonly Workload[] = [
   retries,
   serial,
   sets,
+  shortKeys,
   tokens,
   either(topics, retention),
   volatile,

@@ -14,6 +14,7 @@ import { DueHeap, type Place } from '../../util/due-heap.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import { type DatabaseId, MAIN, MAIN_ID } from '../../wire/databases.ts';
 import type { LogIndex } from '../../wire/entry.ts';
+import * as Since from '../../wire/since.ts';
 import { restoreModules } from '../checkpoint.ts';
 import { type DatabaseHost, DatabaseState } from '../database-state.ts';
 import { counters } from '../modules/counters.ts';
@@ -58,10 +59,10 @@ export class Catalog {
   #digest = 0;
 
   constructor(host: DatabaseHost, store: VersionedPageStore) {
-    const { settings, sessions, keys, deletedKeys } = host.cluster;
+    const { settings, sessions, keys, deletedKeys, shortKeys } = host.cluster;
     this.#host = host;
     this.#shared = new SharedPages(store, (page, bytes) => host.engine.pageHash!(page, bytes));
-    this.sections = [settings, sessions, keys, deletedKeys];
+    this.sections = [settings, sessions, keys, deletedKeys, shortKeys, shortKeys.horizons];
     this.main = this.#newState(MAIN_RECORD, this.sections);
   }
 
@@ -147,13 +148,21 @@ export class Catalog {
     state.record = record;
     state.discardTrial();
     if (isHidden(record) || state.sending?.run !== record.outgoing?.run) state.sending = null;
-    if (old.incoming && !record.incoming) this.#exceedDeletedTokens(state);
+    if (old.incoming && !record.incoming) this.#arrived(state);
     if (isHidden(record) && !isHidden(old)) {
       state.disconnect();
       this.entries.delete(record.id);
     }
     this.changed(state);
     return record.limits !== old.limits || isHidden(record) !== isHidden(old);
+  }
+
+  #arrived(state: DatabaseState): void {
+    const { settings, shortKeys } = this.#host.cluster;
+    this.#exceedDeletedTokens(state);
+    const moved = state.modules?.recordsIfAny(movedKeys);
+    if (moved && settings.level >= Since.shortKeys)
+      shortKeys.arrive(state.record.name, moved.all());
   }
 
   /** The name or the rows may have belonged to a database with fencing tokens, which later ones must exceed. */

@@ -101,7 +101,9 @@ function withPin<T>(state: DatabaseState, read: (pin: Pin) => T): T {
 
 function describe(host: Host, state: DatabaseState | undefined): MoveFacts {
   const { engineName: engine, cluster } = host;
-  const facts = { engine, settings: cluster.settings.current };
+  const { current: settings, level } = cluster.settings;
+  const hasShortKeys = state !== undefined && cluster.shortKeys.isUsedBy(state.record);
+  const facts = { engine, level, hasShortKeys, settings };
   if (state === undefined) return { ...facts, database: null };
   const { id, limits, readOnly = false, outgoing, incoming, arrived } = state.record;
   const stats = state.modules?.stats() ?? {};
@@ -191,10 +193,12 @@ function* readRecords(
 function usedKeys({ cluster }: Host, { record, modules }: DatabaseState): RecordSource['keys'] {
   const { keyMs } = cluster.settings.current;
   const used = cluster.keys.appliedIn(record.id);
+  const short = cluster.shortKeys.toMove(record.name);
   const traced = cluster.deletedKeys.toMove(record.name);
   const arrived = modules?.recordsIfAny(movedKeys);
   return (function* () {
     for (const key of used) yield [movedKeyOf(key), { endsAt: key.at + keyMs }] as const;
+    yield* short;
     // The first record of a key is the one that is sent, so it must be the last to expire.
     for (const [key, endsAt] of traced)
       yield [

@@ -12,6 +12,7 @@ import {
   type CommandExtras,
   CommandReader,
   databaseOfRecord,
+  type IdempotencyKey,
   type LongRun,
   MAINTENANCE_STEPS,
   readBatchHeader,
@@ -29,13 +30,14 @@ import {
   runsSql,
 } from '../../wire/operation.ts';
 import type { CommandOutcome, OperationResult } from '../../wire/result.ts';
+import { dateOfShortKey } from '../../wire/short-key.ts';
 import * as Since from '../../wire/since.ts';
 import type { ClusterState } from '../cluster-state.ts';
 import type { ModuleRecords } from '../modules/records.ts';
 import { admitScope } from '../modules/tokens.ts';
 import { ambiguousGuard } from '../move/guards.ts';
 import { isDeferred, isPostponed, isUnresolved, postponed } from './deferral.ts';
-import { refuseMovedRetry } from './deleted-keys.ts';
+import { hashOf, refuseMovedRetry } from './deleted-keys.ts';
 import type { KeyOwner, KeyRecord } from './idempotency-keys.ts';
 import type { Session, Slot } from './sessions.ts';
 
@@ -95,6 +97,12 @@ export type OutcomeListener = (
   duplicate: boolean,
 ) => void;
 
+interface FoundKey {
+  readonly isShort: boolean;
+  /** The outcome of an earlier attempt, or its ordinal in this entry. */
+  readonly earlier?: CommandOutcome | number;
+}
+
 export class Admission implements AdmittedEntry {
   header: BatchHeader = { wall: 0, elapsed: 0, seed: new Uint8Array(0), count: 0 };
   database: DatabaseId = MAIN_ID;
@@ -131,6 +139,7 @@ export class Admission implements AdmittedEntry {
   /** The number of databases that have a share of the idempotency keys. */
   #databases = 1;
   #index: LogIndex = 0;
+  #hashed: { readonly name?: string; readonly hash: number } = { hash: 0 };
 
   constructor(cluster: ClusterState) {
     this.#cluster = cluster;
@@ -225,12 +234,11 @@ export class Admission implements AdmittedEntry {
         this.#sessions[ordinal] = session;
         this.#sequences[ordinal] = sequence;
       }
-      const record = key && this.#cluster.keys.find(key, database, this.#owner, this.#databases);
-      if (record !== undefined && !mayReplace(record.outcome, resolves)) {
-        this.#markRetry(ordinal, record.outcome);
+      const found = key && this.#findKey(key);
+      if (found?.earlier !== undefined && !mayReplace(found.earlier, resolves)) {
+        this.#markRetry(ordinal, found.earlier);
         return;
       }
-      if (key && this.movedKeys) refuseMovedRetry(key, this.movedKeys, this.#elapsed);
       const mustWait = session && !resolves && session.firstUnresolved(database) < sequence;
       // A page commit checks its own base, and cannot be tried like a long write.
       if (mustWait && op !== Op.pages && runsSql(op, this.#cluster.settings.level))
@@ -238,8 +246,7 @@ export class Admission implements AdmittedEntry {
       this.scopes[ordinal] = scope && admitScope(this.#cluster.tokens, scope, this.#elapsed);
       // During a pause the key stays free for another try. The session retains the refusal, because
       // a duplicate may still be in flight.
-      if (key && !paused)
-        this.#keys[ordinal] = this.#cluster.keys.add(key, database, this.#elapsed, ordinal);
+      if (found && !paused) this.#addKey(key, found, ordinal);
     } catch (error) {
       this.#refuse(ordinal, asOutcomeError(error));
       return;
@@ -258,6 +265,45 @@ export class Admission implements AdmittedEntry {
       this.verdicts[ordinal] = isDenied ? Verdict.denied : Verdict.answered;
       this.outcomes[ordinal] = { ok: false, index: this.#index, error };
     } else this.#route(ordinal);
+  }
+
+  /** Throws if the key may have been used elsewhere, or is new and exceeds a limit. */
+  #findKey(key: IdempotencyKey): FoundKey {
+    const { keys, shortKeys, settings } = this.#cluster;
+    const { database } = this;
+    const mayBeShort = settings.level >= Since.shortKeys && dateOfShortKey(key.key) !== null;
+    const earlier = mayBeShort ? shortKeys.find(key, database) : undefined;
+    if (earlier !== undefined) return { isShort: true, earlier };
+    const record = keys.find(key, database, this.#owner);
+    if (record !== undefined) return { isShort: false, earlier: record.outcome };
+    if (mayBeShort && this.#admitShortKey(key)) return { isShort: true };
+    keys.requireCapacity(key.scope, database, this.#owner, this.#databases);
+    this.#refuseMovedRetry(key);
+    return { isShort: false };
+  }
+
+  #admitShortKey(key: IdempotencyKey): boolean {
+    // An absent database runs nothing, and records no key.
+    if (this.#owner === undefined) return true;
+    // This comes first, because a client repeats a write whose key is refused.
+    this.#refuseMovedRetry(key);
+    return this.#cluster.shortKeys.admit(key.key, this.database, this.#nameHash(), this.#databases);
+  }
+
+  #refuseMovedRetry(key: IdempotencyKey): void {
+    if (this.movedKeys) refuseMovedRetry(key, this.movedKeys, this.#elapsed);
+  }
+
+  #addKey(key: IdempotencyKey, { isShort }: FoundKey, ordinal: number): void {
+    const { keys, shortKeys } = this.#cluster;
+    if (isShort) shortKeys.add(key, this.database, this.#nameHash(), ordinal);
+    else this.#keys[ordinal] = keys.add(key, this.database, this.#elapsed, ordinal);
+  }
+
+  #nameHash(): number {
+    const { name } = this.#owner!;
+    if (this.#hashed.name !== name) this.#hashed = { name, hash: hashOf(name) };
+    return this.#hashed.hash;
   }
 
   #ambiguousGuard(ordinal: number): QuorliteError | undefined {
@@ -364,7 +410,8 @@ export class Admission implements AdmittedEntry {
 
   /** Retains the outcomes of new commands for retries, and fills in those of repeated ones. */
   settle(): void {
-    const { sessions, keys } = this.#cluster;
+    const { sessions, keys, shortKeys } = this.#cluster;
+    shortKeys.settle(this.outcomes, this.#databases);
     for (let ordinal = 0; ordinal < this.count; ordinal++) {
       const verdict = this.verdicts[ordinal]!;
       if (verdict === Verdict.repeated) {

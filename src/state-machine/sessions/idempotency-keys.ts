@@ -1,11 +1,11 @@
 /**
  * Idempotency keys. A repeated `Idempotency-Key` returns the first outcome, or an error if the
  * request differs. Keys are scoped per token and database, and retained with a hash of the body for `keyMs` of
- * replicated time. Writes without a key are deduplicated by their session.
+ * replicated time. Writes without a key are deduplicated by their session, and generated keys by `short-keys.ts`.
  */
 
 import { equalBytes } from '../../util/equal-bytes.ts';
-import { QuorliteError } from '../../util/error.ts';
+import { type Outcome, QuorliteError } from '../../util/error.ts';
 import { fitsShare, reserveOf } from '../../util/shares.ts';
 import { ByteReader, type ByteWriter } from '../../wire/bytes.ts';
 import { type IdempotencyKey, KEY_HASH_BYTES } from '../../wire/command.ts';
@@ -14,17 +14,21 @@ import { type CommandOutcome, readOutcome, writeOutcome } from '../../wire/resul
 import { movedKeyOf } from '../move/arrival.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
 import { MapSection, requireFormat, type SectionPair, type StateModule } from '../state-module.ts';
+import { isUnresolved } from './deferral.ts';
 import { type DeletedKeys, hashOf, hashOfMoved } from './deleted-keys.ts';
 import type { RetainedResults } from './result-sizes.ts';
 
 const KEY_VERSION = 1;
 /** The format for a database other than `main`: its id follows the version. */
 const NAMED_VERSION = 2;
+/** The format for the key of a JWT: its database and subject follow the version. */
+const SUBJECT_VERSION = 3;
 
 /** Immutable once settled, so checkpoints may share it. */
 export interface KeyRecord {
   readonly database: DatabaseId;
   readonly scope: string;
+  readonly subject: string | undefined;
   readonly key: string;
   readonly hash: Uint8Array;
   /** Time of first use, in replicated milliseconds. */
@@ -44,6 +48,8 @@ export class Keys extends MapSection<string, KeyRecord> implements StateModule {
   /** By `mapKey` with an empty key. */
   readonly #perScopeAndDatabase = new Map<string, number>();
   readonly #perDatabase = new Map<DatabaseId, Set<string>>();
+  /** The keys of the map, by `subjectKey`. */
+  readonly #bySubject = new Map<string, string>();
   readonly #deleted: DeletedKeys;
   /** Keys of the map from oldest to newest. Those before `#first`, and those of deleted databases, are gone. */
   #order: string[] = [];
@@ -66,25 +72,33 @@ export class Keys extends MapSection<string, KeyRecord> implements StateModule {
 
   /**
    * Returns undefined for a new key. Throws `IDEMPOTENCY_MISMATCH` if the key was used with another
-   * body, `RESULT_NOT_KEPT` if it was used in a deleted database, and `OVERLOADED` if a new key exceeds
-   * a limit. `owner` is undefined if the database was deleted. The settings are divided among `databases`.
+   * body, and `RESULT_NOT_KEPT` if it was used with another JWT of its subject or in a deleted database.
+   * `owner` is undefined if the database was deleted.
    */
   find(
     request: IdempotencyKey,
     database: DatabaseId,
     owner: KeyOwner | undefined,
-    databases: number,
   ): KeyRecord | undefined {
     const { scope, key, hash } = request;
     const record = this.map.get(mapKey(database, scope, key));
     if (record !== undefined) {
       if (equalBytes(record.hash, hash)) return record;
-      throw new QuorliteError(
-        'IDEMPOTENCY_MISMATCH',
-        'this Idempotency-Key was used for another request before',
-      );
+      throw keyMismatch();
     }
+    const ofSubject = request.subject && this.#bySubject.get(subjectKey(database, request));
+    if (ofSubject) throw sentWithOtherToken(this.map.get(ofSubject)!.outcome);
     this.#deleted.refuseRetry(request, database, owner?.name);
+    return undefined;
+  }
+
+  /** Throws `OVERLOADED` if a new key would exceed a limit. The settings are divided among `databases`. */
+  requireCapacity(
+    scope: string,
+    database: DatabaseId,
+    owner: KeyOwner | undefined,
+    databases: number,
+  ): void {
     const maxKeys = owner?.limits.keys ?? Infinity;
     const { keys, keysPerToken } = this.#settings.current;
     const ofDatabase = this.#perDatabase.get(database)?.size ?? 0;
@@ -107,12 +121,11 @@ export class Keys extends MapSection<string, KeyRecord> implements StateModule {
         },
       );
     }
-    return undefined;
   }
 
   /** Records a key for command `ordinal` of the current entry. The key of a write that has not run yet keeps its age. */
   add(
-    { scope, key, hash }: IdempotencyKey,
+    { scope, subject, key, hash }: IdempotencyKey,
     database: DatabaseId,
     now: number,
     ordinal: number,
@@ -121,6 +134,7 @@ export class Keys extends MapSection<string, KeyRecord> implements StateModule {
     const record: KeyRecord = {
       database,
       scope,
+      subject: old ? old.subject : subject,
       key,
       hash: hash.slice(),
       at: old?.at ?? now,
@@ -139,6 +153,7 @@ export class Keys extends MapSection<string, KeyRecord> implements StateModule {
     const name = mapKey(database, scope, key);
     this.map.set(name, record);
     this.#order.push(name);
+    if (record.subject) this.#bySubject.set(subjectKey(database, record), name);
     count(this.#perScope, scope, 1);
     count(this.#perScopeAndDatabase, mapKey(database, scope, ''), 1);
     this.#perDatabase.set(database, (this.#perDatabase.get(database) ?? new Set()).add(name));
@@ -217,7 +232,9 @@ export class Keys extends MapSection<string, KeyRecord> implements StateModule {
     this.#first = 0;
   }
 
-  #forget(name: string, { database, scope, outcome }: KeyRecord): void {
+  #forget(name: string, record: KeyRecord): void {
+    const { database, scope, outcome } = record;
+    if (record.subject) this.#bySubject.delete(subjectKey(database, record));
     const names = this.#perDatabase.get(database)!;
     names.delete(name);
     if (names.size === 0) this.#perDatabase.delete(database);
@@ -240,9 +257,12 @@ export class Keys extends MapSection<string, KeyRecord> implements StateModule {
     }
   }
 
-  protected write(out: ByteWriter, { database, scope, key, hash, at, outcome }: KeyRecord): void {
-    out.u8(database ? NAMED_VERSION : KEY_VERSION);
-    if (database) out.uint(database);
+  protected write(out: ByteWriter, record: KeyRecord): void {
+    const { database, scope, subject, key, hash, at, outcome } = record;
+    if (subject) out.u8(SUBJECT_VERSION);
+    else out.u8(database ? NAMED_VERSION : KEY_VERSION);
+    if (subject || database) out.uint(database);
+    if (subject) out.text(subject);
     out.text(scope);
     out.text(key);
     out.raw(hash);
@@ -260,7 +280,31 @@ function mayAddKey(held: number, used: number, limit: number, databases: number)
   return fitsShare(held, used, 1, limit) || held < reserveOf(limit) / databases;
 }
 
-function mayHaveApplied(outcome: KeyRecord['outcome']): boolean {
+export function keyMismatch(): QuorliteError {
+  return new QuorliteError(
+    'IDEMPOTENCY_MISMATCH',
+    'this Idempotency-Key was used for another request before',
+  );
+}
+
+/** The result is withheld, because this token may not have the right to read it. */
+export function sentWithOtherToken(first: KeyRecord['outcome']): QuorliteError {
+  return new QuorliteError(
+    'RESULT_NOT_KEPT',
+    'this write was sent before with a token that had other rights; it was not run again',
+    {
+      outcome: effectOf(first),
+      hint: 'the outcome is that of the first attempt; read the data if you need its result',
+    },
+  );
+}
+
+function effectOf(outcome: KeyRecord['outcome']): Outcome {
+  if (typeof outcome === 'number' || isUnresolved(outcome)) return 'unknown';
+  return outcome.ok ? 'applied' : outcome.error.outcome;
+}
+
+export function mayHaveApplied(outcome: KeyRecord['outcome']): boolean {
   return typeof outcome === 'number' || outcome.ok || outcome.error.outcome !== 'not-applied';
 }
 
@@ -275,13 +319,20 @@ function mapKey(database: DatabaseId, scope: string, key: string): string {
   return `${database ? `${database}/` : ''}${scope.length}:${scope}${key}`;
 }
 
+/** It includes the body, so another request under another grant is a new write. */
+function subjectKey(database: DatabaseId, request: IdempotencyKey): string {
+  return mapKey(database, request.subject!, movedKeyOf(request));
+}
+
 function decodeKey(bytes: Uint8Array): KeyRecord {
   const input = new ByteReader(bytes);
   const version = input.u8();
-  if (version !== KEY_VERSION) requireFormat(version, NAMED_VERSION, 'a key');
-  const database = version === NAMED_VERSION ? input.uint() : MAIN_ID;
+  if (version !== KEY_VERSION && version !== NAMED_VERSION)
+    requireFormat(version, SUBJECT_VERSION, 'a key');
+  const database = version === KEY_VERSION ? MAIN_ID : input.uint();
+  const subject = version === SUBJECT_VERSION ? input.wholeText() : undefined;
   const scope = input.wholeText();
   const key = input.wholeText();
   const hash = input.raw(KEY_HASH_BYTES).slice();
-  return { database, scope, key, hash, at: input.f64(), outcome: readOutcome(input) };
+  return { database, scope, subject, key, hash, at: input.f64(), outcome: readOutcome(input) };
 }

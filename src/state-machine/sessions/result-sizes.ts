@@ -17,7 +17,7 @@ import type { ClusterSettings } from '../settings/settings.ts';
 import { isUnresolved } from './deferral.ts';
 
 /** Size of an outcome without rows. */
-const BASE_BYTES = 64;
+export const BASE_BYTES = 64;
 
 export function valueBytes(value: SqlValue): number {
   switch (typeof value) {
@@ -59,7 +59,7 @@ export function tableBytes({ columns, rows }: Partial<StatementResult>): number 
   return bytes;
 }
 
-function outcomeBytes(outcome: CommandOutcome): number {
+export function outcomeBytes(outcome: CommandOutcome): number {
   if (!outcome.ok) return errorBytes(outcome.error);
   const { result } = outcome;
   switch (result.type) {
@@ -129,14 +129,10 @@ export class RetainedResults {
     this.#count(database, -outcomeBytes(outcome));
   }
 
-  /** Returns and counts a substitute without rows or message, or `outcome` itself if it has neither. */
+  /** Returns and counts the `erased` outcome. */
   erase(outcome: CommandOutcome, database: DatabaseId): CommandOutcome {
-    const isBare = outcome.ok
-      ? !hasData(outcome.result)
-      : isUnresolved(outcome) || outcome.error.code === 'RESULT_NOT_KEPT';
-    if (isBare) return outcome;
     this.drop(outcome, database);
-    return this.add(notKept(outcome, true), database);
+    return this.add(erased(outcome), database);
   }
 
   has(database: DatabaseId): boolean {
@@ -151,6 +147,14 @@ export class RetainedResults {
   }
 }
 
+/** A substitute without rows or message, or `outcome` itself if it has neither. */
+export function erased(outcome: CommandOutcome): CommandOutcome {
+  const isBare = outcome.ok
+    ? !hasData(outcome.result)
+    : isUnresolved(outcome) || outcome.error.code === 'RESULT_NOT_KEPT';
+  return isBare ? outcome : notKept(outcome, true);
+}
+
 function hasData(result: OperationResult): boolean {
   if (result.type === 'statement') return statementBytes(result.result) > BASE_BYTES;
   if (result.type !== 'statements') return false;
@@ -158,7 +162,7 @@ function hasData(result: OperationResult): boolean {
 }
 
 /** The substitute for an outcome that is not kept. An error retains its code and fields. */
-function notKept(outcome: CommandOutcome, isErased: boolean): CommandOutcome {
+export function notKept(outcome: CommandOutcome, isErased: boolean): CommandOutcome {
   const { index } = outcome;
   if (!outcome.ok) {
     const { code, outcome: known, retryable, sqliteCode, statement, offset } = outcome.error;

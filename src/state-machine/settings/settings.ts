@@ -34,6 +34,7 @@ export type SettingName =
   | 'keys'
   | 'keysPerToken'
   | 'keyMs'
+  | 'shortKeyBytes'
   | 'dateForm'
   | 'numberBinding'
   | 'readLeaseMs'
@@ -160,6 +161,13 @@ export const SETTINGS: { readonly [N in SettingName]: SettingSpec } = {
     help: 'Maximum stored idempotency keys per token',
   },
   keyMs: { default: 86_400_000, min: 60_000, max: 604_800_000, help: 'TTL of an idempotency key' },
+  shortKeyBytes: {
+    default: 32 * MIB,
+    min: 16 * 1024,
+    max: 4096 * MIB,
+    since: Since.shortKeys,
+    help: 'Memory for the idempotency keys that clients generate, and their results; it must hold one minute of their writes, at about 400 bytes each',
+  },
   dateForm: {
     default: 0,
     min: 0,

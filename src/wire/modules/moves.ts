@@ -112,6 +112,10 @@ export interface Incoming extends Arriving {
 /** A cluster and one of its databases. */
 export interface MoveFacts {
   readonly engine: string;
+  /** The feature level. Release 0.5 omits it. */
+  readonly level?: number;
+  /** Whether the database has records or a horizon of short idempotency keys. */
+  readonly hasShortKeys?: boolean;
   readonly settings: { readonly [name: string]: number };
   /** Null if no database has the name. */
   readonly database: {

@@ -12,6 +12,7 @@ import { OFFLINE } from './fields/offline.ts';
 import { READ_LEASES } from './fields/read-leases.ts';
 import { READS } from './fields/reads.ts';
 import { SESSIONS } from './fields/sessions.ts';
+import { SHORT_KEYS } from './fields/short-keys.ts';
 import { SNAPSHOTS } from './fields/snapshots.ts';
 import { TOKENS } from './fields/tokens.ts';
 import { TRANSACTIONS } from './fields/transactions.ts';
@@ -24,6 +25,7 @@ export const FIELDS: { readonly [field: string]: readonly Mutant[] } = {
   log: LOG,
   snapshots: SNAPSHOTS,
   sessions: SESSIONS,
+  'short-keys': SHORT_KEYS,
   reads: READS,
   'read leases': READ_LEASES,
   membership: MEMBERSHIP,

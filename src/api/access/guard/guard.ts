@@ -3,6 +3,7 @@
  * auditing.
  */
 
+import { sha256 } from '@noble/hashes/sha2.js';
 import type { Callback } from '../../../node/contract.ts';
 import { reportedName } from '../../../node/in-database.ts';
 import { ADMIN, Claim, type SharedPool } from '../../../node/pools.ts';
@@ -10,6 +11,7 @@ import { reword } from '../../../state-machine/legacy/rewording.ts';
 import { tokenEnded } from '../../../state-machine/modules/tokens.ts';
 import { sentColumnBytes, sentRowBytes } from '../../../state-machine/sessions/result-sizes.ts';
 import { asQuorliteError, type Outcome, QuorliteError } from '../../../util/error.ts';
+import { hexOf } from '../../../util/hex.ts';
 import type { ShareKey } from '../../../util/shares.ts';
 import {
   type Grant,
@@ -150,6 +152,14 @@ export class Guard {
     const { timeMs, writeSteps } = this.limits;
     if (writeSteps === undefined) return timeMs !== undefined;
     return (this.context.service.inside?.replica.stateMachine.level ?? 1) < Since.longWrites;
+  }
+
+  /** The `subject` of its idempotency keys. It is a hash, so that the log does not name the user. */
+  get keySubject(): string | undefined {
+    if (this.holder.kind !== 'jwt') return undefined;
+    const level = this.context.service.inside?.replica.stateMachine.level ?? 1;
+    if (level < Since.subjectKeys) return undefined;
+    return hexOf(sha256(new TextEncoder().encode(this.holder.name)).subarray(0, 16));
   }
 
   get isBounded(): boolean {

@@ -78,7 +78,7 @@ export function guardedWrite(guard: Guard): NodeService['write'] {
       database: given.database,
       code: bytes[0],
       session: session && sessions ? { ...session, id: sessions.idOf(session.id) } : session,
-      key: key && { ...key, scope: holder.id },
+      key: key && { ...key, scope: holder.id, subject: guard.keySubject },
       trace: given.trace,
       isOfToken: guard.poolOwner !== ADMIN,
       scope,
