@@ -58,7 +58,7 @@ function create(context: WorkloadContext): WorkloadRun {
     async setup() {
       const db = context.connect();
       await db.execute('CREATE TABLE short_orders (write)');
-      await db.settings({ shortKeyBytes: random.pick([16, 64]) * 1024 });
+      await db.settings.set({ shortKeyBytes: random.pick([16, 64]) * 1024 });
     },
     actors: [...actors(context, 'client', 3, order), ...actors(context, 'proxy', 1, duplicate)],
     async check() {

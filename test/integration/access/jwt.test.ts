@@ -180,3 +180,33 @@ test('an API secret that looks like a JWT still works unencrypted', async () => 
   const { cluster } = runningCluster('lookalike', { token });
   expect(await cluster.connect([1], { token }).queryValue('SELECT 1')).toBe(1);
 });
+
+test.each([
+  ['SQL', 'POST', '/v1/execute'],
+  ['a cache', 'PUT', '/v1/cache/c/k'],
+  ['a volatile cache', 'PUT', '/v1/cache/c/k?volatile=true'],
+])(
+  'a retry with a renewed JWT of other rights does not repeat a write to %s',
+  async (_, method, path) => {
+    const { provider, url } = await start();
+    async function send(sub: string, databases: string[]) {
+      const jwt = provider.issue({ sub, quorlite: { rights: ['write'], databases } });
+      const response = await fetch(url + path, {
+        method,
+        headers: {
+          authorization: `Bearer ${jwt}`,
+          'content-type': 'application/json',
+          'idempotency-key': 'k',
+        },
+        body: JSON.stringify({ sql: 'INSERT INTO t VALUES (1)' }),
+      });
+      const text = await response.text();
+      return response.ok ? 'ok' : JSON.parse(text);
+    }
+    expect(await send('ann', ['main'])).toBe('ok');
+    const retry = await send('ann', ['main', 'list']);
+    expect(retry).toMatchObject({ code: 'RESULT_NOT_KEPT', outcome: 'applied' });
+    expect(await send('ann', ['main'])).toBe('ok');
+    expect(await send('bob', ['main', 'list'])).toBe('ok');
+  },
+);

@@ -436,3 +436,27 @@ test('a repeated move fails once the target has lost the database', async () => 
   await command('--abort', '--force');
   expect(await shop.queryValue('SELECT count(*) FROM filler')).toBe(1);
 });
+
+test('short keys and their horizon move along, to a target that knows them', async () => {
+  const { from, to, moved, move } = await withTwoNodes();
+  const date = Date.now();
+  async function send(site: typeof from, n: number): Promise<string> {
+    const init = { headers: { 'idempotency-key': shortKey(date + n, 'x'.repeat(200)) } };
+    const { text } = await site.http('/databases/shop/v1/execute', { sql: ADD, params: [n] }, init);
+    return JSON.parse(text).code ?? 'ok';
+  }
+  const source = new Site('source', from.db, 'shop', { timeoutMs: 10_000 });
+  const { level: _, ...older } = await source.describe();
+  requireFit(await source.describe(), older);
+  await from.db.settings.set({ shortKeyBytes: 16 * 1024 });
+  let applied = 0;
+  while (applied < 100 && (await send(from, applied)) === 'ok') applied++;
+  const facts = await source.describe();
+  expect(() => requireFit(facts, older)).toThrow('short idempotency keys');
+
+  await move();
+  expect(await send(to, 0)).toBe('RESULT_NOT_KEPT');
+  expect(await send(to, applied)).toBe('KEY_REFUSED');
+  expect(await send(to, applied + 1)).toBe('ok');
+  expect(await moved.queryColumn(NOTES)).toHaveLength(applied + 1);
+});
