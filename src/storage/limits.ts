@@ -64,6 +64,8 @@ export const GATHER_PAGES: number = 64;
 
 /** Bytes of a log entry per row in Durable Object storage: half of its limit for a value. */
 export const ROW_PART_BYTES: number = 1024 * 1024;
+/** Log entries share a row up to this size. It fits one page of the object's SQLite, so rewriting it costs no more I/O than an insert. */
+export const ROW_PACK_BYTES: number = 4000;
 /** Maximum rows per log entry. */
 export const ROW_PARTS_MAX: number = 256;
 /** Bytes of a file per row. Reading a page reads its whole row. */

@@ -1,47 +1,57 @@
 /**
- * A `LogStore` on the SQL storage of a Durable Object. An entry takes one row, or several if it is
- * large. A separate row holds the hard state and the compacted index.
+ * A `LogStore` on the SQL storage of a Durable Object. A row's id is derived from its first entry. A
+ * separate row holds the hard state and the compacted index.
+ *
+ * The platform bills each row that is written or deleted. An append therefore rewrites the last row,
+ * a pack (`row-pack.ts`), with the new entries and the commit index, and compaction deletes many
+ * entries with one row. An entry that is too large for a pack is split over rows of its own.
  *
  * The statements of one event-loop iteration commit atomically, and output gates hold all messages
  * until they are durable. An append is therefore complete as soon as its statements have run (rules
  * D1, D2). If the commit fails later, the platform resets the object.
  */
 
-import type { StorageWrite } from '../raft/contract.ts';
+import type { HardState, StorageWrite } from '../raft/contract.ts';
 import { assert } from '../util/assert.ts';
 import { QuorliteError } from '../util/error.ts';
 import { type Entry, type LogIndex, readEntry, type Term } from '../wire/entry.ts';
 import { concatBytes } from '../wire/stream/frame-splitter.ts';
 import type { Done, LogStore, RecoveredLog } from './contract.ts';
-import { ROW_PART_BYTES, ROW_PARTS_MAX } from './limits.ts';
+import { ROW_PACK_BYTES, ROW_PART_BYTES, ROW_PARTS_MAX } from './limits.ts';
 import { EMPTY_LOG, LogExtent } from './log-extent.ts';
+import { decodePack, encodePack, isPack, packBytes } from './row-pack.ts';
 import { blobOf, firstRow, numberOf, type RowStorage } from './row-storage.ts';
 
 /**
  * Makes the log over `storage`, whose tables `log_state` and `log_parts` are this log's.
  *
+ * @param mayPack Whether a downgrade to a release that cannot read packs is ruled out.
  * @example
  * const log = createRowLogStore(ctx.storage.sql);
  */
-export function createRowLogStore(storage: RowStorage): LogStore {
-  return new RowLog(storage);
+export function createRowLogStore(
+  storage: RowStorage,
+  mayPack: () => boolean = () => true,
+): LogStore {
+  return new RowLog(storage, mayPack);
 }
 
 class RowLog implements LogStore {
   readonly #storage: RowStorage;
+  readonly #mayPack: () => boolean;
   #extent = new LogExtent();
-  /**
-   * The state has changed since it was written. A commit hint alone waits for the next synced
-   * write.
-   */
-  #unwritten = false;
+  /** The hard state that `open` would find. A commit hint alone waits for the next synced write. */
+  #stored: HardState = EMPTY_LOG.hardState;
+  /** The entries of the last row, if it is a pack. Empty if the next entry starts a new row. */
+  #tail: readonly Entry[] = [];
 
   #open = false;
   #failure: QuorliteError | null = null;
   readonly #callbacks: (() => void)[] = [];
   #delivering = false;
 
-  constructor(storage: RowStorage) {
+  constructor(storage: RowStorage, mayPack: () => boolean) {
+    this.#mayPack = mayPack;
     this.#storage = storage;
   }
 
@@ -49,12 +59,11 @@ class RowLog implements LogStore {
     assert(!this.#open, 'a log is opened once');
     try {
       createTables(this.#storage);
-      const state = loadState(this.#storage);
-      const log = {
-        ...state,
-        entries: loadEntries(this.#storage, state.compacted.index),
-        torn: false,
-      };
+      const { hardState, compacted } = loadState(this.#storage);
+      const { entries, commit, tail } = loadEntries(this.#storage, compacted.index);
+      this.#stored = { ...hardState, commit: Math.max(hardState.commit, commit) };
+      this.#tail = tail;
+      const log = { hardState: this.#stored, compacted, entries, torn: false };
       this.#extent = new LogExtent(log);
       this.#open = true;
       return log;
@@ -65,23 +74,21 @@ class RowLog implements LogStore {
 
   append(write: StorageWrite, done: Done): void {
     assert(this.#open, 'a log is opened before it is used');
-    const { entries, hardState, mustSync } = write;
+    const { entries, mustSync } = write;
     const replaced = this.#extent.append(write);
     this.#run(done, () => {
-      if (hardState !== null) this.#unwritten = true;
-      if (mustSync) this.#writeState();
-      if (replaced > 0)
-        this.#storage.exec('DELETE FROM log_parts WHERE id >= ?', partId(entries[0]!.index, 0));
-      for (const { index, bytes } of entries) writeEntry(this.#storage, index, bytes);
+      // Truncation may delete the row that has the commit index.
+      if (replaced > 0 || (mustSync && this.#hasNewVote)) this.#writeState();
+      if (replaced > 0) this.#truncate(entries[0]!.index);
+      this.#writeEntries(entries);
+      if (mustSync) this.#flushState();
     });
   }
 
   compact(index: LogIndex, term: Term): void {
     if (this.#failure !== null || this.#extent.compact(index, term) === 0) return;
     try {
-      this.#storage.exec('DELETE FROM log_parts WHERE id < ?', partId(index + 1, 0));
-
-      this.#unwritten = true;
+      this.#discardBefore(index + 1);
       this.#writeState();
     } catch (error) {
       // The next append reports the failure.
@@ -93,15 +100,14 @@ class RowLog implements LogStore {
     this.#extent.reset(index, term);
     this.#run(done, () => {
       this.#storage.exec('DELETE FROM log_parts');
-
-      this.#unwritten = true;
+      this.#tail = [];
       this.#writeState();
     });
   }
 
   close(done: Done): void {
     assert(this.#open, 'a log is closed once');
-    this.#run(done, () => this.#writeState());
+    this.#run(done, () => this.#flushState());
     this.#open = false;
   }
 
@@ -113,8 +119,69 @@ class RowLog implements LogStore {
     return this.#extent.bytes;
   }
 
+  /** Every entry is stored with the current commit index, or after it. Rule M4 depends on that. */
+  #writeEntries(entries: readonly Entry[]): void {
+    const mayPack = this.#tail.length > 0 || this.#mayPack();
+    for (let at = 0; at < entries.length; ) {
+      const first = entries[at++]!;
+      if (!mayPack || first.bytes.length > ROW_PART_BYTES) {
+        this.#flushState();
+        writeEntry(this.#storage, first.index, first.bytes);
+        this.#tail = [];
+        continue;
+      }
+      const pack = fits(this.#tail, first) ? [...this.#tail, first] : [first];
+      while (at < entries.length && fits(pack, entries[at]!)) pack.push(entries[at++]!);
+      this.#writeTail(pack);
+    }
+  }
+
+  #writeTail(entries: readonly Entry[]): void {
+    const { commit } = this.#extent.hardState;
+    this.#storage.exec(
+      'INSERT OR REPLACE INTO log_parts (id, bytes) VALUES (?, ?)',
+      partId(entries[0]!.index, 0),
+      encodePack({ entries, commit }),
+    );
+    this.#stored = { ...this.#stored, commit };
+    this.#tail = entries;
+  }
+
+  /** Removes the entry `from` and all later ones. */
+  #truncate(from: LogIndex): void {
+    this.#storage.exec('DELETE FROM log_parts WHERE id >= ?', partId(from, 0));
+    this.#tail = [];
+    const pack = packAcross(this.#storage, from);
+    if (pack !== null) this.#writeTail(pack.filter(({ index }) => index < from));
+  }
+
+  /** No byte of a discarded entry may remain, because erasure relies on compaction. */
+  #discardBefore(first: LogIndex): void {
+    const pack = packAcross(this.#storage, first);
+    const keptId = partId(pack?.[0]?.index ?? first, 0);
+    this.#storage.exec('DELETE FROM log_parts WHERE id < ?', keptId);
+    this.#tail = this.#tail.filter(({ index }) => index >= first);
+    if (pack === null) return;
+    const entries = pack.filter(({ index }) => index >= first);
+    this.#storage.exec(
+      'UPDATE log_parts SET id = ?, bytes = ? WHERE id = ?',
+      partId(first, 0),
+      encodePack({ entries, commit: this.#stored.commit }),
+      keptId,
+    );
+  }
+
+  get #hasNewVote(): boolean {
+    const { term, vote } = this.#extent.hardState;
+    return term !== this.#stored.term || vote !== this.#stored.vote;
+  }
+
+  #flushState(): void {
+    if (this.#hasNewVote || this.#extent.hardState.commit !== this.#stored.commit)
+      this.#writeState();
+  }
+
   #writeState(): void {
-    if (!this.#unwritten) return;
     const { hardState, compacted } = this.#extent;
     this.#storage.exec(
       'INSERT OR REPLACE INTO log_state (id, term, vote, known_commit, compacted_index, compacted_term) VALUES (1, ?, ?, ?, ?, ?)',
@@ -124,7 +191,7 @@ class RowLog implements LogStore {
       compacted.index,
       compacted.term,
     );
-    this.#unwritten = false;
+    this.#stored = hardState;
   }
 
   /**
@@ -184,25 +251,33 @@ function loadState(storage: RowStorage): Pick<RecoveredLog, 'hardState' | 'compa
  * Loads all entries and verifies their checksums (rule D5). Rows are never torn, so a gap is
  * corruption.
  */
-function loadEntries(storage: RowStorage, compacted: LogIndex): Entry[] {
+function loadEntries(
+  storage: RowStorage,
+  compacted: LogIndex,
+): { entries: Entry[]; commit: LogIndex; tail: readonly Entry[] } {
   const entries: Entry[] = [];
+  let commit = 0;
+  let tail: readonly Entry[] = [];
   let parts: Uint8Array[] = [];
-  let index = compacted;
+  let index = compacted + 1;
   function finish(): void {
     if (parts.length === 0) return;
-    const entry = readEntry(concatBytes(parts));
-    if (entry.index !== index) throw corrupt(`the row of entry ${index} holds ${entry.index}`);
-    entries.push(entry);
+    const bytes = concatBytes(parts);
+    const pack = isPack(bytes) ? decodePack(bytes) : null;
+    for (const entry of pack?.entries ?? [readEntry(bytes)]) {
+      if (entry.index !== index) throw corrupt(`the row of entry ${index} holds ${entry.index}`);
+      entries.push(entry);
+      index++;
+    }
+    commit = Math.max(commit, pack?.commit ?? 0);
+    tail = pack?.entries ?? [];
     parts = [];
   }
   for (const row of storage.exec('SELECT id, bytes FROM log_parts ORDER BY id')) {
     const id = numberOf(row['id']);
     const at = Math.floor(id / ROW_PARTS_MAX);
     const part = id - at * ROW_PARTS_MAX;
-    if (part === 0) {
-      finish();
-      index++;
-    }
+    if (part === 0) finish();
     const bytes = blobOf(row['bytes']);
     if (at !== index || part !== parts.length || bytes === null) {
       throw corrupt(`expected entry ${index}, found part ${part} of entry ${at}`);
@@ -210,7 +285,27 @@ function loadEntries(storage: RowStorage, compacted: LogIndex): Entry[] {
     parts.push(bytes);
   }
   finish();
-  return entries;
+  return { entries, commit, tail };
+}
+
+function fits(pack: readonly Entry[], next: Entry): boolean {
+  return packBytes(pack) + next.bytes.length <= ROW_PACK_BYTES;
+}
+
+/** The entries of the pack that holds both `index` and the entry before it, or null if there is none. */
+function packAcross(storage: RowStorage, index: LogIndex): readonly Entry[] | null {
+  const [row] = [
+    ...storage.exec(
+      'SELECT id, bytes FROM log_parts WHERE id < ? ORDER BY id DESC LIMIT 1',
+      partId(index, 0),
+    ),
+  ];
+  // A later part of a large entry may look like a pack.
+  if (row === undefined || numberOf(row['id']) % ROW_PARTS_MAX !== 0) return null;
+  const bytes = blobOf(row['bytes']);
+  if (bytes === null || !isPack(bytes)) return null;
+  const { entries } = decodePack(bytes);
+  return entries.at(-1)!.index >= index ? entries : null;
 }
 
 function writeEntry(storage: RowStorage, index: LogIndex, bytes: Uint8Array): void {

@@ -137,6 +137,8 @@ export const sequences = 5;
 
 /** The idempotency keys of `short-key.ts` expire after minutes, and have their own budget. */
 export const shortKeys = 6;
+/** A Durable Object stores its log in packs (`storage/row-pack.ts`), which older releases cannot read. */
+export const packedRows = 6;
 /** An idempotency key is recognized across the JWTs of one subject. */
 export const subjectKeys = 6;
 /** At a limit, the longest-idle session is evicted, and its id cannot be opened again. */

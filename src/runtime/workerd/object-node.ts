@@ -22,6 +22,7 @@ import { numberOf, type RowStorage } from '../../storage/row-storage.ts';
 import { transportLimits } from '../../transport/limits.ts';
 import { createLinkTransport } from '../../transport/link-transport.ts';
 import { QuorliteError } from '../../util/error.ts';
+import * as Since from '../../wire/since.ts';
 import { openLog } from '../logging.ts';
 import { openMonitor } from '../monitoring.ts';
 import { nodeSettings } from '../node-settings.ts';
@@ -54,7 +55,9 @@ export interface ObjectNodeOptions {
 export function openObjectNode(options: ObjectNodeOptions): ObjectNode {
   const { resolved, storage, namespace } = options;
   const mayHibernate = resolved.role === 'learner' && resolved.wakeMs > 0;
-  const parts = openObject(resolved, storage, options.ownsAlarm);
+  // The storage opens before the state machine exists.
+  let level = (): number => 0;
+  const parts = openObject(resolved, storage, options.ownsAlarm, () => level());
   const { platform, logger } = parts;
   const transport = createLinkTransport({
     dialer: createFetchDialer((url) => siblingOf(url, resolved, namespace)),
@@ -77,6 +80,7 @@ export function openObjectNode(options: ObjectNodeOptions): ObjectNode {
     mostlyReads: resolved.nodes.length <= 1,
     transport,
   });
+  level = () => inside.replica.stateMachine.level;
   return serveInObject({
     ...parts,
     resolved,
@@ -96,11 +100,12 @@ function isCurrent(service: NodeService): boolean {
   return lagMs !== null && lagMs <= CAUGHT_UP_MS;
 }
 
-/** Opens the parts that members and observers share. */
+/** Opens the parts that members and observers share. `level` returns the feature level in force. */
 export function openObject(
   resolved: ResolvedConfig,
   storage: ObjectStorage,
   ownsAlarm: boolean = false,
+  level: () => number = () => 0,
 ): HeldEngines & { platform: Platform; logger: Logger; monitor: Monitor; storage: NodeStorage } {
   const platform = createWorkerdPlatform(storage, ownsAlarm ? resolved.cpuMs : 0);
   const logger = openLog(resolved, platform, {
@@ -120,7 +125,7 @@ export function openObject(
     monitor,
     engine,
     extraEngines,
-    storage: openObjectStorage(rows, resolved, engine),
+    storage: openObjectStorage(rows, resolved, engine, level),
   };
 }
 
@@ -129,13 +134,14 @@ function openObjectStorage(
   sql: RowStorage,
   { limits: { pageCacheBytes }, nodes }: ResolvedConfig,
   engine: Engine,
+  level: () => number,
 ): NodeStorage {
   const checksOnRead = pageCacheBytes > 0 && engine.pageHash !== undefined;
   const folder = openRowFolder(sql, 'Durable Object storage');
   return {
     folder,
     identity: createIdentityStore(folder),
-    log: createRowLogStore(sql),
+    log: createRowLogStore(sql, () => level() >= Since.packedRows),
     snapshots: createSnapshotStore({ folder, checksOnRead }),
     sync: { mode: 'durable' },
     openPages: () => openRowBacking(sql),

@@ -4,32 +4,45 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { createSnapshotStore } from '../../../src/storage/checkpoint/snapshot-store.ts';
 import { createMemoryFolder } from '../../../src/storage/memory-folder.ts';
+import { createRowLogStore } from '../../../src/storage/row-log.ts';
+import * as Since from '../../../src/wire/since.ts';
+import { entries, write as logWrite, wait } from '../../support/conformance/log-store.ts';
 import { checkpoint, expectHolds, World } from '../../support/conformance/snapshot-store.ts';
-import { RELEASES, releasedBuild } from '../../support/released.ts';
+import {
+  NEWEST_RELEASE,
+  RELEASED_LEVELS,
+  RELEASES,
+  releasedBuild,
+} from '../../support/released.ts';
 import { releasedModule } from '../../support/released-node.ts';
+import { RowDatabase } from '../../support/row-storage.ts';
 import { bundleWorker, MISSING_WORKERD, WorkerdProcess } from '../../support/workerd-kit.ts';
 
 const SUM = 'SELECT count(*), sum(n), sum(length(v)) FROM t';
 
+async function deployRelease(worker: WorkerdProcess, commit: string): Promise<void> {
+  const released = releasedBuild(commit);
+  const { exports } = JSON.parse(readFileSync(join(released, 'package.json'), 'utf8'));
+  const source = exports['./worker'].default.replace(/dist\/(.*)\.js$/, '$1.ts');
+  const module = JSON.stringify(join(released, source));
+  const entry = join(worker.folder, 'released.js');
+  writeFileSync(
+    entry,
+    `import { createWorker } from ${module};
+       export { QuorliteNode } from ${module};
+       export default createWorker();`,
+  );
+  await bundleWorker(worker.folder, { entry, strict: false });
+  const trampolines = join(released, 'wasm/sqlite/trampolines.wasm');
+  copyFileSync(trampolines, join(worker.folder, 'trampolines.wasm'));
+}
+
 test.skipIf(MISSING_WORKERD !== '').each(RELEASES)(
   `release %s ${MISSING_WORKERD}`,
   async (commit) => {
-    const released = releasedBuild(commit);
     const worker = await WorkerdProcess.create();
     onTestFinished(() => worker.destroy());
-    const { exports } = JSON.parse(readFileSync(join(released, 'package.json'), 'utf8'));
-    const source = exports['./worker'].default.replace(/dist\/(.*)\.js$/, '$1.ts');
-    const module = JSON.stringify(join(released, source));
-    const entry = join(worker.folder, 'released.js');
-    writeFileSync(
-      entry,
-      `import { createWorker } from ${module};
-       export { QuorliteNode } from ${module};
-       export default createWorker();`,
-    );
-    await bundleWorker(worker.folder, { entry, strict: false });
-    const trampolines = join(released, 'wasm/sqlite/trampolines.wasm');
-    copyFileSync(trampolines, join(worker.folder, 'trampolines.wasm'));
+    await deployRelease(worker, commit);
 
     async function write(sql: string): Promise<void> {
       expect(await worker.post('/v1/execute', { sql })).toMatchObject({ status: 200 });
@@ -40,6 +53,8 @@ test.skipIf(MISSING_WORKERD !== '').each(RELEASES)(
     await write(`WITH c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 3000)
       INSERT INTO t SELECT i, 0, randomblob(1000) FROM c`);
     await write('UPDATE t SET n = 1 WHERE id % 100 = 0');
+    // This write is only in the log.
+    await worker.post('/v1/execute', { sql: 'UPDATE t SET n = 1 WHERE id = 1' });
     await worker.kill();
 
     await bundleWorker(worker.folder);
@@ -48,7 +63,40 @@ test.skipIf(MISSING_WORKERD !== '').each(RELEASES)(
     await worker.kill();
     // The checkpoint now has files of both releases.
     await worker.start();
-    expect((await worker.post('/v1/query', { sql: SUM })).rows).toEqual([[3000, 31, 3_000_000]]);
+    expect((await worker.post('/v1/query', { sql: SUM })).rows).toEqual([[3000, 32, 3_000_000]]);
+  },
+  300_000,
+);
+
+test.skipIf(MISSING_WORKERD !== '')(
+  'an object can be rolled back until its feature level rises',
+  async () => {
+    const variables = () => ({ QUORLITE_FEATURE_LEVEL: String(RELEASED_LEVELS[NEWEST_RELEASE]) });
+    const worker = await WorkerdProcess.create({ variables });
+    onTestFinished(() => worker.destroy());
+    await worker.start();
+    await worker.post('/v1/execute', { sql: 'CREATE TABLE t (n, v)' });
+    await worker.post('/v1/execute', { sql: "INSERT INTO t VALUES (2, 'abc')" });
+    await worker.kill();
+    await deployRelease(worker, NEWEST_RELEASE);
+    await worker.start();
+    expect((await worker.post('/v1/query', { sql: SUM })).rows).toEqual([[1, 2, 3]]);
+  },
+  300_000,
+);
+
+test.each(RELEASES.filter((commit) => RELEASED_LEVELS[commit]! < Since.packedRows))(
+  'release %s refuses a log with packs, instead of losing entries',
+  async (commit) => {
+    const released = await releasedModule(commit, 'src/storage/row-log.ts');
+    const rows = new RowDatabase();
+    const log = createRowLogStore(rows);
+    log.open();
+    await wait((done) => log.append(logWrite(entries(1, 3, 1)), done));
+    const code = RELEASED_LEVELS[commit] === 1 ? 'CORRUPT' : 'NOT_SUPPORTED';
+    expect(() => released.createRowLogStore(rows).open()).toThrow(
+      expect.objectContaining({ code }),
+    );
   },
   300_000,
 );
