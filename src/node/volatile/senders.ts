@@ -14,13 +14,15 @@
  */
 
 import { sentBefore } from '../../state-machine/sessions/deleted-keys.ts';
+import { sentWithOtherToken } from '../../state-machine/sessions/idempotency-keys.ts';
 import { QuorliteError } from '../../util/error.ts';
+import { hexOf } from '../../util/hex.ts';
 import { type ByteReader, type ByteWriter, malformed } from '../../wire/bytes.ts';
-import type { CommandHeader } from '../../wire/command.ts';
+import type { CommandHeader, IdempotencyKey } from '../../wire/command.ts';
 import { type DatabaseId, MAIN_ID } from '../../wire/databases.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { readValue, writeValue } from '../../wire/value.ts';
-import { type Answer, RetainedOutcomes } from './retained-outcomes.ts';
+import { type Answer, outcomeOf, RetainedOutcomes } from './retained-outcomes.ts';
 import { bytesOf, type Measure, type SenderName, type Share, Shares } from './sender-shares.ts';
 
 /** An inactive sender expires after this many replicated milliseconds. */
@@ -35,6 +37,8 @@ const MAX_VALUE_BYTES = 32 * 1024 * 1024;
 const TOTAL_FACTOR = 2;
 /** Resolution of `Sender.used`. */
 const GRAIN_MS = 1000;
+/** The smallest outcome of a successful write. */
+const APPLIED: Answer = 1;
 
 /** A session or an idempotency key, in one database. */
 export interface Sender {
@@ -120,11 +124,30 @@ export class Senders {
     if (known !== undefined) return known;
     if (this.#wentToNamesake(command, sender, sequence))
       return { ok: false, index, error: sentBefore() };
-    const outcome = run();
+    const outcome = key?.subject ? this.#oncePerSubject(key, index, run, database) : run();
     const kept = this.#fits(share, bytesOf(outcome)) ? outcome : notKept(index, 'applied');
     answers.add(sequence, kept);
     share.keep(kept);
     return outcome;
+  }
+
+  /** A second sender represents all JWTs of a subject, so that a retry with another grant does not run. */
+  #oncePerSubject(
+    key: IdempotencyKey,
+    index: number,
+    run: () => Answer,
+    database: DatabaseId,
+  ): Answer {
+    const shared = { scope: `${key.subject} ${hexOf(key.hash)}`, key: key.key, hash: key.hash };
+    const command = { session: 0, sequence: 0, acknowledged: 0, key: shared };
+    let answer: Answer | undefined;
+    function runFirst(): Answer {
+      answer = run();
+      // A value that the write has returned is not stored twice.
+      return typeof answer === 'number' || answer.ok ? APPLIED : answer;
+    }
+    const first = this.once(command, index, runFirst, database);
+    return answer ?? { ok: false, index, error: sentWithOtherToken(outcomeOf(first, index)) };
   }
 
   #wentToNamesake(command: CommandHeader, { share, hash }: Sender, sequence: number): boolean {

@@ -24,6 +24,8 @@ export const shortKeys: Workload = { name: 'short-keys', level: Since.shortKeys,
 
 function create(context: WorkloadContext): WorkloadRun {
   const { random } = context;
+  /** Long keys fill the budget early in the run. */
+  const padding = random.pick([0, 1000, 1000]);
   const ledger = new Ledger();
   /** The writes whose short key the cluster has accepted or refused. */
   const decided: Write[] = [];
@@ -40,7 +42,10 @@ function create(context: WorkloadContext): WorkloadRun {
 
   async function order(actor: Actor): Promise<void> {
     const id = ledger.next();
-    const write = { id, key: shortKey(random.pick(CLOCKS) + context.nowMs(), String(id)) };
+    const write = {
+      id,
+      key: shortKey(random.pick(CLOCKS) + context.nowMs(), String(id).padEnd(padding, '-')),
+    };
     const first = await actor.attempt('writes', post(write), ['KEY_REFUSED']);
     const isRefused = first.ending === 'fail' && first.error.code === 'KEY_REFUSED';
     if (first.ending === 'ok' || isRefused) decided.push(write);
@@ -58,7 +63,7 @@ function create(context: WorkloadContext): WorkloadRun {
     async setup() {
       const db = context.connect();
       await db.execute('CREATE TABLE short_orders (write)');
-      await db.settings.set({ shortKeyBytes: random.pick([16, 64]) * 1024 });
+      await db.settings.set({ shortKeyBytes: 16 * 1024 });
     },
     actors: [...actors(context, 'client', 3, order), ...actors(context, 'proxy', 1, duplicate)],
     async check() {

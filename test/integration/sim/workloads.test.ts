@@ -93,6 +93,7 @@ const ACHIEVED: { readonly [workload: string]: readonly string[] } = {
   retries: ['in sessions', 'posted', 'keyed', 'failed'],
   serial: ['concurrent', 'deferred', 'immediate', 'plain', 'snapshots', 'failed'],
   sets: ['adds', 'removals', 'reads'],
+  'short-keys': ['writes', 'fallbacks'],
   tokens: ['made', 'revoked', 'writes', 'linearizable reads', 'refused', 'forbidden'],
   topics: ['published', 'heard', 'rows found', 'handled'],
   volatile: ['gets', 'swaps', 'takes', 'ballast', 'runs without a loss'],
@@ -354,6 +355,12 @@ const LIES: readonly [workload: string, what: string, Lie, found: RegExp][] = [
     /not serializable/,
   ],
   ['sets', 'old answers', (db) => ({ queryColumn: remembered(db.queryColumn) }), /element \d+ was/],
+  [
+    'short-keys',
+    'a doubled row',
+    (db) => ({ queryColumn: (sql: string) => db.queryColumn(`${sql} UNION ALL ${sql}`) }),
+    /twice/,
+  ],
   [
     'tokens',
     'a revocation that does nothing',
