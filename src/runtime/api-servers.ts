@@ -44,6 +44,8 @@ export interface ApiServersOptions {
   readonly console: ConsoleSource | undefined;
   /** A native PBKDF2, faster than WebCrypto's. */
   readonly stretch?: Stretch;
+  /** As in `GateOptions`. */
+  readonly maxCredentials?: number;
 }
 
 export function openApiServers(parts: ApiServersOptions): ApiServers {
@@ -88,7 +90,7 @@ export function openApiServers(parts: ApiServersOptions): ApiServers {
 }
 
 function openGate(
-  { resolved, platform, logger, service, stretch }: ApiServersOptions,
+  { resolved, platform, logger, service, stretch, maxCredentials }: ApiServersOptions,
   secret: ApiSecrets,
 ): NodeGate {
   const { secretRaft, jwt, limits, audit: level, auditValues: values } = resolved;
@@ -114,6 +116,7 @@ function openGate(
     jwt: jwt && { ...jwt, verify: (token) => jwt.verify(token, logger) },
     audit,
     stretch,
+    maxCredentials,
     failed,
   });
 }

@@ -25,6 +25,7 @@ import type { Caller, Gate, Holder, Lifetime } from './contract.ts';
 import { ApiSecret, ApiSecrets, secretWithdrawn } from './credentials/api-secrets.ts';
 import { equalsSecret } from './credentials/bearer.ts';
 import { holderOfClaims } from './credentials/claims.ts';
+import { CredentialCache } from './credentials/credential-cache.ts';
 import { FOREVER, Lifetimes } from './credentials/lifetimes.ts';
 import { type BoundHolder, TICKET_MS, Tickets } from './credentials/tickets.ts';
 import { TokenTable } from './credentials/token-table.ts';
@@ -40,8 +41,7 @@ import { RateLimiter } from './rate-limiter.ts';
 /** Burst and rate of failures that are reported and logged individually. */
 const FAILURE_BURST = 50;
 const FAILURES_PER_SECOND = 5;
-/** Maximum number of entries in each cache. */
-const CACHE_SIZE = 10_000;
+const MAX_CREDENTIALS = 10_000;
 /** TTL of a cached JWT verification. The provider may withdraw a key. */
 const JWT_TTL_MS = 600_000;
 /** A JWT is cached under the last characters of its signature. */
@@ -59,6 +59,8 @@ export interface GateOptions extends Omit<GuardContext, 'pools'> {
   readonly secretRaft?: string | null;
   readonly jwt?: ResolvedJwt | null;
   readonly stretch?: Stretch | undefined;
+  /** Maximum number of entries in each cache. A JWT with its quotas takes about 10 KB. */
+  readonly maxCredentials?: number | undefined;
   /** Called for failed authentications, at most at `FAILURES_PER_SECOND`. */
   failed?(): void;
 }
@@ -68,6 +70,19 @@ interface CachedCaller {
   readonly lifetime: Lifetime;
   /** The plaintext token, once a client has presented it. It is never stored. */
   token?: string;
+}
+
+interface CachedJwt extends CachedCaller {
+  /** In monotonic time. */
+  readonly until: number;
+}
+
+interface CachedShare {
+  readonly share: TokenShare;
+  /** Of the credentials that have used the share, the one that expires last. */
+  readonly longest: { readonly lifetime: Lifetime; readonly expiresAt: number };
+  /** It stays at least until this monotonic time, so that brief JWTs do not reset its quotas. */
+  readonly until: number;
 }
 
 export class NodeGate implements Gate {
@@ -82,12 +97,12 @@ export class NodeGate implements Gate {
   readonly #table: TokenTable | undefined;
   readonly #lifetimes: Lifetimes;
   /** Cluster tokens by id, and by plaintext. */
-  readonly #tokens = new Map<string, CachedCaller>();
-  readonly #byPlaintext = new Map<string, CachedCaller>();
-  readonly #jwts = new Map<string, CachedCaller & { readonly until: number }>();
+  readonly #tokens: CredentialCache<CachedCaller>;
+  readonly #byPlaintext: CredentialCache<CachedCaller>;
+  readonly #jwts: CredentialCache<CachedJwt>;
   readonly #verifying = new Map<string, Promise<Caller>>();
   readonly #verifications: VerificationQueue;
-  readonly #shares = new Map<string, TokenShare>();
+  readonly #shares: CredentialCache<CachedShare>;
   readonly #contention = new TokenContention();
   readonly #throttle: RefusalThrottle;
   readonly #failures = new RateLimiter(FAILURES_PER_SECOND, FAILURE_BURST);
@@ -106,6 +121,19 @@ export class NodeGate implements Gate {
     this.#lifetimes = new Lifetimes(platform, this.#table);
     this.#verifications = new VerificationQueue(limits.maxConnections);
     this.#throttle = new RefusalThrottle(platform, limits.maxConnections / 2);
+    this.#tokens = this.#createCache(({ lifetime }) => lifetime.hasEnded());
+    this.#byPlaintext = this.#createCache(({ lifetime }) => lifetime.hasEnded());
+    this.#jwts = this.#createCache(
+      ({ lifetime, until }) => this.#now() >= until || lifetime.hasEnded(),
+    );
+    this.#shares = this.#createCache(
+      ({ longest, until }) => this.#now() >= until && longest.lifetime.hasEnded(),
+    );
+  }
+
+  #createCache<T>(isObsolete: (entry: T) => boolean): CredentialCache<T> {
+    const { platform, maxCredentials = MAX_CREDENTIALS } = this.#options;
+    return new CredentialCache(maxCredentials, platform.clock, isObsolete);
   }
 
   get owner(): Caller {
@@ -247,7 +275,7 @@ export class NodeGate implements Gate {
         : equalBytes(keysOfRandomToken(token).storedKey, storedKey),
     );
     cached.token = token;
-    return putCached(this.#byPlaintext, token, cached).caller;
+    return this.#byPlaintext.put(token, cached).caller;
   }
 
   async #stored(id: string, isProved: (verifier: TokenVerifier) => boolean): Promise<CachedCaller> {
@@ -267,7 +295,7 @@ export class NodeGate implements Gate {
     const cached =
       this.#tokens.get(id) ??
       this.#createCaller({ kind: 'token', name, id, grant, databaseIds, expiresAt });
-    return this.#requireValid(putCached(this.#tokens, id, cached));
+    return this.#requireValid(this.#tokens.put(id, cached));
   }
 
   #cachedJwt(jwt: string): CachedCaller | undefined {
@@ -299,15 +327,17 @@ export class NodeGate implements Gate {
       token: jwt,
       until: this.#now() + JWT_TTL_MS,
     };
-    return putCached(this.#jwts, jwt.slice(-JWT_KEY_LENGTH), cached).caller;
+    return this.#jwts.put(jwt.slice(-JWT_KEY_LENGTH), cached).caller;
   }
 
   #createCaller(holder: Holder): CachedCaller {
+    const known = this.#shares.get(holder.id);
     const share =
-      this.#shares.get(holder.id) ??
-      new TokenShare(holder.grant.limits ?? {}, this.#options, this.#contention);
-    putCached(this.#shares, holder.id, share);
+      known?.share ?? new TokenShare(holder.grant.limits ?? {}, this.#options, this.#contention);
     const lifetime = this.#lifetimes.of(holder);
+    const own = { lifetime, expiresAt: holder.expiresAt ?? Infinity };
+    const longest = known && known.longest.expiresAt > own.expiresAt ? known.longest : own;
+    this.#shares.put(holder.id, { share, longest, until: this.#now() + JWT_TTL_MS });
     return { caller: guardedCaller(this.#options, holder, lifetime, share), lifetime };
   }
 
@@ -340,11 +370,4 @@ function verifierOf({ verifier }: StoredToken): TokenVerifier {
     storedKey: verifier.subarray(0, PROOF_BYTES),
     serverKey: verifier.subarray(PROOF_BYTES),
   };
-}
-
-function putCached<T>(map: Map<string, T>, key: string, value: T): T {
-  map.delete(key);
-  if (map.size >= CACHE_SIZE) map.delete(map.keys().next().value!);
-  map.set(key, value);
-  return value;
 }

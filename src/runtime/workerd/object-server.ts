@@ -33,6 +33,8 @@ import { acceptSocket } from './links.ts';
 
 /** The longest that a woken node delays requests to catch up. */
 const CATCH_UP_MS = 5000;
+/** The default would take most of an isolate's memory. */
+const MAX_CREDENTIALS = 1000;
 
 /** A stopping node takes a checkpoint if the next start would replay this many entries. */
 const REPLAY_ENTRIES = 100;
@@ -145,6 +147,7 @@ class ObjectServer implements ObjectNode {
       basePath: this.#basePath,
       routed: true,
       messageBytes: MESSAGE_BYTES,
+      maxCredentials: MAX_CREDENTIALS,
       console: typeof files === 'object' ? () => Promise.resolve(files) : undefined,
     });
     this.#lifecycle = createLifecycle(service, {
