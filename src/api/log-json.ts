@@ -111,6 +111,7 @@ function operationJson(operation: DecodedOperation, values: boolean): string {
       return sqlJson(callName(operation.code)) + paramsJson(operation.params, values);
     case 'openSession':
     case 'closeSession':
+    case 'evictSession':
     case 'tick':
       return '';
   }

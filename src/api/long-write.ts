@@ -100,6 +100,7 @@ function* textsOf(operation: Operation): Iterable<unknown> {
     case 'upload':
     case 'openSession':
     case 'closeSession':
+    case 'evictSession':
     case 'tick':
     case 'settings':
       return;

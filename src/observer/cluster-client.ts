@@ -24,11 +24,12 @@ import type {
   WriteRequest,
 } from '../node/contract.ts';
 import { copyOperation, operationBytes } from '../node/writes/encode-command.ts';
+import { sessionLostInDoubt } from '../node/writes/write-errors.ts';
 import { deadlineOf } from '../util/deadline.ts';
 import { asQuorliteError, QuorliteError } from '../util/error.ts';
-import type { ByteReader } from '../wire/bytes.ts';
+import { ByteReader } from '../wire/bytes.ts';
 import type { LogIndex } from '../wire/entry.ts';
-import { STEP_CODE } from '../wire/operation.ts';
+import { Op, STEP_CODE } from '../wire/operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
 import {
   type StreamMethod,
@@ -36,6 +37,7 @@ import {
   writeWriteHeader,
 } from '../wire/stream/requests.ts';
 import type { FrameWriter } from '../wire/stream/stream.ts';
+import { UPLOAD_HEAD } from '../wire/upload.ts';
 import type { SqlValue } from '../wire/value.ts';
 
 type ClientSession = NonNullable<WriteRequest['session']>;
@@ -54,7 +56,7 @@ class ForwardedWrite extends WriteCall {
     client: ClientSession | undefined,
     done: (outcome: CommandOutcome) => void,
   ) {
-    super(bytes, !client && bytes[0] !== STEP_CODE, (outcome) =>
+    super(bytes, !client && needsSession(bytes), (outcome) =>
       done(
         outcome.ok ? outcome : { ok: false, index: this.#index, error: forClients(outcome.error) },
       ),
@@ -79,6 +81,15 @@ class ForwardedWrite extends WriteCall {
   }
 }
 
+/**
+ * The cluster deduplicates and orders the uploads of an epoch in `quorlite_uploads`, so a device that never closes leaves
+ * no session. Throws `BAD_REQUEST`.
+ */
+function needsSession(operation: Uint8Array): boolean {
+  if (operation[0] !== Op.upload) return operation[0] !== STEP_CODE;
+  return UPLOAD_HEAD.read(new ByteReader(operation, 1)).epoch === '';
+}
+
 /** Follows the leader, and has its own session for writes that arrive without one. */
 export class ClusterClient {
   readonly #dispatcher: Dispatcher;
@@ -92,15 +103,15 @@ export class ClusterClient {
   /** Returns a function that stops waiting for the outcome. */
   write(request: WriteRequest, done: (outcome: CommandOutcome) => void): () => void {
     const { operation, session, key } = request;
-    let bytes: Uint8Array;
+    let call: ForwardedWrite;
     try {
       if (key !== undefined) throw keysUnsupported();
-      bytes = copyOperation(operation);
+      call = new ForwardedWrite(copyOperation(operation), session, done);
     } catch (error) {
       done({ ok: false, index: 0, error: asQuorliteError(error, 'not-applied') });
       return () => {};
     }
-    return this.#submit(new ForwardedWrite(bytes, session, done), request);
+    return this.#submit(call, request);
   }
 
   query(request: QueryRequest, done: Callback<QueryResult>): () => void {
@@ -169,6 +180,8 @@ export class ClusterClient {
  * locally.
  */
 function forClients(error: QuorliteError): QuorliteError {
+  // An old client ignores the outcome of this code, and would repeat the write in a new session.
+  if (error.code === 'SESSION_EXPIRED' && error.outcome === 'unknown') return sessionLostInDoubt();
   if (error.code !== 'UNAUTHENTICATED') return error;
   return new QuorliteError('NOT_READY', `the cluster rejected this observer: ${error.message}`, {
     hint: 'start the observer with a valid token for the cluster',

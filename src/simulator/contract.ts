@@ -74,6 +74,8 @@ export interface SimulatedClientOptions extends Omit<ConnectOptions, 'runtime'> 
   readonly nodes?: readonly number[] | undefined;
   /** The database in the URLs. Default: that of the workload. */
   readonly database?: string | undefined;
+  /** Replaces `connect`, for example with that of an earlier release. */
+  readonly connectWith?: (urls: readonly string[], options: ConnectOptions) => Client;
 }
 
 /** A statement that is posted to one node. */
@@ -165,6 +167,11 @@ export interface WorkloadContext {
    * are real processes.
    */
   createToken?(node: number, name: string, options: TokenOptions): Promise<string>;
+  /**
+   * Makes a node miss all messages of the other nodes for `deafMs`, and then cuts it off from them for `cutMs`. Its clients
+   * stay connected. Absent when nodes are real processes.
+   */
+  strand?(node: number, deafMs: number, cutMs: number): Promise<void>;
   /** Registers a webhook receiver and returns its URL. Absent when nodes are real processes. */
   serve?(receiver: Receiver): string;
   /** Creates a stopped device with an empty disk. Absent when nodes are real processes. */

@@ -107,7 +107,12 @@ export class WorkloadRunner {
 
   /** Creates a client in its own process. */
   connect(random: Random, given: SimulatedClientOptions = {}): Client {
-    const { nodes, database = this.#cluster.swarm.database, ...options } = given;
+    const {
+      nodes,
+      database = this.#cluster.swarm.database,
+      connectWith = connect,
+      ...options
+    } = given;
     const { world } = this.#run;
     const runtime = clientRuntime(world.createProcess(`c${world.processes.length}`));
     const urls = (nodes ?? random.shuffle(this.#nodes)).map((id) => databaseUrl(id, database));
@@ -116,9 +121,23 @@ export class WorkloadRunner {
     const way = nodes?.includes(OBSERVER)
       ? { token: secret, runtime: atObserver(runtime) }
       : { token: this.#token ?? secret, runtime };
-    const client = connect(urls, { ...way, ...options });
+    const client = connectWith(urls, { ...way, ...options });
     this.#clients.push(client);
     return client;
+  }
+
+  async #strand(node: number, deafMs: number, cutMs: number): Promise<void> {
+    const { network } = this.#run.world;
+    const others = this.#cluster.machines.map(({ process }) => process.name);
+    const own = others.splice(node - 1, 1)[0]!;
+    for (const other of others) network.cut(other, own);
+    await this.#run.sleep(deafMs);
+    for (const other of others) {
+      network.reset(own, other);
+      network.cut(own, other);
+    }
+    await this.#run.sleep(cutMs);
+    network.healAll();
   }
 
   #replicaAt(node: number, database: string): SimulatedReplica | undefined {
@@ -156,6 +175,7 @@ export class WorkloadRunner {
         post(run, machines[node - 1]!, write, managesDatabases ? MAIN_ID : this.#databaseId),
       createToken: (node, token, options) =>
         postToken(run, machines[node - 1]!, token, { ...grant, ...options }),
+      strand: (node, deafMs, cutMs) => this.#strand(node, deafMs, cutMs),
       serve: (receiver) => this.#cluster.receivers.add(receiver),
       addDevice: () => new DeviceMachine(this.#cluster),
       observe: (followed) => {

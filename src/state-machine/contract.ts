@@ -38,6 +38,7 @@ import type { Modules } from './modules/dispatch.ts';
 import type { PendingRead } from './modules/pending-read.ts';
 import type { DatabaseExport } from './reads/export.ts';
 import type { OutcomeListener } from './sessions/admission.ts';
+import type { SessionsView } from './sessions/sessions.ts';
 import type { ClusterSettings } from './settings/settings.ts';
 import type { StateModule } from './state-module.ts';
 import type { ApplyScheduler } from './time-slicing.ts';
@@ -310,7 +311,7 @@ export interface StateMachine {
   validate(body: Uint8Array): void;
   /** The next time (in `elapsed`) at which something expires, or Infinity: the leader proposes a tick then. */
   nextExpiry(): number;
-  readonly sessionCount: number;
+  readonly sessions: SessionsView;
   hasSession(id: number): boolean;
 
   /**

@@ -401,6 +401,7 @@ class DatabaseView implements StateMachine {
       ...store.stats?.(),
       pages: this.#state.pageCount,
       sessions: cluster.sessions.size,
+      evictedSessions: cluster.sessions.evicted,
       keys: cluster.keys.size,
       shortKeyBytes: cluster.shortKeys.bytes,
       ...modules?.stats(),
@@ -477,8 +478,8 @@ class DatabaseView implements StateMachine {
     if (bytes >= LONG_ENTRY_BYTES && this.hasThread) this.#core.options.thread!.prepare?.();
   }
 
-  get sessionCount(): number {
-    return this.#core.cluster.sessions.size;
+  get sessions(): StateMachine['sessions'] {
+    return this.#core.cluster.sessions;
   }
 
   hasSession(id: number): boolean {

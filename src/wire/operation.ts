@@ -47,6 +47,8 @@ export const Op = {
    * writes.
    */
   tick: 18,
+  /** A node proposes it at a limit of a token or database. It requires feature level 6. */
+  evictSession: 19,
   settings: 24,
 } as const;
 /**
@@ -149,6 +151,7 @@ export type Operation =
   | { readonly op: 'upload'; readonly head: UploadHead; readonly writes: readonly UploadedWrite[] }
   | { readonly op: 'openSession'; readonly session: number }
   | { readonly op: 'closeSession'; readonly session: number }
+  | { readonly op: 'evictSession'; readonly session: number }
   | { readonly op: 'tick' }
   | { readonly op: 'settings'; readonly patch: { readonly [name: string]: number } }
   /** A module operation. */
@@ -238,6 +241,7 @@ const LAYOUTS: { readonly [K in Described]: Layout<Body<K>> } = {
   migrate: record({ migrations: MIGRATIONS }),
   openSession: record({ session: UINT }),
   closeSession: record({ session: UINT }),
+  evictSession: record({ session: UINT }),
   tick: record({}),
   settings: record({ patch: NAMED_NUMBERS }),
 };

@@ -141,7 +141,7 @@ export const shortKeys = 6;
 export const packedRows = 6;
 /** An idempotency key is recognized across the JWTs of one subject. */
 export const subjectKeys = 6;
-/** At a limit, the longest-idle session is evicted, and its id cannot be opened again. */
+/** At a limit, the longest-idle session is evicted and leaves a tombstone, from which a new write resumes it. */
 export const sessionEviction = 6;
 /** The `edit` right cannot evade a trigger with a conflict clause. */
 export const conflictClauses = 6;

@@ -80,7 +80,10 @@ export function operation(random: Random): Operation {
       op: 'migrate',
       migrations: some(random, 2, (_, id) => ({ id, name: text(random), sql })),
     }),
-    () => ({ op: random.pick(['openSession', 'closeSession'] as const), session: count(random) }),
+    () => ({
+      op: random.pick(['openSession', 'closeSession', 'evictSession'] as const),
+      session: count(random),
+    }),
     () => ({ op: 'settings', patch: { resultRows: count(random) } }),
     () => ({ op: 'call', code: random.between(32, 255), params: params(random) }),
   );

@@ -11,6 +11,7 @@ export interface ShownOperation {
 
 const WITHOUT_TEXT: { readonly [op: string]: string } = {
   openSession: 'a client opens a session',
+  evictSession: 'a node evicts an idle session',
   closeSession: 'a client closes its session',
   tick: 'expiry tick',
 };

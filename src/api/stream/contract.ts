@@ -106,6 +106,8 @@ export interface RunningRequest {
   readonly bytes: number;
   /** The client sends it again after a lost connection. */
   readonly isResent?: boolean;
+  /** Its retry has no session by which to join it, so a long one runs to its end after a lost connection. */
+  readonly isUpload?: boolean;
   /** No response is sent afterwards. `mayResume` is true if the connection was lost. */
   cancel(mayResume?: boolean): void;
   /** Grants flow-control credit. Only streams have this method. */

@@ -228,6 +228,7 @@ export class Requests implements OpenRequests {
     this.#admit(bytes, isStep(operation[0]));
     if (operation.length === 0) throw malformed('a write without operation');
     if (operation[0] === Op.tick) throw malformed('ticks are for nodes only');
+    if (operation[0] === Op.evictSession) throw malformed('evictions are for nodes only');
     if (operation[0] === Op.txn && operation[1]! & FLAG_TRANSCRIPT) throw malformed('a transcript');
     if (id !== 0 && sequence === 0) throw malformed('sequence 0');
     const session = id === 0 ? undefined : { id, sequence, acknowledged };
@@ -258,9 +259,14 @@ export class Requests implements OpenRequests {
     bytes: number,
     write: WriteRequest & { operation: Uint8Array },
   ): void {
-    if (write.operation[0] === Op.upload)
-      checkUpload(write.operation, this.context, write.database);
-    const running = { bytes, cancel: nothing, isResent: write.session !== undefined };
+    const isUpload = write.operation[0] === Op.upload;
+    if (isUpload) checkUpload(write.operation, this.context, write.database);
+    const running = {
+      bytes,
+      cancel: nothing,
+      isResent: isUpload || write.session !== undefined,
+      isUpload,
+    };
     this.#hold(request, running);
     running.cancel = this.context.service.write(write, (outcome) =>
       this.#sendOutcome(request, outcome),
@@ -512,7 +518,7 @@ export class Requests implements OpenRequests {
       if (resent.length === 0 || !request.isResent) request.cancel(true);
     if (resent.length === 0) return;
     platform.timers.after(RESEND_MS, () => {
-      for (const request of resent) request.cancel();
+      for (const request of resent) if (!request.isUpload) request.cancel();
     });
   }
 }

@@ -224,6 +224,14 @@ export class Dispatcher implements Dispatching {
     for (const call of [...calls, ...later]) this.#enqueue(call);
   }
 
+  /** Queues a write for a new session, in call order. Those that still have the old session must be sent first. */
+  #requeueInOrder(call: Call): void {
+    this.#enqueue(call);
+    const queue = this.#queueOf(call);
+    const rank = ({ session, id }: WriteCall): number => (session ? 0 : id);
+    queue.writes = new Set([...queue.writes].sort((a, b) => rank(a) - rank(b)));
+  }
+
   isWanted(): boolean {
     return this.#waiting.size > 0;
   }
@@ -386,6 +394,10 @@ export class Dispatcher implements Dispatching {
     const pause = verdict.again ? this.#backoffMs(call) : 0;
     if (!verdict.again || !hasTimeToRetry(call.deadline - this.runtime.monotonicMs(), pause)) {
       this.#fail(call, withOutcome(attempt.error, verdict.outcome));
+      return;
+    }
+    if (verdict.expiredSession) {
+      this.#requeueInOrder(call);
       return;
     }
     this.runtime.timers.after(pause, () => {

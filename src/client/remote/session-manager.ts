@@ -4,7 +4,8 @@
  *
  * A write that waits, as for a lock, stops the window of its session. The other databases then continue in a further
  * session. The cluster keeps writes in order only within a session, so a database changes its session only when it has no
- * pending write, and a write keeps its session and sequence number for all its attempts.
+ * pending write, and a write keeps its session and sequence number for all its attempts. If a session
+ * expires, new writes wait until all of its writes have returned, so that they move in order.
  */
 
 import type { QuorliteError } from '../../util/error.ts';
@@ -27,6 +28,7 @@ const REFUSED_MS = 10_000;
 
 /** The session of a database, and its pending writes there. */
 interface Loan {
+  readonly share: string;
   readonly session: WriteSession;
   pending: number;
 }
@@ -51,6 +53,8 @@ export class SessionManager {
   #sessions: WriteSession[] = [];
   /** By database. */
   readonly #loans = new Map<string, Loan>();
+  /** The loans of expired sessions that still have pending writes. */
+  #expired: Loan[] = [];
   #wasRefused = false;
   /** The pending call that opens a session. */
   #opening: WriteCall | null = null;
@@ -75,6 +79,8 @@ export class SessionManager {
   /** Assigns a sequence number to a write that has none. Returns false if none is available yet. */
   prepare(call: WriteCall): boolean {
     if (call.session !== null) return true;
+    // A commit goes ahead, because those writes may wait for its lock.
+    if (!call.isStep && this.#expired.some(({ share }) => share === call.share)) return false;
     const loan = this.#loanFor(call);
     if (!loan?.session.hasCapacity(call.isStep)) return false;
     loan.pending++;
@@ -94,7 +100,7 @@ export class SessionManager {
       if (call.isStep) session = this.#sessions.find((one) => one.hasCapacity(true));
       if (session === undefined) return undefined;
     }
-    const loan = { session, pending: 0 };
+    const loan = { share: call.share, session, pending: 0 };
     this.#loans.set(call.share, loan);
     return loan;
   }
@@ -103,7 +109,12 @@ export class SessionManager {
   complete({ session, sequence, share }: WriteCall): void {
     session?.complete(sequence);
     const loan = this.#loans.get(share);
-    if (loan?.session !== session) return;
+    if (loan?.session !== session) {
+      const old = this.#expired.find((one) => one.session === session && one.share === share);
+      if (old) old.pending--;
+      this.#expired = this.#expired.filter(({ pending }) => pending > 0);
+      return;
+    }
     // A database stays with its session while it can, so that its next write acknowledges an abandoned one.
     if (--loan.pending > 0 || this.#loans.size <= MAX_IDLE_LOANS) return;
     this.#loans.delete(share);
@@ -112,8 +123,12 @@ export class SessionManager {
   /** The cluster no longer knows this write's session. A retry gets another one. */
   expired(call: WriteCall): void {
     this.#sessions = this.#sessions.filter((session) => session !== call.session);
-    for (const [share, { session }] of this.#loans)
-      if (session === call.session) this.#loans.delete(share);
+    for (const loan of this.#loans.values()) {
+      if (loan.session !== call.session) continue;
+      this.#loans.delete(loan.share);
+      this.#expired.push(loan);
+    }
+    this.complete(call);
     call.session = null;
     call.sequence = 0;
   }

@@ -93,7 +93,8 @@ export function writeName({ operation, code }: Pick<WriteRequest, 'operation' | 
   if (first === undefined || first < Op.openSession) return 'write';
   if (first === STEP_CODE) return 'transaction';
   if (first === COMMIT_CODE) return 'commit';
-  return first <= Op.closeSession ? 'session' : (moduleOperation(first)?.name ?? 'write');
+  if (first <= Op.closeSession || first === Op.evictSession) return 'session';
+  return moduleOperation(first)?.name ?? 'write';
 }
 
 /** `query`, `live`, or the name of a module's operation. */

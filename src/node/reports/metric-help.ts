@@ -82,6 +82,7 @@ const HELP: { readonly [name: string]: string } = {
   page_image_bytes: 'Size of the pages that are read directly from checkpoint files',
   page_image_files: 'Checkpoint files that pages are read from',
   sessions: 'Open client sessions',
+  evicted_sessions: 'Evicted sessions that a write can still resume',
   ...MODULE_METRICS,
   idempotency_keys: 'Stored idempotency keys',
   short_key_bytes: 'Size of the records of short idempotency keys, which shortKeyBytes limits',

@@ -42,7 +42,9 @@ export function codeOf({ operation, code }: WriteRequest): number {
 
 /** Whether an operation is a command of `main`, whichever database it was sent to. */
 export function belongsToMain(code: number): boolean {
-  return code === Op.openSession || code === Op.closeSession || isClusterOperation(code);
+  const isOfSession =
+    code === Op.openSession || code === Op.closeSession || code === Op.evictSession;
+  return isOfSession || isClusterOperation(code);
 }
 
 export function databaseOf(request: WriteRequest): DatabaseId {

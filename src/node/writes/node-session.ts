@@ -38,6 +38,8 @@ interface Waiting {
 
 /** Identifies a write for `abandon`, across retries. */
 export interface WriteHandle {
+  /** Counts the writes in the order of their calls. */
+  readonly order: number;
   write: PendingWrite | null;
   abandoned: boolean;
 }
@@ -85,6 +87,7 @@ export class NodeSession {
   /** The ids of sessions whose opening is in doubt, which retries reuse. */
   readonly #wanted: number[] = [];
   #opening = 0;
+  #writes = 0;
   /** While one write waits for a session, all later ones do, so that they keep their order. */
   #waiting: Waiting[] = [];
   readonly #waitingShares = new Shares();
@@ -143,7 +146,8 @@ export class NodeSession {
       if (this.#waiting.length > 0) this.#openMore();
       return;
     }
-    const waiting = this.#waiting;
+    // The writes of an expired session may have returned after newer ones began to wait.
+    const waiting = this.#waiting.sort((a, b) => a.handle.order - b.handle.order);
     this.#waiting = [];
     for (const { request, deadline, done, handle, release } of waiting) {
       release();
@@ -163,7 +167,7 @@ export class NodeSession {
 
   /** Runs a write under the node's session. Throws like `Proposals.submit`. */
   write(request: WriteRequest, done: Done): WriteHandle {
-    const handle: WriteHandle = { write: null, abandoned: false };
+    const handle: WriteHandle = { order: this.#writes++, write: null, abandoned: false };
     this.#submit(request, done, handle);
     return handle;
   }

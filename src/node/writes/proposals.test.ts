@@ -444,6 +444,25 @@ test('a write whose node session expired waits for a new session until its timeo
   expect(heard).toMatchObject([{ error: { code: 'TIMEOUT', outcome: 'not-applied' } }]);
 });
 
+test('writes keep their order when the node session expires', () => {
+  const { stage, session, apply } = sessionStage();
+  function write(sql: string): void {
+    const operation = operationBytes((out) => writeOperation(out, { op: 'execute', sql }));
+    session.write({ operation, timeoutMs: 100 }, () => {});
+    stage.flush();
+  }
+  session.open();
+  apply({ ...DONE, index: 1 });
+  write('a');
+  write('b');
+  apply({ ...EXPIRED, index: 2 });
+  write('c');
+  apply({ ...EXPIRED, index: 3 });
+  apply({ ...DONE, index: 4 });
+  stage.flush();
+  expect(stage.texts.slice(2)).toEqual(['a', 'b', 'c']);
+});
+
 test('a commit whose node session expired is retried as a commit, and not as its transcript', () => {
   const { stage, session, apply } = sessionStage();
   const commit = [COMMIT_CODE, 1];

@@ -5,12 +5,7 @@ import type { CommandOutcome } from '../../wire/result.ts';
 import { commandBytes, type PendingWrite } from './pending-write.ts';
 
 /** The refusals that leave an idempotency key without a record: its limits, and a paused database. */
-const LEAVES_KEY_FREE: readonly ErrorCode[] = [
-  'OVERLOADED',
-  'RATE_LIMITED',
-  'READ_ONLY',
-  'NOT_READY',
-];
+const LEAVES_KEY_FREE: readonly ErrorCode[] = ['OVERLOADED', 'READ_ONLY'];
 
 /** A failure that did not come from a log entry. */
 export function failedOutcome(code: ErrorCode, message: string, outcome: Outcome): CommandOutcome {

@@ -140,7 +140,9 @@ export class WriteQueues {
 
   /** Whether `push` may put this operation of `main` in another queue. */
   isRedirected(code: number): boolean {
-    return changesCatalog(code) || (code === Op.openSession && this.isShared);
+    // An eviction must stay ahead of the opening that it makes room for.
+    const isForOpening = code === Op.openSession || code === Op.evictSession;
+    return changesCatalog(code) || (isForOpening && this.isShared);
   }
 
   /** Adds a write that is already encoded. `body` is its operation, which must be valid. */

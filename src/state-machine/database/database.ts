@@ -484,6 +484,7 @@ export class Database {
       case Op.pages:
       case Op.openSession:
       case Op.closeSession:
+      case Op.evictSession:
       case Op.tick:
       case Op.settings:
         throw malformed(`operation ${op}, which runs no SQL`);

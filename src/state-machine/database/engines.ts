@@ -16,7 +16,13 @@ import type { HeldEngines, StateMachine } from '../contract.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
 import { engineLimits } from '../settings/state.ts';
 
-const WITHOUT_SQL: readonly number[] = [Op.openSession, Op.closeSession, Op.tick, Op.settings];
+const WITHOUT_SQL: readonly number[] = [
+  Op.openSession,
+  Op.closeSession,
+  Op.evictSession,
+  Op.tick,
+  Op.settings,
+];
 const OBJECTS = `SELECT type, name FROM sqlite_schema
   WHERE type IN ('table', 'view') OR (type = 'index' AND sql LIKE '%libsql_vector_idx%')`;
 const SEQUENCES = `SELECT name FROM ${SEQUENCES_TABLE} LIMIT 1`;

@@ -210,7 +210,7 @@ export const MESSAGE_RULES: { readonly [code in ErrorCode]?: readonly Rule[] } =
   RESULT_NOT_KEPT: [
     [
       'command {} was acknowledged before; its outcome is not kept',
-      'write $1 of this session was already acknowledged; its result is no longer stored',
+      'write $1 of this session was already acknowledged, or preceded an eviction; its result is no longer stored',
     ],
     [
       'this command was applied at index {}; its result was too big to be kept for a retry',

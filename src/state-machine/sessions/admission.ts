@@ -223,7 +223,7 @@ export class Admission implements AdmittedEntry {
     let slot: Slot;
     try {
       if (id !== 0) {
-        session = this.#cluster.sessions.admit(id, sequence, acknowledged, this.#elapsed);
+        session = this.#cluster.sessions.admit(id, sequence, acknowledged, this.#elapsed, database);
         slot = session.at(sequence);
         if (slot !== undefined && session.databaseAt(sequence) !== database) {
           if (typeof slot === 'number' || !isUnresolved(slot)) throw sentElsewhere();
@@ -384,14 +384,19 @@ export class Admission implements AdmittedEntry {
   /** Performs an operation on sessions or settings. New settings take effect after this entry. */
   #perform(body: Uint8Array): OperationResult {
     if (body[0]! >= FIRST_MODULE_CODE || runsSql(body[0]!)) throw malformed(`operation ${body[0]}`);
-    const operation = decodeOperation(body);
     const { sessions, settings } = this.#cluster;
+    if (body[0] === Op.evictSession && settings.level < Since.sessionEviction)
+      throw malformed(`operation ${body[0]}`);
+    const operation = decodeOperation(body);
     switch (operation.op) {
       case 'openSession':
         sessions.open(operation.session, this.#elapsed);
         return { type: 'done' };
       case 'closeSession':
         sessions.close(operation.session);
+        return { type: 'done' };
+      case 'evictSession':
+        sessions.evict(operation.session, this.#elapsed);
         return { type: 'done' };
       case 'settings':
         return { type: 'settings', settings: settings.patch(operation.patch) };

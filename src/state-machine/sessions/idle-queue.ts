@@ -19,6 +19,10 @@ export class IdleQueue {
     this.#lastUsed = lastUsed;
   }
 
+  get size(): number {
+    return this.#places.size;
+  }
+
   add(key: number, at: number): void {
     const old = this.#places.get(key);
     if (old !== undefined) this.#heap.remove(old);
@@ -42,6 +46,19 @@ export class IdleQueue {
     if (top === undefined || top.at > limit) return undefined;
     this.remove(top.key);
     return top.key;
+  }
+
+  /** The longest idle key that `accepts`, among those last used at or before `limit`. */
+  find(limit: number, accepts: (key: number) => boolean): number | undefined {
+    const skipped: Place<number>[] = [];
+    let top = this.#settle();
+    while (top !== undefined && top.at <= limit && !accepts(top.key)) {
+      skipped.push(top);
+      this.remove(top.key);
+      top = this.#settle();
+    }
+    for (const { key, at } of skipped) this.add(key, at);
+    return top !== undefined && top.at <= limit ? top.key : undefined;
   }
 
   /** Corrects the top until its recorded time is its true one. */

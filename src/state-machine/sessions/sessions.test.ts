@@ -145,8 +145,9 @@ describe('sessions (rule C1)', () => {
     trio.close();
   });
 
-  it('a full table refuses new sessions and evicts none', () => {
+  it('below level 6, a full table refuses new sessions and evicts none', () => {
     const trio = start();
+    trio.raise(5);
     trio.apply({ op: 'settings', patch: { sessions: 16 } });
     const open = Array.from(
       { length: 17 },
@@ -155,6 +156,7 @@ describe('sessions (rule C1)', () => {
     const outcomes = trio.apply(...open);
     expect(outcomes.filter((one) => one.ok)).toHaveLength(16);
     expect(outcomes[16]).toMatchObject(code('OVERLOADED'));
+    expect(trio.apply({ op: 'evictSession', session: 5 })[0]).toMatchObject(code('BAD_REQUEST'));
     expect(trio.apply(command(1))[0]).toMatchObject({ ok: true });
     trio.apply({ op: 'closeSession', session: 6 });
     expect(trio.apply(open[16]!)[0]).toMatchObject({ ok: true });

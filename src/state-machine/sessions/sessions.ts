@@ -2,13 +2,14 @@
  * Client sessions, which make a retried write take effect once (rule C1). A session retains the
  * outcomes of its unacknowledged commands, and a retry gets the first outcome. Sessions are opened
  * and closed through the log, expire after `sessionMs` of replicated time, and are part of every
- * checkpoint.
+ * checkpoint. At a limit, an idle session is evicted: it loses its outcomes, and leaves a tombstone.
  */
 
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import { ByteReader, type ByteWriter } from '../../wire/bytes.ts';
 import { type DatabaseId, MAIN_ID } from '../../wire/databases.ts';
 import { type CommandOutcome, readOutcome, writeOutcome } from '../../wire/result.ts';
+import * as Since from '../../wire/since.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
 import {
   type FrozenModule,
@@ -18,80 +19,185 @@ import {
   type StateModule,
 } from '../state-module.ts';
 import { isUnresolved } from './deferral.ts';
-import { IdleQueue } from './idle-queue.ts';
+import { FairIdleQueue } from './fair-idle-queue.ts';
 import type { RetainedResults } from './result-sizes.ts';
+import { RECENT_MS, type Tombstone, Tombstones } from './tombstones.ts';
 
-export class Sessions extends MapSection<number, Session> implements StateModule {
+interface SessionSettings {
+  readonly current: ClusterSettings;
+  readonly level: number;
+}
+
+/** What a node needs to enforce its own limits on sessions. */
+export type SessionsView = Pick<
+  Sessions,
+  'size' | 'evictionLoad' | 'isEvicted' | 'isEvictable' | 'lastUsed'
+>;
+
+export class Sessions extends MapSection<number, Session | Tombstone> implements StateModule {
   readonly section = 'sessions';
   readonly #retained: RetainedResults;
-  readonly #settings: { readonly current: ClusterSettings };
-  readonly #idle = new IdleQueue((id) => this.map.get(id)?.used ?? -Infinity);
+  readonly #settings: SessionSettings;
+  readonly #idle = new FairIdleQueue((id) => this.lastUsed(id));
+  readonly #tombstones: Tombstones;
   #generation = 1;
   /** The session of the previous command. A batch often comes from one client. */
   #last: Session | undefined;
 
-  constructor(kept: RetainedResults, settings: { readonly current: ClusterSettings }) {
+  constructor(kept: RetainedResults, settings: SessionSettings) {
     super();
     this.#retained = kept;
     this.#settings = settings;
+    this.#tombstones = new Tombstones(
+      { get: (id) => this.map.get(id)!, delete: (id) => this.map.delete(id) },
+      settings,
+    );
   }
 
+  /** The number of open sessions. */
   get size(): number {
-    return this.map.size;
+    return this.#idle.all.size;
+  }
+
+  /** The number of tombstones. */
+  get evicted(): number {
+    return this.map.size - this.size;
+  }
+
+  /** At 1, so many sessions were evicted recently that no more make room for new ones. */
+  get evictionLoad(): number {
+    return this.#tombstones.load;
   }
 
   has(id: number): boolean {
-    return this.map.get(id) !== undefined;
+    return this.map.get(id) instanceof Session;
   }
 
-  /** Idempotent. Throws `OVERLOADED` at the session limit. */
+  isEvicted(id: number): boolean {
+    const found = this.map.get(id);
+    return found !== undefined && !(found instanceof Session);
+  }
+
+  isEvictable(id: number): boolean {
+    const found = this.map.get(id);
+    return found instanceof Session && !found.isBusy;
+  }
+
+  lastUsed(id: number): number {
+    return this.map.get(id)?.used ?? -Infinity;
+  }
+
+  /** Idempotent. Throws `OVERLOADED` at the session limit, unless a session can be evicted. */
   open(id: number, now: number): void {
     if (id === 0) throw badRequest('a session needs an id other than 0');
+    // A delayed duplicate. An empty session would take the retry of an applied write for a new one.
+    if (this.isEvicted(id)) return;
     const found = this.#writable(id);
     if (found !== undefined) {
       found.used = now;
       return;
     }
-    if (this.map.size >= this.#settings.current.sessions) {
-      throw new QuorliteError(
-        'OVERLOADED',
-        `all ${this.map.size} sessions are taken; one ends when its client closes it or is silent for long`,
-        { hint: 'raise the cluster setting `sessions`, or close clients that are not used' },
-      );
+    this.#tombstones.trim(now);
+    if (this.size >= this.#settings.current.sessions) {
+      if (this.#settings.level < Since.sessionEviction) throw allTaken(this.size);
+      if (this.evictionLoad >= 1 || !this.#evictLongestIdle(now)) throw noneEvictable(this.size);
     }
-    this.map.set(id, new Session(id, now, this.#generation));
-    this.#idle.add(id, now);
+    this.#add(new Session(id, now, this.#generation));
+  }
+
+  #add(session: Session): void {
+    this.map.set(session.id, session);
+    this.#idle.add(session);
   }
 
   /** Idempotent. */
   close(id: number): void {
-    if (this.#forget(id)) this.#idle.remove(id);
-  }
-
-  #forget(id: number): boolean {
     const session = this.map.get(id);
-    if (session === undefined) return false;
+    if (session === undefined) return;
+    if (!(session instanceof Session)) {
+      this.#tombstones.drop(id);
+      return;
+    }
     session.open = false;
     if (this.#last === session) this.#last = undefined;
     session.forEach((sequence, outcome) => {
       this.#retained.drop(outcome, session.databaseAt(sequence));
     });
+    this.#idle.remove(session);
     this.map.delete(id);
-    return true;
+  }
+
+  /** Evicts a session that a node has chosen, if that is possible. */
+  evict(id: number, now: number): void {
+    this.#tombstones.trim(now);
+    if (this.evictionLoad < 1 && this.isEvictable(id)) this.#replaceWithTombstone(id);
+  }
+
+  /** A recently used session may be about to retry a write, so only the database with most sessions loses one of those. */
+  #evictLongestIdle(now: number): boolean {
+    const { all, largest } = this.#idle;
+    const isEvictable = (id: number): boolean => this.isEvictable(id);
+    const id =
+      all.find(now - RECENT_MS, isEvictable) ??
+      largest.find(Infinity, isEvictable) ??
+      all.find(Infinity, isEvictable);
+    if (id !== undefined) this.#replaceWithTombstone(id);
+    return id !== undefined;
+  }
+
+  #replaceWithTombstone(id: number): void {
+    const { owner, used, lastSequence } = this.map.get(id)!;
+    this.close(id);
+    this.#addTombstone({ id, owner, used, lastSequence });
+  }
+
+  #addTombstone(tombstone: Tombstone): void {
+    this.map.set(tombstone.id, tombstone);
+    this.#tombstones.add(tombstone);
+  }
+
+  /** Resumes an evicted session for a new write. No limit refuses that, because the number of records stays the same. */
+  #resume(id: number, sequence: number, now: number): Session {
+    const tombstone = this.map.get(id);
+    if (tombstone === undefined) {
+      throw new QuorliteError(
+        'SESSION_EXPIRED',
+        'this session is not open: it was closed, or its client was silent for too long',
+      );
+    }
+    const base = tombstone.lastSequence + 1;
+    if (sequence < base) throw lostInEviction();
+    this.#tombstones.drop(id);
+    if (this.size >= this.#settings.current.sessions) this.#evictLongestIdle(now);
+    const session = new Session(id, now, this.#generation);
+    session.base = base;
+    session.owner = tombstone.owner;
+    this.#add(session);
+    return session;
+  }
+
+  /** Records that a session writes to a database other than its owner. */
+  #changeOwner(session: Session, database: DatabaseId): void {
+    if (session.owner === MAIN_ID || this.#settings.level < Since.sessionEviction) return;
+    this.#idle.remove(session);
+    session.owner = session.owner === NO_OWNER ? database : MAIN_ID;
+    this.#idle.add(session);
   }
 
   /**
    * Returns the command's session, whose slot for `sequence` shows whether the command is new.
    * Throws `SESSION_EXPIRED`, `OVERLOADED` above the window, and `RESULT_NOT_KEPT` below it.
    */
-  admit(id: number, sequence: number, acknowledged: number, now: number): Session {
-    const session = this.#last?.id === id ? this.#last : this.#writable(id);
-    if (session === undefined) {
-      throw new QuorliteError(
-        'SESSION_EXPIRED',
-        'this session is not open: it was closed, or its client was silent for too long',
-      );
-    }
+  admit(
+    id: number,
+    sequence: number,
+    acknowledged: number,
+    now: number,
+    database: DatabaseId,
+  ): Session {
+    const session =
+      this.#last?.id === id ? this.#last : (this.#writable(id) ?? this.#resume(id, sequence, now));
+    if (session.owner !== database) this.#changeOwner(session, database);
     session.used = now;
     if (acknowledged > session.base) session.acknowledge(acknowledged, this.#retained);
     if (sequence < session.base) {
@@ -140,6 +246,7 @@ export class Sessions extends MapSection<number, Session> implements StateModule
   /** Drops the rows and messages of some databases' outcomes. A retry is still recognized. */
   *eraseResults(isErased: (database: DatabaseId) => boolean): Generator<void, void, void> {
     for (const [id, session] of this.map.entries()) {
+      if (!(session instanceof Session)) continue;
       session.forEach((sequence, outcome) => {
         const database = session.databaseAt(sequence);
         const left = isErased(database) ? this.#retained.erase(outcome, database) : outcome;
@@ -151,21 +258,21 @@ export class Sessions extends MapSection<number, Session> implements StateModule
 
   expire(now: number): void {
     const limit = now - this.#settings.current.sessionMs;
-    for (;;) {
-      const id = this.#idle.takeIdle(limit);
-      if (id === undefined) return;
-      this.#forget(id);
-    }
+    const { all } = this.#idle;
+    while (all.oldest() <= limit) this.close(all.takeIdle(limit)!);
+    this.#tombstones.expire(limit);
   }
 
   nextExpiry(): number {
-    return this.#idle.oldest() + this.#settings.current.sessionMs;
+    const oldest = Math.min(this.#idle.all.oldest(), this.#tombstones.oldest());
+    return oldest + this.#settings.current.sessionMs;
   }
 
   /** Copy on write: returns the session as an object that no checkpoint shares. */
   #writable(id: number): Session | undefined {
-    let session = this.map.get(id);
-    if (session === undefined) return undefined;
+    const found = this.map.get(id);
+    if (!(found instanceof Session)) return undefined;
+    let session = found;
     if (session.generation !== this.#generation) {
       session = session.clone(this.#generation);
       this.map.set(id, session);
@@ -176,12 +283,16 @@ export class Sessions extends MapSection<number, Session> implements StateModule
 
   restore(pairs: Iterable<SectionPair>): void {
     for (const [key, value] of pairs) {
-      const session = Session.decode(new ByteReader(key).u53(), value, this.#generation);
-      this.map.set(session.id, session);
+      const id = new ByteReader(key).u53();
+      if (value[0] === TOMBSTONE_VERSION) {
+        this.#addTombstone(decodeTombstone(id, value));
+        continue;
+      }
+      const session = Session.decode(id, value, this.#generation);
+      this.#add(session);
       session.forEach((sequence, outcome) => {
         this.#retained.add(outcome, session.databaseAt(sequence));
       });
-      this.#idle.add(session.id, session.used);
     }
   }
 
@@ -191,14 +302,61 @@ export class Sessions extends MapSection<number, Session> implements StateModule
     return super.freeze();
   }
 
-  protected write(out: ByteWriter, session: Session): void {
-    session.write(out);
+  protected write(out: ByteWriter, session: Session | Tombstone): void {
+    if (session instanceof Session) session.write(out);
+    else writeTombstone(out, session);
   }
+}
+
+function writeTombstone(out: ByteWriter, { owner, used, lastSequence }: Tombstone): void {
+  out.u8(TOMBSTONE_VERSION);
+  out.f64(owner);
+  out.f64(used);
+  out.uint(lastSequence);
+}
+
+function decodeTombstone(id: number, bytes: Uint8Array): Tombstone {
+  const input = new ByteReader(bytes, 1);
+  const tombstone = { id, owner: input.f64(), used: input.f64(), lastSequence: input.uint() };
+  input.finish();
+  return tombstone;
+}
+
+function allTaken(count: number): QuorliteError {
+  return new QuorliteError(
+    'OVERLOADED',
+    `all ${count} sessions are taken; one ends when its client closes it or is silent for long`,
+    { hint: 'raise the cluster setting `sessions`, or close clients that are not used' },
+  );
+}
+
+function noneEvictable(count: number): QuorliteError {
+  return new QuorliteError(
+    'OVERLOADED',
+    `all ${count} sessions have running writes, or too many were evicted in the last minute`,
+    { hint: 'try again, reuse or close clients, or raise the cluster setting `sessions`' },
+  );
+}
+
+function lostInEviction(): QuorliteError {
+  return new QuorliteError(
+    'RESULT_NOT_KEPT',
+    'the session was evicted at a limit, and an earlier attempt of this write may have been applied',
+    {
+      outcome: 'unknown',
+      hint: 'check whether it was applied before you send it again, and raise the sessions limit of the token or cluster',
+    },
+  );
 }
 
 const SESSION_VERSION = 1;
 /** The format of a session with outcomes of databases other than `main`: an id precedes each outcome. */
 const NAMED_VERSION = 2;
+/** The same with an owner, from feature level 6. */
+const OWNED_VERSION = 3;
+const TOMBSTONE_VERSION = 4;
+/** The owner of a session that has not written at feature level 6. */
+const NO_OWNER = -1;
 const FIRST_CAPACITY = 16;
 
 /** An outcome, the ordinal of a command in the current entry that is still running, or nothing. */
@@ -214,7 +372,9 @@ export class Session {
   base = 1;
   /** Time of last use, in replicated milliseconds. */
   used: number;
-  /** False once closed or expired. */
+  /** The database that it counts for in eviction: the only one that it has written to, or else `main`. */
+  owner: DatabaseId = NO_OWNER;
+  /** False once closed, expired or evicted. */
   open = true;
   /**
    * The interval between cuts that this object belongs to. An object of an older one is frozen in a
@@ -238,6 +398,7 @@ export class Session {
   clone(generation: number): Session {
     const copy = new Session(this.id, this.used, generation);
     copy.base = this.base;
+    copy.owner = this.owner;
     copy.#unresolvedFrom = this.#unresolvedFrom && new Map(this.#unresolvedFrom);
     copy.#databases = this.#databases && new Map(this.#databases);
     copy.#ring = this.#ring.slice();
@@ -250,6 +411,20 @@ export class Session {
    */
   #end(): number {
     return Math.min(this.base + this.#ring.length, 2 ** 53);
+  }
+
+  /** Whether one of its writes is running, deferred or postponed. */
+  get isBusy(): boolean {
+    return this.#ring.some(
+      (slot) => slot !== undefined && (typeof slot === 'number' || isUnresolved(slot)),
+    );
+  }
+
+  /** No write with a higher sequence number was applied or acknowledged. */
+  get lastSequence(): number {
+    let sequence = this.#end() - 1;
+    while (sequence >= this.base && this.at(sequence) === undefined) sequence--;
+    return sequence;
   }
 
   /** `sequence` must be in the window. */
@@ -328,8 +503,12 @@ export class Session {
   }
 
   write(out: ByteWriter): void {
-    const isNamed = Boolean(this.#databases?.size);
-    out.u8(isNamed ? NAMED_VERSION : SESSION_VERSION);
+    const isOwned = this.owner !== NO_OWNER;
+    const isNamed = isOwned || Boolean(this.#databases?.size);
+    if (isOwned) {
+      out.u8(OWNED_VERSION);
+      out.uint(this.owner);
+    } else out.u8(isNamed ? NAMED_VERSION : SESSION_VERSION);
     out.uint(this.base);
     out.f64(this.used);
     this.forEach((sequence, outcome) => {
@@ -344,12 +523,15 @@ export class Session {
   static decode(id: number, bytes: Uint8Array, generation: number): Session {
     const input = new ByteReader(bytes);
     const version = input.u8();
-    if (version !== SESSION_VERSION) requireFormat(version, NAMED_VERSION, 'a session');
+    if (version !== SESSION_VERSION && version !== NAMED_VERSION)
+      requireFormat(version, OWNED_VERSION, 'a session');
+    const owner = version === OWNED_VERSION ? input.uint() : NO_OWNER;
     const base = input.uint();
     const session = new Session(id, input.f64(), generation);
     session.base = base;
+    session.owner = owner;
     for (let step = input.uint(); step !== 0; step = input.uint()) {
-      if (version === NAMED_VERSION) session.assign(base + step - 1, input.uint());
+      if (version !== SESSION_VERSION) session.assign(base + step - 1, input.uint());
       session.set(base + step - 1, readOutcome(input));
     }
     input.finish();

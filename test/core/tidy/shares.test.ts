@@ -136,7 +136,7 @@ test('places that refuse a request for lack of capacity', () => {
       'node/reads/read-slots:1',
       'node/reads/read-streams:2',
       'node/volatile/caches:2',
-      'api/access/session-shares:1',
+      'api/access/session-shares:2',
       'api/access/guard/quotas:1',
       'api/access/guard/queue:1',
       'api/routes/export:1',
@@ -151,7 +151,7 @@ test('places that refuse a request for lack of capacity', () => {
     'applies to each database': `state-machine/modules/topics/groups:1 state-machine/modules/locks:3
       state-machine/modules/counters:1 state-machine/modules/restore/state:1 state-machine/sessions/deferral:1
       api/hrana/socket/streams:1 offline/sync-client:1 offline/device:1`,
-    'enforces a limit or setting that is classified above': `state-machine/sessions/sessions:2 node/space/disk-guard:1
+    'enforces a limit or setting that is classified above': `state-machine/sessions/sessions:3 node/space/disk-guard:1
       state-machine/sessions/idempotency-keys:3 api/stream/server:1`,
     'waits for the log, whatever a database holds': 'node/volatile/machine:1',
     "is a rate that a token's grant sets": 'api/access/guard/token-share:1',

@@ -38,26 +38,32 @@ test('connections: closing one frees its slot', async () => {
   await c.query('SELECT 1');
 });
 
-test('sessions: each counts until the cluster has removed it', async () => {
-  const { client, other } = await clientsOf('sessions', { sessions: 2 });
+test('sessions: a new one is refused only while all have pending writes', async () => {
+  const { client, other, pass } = await clientsOf('sessions', { sessions: 2 });
   const [a, b, c] = [client(), client(), client()] as [Client, Client, Client];
-  await Promise.all([a.execute(INSERT), b.execute(INSERT)]);
+  const tx = await other.begin({ mode: 'immediate' });
+  const waiting = Promise.all([a.execute(INSERT), b.execute(INSERT)]);
+  await pass(500);
   await expect(c.execute(INSERT, [], SOON)).rejects.toMatchObject({
     outcome: 'not-applied',
     message: expect.stringContaining('its sessions limit of 2'),
   });
-  await Promise.all([c.query('SELECT 1'), other.execute(INSERT)]);
-  await a.close();
+  await tx.commit();
+  await waiting;
   await c.execute(INSERT);
-  expect(await other.query('SELECT * FROM t')).toHaveLength(4);
+  expect(await other.query('SELECT * FROM t')).toHaveLength(3);
 });
 
-test('without a limit a token gets half of the sessions', async () => {
-  const { admin, client, other } = await clientsOf('half', {});
-  await admin.settings.set({ sessions: 16 });
-  const writes = Array.from({ length: 16 }, () => codeOf(client().execute(INSERT, [], SOON)));
-  expect((await Promise.all(writes)).filter((code) => code === 'OK')).toHaveLength(8);
-  await other.execute(INSERT);
+test('without a limit a token gets half of the sessions, also by resuming evicted ones', async () => {
+  const { cluster, admin, client, metric } = await clientsOf('half', {});
+  await admin.settings.set({ sessions: 32 });
+  const open = () => metric(cluster.leader()!.id, 'sessions');
+  const before = open();
+  const clients = Array.from({ length: 24 }, client);
+  for (let round = 0; round < 2; round++) {
+    for (const one of clients) await one.execute(INSERT);
+    expect(open() - before).toBe(16);
+  }
 });
 
 test('live queries: exceeding the limit does not affect running ones', async () => {

@@ -213,8 +213,24 @@ test('sessions that are being opened use neither the share of main nor the whole
   await expect.poll(() => refused).toEqual(times(14, () => 'session'));
 });
 
-test('the users of a limited database leave sessions for the others', async () => {
-  const { admin, connect, tokenFor, pass } = await begin();
+test('the users of a limited database evict their own sessions, and leave some for the others', async () => {
+  const { admin, connect, tokenFor, metric } = await begin();
+  await admin.settings.set({ sessions: 16 });
+  for (const name of ['a', 'b']) await admin.databases.setLimits(name, { locks: 1 });
+  const visit = async (name: string) =>
+    connect(await tokenFor([name]))
+      .database(name)
+      .execute(INSERT, [1]);
+  for (let i = 0; i < 20; i++) await visit('a');
+  expect(metric(1, 'sessions')).toBe(12);
+  // A full cluster does not refuse a database that has no session to evict.
+  for (let i = 0; i < 8; i++) await connect().execute(INSERT, [1]);
+  await visit('b');
+  expect(metric(1, 'sessions')).toBe(16);
+});
+
+test('below level 6, the users of a limited database are refused at its share', async () => {
+  const { admin, connect, tokenFor, pass } = await begin({ featureLevel: { 1: 5 } });
   await admin.settings.set({ sessions: 16 });
   for (const name of ['a', 'b']) await admin.databases.setLimits(name, { locks: 1 });
   const user = async (name: string) => connect(await tokenFor([name]));

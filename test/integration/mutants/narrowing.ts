@@ -1,9 +1,15 @@
 /** From the names in a mutant's entry to options of the simulator. */
+
+import type { Workload } from '../../../src/simulator/contract.ts';
 import { FAULTS } from '../../../src/simulator/faults/registry.ts';
 import type { SimulateOptions } from '../../../src/simulator/simulate.ts';
 import { WORKLOADS } from '../../../src/simulator/workloads/registry.ts';
 import { DRIVER_WORKLOADS } from '../../support/simulated-drivers/registry.ts';
+import { sessionWorkload } from '../../support/simulated-sessions/workload.ts';
 import type { Runs } from './mutant.ts';
+
+/** The workloads that the simulator's own list lacks. */
+export const EXTRA_WORKLOADS: readonly Workload[] = [...DRIVER_WORKLOADS, sessionWorkload()];
 
 /** Throws for a name that the simulator does not know. */
 export function narrowing({
@@ -12,7 +18,7 @@ export function narrowing({
   faults,
   swarm,
 }: Runs): Omit<SimulateOptions, 'engine'> {
-  const known = workloads === undefined ? WORKLOADS : [...WORKLOADS, ...DRIVER_WORKLOADS];
+  const known = workloads === undefined ? WORKLOADS : [...WORKLOADS, ...EXTRA_WORKLOADS];
   return { kind, swarm, workloads: named(known, workloads), faults: named(FAULTS, faults) };
 }
 

@@ -1,9 +1,9 @@
 /** The command behind `npm run proof`: hunts the mutants of the table and prints what became of them. */
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
-import { DRIVER_WORKLOADS } from '../../support/simulated-drivers/registry.ts';
 import { Hunter, type Verdict } from './hunter.ts';
 import type { Mutant } from './mutant.ts';
+import { EXTRA_WORKLOADS } from './narrowing.ts';
 import { describeVerdict, summarize } from './report.ts';
 import { MUTANTS } from './table.ts';
 
@@ -51,11 +51,11 @@ function readArguments(args: string[]): Asked {
   return { mutants, jobs: positive('jobs', values.jobs), firstSeed: positive('seed', values.seed) };
 }
 
-/** A mutant of the drivers keeps its workloads, because the simulator's own list lacks them. */
+/** A mutant keeps its workloads if the simulator's own list lacks them. */
 function widened(mutant: Mutant): Mutant {
   const { kind, workloads = [] } = mutant.runs;
-  const isOfDrivers = DRIVER_WORKLOADS.some(({ name }) => workloads.includes(name));
-  return { ...mutant, runs: isOfDrivers ? { kind, workloads } : { kind } };
+  const isExtra = EXTRA_WORKLOADS.some(({ name }) => workloads.includes(name));
+  return { ...mutant, runs: isExtra ? { kind, workloads } : { kind } };
 }
 
 function positive(flag: string, text: string): number {

@@ -26,6 +26,7 @@ import {
   writeStep,
 } from '../../../wire/transaction-steps.ts';
 import type { Holder } from '../contract.ts';
+import { SessionGroup } from '../session-group.ts';
 
 export interface SharedNode {
   readonly service: NodeService;
@@ -55,11 +56,11 @@ export function reserveAbove(given: number | undefined, limit: number): number {
 }
 
 export class Quotas {
+  /** The sessions that were opened or resumed through this node. */
+  readonly sessions: SessionGroup = new SessionGroup();
   readonly #context: SharedNode;
   readonly #limits: TokenLimits;
   readonly #held = { connections: new Shares(), liveQueries: new Shares() };
-  /** Sessions opened through this node, each with its number of open operations in flight. */
-  readonly #sessions = new Map<number, number>();
   readonly #transactions = new Map<string, OpenTransaction>();
 
   constructor(context: SharedNode, limits: TokenLimits) {
@@ -76,21 +77,11 @@ export class Quotas {
     return this.#held[kind].hold(database);
   }
 
-  /**
-   * Acquires a slot until the session is closed through any node. Call the returned function when
-   * the write completes.
-   */
-  openSession(id: number): (() => void) | undefined {
+  /** Evicts a session if the token is at its limit. Returns the error if none is idle. */
+  makeRoomForSession(): QuorliteError | undefined {
     const { service } = this.#context;
-    const machine = service.inside?.replica.stateMachine;
-    if (machine === undefined) return undefined;
-    const sessions = this.#sessions;
     const max = this.#limits.sessions ?? Math.ceil(service.settings()['sessions']! / 2);
-    const isFinished = (one: number, opening: number) => opening === 0 && !machine.hasSession(one);
-    if (!sessions.has(id) && !hasCapacity(sessions, max, isFinished))
-      throw quotaExceeded('sessions', max);
-    sessions.set(id, (sessions.get(id) ?? 0) + 1);
-    return () => void sessions.set(id, sessions.get(id)! - 1);
+    return this.sessions.makeRoom(max, service) ? undefined : quotaExceeded('sessions', max);
   }
 
   /**

@@ -18,6 +18,7 @@ import {
   MeteredReader,
   STATEMENT_OVERHEAD_BYTES,
 } from '../../../wire/metered-reader.ts';
+import { VOLATILE_CODES } from '../../../wire/modules/cache.ts';
 import {
   FIRST_MODULE_CODE,
   FLAG_SLOW,
@@ -48,6 +49,7 @@ import { type Guard, runQueued, thrownBy } from './guard.ts';
 import type { Queue } from './queue.ts';
 import type { Quotas } from './quotas.ts';
 import { checkWrite, rightFor } from './rights.ts';
+import { countOpening, countWrite } from './session-limits.ts';
 import { isAboutSession, sessionOpenedBy, TokenSessions } from './sessions.ts';
 import type { TokenShare } from './token-share.ts';
 
@@ -94,10 +96,12 @@ export function guardedWrite(guard: Guard): NodeService['write'] {
     const { operation, database, timeoutMs } = request;
     let bytes: Uint8Array = NOTHING;
     let updateQuotas: ((outcome: CommandOutcome) => void) | undefined;
+    let releaseSession: (() => void) | undefined;
     function finish(error: QuorliteError | null, given: CommandOutcome | null): void {
       const outcome: CommandOutcome = given
         ? bounded(guard, given)
         : { ok: false, index: 0, error: error! };
+      releaseSession?.();
       updateQuotas?.(given ?? outcome);
       auditWrite(guard, bytes, database, outcome);
       done(outcome);
@@ -113,6 +117,9 @@ export function guardedWrite(guard: Guard): NodeService['write'] {
       if (bytes === operation) bytes = new Uint8Array(bytes);
       bytes = sessions?.renamed(bytes) ?? bytes;
       updateQuotas = share ? acquireQuota(guard, share.quotas, bytes, database) : undefined;
+      // Volatile caches keep their own record of a session.
+      if (share && request.session && bytes[0]! < VOLATILE_CODES)
+        releaseSession = countWrite(guard, share.quotas, sessions!.idOf(request.session.id));
     });
     if (refusal !== null) {
       finish(refusal, null);
@@ -156,21 +163,7 @@ function acquireQuota(
 ): ((outcome: CommandOutcome) => void) | undefined {
   if (isStep(operation[0]!)) return acquireStep(guard, quotas, operation, database);
   const session = sessionOpenedBy(operation);
-  if (session === undefined) return undefined;
-  const { pools, service, platform } = guard.context;
-  const main = service.inside?.replica.stateMachine;
-  const releaseShare =
-    main && pools.sessions.open(session, guard.grant, main, platform.clock.monotonicMs());
-  try {
-    const releaseQuota = quotas.openSession(session);
-    return () => {
-      releaseShare?.();
-      releaseQuota?.();
-    };
-  } catch (error) {
-    releaseShare?.();
-    throw error;
-  }
+  return session === undefined ? undefined : countOpening(guard, quotas, session);
 }
 
 /** Steps bypass the token's queue, so they have a pool. A plain commit or rollback only frees resources. */

@@ -45,7 +45,8 @@ export async function attempt<T>(
 }
 
 function isFaultError(context: WorkloadContext, { code, message }: QuorliteError): boolean {
-  if (code === 'SESSION_EXPIRED') return !neverExpiresEarly(context);
+  if (code === 'SESSION_EXPIRED' || /session expired while/.test(message))
+    return !neverExpiresEarly(context);
   // A real process may be paused during a statement. No workload statement exceeds its step budget.
   if (code === 'SQL_TIMEOUT') return /timeoutMs of its request/.test(message);
   // A retry reached a new database of the same name, so its outcome is unknown.

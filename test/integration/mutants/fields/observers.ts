@@ -31,8 +31,8 @@ export const OBSERVERS: readonly Mutant[] = [
   {
     name: "a client's write goes on under the observer's session",
     file: 'src/observer/cluster-client.ts',
-    find: 'new ForwardedWrite(bytes, session, done)',
-    put: 'new ForwardedWrite(bytes, undefined, done)',
+    find: 'new ForwardedWrite(copyOperation(operation), session, done)',
+    put: 'new ForwardedWrite(copyOperation(operation), undefined, done)',
     runs: withObserver('retries'),
   },
   {

@@ -39,6 +39,27 @@ export const SESSIONS: readonly Mutant[] = [
     runs: nodes({ workloads: ['ids'], faults: ['lossy', 'clog', 'pause'] }),
   },
   {
+    name: 'eviction: a node reports a resent write as not applied when its session is gone',
+    file: 'src/node/writes/write-errors.ts',
+    find: 'return { ...outcome, error: sessionLostInDoubt() };',
+    put: 'return outcome;',
+    runs: nodes({ workloads: ['sessions'], faults: ['reset', 'kill'] }),
+  },
+  {
+    name: 'eviction: a delayed opening creates the session again',
+    file: 'src/state-machine/sessions/sessions.ts',
+    find: 'if (this.isEvicted(id)) return;',
+    put: 'if (this.isEvicted(id)) this.close(id);',
+    runs: nodes({ workloads: ['sessions'], faults: ['reset', 'kill'] }),
+  },
+  {
+    name: 'eviction: the retry of the last write resumes the session',
+    file: 'src/state-machine/sessions/sessions.ts',
+    find: 'tombstone.lastSequence + 1;',
+    put: 'Math.max(1, tombstone.lastSequence);',
+    runs: nodes({ workloads: ['sessions'], faults: ['reset', 'kill'] }),
+  },
+  {
     name: 'a client acknowledges what it has only sent',
     file: 'src/client/remote/session.ts',
     find: 'return this.#floor;',

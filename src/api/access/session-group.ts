@@ -1,0 +1,71 @@
+/** The sessions that count against one limit of this node: that of a token, or the share of a database. */
+import type { NodeService } from '../../node/contract.ts';
+import { operationBytes } from '../../node/writes/encode-command.ts';
+import type { StateMachine } from '../../state-machine/contract.ts';
+import { writeOperation } from '../../wire/operation.ts';
+import * as Since from '../../wire/since.ts';
+
+const EVICTION_TIMEOUT_MS = 10_000;
+
+/** The groups of a session share this object. */
+export interface CountedSession {
+  readonly id: number;
+  /** Its writes and open operations that are in flight on this node. */
+  pending: number;
+  /** This node has proposed its eviction, so it no longer counts. */
+  isLeaving: boolean;
+}
+
+export class SessionGroup {
+  readonly members: Map<number, CountedSession> = new Map();
+
+  /** Forgets the sessions that have ended, and returns those that count. */
+  sweep(main: StateMachine): CountedSession[] {
+    const counted: CountedSession[] = [];
+    for (const session of this.members.values()) {
+      if (session.pending === 0 && !main.hasSession(session.id)) this.members.delete(session.id);
+      else if (!session.isLeaving) counted.push(session);
+    }
+    return counted;
+  }
+
+  /** Evicts the longest-idle sessions until another one fits into `max`. Returns false if too many are in use. */
+  makeRoom(max: number, service: NodeService): boolean {
+    if (this.members.size < max) return true;
+    const main = service.inside!.replica.stateMachine;
+    const counted = this.sweep(main);
+    for (let count = counted.length; count >= max; count--) {
+      const victim = main.level >= Since.sessionEviction && longestIdle(counted, main);
+      if (!victim) return false;
+      evict(victim, service);
+    }
+    return true;
+  }
+}
+
+function longestIdle(
+  counted: readonly CountedSession[],
+  { sessions }: StateMachine,
+): CountedSession | undefined {
+  let found: CountedSession | undefined;
+  let oldest = Infinity;
+  for (const session of counted) {
+    const used = sessions.lastUsed(session.id);
+    if (used >= oldest || session.pending > 0 || session.isLeaving) continue;
+    if (!sessions.isEvictable(session.id)) continue;
+    found = session;
+    oldest = used;
+  }
+  return found;
+}
+
+/** If it fails, the session counts again, and the next `makeRoom` evicts one more. */
+function evict(session: CountedSession, service: NodeService): void {
+  const operation = operationBytes((out) =>
+    writeOperation(out, { op: 'evictSession', session: session.id }),
+  );
+  session.isLeaving = true;
+  service.write({ operation, timeoutMs: EVICTION_TIMEOUT_MS }, () => {
+    session.isLeaving = false;
+  });
+}
