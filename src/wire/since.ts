@@ -145,3 +145,5 @@ export const subjectKeys = 6;
 export const sessionEviction = 6;
 /** The `edit` right cannot evade a trigger with a conflict clause. */
 export const conflictClauses = 6;
+/** The begin of a transaction names the subject of its JWT to the leader. */
+export const beginSubjects = 6;

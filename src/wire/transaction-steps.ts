@@ -26,6 +26,9 @@ const ACTIONS = [
   'rollback',
 ] as const;
 
+/** Set in the byte of the action if `Step.subject` follows it. */
+const HAS_SUBJECT = 128;
+
 /** Maximum length of an id, including owner prefixes. */
 const ID_MAX = 2048;
 
@@ -99,6 +102,8 @@ export interface Step {
   readonly number: number;
   /** The flags above, `FLAG_SLOW` of a begin, and `FLAG_DISTINCT` of a statement. */
   readonly flags: number;
+  /** In a begin: the subject of the caller's JWT, for the order at the write lock. Only `ownedStep` sets it. */
+  readonly subject?: string | undefined;
   /** From `encodeStatement`. */
   readonly statement?: Uint8Array | undefined;
   /** In the commit of `FLAG_LOCK_ONLY`: the `connection` or `pages` operation that is logged instead of a transcript. */
@@ -160,7 +165,8 @@ export function encodeStatement(sql: string, params: Params | undefined): Uint8A
 /** Appends a step. `code` is `COMMIT_CODE` for a commit that may go into the log, else `STEP_CODE`. */
 export function writeStep(out: ByteWriter, code: number, step: Step): void {
   out.u8(code);
-  out.u8(ACTIONS.indexOf(step.action));
+  out.u8(ACTIONS.indexOf(step.action) | (step.subject ? HAS_SUBJECT : 0));
+  if (step.subject) out.text(step.subject);
   out.text(step.id);
   out.uint(step.ticket);
   out.uint(step.number);
@@ -172,9 +178,11 @@ export function writeStep(out: ByteWriter, code: number, step: Step): void {
 /** The returned statement or operation is an unvalidated view. Throws `BAD_REQUEST`. */
 export function decodeStep(bytes: Uint8Array): Step {
   const input = new ByteReader(bytes, 1);
-  const action = ACTIONS[input.u8()];
+  const head = input.u8();
+  const action = ACTIONS[head & ~HAS_SUBJECT];
   if (action === undefined || (bytes[0] !== STEP_CODE && action !== 'commit'))
     throw malformed('step of a transaction');
+  const subject = head & HAS_SUBJECT ? input.text() : undefined;
   const id = input.text();
   if (id.length > ID_MAX) throw malformed('id of a transaction');
   const ticket = input.uint();
@@ -188,7 +196,7 @@ export function decodeStep(bytes: Uint8Array): Step {
   if (bytes[0] === COMMIT_CODE && isCarried)
     return { action, id, ticket, number, flags, operation: input.raw(input.remaining) };
   input.finish();
-  return { action, id, ticket, number, flags, statement };
+  return { action, id, ticket, number, flags, statement, subject };
 }
 
 /**
@@ -219,6 +227,7 @@ export function ownedStep(
   mayWrite: boolean,
   isBrief: boolean,
   defaultMode?: TransactionMode,
+  subject?: string,
 ): Uint8Array {
   const step = decodeStep(bytes);
   if (step.action === 'deferred' && step.flags & FLAG_NO_MODE)
@@ -230,6 +239,7 @@ export function ownedStep(
     flags: step.flags | (isBrief ? FLAG_BRIEF : 0),
     action: isBegin && !mayWrite ? 'readonly' : step.action,
     id: `${owner.length} ${owner}${step.id}`,
+    subject: isBegin ? subject : undefined,
   });
   return out.view();
 }

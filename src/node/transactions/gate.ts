@@ -446,7 +446,7 @@ export class TransactionGate implements WriteGate {
 
   #checkWrites(database: ActiveDatabase, now: number): void {
     const { lock, long } = database;
-    lock.prune();
+    lock.checkWrites();
     const revoked = this.#executor.tokenError(long.running?.scope);
     if (revoked !== null) long.cancel(long.current!.id, revoked);
     long.check(now);

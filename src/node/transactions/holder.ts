@@ -59,7 +59,7 @@ export interface ActiveDatabase {
 
 /** What the gate gives a new holder. */
 type Admission = Pick<Common, 'machine' | 'database' | 'claim' | 'arrivedAt' | 'maxIdleMs'>;
-type Identity = Admission & Pick<Common, 'id' | 'ticket' | 'scope' | 'steps'>;
+type Identity = Admission & Pick<Common, 'id' | 'ticket' | 'scope' | 'user' | 'steps'>;
 type Terms = Pick<Transaction, 'mode' | 'seed' | 'budget'>;
 
 /** Only `transitions.ts` assigns its fields. `Views` updates the contents of `view` and `draft`, and `Turns` those of `turn`. */
@@ -72,6 +72,8 @@ abstract class Common {
   readonly database: ActiveDatabase;
   /** Its token and tables (`wire/access/scope.ts`). */
   readonly scope: string;
+  /** Its JWT's subject, or else its token. Users take turns at the write lock. */
+  readonly user: string;
   /** The memory of its transcript and its newest response. */
   readonly claim: Claim;
   readonly steps: Sequencer;
@@ -91,6 +93,7 @@ abstract class Common {
     this.machine = identity.machine;
     this.database = identity.database;
     this.scope = identity.scope;
+    this.user = identity.user;
     this.claim = identity.claim;
     this.steps = identity.steps;
     this.arrivedAt = identity.arrivedAt;
@@ -178,7 +181,7 @@ export function emptyDraft(): Draft {
 /** The holder that a begin asks for. `random` has `RANDOM_BYTES`. */
 export function newHolder(begin: Request, given: Admission, random: Uint8Array): Holder {
   const { scope = '', maxSteps = Infinity } = begin.command;
-  const { id, action, number, flags } = begin.step;
+  const { id, action, number, flags, subject } = begin.step;
   const { machine, database, claim, arrivedAt } = given;
   const has = (flag: number): boolean => (flags & flag) !== 0;
   const isBare = Steps.isLockOnly(action, flags);
@@ -188,7 +191,19 @@ export function newHolder(begin: Request, given: Admission, random: Uint8Array):
   const steps = new Sequencer(begin.write, number, isPipelined);
   const idleMs = Math.min(given.maxIdleMs, isBare ? LOCK_IDLE_MS : Infinity);
   const maxIdleMs = Steps.idleLimitMs(flags, idleMs);
-  const identity = { id, ticket, machine, database, scope, claim, steps, arrivedAt, maxIdleMs };
+  const user = subject ? `sub:${subject}` : claim.owner;
+  const identity = {
+    id,
+    ticket,
+    machine,
+    database,
+    scope,
+    user,
+    claim,
+    steps,
+    arrivedAt,
+    maxIdleMs,
+  };
   const isConcurrent = action === 'deferred' && has(Steps.FLAG_CONCURRENT);
   const limit = Math.min(maxSteps, machine.database.limits.writeSteps ?? Infinity);
   const terms: Terms = {
@@ -206,7 +221,8 @@ export function restoredLock(
   given: Omit<Admission, 'maxIdleMs'>,
 ): BareLock {
   const steps = new Sequencer(null, 1, false);
-  const identity = { ...given, id, ticket, scope: '', steps, maxIdleMs: RESTORED_IDLE_MS };
+  const user = given.claim.owner;
+  const identity = { ...given, id, ticket, scope: '', user, steps, maxIdleMs: RESTORED_IDLE_MS };
   return new BareLock(identity, null, isExclusive);
 }
 

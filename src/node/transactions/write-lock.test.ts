@@ -5,10 +5,11 @@ import { WriteLock } from './write-lock.ts';
 interface Named {
   readonly kind: 'transaction' | 'lock';
   readonly name: string;
+  readonly user: string;
 }
 
 function named(name: string, kind: Named['kind'] = 'transaction'): Named {
-  return { kind, name };
+  return { kind, name, user: '' };
 }
 
 const [A, B, C] = [named('A'), named('B'), named('C')];
@@ -124,7 +125,39 @@ test('abandoned writes are pruned, and closing returns the others', () => {
   lock.acquire(A);
   lock.hold(waiting);
   abandoned.done = null;
-  lock.prune();
+  lock.checkWrites();
   expect(lock.close()).toEqual([waiting]);
   expect([lock.waiting, lock.isHeld]).toEqual([0, false]);
+});
+
+/** A transaction of the user in the first letter of its name. */
+function ofUser(name: string): Named {
+  return { ...named(name), user: name[0]! };
+}
+
+test('users take turns, and no holder overtakes a write', () => {
+  const { lock, drain } = setUp();
+  for (const name of ['a1', 'a2', 'a3', 'b1', 'b2']) lock.acquire(ofUser(name));
+  lock.hold(pendingWrite(1));
+  lock.acquire(ofUser('c1'));
+  const order = drain();
+  while (lock.holder !== null) {
+    lock.release(lock.holder, fakeSnapshot(), true);
+    order.push(...drain());
+  }
+  expect(order.join(', ')).toBe(
+    'a1, b1 inherits, write 1, c1 waited, a2 inherits, b2 inherits, a3 inherits',
+  );
+});
+
+test("only overdue writes overtake a token's holders, which then inherit no snapshot", () => {
+  const { lock, drain } = setUp();
+  for (const name of ['a1', 'a2', 'a3']) lock.acquire(ofUser(name));
+  lock.hold(pendingWrite(1));
+  drain();
+  lock.release(lock.holder!, fakeSnapshot(), true);
+  lock.checkWrites();
+  lock.hold(pendingWrite(2));
+  lock.release(lock.holder!, fakeSnapshot(), true);
+  expect(drain()).toEqual(['a2 inherits', 'write 1', 'a3 waited']);
 });

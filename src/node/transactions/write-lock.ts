@@ -1,5 +1,5 @@
 /**
- * A database's write lock, for interactive transactions, drivers and long writes. Other SQL writes wait in the same FIFO queue.
+ * A database's write lock, for interactive transactions, drivers and long writes. Other SQL writes wait in the same `LockQueue`.
  * The lock avoids conflicts, and lets its holder keep the times of its statements. Results are validated with or without it.
  *
  * A holder that `admitsWrites` excludes only other holders. Writes bypass it, and its snapshot then lacks them.
@@ -7,6 +7,7 @@
 import type { StateMachine } from '../../state-machine/contract.ts';
 import type { ClusterSettings } from '../../state-machine/settings/settings.ts';
 import type { PendingWrite } from '../writes/pending-write.ts';
+import { LockQueue } from './lock-queue.ts';
 
 /** Up to this many consecutive transactions start on their predecessor's pages and share syncs. The next one waits for the log. */
 const CHAIN_MAX = 64;
@@ -39,6 +40,7 @@ export interface LockDeps<Holder> {
 
 interface Holding {
   readonly kind: 'transaction' | 'lock';
+  readonly user: string;
   /** It keeps the lock after its commits, so one that becomes a long write must run under it. */
   readonly isKept?: boolean;
   /** It must not change while it holds the lock. */
@@ -47,9 +49,7 @@ interface Holding {
 
 export class WriteLock<Holder extends Holding> {
   readonly #deps: LockDeps<Holder>;
-  /** In arrival order. */
-  #queue = new Map<Holder | PendingWrite, Holder | { kind: 'write'; write: PendingWrite }>();
-  #mayHoldWrites = false;
+  readonly #queue = new LockQueue<Holder>();
   #holder: Holder | null = null;
   /** Number of times that the holder's snapshot was inherited. */
   #chain = 0;
@@ -95,7 +95,7 @@ export class WriteLock<Holder extends Holding> {
   }
 
   get waiters(): Holder[] {
-    return [...this.#queue.values()].filter((next) => next.kind !== 'write');
+    return this.#queue.holders;
   }
 
   /** The number of writes and holders in the queue. */
@@ -105,8 +105,9 @@ export class WriteLock<Holder extends Holding> {
 
   /** Whether the next waiter can inherit the holder's snapshot. */
   canPassOn({ pages }: Snapshot): boolean {
-    const [next] = this.#queue.values();
+    const { next } = this.#queue;
     if (this.#holder?.kind !== 'transaction' || next?.kind !== 'transaction') return false;
+    if (this.#queue.hasWriteBefore(next)) return false;
     if (this.#reserved !== null || this.#chain >= CHAIN_MAX) return false;
     // A holder that admits writes must still see those that preceded its arrival.
     const needed = next.admitsWrites ? this.#writesAtArrival.get(next)! : this.#otherWrites;
@@ -127,19 +128,23 @@ export class WriteLock<Holder extends Holding> {
 
   /** Queues a plain write. */
   hold(write: PendingWrite): void {
-    this.#queue.set(write, { kind: 'write', write });
-    this.#mayHoldWrites = true;
+    this.#queue.addWrite(write);
   }
 
   /** Removes a plain write from the queue, if it waits for a transaction or a driver. */
   withdraw(write: PendingWrite): boolean {
-    return this.#holder !== null && this.#reserved === null && this.#queue.delete(write);
+    return this.#holder !== null && this.#reserved === null && this.#queue.deleteWrite(write);
   }
 
   acquire(holder: Holder): void {
     this.#writesAtArrival.set(holder, this.#otherWrites);
-    if (this.isHeld) this.#queue.set(holder, holder);
-    else this.#grant(holder, null, false);
+    if (!this.isHeld) {
+      this.#grant(holder, null, false);
+      return;
+    }
+    this.#queue.add(holder);
+    // The user that has the lock is always the last in line.
+    if (this.#holder !== null) this.#queue.moveToBack(this.#holder.user);
   }
 
   replaceHolder(holder: Holder): void {
@@ -178,14 +183,13 @@ export class WriteLock<Holder extends Holding> {
       if (!this.#isShared) this.#deps.whenDrained(this.#reserved);
       return;
     }
-    for (const [key, next] of this.#queue) {
-      this.#queue.delete(key);
-      if (next.kind !== 'write') {
-        this.#grant(next, inherited, true);
-        return;
-      }
-      this.#deps.enqueue(next.write);
-    }
+    const queue = this.#queue;
+    for (const write of queue.takeWrites(queue.next)) this.#deps.enqueue(write);
+    const { next } = queue;
+    if (next === undefined) return;
+    queue.delete(next);
+    queue.moveToBack(next.user);
+    this.#grant(next, inherited, true);
   }
 
   #grant(holder: Holder, inherited: Snapshot | null, hasWaited: boolean): void {
@@ -198,7 +202,7 @@ export class WriteLock<Holder extends Holding> {
       if (this.#reserved === null) deps.granted(holder, null, hasWaited);
       else {
         // One of the drained writes was deferred, and keeps its place before this holder.
-        this.#queue = new Map([[holder, holder], ...this.#queue]);
+        this.#queue.putBack(holder);
         this.#pass(null);
       }
     };
@@ -208,26 +212,17 @@ export class WriteLock<Holder extends Holding> {
 
   /** Empties the queue of writes, so that no later one overtakes them. */
   #admitWrites(): void {
-    if (!this.#mayHoldWrites) return;
-    this.#mayHoldWrites = false;
-    for (const [key, next] of this.#queue) {
-      if (next.kind !== 'write') continue;
-      this.#queue.delete(key);
-      this.#deps.enqueue(next.write);
-    }
+    for (const write of this.#queue.takeWrites()) this.#deps.enqueue(write);
   }
 
-  /** Removes abandoned writes from the queue. */
-  prune(): void {
-    for (const [key, next] of this.#queue)
-      if (next.kind === 'write' && next.write.done === null) this.#queue.delete(key);
+  /** Called periodically. See `LockQueue.checkWrites`. */
+  checkWrites(): void {
+    this.#queue.checkWrites();
   }
 
   /** Empties the queue, and returns the writes that were waiting. */
   close(): PendingWrite[] {
-    const all = [...this.#queue.values()];
-    this.#queue.clear();
     this.#reserved = null;
-    return all.flatMap((next) => (next.kind === 'write' ? [next.write] : []));
+    return this.#queue.clear();
   }
 }

@@ -233,7 +233,10 @@ function admitStep(guard: Guard, step: Uint8Array): Uint8Array {
     checkBounds(guard, statement ?? NOTHING, (flags & FLAG_SLOW) !== 0);
     checkDecodedSize(statement ?? NOTHING, STATEMENT_OVERHEAD_BYTES, readStatement);
   }
-  return ownedStep(step, guard.holder.id, mayWrite, guard.isBrief, guard.grant.begin);
+  const { id, kind, name } = guard.holder;
+  const level = guard.context.service.inside?.replica.stateMachine.level ?? 1;
+  const subject = kind === 'jwt' && level >= Since.beginSubjects ? name : undefined;
+  return ownedStep(step, id, mayWrite, guard.isBrief, guard.grant.begin, subject);
 }
 
 /** The node decodes an operation several times, without a bound of its own. Throws `ENTRY_TOO_LARGE`. */
