@@ -44,7 +44,8 @@ export interface SendContext {
 export type SawIndex = (index: number) => void;
 
 export type CallProgress =
-  | { readonly type: 'done' }
+  /** `errors` are those of single statements, in a transaction or a batch that is not atomic. */
+  | { readonly type: 'done'; readonly errors?: readonly QuorliteError[] }
   /** More frames follow. */
   | { readonly type: 'more' }
   /**
@@ -205,8 +206,13 @@ export class WriteCall extends Call {
     if (!outcome.ok) {
       return { type: 'failed', error: outcome.error, decided: outcome.index > 0 };
     }
-    this.#done(mapErrors(outcome, withSqliteDetails));
-    return DONE;
+    const errors: QuorliteError[] = [];
+    const detailed = mapErrors(outcome, (error) => {
+      errors.push(error);
+      return withSqliteDetails(error);
+    });
+    this.#done(detailed);
+    return errors.length === 0 ? DONE : { type: 'done', errors };
   }
 
   fail(error: QuorliteError): void {

@@ -39,7 +39,7 @@ import {
 import { Router, type RouterOptions } from './router.ts';
 import { type ClientRuntime, randomFraction } from './runtime.ts';
 import { SessionManager } from './session-manager.ts';
-import { holderChanged, TokenSource } from './token-source.ts';
+import { holderChanged, lacksRight, TokenSource } from './token-source.ts';
 import {
   LARGE_BYTES,
   noteLostTransfer,
@@ -332,6 +332,8 @@ export class Dispatcher implements Dispatching {
     if (progress.type === 'more') return;
     this.#detach(call);
     if (call.bytes + bytes > LARGE_BYTES) connection.hasTransferred = true;
+    if (progress.type === 'done' && progress.errors?.some((one) => lacksRight(one, call.isStep)))
+      this.#tokens?.recheck(connection.issued!);
     if (progress.type === 'done') this.#settle(call);
     else this.#failed(call, connection, progress);
     this.#router.settle(connection);
@@ -391,6 +393,10 @@ export class Dispatcher implements Dispatching {
     call.refusals++;
     if (verdict.expiredSession && call instanceof WriteCall) this.#sessions.expired(call);
     if (verdict.avoid) this.#router.avoid(connection);
+    if (connection.issued && !this.#closed && lacksRight(attempt.error)) {
+      this.#lackedRight(call, connection, withOutcome(attempt.error, verdict.outcome));
+      return;
+    }
     const pause = verdict.again ? this.#backoffMs(call) : 0;
     if (!verdict.again || !hasTimeToRetry(call.deadline - this.runtime.monotonicMs(), pause)) {
       this.#fail(call, withOutcome(attempt.error, verdict.outcome));
@@ -405,6 +411,24 @@ export class Dispatcher implements Dispatching {
       this.#requeue([call]);
       this.#pump();
     });
+  }
+
+  /**
+   * Delays a refusal until the token function has returned, so that the caller's next call has any new rights. A read is
+   * then repeated. A write is not: later ones may have been applied, and another grant has other sessions.
+   */
+  #lackedRight(call: Call, connection: ClientConnection, error: QuorliteError): void {
+    // A call that is aborted meanwhile reports its own outcome.
+    if (error.outcome !== call.outcome) this.#fail(call, error);
+    const finish = (hasOtherGrant: boolean): void => {
+      if (hasOtherGrant) this.#router.unauthenticated(connection);
+      const mayRepeat = call.repeatable && !call.isWrite && !call.settled;
+      if (hasOtherGrant && mayRepeat) this.#requeue([call]);
+      else this.#fail(call, error);
+      this.#pump();
+    };
+    const leftMs = call.deadline - this.runtime.monotonicMs();
+    this.#tokens!.afterRecheck(connection.issued!, leftMs, finish, this.#timers);
   }
 
   /** A node before release 0.4 has only `main`, and serves it without a name. */
@@ -460,6 +484,16 @@ export class Dispatcher implements Dispatching {
     }
   }
 
+  /** The latest error that has delayed a pending call. */
+  problemOf(call: Call): QuorliteError | null {
+    return (
+      (this.#router.active === null ? this.#tokens?.problem : null) ??
+      call.lastError ??
+      (isKeyed(call) && call.session === null ? this.#sessions.lastError : null) ??
+      (this.#router.active === null ? this.#router.lastError : null)
+    );
+  }
+
   #expired(call: Call): void {
     const connection = call.connection ?? this.#router.active;
     const now = this.runtime.monotonicMs();
@@ -471,11 +505,7 @@ export class Dispatcher implements Dispatching {
       return;
     }
     const { outcome } = call;
-    const reason =
-      (this.#router.active === null ? this.#tokens?.problem : null) ??
-      call.lastError ??
-      (isKeyed(call) && call.session === null ? this.#sessions.lastError : null) ??
-      (this.#router.active === null ? this.#router.lastError : null);
+    const reason = this.problemOf(call);
     // After an earlier `NO_QUORUM`, a node that is still working on the retry has no better error
     // to offer.
     const served = call.connection !== null && reason?.code !== 'NO_QUORUM';

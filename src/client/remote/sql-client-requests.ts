@@ -25,7 +25,7 @@ import {
   withSqliteDetails,
 } from './retry-policy.ts';
 import type { WriteKey } from './sql-client-key.ts';
-import { holderChanged, type IssuedToken, TokenSource } from './token-source.ts';
+import { holderChanged, type IssuedToken, lacksRight, TokenSource } from './token-source.ts';
 import { webClock } from './web-clock.ts';
 
 export interface HttpCall {
@@ -118,7 +118,9 @@ export class HttpExchange {
       let error: QuorliteError;
       try {
         const token = source instanceof TokenSource ? issued!.token : source;
-        return await this.#attempt(call, token, urlIndex, time);
+        const parsed = await this.#attempt(call, token, urlIndex, time);
+        if (source instanceof TokenSource && hasForbiddenStatement(parsed)) source.recheck(issued!);
+        return parsed;
       } catch (failure) {
         error = asClientError(failure, call.key ? 'unknown' : 'not-applied');
       }
@@ -128,6 +130,12 @@ export class HttpExchange {
       if (call.key && error.code === 'KEY_REFUSED') {
         if (outcome === 'not-applied' && call.key.fallBack()) continue;
         throw refusedInDoubt(error);
+      }
+      if (source instanceof TokenSource && lacksRight(error)) {
+        const hasOtherGrant = await new Promise((resolve) =>
+          source.afterRecheck(issued!, time.deadline - performance.now(), resolve),
+        );
+        if (hasOtherGrant && !call.key) continue;
       }
       if (!again) throw withOutcome(error, outcome);
       // Another call may already have advanced to the next node.
@@ -288,4 +296,9 @@ function describe(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const { cause } = error;
   return cause instanceof Error ? `${error.message}: ${cause.message}` : error.message;
+}
+
+/** A batch that is not atomic reports errors among its results. */
+function hasForbiddenStatement({ results }: ResponseBody): boolean {
+  return Array.isArray(results) && results.some((one) => one?.error?.code === 'FORBIDDEN');
 }

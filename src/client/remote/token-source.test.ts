@@ -135,3 +135,42 @@ test('JWTs have the same holder only with the same rights, under any claim name'
     false,
   ]);
 });
+
+const NO_RIGHT = new QuorliteError('FORBIDDEN', 'no right');
+
+test('missing rights cause calls with backoff, and only another grant replaces the JWT', async () => {
+  let scope = 'read';
+  const { source, calls, next } = sourceOf(() => jwt({ scope }));
+  const issued = await next();
+  const renewed = vi.fn();
+  source.watch(renewed);
+  for (let i = 0; i < 1200; i++) {
+    await vi.advanceTimersByTimeAsync(100);
+    expect(source.checkRefusal(issued, NO_RIGHT)).toBe(NO_RIGHT);
+  }
+  const { length } = calls.mock.calls;
+  expect(length).toBeGreaterThan(8);
+  expect(length).toBeLessThan(17);
+  expect(await next()).toBe(issued);
+  scope = 'write';
+  await vi.advanceTimersByTimeAsync(HOUR_MS / 2);
+  expect(calls.mock.calls.slice(length)).toEqual([[{ refused: true }]]);
+  expect(renewed).toHaveBeenCalledOnce();
+});
+
+test('a refused request does not wait long for a function that hangs', async () => {
+  const { source, calls, next } = sourceOf(() => jwt());
+  const issued = await next();
+  const done = vi.fn();
+  calls.mockReturnValueOnce(new Promise(() => {}));
+  source.checkRefusal(issued, NO_RIGHT);
+  source.afterRecheck(issued, 1000, done);
+  await vi.advanceTimersByTimeAsync(999);
+  expect([done.mock.calls, vi.getTimerCount()]).toEqual([[[false]], 0]);
+  await vi.advanceTimersByTimeAsync(5000);
+  calls.mockReturnValue(jwt({ scope: 'write' }));
+  source.checkRefusal(issued, NO_RIGHT);
+  source.afterRecheck(issued, 1000, done);
+  await vi.advanceTimersByTimeAsync(0);
+  expect(done).toHaveBeenLastCalledWith(true);
+});

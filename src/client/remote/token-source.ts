@@ -16,6 +16,10 @@ const CALL_TIMEOUT_MS = 5_000;
 const BACKOFF_MS = [100, 5_000] as const;
 /** The backoff resets after this long without a failure. A login alone does not show that a token works. */
 const RESET_MS = 15_000;
+/** Backoff between the calls that ask for more rights. It resets after twice its maximum without a refusal. */
+const RECHECK_MS = [500, 30_000] as const;
+/** A refused request waits at most this long for such a call. */
+const RECHECK_WAIT_MS = 2_000;
 /** A JWT is renewed this long before it expires, or after half of its remaining time if that is later. */
 const MARGIN_MS = 30_000;
 /** Minimum time for which a token is used before it is renewed without a refusal. */
@@ -39,6 +43,7 @@ export class TokenSource {
   readonly #userOf: ((token: string) => string) | undefined;
   readonly #waiters = new Set<Waiter>();
   readonly #watchers = new Set<(renewed: IssuedToken) => void>();
+  readonly #refusedRequests = new Set<() => void>();
   #current: IssuedToken | null = null;
   /** Undefined before the first token. */
   #user: string | null | undefined;
@@ -48,6 +53,12 @@ export class TokenSource {
   #lastError: QuorliteError | null = null;
   #failures = 0;
   #blockedUntil = -Infinity;
+  /** A recheck is a call of the function because the current token is valid, but lacks a right. */
+  #wantsRecheck = false;
+  #rechecks = 0;
+  #recheckFrom = -Infinity;
+  /** The number of the latest call that was a recheck. */
+  #rechecked = 0;
   /** The pending call's number, or 0. */
   #pending = 0;
   #calledAt = 0;
@@ -83,6 +94,17 @@ export class TokenSource {
     return this.#now < this.#expiresAt ? this.#current : null;
   }
 
+  /** When the function is to be called next. */
+  get #dueAt(): number {
+    const renewAt = this.#usable === null ? 0 : this.#renewAt;
+    const recheckAt = this.#wantsRecheck ? this.#recheckFrom : Infinity;
+    return Math.max(this.#blockedUntil, Math.min(renewAt, recheckAt));
+  }
+
+  get #isCalling(): boolean {
+    return this.#pending !== 0 && this.#now < this.#calledAt + CALL_TIMEOUT_MS;
+  }
+
   /**
    * Calls back with a token, synchronously if one is cached, or with the error of the next call of
    * the function. Returns a cancel function.
@@ -93,8 +115,7 @@ export class TokenSource {
       this.#waiters.add(done);
       this.#schedule();
     } else {
-      const isDue = this.#now >= Math.max(this.#renewAt, this.#blockedUntil);
-      if (isDue && this.#pending === 0) this.#call();
+      if (this.#now >= this.#dueAt && this.#pending === 0) this.#call();
       done(usable);
     }
     return () => {
@@ -143,10 +164,12 @@ export class TokenSource {
 
   /**
    * If a node's error refuses `issued`, discards that token unless it is already replaced, and
-   * returns the error as retryable. Other errors are returned unchanged.
+   * returns the error as retryable. Other errors are returned unchanged. If the token lacks a right, it
+   * stays in use while the function is asked for a better one.
    */
   checkRefusal(issued: IssuedToken, response: QuorliteError): QuorliteError {
     const { code, message, outcome, hint } = response;
+    if (lacksRight(response)) this.recheck(issued);
     if (code !== 'UNAUTHENTICATED') return response;
     const error = new QuorliteError('UNAUTHENTICATED', message, {
       outcome,
@@ -159,6 +182,34 @@ export class TokenSource {
     this.#backOff(error);
     this.#schedule();
     return error;
+  }
+
+  /**
+   * Follows `checkRefusal` for a request that lacks a right, and has `leftMs` until its timeout. Waits briefly for
+   * the function, but not for a backoff, and reports whether there is a token with another grant.
+   */
+  afterRecheck(
+    issued: IssuedToken,
+    leftMs: number,
+    done: (hasOtherGrant: boolean) => void,
+    timers: ClientClock['timers'] = this.#clock.timers,
+  ): void {
+    const finish = (): void => {
+      timers.cancel(timer);
+      this.#refusedRequests.delete(finish);
+      done((this.#current ?? issued).holder !== issued.holder);
+    };
+    const timer = timers.after(Math.max(0, Math.min(leftMs / 2, RECHECK_WAIT_MS)), finish);
+    if (this.#isCalling) this.#refusedRequests.add(finish);
+    else finish();
+  }
+
+  /** Asks the function for a token with more rights than `issued`, now or after the backoff. */
+  recheck(issued: IssuedToken): void {
+    if (issued.holder !== this.#current?.holder || this.#isCalling) return;
+    this.#wantsRecheck = true;
+    if (this.#now >= this.#dueAt) this.#call();
+    else this.#schedule();
   }
 
   /** Keeps a timer only while there is a waiter or a watcher, so that a closed client holds none. */
@@ -174,8 +225,7 @@ export class TokenSource {
       );
       return;
     }
-    const dueAt = Math.max(this.#blockedUntil, this.#usable === null ? 0 : this.#renewAt);
-    const wait = dueAt - this.#now;
+    const wait = this.#dueAt - this.#now;
     if (wait <= 0) this.#call();
     else if (wait <= MAX_TIMER_MS) this.#timer = timers.after(wait, () => this.#call());
   }
@@ -185,7 +235,8 @@ export class TokenSource {
     this.#pending = call;
     this.#calledAt = this.#now;
     this.#schedule();
-    const [getToken, refused] = [this.#getToken, this.#wasRefused];
+    const [getToken, refused] = [this.#getToken, this.#wasRefused || this.#wantsRecheck];
+    if (this.#wantsRecheck) this.#backOffRechecks();
     // Deferred, so that the function cannot reenter the client in the middle of a call.
     Promise.resolve()
       .then(() => getToken({ refused }))
@@ -209,6 +260,13 @@ export class TokenSource {
     const user = this.#userOf?.(token) ?? (claims && String(claims['sub']));
     if (this.#user !== undefined && user !== this.#user) {
       this.#failed(call, otherUser());
+      return;
+    }
+    const isEarly = this.#rechecked === call && this.#now < this.#renewAt;
+    // A JWT with the same grant would only cause a reconnection, which restarts an observer's download.
+    if (isEarly && claims !== null && issued.holder === this.#current?.holder) {
+      this.#latest = call;
+      this.#finish(this.#current);
       return;
     }
     const isNew = issued !== this.#current;
@@ -236,6 +294,15 @@ export class TokenSource {
     this.#pending = 0;
     this.#schedule();
     for (const waiter of waiters) waiter(result);
+    for (const finish of [...this.#refusedRequests]) finish();
+  }
+
+  #backOffRechecks(): void {
+    if (this.#now - this.#recheckFrom > 2 * RECHECK_MS[1]) this.#rechecks = 0;
+    const random = randomFraction(this.#clock.entropy);
+    this.#recheckFrom = this.#now + backoff(RECHECK_MS, ++this.#rechecks, random);
+    this.#rechecked = this.#pending;
+    this.#wantsRecheck = false;
   }
 
   /** The first failure is retried immediately, because an expired token is routine. */
@@ -247,6 +314,15 @@ export class TokenSource {
     this.#failures = failures + 1;
     this.#lastError = error;
   }
+}
+
+/**
+ * Whether a token with another grant might not get this error. A database outside the grant looks like a missing one,
+ * and a token that cannot write gets read-only transactions.
+ */
+export function lacksRight({ code, message }: QuorliteError, isInTransaction?: boolean): boolean {
+  if (code === 'SQL_READ_ONLY') return isInTransaction === true;
+  return code === 'FORBIDDEN' || (code === 'NOT_FOUND' && message.includes('database'));
 }
 
 type Claims = { readonly [name: string]: unknown };

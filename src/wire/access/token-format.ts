@@ -6,7 +6,8 @@ import { badRequest } from '../../util/error.ts';
 
 /**
  * Returns the current token. It is called when the first connection or request needs one, shortly before a JWT expires,
- * and after a node has refused the token. `refused` is true in the last case, so that a cache can be bypassed.
+ * and after a node has refused the token as invalid or for a missing right. `refused` is true in the last case, so that a
+ * cache can be bypassed.
  */
 export type TokenFunction = (request: { readonly refused: boolean }) => string | Promise<string>;
 
