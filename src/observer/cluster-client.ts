@@ -94,6 +94,8 @@ function needsSession(operation: Uint8Array): boolean {
 export class ClusterClient {
   readonly #dispatcher: Dispatcher;
   readonly #streamBytes: number;
+  /** A device has one upload in flight at a time. */
+  #upload: Call | null = null;
 
   constructor(options: DispatcherOptions) {
     this.#dispatcher = new Dispatcher(options);
@@ -106,7 +108,12 @@ export class ClusterClient {
     let call: ForwardedWrite;
     try {
       if (key !== undefined) throw keysUnsupported();
-      call = new ForwardedWrite(copyOperation(operation), session, done);
+      const bytes = copyOperation(operation);
+      call = new ForwardedWrite(bytes, session, (outcome) => {
+        if (this.#upload === call) this.#upload = null;
+        done(outcome);
+      });
+      if (bytes[0] === Op.upload) this.#upload = call;
     } catch (error) {
       done({ ok: false, index: 0, error: asQuorliteError(error, 'not-applied') });
       return () => {};
@@ -164,6 +171,11 @@ export class ClusterClient {
   /** Whether the cluster has just reported that a forwarded request waits for a long write. */
   get hasLongWrite(): boolean {
     return this.#dispatcher.hasLongWrite;
+  }
+
+  /** The latest error that has delayed the upload in flight. */
+  get uploadProblem(): QuorliteError | null {
+    return this.#upload && this.#dispatcher.problemOf(this.#upload);
   }
 
   get link(): LinkStatus | null {

@@ -132,6 +132,8 @@ export interface ObserverInside extends Pick<NodeService, 'whenFresh'> {
   transfer(): Pick<ObserverState, 'downloadProgress' | 'slowLink'>;
   /** The connection that `send` uses, if there is one. */
   readonly sendLink: LinkStatus | null;
+  /** The latest error after which `send` is still retrying an upload. */
+  readonly uploadProblem: QuorliteError | null;
   readonly threads: ThreadPool | undefined;
   /** Like `write`, but does not wait until the write is applied locally. */
   send: NodeService['write'];

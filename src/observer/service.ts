@@ -186,6 +186,9 @@ class Service implements ObserverService, ObserverDeps {
       get connectionError() {
         return feeders.lastError;
       },
+      get uploadProblem() {
+        return client.uploadProblem;
+      },
       get sendLink() {
         return client.link;
       },

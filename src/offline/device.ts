@@ -56,6 +56,8 @@ const EPOCH_MS = 24 * 3_600_000;
 /** After a rebase of more writes than this, the next one waits for a multiple of its duration. */
 const QUICK_REBASE_WRITES = 256;
 const REBASE_PAUSE_FACTOR = 9;
+/** Pending writes count as stuck after this time without progress, plus the round trips of a new connection. */
+const STUCK = { ms: 3_000, roundTrips: 8 } as const;
 
 export type DeviceOptions = Pick<
   ObserverOptions,
@@ -87,6 +89,8 @@ export class Device implements ObserverFollower {
   #restoreNotice: QuorliteError | null = null;
   /** Why the rows under the newest write are in no checkpoint. */
   #storeError: QuorliteError | null = null;
+  /** Since when pending writes have waited for the next outcome, in monotonic time. Null while none do. */
+  #waitingSince: number | null = null;
   /** The overlay or the hold is outdated for another reason than a new entry. */
   #isDirty = false;
   #isWaitingForEntry = false;
@@ -133,8 +137,35 @@ export class Device implements ObserverFollower {
   get lastError(): QuorliteError | null {
     if (this.failure !== null) return this.failure;
     if (this.#storeError !== null && this.outbox.pending.size > 0) return this.#storeError;
-    if (!this.#isOnline) return this.#observer.connectionError;
-    return this.#uploader.lastError ?? this.#restoreNotice;
+    if (!this.#isOnline) return this.#observer.connectionError ?? this.#stuckError();
+    return this.#uploader.lastError ?? this.#stuckError() ?? this.#restoreNotice;
+  }
+
+  get #isWaiting(): boolean {
+    return this.outbox.pending.size > 0 && this.held === null;
+  }
+
+  /** Why the pending writes make no progress, although no upload has failed yet. */
+  #stuckError(): QuorliteError | null {
+    if (this.#waitingSince === null || !this.#isWaiting) return null;
+    const { sendLink, uploadProblem } = this.#observer;
+    const since = Math.max(this.#waitingSince, sendLink?.progressAt ?? -Infinity);
+    const limitMs = STUCK.ms + STUCK.roundTrips * (sendLink?.rttMs ?? 0);
+    if (this.#options.platform.clock.monotonicMs() - since < limitMs) return null;
+    if (uploadProblem !== null) return uploadProblem;
+    return new QuorliteError('TIMEOUT', `the pending writes are waiting for ${this.#awaited()}`, {
+      outcome: 'unknown',
+      hint: 'do not repeat them: the device keeps trying',
+    });
+  }
+
+  #awaited(): string {
+    const { pending, durableId } = this.outbox;
+    const [firstId] = pending.keys();
+    if (this.#isStoringOutcomes || firstId! > durableId) return "this device's storage";
+    if (this.#isOnline && !this.#maySend()) return 'the download of the database';
+    if (this.#observer.sendLink === null) return 'a connection to the cluster';
+    return "the cluster's response, which a transaction, a long write or an election can delay";
   }
 
   get transfer(): TransferStatus {
@@ -305,6 +336,7 @@ export class Device implements ObserverFollower {
     const { epoch, sequence } = writes[outcomes.length - 1]!;
     outbox.setOwner({ ...outbox.owner, after: { epoch, sequence }, afterIndex: index });
     this.#restoreNotice = null;
+    this.#waitingSince = null;
     this.#isStoringOutcomes = true;
     this.flush(() => (this.#isStoringOutcomes = false));
     this.changed();
@@ -374,6 +406,7 @@ export class Device implements ObserverFollower {
   }
 
   #changedOutbox(): void {
+    this.#waitingSince = null;
     this.#uploader.reset();
     this.#isDirty = true;
     this.#pausedUntil = 0;
@@ -504,6 +537,10 @@ export class Device implements ObserverFollower {
 
   tick(): void {
     if (this.failure !== null) return;
+    const now = this.#options.platform.clock.monotonicMs();
+    // The wait does not begin offline, but continues there, so that brief connections cannot hide it.
+    if (!this.#isWaiting) this.#waitingSince = null;
+    else if (this.#observer.connectionError === null) this.#waitingSince ??= now;
     this.reads.expire();
     this.changed();
     const { outbox } = this;
@@ -515,7 +552,6 @@ export class Device implements ObserverFollower {
       if (isRecent || settlement.index > this.#observer.storedIndex) break;
       outbox.remove(id);
     }
-    const now = this.#options.platform.clock.monotonicMs();
     const erases = outbox.hasRemoved && now >= this.#erasesAt;
     if (erases) {
       this.#erasesAt = now + ERASE_PAUSE_MS;
