@@ -30,7 +30,7 @@ import { refuseDanglingKeys } from '../database/savepoint.ts';
 import { firstTokens } from '../database/sql-text.ts';
 import type { SqlText } from '../database/statement-facts.ts';
 import { allowTemp, dropTemp } from '../database/temp-objects.ts';
-import { enforceScope } from '../scope/enforce.ts';
+import { enforceScope, refusePartialTrigger } from '../scope/enforce.ts';
 import { rowBytes } from '../sessions/result-sizes.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { refuseIndexedLike } from './indexed-like.ts';
@@ -278,6 +278,7 @@ class LogRun {
       statement.reset();
       if (boundBytes > RETAINED_BYTES) statement.clearBindings();
     }
+    if (failure !== null && context.scope) refusePartialTrigger(writer, statement, context.scope);
     const changes = writer.changes();
     if (log.hasOutcome) this.#compare(failure, changes, digest?.value ?? 0);
     if (failure === null) capture?.after(written, writer.totalChanges() !== before);

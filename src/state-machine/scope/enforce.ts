@@ -7,12 +7,15 @@ import { Inspector } from '../../../wasm/sqlite/inspector.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { mayTouch, type TableScope } from '../../wire/access/scope.ts';
 import { FEATURE_LEVELS } from '../../wire/feature-level.ts';
+import type { Evasion } from './conflict-clauses.ts';
 import { type Footprint, Footprints } from './footprint.ts';
 
 /** The cached check of a compiled statement. */
 interface Checked {
   readonly under: Footprints;
   readonly footprint: Footprint;
+  /** Undefined until a token with only the `edit` right runs the statement. */
+  evasion?: Evasion | null;
   /** The scope that passed last. */
   passed: string;
 }
@@ -40,6 +43,10 @@ class Checks {
     checked = { under, footprint: under.of(statement), passed: '' };
     this.#checked.set(statement, checked);
     return checked;
+  }
+
+  cached(statement: Statement): Checked | undefined {
+    return this.#checked.get(statement);
   }
 
   #current(moment: number, level: number): Footprints {
@@ -72,12 +79,39 @@ export function enforceScope(
   if (checks === undefined) known.set(connection, (checks = new Checks(connection)));
   const checked = checks.of(statement, moment, level);
   if (checked.passed === tables) return;
-  const refusal = refusalOf(checked.footprint, JSON.parse(tables));
+  const scope: TableScope = JSON.parse(tables);
+  let refusal = refusalOf(checked.footprint, scope);
+  if (refusal === null && scope[2] === 'rows') {
+    if (checked.evasion === undefined) checked.evasion = checked.under.evasionBy(statement);
+    if (checked.evasion && checked.evasion.clause !== 'FAIL') refusal = evades(checked.evasion);
+  }
   if (refusal !== null) {
     statement.clearBindings();
     throw refusal;
   }
   checked.passed = tables;
+}
+
+/**
+ * Throws `FORBIDDEN` if a statement that passed `enforceScope` and then failed may have stopped in the middle of a trigger.
+ * Only a drop-in driver keeps the changes of OR FAIL.
+ */
+export function refusePartialTrigger(
+  connection: Connection,
+  statement: Statement,
+  tables: string,
+): void {
+  const scope: TableScope = JSON.parse(tables);
+  const evasion = known.get(connection)?.cached(statement)?.evasion;
+  if (evasion && scope[2] === 'rows') throw evades(evasion);
+}
+
+function evades({ clause, trigger }: Evasion): QuorliteError {
+  return new QuorliteError(
+    'FORBIDDEN',
+    `the conflict clause ${clause} can evade the trigger ${trigger}, so a token with the edit right may not run this statement`,
+    { hint: 'use ON CONFLICT DO UPDATE, ON CONFLICT DO NOTHING or OR ABORT instead' },
+  );
 }
 
 /**

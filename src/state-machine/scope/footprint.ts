@@ -13,6 +13,7 @@ import { pragmaAt } from '../database/pragmas.ts';
 import { firstTokens, selectAllOf, skipBlank } from '../database/sql-text.ts';
 import { sourceAtLevel } from '../legacy/virtual-tables.ts';
 import { TOP_K, TOP_K_CALL, VECTOR_SCHEMA, VectorSources } from '../reads/vector-sources.ts';
+import { ConflictClauses, type Evasion } from './conflict-clauses.ts';
 
 export interface Footprint {
   readonly read: Set<string>;
@@ -45,6 +46,7 @@ export class Footprints {
   readonly #owners = new Map<string, string>();
   readonly #keysAreOff: boolean;
   #vectors: VectorSources | undefined;
+  #clauses: ConflictClauses | undefined;
   /** The feature level whose rules apply. */
   readonly level: number;
 
@@ -73,6 +75,14 @@ export class Footprints {
     found.beyond = this.#beyondIn(sql, statement.readonly);
     if (found.beyond === null) this.#collect(sql, found, new Set());
     return found;
+  }
+
+  /** The trigger that a write can evade with a conflict clause. Throws `SqlError`. */
+  evasionBy(statement: Statement): Evasion | null {
+    if (this.level < Since.conflictClauses || statement.readonly || statement.explain) return null;
+    const text = this.#inspector.textOf(statement);
+    this.#clauses ??= new ConflictClauses(this.#inspector);
+    return this.#clauses.evasionBy(text.slice(skipBlank(text, 0, true)));
   }
 
   #beyondIn(sql: string, readonly: boolean): string | null {

@@ -25,10 +25,15 @@ const SCHEMA = `
   CREATE TABLE notes (id INTEGER PRIMARY KEY AUTOINCREMENT, text); CREATE INDEX by_text ON notes (text);
   CREATE TABLE tags (note REFERENCES notes ON DELETE CASCADE); CREATE TABLE history (text);
   CREATE TRIGGER log AFTER UPDATE ON notes BEGIN INSERT INTO history VALUES (old.text); END;
+  CREATE TABLE ledger (id PRIMARY KEY, cents); INSERT INTO ledger VALUES ('debt', 5000);
+  CREATE TRIGGER no_delete BEFORE DELETE ON ledger BEGIN SELECT RAISE(ABORT, 'append only'); END;
   CREATE VIEW texts AS SELECT text FROM notes;`;
 const SEARCH = 'CREATE VIRTUAL TABLE docs USING fts5 (text)';
 
+const REWRITE = "INSERT OR REPLACE INTO ledger VALUES ('debt', 0)";
+
 const ALLOWED = [
+  "INSERT OR IGNORE INTO ledger VALUES ('debt', 0)",
   "INSERT INTO notes (text) VALUES ('a') RETURNING id",
   'WITH n AS (SELECT max(id) FROM notes) INSERT INTO tags SELECT * FROM n',
   "UPDATE notes SET text = (SELECT value FROM json_each('[1]'))",
@@ -38,6 +43,7 @@ const ALLOWED = [
   'PRAGMA foreign_keys = ON',
 ];
 const REFUSED = [
+  REWRITE,
   'CREATE TABLE more (a)',
   '/* rows */ ; create table more as select 1',
   'CREATE TEMP TABLE more (a)',
@@ -108,7 +114,7 @@ test('an edit token writes rows in every way, and changes nothing else; its obse
   expect(await forwarded("INSERT INTO history VALUES ('forwarded')")).toMatchObject({ ok: true });
   expect(await forwarded('DROP TABLE history')).toMatchObject({ error: { code: 'FORBIDDEN' } });
   // An upload of offline writes, from a device that skips its own checks.
-  const writes = ['DROP TABLE history', 'DELETE FROM tags'].map((sql, i) => ({
+  const writes = ['DROP TABLE history', REWRITE, 'DELETE FROM tags'].map((sql, i) => ({
     sequence: i + 1,
     time: 0,
     seed: new Uint8Array(WRITE_SEED_BYTES),
@@ -132,7 +138,11 @@ test('an edit token writes rows in every way, and changes nothing else; its obse
   const outcomes = OUTCOMES.read(new ByteReader(resultBlob(upload.result))).map((bytes) =>
     decodeOutcome(bytes),
   );
-  expect(outcomes).toMatchObject([{ error: { code: 'FORBIDDEN' } }, { ok: true }]);
+  expect(outcomes).toMatchObject([
+    { error: { code: 'FORBIDDEN' } },
+    { error: { code: 'FORBIDDEN' } },
+    { ok: true },
+  ]);
 
   observer.converge();
   expect(observer.rows("SELECT 1 FROM history WHERE text = 'forwarded'")).toEqual([[1]]);

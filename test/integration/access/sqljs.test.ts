@@ -5,4 +5,5 @@ import { suitesOn } from '../../support/engine.ts';
 await suitesOn('sqljs', loadSqljsEngine, [
   'test/integration/access/tables.test.ts',
   'test/integration/access/edit.test.ts',
+  'test/integration/access/conflict-clauses.test.ts',
 ]);

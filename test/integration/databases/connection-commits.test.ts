@@ -135,6 +135,22 @@ describe('with tenants', () => {
       await expect(commit(client, [INSERT], fields)).rejects.toMatchObject(FORBIDDEN);
   });
 
+  test('an edit token cannot evade a trigger with a conflict clause', async () => {
+    await tenants.node.client.database('acme').batch(`
+      CREATE TABLE seats (id PRIMARY KEY); CREATE TABLE room (free CHECK (free >= 0)); INSERT INTO room VALUES (2);
+      CREATE TRIGGER book AFTER INSERT ON seats BEGIN UPDATE room SET free = free - 1; END;
+      CREATE TRIGGER keep BEFORE DELETE ON seats WHEN old.id = 0 BEGIN SELECT RAISE(ABORT, 'no'); END`);
+    const client = (await clientOf({ rights: ['edit'] })).database('acme');
+    const replace = ['REPLACE INTO seats VALUES (1)'];
+    await commit(client, ['INSERT OR FAIL INTO seats VALUES (1)']);
+    await commit(client, replace, { settings: Setting.foreignKeys | Setting.recursiveTriggers });
+    await expect(commit(client, replace)).rejects.toMatchObject(FORBIDDEN);
+    const outcome = { errorCode: 275, changes: null, rows: [] };
+    const overbook = commit(client, ['INSERT OR FAIL INTO seats VALUES (2)'], { outcome });
+    await expect(overbook).rejects.toMatchObject(FORBIDDEN);
+    expect(await client.queryColumn('SELECT id FROM seats')).toEqual([1]);
+  });
+
   test('live queries and the change feed see a commit', async () => {
     const client = tenants.node.client.database('globex');
     const { index } = await commit(client, ['CREATE TABLE watched (v)']);

@@ -1,0 +1,162 @@
+/**
+ * The `edit` right is refused exactly those of these statements that evade a trigger. SQLite decides which: each one also runs
+ * without restrictions, and then either keeps or breaks the invariant that the triggers maintain.
+ */
+import { expect, test } from 'vitest';
+import { codeOf, SECRET, secured } from '../../support/access.ts';
+import { engineUnderTest } from '../../support/engine.ts';
+import { runningCluster } from '../../support/running-cluster.ts';
+
+interface Case {
+  readonly schema: string;
+  readonly invariant: string;
+  readonly statements: readonly string[];
+}
+
+function ledger(definition: string, ...statements: string[]): Case {
+  return {
+    schema: `CREATE TABLE t ${definition}; INSERT INTO t VALUES (1, 50), (2, 3);
+      CREATE TRIGGER "in sert" DELETE ON T BEGIN SELECT RAISE(ABORT, 'append only'); END;
+      CREATE VIEW v AS SELECT * FROM t;
+      CREATE TRIGGER through INSTEAD OF INSERT ON v BEGIN INSERT INTO t VALUES (new.id, new.n); END`,
+    invariant: 'SELECT max(n) = 50 FROM t WHERE id = 1',
+    statements: [
+      ...withEachClause('INTO t VALUES (1, 0)'),
+      'INSERT OR IGNORE INTO v VALUES (1, 0)',
+      'INSERT OR REPLACE INTO v VALUES (1, 0)',
+      'INSERT INTO t VALUES (1, 0) ON CONFLICT DO NOTHING',
+      'REPLACE INTO t VALUES (1, 0) ON CONFLICT DO NOTHING',
+      'UPDATE t SET id = 1 WHERE id = 2',
+      'UPDATE t SET n = 4 WHERE id = 2',
+      'UPDATE OR REPLACE t SET id = 1 WHERE id = 2',
+      'UPDATE OR REPLACE t SET n = 4 WHERE id = 2',
+      ...statements,
+    ],
+  };
+}
+
+function withEachClause(rest: string, verb = 'INSERT'): string[] {
+  const clauses = ['', 'OR ABORT', 'OR FAIL', 'OR IGNORE', 'OR REPLACE'];
+  return clauses.map((clause) => `${verb} ${clause} ${rest}`);
+}
+
+/** A trigger with `body` must make `effect` true if a row is inserted. */
+function onInsert(tables: string, body: string, effect: string): Case {
+  return {
+    schema: `CREATE TABLE t (id INTEGER PRIMARY KEY, given NOT NULL, optional); CREATE ${tables};
+      CREATE TRIGGER after AFTER INSERT ON t BEGIN SELECT replace('a;', 'b', 'c'); ${body}; END`,
+    invariant: `SELECT NOT EXISTS (SELECT 1 FROM t) OR (SELECT ${effect} FROM u)`,
+    statements: withEachClause("INTO t VALUES (1, 'a', NULL)"),
+  };
+}
+
+function audited(value: string): Case {
+  const table = `TABLE u (id INTEGER PRIMARY KEY, what NOT NULL, at NOT NULL DEFAULT (unixepoch()))`;
+  return onInsert(table, `INSERT INTO u (id, "What") VALUES (NULL, ${value})`, 'count(*)');
+}
+
+const FULL = 'TABLE u (free CHECK (free >= 0), n NOT NULL); INSERT INTO u VALUES (0, 0)';
+const BOOK = 'UPDATE u SET free = free - 1';
+const KEYED = 'TABLE u (id PRIMARY KEY, n); INSERT INTO u VALUES (1, 7)';
+const RELAY = `${FULL}; CREATE TABLE relay (a); INSERT INTO relay VALUES (1);
+  CREATE TRIGGER a AFTER INSERT ON relay BEGIN ${BOOK}; END; CREATE TRIGGER b AFTER DELETE ON relay BEGIN ${BOOK}; END`;
+
+const CASES: readonly Case[] = [
+  ledger(
+    '(id INTEGER PRIMARY KEY, n)',
+    'REPLACE INTO t (n) VALUES (0)',
+    "; /* a */ insert/**/or--\nrEpLaCe into main . 'T' AS x values (1, 0)",
+    'WITH replace AS (SELECT 1), ınsert AS (SELECT 0)REPLACE INTO[t]SELECT * FROM replace, ınsert',
+    "INSERT INTO t VALUES (3, replace('INSERT OR REPLACE INTO t', 'a', 'b'))",
+  ),
+  ledger('(id PRIMARY KEY, n) WITHOUT ROWID'),
+  ledger('(id, n)', 'REPLACE INTO t (rowid, id, n) VALUES (1, 1, 0)'),
+  ledger('(id UNIQUE ON CONFLICT REPLACE, n)'),
+  ledger('(id INTEGER PRIMARY KEY ON CONFLICT REPLACE, n); CREATE TABLE child (id REFERENCES t)'),
+  ledger('(id UNIQUE ON CONFLICT IGNORE, n NOT NULL ON CONFLICT REPLACE DEFAULT 0)'),
+  onInsert(FULL, BOOK, 'free < 0'),
+  onInsert(FULL, 'UPDATE u SET n = n + 1 WHERE 1', 'n'),
+  onInsert(FULL, 'UPDATE u SET n = n + new.optional', 'n'),
+  onInsert(FULL, 'UPDATE u SET n = (SELECT count(*) FROM t)', 'n'),
+  onInsert(RELAY, 'INSERT INTO relay VALUES (1)', 'free < 0'),
+  onInsert(RELAY, 'DELETE FROM relay', 'free < 0'),
+  onInsert(KEYED, 'INSERT INTO u VALUES (new.id, 0)', 'count(*) = 2'),
+  onInsert(KEYED, 'INSERT OR IGNORE INTO u VALUES (new.id, 0)', 'n = 7'),
+  onInsert(KEYED, 'REPLACE INTO u VALUES (new.id, 0)', 'n = 0'),
+  onInsert(KEYED, 'INSERT INTO u VALUES (1, 0) ON CONFLICT (id) DO UPDATE SET n = n + 1', 'n = 8'),
+  onInsert(KEYED.replace('KEY', 'KEY ON CONFLICT IGNORE'), 'INSERT INTO u VALUES (1, 0)', 'n = 7'),
+  onInsert('TABLE u (a NOT NULL DEFAULT 0)', 'INSERT INTO u SELECT new.optional', 'a IS NULL'),
+  onInsert('TABLE u (a NOT NULL DEFAULT 0)', 'INSERT INTO u SELECT new.id WHERE 1', 'a'),
+  audited("new.id || ': ' || lower(new.given) || coalesce(new.optional, '')"),
+  audited("json_object('a', new.optional) || CAST(strftime('%s', 'now') * 1000 AS INTEGER)"),
+  audited('new.given || (new.optional)'),
+  audited('datetime(new.given)'),
+  audited('(1) / (new.given)'),
+  {
+    schema: `CREATE TABLE t (room, note); INSERT INTO t VALUES (1, ''); CREATE ${FULL};
+      CREATE TRIGGER move AFTER UPDATE OF room ON t BEGIN ${BOOK}; END;
+      CREATE VIEW v AS SELECT * FROM t;
+      CREATE TRIGGER both INSTEAD OF INSERT ON v BEGIN ${BOOK}; INSERT INTO t VALUES (new.room, ''); END`,
+    invariant: 'SELECT max(room) = 1 FROM t',
+    statements: [
+      ...withEachClause('t SET room = 2', 'UPDATE'),
+      ...withEachClause('t SET note = 2', 'UPDATE'),
+      ...withEachClause('INTO v VALUES (2, 2)'),
+    ],
+  },
+  {
+    schema: `CREATE TABLE t (state NOT NULL DEFAULT 'open', note NOT NULL DEFAULT ''); INSERT INTO t VALUES ('shut', '');
+      CREATE TRIGGER final BEFORE UPDATE ON t WHEN new.state <> old.state BEGIN SELECT RAISE(ABORT, 'no'); END`,
+    invariant: "SELECT state = 'shut' FROM t",
+    statements: ['UPDATE OR REPLACE t SET state = NULL', 'UPDATE OR REPLACE t SET note = NULL'],
+  },
+];
+const VIRTUAL: readonly Case[] = [
+  onInsert('VIRTUAL TABLE u USING fts5 (a)', 'INSERT INTO u VALUES (new.given)', 'count(*)'),
+  onInsert('VIRTUAL TABLE u USING rtree (id, a, b)', 'INSERT INTO u VALUES (1, 2, 1)', 'count(*)'),
+];
+
+test('a statement is refused if and only if it breaks the invariant of the triggers', async () => {
+  const { admin, holder, cluster } = await secured('clauses');
+  const member = await holder('member', { rights: ['edit'] });
+  const drop = ['child', 't', 'u', 'relay'].map((name) => `DROP TABLE IF EXISTS ${name};`).join('');
+  const cases = engineUnderTest().capabilities.fts5 ? [...CASES, ...VIRTUAL] : CASES;
+  let evasions = 0;
+  for (const { schema, invariant, statements } of cases) {
+    await admin.batch(`DROP VIEW IF EXISTS v; ${drop} ${schema}`);
+    async function attempt(db: typeof admin, sql: string) {
+      const transaction = await db.begin({ mode: 'immediate' });
+      const code = await codeOf(transaction.execute(sql));
+      const holds = (await transaction.queryValue(invariant)) === 1;
+      await transaction.rollback();
+      return { code, holds };
+    }
+    for (const sql of statements) {
+      const { code, holds } = await attempt(admin, sql);
+      const expected = { code: holds ? code : 'FORBIDDEN', holds: true };
+      expect.soft(code, sql).toMatch(/OK|SQL_CONSTRAINT/);
+      expect.soft(await attempt(member, sql), `${sql}\n${schema}`).toEqual(expected);
+      if (holds) continue;
+      evasions++;
+      expect.soft(await codeOf(member.execute(sql)), sql).toBe('FORBIDDEN');
+    }
+  }
+  expect(evasions).toBeGreaterThan(30);
+  cluster.converge();
+});
+
+test.each([
+  [5, 'edit', 'OK'],
+  [6, 'write', 'OK'],
+  [6, 'edit', 'FORBIDDEN'],
+] as const)('at level %d, a new trigger makes a REPLACE with %s %s', async (level, right, code) => {
+  const featureLevel = { 1: level, 2: level, 3: level };
+  const { cluster } = runningCluster('levels', { token: SECRET, featureLevel });
+  const admin = cluster.connect([1, 2, 3], { token: SECRET });
+  await admin.execute('CREATE TABLE t (id PRIMARY KEY)');
+  const { token } = await admin.tokens.create('member', { rights: [right], tables: ['t'] });
+  const member = cluster.connect([1, 2, 3], { token });
+  await member.execute('REPLACE INTO t VALUES (1)');
+  await admin.execute("CREATE TRIGGER keep DELETE ON t BEGIN SELECT RAISE(ABORT, 'no'); END");
+  expect(await codeOf(member.execute('REPLACE INTO t VALUES (1)'))).toBe(code);
+});
