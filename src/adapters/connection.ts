@@ -13,6 +13,7 @@ import type { Statement } from '../wire/operation.ts';
 import { MODES, type TransactionMode } from '../wire/transaction-steps.ts';
 import type { SqlInput, SqlValue } from '../wire/value.ts';
 import { lacksRowid, sendLimited, withoutLimit } from './limited-writes.ts';
+import { bindDeferred } from './number-binding.ts';
 
 /**
  * Any Quorlite client. A client from `connectSql` has no interactive transactions, streams or
@@ -195,7 +196,8 @@ export class Connection implements Runner {
     }
   }
 
-  async #readSnapshot(list: readonly OrmStatement[]): Promise<ArrayResult[]> {
+  async #readSnapshot(given: readonly OrmStatement[]): Promise<ArrayResult[]> {
+    const list = await bindDeferred(this, given);
     const open = await this.begin('readonly');
     try {
       const results = await Promise.all(

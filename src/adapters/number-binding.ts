@@ -2,8 +2,11 @@
  * Binds whole numbers as the cluster setting `numberBinding` says. D1 and Prisma's own adapters bind every number as
  * REAL. Older clusters keep INTEGER, because the REAL 42 does not match the '42' that they stored in TEXT columns.
  */
-import type { NumberBinding } from '../wire/number-binding.ts';
-import type { AnyClient, Connection } from './connection.ts';
+import { DRIVER, type Driver } from '../client/driver.ts';
+import { isWholeNumber, type NumberBinding, type WholeNumber } from '../wire/number-binding.ts';
+import type { AnyClient, Connection, OrmStatement } from './connection.ts';
+
+type Binding = NumberBinding | 'deferred';
 
 /** Each client reads the setting once, however many adapters use it. */
 const BINDINGS = new WeakMap<AnyClient, NumberBinding>();
@@ -17,10 +20,34 @@ export function bindingOf(connection: Connection): NumberBinding | Promise<Numbe
   return BINDINGS.get(connection.client) ?? readBinding(connection);
 }
 
+/** Like `bindingOf`, for a statement outside a transaction. A short-lived client leaves the choice to its driver. */
+export function bindingOfCall(connection: Connection): Binding | Promise<Binding> {
+  const driver = (connection.client as { readonly [DRIVER]?: Driver })[DRIVER];
+  return driver?.convertsParams?.() ? 'deferred' : bindingOf(connection);
+}
+
 /** The parameters with their whole numbers and booleans in this binding. */
-export function bindNumbers(params: readonly unknown[], as: NumberBinding): readonly unknown[] {
+export function bindNumbers(params: readonly unknown[], as: Binding): readonly unknown[] {
   if (as === 'integer') return params;
+  if (as === 'deferred') return params.map((value) => (isWhole(value) ? deferred(value) : value));
   return params.map((value) => (isWhole(value) ? { $real: Number(value) } : value));
+}
+
+/** Binds deferred numbers, for statements that turn out to need a transaction. */
+export async function bindDeferred(
+  connection: Connection,
+  statements: readonly OrmStatement[],
+): Promise<readonly OrmStatement[]> {
+  const hasDeferred = statements.some(({ params }) => params.some(isWholeNumber));
+  if (!hasDeferred || (await bindingOf(connection)) === 'real') return statements;
+  return statements.map(({ sql, params }) => ({
+    sql,
+    params: params.map((value) => (isWholeNumber(value) ? value.$real : value)),
+  }));
+}
+
+function deferred(value: unknown): WholeNumber {
+  return { $real: Number(value), followsBinding: true };
 }
 
 function isWhole(value: unknown): boolean {

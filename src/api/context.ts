@@ -64,7 +64,7 @@ export interface ApiContext {
   readonly about: About;
   readonly console: ConsoleSource | undefined;
   /** Serves the client protocol over HTTP. */
-  readonly stream: Pick<StreamServer, 'exchange' | 'stats'> | undefined;
+  readonly stream: Pick<StreamServer, 'exchange' | 'serveSingle' | 'stats'> | undefined;
   /** Creates an embedded client, for imports. */
   readonly client: ((service: NodeService) => Client) | undefined;
   readonly resources: Set<OpenResource>;

@@ -88,6 +88,8 @@ function assemble(transport: Driver, shared: Shared, root?: Root): Client {
   /** The transport, plus Date parameters and the query cache. */
   const driver: Driver = {
     ...transport,
+    // The cache encodes parameters itself.
+    convertsParams: () => !cache.options.byDefault && transport.convertsParams?.() === true,
     query: routeQueries(transport, dates, cache),
     write: (operation, limits, done, code) =>
       transport.write(operation, limits, cache.afterWrite(done), code),

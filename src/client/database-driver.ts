@@ -53,6 +53,7 @@ export function databaseDriver(shared: Driver, name: string): Driver {
   return {
     database: name,
     isSticky: shared.isSticky,
+    convertsParams: shared.convertsParams,
     findDatabase: async (limits) => shared.findDatabase?.(named(limits)),
     rights: async (limits) => (await shared.rights?.(named(limits))) ?? null,
     write(operation, limits, done, code) {

@@ -85,7 +85,7 @@ export class Dates {
   }
 }
 
-const ANY_READ: DriverQuery = {
+export const ANY_READ: DriverQuery = {
   sql: 'SELECT 1',
   params: undefined,
   consistency: 'linearizable',

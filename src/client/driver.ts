@@ -18,6 +18,7 @@ import type { Right } from '../wire/access/grant.ts';
 import type { ByteWriter } from '../wire/bytes.ts';
 import type { DatabaseId } from '../wire/databases.ts';
 import type { ExportForm } from '../wire/export-format.ts';
+import type { MigrationRef } from '../wire/required-migration.ts';
 import type { Column, CommandOutcome } from '../wire/result.ts';
 import type { DatabaseRef } from '../wire/stream/requests.ts';
 import type { Params, SqlValue } from '../wire/value.ts';
@@ -88,6 +89,10 @@ export interface Driver extends Pick<NodeService, 'peek'> {
   readonly isSticky?: boolean | undefined;
   /** Returns the id of the call's database. */
   findDatabase?(limits: CallLimits): Promise<DatabaseId | undefined>;
+  /** Returns a log index at which the call's database has the migration, or null. */
+  findMigration?(migration: MigrationRef, limits: CallLimits): Promise<number | null>;
+  /** Whether `write` and `query` convert a Date and a `WholeNumber` to the cluster's formats, which saves reading its status. */
+  readonly convertsParams?: (() => boolean) | undefined;
   /** The rights of its credentials, including implied ones. Absent or null if it has all. */
   rights?(limits: CallLimits): Promise<readonly Right[] | null>;
   /**

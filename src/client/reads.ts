@@ -5,7 +5,7 @@ import { driverQuery, type FillLimits } from './call-options.ts';
 import type { Client, IntegerMode, QueryOptions, Row, Sql } from './contract.ts';
 import type { Dates } from './dates.ts';
 import { type Decode, decodeRows } from './decode.ts';
-import type { Driver, DriverResult, DriverStream } from './driver.ts';
+import type { Driver, DriverQuery, DriverResult, DriverStream } from './driver.ts';
 import type { CachedReads } from './live/query-cache.ts';
 import { atMostOne, exactlyOne } from './results.ts';
 import { toArrays, toObjects } from './rows.ts';
@@ -17,14 +17,17 @@ type Reads = Pick<
 
 /** Returns a `Driver.query` that converts Date parameters, and uses the query cache for reads that ask for it. */
 export function routeQueries(transport: Driver, dates: Dates, cache: CachedReads): Driver['query'] {
+  /** Reads of an optimistic transaction request their tables, and bypass the cache. */
+  function isCached(query: DriverQuery): boolean {
+    return !query.tables && Boolean(query.cache ?? cache.options.byDefault);
+  }
   const send: Driver['query'] = (query, limits, done) => {
-    // Reads of an optimistic transaction request their tables, and bypass the cache.
-    const isCached = !query.tables && (query.cache ?? cache.options.byDefault);
-    if (isCached) cache.query(transport, query, limits, done);
+    if (isCached(query)) cache.query(transport, query, limits, done);
     else transport.query(query, limits, done);
   };
   return (query, limits, done) => {
     if (!holdsDate(query.params)) return send(query, limits, done);
+    if (transport.convertsParams?.() && !isCached(query)) return send(query, limits, done);
     const params = dates.params(query.params, limits);
     if (!(params instanceof Promise)) return send({ ...query, params }, limits, done);
     params.then(

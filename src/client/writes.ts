@@ -91,7 +91,7 @@ export function createWrites(
     given?: Params,
     options?: ExecuteOptions,
   ): Promise<ExecuteResult<T>> {
-    if (holdsDate(typeof text === 'string' ? given : text?.params))
+    if (holdsDate(typeof text === 'string' ? given : text?.params) && !driver.convertsParams?.())
       return executeWithDates(text, given, options);
     return submitStatement(text, given, options);
   }
@@ -139,7 +139,9 @@ export function createWrites(
       const arrays = wantsArrays(options);
       const checked = checkStatements(statements);
       checkGuard(options?.guard);
-      const written = dates.statements(checked, callLimits(options));
+      const written = driver.convertsParams?.()
+        ? checked
+        : dates.statements(checked, callLimits(options));
       const ready = written instanceof Promise ? await written : written;
       const { guard, slow, lock } = options ?? {};
       refuseForeignLock(lock, driver.database);

@@ -66,6 +66,8 @@ export class ByteWriter {
   /** Set only on the writer of a `BatchBuilder`. */
   deduplicator: SqlDeduplicator | null = null;
   encoded: EncodedTexts | null = null;
+  /** Returns a value to write in place of a parameter that is an object, or undefined to keep it. */
+  convert: ((value: unknown) => string | number | undefined) | null = null;
   /** Created lazily, because most writers never need it. */
   #view: DataView | null = null;
 

@@ -11,3 +11,13 @@ export function knownNumberBinding(
   if (index < 2) return null;
   return settings['numberBinding'] === 1 ? 'real' : 'integer';
 }
+
+/** A parameter that a driver with `convertsParams` binds as the setting says. To all other code it is a REAL. */
+export interface WholeNumber {
+  readonly $real: number;
+  readonly followsBinding: true;
+}
+
+export function isWholeNumber(value: unknown): value is WholeNumber {
+  return (value as Partial<WholeNumber> | null | undefined)?.followsBinding === true;
+}

@@ -125,7 +125,10 @@ function writeBigint(out: ByteWriter, value: bigint): void {
 }
 
 function writeObject(out: ByteWriter, value: SqlInput | Ref): void {
-  if (value === null) {
+  const converted = out.convert?.(value);
+  if (converted !== undefined) {
+    writeValue(out, converted);
+  } else if (value === null) {
     out.u8(TAG_NULL);
   } else if (value instanceof Date) {
     if (Number.isNaN(value.getTime())) throw badRequest('an invalid Date was passed');

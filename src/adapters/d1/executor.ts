@@ -14,7 +14,7 @@ import {
   type StatementDefaults,
 } from '../connection.ts';
 import { withoutLimit } from '../limited-writes.ts';
-import { bindingOf, bindNumbers, hasWholeNumber } from '../number-binding.ts';
+import { bindingOfCall, bindNumbers, hasWholeNumber } from '../number-binding.ts';
 import { withPositions } from '../positional-params.ts';
 import { throwAsD1 } from './errors.ts';
 
@@ -91,7 +91,7 @@ export class Executor {
   async #run(statements: OrmStatement[]): Promise<ArrayResult[]> {
     const connection = this.#isSession ? this.#sessionConnection() : this.connection;
     if (statements.some(({ params }) => hasWholeNumber(params))) {
-      const known = bindingOf(connection);
+      const known = bindingOfCall(connection);
       const binding = typeof known === 'string' ? known : await known;
       statements = statements.map(({ sql, params }) => ({
         sql,

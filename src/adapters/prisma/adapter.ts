@@ -12,7 +12,7 @@ import {
   openSource,
   type Runner,
 } from '../connection.ts';
-import { bindingOf, bindNumbers, hasWholeNumber } from '../number-binding.ts';
+import { bindingOf, bindingOfCall, bindNumbers, hasWholeNumber } from '../number-binding.ts';
 import { withPositions } from '../positional-params.ts';
 import { BEGIN_CONCURRENT, BEGIN_LOCKED, mayNameMode } from './concurrent.ts';
 import type {
@@ -88,7 +88,7 @@ function queryable(
 ): PrismaQueryable {
   async function send(sql: string, params: readonly unknown[]): Promise<ArrayResult> {
     if (!hasWholeNumber(params)) return runner.run(sql, params);
-    const known = bindingOf(connection);
+    const known = runner === connection ? bindingOfCall(connection) : bindingOf(connection);
     return runner.run(sql, bindNumbers(params, typeof known === 'string' ? known : await known));
   }
   function run({ sql, args, argTypes }: PrismaQuery): Promise<ArrayResult> {

@@ -1,17 +1,21 @@
 /**
  * `POST /v1/stream`: the client protocol without a WebSocket, for clients whose proxy refuses
- * upgrades.
+ * upgrades, and for single calls.
  */
 import { badRequest, QuorliteError } from '../../util/error.ts';
+import { SINGLE_CALL_MEDIA_TYPE } from '../../wire/stream/single-call.ts';
 import { STREAM_MEDIA_TYPE, STREAM_PATH } from '../../wire/stream/stream.ts';
 import type { Call } from '../context.ts';
-import { PRIVATE_HEADERS } from '../http-types.ts';
+import { type ApiResponse, BufferedResponse, PRIVATE_HEADERS } from '../http-types.ts';
 import { type AnyRoute, route } from '../route.ts';
 import { MESSAGE_EXTRA_BYTES } from '../stream/limits.ts';
 
-async function exchange(call: Call): Promise<Response> {
+const REMOTE = 'an HTTP client';
+
+async function exchange(call: Call): Promise<ApiResponse> {
   const { api, request, caller, database } = call;
-  if (request.headers.get('content-type') !== STREAM_MEDIA_TYPE) {
+  const type = request.headers.get('content-type');
+  if (type !== STREAM_MEDIA_TYPE && type !== SINGLE_CALL_MEDIA_TYPE) {
     throw badRequest(`the content type must be ${STREAM_MEDIA_TYPE}`);
   }
   if (api.stream === undefined) {
@@ -19,15 +23,26 @@ async function exchange(call: Call): Promise<Response> {
   }
   const maxBytes = api.limits.maxBodyBytes + MESSAGE_EXTRA_BYTES;
   const message = await api.bodies.bytes(call, maxBytes);
+  const body =
+    type === STREAM_MEDIA_TYPE
+      ? api.stream.exchange(message, REMOTE, caller, database)
+      : await api.stream.serveSingle(message, REMOTE, caller, database);
+  call.outcome = 'unknown';
+  if (body instanceof Uint8Array) {
+    const headers = {
+      'content-type': type,
+      'content-length': String(body.length),
+      ...PRIVATE_HEADERS,
+    };
+    return new BufferedResponse(body as Uint8Array<ArrayBuffer>, headers);
+  }
   const headers = {
-    'content-type': STREAM_MEDIA_TYPE,
+    'content-type': type,
     ...PRIVATE_HEADERS,
     // Disables response buffering in nginx.
     'x-accel-buffering': 'no',
   };
-  return new Response(api.stream.exchange(message, 'an HTTP client', caller, database), {
-    headers,
-  });
+  return new Response(body, { headers });
 }
 
 export const streamRoutes: readonly AnyRoute[] = [

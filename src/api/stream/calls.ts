@@ -12,10 +12,12 @@ import { decodeBase64 } from '../../util/base64.ts';
 import { asQuorliteError, badRequest, QuorliteError } from '../../util/error.ts';
 import { MAIN_ID } from '../../wire/databases.ts';
 import { isObject } from '../../wire/json/shape.ts';
+import { isMigrationRef } from '../../wire/required-migration.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
 import type { DecodedCall } from '../../wire/stream/requests-server.ts';
 import { whoAmI } from '../access/who-am-i.ts';
 import type { OpenRequests } from './contract.ts';
+import { migrationIndex } from './required-migration.ts';
 import { findExport } from './resumable-exports.ts';
 
 /** Enough to name ten thousand tables in an export. Parsed JSON can take twenty times its length. */
@@ -39,7 +41,9 @@ function reportWaiting(requests: OpenRequests, request: number): void {
 /** Whether a call acts on the selected database. The others concern the cluster. Throws `BAD_REQUEST`. */
 export function usesDatabase({ method, argument }: DecodedCall): boolean {
   if (method === 'backup') return isDatabaseBackupRequest(parseArgument(argument));
-  return ['ready', 'database', 'settings', 'export', 'resumableExport'].includes(method);
+  return ['ready', 'database', 'migration', 'settings', 'export', 'resumableExport'].includes(
+    method,
+  );
 }
 
 /**
@@ -75,6 +79,14 @@ export function startCall(requests: OpenRequests, request: number, call: Decoded
       return;
     case 'whoami':
       respond(null, gate && caller ? whoAmI(gate, caller) : null);
+      return;
+    case 'migration':
+      if (!isMigrationRef(argument['migration']))
+        throw badRequest('migration must be an id or a name');
+      migrationIndex(requests.context, argument['migration'], service.databaseId, call).then(
+        (index) => respond(null, index),
+        (error) => respond(asQuorliteError(error, 'not-applied'), null),
+      );
       return;
     case 'snapshot':
       service.checkpoint((error, done) => respond(error, { index: done?.index }), call.timeoutMs);

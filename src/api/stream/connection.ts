@@ -14,6 +14,7 @@ import type { Link, LinkEvents } from '../../platform/links.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { Fifo } from '../../util/fifo.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
+import type { IdempotencyKey } from '../../wire/command.ts';
 import { MAIN } from '../../wire/databases.ts';
 import { writeError } from '../../wire/result.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
@@ -33,6 +34,7 @@ import { errorAtLevel } from './error-codes.ts';
 import { commonVersion, type HandshakeContext, ServerHandshake } from './handshake.ts';
 import { MESSAGE_EXTRA_BYTES, SILENCE } from './limits.ts';
 import { Requests } from './requests.ts';
+import type { DecodedSingleCall } from './single-call.ts';
 import type { Proved } from './token-proofs.ts';
 import { userOf } from './uploads.ts';
 
@@ -51,7 +53,7 @@ export interface ConnectionContext extends RequestContext, HandshakeContext {
 export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisitor {
   context: ConnectionContext;
   /** Output buffer. Call `flushSoon` after each frame. */
-  readonly frames: FrameWriter = new FrameWriter();
+  readonly frames: FrameWriter;
   claim: SocketClaim | null = null;
   readonly #link: Link;
   /** Null until the client starts it. */
@@ -78,6 +80,9 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   #disconnect: (() => void) | undefined;
   /** The connection carries one message, and closes after its last response. */
   #once = false;
+  /** That message is one call, so there are no responses to batch. */
+  #single: DecodedSingleCall | null = null;
+  #polls = 0;
 
   /** Pass `admitted` to skip the handshake, as HTTP does. */
   constructor(
@@ -87,6 +92,8 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     admitted: Caller | null = null,
   ) {
     this.context = context;
+    // Most HTTP requests get one small response.
+    this.frames = new FrameWriter(admitted === null ? undefined : 512);
     this.#link = link;
     this.remote = remote;
     this.#handshake = new ServerHandshake(context);
@@ -110,7 +117,11 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   }
 
   get level(): number {
-    return this.#handshake.level;
+    return this.#single?.head.level ?? this.#handshake.level;
+  }
+
+  get key(): IdempotencyKey | undefined {
+    return this.#single?.key;
   }
 
   get running(): number {
@@ -241,6 +252,16 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     this.closeWhenIdle();
   }
 
+  serveSingle(call: DecodedSingleCall): void {
+    this.#single = call;
+    this.messageOnce(call.frame);
+  }
+
+  /** Called every `leaderPollMs`. It starts the response of a slow single call, so that its client can cancel it. */
+  poll(): void {
+    if (this.#single !== null && ++this.#polls === 2) this.#sendEmpty(StreamFrame.pong);
+  }
+
   /** Converts bytes read from an HTTP response into credit for streams. */
   taken(bytes: number): void {
     this.#requests.creditAll(bytes);
@@ -359,7 +380,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   }
 
   sendLeader(hint: LeaderHint): void {
-    if (this.#state !== 'open') return;
+    if (this.#state !== 'open' || this.#single !== null) return;
     this.frames.begin(StreamFrame.leader, 0);
     // The clients of an observer may fail over to the members too.
     const { service, database = service.databaseName } = this.context;
@@ -399,7 +420,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
    * Batches the frames of this tick into one message. Must not be called in the middle of a frame.
    */
   flushSoon(): void {
-    if (this.frames.length >= this.context.limits.flushBytes) {
+    if (this.#single !== null || this.frames.length >= this.context.limits.flushBytes) {
       this.#flush();
     } else if (!this.#flushing) {
       this.#flushing = true;
@@ -462,13 +483,16 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
 
   closeWhenIdle(): void {
     if (!(this.#draining || this.#once) || this.#requests.size > 0 || this.#isBehind) return;
-    this.context.platform.timers.soon(() => {
-      this.#flush();
-      // An HTTP response stays charged until it has been read. `taken` calls again.
-      if (this.#once && this.#link.bufferedBytes > SMALL_BACKLOG_BYTES) return;
-      this.#flow?.sender.flush();
-      this.#close(this.#draining ? 'the node is shutting down' : 'done');
-    });
+    if (this.#single !== null) this.#closeAfterFlush();
+    else this.context.platform.timers.soon(() => this.#closeAfterFlush());
+  }
+
+  #closeAfterFlush(): void {
+    this.#flush();
+    // An HTTP response stays charged until it has been read. `taken` calls again.
+    if (this.#once && this.#link.bufferedBytes > SMALL_BACKLOG_BYTES) return;
+    this.#flow?.sender.flush();
+    this.#close(this.#draining ? 'the node is shutting down' : 'done');
   }
 
   /** Closes immediately and cancels requests in flight. */

@@ -9,6 +9,7 @@ import type { Link, LinkEvents } from '../../platform/links.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { QuorliteError } from '../../util/error.ts';
 import type { Shares } from '../../util/shares.ts';
+import type { IdempotencyKey } from '../../wire/command.ts';
 import type { FrameWriter } from '../../wire/stream/stream.ts';
 import type { Caller, Gate } from '../access/contract.ts';
 import type { SocketClaim } from '../access/pools.ts';
@@ -39,6 +40,16 @@ export interface StreamServer {
     caller: Caller,
     database?: string,
   ): ReadableStream<Uint8Array>;
+  /**
+   * Serves a call that is one HTTP request (`wire/stream/single-call.ts`). Returns the response body, which is a stream only if it
+   * is slow or large. If it rejects, the call has not started.
+   */
+  serveSingle(
+    message: Uint8Array,
+    remote: string,
+    caller: Caller,
+    database?: string,
+  ): Promise<Uint8Array | ReadableStream<Uint8Array>>;
   stats(): StreamServerStats;
   /**
    * Redirects clients, lets requests finish for up to `limits.drainMs`, closes all connections, and
@@ -50,6 +61,8 @@ export interface StreamServer {
 export interface RequestContext {
   /** After authentication, the caller's guarded service. */
   readonly service: NodeService;
+  /** The node's own service, without access checks. */
+  readonly unguarded: NodeService;
   /** Absent in a web page, where every accepted client has all rights. */
   readonly gate?: Gate | undefined;
   readonly caller?: Caller;
@@ -73,6 +86,8 @@ export interface ConnectedClient extends ReadClient {
   readonly frames: FrameWriter;
   /** The highest feature level that the client supports. */
   readonly level: number;
+  /** The key of its only write, if it is a single call. */
+  readonly key: IdempotencyKey | undefined;
   readonly isDraining: boolean;
   /** The client's address. */
   readonly remote: string;

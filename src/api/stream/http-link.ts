@@ -5,7 +5,7 @@
 
 import type { TimerHandle, Timers } from '../../platform/contract.ts';
 import type { Link } from '../../platform/links.ts';
-import { framesOf } from '../../wire/stream/frame-splitter.ts';
+import { concatBytes, framesOf } from '../../wire/stream/frame-splitter.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
 import { SMALL_BACKLOG_BYTES } from '../access/pools.ts';
 
@@ -25,7 +25,6 @@ export interface HttpLinkEvents {
 
 /** The socket pulls the body, so a slow reader shows in `bufferedBytes`. */
 export class HttpLink implements Link {
-  readonly body: ReadableStream<Uint8Array>;
   #events: HttpLinkEvents | null = null;
   #queue: Uint8Array[] = [];
   #large: Uint8Array[] = [];
@@ -39,10 +38,26 @@ export class HttpLink implements Link {
 
   constructor(timers: Timers) {
     this.#timers = timers;
-    this.body = new ReadableStream<Uint8Array>(
+  }
+
+  /** Call it at most once. */
+  openBody(): ReadableStream<Uint8Array> {
+    return new ReadableStream<Uint8Array>(
       { pull: (controller) => this.#pull(controller), cancel: () => this.#cancel() },
       { highWaterMark: 0 },
     );
+  }
+
+  /** Waits for a second message. Returns the whole body if the link closes with it, because a stream costs more than a short query. */
+  async wholeOrOpenBody(): Promise<Uint8Array | ReadableStream<Uint8Array>> {
+    while (!this.#ended && this.#queue.length + this.#large.length < 2) await this.#changed();
+    return this.#ended ? concatBytes([...this.#queue, ...this.#large]) : this.openBody();
+  }
+
+  #changed(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#wake = resolve;
+    });
   }
 
   listen(events: HttpLinkEvents): void {
@@ -79,11 +94,7 @@ export class HttpLink implements Link {
   }
 
   async #pull(controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> {
-    while (this.#queue.length === 0 && !this.#ended && !this.#isLargeDue()) {
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-      });
-    }
+    while (this.#queue.length === 0 && !this.#ended && !this.#isLargeDue()) await this.#changed();
     const next = this.#queue.shift() ?? this.#large.shift();
     if (next === undefined) {
       controller.close();

@@ -35,6 +35,7 @@ import {
   writeResult,
   writeResultHead,
 } from '../../wire/stream/requests-server.ts';
+import { isSingleWrite } from '../../wire/stream/single-call.ts';
 import {
   type FrameType,
   type FrameWriter,
@@ -231,11 +232,15 @@ export class Requests implements OpenRequests {
     if (operation[0] === Op.evictSession) throw malformed('evictions are for nodes only');
     if (operation[0] === Op.txn && operation[1]! & FLAG_TRANSCRIPT) throw malformed('a transcript');
     if (id !== 0 && sequence === 0) throw malformed('sequence 0');
+    const { key } = this.#connection;
+    if (key && (id !== 0 || !isSingleWrite(operation[0]!)))
+      throw malformed('a single call with a write that needs a connection');
     const session = id === 0 ? undefined : { id, sequence, acknowledged };
     const { timeoutMs, waitForLongWrites } = this.#deadline(requestedMs);
     const write = {
       operation,
       session,
+      key,
       timeoutMs,
       waitForLongWrites,
       trace,
@@ -264,7 +269,7 @@ export class Requests implements OpenRequests {
     const running = {
       bytes,
       cancel: nothing,
-      isResent: isUpload || write.session !== undefined,
+      isResent: isUpload || (write.session ?? write.key) !== undefined,
       isUpload,
     };
     this.#hold(request, running);

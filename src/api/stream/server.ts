@@ -11,13 +11,17 @@ import { equalBytes } from '../../util/equal-bytes.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { Shares } from '../../util/shares.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
+import * as StreamFrame from '../../wire/stream/frames.ts';
 import type { LeaderHint } from '../../wire/stream/handshake.ts';
 import { writeLeader } from '../../wire/stream/handshake-server.ts';
+import { type Admission, writeAdmission } from '../../wire/stream/single-call.ts';
+import { FrameWriter } from '../../wire/stream/stream.ts';
 import { type ConnectionContext, StreamConnection } from './connection.ts';
 import type { RequestContext, StreamServer } from './contract.ts';
 import { HttpLink } from './http-link.ts';
 import { MESSAGE_EXTRA_BYTES, SILENCE } from './limits.ts';
 import { PinnedSnapshots } from './pinned-snapshots.ts';
+import { admitSingleCall, decodeSingleCall } from './single-call.ts';
 import type { TokenProofs } from './token-proofs.ts';
 
 export interface StreamServerOptions
@@ -40,6 +44,7 @@ export function createStreamServer(options: StreamServerOptions): StreamServer {
 
   const context: ConnectionContext = {
     ...options,
+    unguarded: service,
     entropy: platform.entropy,
     feeds,
     snapshots: new PinnedSnapshots(platform, limits),
@@ -63,6 +68,7 @@ export function createStreamServer(options: StreamServerOptions): StreamServer {
   function pollLeader(): void {
     poll = platform.timers.after(limits.leaderPollMs, pollLeader);
     announceLeader();
+    for (const connection of connections) connection.poll();
     if (service.hasLongWrite?.()) for (const connection of connections) connection.sendWaiting();
     checkSilence();
   }
@@ -92,20 +98,23 @@ export function createStreamServer(options: StreamServerOptions): StreamServer {
   }
 
   function add(connection: StreamConnection): void {
+    const error = refusal();
     connections.add(connection);
     accepted++;
-    if (stopping) {
-      connection.refuse(new QuorliteError('SHUTTING_DOWN', 'the node is shutting down'));
-    } else if (
-      connections.size > limits.connections ||
-      unauthenticated > limits.unauthenticatedConnections
-    ) {
-      connection.refuse(
-        new QuorliteError('OVERLOADED', 'too many clients are connected', {
-          hint: 'share one client per process, or raise limits.maxConnections on the node',
-        }),
-      );
-    }
+    if (error !== null) connection.refuse(error);
+  }
+
+  /** The reason to refuse another connection. */
+  function refusal(): QuorliteError | null {
+    if (stopping) return new QuorliteError('SHUTTING_DOWN', 'the node is shutting down');
+    if (
+      connections.size < limits.connections &&
+      unauthenticated <= limits.unauthenticatedConnections
+    )
+      return null;
+    return new QuorliteError('OVERLOADED', 'too many clients are connected', {
+      hint: 'share one client per process, or raise limits.maxConnections on the node',
+    });
   }
 
   return {
@@ -122,7 +131,24 @@ export function createStreamServer(options: StreamServerOptions): StreamServer {
       poll ??= platform.timers.after(limits.leaderPollMs, pollLeader);
       add(connection);
       connection.messageOnce(message);
-      return link.body;
+      return link.openBody();
+    },
+    async serveSingle(message, remote, caller, database) {
+      const call = decodeSingleCall(message, caller);
+      const own = { ...context, caller, database };
+      const admission = await admitSingleCall(own, call);
+      if (admission.verdict !== 'admitted') return admissionFrame(admission);
+      // After an error frame for the whole connection, the client could not tell whether the call had started.
+      const error = refusal();
+      if (error !== null) throw error;
+      const link = new HttpLink(platform.timers);
+      const connection = new StreamConnection(own, link, remote, caller);
+      link.listen(connection);
+      link.send(admissionFrame(admission));
+      add(connection);
+      connection.serveSingle(call);
+      if (connections.size > 0) poll ??= platform.timers.after(limits.leaderPollMs, pollLeader);
+      return link.wholeOrOpenBody();
     },
     stats() {
       let running = 0;
@@ -147,6 +173,14 @@ export function createStreamServer(options: StreamServerOptions): StreamServer {
       for (const connection of [...connections]) connection.drain();
     },
   };
+}
+
+function admissionFrame(admission: Admission): Uint8Array {
+  const frames = new FrameWriter(64);
+  frames.begin(StreamFrame.admission, 0);
+  writeAdmission(frames.out, admission);
+  frames.end();
+  return frames.take();
 }
 
 function leaderHint(service: NodeService): LeaderHint {

@@ -93,7 +93,7 @@ async function isReachable(base: string): Promise<boolean> {
 }
 
 /** Other servers also use RFC 9457, so the type is checked. */
-async function problemIn(response: Response): Promise<NodeProblem | null> {
+export async function problemIn(response: Response): Promise<NodeProblem | null> {
   const problem = (await response.json().catch(() => null)) as
     | (NodeProblem & { readonly type?: unknown })
     | null;

@@ -138,6 +138,12 @@ export class Dispatcher implements Dispatching {
     });
   }
 
+  /** Records a log index and a cluster id that the client has seen without a connection. */
+  saw(index: number, history: string): void {
+    this.#recordIndex(index);
+    this.#router.history ||= history;
+  }
+
   submit(call: Call, limits: CallLimits): void {
     if (call.url && !this.#options.isPinned && !this.#closed) {
       const pinned = new Dispatcher({ ...this.#options, urls: [call.url], isPinned: true });

@@ -41,21 +41,9 @@ export function createRemoteDriver(
   }
 
   function readBody(query: DriverQuery, stream: boolean): ReadBody {
-    const { sql, call, params, consistency, minIndex = 0, tables, isUnlimited } = query;
+    const { sql, params } = query;
     return {
-      query: {
-        stream,
-        tables,
-        call,
-        isUnlimited,
-        consistency,
-        minIndex,
-        maxRows: 0,
-        maxBytes: 0,
-        credit: 0,
-        timeoutMs: 0,
-        history: '',
-      },
+      query: queryHeader(query, stream),
       statement: encode((out) => writeQueryStatement(out, sql, params)),
     };
   }
@@ -139,6 +127,7 @@ export function createRemoteDriver(
     },
     export: exportChunks,
     findDatabase: (limits) => json('database', {}, true, limits),
+    findMigration: (migration, limits) => json('migration', { migration }, true, limits),
     rights: async (limits) =>
       (await json<Grant | null>('whoami', {}, true, limits))?.rights ?? null,
     ready: (limits) => json<void>('ready', {}, true, limits).then(() => undefined),
@@ -160,6 +149,23 @@ export function createRemoteDriver(
   };
 }
 
+export function queryHeader(query: DriverQuery, stream: boolean): ReadBody['query'] {
+  const { call, consistency, minIndex = 0, tables, isUnlimited } = query;
+  return {
+    stream,
+    tables,
+    call,
+    isUnlimited,
+    consistency,
+    minIndex,
+    maxRows: 0,
+    maxBytes: 0,
+    credit: 0,
+    timeoutMs: 0,
+    history: '',
+  };
+}
+
 /** An export whose node or snapshot is gone fails like any other stream that has lost its connection. */
 function notResumed(error: QuorliteError): QuorliteError {
   const isGone = /^(NO_QUORUM|TIMEOUT|SNAPSHOT_TOO_OLD|NOT_SUPPORTED)$/.test(error.code);
@@ -167,7 +173,7 @@ function notResumed(error: QuorliteError): QuorliteError {
 }
 
 /** The pauses of one client. Closing it rejects them, so that no timer outlives it. */
-class Pauses {
+export class Pauses {
   readonly #timers: ClientClock['timers'];
   readonly #pending = new Set<(error: QuorliteError) => void>();
   #isClosed = false;

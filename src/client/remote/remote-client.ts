@@ -5,6 +5,7 @@ import { didYouMean } from '../../util/did-you-mean.ts';
 import { badRequest } from '../../util/error.ts';
 import { shownArgument } from '../../util/redact-url.ts';
 import type { TokenFunction } from '../../wire/access/token-format.ts';
+import { isMigrationRef } from '../../wire/required-migration.ts';
 import { createClient } from '../client.ts';
 import type { Client, DecodeOptions, IntegerMode } from '../contract.ts';
 import { databaseOfUrls } from '../database-url.ts';
@@ -14,6 +15,7 @@ import { withDecoding } from '../with-decoding.ts';
 import type { Dispatching } from './dispatcher.ts';
 import { createRemoteDriver } from './driver.ts';
 import { DEFAULT_REMOTE_LIMITS, type RemoteLimits } from './limits.ts';
+import { requiringMigration } from './required-migration.ts';
 import type { ClientRuntime } from './runtime.ts';
 import { webClock } from './web-clock.ts';
 import type { WebSocketConstructor } from './websocket.ts';
@@ -69,6 +71,11 @@ export interface ConnectOptions extends DecodeOptions {
    * client stays with its node until that fails, and then tries any member. Default: `true`.
    */
   readonly followLeader?: boolean | undefined;
+  /**
+   * The migration that this client's code needs: its id, or its name, such as drizzle-kit's `0003_add_tags`. Reads and writes
+   * wait until their database has it. At their timeout they fail with `NOT_READY`, and nothing was applied. Default: none.
+   */
+  readonly migration?: number | string | undefined;
   /** The name of this client in the logs of the nodes. */
   readonly agent?: string | undefined;
   /** Records a span for each call. Pass `openTelemetry(api)` from `quorlite/tracing`. */
@@ -87,6 +94,7 @@ const OPTIONS: { readonly [N in Exclude<keyof ConnectOptions, 'tls'>]-?: true } 
   webSocket: true,
   http: true,
   followLeader: true,
+  migration: true,
   agent: true,
   tracing: true,
   limits: true,
@@ -106,7 +114,10 @@ export function remoteClient(
   options: ConnectOptions,
   open: (target: ConnectTarget) => Dispatching,
 ): Client {
-  const driver = remoteDriver(urls, options, open);
+  return clientOnDriver(remoteDriver(urls, options, open), options);
+}
+
+export function clientOnDriver(driver: Driver, options: ConnectOptions): Client {
   const { integers = 'auto', timeoutMs } = options;
   const client = createClient(options.tracing?.client(driver) ?? driver, { integers, timeoutMs });
   return options.decode ? withDecoding(client, options.decode) : client;
@@ -118,6 +129,14 @@ export function remoteDriver(
   options: ConnectOptions,
   open: (target: ConnectTarget) => Dispatching,
 ): Driver {
+  return targetDriver(checkTarget(urls, options), open);
+}
+
+/** Throws `BAD_REQUEST`. */
+export function checkTarget(
+  urls: string | readonly string[],
+  options: ConnectOptions,
+): ConnectTarget {
   const nodes = [...new Set((typeof urls === 'string' ? [urls] : urls).map(nodeUrl))];
   if (nodes.length === 0) throw badRequest('connect() needs at least one URL');
   checkNames(options, OPTIONS, '');
@@ -128,21 +147,28 @@ export function remoteDriver(
     throw badRequest('token must be a string, or a function that returns one');
   if (options.tracing && !options.tracing.client)
     throw badRequest("tracing must be created with 'quorlite/tracing'");
-  const { http, runtime, webSocket = globalThis.WebSocket } = options;
-  const limits = { ...DEFAULT_REMOTE_LIMITS, ...options.limits };
-  const database = databaseOfUrls(nodes);
+  if (options.migration !== undefined && !isMigrationRef(options.migration))
+    throw badRequest('migration must be the id or the name of a migration');
+  return { urls: nodes, limits: { ...DEFAULT_REMOTE_LIMITS, ...options.limits }, options };
+}
+
+export function targetDriver(
+  target: ConnectTarget,
+  open: (target: ConnectTarget) => Dispatching,
+): Driver {
+  const { urls, limits, options } = target;
+  const { http, runtime, token, migration, webSocket = globalThis.WebSocket } = options;
+  const clock = runtime ?? webClock();
+  const database = databaseOfUrls(urls);
   const driver =
     http && !runtime && !webSocket
-      ? http({ urls: nodes, token })
+      ? http({ urls, token })
       : {
-          ...createRemoteDriver(
-            open({ urls: nodes, limits, options }),
-            runtime ?? webClock(),
-            limits.streamCreditBytes,
-          ),
+          ...createRemoteDriver(open(target), clock, limits.streamCreditBytes),
           isSticky: options.followLeader === false,
         };
-  return database ? { ...driver, database } : driver;
+  const named = database ? { ...driver, database } : driver;
+  return migration === undefined ? named : requiringMigration(named, migration, clock, limits);
 }
 
 /** A mistyped option that was silently ignored would be noticed only in production. */

@@ -1,5 +1,6 @@
 /** `connect` in a Worker, through a Durable Object binding or to a remote cluster. */
 import type { Client } from '../../client/contract.ts';
+import { shortLivedClient } from '../../client/remote/short-lived/client.ts';
 import { webRuntime } from '../../client/remote/web-runtime.ts';
 import {
   type ConnectOptions,
@@ -14,7 +15,7 @@ import {
   objectOf,
   STANDALONE,
 } from './contract.ts';
-import { databaseOf } from './databases.ts';
+import { checkObjectName, databaseOf } from './databases.ts';
 import { callObject } from './platform-errors.ts';
 
 /** Options of `connect` in a Worker: `ConnectOptions`, and the choice of a Durable Object. */
@@ -26,6 +27,12 @@ export interface WorkerConnectOptions extends ConnectOptions {
   readonly name?: string | undefined;
   /** The ID of the cluster node to call. Any node accepts any call. Default: 1. */
   readonly node?: number | undefined;
+  /**
+   * Sends each read, `execute`, `txn`, `batch` and simple module call as one request, without a handshake or a session. Writes
+   * are still applied exactly once, but one that fails with the outcome `unknown` may take effect after a later one. Other calls
+   * open a connection. It needs a binding or a stub. Default: `false`.
+   */
+  readonly shortLived?: boolean | undefined;
 }
 
 /** An object without a secret accepts only local host names. This one never leaves the binding. */
@@ -39,32 +46,37 @@ const ORIGIN = 'http://localhost';
  * client connects on the first call. Throws `BAD_REQUEST` for an invalid target or name.
  *
  * @example
- * const db = connect(env.QUORLITE, { name: user.id, token: env.QUORLITE_SECRET_API });
+ * const db = connect(env.QUORLITE, { name: user.id, token: env.QUORLITE_SECRET_API, shortLived: true });
  * const rows = await db.query('SELECT * FROM users');
  * ctx.waitUntil(db.close());
  */
 export function connect(
-  target: ObjectNamespace | ObjectStub | (() => ObjectStub) | string | readonly string[],
+  target: ObjectNamespace | ObjectStub | (() => Fetcher) | string | readonly string[],
   options: WorkerConnectOptions = {},
 ): Client {
-  const { node = 1, name, ...rest } = options;
-  if (typeof target === 'string' || isList(target)) return connectRemote(target, rest);
+  const { node = 1, name, shortLived = false, ...rest } = options;
+  if (typeof shortLived !== 'boolean') throw badRequest('shortLived must be true or false');
+  if (typeof target === 'string' || isList(target)) {
+    if (!shortLived) return connectRemote(target, rest);
+    throw badRequest(
+      'shortLived needs a Durable Object binding or a stub',
+      'for one request per call to a URL, use connectSql',
+    );
+  }
   const isStandalone = name !== undefined || typeof target === 'function' || isStub(target);
   const find = finder(target, node, name);
   // A stub stays broken if its object is reset during a request, so each request gets a new one.
   const fetchThere = (input: string | URL | Request, init?: RequestInit): Promise<Response> =>
     callObject(find(), input instanceof URL ? input.href : input, init);
   const runtime = webRuntime({ webSocket: undefined, fetch: fetchThere });
-  return connectRemote(ORIGIN + nodePath(isStandalone ? STANDALONE : node), {
-    ...rest,
-    followLeader: false,
-    runtime,
-  });
+  const url = ORIGIN + nodePath(isStandalone ? STANDALONE : node);
+  const bound = { ...rest, followLeader: false, runtime };
+  return shortLived ? shortLivedClient(url, fetchThere, bound) : connectRemote(url, bound);
 }
 
 /** Returns a function that gets a stub for the target object. */
 function finder(
-  target: ObjectNamespace | ObjectStub | (() => ObjectStub),
+  target: ObjectNamespace | ObjectStub | (() => Fetcher),
   node: number,
   name: string | undefined,
 ): () => Fetcher {
@@ -74,7 +86,7 @@ function finder(
     throw badRequest('connect needs a Durable Object binding, a stub, or URLs');
   }
   if (name === undefined) return () => objectOf(target, node);
-  databaseOf(target, name);
+  checkObjectName(name);
   return () => databaseOf(target, name);
 }
 

@@ -12,6 +12,12 @@ import { callObject } from './platform-errors.ts';
 
 /** Throws `BAD_REQUEST` for an invalid name, or one that is reserved for cluster nodes. */
 export function databaseOf(namespace: ObjectNamespace, name: string): Fetcher {
+  checkObjectName(name);
+  return namespace.get(namespace.idFromName(name) as never);
+}
+
+/** Throws `BAD_REQUEST` unless a standalone database may have this name. */
+export function checkObjectName(name: string): void {
   const problem =
     typeof name !== 'string' || name === ''
       ? 'must be a non-empty string'
@@ -21,7 +27,6 @@ export function databaseOf(namespace: ObjectNamespace, name: string): Fetcher {
   if (problem !== null) {
     throw badRequest(`the database name ${problem}`);
   }
-  return namespace.get(namespace.idFromName(name) as never);
 }
 
 /** Marks a request that must not create its database. */

@@ -34,6 +34,8 @@ export const cancel = 19;
 export const credit = 20;
 /** Client: starts following the log as an observer (see `observe.ts`). */
 export const observe = 21;
+/** Client: starts a call that is one HTTP request (see `single-call.ts`). */
+export const single = 22;
 /** Response to `write`. */
 export const outcome = 32;
 /** Response to `query`. */
@@ -50,3 +52,5 @@ export const chunk = 37;
 export const error = 38;
 /** Part of the response to `observe`. */
 export const feed = 39;
+/** Response to `single`. */
+export const admission = 40;

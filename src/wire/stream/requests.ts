@@ -192,6 +192,7 @@ export const STREAM_METHODS = [
   'resumableExport',
   'closeExport',
   'database',
+  'migration',
 ] as const;
 export type StreamMethod = (typeof STREAM_METHODS)[number];
 

@@ -37,9 +37,13 @@ const MAX_REUSED_CAPACITY = 256 * 1024;
  */
 export class FrameWriter {
   /** The caller writes the current frame's body here. */
-  out: ByteWriter = new ByteWriter(4096);
+  out: ByteWriter;
   #frameAt = 0;
   #bodyAt = 0;
+
+  constructor(capacity: number = 4096) {
+    this.out = new ByteWriter(capacity);
+  }
 
   get length(): number {
     return this.out.length;
