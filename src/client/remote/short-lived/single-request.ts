@@ -45,6 +45,8 @@ import { holderChanged, type IssuedToken, TokenSource } from '../token-source.ts
 const REFUSALS: readonly number[] = [400, 401, 403, 404, 405, 406, 413, 415, 426, 429, 501];
 /** How a node refuses the content type, or a field that it does not know. */
 const NOT_UNDERSTOOD = /^(BAD_REQUEST|NOT_SUPPORTED)$/;
+/** A log entry may refuse a write with these without recording its key, so a delayed attempt could still be applied. */
+const LEAVES_KEY_FREE = /^(OVERLOADED|RATE_LIMITED|NOT_READY|READ_ONLY)$/;
 
 /** What the requests of one client share. */
 export interface RequestOwner {
@@ -295,7 +297,8 @@ export class SingleRequest implements FrameVisitor {
     }
     const { isWrite, repeatable, patient } = this.#call;
     const state = { isWrite, repeatable, patient, inDoubt: this.#inDoubt };
-    const { again, outcome } = judge(state, { error, decided });
+    const isFinal = decided && !(this.#inDoubt && LEAVES_KEY_FREE.test(error.code));
+    const { again, outcome } = judge(state, { error, decided: isFinal });
     this.#inDoubt = state.inDoubt;
     if (again) this.#retry(error);
     else this.#fail(withOutcome(error, outcome));
