@@ -7,7 +7,6 @@ import type { Callback, ClusterSummary } from '../node/contract.ts';
 import type { Deadline } from '../util/deadline.ts';
 import { badRequest, QuorliteError } from '../util/error.ts';
 import { described, integer, type JsonSchema, type Shape } from '../wire/json/shape.ts';
-import { SINGLE_CALL_MEDIA_TYPE } from '../wire/stream/single-call.ts';
 import type { ApiContext, Call } from './context.ts';
 import { type ApiResponse, BufferedResponse, onHangUp } from './http-types.ts';
 import { bodyOf, type JsonText, joined } from './json/streaming.ts';
@@ -69,7 +68,6 @@ const streamed = new WeakSet<Response>();
 /** Whether the whole body is already in memory. */
 export function isBuffered(response: Response): boolean {
   const type = response.headers.get('content-type') ?? '';
-  if (type === SINGLE_CALL_MEDIA_TYPE) return response.headers.has('content-length');
   return /^application\/(\w+\+)?json/.test(type) && !streamed.has(response);
 }
 

@@ -5,6 +5,7 @@
 import { createOriginPolicy, type OriginPolicy } from '../../api/access/origins.ts';
 import { NAMESPACE, selectedName, splitPath, splitStreamPath } from '../../api/database-name.ts';
 import { type HranaOffer, hranaOffer, requireVersion } from '../../api/hrana/negotiation.ts';
+import { type ApiRequest, BufferedResponse, toResponse } from '../../api/http-types.ts';
 import { problemResponse } from '../../api/problem.ts';
 import { HRANA, loaderOf } from '../../api/protocols.ts';
 import { isBuffered } from '../../api/responses.ts';
@@ -20,6 +21,7 @@ import type { Transport } from '../../transport/contract.ts';
 import { must } from '../../util/assert.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
+import { SINGLE_CALL_MEDIA_TYPE } from '../../wire/stream/single-call.ts';
 import { STREAM_PATH } from '../../wire/stream/stream.ts';
 import { type ApiServers, openApiServers } from '../api-servers.ts';
 import { loggedService } from '../logging.ts';
@@ -161,15 +163,21 @@ class ObjectServer implements ObjectNode {
   }
 
   async fetch(given: Request): Promise<Response> {
-    const request = this.#withNodePath(given);
-    const path = this.#upgradePath(request);
+    const isSingle =
+      given.method === 'POST' && given.headers.get('content-type') === SINGLE_CALL_MEDIA_TYPE;
+    const request = isSingle ? given : this.#withNodePath(given);
+    const path = isSingle ? null : this.#upgradePath(request);
     if (path === RAFT_PATH) return this.#upgrade(request, path);
     this.#running++;
     this.lastUse = Date.now();
     try {
       if (this.waking !== null) await this.waking;
       if (path !== null) return this.#upgrade(request, path);
-      const response = await this.#api.app.fetch(request);
+      const { app } = this.#api;
+      const response = await (isSingle
+        ? app.handle(withoutStandalonePath(request))
+        : app.fetch(request));
+      if (response instanceof BufferedResponse) return toResponse(response);
       if (response.body === null || isBuffered(response)) return response;
       const body: OpenBody = {
         reader: response.body.getReader(),
@@ -311,6 +319,24 @@ class ObjectServer implements ObjectNode {
     if (this.#options.entriesToReplay() < REPLAY_ENTRIES) return;
     await new Promise<void>((resolve) => this.service.checkpoint(() => resolve(), CHECKPOINT_MS));
   }
+}
+
+const STANDALONE_URL = new RegExp(`^(\\w+://[^/]+)${nodePath(STANDALONE)}(?=/)`);
+
+/** Cheaper than a copy of the `Request`. The API accepts paths without its base path. */
+function withoutStandalonePath(request: Request): ApiRequest {
+  return {
+    method: request.method,
+    url: request.url.replace(STANDALONE_URL, '$1'),
+    headers: request.headers,
+    arrayBuffer: () => request.arrayBuffer(),
+    get body() {
+      return request.body;
+    },
+    get signal() {
+      return request.signal;
+    },
+  };
 }
 
 const PING_BYTES = 6;

@@ -94,6 +94,23 @@ function add(to: Generated, email: string): Promise<unknown> {
   return to.user.create({ data: { email, posts: { create: { title: 'first' } } } });
 }
 
+test('with a short-lived client, a statement is one request', async () => {
+  const { url } = await project.cluster.leader();
+  const binding = new MockBinding({
+    async fetch(request) {
+      const { method, headers } = request;
+      return fetch(`${url}/v1/stream`, { method, headers, body: await request.arrayBuffer() });
+    },
+  });
+  const fresh = (): Generated =>
+    new PrismaClient({ adapter: new PrismaQuorlite(binding.connect()) });
+  const made = await fresh().sample.create({ data: { id: 7, on: true, at: new Date() } });
+  expect(await fresh().sample.findUnique({ where: { id: 7 } })).toEqual(made);
+  expect(binding.counts).toEqual({ single: 2, connected: 0 });
+  await add(fresh(), 'nested@example.com');
+  expect(await fresh().post.count()).toBe(1);
+});
+
 test("the guide's program runs", async () => {
   const { code } = GUIDE.find(({ language }) => language === 'ts')!;
   const app = project.write(
@@ -341,6 +358,7 @@ test('a failure in a function that is not awaited rolls back, unless it is caugh
     `import { connect } from 'quorlite';
     import { PrismaQuorlite } from 'quorlite/prisma';
     import { PrismaClient } from './generated/client.ts';
+import { MockBinding } from '../../support/mock-binding.ts';
     process.on('unhandledRejection', () => {});
     const adapter = new PrismaQuorlite(() => connect('${project.cluster.urls[0]}'));
     const prisma = new PrismaClient({ adapter, transactionOptions: { maxWait: 25000, timeout: 25000 } });

@@ -1,8 +1,12 @@
 /** What the calls of a short-lived client cost and return while nothing fails. */
+
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { eq } from 'drizzle-orm';
 import { integer, sqliteTable } from 'drizzle-orm/sqlite-core';
 import { Kysely } from 'kysely';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
 import { shortLivedClient } from '../../../src/client/remote/short-lived/client.ts';
 import { webRuntime } from '../../../src/client/remote/web-runtime.ts';
@@ -18,6 +22,7 @@ import { endOf, INSERT, servedNode } from './served-node.ts';
 
 const table = sqliteTable('t', { a: integer() });
 const DATE = new Date('2030-01-02T03:04:05Z');
+const STORED_DATE = '2030-01-02 03:04:05';
 
 function kysely(client: Client): Kysely<{ t: { a: number | Date } }> {
   return new Kysely({ dialect: new QuorliteDialect(client) });
@@ -46,7 +51,7 @@ test('a new client makes each simple call in one request, and a write is one log
     [(db) => kysely(db).selectFrom('t').selectAll().where('a', '=', 2).execute(), [{ a: 2 }]],
     [(db) => db.counter('c').get(), 7],
     [(db) => db.cache('c').get('k'), 8],
-    [(db) => db.database('shop').queryValue('SELECT a FROM own'), DATE.toJSON()],
+    [(db) => db.database('shop').queryValue('SELECT a FROM own'), STORED_DATE],
     [(db) => db.queryValue('SELECT zeroblob(40000)'), new Uint8Array(40_000)],
     [(db) => db.status(), expect.objectContaining({ role: 'leader' })],
     [(db) => db.settings.get(), await admin.settings.get()],
@@ -57,7 +62,7 @@ test('a new client makes each simple call in one request, and a write is one log
   expect(node.service.status().index - before).toBe(writes.length);
   for (const [read, result] of reads) expect(await read(binding.connect())).toEqual(result);
   expect(binding.counts).toEqual({ single: writes.length + reads.length, connected: 0 });
-  expect(await values()).toEqual([1, DATE.toJSON(), 2, 3, 4, 5, 6, DATE.toJSON()]);
+  expect(await values()).toEqual([1, STORED_DATE, 2, 3, 4, 5, 6, STORED_DATE]);
 });
 
 test('a client that is never closed holds no timer and no connection, however many calls it makes', async () => {
@@ -77,7 +82,10 @@ test('a client that is never closed holds no timer and no connection, however ma
       base.timers.cancel(timer);
     },
   };
-  const db = shortLivedClient('http://localhost', send, { token: () => SECRET, runtime: { ...base, timers } });
+  const db = shortLivedClient('http://localhost', send, {
+    token: () => SECRET,
+    runtime: { ...base, timers },
+  });
   binding.next.push(loseResponse);
   for (let i = 0; i < 4; i++) {
     const calls = [db.execute(INSERT, [i]), db.execute(INSERT, [i]), db.query('SELECT nothing')];
@@ -106,16 +114,22 @@ test('many concurrent calls are batched on a connection, and writes keep their o
   const [writer, reader] = [binding.connect(), binding.connect()];
   await Promise.all(numbers.map((i) => writer.execute(INSERT, [i])));
   expect(await values()).toEqual(numbers);
-  expect(await Promise.all(numbers.map((i) => reader.queryValue('SELECT ?', [i])))).toEqual(numbers);
+  expect(await Promise.all(numbers.map((i) => reader.queryValue('SELECT ?', [i])))).toEqual(
+    numbers,
+  );
   expect(binding.counts.single).toBe(1 + 4);
   expect(binding.counts.connected).toBeLessThan(20);
 });
 
 test('dates and whole numbers follow the settings of the cluster on every path', async () => {
-  const { binding, admin, values } = await servedNode({ settings: { dateForm: 1 } });
-  await admin.settings.set({ numberBinding: 0 });
+  // A cluster from release 0.1 has the other value of both.
+  const dataDir = mkdtempSync(join(tmpdir(), 'quorlite-formats-'));
+  onTestFinished(() => rmSync(dataDir, { recursive: true }));
+  await (await servedNode({ storage: 'file', dataDir, featureLevel: 1 })).node.shutdown();
+  const { binding, admin, values } = await servedNode({ storage: 'file', dataDir });
+  await expect.poll(async () => (await admin.status()).features?.level).toBeGreaterThan(5);
   const text = await admin.queryValue('SELECT ?', [DATE]);
-  expect(text).not.toBe(DATE.toJSON());
+  expect(text).not.toBe(STORED_DATE);
   const db = binding.connect();
   binding.next.push(loseResponse);
   await Promise.all([DATE, 1, DATE].map((value) => db.execute(INSERT, [value])));
@@ -125,7 +139,12 @@ test('dates and whole numbers follow the settings of the cluster on every path',
   expect(await values()).toEqual([text, 1, text, text, 2]);
 
   // As single calls, on a connection, in a snapshot, and through the query cache.
-  for (const [length, byDefault] of [[1, false], [10, false], [65, false], [1, true]] as const) {
+  for (const [length, byDefault] of [
+    [1, false],
+    [10, false],
+    [65, false],
+    [1, true],
+  ] as const) {
     const client = binding.connect();
     await client.queryCache.configure({ byDefault });
     const statement = d1(client).prepare('SELECT typeof(?) AS a').bind(1);
@@ -140,19 +159,39 @@ test('the rights, lists and limits of a token apply', async () => {
   await admin.execute('CREATE TABLE hidden (a)');
   await admin.databases.create('shop');
   const reader = await admin.tokens.create('reader', { rights: ['read'] });
-  const { token } = await admin.tokens.create('writer', { rights: ['write'], tables: ['t'], limits: { bytes: 2000 } });
+  const { token } = await admin.tokens.create('writer', {
+    rights: ['write'],
+    tables: ['t'],
+    limits: { bytes: 2000 },
+  });
   const db = binding.connect({ token });
   await db.execute(INSERT, [1]);
-  expect(await endOf(binding.connect({ token: reader.token }).execute(INSERT, [2]))).toBe('FORBIDDEN not-applied');
+  expect(await endOf(binding.connect({ token: reader.token }).execute(INSERT, [2]))).toBe(
+    'FORBIDDEN not-applied',
+  );
   expect(await endOf(db.query('SELECT * FROM hidden'))).toBe('FORBIDDEN not-applied');
   expect(await endOf(db.execute('DELETE FROM hidden'))).toBe('FORBIDDEN not-applied');
   expect(await endOf(db.database('shop').query('SELECT 1'))).toBe('NOT_FOUND not-applied');
   expect(await endOf(db.execute(INSERT, ['x'.repeat(3000)]))).toBe('ENTRY_TOO_LARGE not-applied');
   await admin.tokens.revoke('writer');
   expect(await endOf(db.execute(INSERT, [3]))).toBe('UNAUTHENTICATED not-applied');
-  await binding.connect({ token: ({ refused }) => (refused ? SECRET : token) }).execute(INSERT, [4]);
+  await binding
+    .connect({ token: ({ refused }) => (refused ? SECRET : token) })
+    .execute(INSERT, [4]);
   expect(await values()).toEqual([1, 4]);
   expect(binding.counts).toEqual({ single: 9, connected: 0 });
+});
+
+test('a call that lacks a right asks the token function again, and only a read is repeated', async () => {
+  const { binding, admin, values } = await servedNode();
+  const { token } = await admin.tokens.create('other', { rights: ['write'], tables: ['other'] });
+  const open = (): Client =>
+    binding.connect({ token: ({ refused }) => (refused ? SECRET : token) });
+  expect(await open().query('SELECT * FROM t')).toEqual([]);
+  const db = open();
+  expect(await endOf(db.execute(INSERT, [1]))).toBe('FORBIDDEN not-applied');
+  await db.execute(INSERT, [2]);
+  expect(await values()).toEqual([2]);
 });
 
 test('errors have the details that they have on a connection', async () => {
@@ -160,14 +199,17 @@ test('errors have the details that they have on a connection', async () => {
   await admin.batch('CREATE UNIQUE INDEX one ON t (a); INSERT INTO t VALUES (1)');
   for (const value of [1, Number.NaN, new Date(Number.NaN)]) {
     const fail = (shortLived: boolean): Promise<unknown> =>
-      binding.connect({ shortLived }).txn([{ sql: INSERT, params: [value] }]).catch((error) => error.toJSON());
+      binding
+        .connect({ shortLived })
+        .txn([{ sql: INSERT, params: [value] }])
+        .catch((error) => error.toJSON());
     expect(await fail(true)).toEqual({ ...((await fail(false)) as object), statement: 0 });
   }
 });
 
 test('invalid options and truncated requests are refused', async () => {
   const { binding, node, values } = await servedNode();
-  expect(() => connect(node.url, { shortLived: true })).toThrow(/connectSql/);
+  expect(() => connect(node.url, { shortLived: true })).toThrow(/binding or a stub/);
   expect(() => binding.connect({ shortLived: 'yes' as never })).toThrow(/true or false/);
   for (const migration of ['', -1, 1.5, null as never])
     expect(() => binding.connect({ migration })).toThrow(/id or the name/);

@@ -2,13 +2,13 @@
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { problemResponse } from '../../../src/api/problem.ts';
 import { QuorliteError } from '../../../src/util/error.ts';
-import { all, SECRET } from '../../support/access.ts';
-import { type Interference, loseResponse, type MockBinding } from '../../support/mock-binding.ts';
-import { endOf, INSERT, type ServedNode, servedNode } from './served-node.ts';
 import * as StreamFrame from '../../../src/wire/stream/frames.ts';
 import { readQuery } from '../../../src/wire/stream/requests-server.ts';
 import { SINGLE_CALL_MEDIA_TYPE } from '../../../src/wire/stream/single-call.ts';
 import { readFrames } from '../../../src/wire/stream/stream.ts';
+import { all, SECRET } from '../../support/access.ts';
+import { type Interference, loseResponse, type MockBinding } from '../../support/mock-binding.ts';
+import { endOf, INSERT, type ServedNode, servedNode } from './served-node.ts';
 
 afterEach(() => void vi.restoreAllMocks());
 
@@ -72,7 +72,8 @@ describe.each<[string, Interference]>([
 describe('a refused key', () => {
   /** Writes until the budget of short keys is full, and one write has used a session. */
   async function fullNode(): Promise<ServedNode & { written: number }> {
-    const served = await servedNode({ settings: { shortKeyBytes: 16 * 1024 } });
+    const served = await servedNode();
+    await served.admin.settings.set({ shortKeyBytes: 16 * 1024 });
     const { binding } = served;
     let written = 0;
     while (binding.counts.connected === 0) await binding.connect().execute(INSERT, [written++]);
@@ -88,7 +89,9 @@ describe('a refused key', () => {
 
   test('leaves it in doubt if the node has resent it, or after a minute', async () => {
     const { binding, values, written } = await fullNode();
-    binding.next.push(() => problemResponse(new QuorliteError('KEY_REFUSED', 'resent', { outcome: 'unknown' })));
+    binding.next.push(() =>
+      problemResponse(new QuorliteError('KEY_REFUSED', 'resent', { outcome: 'unknown' })),
+    );
     expect(await endOf(binding.connect().execute(INSERT, [0]))).toBe('KEY_REFUSED unknown');
     // The first reading is the start of the call.
     vi.spyOn(performance, 'now').mockReturnValueOnce(performance.now() - 60_000);
@@ -118,6 +121,16 @@ test('an observer and a cluster below level 6 read in one request, and write in 
     expect(binding.counts.connected).toBeGreaterThan(0);
     expect(await values()).toEqual([1]);
   }
+});
+
+test('a refusal that records no key does not rule out a delayed attempt', async () => {
+  const { binding, admin } = await servedNode();
+  await admin.databases.create('shop');
+  await admin.databases.setReadOnly('shop', true);
+  const shop = binding.connect().database('shop');
+  expect(await endOf(shop.execute('CREATE TABLE t (a)'))).toBe('READ_ONLY not-applied');
+  binding.next.push(() => new Response('gateway timeout', { status: 504 }));
+  expect(await endOf(shop.execute('CREATE TABLE t (a)'))).toBe('READ_ONLY unknown');
 });
 
 test('a write in doubt is not repeated with the token of someone else', async () => {
@@ -154,25 +167,48 @@ test('a timeout, a signal and close leave only the write in flight unknown', asy
   const { signal } = controller;
   for (let i = 0; i < 3; i++) delayNext(binding);
   expect(await endOf(db.execute(INSERT, [1], { timeoutMs: 20 }))).toBe('TIMEOUT unknown');
-  const ends = [{ signal }, { signal }, {}, {}].map((options) => endOf(db.execute(INSERT, [1], options)));
+  const ends = [{ signal }, { signal }, {}, {}].map((options) =>
+    endOf(db.execute(INSERT, [1], options)),
+  );
   controller.abort();
   await db.close();
-  expect(await Promise.all(ends)).toEqual(['ABORTED unknown', 'ABORTED not-applied', 'SHUTTING_DOWN unknown', 'SHUTTING_DOWN not-applied']);
+  expect(await Promise.all(ends)).toEqual([
+    'ABORTED unknown',
+    'ABORTED not-applied',
+    'SHUTTING_DOWN unknown',
+    'SHUTTING_DOWN not-applied',
+  ]);
   expect(await endOf(db.query('SELECT 1'))).toBe('SHUTTING_DOWN not-applied');
   expect(binding.counts).toEqual({ single: 3, connected: 0 });
 });
 
-test('aborting a slow read stops it on the node', async () => {
-  const { binding, admin } = await servedNode();
+test('a slow call gets a streamed response, which an abort closes', async () => {
+  const { binding, admin, values } = await servedNode();
+  const lock = await admin.begin({ mode: 'immediate' });
+  const bodies: Promise<string>[] = [];
+  const watch: Interference = async (forward) => {
+    const response = await forward();
+    const { readable, writable } = new TransformStream();
+    bodies.push(
+      response.body!.pipeTo(writable).then(
+        () => 'complete',
+        () => 'closed',
+      ),
+    );
+    return new Response(readable, response);
+  };
+  binding.next.push(watch, watch);
   const controller = new AbortController();
-  const endless = 'WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n';
-  const options = { signal: controller.signal, timeoutMs: 600_000 };
-  const end = endOf(binding.connect().query(endless, [], options));
-  const running = async (): Promise<number> => (await admin.statements.list()).statements.length;
-  await expect.poll(running).toBe(1);
+  const { signal } = controller;
+  const end = endOf(binding.connect().execute('DELETE FROM t WHERE 0', [], { signal }));
+  const patient = binding.connect().execute(INSERT, [1]);
+  await expect.poll(() => bodies.length).toBe(2);
   controller.abort();
-  expect(await end).toBe('ABORTED not-applied');
-  await expect.poll(running).toBe(0);
+  expect(await end).toBe('ABORTED unknown');
+  expect(await Promise.race(bodies)).toBe('closed');
+  await lock.rollback();
+  await patient;
+  expect(await values()).toEqual([1]);
 });
 
 test('a session read waits for the writes of its client, also on a connection', async () => {
@@ -198,18 +234,26 @@ test('a session read waits for the writes of its client, also on a connection', 
 test('a report of a long write restarts the timeouts that wait for one', async () => {
   const { binding } = await servedNode();
   const { readable, writable } = new TransformStream<Uint8Array>();
-  binding.next.push(() => new Response(readable, { headers: { 'content-type': SINGLE_CALL_MEDIA_TYPE } }));
+  binding.next.push(
+    () => new Response(readable, { headers: { 'content-type': SINGLE_CALL_MEDIA_TYPE } }),
+  );
   const writer = writable.getWriter();
   const db = binding.connect();
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   try {
-    const ends = [{}, {}, { timeoutMs: 10_000 }].map((options) => endOf(db.execute(INSERT, [1], options)));
+    const ends = [{}, {}, { timeoutMs: 10_000 }].map((options) =>
+      endOf(db.execute(INSERT, [1], options)),
+    );
     for (let i = 0; i < 3; i++) {
       await writer.write(Uint8Array.of(StreamFrame.waiting, 0, 0, 0, 0, 0));
       await vi.advanceTimersByTimeAsync(6_000);
     }
     await db.close();
-    expect(await Promise.all(ends)).toEqual(['SHUTTING_DOWN unknown', 'SHUTTING_DOWN not-applied', 'TIMEOUT not-applied']);
+    expect(await Promise.all(ends)).toEqual([
+      'SHUTTING_DOWN unknown',
+      'SHUTTING_DOWN not-applied',
+      'TIMEOUT not-applied',
+    ]);
   } finally {
     vi.useRealTimers();
   }

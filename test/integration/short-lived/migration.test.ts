@@ -2,8 +2,7 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
 import type { ConnectOptions } from '../../../src/client/remote/remote-client.ts';
-import { migrate } from '../../../src/exports/drizzle.ts';
-import { drizzle } from '../../../src/exports/drizzle.ts';
+import { drizzle, migrate } from '../../../src/exports/drizzle.ts';
 import { connect } from '../../../src/runtime/servers/connect.ts';
 import { all, SECRET } from '../../support/access.ts';
 import { endOf, INSERT, type ServedNode, servedNode } from './served-node.ts';

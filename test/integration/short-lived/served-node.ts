@@ -18,7 +18,13 @@ export interface ServedNode {
 
 /** A node for one test, behind a binding. */
 export async function servedNode(config: NodeConfig = {}): Promise<ServedNode> {
-  const node = await startNode({ storage: 'memory', listen: '127.0.0.1:0', log: 'silent', secretApi: SECRET, ...config });
+  const node = await startNode({
+    storage: 'memory',
+    listen: '127.0.0.1:0',
+    log: 'silent',
+    secretApi: SECRET,
+    ...config,
+  });
   onTestFinished(() => node.shutdown());
   await node.client.execute('CREATE TABLE IF NOT EXISTS t (a)');
   return {

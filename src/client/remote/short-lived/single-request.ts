@@ -39,7 +39,7 @@ import {
   withSqliteDetails,
 } from '../retry-policy.ts';
 import { type ClientClock, randomFraction } from '../runtime.ts';
-import { holderChanged, type IssuedToken, TokenSource } from '../token-source.ts';
+import { holderChanged, type IssuedToken, lacksRight, TokenSource } from '../token-source.ts';
 
 /** Statuses with which an application turns a request away before it reaches the node. */
 const REFUSALS: readonly number[] = [400, 401, 403, 404, 405, 406, 413, 415, 426, 429, 501];
@@ -274,6 +274,10 @@ export class SingleRequest implements FrameVisitor {
       return;
     }
     const progress = this.#call.answer(type, input, end, (index) => this.#owner.saw(index, ''));
+    const { token } = this.#owner;
+    const errors = progress.type === 'done' ? progress.errors : undefined;
+    if (token instanceof TokenSource && errors?.some((one) => lacksRight(one)))
+      token.recheck(this.#issued!);
     if (progress.type === 'failed') this.#failed(progress);
     else this.#settle();
   }
@@ -301,7 +305,18 @@ export class SingleRequest implements FrameVisitor {
     const { again, outcome } = judge(state, { error, decided: isFinal });
     this.#inDoubt = state.inDoubt;
     if (again) this.#retry(error);
+    else if (token instanceof TokenSource && lacksRight(error) && outcome === 'not-applied')
+      this.#lackedRight(token, error);
     else this.#fail(withOutcome(error, outcome));
+  }
+
+  /** As on a connection, the refusal waits for the token function, and a read is repeated with a better token. */
+  #lackedRight(tokens: TokenSource, error: QuorliteError): void {
+    this.#state = 'waiting';
+    tokens.afterRecheck(this.#issued!, this.#leftMs, (hasOtherGrant) => {
+      if (hasOtherGrant && !this.#call.isWrite && this.#state === 'waiting') this.#retry(error);
+      else this.#fail(error);
+    });
   }
 
   #retry(error: QuorliteError, range = this.#owner.limits.retryMs): void {
