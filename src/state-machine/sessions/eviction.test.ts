@@ -1,3 +1,4 @@
+/** The eviction of sessions (rule C1). */
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { execute, rowsOf, type TestCommand } from '../../../test/support/entries.ts';
 import { seededChooser, Trio } from '../../../test/support/trio.ts';

@@ -1,5 +1,5 @@
 /**
- * What remains of evicted sessions. A tombstone has the highest sequence number that its session has seen. A write with a
+ * What remains of evicted sessions (rule C1). A tombstone has the highest sequence number that its session has seen. A write with a
  * higher one is certainly new, and resumes the session. Any other may have been applied, and never runs.
  *
  * A tombstone also keeps a delayed `openSession` from creating its session again, without the outcomes. Those of recently

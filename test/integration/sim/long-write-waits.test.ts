@@ -14,6 +14,7 @@ import { expectCode } from '../../support/conformance/client-support.ts';
 import { engineUnderTest } from '../../support/engine.ts';
 import { MANY_STEPS } from '../../support/expensive-sql.ts';
 import { keepDriving, ServedCluster } from '../../support/virtual-clients.ts';
+import { VirtualDevice } from '../../support/virtual-devices.ts';
 import { VirtualObserver } from '../../support/virtual-observers.ts';
 
 const LONG = `INSERT INTO t ${MANY_STEPS}`;
@@ -251,4 +252,29 @@ test('below feature level 3, a token cannot have a writeSteps limit', async () =
     tokens.create('long', { rights: ['write'], limits: { writeSteps: 9000 } }),
     'BAD_REQUEST',
   );
+});
+
+test('a long upload is not restarted by a lost connection, and is applied once and in order', async () => {
+  await leader.execute('CREATE TABLE steps (n)');
+  await leader.execute('CREATE TABLE uploaded (id TEXT PRIMARY KEY)');
+  const device = new VirtualDevice(cluster);
+  const { client } = await device.ready();
+  await device.disconnect();
+  await leader.execute(`CREATE TRIGGER long AFTER INSERT ON uploaded WHEN new.id = 'long'
+    BEGIN INSERT INTO steps SELECT * FROM (${MANY_STEPS}); END`);
+  await client.execute("INSERT INTO uploaded VALUES ('long')");
+  device.reconnect();
+  while (!isTrying()) await sleep(10);
+  const trial = inside(leaderId).replica.proposals.longWrite;
+  const { confirmed } = await client.execute("INSERT INTO uploaded VALUES ('after')");
+  for (const { process } of cluster.members)
+    cluster.world.network.reset(device.process.name, process.name);
+  await sleep(RESEND_MS + 2000);
+  expect(inside(leaderId).replica.proposals.longWrite).toBe(trial);
+  await confirmed;
+  expect(await leader.queryColumn('SELECT id FROM uploaded ORDER BY rowid')).toEqual([
+    'long',
+    'after',
+  ]);
+  expect(device.node.sync.status().rejected).toBe(0);
 });
