@@ -3,12 +3,10 @@ import { afterEach, describe, expect, test, vi } from 'vitest';
 import { problemResponse } from '../../../src/api/problem.ts';
 import { QuorliteError } from '../../../src/util/error.ts';
 import * as StreamFrame from '../../../src/wire/stream/frames.ts';
-import { readQuery } from '../../../src/wire/stream/requests-server.ts';
 import { SINGLE_CALL_MEDIA_TYPE } from '../../../src/wire/stream/single-call.ts';
-import { readFrames } from '../../../src/wire/stream/stream.ts';
 import { all, SECRET } from '../../support/access.ts';
 import { type Interference, loseResponse, type MockBinding } from '../../support/mock-binding.ts';
-import { endOf, INSERT, type ServedNode, servedNode } from './served-node.ts';
+import { endOf, INSERT, recordMinIndexes, type ServedNode, servedNode } from './served-node.ts';
 
 afterEach(() => void vi.restoreAllMocks());
 
@@ -212,20 +210,10 @@ test('a slow call gets a streamed response, which an abort closes', async () => 
 });
 
 test('a session read waits for the writes of its client, also on a connection', async () => {
-  const { binding, node } = await servedNode();
-  const db = binding.connect();
+  const served = await servedNode();
+  const db = served.binding.connect();
   const { index } = await db.execute(INSERT, [1]);
-  const asked: number[] = [];
-  binding.node = {
-    async fetch(request) {
-      readFrames(new Uint8Array(await request.clone().arrayBuffer()), {
-        frame(type, _request, input, end) {
-          if (type === StreamFrame.query) asked.push(readQuery(input, end).minIndex);
-        },
-      });
-      return node.fetch(request);
-    },
-  };
+  const asked = recordMinIndexes(served);
   await db.query('SELECT 1', [], { consistency: 'session' });
   await all(db.stream('SELECT 1', [], { consistency: 'session' }));
   expect(asked).toEqual([index, index]);

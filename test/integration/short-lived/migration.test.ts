@@ -5,7 +5,7 @@ import type { ConnectOptions } from '../../../src/client/remote/remote-client.ts
 import { drizzle, migrate } from '../../../src/exports/drizzle.ts';
 import { connect } from '../../../src/runtime/servers/connect.ts';
 import { all, SECRET } from '../../support/access.ts';
-import { endOf, INSERT, type ServedNode, servedNode } from './served-node.ts';
+import { endOf, INSERT, recordMinIndexes, type ServedNode, servedNode } from './served-node.ts';
 
 const FIRST = { id: 1, name: 'first', sql: 'CREATE TABLE first (a)' };
 const SECOND = { id: 2, name: 'second', sql: "INSERT INTO t VALUES ('migrated')" };
@@ -39,7 +39,9 @@ describe.each<[string, typeof overSocket]>([
       (db) => all(db.stream('SELECT 1')),
       (db) => all(db.export()),
     ];
-    const ends = calls.map((call) => endOf(call(open(served, { migration: 2, ...BRIEF }))));
+    const clients = calls.map(() => open(served, { migration: 2, ...BRIEF }));
+    await Promise.all(clients.map((db) => db.ready({ timeoutMs: 30_000 })));
+    const ends = calls.map((call, i) => endOf(call(clients[i]!)));
     expect(await Promise.all(ends)).toEqual(calls.map(() => 'NOT_READY not-applied'));
     await admin.migrate([FIRST, SECOND]);
     await Promise.all(writes);
@@ -80,4 +82,15 @@ test("a single call requires a migration by Drizzle's tag, without another reque
   await migrate(drizzle(admin), { journal, migrations: { m0000: FIRST.sql } });
   await binding.connect({ migration: '0000_first' }).execute('INSERT INTO first VALUES (1)');
   expect(binding.counts).toEqual({ single: 1, connected: 0 });
+});
+
+test('on a connection, a stale read excludes nodes that lag behind the migration', async () => {
+  const served = await servedNode();
+  await served.admin.migrate([FIRST]);
+  const { index } = served.node.service.status();
+  const asked = recordMinIndexes(served);
+  const db = served.binding.connect({ shortLived: false, migration: 1 });
+  await db.query('SELECT 1', [], { consistency: 'stale' });
+  await all(db.stream('SELECT 1', [], { consistency: 'stale' }));
+  expect(asked).toEqual([index, index]);
 });

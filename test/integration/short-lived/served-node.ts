@@ -3,6 +3,9 @@ import type { Client } from '../../../src/client/contract.ts';
 import type { NodeConfig } from '../../../src/config/node-config.ts';
 import { startNode } from '../../../src/runtime/node/start-node.ts';
 import type { RunningNode } from '../../../src/runtime/servers/running-node.ts';
+import * as StreamFrame from '../../../src/wire/stream/frames.ts';
+import { readQuery } from '../../../src/wire/stream/requests-server.ts';
+import { readFrames } from '../../../src/wire/stream/stream.ts';
 import { SECRET } from '../../support/access.ts';
 import { MockBinding } from '../../support/mock-binding.ts';
 
@@ -41,4 +44,20 @@ export function endOf(call: Promise<unknown>): Promise<string> {
     () => 'OK',
     (error) => `${error.code} ${error.outcome}`,
   );
+}
+
+/** Collects the `minIndex` of each later read through the binding. */
+export function recordMinIndexes({ binding, node }: ServedNode): number[] {
+  const asked: number[] = [];
+  binding.node = {
+    async fetch(request) {
+      readFrames(new Uint8Array(await request.clone().arrayBuffer()), {
+        frame(type, _request, input, end) {
+          if (type === StreamFrame.query) asked.push(readQuery(input, end).minIndex);
+        },
+      });
+      return node.fetch(request);
+    },
+  };
+  return asked;
 }
