@@ -2,26 +2,34 @@
  * Binds whole numbers as the cluster setting `numberBinding` says. D1 and Prisma's own adapters bind every number as
  * REAL. Older clusters keep INTEGER, because the REAL 42 does not match the '42' that they stored in TEXT columns.
  */
+
+import type { Client } from '../client/contract.ts';
 import { DRIVER, type Driver } from '../client/driver.ts';
+import type { CallOptions, FreshnessOptions } from '../client/statements.ts';
 import { isWholeNumber, type NumberBinding, type WholeNumber } from '../wire/number-binding.ts';
-import type { AnyClient, Connection, OrmStatement } from './connection.ts';
+
+/** The part of an adapter's `Connection` that reads the setting. */
+interface BindingSource {
+  readonly client: Pick<Client, 'status' | 'queryRaw'>;
+  readonly options: FreshnessOptions & CallOptions;
+}
 
 type Binding = NumberBinding | 'deferred';
 
 /** Each client reads the setting once, however many adapters use it. */
-const BINDINGS = new WeakMap<AnyClient, NumberBinding>();
+const BINDINGS = new WeakMap<object, NumberBinding>();
 
 export function hasWholeNumber(params: readonly unknown[]): boolean {
   return params.some(isWhole);
 }
 
 /** The cluster's binding. It is a promise only until the client has read it, so that later calls keep their order. */
-export function bindingOf(connection: Connection): NumberBinding | Promise<NumberBinding> {
+export function bindingOf(connection: BindingSource): NumberBinding | Promise<NumberBinding> {
   return BINDINGS.get(connection.client) ?? readBinding(connection);
 }
 
 /** Like `bindingOf`, for a statement outside a transaction. A short-lived client leaves the choice to its driver. */
-export function bindingOfCall(connection: Connection): Binding | Promise<Binding> {
+export function bindingOfCall(connection: BindingSource): Binding | Promise<Binding> {
   const driver = (connection.client as { readonly [DRIVER]?: Driver })[DRIVER];
   return driver?.convertsParams?.() ? 'deferred' : bindingOf(connection);
 }
@@ -34,15 +42,15 @@ export function bindNumbers(params: readonly unknown[], as: Binding): readonly u
 }
 
 /** Binds deferred numbers, for statements that turn out to need a transaction. */
-export async function bindDeferred(
-  connection: Connection,
-  statements: readonly OrmStatement[],
-): Promise<readonly OrmStatement[]> {
+export async function bindDeferred<S extends { readonly params: readonly unknown[] }>(
+  connection: BindingSource,
+  statements: readonly S[],
+): Promise<readonly S[]> {
   const hasDeferred = statements.some(({ params }) => params.some(isWholeNumber));
   if (!hasDeferred || (await bindingOf(connection)) === 'real') return statements;
-  return statements.map(({ sql, params }) => ({
-    sql,
-    params: params.map((value) => (isWholeNumber(value) ? value.$real : value)),
+  return statements.map((one) => ({
+    ...one,
+    params: one.params.map((value) => (isWholeNumber(value) ? value.$real : value)),
   }));
 }
 
@@ -54,7 +62,7 @@ function isWhole(value: unknown): boolean {
   return typeof value === 'boolean' || Number.isSafeInteger(value);
 }
 
-async function readBinding({ client, options }: Connection): Promise<NumberBinding> {
+async function readBinding({ client, options }: BindingSource): Promise<NumberBinding> {
   const { consistency, timeoutMs } = options;
   for (let hasRead = false; ; hasRead = true) {
     const { numbers = 'integer', waiting } = await client.status({ timeoutMs });

@@ -115,6 +115,7 @@ test('constants that bound a queue or a pool', () => {
       client/remote/http-link:MAX_UPLOADS`,
     'further requests still run, but cannot be retried or resumed': `api/stream/resumable-exports:MAX_EXPORTS
       proxy/limits:MAX_REQUEST_BUFFER_BYTES proxy/limits:MAX_TOTAL_BUFFER_BYTES`,
+    'further calls use a connection': 'client/remote/short-lived/transport:MAX_PENDING_CALLS',
     'one database takes only one': 'client/remote/session-manager:MAX_SESSIONS',
   });
 });
@@ -148,6 +149,7 @@ test('places that refuse a request for lack of capacity', () => {
   );
   expectClassified(found, shared, {
     'is a helper': 'node/overloaded:1',
+    'applies to each database, or to a client of one request': 'client/remote/held-calls:1',
     'applies to each database': `state-machine/modules/topics/groups:1 state-machine/modules/locks:3
       state-machine/modules/counters:1 state-machine/modules/restore/state:1 state-machine/sessions/deferral:1
       api/hrana/socket/streams:1 offline/sync-client:1 offline/device:1`,
