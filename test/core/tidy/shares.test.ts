@@ -82,7 +82,7 @@ test('cluster settings', () => {
     'bounds one write or value': `entryBytes valueBytes patternBytes sqlBytes resultRows resultBytes keptResultBytes
       softSteps hardSteps slowSteps softMemoryBytes hardMemoryBytes`,
     'applies to each database': 'maxPageCount cachePages cacheEntries topicEvents',
-    'is replicated, and divided in state-machine/sessions': 'keptBytes keysPerToken',
+    'is replicated, and divided in state-machine/sessions': 'keptBytes keysPerToken shortKeyBytes',
     'applies to each session': 'sessionWindow',
     'is no bound': 'dateForm numberBinding',
   });
