@@ -26,6 +26,7 @@ export interface TestCommand {
   readonly sequence?: number | undefined;
   readonly acknowledged?: number | undefined;
   readonly key?: IdempotencyKey | undefined;
+  readonly scope?: string | undefined;
   readonly extras?: CommandExtras | undefined;
 }
 
@@ -61,7 +62,8 @@ export function entryOf(stamp: TestStamp, commands: readonly (TestCommand | Oper
   for (const one of commands) {
     const command = 'op' in one ? { operation: one } : one;
     const { operation, session = 0, sequence = 0, acknowledged = 0, key } = command as TestCommand;
-    builder.begin(session, sequence, acknowledged, key, undefined, (command as TestCommand).extras);
+    const { scope, extras } = command as TestCommand;
+    builder.begin(session, sequence, acknowledged, key, scope, extras);
     const at = builder.bytes;
     if (operation instanceof Uint8Array) builder.writer.raw(operation);
     else writeOperation(builder.writer, operation);

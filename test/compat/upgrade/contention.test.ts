@@ -1,20 +1,21 @@
-/** The leader gives turns to the conflicting transactions of a released client, which knows nothing of them. */
+/** The leader gives turns to the conflicting transactions of a client of release 0.4, which knows nothing of them. */
 import { expect, test } from 'vitest';
 import type { InteractiveTransaction } from '../../../src/client/interactive/contract.ts';
 import type { QuorliteError } from '../../../src/util/error.ts';
-import { NEWEST_RELEASE, releasedClient, releasedPackage } from '../../support/released.ts';
+import { releasedClient, releasedPackage } from '../../support/released.ts';
 import { runningCluster } from '../../support/running-cluster.ts';
 import { clientRuntime } from '../../support/virtual-clients.ts';
 import { urlOf } from '../../support/virtual-cluster.ts';
 
+const RELEASE_0_4 = 'd56d9884';
 const CONCURRENT = { mode: 'concurrent' } as const;
 const [CLIENTS, ROUNDS] = [8, 10];
 
 test('callbacks and retry loops on a hot row rarely run again', { timeout: 600_000 }, async () => {
-  await releasedPackage(NEWEST_RELEASE);
+  await releasedPackage(RELEASE_0_4);
   const { cluster } = runningCluster('released contention');
   const runtime = clientRuntime(cluster.world.createProcess('old'));
-  const db = await releasedClient(NEWEST_RELEASE, [1, 2, 3].map(urlOf), { runtime });
+  const db = await releasedClient(RELEASE_0_4, [1, 2, 3].map(urlOf), { runtime });
   await db.batch('CREATE TABLE t (n); INSERT INTO t VALUES (0)');
   let attempts = 0;
 

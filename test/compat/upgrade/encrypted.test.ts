@@ -1,4 +1,4 @@
-/** Earlier releases refuse an encrypted data directory instead of healing or overwriting it. */
+/** Releases before 0.5 refuse an encrypted data directory instead of healing or overwriting it. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,7 +9,8 @@ import { contentsOf, encrypted, KEY_A, put, Stores } from '../../support/encrypt
 import { freePorts } from '../../support/process-cluster.ts';
 import { RELEASED_LEVELS, RELEASES, releasedPackage } from '../../support/released.ts';
 
-const CASES = RELEASES.flatMap((commit) =>
+const WITHOUT_ENCRYPTION = RELEASES.filter((commit) => RELEASED_LEVELS[commit]! < 5);
+const CASES = WITHOUT_ENCRYPTION.flatMap((commit) =>
   ['member', 'observer', ...(RELEASED_LEVELS[commit]! >= 3 ? ['device'] : [])].map((role) => ({
     commit,
     role,

@@ -3,14 +3,17 @@
  * agree on every result, every error text and every hash. The log holds what later levels handle differently.
  */
 
-import { expect, onTestFinished, test } from 'vitest';
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { StateMachine } from '../../../src/state-machine/contract.ts';
-import type { CommandExtras } from '../../../src/wire/command.ts';
+import { ROWS_ONLY } from '../../../src/wire/access/scope.ts';
+import { cleaningOperation } from '../../../src/wire/cleaning.ts';
+import { type CommandExtras, KEY_HASH_BYTES } from '../../../src/wire/command.ts';
 import { type Entry, EntryKind, makeEntry } from '../../../src/wire/entry.ts';
 import { encodeLevelChange } from '../../../src/wire/feature-level.ts';
 import { EMPTY_MEMBERSHIP } from '../../../src/wire/membership.ts';
 import { moduleOperation } from '../../../src/wire/modules/operations.ts';
 import type { Operation } from '../../../src/wire/operation.ts';
+import { shortKey } from '../../../src/wire/short-key.ts';
 import type { SqlValue } from '../../../src/wire/value.ts';
 import { hardStepLimit } from '../../../wasm/limits.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
@@ -21,7 +24,10 @@ import {
   execute,
   MemoryCheckpoint,
   openTestMachine,
+  TEST_WALL,
+  type TestCommand,
 } from '../../support/entries.ts';
+import { fileAfter, partsOf } from '../../support/page-commits.ts';
 import { RELEASED_LEVELS, RELEASES } from '../../support/released.ts';
 import { releasedMachines } from '../../support/released-node.ts';
 
@@ -238,3 +244,123 @@ test.each(CASES)(
   },
   300_000,
 );
+
+/** Applies each command to release 0.5 and to this one, and compares the effects and the checkpoints. */
+class Level5Replay {
+  readonly current: StateMachine = openTestMachine();
+  readonly #released: StateMachine;
+  readonly #checkpoints: readonly MemoryCheckpoint[] = [
+    new MemoryCheckpoint(),
+    new MemoryCheckpoint(),
+  ];
+  /** The replicated time of the next entry. */
+  elapsed = 0;
+
+  constructor(released: StateMachine) {
+    this.#released = released;
+    const payload = encodeLevelChange({ level: 5, isBootstrap: true });
+    for (const machine of [this.current, released]) {
+      onTestFinished(() => machine.close());
+      applyEntry(machine, makeEntry(1, 1, EntryKind.level, payload));
+    }
+    this.apply({ op: 'batch', sql: RESET, atomic: true });
+  }
+
+  /** `code` is that of the expected error. */
+  apply(command: TestCommand | Operation, code?: string): void {
+    const { current, elapsed } = this;
+    const stamp = { index: current.applied.index + 1, elapsed, wall: TEST_WALL + elapsed };
+    const entry = entryOf(stamp, [command]);
+    const [found, expected] = [current, this.#released].map((machine, at) => ({
+      effect: effectOf(machine, entry),
+      hash: machine.databases.hash(),
+      stored: this.#checkpoints[at]!.add(machine.cut(0, EMPTY_MEMBERSHIP)).dump(),
+    }));
+    const what = JSON.stringify(command).slice(0, 200);
+    expect(found, what).toEqual(expected);
+    expect(found!.effect, what).toMatchObject({
+      outcomes: [code ? { error: { code } } : { ok: true }],
+    });
+  }
+}
+
+describe('a log at level 5 has the effects that it had in release 0.5', {
+  timeout: 120_000,
+}, () => {
+  const INSERT = execute('INSERT INTO child VALUES (1, random()) RETURNING note');
+  let openReleased: () => StateMachine;
+
+  beforeAll(async () => {
+    openReleased = await releasedMachines('4ece1772');
+  });
+
+  function keyed(key: string, database?: number): TestCommand {
+    const hash = new Uint8Array(KEY_HASH_BYTES);
+    return { operation: INSERT, key: { scope: 'app', key, hash }, extras: { database } };
+  }
+
+  test('page commits, write locks, sequences and erasure', () => {
+    const log = new Level5Replay(openReleased());
+    log.apply(call('writeLocks.record', 0, 'holder', 1, 1));
+    const file = fileAfter(log.current, 'CREATE TABLE t AS SELECT randomblob(100000) AS v');
+    const parts = partsOf(log.current, file);
+    for (const [at, part] of parts.entries())
+      log.apply({ operation: part(at === 0 ? 0 : log.current.applied.index) });
+    log.apply({ operation: parts[0]!(0) }, 'CONFLICT');
+    log.apply(call('writeLocks.forget', 0, 'holder'));
+    log.apply(execute('DROP TABLE t'));
+    log.apply(execute("PRAGMA quorlite_enable_sequence('parent')"));
+    log.apply(execute("PRAGMA quorlite_reserve_ids('9,1,parent')"));
+    log.apply(execute("INSERT INTO parent (name) VALUES ('c') RETURNING id"));
+    log.apply(execute('CREATE VIRTUAL TABLE f USING fts5(body)'));
+    log.apply(execute("INSERT INTO f VALUES ('kept'), ('erased')"));
+    log.apply(execute('DELETE FROM f WHERE rowid = 2'));
+    log.apply(cleaningOperation({ kind: 'fts5', table: 'f' }));
+    log.apply(keyed('k'));
+    log.apply(call('erasures.add'));
+    log.apply(keyed('k'), 'RESULT_NOT_KEPT');
+  });
+
+  test('a database that is read-only, moved and deleted', () => {
+    const log = new Level5Replay(openReleased());
+    log.apply(call('databases.fork', 'main', 'acme', null));
+    log.apply(keyed(shortKey(TEST_WALL, 'a'), 1));
+    log.apply(call('databases.setReadOnly', 'acme', 1));
+    log.apply(keyed('b', 1), 'READ_ONLY');
+    log.apply(call('databases.setReadOnly', 'acme', 0));
+    log.apply(call('moves.begin', 'acme', 1, 'target', 'http://target.invalid/databases/acme'));
+    const run = log.current.applied.index;
+    for (const step of ['pause', 'commit', 'finish'])
+      log.apply(call(`moves.${step}`, 'acme', 1, run));
+    log.apply(keyed('c', 1), 'MOVED');
+    log.apply(call('databases.delete', 'acme'));
+  });
+
+  test('a short key is an ordinary key', () => {
+    const log = new Level5Replay(openReleased());
+    log.apply({ op: 'settings', patch: { keysPerToken: 16 } });
+    log.apply(keyed(shortKey(TEST_WALL, 'a')));
+    log.elapsed += 3_600_000;
+    for (let n = 1; n < 16; n++) log.apply(keyed(shortKey(TEST_WALL, `b${n}`)));
+    log.apply(keyed(shortKey(TEST_WALL, 'a')));
+    log.apply(keyed(shortKey(TEST_WALL + log.elapsed, 'c')), 'OVERLOADED');
+  });
+
+  test('no session is evicted', () => {
+    const log = new Level5Replay(openReleased());
+    log.apply({ op: 'settings', patch: { sessions: 16 } });
+    for (let session = 1; session <= 16; session++) log.apply({ op: 'openSession', session });
+    log.elapsed += 600_000;
+    log.apply({ op: 'openSession', session: 17 }, 'OVERLOADED');
+    log.apply({ operation: INSERT, session: 1, sequence: 1 });
+  });
+
+  test('the edit right may use a conflict clause beside a trigger', () => {
+    const log = new Level5Replay(openReleased());
+    log.apply(
+      execute("CREATE TRIGGER kept BEFORE DELETE ON parent BEGIN SELECT RAISE(ABORT, 'no'); END"),
+    );
+    log.apply({ operation: execute("REPLACE INTO parent VALUES (1, 'c')"), scope: ROWS_ONLY });
+    log.apply({ operation: execute('DROP TRIGGER kept'), scope: ROWS_ONLY }, 'FORBIDDEN');
+  });
+});

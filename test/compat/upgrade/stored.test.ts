@@ -1,9 +1,10 @@
 /** Data directories and backups that earlier releases wrote: each opens, with everything that it held then. */
-import { execFileSync } from 'node:child_process';
+import { execFile, execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
 import { type NodeConfig, startNode } from '../../../src/exports/index.ts';
@@ -42,7 +43,7 @@ interface Expected {
 const SECRET_API = 'released-data-api-secret';
 const SECRET_RAFT = 'released-data-raft-secret';
 /** Stored topic events and changes expire after a year, so the nodes run on a clock that starts shortly after they were written. */
-const SHIFT_MS = Date.parse('2026-12-30') - Date.now();
+const SHIFT_MS = Date.parse('2027-01-01') - Date.now();
 const CLOCK = `const now = Date.now; Date.now = () => now() + ${SHIFT_MS};`;
 const COMMAND = [
   process.execPath,
@@ -165,7 +166,8 @@ function unpack(release: string): string {
 /** Restores the backup in `folder`, checks it against the hash that the release recorded, and returns the data directory. */
 function restoreBackup(folder: string, minIndex: number): string {
   const restored = join(folder, 'restored');
-  const source = ['--from', join(folder, 'backups'), '--key', join(folder, 'backup.key')];
+  const key = join(folder, 'backup.key');
+  const source = ['--from', join(folder, 'backups'), ...(existsSync(key) ? ['--key', key] : [])];
   const target = ['--data-dir', restored, '--without-webhooks', '--with-tokens', '--json'];
   const args = [...COMMAND.slice(1), 'restore', ...source, ...target];
   const report = JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' }));
@@ -174,7 +176,23 @@ function restoreBackup(folder: string, minIndex: number): string {
   return restored;
 }
 
-describe.each(RELEASES)('data stored by %s', (release) => {
+/** Runs `code` in `cwd`, where `db` is a drop-in driver's connection to `app.db`. Returns the JSON that it prints. */
+async function runDriver(cwd: string, code: string, variables: object = {}): Promise<unknown> {
+  const driver = new URL('../../../dist/node/better-sqlite3.js', import.meta.url);
+  const program = `
+    import Database from ${JSON.stringify(driver)};
+    const db = new Database('app.db');
+    ${code}`;
+  writeFileSync(join(cwd, 'program.mjs'), program);
+  const env = { ...process.env, ...variables };
+  const { stdout } = await promisify(execFile)(process.execPath, ['program.mjs'], { cwd, env });
+  return JSON.parse(stdout);
+}
+
+/** Release 0.4 has directories and a backup of its own below, which CI opens. */
+const IN_CI = RELEASES.filter((release) => RELEASED_LEVELS[release] !== 4);
+
+describe.each(ciOrCampaign(IN_CI, RELEASES))('data stored by %s', (release) => {
   const isFirst = RELEASED_LEVELS[release] === 1;
   let folder: string;
 
@@ -361,16 +379,124 @@ describe('named databases and drivers of release 0.4', { timeout: 120_000 }, () 
     });
   });
 
-  test.each(['driver', 'driver-killed'])('the working directory %s', (name) => {
+  test.each(['driver', 'driver-killed'])('the working directory %s', async (name) => {
     const program = `
-      import Database from ${JSON.stringify(new URL('../../../dist/node/better-sqlite3.js', import.meta.url))};
-      const db = new Database('app.db');
       const found = ${JSON.stringify(Object.keys(expectedOf('single').queries))}.map((sql) => db.prepare(sql).all());
       const { lastInsertRowid } = db.prepare("INSERT INTO parent (name) VALUES ('upgraded')").run();
       console.log(JSON.stringify([found, lastInsertRowid]));`;
-    const cwd = join(folder, name);
-    writeFileSync(join(cwd, 'program.mjs'), program);
-    const output = execFileSync(process.execPath, ['program.mjs'], { cwd, encoding: 'utf8' });
-    expect(JSON.parse(output)).toEqual([JSON.parse(expectedOf(name)), 301]);
+    const output = await runDriver(join(folder, name), program);
+    expect(output).toEqual([JSON.parse(expectedOf(name)), 301]);
+  });
+});
+
+describe('sequences, moves, encryption and mirrors of release 0.5', { timeout: 120_000 }, () => {
+  interface Orders {
+    readonly rows: Queries[string];
+    /** The highest id that the sequence has returned. Its row was deleted. */
+    readonly deleted: number;
+    readonly fence: number;
+  }
+  const NOTES = 'SELECT id FROM notes ORDER BY id';
+  const APPLICATION = `
+    db.function('twice', { deterministic: true }, (n) => 2 * n);
+    const found = [
+      'SELECT count(*), sum(length(v)) FROM t',
+      'SELECT v FROM t INDEXED BY doubled WHERE twice(n) = 14',
+      "SELECT body FROM f WHERE f MATCH 'search'",
+      'SELECT count(*) FROM f',
+      'PRAGMA integrity_check',
+    ].map((sql) => db.prepare(sql).raw().all());
+    const { lastInsertRowid } = db.prepare("INSERT INTO t (v) VALUES ('upgraded')").run();
+    db.close();
+    console.log(JSON.stringify([found, lastInsertRowid]));`;
+  let unpacked: string;
+  let folder: string;
+  let expected: Record<'main' | 'moved' | 'rotating', Orders> & {
+    readonly keys: { readonly old: string; readonly current: string };
+    readonly app: string;
+  };
+
+  beforeAll(() => {
+    ensureBuilt();
+    unpacked = unpack('4ece1772');
+    folder = join(unpacked, 'level5');
+    expected = JSON.parse(readFileSync(join(folder, 'expected.json'), 'utf8'));
+  });
+
+  afterAll(() => rmSync(unpacked, { recursive: true, force: true }));
+
+  /** Neither an id nor a fencing token is used again. */
+  async function expectOrders(db: Client, { rows, deleted, fence }: Orders): Promise<void> {
+    await expectRows(db, { 'SELECT * FROM orders': rows });
+    const inserted = await db.execute("INSERT INTO orders (item) VALUES ('upgraded')");
+    expect(inserted.lastInsertRowid).toBeGreaterThan(deleted);
+    const lock = await db.lock('fence');
+    await lock.release();
+    expect(lock.token).toBeGreaterThan(fence);
+  }
+
+  /** Returns whether the mirror shows the application's new row in plain text. */
+  async function expectApplication(name: string, variables: object = {}): Promise<boolean> {
+    const output = await runDriver(join(folder, name), APPLICATION, variables);
+    expect(output).toEqual([JSON.parse(expected.app), 301]);
+    return readFileSync(join(folder, name, 'app.db')).includes('upgraded');
+  }
+
+  test('the source of a move, and a driver that is its client', async () => {
+    const [client, urls] = await startOn(join(folder, 'source'));
+    await expectOrders(client, expected.main);
+    await expect(client.database('moved').query(NOTES)).rejects.toMatchObject({ code: 'MOVED' });
+    const variables = { QUORLITE_URL: urls[0], QUORLITE_TOKEN: SECRET_API };
+    expect(await expectApplication('client', variables)).toBe(true);
+    expect(await client.database('app.db').queryValue('SELECT max(n) FROM t')).toBe(301);
+  });
+
+  test('its backup replays to the hash that the release recorded', async () => {
+    const [client] = await startOn(restoreBackup(folder, 61));
+    await expectOrders(client, expected.main);
+    expect(await client.database('app.db').queryValue('SELECT max(n) FROM t')).toBe(300);
+  });
+
+  test('the encrypted target of the move', async () => {
+    const [client] = await startOn(join(folder, 'target'), {
+      encryptionKey: expected.keys.current,
+    });
+    await expectOrders(client.database('moved'), expected.moved);
+  });
+
+  test('an interrupted change of the key finishes', async () => {
+    const [client] = await startOn(join(folder, 'rotating'), {
+      encryptionKey: expected.keys.current,
+      previousEncryptionKeys: [expected.keys.old],
+    });
+    await expectOrders(client, expected.rotating);
+    await client.cluster.compact();
+    expect((await client.status()).encryption).toMatchObject({ changing: false, oldKeyBytes: 0 });
+  });
+
+  test('an encrypted device uploads its unsent write', async () => {
+    const [client, urls] = await startOn(join(folder, 'source'));
+    const before = await client.queryColumn(NOTES);
+    const device = await startNode({
+      observe: urls,
+      offline: true,
+      dataDir: join(folder, 'device'),
+      encryptionKey: expected.keys.current,
+      log: 'silent',
+      token: SECRET_API,
+    });
+    onTestFinished(() => device.shutdown());
+    await expect.poll(() => client.queryColumn(NOTES)).toEqual([...before, 'unsent']);
+    await expect.poll(() => device.sync.status()).toMatchObject({ pending: 0, rejected: 0 });
+    expect(await device.client.queryColumn(NOTES)).toEqual([...before, 'unsent']);
+  });
+
+  test.each(['driver', 'driver-killed'])('the working directory %s', async (name) => {
+    expect(await expectApplication(name)).toBe(true);
+  });
+
+  test('an encrypted working directory', async () => {
+    const variables = { QUORLITE_ENCRYPTION_KEY: expected.keys.current };
+    expect(await expectApplication('driver-encrypted', variables)).toBe(false);
   });
 });
