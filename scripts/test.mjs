@@ -38,6 +38,7 @@ const COMPAT_PACKAGES = [
   'test/compat/sqlite3',
   'test/compat/drivers',
   'test/compat/bindings',
+  'test/compat/edge',
 ];
 
 /**

@@ -4,13 +4,21 @@
  */
 import { type Outcome, QuorliteError } from '../util/error.ts';
 import { requireNetPermission } from '../util/permissions.ts';
+import { POLYFILL_HINT } from './web-apis.ts';
+
+/** How V8, SpiderMonkey, JavaScriptCore and Next.js report a missing global. */
+const MISSING_API = /^\w+ is not defined$|^Can't find variable|not supported in the Edge Runtime/;
 
 export class LocalError extends QuorliteError {
   constructor(cause: unknown, outcome: Outcome = 'not-applied') {
     const message = cause instanceof Error ? cause.message : String(cause);
-    super('CORRUPT', `internal error in the client: ${message}`, {
+    const isMissing = MISSING_API.test(message);
+    const problem = isMissing ? 'this runtime lacks an API' : 'internal error in the client';
+    super(isMissing ? 'NOT_SUPPORTED' : 'CORRUPT', `${problem}: ${message}`, {
       outcome,
-      hint: 'the exception was thrown in this process, not by a node: see its cause',
+      hint: isMissing
+        ? POLYFILL_HINT
+        : 'the exception was thrown in this process, not by a node: see its cause',
       cause,
     });
   }
@@ -37,6 +45,7 @@ export async function callFetch(
   init: RequestInit,
   outcome: Outcome,
 ): Promise<Response> {
+  if (send === undefined) throw new LocalError(new ReferenceError('fetch is not defined'));
   let response: Promise<Response> | undefined;
   try {
     // A custom `fetch` may not use the network.

@@ -28,6 +28,7 @@ import type { Params } from '../../wire/value.ts';
 import type { CallLimits, Driver } from '../driver.ts';
 import { explainOldNode } from '../module-calls.ts';
 import { statementsOf } from '../results.ts';
+import { fillRandom } from '../web-apis.ts';
 import type { RowIds } from './row-ids.ts';
 
 /** A short timeout is enough, because the leader rolls back an abandoned transaction by itself. */
@@ -352,7 +353,7 @@ export function handleOver(service: Pick<NodeService, 'write'>): TransactionHand
   const handle = new TransactionHandle(
     (operation, limits, done, code) =>
       service.write({ operation, code, ...deadlineOf(limits) }, done),
-    hexOf(crypto.getRandomValues(new Uint8Array(12))),
+    hexOf(fillRandom(new Uint8Array(12))),
   );
   handle.isSticky = true;
   return handle;

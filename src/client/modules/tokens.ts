@@ -9,6 +9,7 @@ import type { ListOptions, ModuleCall } from '../../wire/module-operation.ts';
 import { CREATE, LIST, REVOKE } from '../../wire/modules/tokens.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import type { CallOptions } from '../statements.ts';
+import { fillRandom } from '../web-apis.ts';
 
 /** The rights, scope, limits and TTL of a new token. */
 export interface TokenOptions extends Grant {
@@ -56,7 +57,7 @@ type Write = (call: ModuleCall, options?: CallOptions) => Promise<Pick<Statement
 /** `fill` generates the random bytes of new tokens. */
 export function createTokens(
   write: Write,
-  fill: (bytes: Uint8Array<ArrayBuffer>) => unknown = (bytes) => crypto.getRandomValues(bytes),
+  fill: (bytes: Uint8Array<ArrayBuffer>) => unknown = fillRandom,
 ): Tokens {
   async function send<T>(call: ModuleCall, options: CallOptions | undefined): Promise<T> {
     const { rows } = await write(call, options);

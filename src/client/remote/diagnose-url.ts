@@ -59,7 +59,7 @@ export async function diagnoseUrl(
   send: typeof fetch = globalThis.fetch,
 ): Promise<NodeProblem | null> {
   const base = baseOf(url);
-  const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS);
+  const signal = probeSignal();
   // Only browsers have an origin. A web page loaded from a file has none that a node could allow.
   const { origin = 'null' } = globalThis as { readonly origin?: string };
   try {
@@ -74,6 +74,11 @@ export async function diagnoseUrl(
   return { ...refusedOrigin(base, origin), code: 'NO_QUORUM' };
 }
 
+/** Null on a runtime that has no such signal. The call's own timeout still applies. */
+function probeSignal(): AbortSignal | null {
+  return globalThis.AbortSignal?.timeout?.(PROBE_TIMEOUT_MS) ?? null;
+}
+
 function refusedOrigin(base: string, origin: string): NodeProblem {
   return {
     code: 'FORBIDDEN',
@@ -83,7 +88,7 @@ function refusedOrigin(base: string, origin: string): NodeProblem {
 }
 
 async function isReachable(base: string): Promise<boolean> {
-  const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS);
+  const signal = probeSignal();
   try {
     await fetch(`${base}/livez`, { mode: 'no-cors', credentials: 'omit', signal });
     return true;

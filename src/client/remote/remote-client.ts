@@ -11,6 +11,7 @@ import type { Client, DecodeOptions, IntegerMode } from '../contract.ts';
 import { databaseOfUrls } from '../database-url.ts';
 import type { Driver } from '../driver.ts';
 import { checkIntegers } from '../rows.ts';
+import { requireApis } from '../web-apis.ts';
 import { withDecoding } from '../with-decoding.ts';
 import type { Dispatching } from './dispatcher.ts';
 import { createRemoteDriver } from './driver.ts';
@@ -132,11 +133,13 @@ export function remoteDriver(
   return targetDriver(checkTarget(urls, options), open);
 }
 
-/** Throws `BAD_REQUEST`. */
+/** Throws `BAD_REQUEST`, or `NOT_SUPPORTED` if the runtime lacks an API. */
 export function checkTarget(
   urls: string | readonly string[],
   options: ConnectOptions,
 ): ConnectTarget {
+  requireApis(['URL', 'performance.now', 'setTimeout', 'queueMicrotask']);
+  requireApis(['AbortController'], "use connectSql from 'quorlite/client/sql', or load a polyfill");
   const nodes = [...new Set((typeof urls === 'string' ? [urls] : urls).map(nodeUrl))];
   if (nodes.length === 0) throw badRequest('connect() needs at least one URL');
   checkNames(options, OPTIONS, '');

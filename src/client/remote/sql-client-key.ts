@@ -5,6 +5,7 @@
 import { hexOf } from '../../util/hex.ts';
 import { SLOWEST_BYTES_PER_MS } from '../../util/slow-transfer.ts';
 import { SHORT_KEY_RETRY_MS, shortKey } from '../../wire/short-key.ts';
+import { fillRandom } from '../web-apis.ts';
 
 const RANDOM_BYTES = 16;
 /** The slowest link can send this twice while a short key's record is sure to be kept. */
@@ -43,5 +44,5 @@ export class WriteKey {
 }
 
 function randomText(): string {
-  return hexOf(crypto.getRandomValues(new Uint8Array(RANDOM_BYTES)));
+  return hexOf(fillRandom(new Uint8Array(RANDOM_BYTES)));
 }

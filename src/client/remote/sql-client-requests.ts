@@ -25,6 +25,7 @@ import {
   withSqliteDetails,
 } from './retry-policy.ts';
 import type { WriteKey } from './sql-client-key.ts';
+import { AttemptTimer } from './sql-client-timer.ts';
 import { holderChanged, type IssuedToken, lacksRight, TokenSource } from './token-source.ts';
 import { webClock } from './web-clock.ts';
 
@@ -47,8 +48,6 @@ export interface ResponseBody {
 const DECIDED =
   /^(SQL_|NO_ROWS|TOO_MANY|EXPECTATION|CONFLICT|MIGRATION|TRANSACTION|RESULT_|IDEMPOTENCY)/;
 
-/** Status requests per default timeout, while a write or an upload has no response. */
-const POLLS = 8;
 /** A transfer that has started over this often would never finish. */
 const MAX_SETBACKS = 3;
 
@@ -162,7 +161,6 @@ export class HttpExchange {
     if (token !== undefined) headers['authorization'] = bearerHeader(token);
     const sent = body && jsonText({ ...body, timeoutMs });
     const outcome = key ? 'unknown' : 'not-applied';
-    const finished = new AbortController();
     const bytes = sent?.length ?? 0;
     if (key) headers['idempotency-key'] = key.forAttempt(bytes, limits.timeoutMs);
     // `fetch` does not report the progress of an upload. It is presumed while its node responds.
@@ -173,45 +171,38 @@ export class HttpExchange {
       if (limits.waitForLongWrites && time.setbacks < MAX_SETBACKS)
         time.deadline = performance.now() + limits.timeoutMs;
     }
-    const poll = async (): Promise<void> => {
+    const poll = async (finished: AbortSignal | undefined): Promise<void> => {
       if (!key && !uploadsUntil) return;
-      const own = { signal: finished.signal, timeoutMs: limits.timeoutMs };
+      const own = { signal: finished, timeoutMs: limits.timeoutMs };
       const status = await this.#send({ path: '/v1/cluster', body: null, limits: own, key: null });
       if (status['longWrite']) time.deadline = performance.now() + limits.timeoutMs;
       else if (status['leader'] && performance.now() < uploadsUntil && this.#first === urlIndex)
         progressed();
     };
-    const timer = limits.waitForLongWrites
-      ? restartingTimer(time, limits.timeoutMs, finished.signal, poll)
-      : AbortSignal.timeout(Math.ceil(left));
-    const signal = limits.signal ? AbortSignal.any([limits.signal, timer]) : timer;
+    const timer = new AttemptTimer(limits, time, poll);
     const url = this.#options.urls[urlIndex]!;
     let response: Response;
     let text: string;
     try {
       const method = body ? 'POST' : 'GET';
-      response = await callFetch(
-        send,
-        url + path,
-        { method, headers, signal, body: sent },
-        outcome,
-      );
+      const init = { method, headers, body: sent, ...timer.init };
+      response = await timer.race(callFetch(send, url + path, init, outcome));
       uploadsUntil = 0;
       // After a refusal, only the next attempt's upload may restart the timeout again.
       if (!response.ok && hasProgressed) time.setbacks += MAX_SETBACKS - 1;
-      text = await (response.ok ? responseText(response, progressed) : response.text());
+      text = await timer.race(response.ok ? responseText(response, progressed) : response.text());
     } catch (cause) {
       if (cause instanceof QuorliteError) throw cause;
-      if (timer.aborted)
+      if (timer.isExpired)
         throw (hasProgressed || uploadsUntil ? slowTransfer : timedOut)(outcome, cause);
       time.isCut = hasProgressed;
       if (hasProgressed) time.setbacks++;
       throw (
-        (await corsError(url, send, outcome)) ??
+        (await timer.race(corsError(url, send, outcome)).catch(() => null)) ??
         new QuorliteError('NO_QUORUM', `${url}: ${describe(cause)}`, { outcome, cause })
       );
     } finally {
-      finished.abort();
+      timer.finish();
     }
     time.isCut = false;
     const parsed = parse(text);
@@ -223,23 +214,6 @@ export class HttpExchange {
     const { code, detail, hint } = await explainResponse(response, url);
     throw new QuorliteError(code, detail, { hint, outcome: 'unknown' });
   }
-}
-
-/** A signal that aborts after the deadline, which `poll` and others may postpone. */
-function restartingTimer(
-  time: CallTime,
-  timeoutMs: number,
-  finished: AbortSignal,
-  poll: () => Promise<void>,
-): AbortSignal {
-  const expired = new AbortController();
-  const timer = setInterval(() => {
-    // The delay lets the node's more precise error arrive first.
-    if (performance.now() > time.deadline + timeoutMs / POLLS / 2) expired.abort();
-    else poll().catch(() => {});
-  }, timeoutMs / POLLS);
-  finished.addEventListener('abort', () => clearInterval(timer));
-  return expired.signal;
 }
 
 function refusedInDoubt(cause: QuorliteError): QuorliteError {

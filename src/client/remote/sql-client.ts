@@ -27,6 +27,7 @@ import { Dates } from '../dates.ts';
 import type { CallLimits, Driver, DriverQuery, DriverResult } from '../driver.ts';
 import { createReads } from '../reads.ts';
 import { toExecuteResult, wantsArrays } from '../results.ts';
+import { requireApis } from '../web-apis.ts';
 import {
   columnsFromJson,
   jsonParams,
@@ -84,6 +85,7 @@ export function connectSql(
   urls: string | readonly string[],
   options: SqlClientOptions = {},
 ): SqlClient {
+  requireApis(['URL', 'performance.now', 'setTimeout', 'setInterval']);
   const { token, integers = 'auto', timeoutMs, fetch } = options;
   const nodes = (typeof urls === 'string' ? [urls] : urls).map((url) =>
     withoutCredentials(url).replace(/\/+$/, ''),

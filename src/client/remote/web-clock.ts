@@ -1,4 +1,6 @@
 /** Clock, timers and randomness from web APIs, which all runtimes have. */
+
+import { fillRandom } from '../web-apis.ts';
 import type { ClientClock } from './runtime.ts';
 
 export function webClock(): ClientClock {
@@ -9,11 +11,7 @@ export function webClock(): ClientClock {
       cancel: (timer) => clearTimeout(timer as number),
       soon: createSoon(),
     },
-    entropy: {
-      fill(out) {
-        crypto.getRandomValues(out as Uint8Array<ArrayBuffer>);
-      },
-    },
+    entropy: { fill: fillRandom },
   };
 }
 

@@ -10,6 +10,7 @@ import { checkOptions } from '../call-options.ts';
 import type { Client } from '../contract.ts';
 import type { Driver, DriverQuery } from '../driver.ts';
 import { remoteClient } from '../remote/remote-client.ts';
+import { requireApis } from '../web-apis.ts';
 import { type Address, parseAddress } from './address.ts';
 import { OPTIONS, type RqliteOptions } from './options.ts';
 import type { Rqlite } from './rqlite.ts';
@@ -64,6 +65,7 @@ function driverOf(address: Address, options: RqliteOptions): Driver {
     ...[given, limits]: Parameters<Driver['stream']>
   ): ReturnType<Rqlite['query']> {
     if (given.call || given.tables) refuse();
+    requireApis(['structuredClone']);
     const query: DriverQuery = { ...given, params: structuredClone(toSqlParams(given.params)) };
     return (await load()).query(query, limits);
   }

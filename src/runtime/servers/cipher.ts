@@ -1,13 +1,36 @@
 /** AES-256-GCM from `node:crypto`, for Node.js, Deno and Bun. */
-import { createCipheriv, createDecipheriv, createSecretKey } from 'node:crypto';
+import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject } from 'node:crypto';
 import type { CipherKey, EncryptOnce } from '../../storage/encryption/contract.ts';
+import { QuorliteError } from '../../util/error.ts';
 
+const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 const OPTIONS = { authTagLength: TAG_BYTES };
 
-/** The `Cipher` of the server runtimes. */
+let isSupported = false;
+
+/** Older versions of Deno have these functions, but reject a key object. */
+function requireSupport(key: KeyObject): void {
+  if (isSupported) return;
+  try {
+    createCipheriv('aes-256-gcm', key, new Uint8Array(NONCE_BYTES), OPTIONS).final();
+  } catch (cause) {
+    throw new QuorliteError(
+      'NOT_SUPPORTED',
+      'this runtime lacks the cipher for encryption at rest',
+      {
+        hint: 'use Node.js, Bun, or Deno 2.9 or later',
+        cause,
+      },
+    );
+  }
+  isSupported = true;
+}
+
+/** The `Cipher` of the server runtimes. Throws `NOT_SUPPORTED`. */
 export function nodeCipher(bytes: Uint8Array): CipherKey {
   const key = createSecretKey(bytes);
+  requireSupport(key);
   function prepare(nonce: Uint8Array): EncryptOnce {
     const cipher = createCipheriv('aes-256-gcm', key, nonce, OPTIONS);
     return (associated, plain, out) => {

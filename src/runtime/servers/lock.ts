@@ -29,6 +29,7 @@ import {
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { FileError } from '../../platform/files.ts';
+import { QuorliteError } from '../../util/error.ts';
 import { isPermitted } from '../../util/permissions.ts';
 import { type Kernel, loadKernel, openExclusive } from './lock-bun-windows.ts';
 
@@ -53,7 +54,7 @@ const FLOCK_CONFLICT = 1;
 const NAME_CHARS = 'bun' in process.versions ? 106 : 107;
 
 interface DenoFile {
-  tryLockSync(exclusive: boolean): boolean;
+  tryLockSync?(exclusive: boolean): boolean;
   truncateSync(length: number): void;
   writeSync(bytes: Uint8Array): number;
   close(): void;
@@ -115,6 +116,7 @@ function lockOnDeno(path: string, deno: DenoFiles): FolderLock {
   const options = { read: true, write: true, create: true } as const;
   const file = deno.openSync(join(path, LOCK_FILE), options);
   try {
+    if (file.tryLockSync === undefined) throw cannotLock();
     if (!file.tryLockSync(true)) throw inUse(path);
     const server = process.platform === 'linux' && isPermitted('net') ? listenFor(path) : null;
     // Writes through the locking handle, because Windows allows no other.
@@ -130,6 +132,12 @@ function lockOnDeno(path: string, deno: DenoFiles): FolderLock {
     file.close();
     throw error;
   }
+}
+
+function cannotLock(): QuorliteError {
+  return new QuorliteError('NOT_SUPPORTED', 'this version of Deno cannot lock a data directory', {
+    hint: "upgrade to Deno 2.9 or later, or start the node with storage: 'memory'",
+  });
 }
 
 function lockOnLinux(path: string): FolderLock {

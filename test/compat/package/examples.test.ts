@@ -28,6 +28,7 @@ import {
   launchChromium,
   NO_CHROMIUM,
 } from '../../support/chromium.ts';
+import { DEPLOY_DENO, NO_DEPLOY_DENO } from '../../support/deploy-deno.ts';
 import { fencedBlocks } from '../../support/doc-blocks.ts';
 import { outputMismatch } from '../../support/expected-output.ts';
 import { eventually, freePorts } from '../../support/process-cluster.ts';
@@ -42,6 +43,7 @@ const INSTALLS = ciOrCampaign(IS_NEWEST, true);
 const INSTALL = 'npm install /path/to/quorlite.tgz';
 const LINKS = {
   quorlite: '.',
+  '.bin/quorlite': 'dist/node/quorlite.js',
   hono: 'node_modules/hono',
   '@hono': 'node_modules/@hono',
   'drizzle-orm': 'node_modules/drizzle-orm',
@@ -181,6 +183,28 @@ for (const runtime of ['bun', 'deno'] as const) {
     ]);
   });
 }
+
+test.skipIf(NO_DEPLOY_DENO)(`deno-deploy-replica ${NO_DEPLOY_DENO}`, { timeout }, async () => {
+  const example = await openExample('deno-deploy-replica');
+  const [install, serve] = example.blocks[0]!.split('\n');
+  await example.shell(install!);
+  const cluster = example.start(serve!);
+  await expect.poll(() => cluster.output).toMatch(/\bready\b/);
+  const [createTable, run] = example.blocks[1]!.split('\n');
+  await example.shell(createTable!);
+  const start = `env ${run!.replace('deno run', `${DEPLOY_DENO} run`)}`;
+  const app = example.start(start);
+  await app.listening();
+  await example.check(example.blocks[2]!);
+  expect(await app.stop('SIGINT'), app.output).toBe(0);
+
+  // A new instance downloads the data, and then reads it without the cluster.
+  await example.start(start).listening();
+  const notes = async () => (await fetch(`${example.url(3000)}/notes`)).json();
+  expect(await notes()).toEqual([{ id: 1, text: 'hello' }]);
+  await cluster.stop('SIGKILL');
+  expect(await notes()).toEqual([{ id: 1, text: 'hello' }]);
+});
 
 test('worker-per-tenant', { timeout }, async () => {
   const example = await openExample('worker-per-tenant');

@@ -21,6 +21,7 @@ export class ReplicaDirectory {
       this.path = mkdtempSync(join(temporaryDirectory(), PREFIX));
       this.#lock = lockFolder(this.path);
     } catch (error) {
+      if (error instanceof QuorliteError && error.code === 'NOT_SUPPORTED') throw error;
       throw new QuorliteError(
         'STORAGE_FAILED',
         `the local copy of a database cannot be stored: ${(error as Error).message}`,
