@@ -24,6 +24,7 @@ import {
   withOutcome,
   withSqliteDetails,
 } from './retry-policy.ts';
+import type { ClientClock } from './runtime.ts';
 import type { WriteKey } from './sql-client-key.ts';
 import { AttemptTimer } from './sql-client-timer.ts';
 import { holderChanged, type IssuedToken, lacksRight, TokenSource } from './token-source.ts';
@@ -73,7 +74,7 @@ export class HttpExchange {
   constructor(options: HttpOptions) {
     const { token } = options;
     this.#options = options;
-    this.#token = typeof token === 'function' ? new TokenSource(token, webClock()) : token;
+    this.#token = typeof token === 'function' ? new TokenSource(token, backoffClock()) : token;
   }
 
   async json<T>(call: HttpCall, read: (parsed: ResponseBody) => T): Promise<T> {
@@ -214,6 +215,11 @@ export class HttpExchange {
     const { code, detail, hint } = await explainResponse(response, url);
     throw new QuorliteError(code, detail, { hint, outcome: 'unknown' });
   }
+}
+
+/** Backoff needs no secure randomness, so reads work on a runtime without `crypto`. */
+function backoffClock(): ClientClock {
+  return { ...webClock(), entropy: { fill: (out) => out.fill(Math.random() * 256) } };
 }
 
 function refusedInDoubt(cause: QuorliteError): QuorliteError {

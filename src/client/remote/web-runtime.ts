@@ -1,5 +1,6 @@
 /** The runtime of remote clients in browsers, Deno, Bun, workers and Node. */
 import { webCodec } from '../../flow/web-codec.ts';
+import { requireApis } from '../web-apis.ts';
 import type { ClientRuntime } from './runtime.ts';
 import { webClock } from './web-clock.ts';
 import { createWebDialer } from './web-dialer.ts';
@@ -13,6 +14,7 @@ export interface WebRuntimeOptions {
 }
 
 export function webRuntime(options: WebRuntimeOptions): ClientRuntime {
+  requireApis(['crypto.getRandomValues']);
   const { webSocket, fetch = globalThis.fetch } = options;
   const clock = webClock();
   return { ...clock, codec: webCodec, dial: createWebDialer({ webSocket, fetch, ...clock }) };

@@ -31,6 +31,7 @@ export function connectRqlite(
   urls: string | readonly string[],
   options: RqliteOptions = {},
 ): Client {
+  requireApis(['URL']);
   checkOptions('an rqlite client', options, [...OPTIONS, 'fetch']);
   const { fetch: _, ...shared } = options;
   const address = parseAddress([urls].flat());

@@ -169,6 +169,7 @@ function lockedFolder(resolved: ResolvedConfig): FileFolder {
     folder.lock();
     return folder;
   } catch (error) {
+    if (error instanceof FileError && error.cause instanceof QuorliteError) throw error.cause;
     // A locked directory is a configuration error, not a storage failure.
     if (error instanceof FileError && error.kind === 'locked') {
       throw new QuorliteError('CONFIG_INVALID', error.message, { cause: error });

@@ -20,7 +20,8 @@ async function run(body: string): Promise<unknown> {
   writeFileSync(
     join(cwd, 'main.js'),
     `async function main() { ${body} }
-    console.log(JSON.stringify(await main().catch(({ code, message }) => ({ code, message }))));`,
+    console.log(JSON.stringify(await main().catch(({ code, message }) => ({ code, message }))));
+    Deno.exit(0);`,
   );
   const env = { ...process.env, DENO_NO_UPDATE_CHECK: '1', DENO_DIR: join(cwd, 'cache') };
   const { stdout } = await promisify(execFile)(DEPLOY_DENO, ['run', '-A', 'main.js'], { cwd, env });
@@ -32,7 +33,7 @@ describe.skipIf(NO_DEPLOY_DENO)(`Deno 2.5.0 ${NO_DEPLOY_DENO}`, { timeout: 120_0
 
   test('both clients write, and a replica in memory follows with a token', async () => {
     const secretApi = 'a secret of sixteen characters';
-    const { urls, dispose } = await startBuiltCluster([{ secretApi }]);
+    const { urls, dispose } = await startBuiltCluster([{ secretApi, storage: 'memory' }]);
     onTestFinished(dispose);
     const found = await run(`
       const { startNode } = await import('quorlite');

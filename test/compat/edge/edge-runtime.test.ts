@@ -10,7 +10,7 @@ import type { RunningNode } from '../../../src/runtime/servers/running-node.ts';
 import { ROOT } from '../../support/source.ts';
 
 interface Sandbox {
-  evaluate(code: string): Promise<string>;
+  evaluate(code: string): unknown;
 }
 
 const { EdgeRuntime }: { EdgeRuntime: new () => Sandbox } = createRequire(import.meta.url)(
@@ -74,7 +74,7 @@ async function run(
     const db = ${CLIENTS[client]};
     try { ${body} } finally { await db.close(); }
   })().catch(({ code, outcome, message }) => ({ code, outcome, message })).then(JSON.stringify)`);
-  return JSON.parse(json);
+  return JSON.parse(json as string);
 }
 
 /** A server that never finishes a response. Below `/body`, it starts one. */
@@ -119,6 +119,13 @@ describe.each([[[]], [['AbortController', 'AbortSignal']]])('connectSql without 
     expect(await failure).toMatchObject({ code: 'ABORTED', outcome: 'unknown' });
     if (missing.length === 0) await cancelled;
   });
+});
+
+test('connectSql reads without crypto, also after a token was refused', async () => {
+  const read = `
+    const tokens = ['a wrong token', token];
+    return await quorlite.connectSql(url, { token: () => tokens.shift() }).queryValue('SELECT 42');`;
+  expect(await run(sandboxWithout(['crypto']), 'connectSql', read)).toBe(42);
 });
 
 test.each<[string, ClientName[]]>([

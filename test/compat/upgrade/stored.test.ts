@@ -465,12 +465,13 @@ describe('sequences, moves, encryption and mirrors of release 0.5', { timeout: 1
   });
 
   test('an interrupted change of the key finishes', async () => {
-    const [client] = await startOn(join(folder, 'rotating'), {
+    const [client, urls] = await startOn(join(folder, 'rotating'), {
       encryptionKey: expected.keys.current,
       previousEncryptionKeys: [expected.keys.old],
     });
     await expectOrders(client, expected.rotating);
-    await client.cluster.compact();
+    const compact = [MAIN, 'compact', '--skip-vacuum', '--token', SECRET_API, urls[0]!];
+    await promisify(execFile)(process.execPath, compact);
     expect((await client.status()).encryption).toMatchObject({ changing: false, oldKeyBytes: 0 });
   });
 
