@@ -1,11 +1,14 @@
 /** The server runtimes installed on this machine, and the commands that run them. */
 import { existsSync, mkdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { delimiter, join } from 'node:path';
 import { MAIN } from './process-cluster.ts';
 import { ROOT } from './source.ts';
 
 const MODULES = join(ROOT, 'test', 'runtimes', 'node_modules');
+
+/** A `PATH` with Node.js 24 first, because Wrangler does not run on Node.js 20. */
+export const WRANGLER_PATH: string = [join(MODULES, '.bin'), process.env['PATH']].join(delimiter);
 
 /** A runtime and the command line that runs a script on it. */
 export interface ServerRuntime {

@@ -32,7 +32,7 @@ import { DEPLOY_DENO, NO_DEPLOY_DENO } from '../../support/deploy-deno.ts';
 import { fencedBlocks } from '../../support/doc-blocks.ts';
 import { outputMismatch } from '../../support/expected-output.ts';
 import { eventually, freePorts } from '../../support/process-cluster.ts';
-import { serverRuntime } from '../../support/runtimes.ts';
+import { serverRuntime, WRANGLER_PATH } from '../../support/runtimes.ts';
 import { ROOT } from '../../support/source.ts';
 
 const exec = promisify(execFile);
@@ -85,8 +85,8 @@ class App {
   readonly #child: ChildProcess;
   readonly #exit: Promise<number | null>;
 
-  constructor(command: string, cwd: string) {
-    this.#child = spawn('sh', ['-c', `exec ${command}`], { cwd, env, detached: true });
+  constructor(command: string, options: { cwd: string; env: NodeJS.ProcessEnv }) {
+    this.#child = spawn('sh', ['-c', `exec ${command}`], { ...options, detached: true });
     this.#exit = new Promise((resolve) => this.#child.once('exit', resolve));
     for (const stream of [this.#child.stdout!, this.#child.stderr!]) {
       stream.on('data', (chunk) => (this.output += chunk));
@@ -130,7 +130,7 @@ async function expectNewestVersions(cwd: string): Promise<void> {
   expect(stdout, "widen the ranges in the example's package.json").toBe('');
 }
 
-async function openExample(name: string) {
+async function openExample(name: string, PATH: string = env.PATH) {
   const cwd = join(scratch, 'package/examples', name);
   if (IS_NEWEST) onTestFinished(() => expectNewestVersions(cwd));
   else if (INSTALLS) pinOldestVersions(cwd);
@@ -141,12 +141,13 @@ async function openExample(name: string) {
   for (const file of readdirSync(cwd).filter((one) => /\.[jt]sx?$/.test(one))) {
     writeFileSync(join(cwd, file), withPorts(readFileSync(join(cwd, file), 'utf8')));
   }
-  const shell = async (code: string) => (await exec('sh', ['-ec', code], { cwd, env })).stdout;
+  const options = { cwd, env: { ...env, PATH } };
+  const shell = async (code: string) => (await exec('sh', ['-ec', code], options)).stdout;
   return {
     blocks: fencedBlocks(`examples/${name}/README.md`).map(({ code }) =>
       withPorts(code).replace(INSTALL, INSTALLS ? `npm install ${tarball}` : 'true'),
     ),
-    start: (command: string) => new App(command, cwd),
+    start: (command: string) => new App(command, options),
     url: (port: number) => withPorts(`http://127.0.0.1:${port}`),
     shell,
     /** The top-level names that `git add .` would add. */
@@ -207,7 +208,7 @@ test.skipIf(NO_DEPLOY_DENO)(`deno-deploy-replica ${NO_DEPLOY_DENO}`, { timeout }
 });
 
 test('worker-per-tenant', { timeout }, async () => {
-  const example = await openExample('worker-per-tenant');
+  const example = await openExample('worker-per-tenant', WRANGLER_PATH);
   const commands = example.blocks[0]!.split('\n');
   await example.shell(commands.slice(0, -1).join('\n'));
   const app = example.start(commands.at(-1)!);
