@@ -11,7 +11,9 @@ import { ROOT } from '../support/source.ts';
 import { MISSING_MINIFLARE, MiniflareWorker } from './miniflare-kit.ts';
 
 const SECONDS = 1000;
-const blocks = fencedBlocks('docs/guides/workers.md');
+const blocks = ['docs/guides/workers.md', 'docs/migrating-from-d1.md'].flatMap((page) =>
+  fencedBlocks(page),
+);
 
 /** The one block of the guide that has `part` in it. */
 function blockWith(part: string): string {
@@ -39,8 +41,9 @@ describe.skipIf(MISSING_MINIFLARE !== '')(`miniflare ${MISSING_MINIFLARE}`, () =
   });
 
   test.each([
-    ['a client in a Worker', 'connect(env.QUORLITE, { token', 'QuorliteNode', '/', /^1 hits$/],
-    ['a database for each user', 'name: user', 'QuorliteNode', '/ada', /^visit 1 of \/ada$/],
+    ['a client in a Worker', 'INTO hit', 'QuorliteNode', '/', /^1 hits$/],
+    ['a database for each user', 'name: user', 'Tenant', '/ada', /^visit 1 of \/ada$/],
+    ['the D1 adapter', 'd1(client).prepare', 'QuorliteNode', '/', /^\{"name":"ADA"\}$/],
     ['the HTTP API in Hono', 'api.fetch(', 'QuorliteNode', '/db/v1/version', /"workerd"/],
     ['a node in an object', 'sqlite_version()', 'QuorliteNode', '/', /^\{"version":"3\./],
     ['an object of the second engine', 'engine: sqljs', 'MyNode', '/v1/version', /"sqljs\//],

@@ -48,6 +48,8 @@ const WASM = [
 const PACKAGE = {
   'quorlite/worker': join(ROOT, 'src/exports/worker.ts'),
   'quorlite/backup': join(ROOT, 'src/exports/backup.ts'),
+  'quorlite/d1': join(ROOT, 'src/exports/d1.ts'),
+  'quorlite/drizzle': join(ROOT, 'src/exports/drizzle.ts'),
   'quorlite/sqljs': join(ROOT, 'src/exports/sqljs-modules.ts'),
 };
 
@@ -101,6 +103,7 @@ async function bundleScript(contents: string): Promise<Uint8Array> {
     target: 'es2023',
     conditions: ['workerd'],
     alias: PACKAGE,
+    loader: { '.sql': 'text' },
     external: ['cloudflare:*'],
     logLevel: 'error',
     plugins: [

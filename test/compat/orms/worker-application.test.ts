@@ -3,7 +3,7 @@
 import { execFile } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { delimiter, dirname, join } from 'node:path';
+import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import { migrate } from '../../../src/adapters/drizzle/migrator.ts';
@@ -13,6 +13,7 @@ import { fencedBlocks } from '../../support/doc-blocks.ts';
 import { samples, writeFiles } from '../../support/doc-samples.ts';
 import { MINIFLARE, MODULES, useProject } from '../../support/orm-cluster.ts';
 import { freePorts, patientClient } from '../../support/process-cluster.ts';
+import { WRANGLER_PATH } from '../../support/runtimes.ts';
 import { ROOT } from '../../support/source.ts';
 
 const GUIDE = 'docs/guides/workers.md';
@@ -51,16 +52,16 @@ test.skipIf(!existsSync(MINIFLARE)).each(ciOrCampaign(VERSIONS.slice(0, 1), VERS
     // A linked package would import the drizzle-orm of this repository, so it is copied.
     for (const part of ['package.json', 'dist'])
       cpSync(join(ROOT, part), join(modules, 'quorlite', part), { recursive: true });
-    writeFiles(folder, {
-      ...FILES,
-      'index.ts': FILES['index.ts']!.replace('quorlite/drizzle', entry),
-    });
+    let index = FILES['index.ts']!.replace('quorlite/drizzle', entry);
+    if (orm !== OWN)
+      index = index.replace(/1\.0: (.*)\nconst migration = .*/, '\nconst migration = $1;');
+    writeFiles(folder, { ...FILES, 'index.ts': index });
     const [port] = await freePorts(1);
     const url = `http://localhost:${port}`;
-    const bins = [kit, dirname(MINIFLARE), OWN].map((path) => join(path, '.bin'));
+    const bins = [kit, OWN].map((path) => join(path, '.bin'));
     const env = {
       ...process.env,
-      PATH: [dirname(process.execPath), ...bins, process.env['PATH']].join(delimiter),
+      PATH: [...bins, WRANGLER_PATH].join(delimiter),
       HOME: folder,
       WRANGLER_SEND_METRICS: 'false',
       CLOUDFLARE_CF_FETCH_ENABLED: 'false',
@@ -119,7 +120,20 @@ test.skipIf(!existsSync(MINIFLARE)).each(ciOrCampaign(VERSIONS.slice(0, 1), VERS
     const source = { migrationsFolder: join(folder, 'drizzle') };
     await addColumns('a: integer().default(1)');
     expect((await migrate({ $client }, source)).applied).toHaveLength(1);
+    cpSync(join(folder, 'drizzle'), join(folder, 'previous'), { recursive: true });
     await addColumns('a: integer().notNull().default(1)');
+
+    // The deployment has reached the Worker, but not the object. The old schema would accept this write.
+    const halfDeployed = `import previous from './previous/migrations.js';
+      ${index.replace('migrations = migrations', 'migrations = previous').replace('name: NAME', '$&, timeoutMs: 1500')}
+      app.onError(({ code, outcome, cause }, c) => c.json([code ?? cause.code, outcome ?? cause.outcome]));`;
+    writeFiles(folder, { 'index.ts': halfDeployed });
+    await deploy();
+    expect(await $client.queryValue('SELECT count(*) FROM __drizzle_migrations')).toBe(2);
+    // On a busy machine, the timeout can pass while a request is in flight.
+    await expect.poll(() => shell(commands('/notes -d'))).toBe('["NOT_READY","not-applied"]');
+
+    writeFiles(folder, { 'index.ts': index });
     await deploy();
     expect(await (await fetch(`${url}/notes`)).json()).toEqual([{ id: 1, text: 'Buy milk', a: 1 }]);
     expect(await $client.queryValue('SELECT count(*) FROM __drizzle_migrations')).toBe(3);
