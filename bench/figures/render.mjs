@@ -8,6 +8,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { chart } from './chart.mjs';
 import { CHARTS, COMPARISONS, headlines } from './comparisons.mjs';
+import { EDGE } from './edge.mjs';
 import { FEATURES } from './features.mjs';
 
 export const ROOT = join(import.meta.dirname, '../..');
@@ -81,7 +82,7 @@ function fill(path, regions) {
 export function render(results) {
   const warning = Object.values(results).some(({ quick }) => quick) ? [QUICK_WARNING] : [];
   const regions = { setup: [...warning, ...setups(results)] };
-  for (const [name, paragraphsOf] of Object.entries({ ...COMPARISONS, ...FEATURES })) {
+  for (const [name, paragraphsOf] of Object.entries({ ...COMPARISONS, ...FEATURES, ...EDGE })) {
     const commands = new Set();
     const paragraphs = ifMeasured(() => paragraphsOf(reader(results, commands)));
     const lines = [...commands].map((command) => `node bench/${command}`);

@@ -64,6 +64,10 @@ export const SECTIONS = {
   import: { seconds: 15, command: 'import.mjs --formats db --rows {500000|5000}' },
   restore: { seconds: 25, command: 'restore.mjs --encrypt --mib {128|8} --writes {2000|20}' },
   'durable-objects': { seconds: 25, command: 'worker-start.mjs --rounds {3|1}' },
+  edge: {
+    seconds: 170,
+    command: 'edge.mjs --rounds {3|1} --ms {800|50} --warm-ms {1500|50} --bill-seconds {65|6}',
+  },
   'large-statements': { seconds: 35, command: 'large-statements.mjs --rows {1000000|10000}' },
   'slow-link': { seconds: 20, command: 'network.mjs bulk --profile mobile --scale {0.3|0.03}' },
   vectors: {
