@@ -112,7 +112,7 @@ function isSyntaxError(error: unknown): boolean {
  * invalid options.
  *
  * @example
- * const DB = d1(connect(env.QUORLITE));
+ * const DB = d1(connect(env.QUORLITE, { shortLived: true }));
  * const user = await DB.prepare('SELECT * FROM users WHERE id = ?').bind(7).first();
  */
 export function d1(client: AnyClient, options: D1Options = {}): D1Database {
