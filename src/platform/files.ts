@@ -50,6 +50,8 @@ export interface FileFolder {
   exists(name: string): boolean;
   rename(from: string, to: string): void;
   remove(name: string): void;
+  /** Replaces a file's bytes atomically and durably, without a temporary file. Returns false if it cannot, and changes nothing then. */
+  overwrite?(name: string, bytes: Uint8Array): boolean;
   /** Free space in bytes. Null or absent if unknown. */
   freeBytes?(): number | null;
   /** Makes creations, renames and removals durable. */

@@ -47,6 +47,7 @@ export function readWhole(folder: FileFolder, name: string, limit: number): Uint
  * holds the old bytes or the new ones.
  */
 export function replaceFile(folder: FileFolder, name: string, bytes: Uint8Array): void {
+  if (folder.overwrite?.(name, bytes)) return;
   folder.rename(writeTemporary(folder, name, bytes), name);
   folder.syncFolder();
 }

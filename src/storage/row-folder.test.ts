@@ -6,6 +6,7 @@ import { testSnapshotStore } from '../../test/support/conformance/snapshot-store
 import { RowDatabase } from '../../test/support/row-storage.ts';
 import type { FileFolder } from '../platform/files.ts';
 import { createSnapshotStore } from './checkpoint/snapshot-store.ts';
+import { readWhole, replaceFile } from './file-io.ts';
 import { createIdentityStore } from './identity.ts';
 import { ROW_CHUNK_BYTES } from './limits.ts';
 import { createMemoryFolder } from './memory-folder.ts';
@@ -107,4 +108,18 @@ describe('folder in rows', () => {
       expect.objectContaining({ kind: 'not-found' }),
     );
   });
+});
+
+test('a replaced file has exactly the new bytes, and an open handle keeps the old ones', () => {
+  const rows = new RowDatabase();
+  const folder = openRowFolder(rows);
+  for (const [at, size] of [9, 20, 3, 0, 5, ROW_CHUNK_BYTES + 1, 7].entries()) {
+    const bytes = new Uint8Array(size).fill(at);
+    replaceFile(folder, 'a', bytes);
+    expect(readWhole(folder, 'a', size)).toEqual(bytes);
+    expect(readWhole(openRowFolder(rows), 'a', size)).toEqual(bytes);
+  }
+  const handle = folder.open('a', { create: false });
+  replaceFile(folder, 'a', new Uint8Array(2));
+  expect(handle.size()).toBe(7);
 });

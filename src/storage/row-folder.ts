@@ -83,6 +83,16 @@ class RowFolder implements FileFolder {
     if (file.opens === 0) this.#rows.cutChunks(file.id, 0);
   }
 
+  /** A file of one chunk takes one statement. Going through a temporary file writes five billed rows. */
+  overwrite(name: string, bytes: Uint8Array): boolean {
+    const file = this.#files.get(name);
+    if (file === undefined || file.opens > 0) return false;
+    if (bytes.length === 0 || Math.max(file.size, bytes.length) > ROW_CHUNK_BYTES) return false;
+    this.#rows.put(file.id, 0, bytes);
+    file.size = bytes.length;
+    return true;
+  }
+
   syncFolder(): void {}
 
   lock(): void {

@@ -8,7 +8,7 @@ const INSERT = `INSERT INTO t (v) VALUES ('${'x'.repeat(100)}')`;
 const WRITES = 300;
 
 test.skipIf(MISSING_WORKERD !== '')(
-  `a lone write costs little more than one row, and a wake about ten ${MISSING_WORKERD}`,
+  `a lone write costs little more than one row, and one that wakes the object five ${MISSING_WORKERD}`,
   async () => {
     const worker = await WorkerdProcess.create({
       entry: 'test/support/billed-worker.ts',
@@ -28,9 +28,15 @@ test.skipIf(MISSING_WORKERD !== '')(
       await expect.poll(bill).toMatchObject({ isAwake: false });
       return (await bill()).rows;
     }
-    const created = await run('CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)', 1);
-    const woken = await run(INSERT, 1);
-    expect(woken - created).toBeLessThanOrEqual(12);
+    let woken = await run('CREATE TABLE t (id INTEGER PRIMARY KEY, v TEXT)', 1);
+    const wakes: number[] = [];
+    while (wakes.length < 2) {
+      const before = woken;
+      woken = await run(INSERT, 1);
+      wakes.push(woken - before);
+    }
+    // The first checkpoint of the new database may fall into one of them.
+    expect(Math.min(...wakes)).toBeLessThanOrEqual(5);
     const perWrite = ((await run(INSERT, WRITES)) - woken) / WRITES;
     expect(perWrite).toBeGreaterThan(1);
     expect(perWrite).toBeLessThan(1.4);

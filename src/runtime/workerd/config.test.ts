@@ -21,6 +21,11 @@ test('a standalone database needs no configuration', () => {
   });
 });
 
+test('timed checkpoints are rare, because their rows are billed', () => {
+  expect(resolveObjectConfig({}, 1).checkpoint.ms).toBe(600_000);
+  expect(resolveObjectConfig({ checkpoint: { ms: 5000 } }, 1).checkpoint.ms).toBe(5000);
+});
+
 test("a node's URL must have the path of its object", () => {
   const nodes = { 1: 'https://db.example.com', 2: 'https://other.example.com' };
   expect(() => resolveObjectConfig({ ...SECRETS, nodes }, 1)).toThrow(

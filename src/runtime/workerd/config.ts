@@ -49,6 +49,8 @@ export const MESSAGE_BYTES: number = 32 * MIB - 1024;
 
 /** Log bytes between checkpoints. All of them are held in memory. */
 const CHECKPOINT_BYTES = 2 * MIB;
+/** A checkpoint writes about ten billed rows. One per minute would cost more than the writes of a quiet database. */
+const CHECKPOINT_MS = 600_000;
 
 /**
  * A standalone database holds no elections. Its election timeout only bounds a read step, to a
@@ -141,7 +143,7 @@ function withObjectDefaults(config: NodeConfig): NodeConfig {
     ...config,
     listen: false,
     limits: { ...WORKER_LIMITS, ...config.limits },
-    checkpoint: { bytes: CHECKPOINT_BYTES, ...config.checkpoint },
+    checkpoint: { bytes: CHECKPOINT_BYTES, ms: CHECKPOINT_MS, ...config.checkpoint },
     logFormat: config.logFormat ?? 'json',
   };
 }

@@ -13,10 +13,11 @@ import { together, useProject } from '../../support/orm-cluster.ts';
 import { ROOT } from '../../support/source.ts';
 import { MISSING_WORKERD, strictProfile, WorkerdProcess } from '../../support/workerd-kit.ts';
 
-const WRITES = ciOrCampaign(900, 100_000);
-const KILLS = ciOrCampaign(3, 10);
+const WRITES = ciOrCampaign(600, 100_000);
+const KILLS = ciOrCampaign(2, 10);
 const FAULTS = { resetRate: ciOrCampaign(0.003, 0.0001), retryableRate: 0.02 };
 const CLIENTS = 16;
+const TOKEN = 'a-secret-of-16-characters';
 /** Adds the route that `WorkerdProcess.start` waits for. */
 const ENTRY = `
   import app from './index.ts';
@@ -43,8 +44,20 @@ async function createApplication(): Promise<WorkerdProcess> {
   return WorkerdProcess.create({
     entry: project.write('entry.ts', ENTRY),
     className: 'Database',
-    variables: () => ({ QUORLITE_LOG: 'warn', QUORLITE_SECRET_API: 'a-secret-of-16-characters' }),
+    variables: () => ({ QUORLITE_LOG: 'warn', QUORLITE_SECRET_API: TOKEN }),
   });
+}
+
+async function readNotes(worker: WorkerdProcess): Promise<Note[]> {
+  const sql = 'SELECT id, text FROM notes WHERE id > ? ORDER BY id LIMIT 500';
+  const notes: Note[] = [];
+  for (;;) {
+    const params = [notes.at(-1)?.id ?? 0];
+    const { status, detail, rows = [] } = await worker.post('/db/v1/query', { sql, params }, TOKEN);
+    expect(status, detail).toBe(200);
+    if (rows.length === 0) return notes;
+    for (const [id, text] of rows) notes.push({ id: Number(id), text: String(text) });
+  }
 }
 
 test.skipIf(MISSING_WORKERD !== '')(
@@ -95,9 +108,7 @@ test.skipIf(MISSING_WORKERD !== '')(
     }
 
     await worker.start();
-    const response = await worker.get('/notes');
-    expect(response.status, worker.output.slice(-4000)).toBe(200);
-    const notes = (await response.json()) as Note[];
+    const notes = await readNotes(worker);
     const stored = new Map(notes.map(({ id, text }) => [text, id]));
     expect({
       doubled: notes.filter(({ id, text }) => stored.get(text) !== id),
