@@ -10,6 +10,7 @@ import type {
   ObjectNamespace,
   ObjectStorage,
 } from '../../src/runtime/workerd/contract.ts';
+import { databaseOf } from '../../src/runtime/workerd/databases.ts';
 import { SLEEP_MS } from '../../src/runtime/workerd/hibernation.ts';
 import type { ObjectNode } from '../../src/runtime/workerd/object-server.ts';
 import { firstRow, numberOf } from '../../src/storage/row-storage.ts';
@@ -79,7 +80,7 @@ const worker: WorkerHandler = {
     const name = pathname.slice(1);
     if (name === 'livez') return new Response();
     if (request.method === 'GET')
-      return QUORLITE.get(QUORLITE.idFromName(name)).fetch(new Request('http://localhost/bill'));
+      return databaseOf(QUORLITE, name).fetch(new Request('http://localhost/bill'));
     const sql = await request.text();
     const db = connect(QUORLITE, { name, shortLived: search !== '?socket' });
     await (search === '?read' ? db.query(sql) : db.execute(sql));
