@@ -31,8 +31,8 @@ export const OBSERVERS: readonly Mutant[] = [
   {
     name: "a client's write goes on under the observer's session",
     file: 'src/observer/cluster-client.ts',
-    find: 'new ForwardedWrite(copyOperation(operation), session, done)',
-    put: 'new ForwardedWrite(copyOperation(operation), undefined, done)',
+    find: 'new ForwardedWrite(bytes, session,',
+    put: 'new ForwardedWrite(bytes, undefined,',
     runs: withObserver('retries'),
   },
   {
