@@ -14,6 +14,7 @@ import {
   withConcurrentTransactions,
 } from '../../../src/exports/prisma.ts';
 import { fencedBlocks } from '../../support/doc-blocks.ts';
+import { MockBinding } from '../../support/mock-binding.ts';
 import { barrier, MODULES, together, useProject } from '../../support/orm-cluster.ts';
 
 // biome-ignore lint/suspicious/noExplicitAny: the client and its types are generated while the tests run
@@ -358,7 +359,6 @@ test('a failure in a function that is not awaited rolls back, unless it is caugh
     `import { connect } from 'quorlite';
     import { PrismaQuorlite } from 'quorlite/prisma';
     import { PrismaClient } from './generated/client.ts';
-import { MockBinding } from '../../support/mock-binding.ts';
     process.on('unhandledRejection', () => {});
     const adapter = new PrismaQuorlite(() => connect('${project.cluster.urls[0]}'));
     const prisma = new PrismaClient({ adapter, transactionOptions: { maxWait: 25000, timeout: 25000 } });
