@@ -51,7 +51,7 @@ const ORIGIN = 'http://localhost';
  * ctx.waitUntil(db.close());
  */
 export function connect(
-  target: ObjectNamespace | ObjectStub | (() => Fetcher) | string | readonly string[],
+  target: ObjectNamespace | ObjectStub | (() => ObjectStub | Fetcher) | string | readonly string[],
   options: WorkerConnectOptions = {},
 ): Client {
   const { node = 1, name, shortLived = false, ...rest } = options;
