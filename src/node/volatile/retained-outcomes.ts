@@ -29,33 +29,37 @@ export class RetainedOutcomes {
    * The contiguous sequences from `#first`, which is nearly all of them. A map would triple the
    * cost of a write.
    */
-  readonly #run: Answer[];
+  #run: Answer[];
   #first: number;
-  readonly #others: Map<number, Answer>;
+  /** Created on demand, because each idempotency key has an instance of this class. */
+  #others: Map<number, Answer> | undefined;
 
   /** Copies `original` if it is given. */
   constructor(original?: RetainedOutcomes) {
     this.base = original?.base ?? 1;
     this.#run = original ? [...original.#run] : [];
     this.#first = original ? original.#first : 1;
-    this.#others = new Map(original ? original.#others : []);
+    if (original && original.#others !== undefined) this.#others = new Map(original.#others);
   }
 
   get(sequence: number): Answer | undefined {
     const at = sequence - this.#first;
-    return at >= 0 && at < this.#run.length ? this.#run[at] : this.#others.get(sequence);
+    return at >= 0 && at < this.#run.length ? this.#run[at] : this.#others?.get(sequence);
   }
 
   /** `sequence` must not have an outcome yet. */
   add(sequence: number, answer: Answer): void {
-    if (this.#run.length === 0) this.#first = sequence;
-    if (sequence === this.#first + this.#run.length) this.#run.push(answer);
-    else this.#others.set(sequence, answer);
+    if (this.#run.length === 0) {
+      this.#first = sequence;
+      // `push` would reserve memory for many more.
+      this.#run = [answer];
+    } else if (sequence === this.#first + this.#run.length) this.#run.push(answer);
+    else (this.#others ??= new Map()).set(sequence, answer);
   }
 
   *entries(): Generator<[number, Answer]> {
     for (const [at, answer] of this.#run.entries()) yield [this.#first + at, answer];
-    yield* this.#others;
+    yield* this.#others ?? [];
   }
 
   /** Discards the outcomes below `acknowledged`. */
@@ -64,26 +68,27 @@ export class RetainedOutcomes {
     const dropped = this.#run.splice(0, acknowledged - this.#first);
     this.#first += dropped.length;
     for (const answer of dropped) keeper.drop(answer);
+    this.base = acknowledged;
+    if (this.#others === undefined) return;
     if (acknowledged - base <= this.#others.size) {
       for (let sequence = base; sequence < acknowledged; sequence++) this.#drop(sequence, keeper);
     } else {
       for (const sequence of this.#others.keys())
         if (sequence < acknowledged) this.#drop(sequence, keeper);
     }
-    this.base = acknowledged;
   }
 
   #drop(sequence: number, keeper: Dropping): void {
-    const answer = this.#others.get(sequence);
+    const answer = this.#others?.get(sequence);
     if (answer === undefined) return;
-    this.#others.delete(sequence);
+    this.#others?.delete(sequence);
     keeper.drop(answer);
   }
 
   /** Serializes the outcomes for a snapshot. */
   write(out: ByteWriter): void {
     out.uint(this.base);
-    out.uint(this.#run.length + this.#others.size);
+    out.uint(this.#run.length + (this.#others?.size ?? 0));
     for (const [sequence, answer] of this.entries()) {
       out.uint(sequence);
       out.uint(typeof answer === 'number' ? answer : 0);
