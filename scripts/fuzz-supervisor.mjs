@@ -17,7 +17,7 @@ const HANG_MS = 60_000;
 const POLL_MS = 100;
 
 /** Preserves each module's `import.meta.url`, and stubs Vitest for the test kit. */
-const SOURCES = {
+export const SOURCES = {
   name: 'sources',
   setup({ onResolve, onLoad }) {
     onResolve({ filter: /^vitest$/ }, ({ path }) => ({ path, namespace: 'absent' }));

@@ -96,6 +96,7 @@ const TIERS = {
       mutants: ['scripts/proof.mjs'],
       fuzzing: ['scripts/fuzz.mjs', '--minutes', campaignMinutes()],
       soak: ['scripts/soak.mjs', '--minutes', campaignMinutes()],
+      traffic: ['scripts/traffic.mjs'],
     },
   },
 };
