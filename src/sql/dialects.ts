@@ -1,6 +1,6 @@
 /**
- * The rules that the SQL tokenizer can follow: SQLite's, and two approximations of them that decide the results of log
- * entries. Replicas of every release must agree on those results, so the two approximations must never change.
+ * The rules that the SQL tokenizer can follow: SQLite's, and the frozen ones that decide the results of log entries.
+ * Replicas of every release must agree on those results, so a frozen dialect must never change.
  */
 
 /** The kind of a token. A `word` is a keyword or a bare name; a `name` is in quotes or brackets. */
@@ -53,6 +53,15 @@ export const APPLY_DIALECT: Dialect = {
   unicodeSpace: 'everywhere',
   maxWordLength: 65_536,
   beforeTrigger: new Set(['EXPLAIN', 'CREATE', 'TEMP', 'TEMPORARY']),
+};
+
+/** Frozen: SQLite's rules as of feature level 6, with which the state machine finds and rewrites conflict clauses. */
+export const CLAUSE_DIALECT: Dialect = {
+  kinds: /* @__PURE__ */ kindsWith('?:@$#'),
+  isExact: true,
+  unicodeSpace: 'between statements',
+  maxWordLength: Infinity,
+  beforeTrigger: /* @__PURE__ */ new Set(['CREATE']),
 };
 
 /** Frozen: how the engine host reads a statement before SQLite compiles it. */

@@ -32,6 +32,11 @@ export class Inspector {
     return sql.slice(from, end);
   }
 
+  /** Whether SQLite compiled another text than the caller's. */
+  isRewritten(statement: Statement): boolean {
+    return (statement as CompiledStatement).text.rewritten !== null;
+  }
+
   /** The tables that the authorizer reports while `sql` is compiled. */
   authorized(sql: string): StatementTables {
     return this.#connection.instance.withoutLimits(() =>

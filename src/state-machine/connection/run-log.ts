@@ -30,7 +30,9 @@ import { refuseDanglingKeys } from '../database/savepoint.ts';
 import { firstTokens } from '../database/sql-text.ts';
 import type { SqlText } from '../database/statement-facts.ts';
 import { allowTemp, dropTemp } from '../database/temp-objects.ts';
-import { enforceScope, refusePartialTrigger } from '../scope/enforce.ts';
+import type { Evasion } from '../scope/conflict-clauses.ts';
+import { enforceScope } from '../scope/enforce.ts';
+import { refusePartialTrigger, runStrictly } from '../scope/strict-run.ts';
 import { rowBytes } from '../sessions/result-sizes.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { refuseIndexedLike } from './indexed-like.ts';
@@ -91,6 +93,8 @@ class LogRun {
   #cookie: number | null = null;
   /** Set by the first such statement that allows double-quoted strings. */
   #quoted: QuotedStrings | null = null;
+  /** Of the rows that the running statement has returned. */
+  #digest: Digest | undefined;
 
   constructor(context: CommandContext, log: LoggedStatements<SqlText>) {
     this.#context = context;
@@ -245,10 +249,12 @@ class LogRun {
   #run(statement: Statement): void {
     const context = this.#context;
     const log = this.#log;
-    const { writer, host, capture } = context;
+    const { writer, capture, scope } = context;
     const { text, counters } = log;
     const boundBytes = this.#bind(statement);
-    if (context.scope) enforceScope(writer, statement, context.scope, context.index, context.level);
+    const evasion = scope
+      ? enforceScope(writer, statement, scope, context.index, context.level)
+      : null;
     const written = text.written(statement, context.schema);
     capture?.before(statement, text.effect, context);
     const captured = capture?.count ?? 0;
@@ -258,33 +264,53 @@ class LogRun {
       writer.exec('RELEASE flush');
       writer.setCounters(BigInt(counters.lastInsertRowid), counters.changes, counters.totalChanges);
     }
-    host.wall = log.wallMs;
-    host.entropy.start(log.position);
-    forgetHistory(writer, log.position);
     const before = writer.totalChanges();
-    let digest: Digest | undefined;
     let failure: SqlError | null = null;
     try {
-      while (statement.step()) {
-        const row = statement.row();
-        writer.useFuel(rowBytes(row) * HOST_FUEL.byte);
-        (digest ??= new Digest(log.seed)).add(row);
-      }
+      if (evasion === null || evasion.clause === 'FAIL') this.#step(statement, boundBytes);
+      else this.#stepStrictly(evasion, statement, boundBytes);
     } catch (error) {
       if (!(error instanceof SqlError) || error.kind !== 'sql' || !log.hasOutcome) throw error;
       if ((error.code & 0xff) === SQLITE_CORRUPT) throw error;
       failure = error;
-    } finally {
-      statement.reset();
-      if (boundBytes > RETAINED_BYTES) statement.clearBindings();
     }
-    if (failure !== null && context.scope) refusePartialTrigger(writer, statement, context.scope);
+    if (failure !== null && evasion !== null) refusePartialTrigger(evasion, failure);
     const changes = writer.changes();
-    if (log.hasOutcome) this.#compare(failure, changes, digest?.value ?? 0);
+    if (log.hasOutcome) this.#compare(failure, changes, this.#digest?.value ?? 0);
     if (failure === null) capture?.after(written, writer.totalChanges() !== before);
     else capture?.afterFailure(failure, captured, written, changes);
     if (!statement.readonly) context.recordWrites(written);
     if (text.effect === 'none') context.schema++;
+  }
+
+  #stepStrictly(evasion: Evasion, given: Statement, boundBytes: number): void {
+    given.clearBindings();
+    this.#last = null;
+    this.#digest = undefined;
+    runStrictly(this.#context, evasion, (statement) => {
+      this.#context.input.at -= boundBytes;
+      this.#step(statement, this.#bind(statement));
+    });
+  }
+
+  /** Runs a bound statement to completion. */
+  #step(statement: Statement, boundBytes: number): void {
+    const { writer, host } = this.#context;
+    const log = this.#log;
+    host.wall = log.wallMs;
+    host.entropy.start(log.position);
+    forgetHistory(writer, log.position);
+    this.#digest = undefined;
+    try {
+      while (statement.step()) {
+        const row = statement.row();
+        writer.useFuel(rowBytes(row) * HOST_FUEL.byte);
+        (this.#digest ??= new Digest(log.seed)).add(row);
+      }
+    } finally {
+      statement.reset();
+      if (boundBytes > RETAINED_BYTES) statement.clearBindings();
+    }
   }
 
   /** Binds by number. Missing values are NULL. Returns the size of the values. */

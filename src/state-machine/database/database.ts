@@ -497,7 +497,8 @@ export class Database {
   /** Whether a failed command rolled back the transaction or left changed rows. */
   #leftChanges(before: number, error: unknown): boolean {
     const { writer } = this.#transaction;
-    const { undone, capture } = this.context;
+    const { undone, mustUndo, capture } = this.context;
+    if (mustUndo && !undone) return true;
     return (
       writer.autocommit() ||
       (!undone && (writer.totalChanges() !== before || capture?.forget(error) === false))

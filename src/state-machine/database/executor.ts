@@ -20,7 +20,9 @@ import * as Since from '../../wire/since.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { withWholeReals } from '../../wire/whole-reals.ts';
 import type { Capture } from '../capture/capture.ts';
+import type { Evasion } from '../scope/conflict-clauses.ts';
 import { enforceScope } from '../scope/enforce.ts';
+import { runStrictly } from '../scope/strict-run.ts';
 import { sequencePragmaOf } from '../sequences/pragmas.ts';
 import { Sequences } from '../sequences/sequences.ts';
 import { rowBytes } from '../sessions/result-sizes.ts';
@@ -113,6 +115,8 @@ export class CommandContext {
   mayDefer = false;
   /** Set when a failed command was rolled back to its savepoint. */
   undone = false;
+  /** Set when a failed statement may have left rows that SQLite has not counted. */
+  mustUndo = false;
   /**
    * Incremented whenever the schema may have changed. Invalidates cached facts about statements.
    */
@@ -208,6 +212,7 @@ export class CommandContext {
     this.sequences.start();
     this.#wholeReals = null;
     this.undone = false;
+    this.mustUndo = false;
     this.crashedPart = null;
     this.#hasWritten = false;
     if (this.#written.length > 0) this.#written = [];
@@ -237,21 +242,58 @@ export class CommandContext {
 
   /**
    * Runs a bound statement to completion and returns its result. `text` caches facts about the
-   * statement, and is null in a script. `boundBytes` is the size of the parameters.
+   * statement, and is null in a script. `boundBytes` is the size of the parameters, which end at `input.at`.
    */
   run(
     statement: Statement,
     text: SqlText | null,
     boundBytes: number,
     effect: Effect = text?.effect ?? 'none',
+    refs: RefReader | null = null,
   ): StatementResult {
-    const { writer, schema } = this;
     const pragma = sequencePragmaOf(statement);
     if (pragma !== null) return this.sequences.runPragma(pragma);
-    if (this.scope) enforceScope(writer, statement, this.scope, this.index, this.level);
+    if (this.scope) {
+      const evasion = enforceScope(this.writer, statement, this.scope, this.index, this.level);
+      // Here a failed statement is undone, even with OR FAIL.
+      if (evasion !== null && evasion.clause !== 'FAIL')
+        return this.#runStrictly(evasion, statement, text, boundBytes, effect, refs);
+    }
     this.beforeStatement?.();
+    return this.#runAllowed(statement, text, boundBytes, effect, null);
+  }
+
+  #runStrictly(
+    evasion: Evasion,
+    given: Statement,
+    text: SqlText | null,
+    boundBytes: number,
+    effect: Effect,
+    refs: RefReader | null,
+  ): StatementResult {
+    const { bytes, at } = this.input;
+    const shape = text?.shape(given);
+    const written = text === null ? writtenBy(given) : text.written(given, this.schema);
+    given.clearBindings();
+    return runStrictly(this, evasion, (statement, isRepeat) => {
+      if (shape) bindEncoded(statement, shape, new ByteReader(bytes, at - boundBytes), refs);
+      if (!isRepeat) this.beforeStatement?.();
+      return this.#runAllowed(statement, text, boundBytes, effect, written);
+    });
+  }
+
+  /** `tables` replaces the statement's own list of written tables. */
+  #runAllowed(
+    statement: Statement,
+    text: SqlText | null,
+    boundBytes: number,
+    effect: Effect,
+    tables: readonly string[] | null,
+  ): StatementResult {
+    const { writer, schema } = this;
     if (this.level >= Since.statementResults) writer.beginStatement();
-    const written = text === null ? writtenBy(statement) : text.written(statement, schema);
+    const written =
+      tables ?? (text === null ? writtenBy(statement) : text.written(statement, schema));
     if (this.level >= Since.safeRebuilds && !statement.readonly && !statement.explain)
       this.foreignKeys?.noteWrite(statement, written);
     const before = writer.totalChanges();
@@ -406,7 +448,7 @@ export function runBound(
   refs: RefReader,
 ): StatementResult {
   const bound = bindEncoded(statement, text.shape(statement), context.input, refs);
-  return context.run(statement, text, bound);
+  return context.run(statement, text, bound, text.effect, refs);
 }
 
 /** Compiles exactly one statement, or the substitute for an emulated PRAGMA. */

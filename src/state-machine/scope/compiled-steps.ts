@@ -21,7 +21,7 @@ export interface CompiledStep {
 }
 
 /** By extended result code. */
-const KINDS = new Map<unknown, Constraint['kind']>([
+export const CONSTRAINT_KINDS: ReadonlyMap<unknown, Constraint['kind']> = new Map([
   [275, 'check'],
   [1299, 'notNull'],
   [1555, 'unique'],
@@ -40,7 +40,7 @@ export function compiledSteps(inspector: Inspector, sql: string): CompiledStep[]
     const opcode = String(at.column(1));
     if (at.column(0) === 0) begin(/^-- TRIGGER (.*)/s.exec(`${at.column(5)}`)?.[1] ?? null, -1);
     const { trigger, position, opcodes, constraints } = steps.at(-1)!;
-    const kind = opcode.startsWith('Halt') ? KINDS.get(at.column(2)) : undefined;
+    const kind = opcode.startsWith('Halt') ? CONSTRAINT_KINDS.get(at.column(2)) : undefined;
     if (kind !== undefined && !checksGeneratedRowid(opcodes)) {
       const fails = at.column(3) === OE_FAIL;
       constraints.push({ kind, name: foldCase(`${at.column(5)}`), fails });

@@ -2,8 +2,8 @@
  * Finds out whether a write's conflict clause can evade a trigger. In SQLite, REPLACE deletes rows without their DELETE
  * triggers, and a write's clause overrides the conflict resolution of the statements in its triggers.
  *
- * The verdict depends on the statement and the schema, but not on rows or parameters. SQLite's compiler supplies the facts:
- * when the write is compiled with OR FAIL, the constraints that fail are those which its clause governs.
+ * This depends on the statement and the schema. SQLite's compiler supplies the facts: when the write is compiled with OR FAIL,
+ * the constraints that fail are those which its clause governs. `strict-run.ts` finds out whether a run does evade one.
  */
 import type { Inspector } from '../../../wasm/sqlite/inspector.ts';
 import { moduleOf } from '../../sql/full-text.ts';
@@ -12,8 +12,16 @@ import { unquoted } from '../../sql/tokenizer.ts';
 import { type CompiledStep, type Constraint, compiledSteps } from './compiled-steps.ts';
 import { type IsRequired, isNeverNull } from './never-null.ts';
 import {
+  inForm,
+  SKIP_DUPLICATES,
+  type StrictForm,
+  trapDuplicates,
+  upsertForm,
+} from './strict-form.ts';
+import {
   assignedBy,
   parseTrigger,
+  resolutionsIn,
   type Trigger,
   type TriggerWrite,
   type Words,
@@ -26,6 +34,13 @@ import {
 export interface Evasion {
   readonly clause: 'REPLACE' | 'IGNORE' | 'FAIL';
   readonly trigger: string;
+  /** The write as it was sent, and its strict form. */
+  readonly sql: string;
+  readonly strictSql: string;
+  /** False if FAIL in the schema can keep rows after a violated constraint. */
+  readonly failsAtomically: boolean;
+  /** The names of the constraints that only the write itself checks. */
+  readonly ownConstraints: ReadonlySet<string>;
 }
 
 interface Column {
@@ -56,15 +71,67 @@ export class ConflictClauses {
     });
   }
 
-  /** Throws `SqlError`. */
-  evasionBy(sql: string): Evasion | null {
+  /** `sql` is what SQLite compiled for the caller's text `given`. Throws `SqlError`. */
+  evasionBy(sql: string, given: string): Evasion | null {
     const head = this.#triggers.size === 0 ? null : writeHeadOf(sql);
     if (head === null || head.verb === 'delete') return null;
     // ABORT and ROLLBACK can only make a write fail as a whole.
     if (head.clause === 'abort' || head.clause === 'rollback') return null;
-    const trigger = head.clause ? this.#evadedByClause(sql, head) : this.#evadedByTable(sql, head);
-    const clause = (head.clause.toUpperCase() || 'REPLACE') as Evasion['clause'];
-    return trigger ? { clause, trigger: trigger.name } : null;
+    const byTable = head.clause === '' ? this.#evadedByTable(sql, head) : undefined;
+    if (head.clause === '' && byTable === undefined) return null;
+    const [own, ...steps] = compiledSteps(this.#inspector, withClause(sql, head, 'fail'));
+    const fired = this.#triggersOf(steps);
+    const direct = head.clause === 'replace' ? this.#evadedByReplace(head, own!, fired) : byTable;
+    const nested = head.clause === '' ? undefined : this.#evadedInSteps(sql, head, steps, fired);
+    const trigger = direct ?? nested;
+    if (trigger === undefined) return null;
+    const trap = nested === undefined ? this.#trapForm(sql, head) : undefined;
+    const ownConstraints = new Set(own!.constraints.map(({ name }) => name));
+    for (const { name } of steps.flatMap((step) => step.constraints)) ownConstraints.delete(name);
+    // The deletions of REPLACE can fire further triggers.
+    const reached = this.#triggersOf(compiledSteps(this.#inspector, sql));
+    return {
+      clause: (head.clause.toUpperCase() || 'REPLACE') as Evasion['clause'],
+      trigger: trigger.name,
+      sql: given,
+      strictSql: inForm(given, trap ?? this.#abortingForm(sql, head, fired)),
+      failsAtomically: !this.#resolutions(head, reached).includes('fail'),
+      ownConstraints,
+    };
+  }
+
+  /** For an INSERT that may resolve every conflict except those on its own keys. */
+  #trapForm(sql: string, { verb, table, clause }: WriteHead): StrictForm | undefined {
+    if (verb !== 'insert') return undefined;
+    const { name } = this.#columnsOf(table).findLast(({ isGenerated }) => !isGenerated)!;
+    return upsertForm(this.#inspector, sql, clause, trapDuplicates(name));
+  }
+
+  /** Without a clause, triggers resolve conflicts as they are written. That is only right where the write's clause agrees. */
+  #abortingForm(sql: string, head: WriteHead, fired: Trigger[]): StrictForm {
+    const agrees = this.#resolutions(head, fired).every(
+      (one) => one === 'abort' || one === head.clause,
+    );
+    const targets = fired.filter((one) => standsFor(head, one, fired)).flatMap((one) => one.steps);
+    const replacesAnyway = [head, ...targets].some(
+      (write) => write && this.#resolutions(write, []).includes('replace'),
+    );
+    const clause = agrees && !replacesAnyway ? '' : 'abort';
+    const skips = head.verb === 'insert' && head.clause === 'ignore';
+    const skipping = skips ? upsertForm(this.#inspector, sql, clause, SKIP_DUPLICATES) : undefined;
+    return skipping ?? { clause, upsert: '' };
+  }
+
+  /** The conflict resolutions in these triggers, in the tables that they write, and in the write's own table. */
+  #resolutions(head: WriteHead, triggers: Trigger[]): string[] {
+    const writes = triggers.flatMap(({ steps }) => steps.flatMap((write) => write ?? []));
+    const tables = new Set([head, ...writes].map(({ table }) => table));
+    const ofTables = [...tables].flatMap((table) => resolutionsIn(this.#tables.get(table) ?? ''));
+    return [...ofTables, ...writes.flatMap(({ clause }) => clause || [])];
+  }
+
+  #triggersOf(steps: CompiledStep[]): Trigger[] {
+    return [...new Set(steps.flatMap(({ trigger }) => this.#triggers.get(trigger) ?? []))];
   }
 
   /** For a write without a clause, whose table may have a key with ON CONFLICT REPLACE. */
@@ -81,12 +148,14 @@ export class ConflictClauses {
     return replaces ? skipped : undefined;
   }
 
-  #evadedByClause(sql: string, head: WriteHead): Trigger | undefined {
-    const [own, ...steps] = compiledSteps(this.#inspector, withClause(sql, head, 'fail'));
-    const fired = [...new Set(steps.flatMap(({ trigger }) => this.#triggers.get(trigger) ?? []))];
+  /** A trigger that is evaded because the statements of triggers inherit the clause. */
+  #evadedInSteps(
+    sql: string,
+    head: WriteHead,
+    steps: CompiledStep[],
+    fired: Trigger[],
+  ): Trigger | undefined {
     const isReplace = head.clause === 'replace';
-    const direct = isReplace ? this.#evadedByReplace(head, own!, fired) : undefined;
-    if (direct !== undefined) return direct;
     let overridden: Set<string> | undefined;
     for (const step of steps) {
       const trigger = this.#triggers.get(step.trigger);

@@ -18,6 +18,8 @@ interface Checked {
   evasion?: Evasion | null;
   /** The scope that passed last. */
   passed: string;
+  /** `evasion`, if that scope has only the `edit` right. */
+  watched: Evasion | null;
 }
 
 /** The cached checks of one connection. */
@@ -40,13 +42,9 @@ class Checks {
     // A writer drops its statements when it rolls back a schema change.
     const under = checked && isSame ? this.#footprints! : this.#current(moment, level);
     if (checked?.under === under) return checked;
-    checked = { under, footprint: under.of(statement), passed: '' };
+    checked = { under, footprint: under.of(statement), passed: '', watched: null };
     this.#checked.set(statement, checked);
     return checked;
-  }
-
-  cached(statement: Statement): Checked | undefined {
-    return this.#checked.get(statement);
   }
 
   #current(moment: number, level: number): Footprints {
@@ -66,7 +64,7 @@ const known = new WeakMap<Connection, Checks>();
 
 /**
  * Throws `FORBIDDEN`. `tables` is a `TableScope` as JSON. `moment` must change whenever another
- * connection may have changed the pages.
+ * connection may have changed the pages. Returns the evasion that the caller must watch for; see `strict-run.ts`.
  */
 export function enforceScope(
   connection: Connection,
@@ -74,44 +72,22 @@ export function enforceScope(
   tables: string,
   moment: number,
   level: number,
-): void {
+): Evasion | null {
   let checks = known.get(connection);
   if (checks === undefined) known.set(connection, (checks = new Checks(connection)));
   const checked = checks.of(statement, moment, level);
-  if (checked.passed === tables) return;
+  if (checked.passed === tables) return checked.watched;
   const scope: TableScope = JSON.parse(tables);
-  let refusal = refusalOf(checked.footprint, scope);
-  if (refusal === null && scope[2] === 'rows') {
-    if (checked.evasion === undefined) checked.evasion = checked.under.evasionBy(statement);
-    if (checked.evasion && checked.evasion.clause !== 'FAIL') refusal = evades(checked.evasion);
-  }
+  const refusal = refusalOf(checked.footprint, scope);
   if (refusal !== null) {
     statement.clearBindings();
     throw refusal;
   }
+  const isEdit = scope[2] === 'rows';
+  if (isEdit && checked.evasion === undefined) checked.evasion = checked.under.evasionBy(statement);
+  checked.watched = isEdit ? checked.evasion! : null;
   checked.passed = tables;
-}
-
-/**
- * Throws `FORBIDDEN` if a statement that passed `enforceScope` and then failed may have stopped in the middle of a trigger.
- * Only a drop-in driver keeps the changes of OR FAIL.
- */
-export function refusePartialTrigger(
-  connection: Connection,
-  statement: Statement,
-  tables: string,
-): void {
-  const scope: TableScope = JSON.parse(tables);
-  const evasion = known.get(connection)?.cached(statement)?.evasion;
-  if (evasion && scope[2] === 'rows') throw evades(evasion);
-}
-
-function evades({ clause, trigger }: Evasion): QuorliteError {
-  return new QuorliteError(
-    'FORBIDDEN',
-    `the conflict clause ${clause} can evade the trigger ${trigger}, so a token with the edit right may not run this statement`,
-    { hint: 'use ON CONFLICT DO UPDATE, ON CONFLICT DO NOTHING or OR ABORT instead' },
-  );
+  return checked.watched;
 }
 
 /**

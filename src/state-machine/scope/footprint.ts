@@ -14,6 +14,7 @@ import { firstTokens, selectAllOf, skipBlank } from '../database/sql-text.ts';
 import { sourceAtLevel } from '../legacy/virtual-tables.ts';
 import { TOP_K, TOP_K_CALL, VECTOR_SCHEMA, VectorSources } from '../reads/vector-sources.ts';
 import { ConflictClauses, type Evasion } from './conflict-clauses.ts';
+import { writeAt } from './write-syntax.ts';
 
 export interface Footprint {
   readonly read: Set<string>;
@@ -82,7 +83,10 @@ export class Footprints {
     if (this.level < Since.conflictClauses || statement.readonly || statement.explain) return null;
     const text = this.#inspector.textOf(statement);
     this.#clauses ??= new ConflictClauses(this.#inspector);
-    return this.#clauses.evasionBy(text.slice(skipBlank(text, 0, true)));
+    const compiled = text.slice(skipBlank(text, 0, true));
+    if (!this.#inspector.isRewritten(statement)) return this.#clauses.evasionBy(compiled, compiled);
+    const { sql, from } = statement;
+    return this.#clauses.evasionBy(compiled, writeAt(sql, skipBlank(sql, from, true)));
   }
 
   #beyondIn(sql: string, readonly: boolean): string | null {

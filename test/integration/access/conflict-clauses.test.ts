@@ -22,6 +22,17 @@ function ledger(definition: string, ...statements: string[]): Case {
     invariant: 'SELECT max(n) = 50 FROM t WHERE id = 1',
     statements: [
       ...withEachClause('INTO t VALUES (1, 0)'),
+      ...withEachClause('INTO t VALUES (3, 0) RETURNING *, n + 1 -- new'),
+      'REPLACE INTO t VALUES (3, 0), (1, 0) /* open',
+      'REPLACE INTO t VALUES (3, NULL);',
+      'REPLACE INTO t SELECT id + 2, n FROM t',
+      'REPLACE INTO t SELECT id, 0 FROM t',
+      'REPLACE INTO t DEFAULT VALUES',
+      'REPLACE INTO v VALUES (3, 0)',
+      'UPDATE OR REPLACE t SET id = 3 WHERE id = 2',
+      'UPDATE OR REPLACE t SET id = 3 RETURNING id ORDER BY n LIMIT 1',
+      'UPDATE OR REPLACE t SET id = 1 ORDER BY n LIMIT 1',
+      'UPDATE t SET id = 3 WHERE id = 2',
       'INSERT OR IGNORE INTO v VALUES (1, 0)',
       'INSERT OR REPLACE INTO v VALUES (1, 0)',
       'INSERT INTO t VALUES (1, 0) ON CONFLICT DO NOTHING',
@@ -61,7 +72,32 @@ const KEYED = 'TABLE u (id PRIMARY KEY, n); INSERT INTO u VALUES (1, 7)';
 const RELAY = `${FULL}; CREATE TABLE relay (a); INSERT INTO relay VALUES (1);
   CREATE TRIGGER a AFTER INSERT ON relay BEGIN ${BOOK}; END; CREATE TRIGGER b AFTER DELETE ON relay BEGIN ${BOOK}; END`;
 
+/** Two seats are free. The trigger also resolves a conflict of its own. */
+const SEATS = `CREATE TABLE t (id INTEGER PRIMARY KEY, n CHECK (n > 0)); INSERT INTO t VALUES (1, 1), (2, 1);
+  CREATE TABLE u (free CHECK (free >= 0)); INSERT INTO u VALUES (2);
+  CREATE TABLE relay (a UNIQUE); INSERT INTO relay VALUES (1);
+  CREATE TRIGGER book AFTER INSERT ON t BEGIN INSERT OR IGNORE INTO relay VALUES (1); ${BOOK}; END;
+  CREATE TRIGGER move AFTER UPDATE ON t BEGIN UPDATE u SET free = free + old.n - new.n; END`;
+
 const CASES: readonly Case[] = [
+  {
+    schema: SEATS,
+    invariant: 'SELECT sum(n) + free = 4 FROM t, u',
+    statements: [
+      'INSERT OR IGNORE INTO t VALUES (3, 1)',
+      'INSERT OR IGNORE INTO t VALUES (1, 1)',
+      'INSERT OR IGNORE INTO t VALUES (3, 0)',
+      'INSERT OR IGNORE INTO t VALUES (1, 1), (3, 1), (3, 1), (4, 1)RETURNING id',
+      'INSERT OR IGNORE INTO t VALUES (3, 1), (4, 1), (5, 1)',
+      'INSERT OR IGNORE INTO t SELECT id + 1, n FROM t',
+      'INSERT OR IGNORE INTO t VALUES (1, 1), (3, 1) ON CONFLICT (id) DO UPDATE SET n = 2',
+      'INSERT OR IGNORE INTO t VALUES (1, 1), (3, 1) ON CONFLICT DO UPDATE SET n = 2',
+      'REPLACE INTO t VALUES (3, 0)',
+      'UPDATE OR IGNORE t SET id = 1 WHERE id = 2',
+      'UPDATE OR IGNORE t SET n = 2',
+      'UPDATE OR IGNORE t SET n = 3',
+    ],
+  },
   ledger(
     '(id INTEGER PRIMARY KEY, n)',
     'REPLACE INTO t (n) VALUES (0)',
@@ -126,19 +162,29 @@ test('a statement is refused if and only if it breaks the invariant of the trigg
     await admin.batch(`DROP VIEW IF EXISTS v; ${drop} ${schema}`);
     async function attempt(db: typeof admin, sql: string) {
       const transaction = await db.begin({ mode: 'immediate' });
-      const code = await codeOf(transaction.execute(sql));
+      const running = transaction.execute(sql);
+      const code = await codeOf(running);
+      const result = await running.catch(({ message }) => message);
+      const rows = await transaction.query('SELECT * FROM t');
       const holds = (await transaction.queryValue(invariant)) === 1;
       await transaction.rollback();
-      return { code, holds };
+      return { code, holds, result, rows };
     }
+    const rows = await admin.query('SELECT * FROM t');
     for (const sql of statements) {
-      const { code, holds } = await attempt(admin, sql);
-      const expected = { code: holds ? code : 'FORBIDDEN', holds: true };
-      expect.soft(code, sql).toMatch(/OK|SQL_CONSTRAINT/);
-      expect.soft(await attempt(member, sql), `${sql}\n${schema}`).toEqual(expected);
-      if (holds) continue;
+      const expected = await attempt(admin, sql);
+      const actual = await attempt(member, sql);
+      expect.soft(expected.code, sql).toMatch(/OK|SQL_CONSTRAINT/);
+      if (expected.holds) {
+        expect.soft(actual, `${sql}\n${schema}`).toEqual(expected);
+        continue;
+      }
       evasions++;
+      expect
+        .soft(actual, `${sql}\n${schema}`)
+        .toMatchObject({ code: 'FORBIDDEN', holds: true, rows });
       expect.soft(await codeOf(member.execute(sql)), sql).toBe('FORBIDDEN');
+      expect.soft(await admin.query('SELECT * FROM t'), sql).toEqual(rows);
     }
   }
   expect(evasions).toBeGreaterThan(30);

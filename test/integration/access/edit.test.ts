@@ -32,7 +32,10 @@ const SEARCH = 'CREATE VIRTUAL TABLE docs USING fts5 (text)';
 
 const REWRITE = "INSERT OR REPLACE INTO ledger VALUES ('debt', 0)";
 
+const APPEND = 'INSERT OR REPLACE INTO ledger VALUES (random(), 1)';
+
 const ALLOWED = [
+  APPEND,
   "INSERT OR IGNORE INTO ledger VALUES ('debt', 0)",
   "INSERT INTO notes (text) VALUES ('a') RETURNING id",
   'WITH n AS (SELECT max(id) FROM notes) INSERT INTO tags SELECT * FROM n',
@@ -114,7 +117,7 @@ test('an edit token writes rows in every way, and changes nothing else; its obse
   expect(await forwarded("INSERT INTO history VALUES ('forwarded')")).toMatchObject({ ok: true });
   expect(await forwarded('DROP TABLE history')).toMatchObject({ error: { code: 'FORBIDDEN' } });
   // An upload of offline writes, from a device that skips its own checks.
-  const writes = ['DROP TABLE history', REWRITE, 'DELETE FROM tags'].map((sql, i) => ({
+  const writes = ['DROP TABLE history', REWRITE, APPEND, 'DELETE FROM tags'].map((sql, i) => ({
     sequence: i + 1,
     time: 0,
     seed: new Uint8Array(WRITE_SEED_BYTES),
@@ -141,6 +144,7 @@ test('an edit token writes rows in every way, and changes nothing else; its obse
   expect(outcomes).toMatchObject([
     { error: { code: 'FORBIDDEN' } },
     { error: { code: 'FORBIDDEN' } },
+    { ok: true },
     { ok: true },
   ]);
 

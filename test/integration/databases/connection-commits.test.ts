@@ -149,6 +149,14 @@ describe('with tenants', () => {
     const overbook = commit(client, ['INSERT OR FAIL INTO seats VALUES (2)'], { outcome });
     await expect(overbook).rejects.toMatchObject(FORBIDDEN);
     expect(await client.queryColumn('SELECT id FROM seats')).toEqual([1]);
+
+    await commit(client, ['UPDATE room SET free = 3', 'REPLACE INTO seats VALUES (2)']);
+    await commit(client, ['INSERT OR IGNORE INTO seats VALUES (2), (3)']);
+    const duplicate = { outcome: { ...outcome, errorCode: 1555 } };
+    await commit(client, ['INSERT OR FAIL INTO seats VALUES (4), (4)'], duplicate);
+    const ignored = commit(client, ['INSERT OR IGNORE INTO seats VALUES (5)']);
+    await expect(ignored).rejects.toMatchObject(FORBIDDEN);
+    expect(await client.queryColumn('SELECT id FROM seats')).toEqual([1, 2, 3, 4]);
   });
 
   test('live queries and the change feed see a commit', async () => {
