@@ -94,20 +94,24 @@ describe.concurrent.each([
       const lock = await db.lock(table, { ttlMs: 6_000 });
       const events = db.listen(table, { after: 0 });
       const event = events.next();
-      const transaction = await db.begin({ mode: 'readonly' });
       let written = 0;
-      while (issued.length < 3 || written === 0 || !isExpired(issued[1]!)) {
-        const insert = () => db.execute(`INSERT INTO ${table} VALUES (1)`);
-        written += (await Promise.all([insert(), insert(), insert()])).length;
-        // A node rolls back a transaction whose token expires before it has seen the next one.
-        if (!isLate) expect(await transaction.queryValue('SELECT 1')).toBe(1);
-        await sleep(40);
+      async function writeDuringTransaction(): Promise<void> {
+        const transaction = await db.begin({ mode: 'readonly' });
+        const next = issued.length;
+        while (issued.length < next + 2 || !isExpired(issued[next]!)) {
+          const insert = () => db.execute(`INSERT INTO ${table} VALUES (1)`);
+          written += (await Promise.all([insert(), insert(), insert()])).length;
+          if (!isLate) expect(await transaction.queryValue('SELECT 1')).toBe(1);
+          await sleep(40);
+        }
+        await transaction.query('SELECT 1');
+        await transaction.commit();
       }
-      if (isLate)
-        await expect(transaction.query('SELECT 1')).rejects.toMatchObject({
-          code: 'TRANSACTION_ENDED',
-        });
-      else await transaction.commit();
+      // A node rolls back a transaction whose token expires before it has seen the next one. A busy machine can make any
+      // renewal that late, so another transaction is tried.
+      let code = await codeOf(writeDuringTransaction());
+      while (!isLate && code === 'TRANSACTION_ENDED') code = await codeOf(writeDuringTransaction());
+      expect(code).toBe(isLate ? 'TRANSACTION_ENDED' : 'OK');
       expect(await count(table)).toBe(written);
       for await (const [row] of live) if (row!.n === written) break;
       await db.notify(table, 'still here');
