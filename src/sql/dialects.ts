@@ -55,8 +55,8 @@ export const APPLY_DIALECT: Dialect = {
   beforeTrigger: new Set(['EXPLAIN', 'CREATE', 'TEMP', 'TEMPORARY']),
 };
 
-/** Frozen: SQLite's rules as of feature level 6, with which the state machine finds and rewrites conflict clauses. */
-export const CLAUSE_DIALECT: Dialect = {
+/** Frozen: a copy of SQLite's rules for access checks, from which a statement must not hide anything. */
+export const ACCESS_DIALECT: Dialect = {
   kinds: /* @__PURE__ */ kindsWith('?:@$#'),
   isExact: true,
   unicodeSpace: 'between statements',

@@ -2,12 +2,13 @@
  * Reads the definition of a virtual table as SQLite does, to find the table whose rows it shows and
  * its shadow tables. Access decisions depend on the results.
  */
+import { ACCESS_DIALECT } from './dialects.ts';
 import { foldCase } from './names.ts';
 import { endOfToken, kindAt, Tokens, unquoted } from './tokenizer.ts';
 
 /** The folded module name and the arguments of a CREATE VIRTUAL TABLE statement. */
 export function moduleOf(sql: string): { module: string; args: string[] } {
-  const tokens = new Tokens(sql);
+  const tokens = new Tokens(sql, 0, ACCESS_DIALECT);
   // `Tokens.pass` would also take a table named `uſing` for the keyword.
   while (tokens.token !== '' && foldCase(tokens.next()) !== 'using');
   const module = foldCase(tokens.name());
@@ -55,8 +56,10 @@ function trimSpaces(text: string): string {
 
 /** `sqlite3Fts5Dequote`: the value of a leading quoted token, or else the whole text. */
 function dequoted(text: string): string {
-  const kind = kindAt(text, 0);
-  return kind === 'string' || kind === 'name' ? unquoted(text.slice(0, endOfToken(text, 0))) : text;
+  const kind = kindAt(text, 0, ACCESS_DIALECT);
+  return kind === 'string' || kind === 'name'
+    ? unquoted(text.slice(0, endOfToken(text, 0, ACCESS_DIALECT)))
+    : text;
 }
 
 /** The folded name of an FTS5 table's external content table. Null if it stores its content itself, or has none. */

@@ -23,6 +23,7 @@ interface Context {
 /** Virtual tables report no extended code. */
 const SQLITE_CONSTRAINT = 19;
 const SQLITE_ERROR = 1;
+const SQLITE_CORRUPT = 11;
 
 /** `run` binds a statement and runs it. The statement that the caller has prepared may be finalized meanwhile. */
 export function runStrictly<T>(
@@ -46,8 +47,7 @@ export function runStrictly<T>(
       const result = run(writer.prepare(evasion.sql)!, true);
       if (writer.totalChanges() === before) return result;
     } catch (error) {
-      // Other errors of SQL, such as RAISE(FAIL), can leave rows.
-      if (!(error instanceof SqlError) || error.kind !== 'sql' || isConflict(error)) throw error;
+      if (!mayLeaveRows(error) || writer.autocommit()) throw error;
     }
   }
   context.mustUndo = true;
@@ -66,6 +66,12 @@ function isConflict(error: unknown): boolean {
   const { code, message } = error;
   if (code === SQLITE_ERROR) return message === TRAP_MESSAGE;
   return code === SQLITE_CONSTRAINT || CONSTRAINT_KINDS.has(code);
+}
+
+/** Whether a transaction can continue after this error with some of the statement's rows, as after RAISE(FAIL). */
+function mayLeaveRows(error: unknown): boolean {
+  if (!(error instanceof SqlError) || error.kind !== 'sql') return false;
+  return !isConflict(error) && (error.code & 0xff) !== SQLITE_CORRUPT;
 }
 
 function refusalOf({ clause, trigger }: Evasion): QuorliteError {

@@ -2,7 +2,7 @@
  * Outlines of writes and triggers that SQLite has already compiled. They use SQLite's exact tokens, because a statement
  * could hide its conflict clause from an approximation. The results of log entries depend on them.
  */
-import { CLAUSE_DIALECT } from '../../sql/dialects.ts';
+import { ACCESS_DIALECT } from '../../sql/dialects.ts';
 import { foldCase } from '../../sql/names.ts';
 import { Tokens, unquoted } from '../../sql/tokenizer.ts';
 
@@ -39,7 +39,7 @@ const VERB = /^(insert|update|delete)$/;
 
 /** The words from an offset up to the next `end`. */
 export function wordsOf(sql: string, from: number = 0, end: string = ''): string[] {
-  const tokens = new Tokens(sql, from, CLAUSE_DIALECT);
+  const tokens = new Tokens(sql, from, ACCESS_DIALECT);
   const words: string[] = [];
   while (tokens.token !== '' && tokens.token !== end) words.push(foldCase(tokens.next()));
   return words;
@@ -47,7 +47,7 @@ export function wordsOf(sql: string, from: number = 0, end: string = ''): string
 
 /** The end of the last token before any of these words. */
 export function endBefore(sql: string, ...words: string[]): number {
-  const tokens = new Tokens(sql, 0, CLAUSE_DIALECT);
+  const tokens = new Tokens(sql, 0, ACCESS_DIALECT);
   let end = 0;
   while (tokens.token !== '' && !words.includes(foldCase(tokens.token))) {
     end = tokens.at + tokens.token.length;
@@ -58,7 +58,7 @@ export function endBefore(sql: string, ...words: string[]): number {
 
 /** The write at an offset of a script. A final comment stays, because it is part of a column's name. */
 export function writeAt(sql: string, from: number): string {
-  const tokens = new Tokens(sql, from, CLAUSE_DIALECT);
+  const tokens = new Tokens(sql, from, ACCESS_DIALECT);
   while (tokens.token !== '' && tokens.token !== ';') tokens.next();
   return sql.slice(from, tokens.at);
 }
@@ -71,7 +71,7 @@ export function resolutionsIn(sql: string): string[] {
 
 /** The head of the statement at an offset, or null if it is not a write. */
 export function writeHeadOf(sql: string, at: number = 0): WriteHead | null {
-  const tokens = new Tokens(sql, at, CLAUSE_DIALECT);
+  const tokens = new Tokens(sql, at, ACCESS_DIALECT);
   function skip(word: string): boolean {
     return foldCase(tokens.token) === word && tokens.next() !== '';
   }
@@ -101,7 +101,7 @@ export function parseTrigger(name: string, table: string, sql: string): Trigger 
   const words = wordsOf(sql);
   const eventAt = words.findIndex((word) => VERB.test(word));
   const timing = words[3] === 'after' || words[3] === 'instead' ? words[3] : 'before';
-  const tokens = new Tokens(sql, 0, CLAUSE_DIALECT);
+  const tokens = new Tokens(sql, 0, ACCESS_DIALECT);
   for (let at = 0; at <= eventAt; at++) tokens.next();
   const steps: (TriggerWrite | null)[] = [];
   for (let from = tokens.at; tokens.pass(';'); from = tokens.at) {

@@ -191,6 +191,70 @@ test('a statement is refused if and only if it breaks the invariant of the trigg
   cluster.converge();
 });
 
+test('every kind of write applies the harmless runs of a statement, on warm and cold replicas', async () => {
+  const { admin, holder, cluster } = await secured('runs', SEATS);
+  const member = await holder('member', { rights: ['edit'] });
+  const sql = 'INSERT OR IGNORE INTO t VALUES (?, 1 + abs(random() % 1000))';
+  const script = (id: number) => `SELECT 1; ${sql.replace('?', `${id}`)}; SELECT 2`;
+  const writes: ((id: number) => Promise<unknown>)[] = [
+    (id) => member.execute(sql, [id]),
+    (id) => member.execute(sql.replace('?', ':id'), { id }),
+    (id) => member.txn([{ sql, many: [[1], [id]] }]),
+    (id) =>
+      member.txn([
+        { sql: `SELECT ${id} AS id` },
+        { sql, params: [{ $ref: { statement: 0, column: 'id' } }] },
+      ]),
+    (id) => member.batch(script(id), { atomic: true }),
+    async (id) => {
+      const transaction = await member.begin({ mode: 'immediate' });
+      await transaction.execute('UPDATE OR IGNORE t SET id = 1 WHERE id = 2');
+      // The commit also replays a refused statement.
+      await transaction.execute(sql, [id]).finally(() => transaction.commit());
+    },
+  ];
+  for (const write of writes) {
+    await admin.batch('DELETE FROM t WHERE id > 2; UPDATE u SET free = 2');
+    await write(3);
+    cluster.member((cluster.leader()!.id % 3) + 1).process.restart();
+    await write(4);
+    await write(4);
+    expect(await codeOf(write(5))).toBe('FORBIDDEN');
+    expect(await admin.queryColumn('SELECT id FROM t')).toEqual([1, 2, 3, 4]);
+    cluster.converge();
+  }
+});
+
+test('a new key is allowed while a trigger resolves its own conflict', async () => {
+  const schema = `${SEATS.replace('KEY', 'KEY ON CONFLICT REPLACE')};
+    CREATE TRIGGER keep DELETE ON t BEGIN SELECT RAISE(ABORT, 'no'); END`;
+  const member = await (await secured('own', schema)).holder('member', { rights: ['edit'] });
+  expect(await member.execute('INSERT INTO t VALUES (3, 1)')).toMatchObject({ lastInsertRowid: 3 });
+  expect(await codeOf(member.execute('INSERT INTO t VALUES (3, 1)'))).toBe('FORBIDDEN');
+});
+
+test.each([
+  [
+    'REPLACE INTO v VALUES (1, 0)',
+    `${ledger('(id INTEGER PRIMARY KEY, n)').schema};
+      CREATE TRIGGER stop AFTER INSERT ON t BEGIN SELECT RAISE(FAIL, 'no'); END`,
+  ],
+  [
+    'INSERT OR IGNORE INTO t VALUES (3, 1)',
+    `${SEATS}; CREATE TRIGGER clear AFTER INSERT ON t BEGIN DELETE FROM u; END;
+      CREATE TRIGGER stop BEFORE DELETE ON u BEGIN INSERT OR FAIL INTO relay VALUES (1); END`,
+  ],
+])('%s leaves no rows when it stops halfway', async (sql, schema) => {
+  const { admin, holder } = await secured('halfway', `${schema}; CREATE TABLE y (a)`);
+  const member = await holder('member', { rights: ['edit'] });
+  const rows = await admin.query('SELECT * FROM t');
+  // They share an entry, whose transaction commits.
+  const writes = ['INSERT INTO y VALUES (1)', sql, 'INSERT INTO y VALUES (2)'];
+  const codes = writes.map((write) => codeOf(member.execute(write)));
+  expect(await Promise.all(codes)).toEqual(['OK', 'FORBIDDEN', 'OK']);
+  expect(await admin.query('SELECT * FROM t')).toEqual(rows);
+});
+
 test.each([
   [5, 'edit', 'OK'],
   [6, 'write', 'OK'],

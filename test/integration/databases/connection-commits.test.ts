@@ -143,8 +143,8 @@ describe('with tenants', () => {
     const client = (await clientOf({ rights: ['edit'] })).database('acme');
     const replace = ['REPLACE INTO seats VALUES (1)'];
     await commit(client, ['INSERT OR FAIL INTO seats VALUES (1)']);
-    await commit(client, replace, { settings: Setting.foreignKeys | Setting.recursiveTriggers });
     await expect(commit(client, replace)).rejects.toMatchObject(FORBIDDEN);
+    await commit(client, replace, { settings: Setting.foreignKeys | Setting.recursiveTriggers });
     const outcome = { errorCode: 275, changes: null, rows: [] };
     const overbook = commit(client, ['INSERT OR FAIL INTO seats VALUES (2)'], { outcome });
     await expect(overbook).rejects.toMatchObject(FORBIDDEN);
