@@ -64,6 +64,23 @@ it('an entry that is resent while being applied is applied once', () => {
   expect(rowsOf(machine, 'SELECT count(*) FROM t')).toEqual([[10]]);
 });
 
+it('a new feed may begin with the entry that was being applied when it was requested', () => {
+  applier.push([entryOf({ index: 1 }, [execute('CREATE TABLE t (a)')]), long(2)]);
+  while (machine.applied.index < 1 || applier.isBetweenEntries) turn();
+  applier.clear();
+  while (turn());
+  expect(machine.applied.index).toBe(2);
+  events = [];
+  applier.push([long(2)]);
+  while (turn());
+  // The end of a slice returns the feed's credit.
+  expect(events).toEqual(['slice']);
+  expect(() => applier.push([long(2)])).toThrow(/entry 2 of a feed/);
+  applier.push([long(3)]);
+  while (turn());
+  expect(rowsOf(machine, 'SELECT count(*) FROM t')).toEqual([[10]]);
+});
+
 it('a gap advances the index and the clocks, and must follow the last entry', () => {
   const gap = { after: 1, index: 9, term: 2, wall: 4e12, elapsed: 1e9 };
   applier.push([entryOf({ index: 1 }, [execute('CREATE TABLE t (a)')]), gapEntry(gap)]);

@@ -62,7 +62,9 @@ export class Applier {
     for (const entry of entries) {
       const after = this.#newest || this.#deps.baseIndex;
       const follows = gapOf(entry)?.after ?? entry.index - 1;
-      if (follows !== after || entry.index <= after)
+      // It was still being applied when this feed was requested.
+      const isResent = this.#newest === 0 && entry.index === after;
+      if (!isResent && (follows !== after || entry.index <= after))
         throw malformed(`entry ${entry.index} of a feed`);
       this.#entries.push(entry);
       this.#newest = entry.index;
