@@ -72,6 +72,8 @@ export interface Dispatching {
 interface Waiting {
   writes: Set<WriteCall>;
   others: Set<Call>;
+  /** The writes share one backoff, so that they keep their order. */
+  isBackingOff?: boolean;
 }
 
 export class Dispatcher implements Dispatching {
@@ -221,21 +223,33 @@ export class Dispatcher implements Dispatching {
 
   /** Retries go first, because the session's window may be waiting for their sequence numbers. */
   #requeue(calls: readonly Call[]): void {
-    const later = [...new Set(calls.map((call) => this.#queueOf(call)))].flatMap((queue) => {
-      const { writes, others } = queue;
-      queue.writes = new Set();
+    const queues = [...new Set(calls.map((call) => this.#queueOf(call)))];
+    const later = queues.flatMap((queue) => {
+      const { others } = queue;
       queue.others = new Set();
-      return [...writes, ...others];
+      return [...others];
     });
     for (const call of [...calls, ...later]) this.#enqueue(call);
+    for (const queue of queues) queue.writes = new Set([...queue.writes].sort(inSendOrder));
   }
 
-  /** Queues a write for a new session, in call order. Those that still have the old session must be sent first. */
-  #requeueInOrder(call: Call): void {
-    this.#enqueue(call);
+  #retryAfter(pauseMs: number, call: Call): void {
+    if (!isKeyed(call) || call.isStep) {
+      this.runtime.timers.after(pauseMs, () => {
+        if (call.settled) return;
+        this.#requeue([call]);
+        this.#pump();
+      });
+      return;
+    }
+    this.#requeue([call]);
     const queue = this.#queueOf(call);
-    const rank = ({ session, id }: WriteCall): number => (session ? 0 : id);
-    queue.writes = new Set([...queue.writes].sort((a, b) => rank(a) - rank(b)));
+    if (queue.isBackingOff) return;
+    queue.isBackingOff = true;
+    this.runtime.timers.after(pauseMs, () => {
+      queue.isBackingOff = false;
+      this.#pump();
+    });
   }
 
   isWanted(): boolean {
@@ -266,6 +280,7 @@ export class Dispatcher implements Dispatching {
 
   #sendFrom(share: string, queue: Waiting, connection: ClientConnection): void {
     for (const call of queue.writes) {
+      if (queue.isBackingOff) break;
       if (!connection.hasCapacity(this.#sent.of(share)) || !this.#sessions.prepare(call)) break;
       this.#send(call, connection);
     }
@@ -302,6 +317,8 @@ export class Dispatcher implements Dispatching {
     // The call may have waited for the transfers of others.
     if (call.deadline - now < call.restartMs / 2) this.#extend(call, connection);
     const left = call.deadline - now;
+    // This connection's token was accepted.
+    if (call.lastError?.code === 'UNAUTHENTICATED') call.lastError = null;
     call.connection = connection;
     call.attempts++;
     connection.calls.add(call);
@@ -408,15 +425,8 @@ export class Dispatcher implements Dispatching {
       this.#fail(call, withOutcome(attempt.error, verdict.outcome));
       return;
     }
-    if (verdict.expiredSession) {
-      this.#requeueInOrder(call);
-      return;
-    }
-    this.runtime.timers.after(pause, () => {
-      if (call.settled) return;
-      this.#requeue([call]);
-      this.#pump();
-    });
+    if (verdict.expiredSession) this.#requeue([call]);
+    else this.#retryAfter(pause, call);
   }
 
   /**
@@ -592,6 +602,11 @@ export class Dispatcher implements Dispatching {
 
 function isKeyed(call: Call): call is WriteCall {
   return call instanceof WriteCall && call.keyed;
+}
+
+/** Call order, except that a write without a session may have to wait for those that have one. */
+function inSendOrder(a: WriteCall, b: WriteCall): number {
+  return Number(a.session === null) - Number(b.session === null) || a.id - b.id;
 }
 
 /** If it were sent, the node would close the connection on every attempt. */

@@ -1,6 +1,6 @@
 /** Clients and observers whose `token` is a function, against a real node with short-lived JWTs. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
 import { overHttp } from '../../../src/client/remote/http-driver.ts';
 import { connectSql, type SqlClient } from '../../../src/client/remote/sql-client.ts';
@@ -221,4 +221,26 @@ test('a client moves to the next stored token after a revocation', async () => {
   await node.client.tokens.revoke('first');
   await db.query('SELECT 1');
   expect((await db.execute(insert)).lastInsertRowid).toBe(2);
+});
+
+test('a stuck upload does not blame a token that has been renewed', async () => {
+  const table = await newTable();
+  const blocker = await node.client.begin({ mode: 'immediate' });
+  const keepAlive = setInterval(() => blocker.query('SELECT 1').catch(() => {}), 500);
+  onTestFinished(() => clearInterval(keepAlive));
+  const issued: string[] = [];
+  let lifeMs = LIFE_MS;
+  const token = () => issued[issued.push(issue({}, lifeMs)) - 1]!;
+  const device = await startNode({ ...NODE, observe: [node.url], token, offline: true });
+  closers.push(() => device.shutdown());
+  await device.client.ready();
+  const { confirmed } = await device.client.execute(`INSERT INTO ${table} VALUES (1)`);
+  await sleep(LIFE_MS / 4);
+  const last = issued.at(-1)!;
+  lifeMs = 600_000;
+  await eventually(async () => isExpired(last));
+  await eventually(async () => /a transaction/.test(device.sync.status().lastError?.message ?? ''));
+  await blocker.rollback();
+  await confirmed;
+  expect(await count(table)).toBe(1);
 });

@@ -1,5 +1,6 @@
 /** What a connected client notices when its session is evicted or expires. In virtual time. */
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { QuorliteError } from '../../../src/util/error.ts';
 import { runningCluster } from '../../support/running-cluster.ts';
 
 const INSERT = 'INSERT INTO t VALUES (?)';
@@ -38,4 +39,22 @@ test('a transaction commits, and a lock stays held, after the session was evicte
   expect(await db.queryColumn('SELECT v FROM t')).toEqual([1]);
   expect(lock.signal.aborted).toBe(false);
   await lock.release();
+});
+
+test('refused writes are retried in order, before newer ones', async () => {
+  const { cluster, db, pass } = await start();
+  const error = new QuorliteError('NOT_READY', 'not yet');
+  const write = vi.spyOn(cluster.opened(1).service, 'write').mockImplementation((_, done) => {
+    cluster.world.after(0, () => done({ ok: false, index: 0, error }));
+    return () => {};
+  });
+  const values = Array.from({ length: 40 }, (_, i) => i);
+  const writes = values.slice(0, 20).map((value) => db.execute(INSERT, [value]));
+  // Six rounds make the backoff much longer than a round trip.
+  while (write.mock.calls.length < 120) await pass(1);
+  write.mockRestore();
+  await pass(20);
+  writes.push(...values.slice(20).map((value) => db.execute(INSERT, [value])));
+  await Promise.all(writes);
+  expect(await db.queryColumn('SELECT v FROM t ORDER BY rowid')).toEqual(values);
 });
