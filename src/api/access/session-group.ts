@@ -35,7 +35,7 @@ export class SessionGroup {
     const main = service.inside!.replica.stateMachine;
     const counted = this.sweep(main);
     for (let count = counted.length; count >= max; count--) {
-      const victim = main.level >= Since.sessionEviction && longestIdle(counted, main);
+      const victim = main.level >= Since.sessionEviction && chooseVictim(counted, service);
       if (!victim) return false;
       evict(victim, service);
     }
@@ -43,16 +43,28 @@ export class SessionGroup {
   }
 }
 
+function chooseVictim(
+  counted: readonly CountedSession[],
+  service: NodeService,
+): CountedSession | undefined {
+  const main = service.inside!.replica.stateMachine;
+  const settled = longestIdle(counted, main, (id) => main.sessions.isEvictable(id));
+  if (settled || service.hasLongWrite?.()) return settled;
+  // No long write is running, so the unresolved writes were abandoned.
+  return longestIdle(counted, main, () => true);
+}
+
 function longestIdle(
   counted: readonly CountedSession[],
   { sessions }: StateMachine,
+  accepts: (id: number) => boolean,
 ): CountedSession | undefined {
   let found: CountedSession | undefined;
   let oldest = Infinity;
   for (const session of counted) {
     const used = sessions.lastUsed(session.id);
     if (used >= oldest || session.pending > 0 || session.isLeaving) continue;
-    if (!sessions.isEvictable(session.id)) continue;
+    if (!accepts(session.id)) continue;
     found = session;
     oldest = used;
   }

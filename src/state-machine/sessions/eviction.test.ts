@@ -103,6 +103,16 @@ describe('under a flood of abandoned sessions', () => {
     expect(sessions.has(waiting)).toBe(true);
   });
 
+  test('if all sessions have unresolved writes, an idle one is evicted and its write never runs', () => {
+    const { sessions, visit } = stage();
+    for (let i = 0; i < LIMIT; i++) visit(1, 0, { ok: false, index: 1, error: postponed() });
+    expect(() => visit(1, 1)).toThrow(expect.objectContaining({ code: 'OVERLOADED' }));
+    visit(1, RECENT_MS);
+    expect(() => sessions.admit(1, 1, 1, RECENT_MS, 1)).toThrow(
+      expect.objectContaining(UNKNOWN.error),
+    );
+  });
+
   test('another database keeps its recent session, and then its tombstone, in bounded memory', () => {
     const { sessions, visit } = stage();
     const quiet = visit(2, 0);

@@ -127,10 +127,15 @@ export class Sessions extends MapSection<number, Session | Tombstone> implements
     this.map.delete(id);
   }
 
-  /** Evicts a session that a node has chosen, if that is possible. */
+  #hasNoRunningWrite(id: number): boolean {
+    const found = this.map.get(id);
+    return found instanceof Session && !found.isRunning;
+  }
+
+  /** Evicts a session that a node has chosen, if that is possible. Its unresolved writes then never run. */
   evict(id: number, now: number): void {
     this.#tombstones.trim(now);
-    if (this.evictionLoad < 1 && this.isEvictable(id)) this.#replaceWithTombstone(id);
+    if (this.evictionLoad < 1 && this.#hasNoRunningWrite(id)) this.#replaceWithTombstone(id);
   }
 
   /** A recently used session may be about to retry a write, so only the database with most sessions loses one of those. */
@@ -140,7 +145,9 @@ export class Sessions extends MapSection<number, Session | Tombstone> implements
     const id =
       all.find(now - RECENT_MS, isEvictable) ??
       largest.find(Infinity, isEvictable) ??
-      all.find(Infinity, isEvictable);
+      all.find(Infinity, isEvictable) ??
+      // A write stays unresolved if its client has gone.
+      all.find(now - RECENT_MS, (one) => this.#hasNoRunningWrite(one));
     if (id !== undefined) this.#replaceWithTombstone(id);
     return id !== undefined;
   }
@@ -411,6 +418,11 @@ export class Session {
    */
   #end(): number {
     return Math.min(this.base + this.#ring.length, 2 ** 53);
+  }
+
+  /** Whether the current entry runs one of its writes. */
+  get isRunning(): boolean {
+    return this.#ring.some((slot) => typeof slot === 'number');
   }
 
   /** Whether one of its writes is running, deferred or postponed. */

@@ -9,6 +9,7 @@ import type { NodeInside } from '../../../src/node/inside.ts';
 import type { OpenApplyThread } from '../../../src/node/replica/apply-thread.ts';
 import { inProcessThread } from '../../../src/state-machine/database/offload-worker.ts';
 import { hardStepLimit } from '../../../wasm/limits.ts';
+import { SECRET } from '../../support/access.ts';
 import { others } from '../../support/cluster-setup.ts';
 import { expectCode } from '../../support/conformance/client-support.ts';
 import { engineUnderTest } from '../../support/engine.ts';
@@ -240,6 +241,23 @@ test('a follower that applies a long entry serves current reads and module calls
     'long',
     'short',
   ]);
+});
+
+test("a write that was abandoned after a long one does not use up its token's sessions", async () => {
+  await stop();
+  cluster = new ServedCluster(1, { openApplyThread, token: SECRET });
+  const { id } = cluster.elect();
+  stop = keepDriving(cluster.world);
+  const admin = cluster.embedded(id);
+  await admin.settings.set({ softSteps: 100, hardSteps: hardStepLimit(100), slowSteps: 4000 });
+  await admin.execute('CREATE TABLE t (v)');
+  const limits = { sessions: 1 };
+  const { token } = await admin.tokens.create('page', { rights: ['write'], limits });
+  const gone = remote(id, { token });
+  const writes = [LONG, SHORT].map((sql) => gone.execute(sql, [], { timeoutMs: 1000 }));
+  await Promise.all(writes.map((write) => expectFailure(write, 'TIMEOUT')));
+  await remote(id, { token }).execute(SHORT);
+  expect(await admin.queryColumn(VALUES)).toEqual(['short']);
 });
 
 test('below feature level 3, a token cannot have a writeSteps limit', async () => {
