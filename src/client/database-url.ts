@@ -1,8 +1,18 @@
-/** The database that a client's URLs select. */
+/** A client's URLs, and the database that they select. */
 import { badRequest } from '../util/error.ts';
 import { MAIN } from '../wire/databases.ts';
 
 const SUFFIX = /[^/]\/databases\/([^/?]+)\/*(\?.*)?$/;
+
+/** Throws `BAD_REQUEST` unless there is at least one URL. */
+export function urlList(urls: string | readonly string[]): readonly string[] {
+  if (typeof urls === 'string') return [urls];
+  if (Array.isArray(urls) && urls.length > 0) return urls;
+  throw badRequest(
+    'a client needs at least one URL, as a string or an array of strings',
+    "for a Durable Object binding, use connect from 'quorlite/worker'",
+  );
+}
 
 /**
  * The name at the end of `…/databases/NAME`, or undefined if no URL has one. The server validates it. Throws `BAD_REQUEST` if

@@ -8,7 +8,7 @@ import type { TokenFunction } from '../../wire/access/token-format.ts';
 import { isMigrationRef } from '../../wire/required-migration.ts';
 import { createClient } from '../client.ts';
 import type { Client, DecodeOptions, IntegerMode } from '../contract.ts';
-import { databaseOfUrls } from '../database-url.ts';
+import { databaseOfUrls, urlList } from '../database-url.ts';
 import type { Driver } from '../driver.ts';
 import { checkIntegers } from '../rows.ts';
 import { requireApis } from '../web-apis.ts';
@@ -140,8 +140,7 @@ export function checkTarget(
 ): ConnectTarget {
   requireApis(['URL', 'performance.now', 'setTimeout', 'queueMicrotask']);
   requireApis(['AbortController'], "use connectSql from 'quorlite/client/sql', or load a polyfill");
-  const nodes = [...new Set((typeof urls === 'string' ? [urls] : urls).map(nodeUrl))];
-  if (nodes.length === 0) throw badRequest('connect() needs at least one URL');
+  const nodes = [...new Set(urlList(urls).map(nodeUrl))];
   checkNames(options, OPTIONS, '');
   checkNames(options.limits ?? {}, DEFAULT_REMOTE_LIMITS, 'limits.');
   const { token, integers = 'auto' } = options;

@@ -207,8 +207,12 @@ export class HttpExchange {
     }
     time.isCut = false;
     const parsed = parse(text);
-    if (response.ok && parsed && response.headers.has('quorlite-served-by'))
-      return parsed as ResponseBody;
+    if (response.headers.has('quorlite-served-by')) {
+      // A proxy can end a response early without a network error.
+      if (!parsed)
+        throw new QuorliteError('NO_QUORUM', `${url}: the response was truncated`, { outcome });
+      if (response.ok) return parsed as ResponseBody;
+    }
     if (!response.ok && String(parsed?.['type']).startsWith('urn:quorlite:')) {
       throw withSqliteDetails(errorFromProblem(parsed!));
     }
@@ -245,7 +249,7 @@ function toResponseError(cause: unknown, outcome: Outcome): QuorliteError {
   return new QuorliteError('CORRUPT', 'the response is not from Quorlite', { outcome, cause });
 }
 
-/** Returns null for a body that is not JSON, and so not from a node. */
+/** Returns null for a body that is not JSON. */
 function parse(text: string): { readonly [name: string]: unknown } | null {
   try {
     return JSON.parse(text);

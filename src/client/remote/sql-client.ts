@@ -4,7 +4,6 @@
  */
 
 import type { ClusterStatus } from '../../node/contract.ts';
-import { badRequest } from '../../util/error.ts';
 import { withoutCredentials } from '../../util/redact-url.ts';
 import type { TokenFunction } from '../../wire/access/token-format.ts';
 import { refuseForeignLock } from '../../wire/modules/locks/fencing.ts';
@@ -22,7 +21,7 @@ import type {
   Sql,
   TxnOptions,
 } from '../contract.ts';
-import { databaseOfUrls } from '../database-url.ts';
+import { databaseOfUrls, urlList } from '../database-url.ts';
 import { Dates } from '../dates.ts';
 import type { CallLimits, Driver, DriverQuery, DriverResult } from '../driver.ts';
 import { createReads } from '../reads.ts';
@@ -69,6 +68,9 @@ export interface SqlClientOptions {
 
 /** A write without this keyword returns no rows. */
 const RETURNING = /returning/i;
+/** The HTTP API refuses empty writes. These replace them, so that the node still checks the token, guard and lock. */
+const EMPTY_TXN: readonly Statement[] = [{ sql: 'SELECT 1' }];
+const EMPTY_SCRIPT = ';';
 
 /**
  * Creates a small SQL-only client that sends each call as an HTTP request. Use it where bundle size
@@ -87,10 +89,7 @@ export function connectSql(
 ): SqlClient {
   requireApis(['URL', 'performance.now', 'setTimeout', 'setInterval']);
   const { token, integers = 'auto', timeoutMs, fetch } = options;
-  const nodes = (typeof urls === 'string' ? [urls] : urls).map((url) =>
-    withoutCredentials(url).replace(/\/+$/, ''),
-  );
-  if (nodes.length === 0) throw badRequest('a client needs at least one URL');
+  const nodes = urlList(urls).map((url) => withoutCredentials(url).replace(/\/+$/, ''));
   const database = databaseOfUrls(nodes);
   const exchange = new HttpExchange({ urls: nodes, token, fetch });
   const callLimits = createCallLimits(timeoutMs);
@@ -184,15 +183,17 @@ export function connectSql(
       const texts = given.map(({ sql }) => sql);
       refuseForeignLock(options?.lock, database);
       const lock = options?.lock && { key: options.lock.key, token: options.lock.token };
-      const body = { statements: list, guard: options?.guard, slow: options?.slow, lock };
+      const sent = list.length > 0 ? list : EMPTY_TXN;
+      const body = { statements: sent, guard: options?.guard, slow: options?.slow, lock };
       return write('/v1/txn', texts, body, options, ({ results, index }) =>
-        statementsFromJson(results).map((one) =>
+        statementsFromJson(sent === EMPTY_TXN ? [] : results).map((one) =>
           executed<T>(one as StatementResult, index, options),
         ),
       );
     },
     async batch<T = Row>(sql: string, options?: BatchOptions) {
-      const body = { sql, atomic: options?.atomic, slow: options?.slow };
+      const script = sql === '' ? EMPTY_SCRIPT : sql;
+      const body = { sql: script, atomic: options?.atomic, slow: options?.slow };
       return write('/v1/batch', [sql], body, options, ({ results, index }) => ({
         index,
         results: statementsFromJson(results).map((one: StatementResult | StatementFailure) =>
