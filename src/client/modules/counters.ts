@@ -1,5 +1,6 @@
 /** The client of `db.counter()` and `db.counters()`. */
 
+import { type Outcome, QuorliteError } from '../../util/error.ts';
 import type { ListOptions } from '../../wire/module-operation.ts';
 import {
   type CounterChange,
@@ -71,7 +72,7 @@ export function createCounters({ write, read }: ModuleCalls): (name: string) => 
       options: CallOptions | undefined,
     ): Promise<CounterResult> {
       const { rows, rowsAffected, index } = await write(counterCall(what), options);
-      return { value: rows[0]![0] as Integer, changed: rowsAffected > 0, index };
+      return { value: valueIn(rows, 'applied'), changed: rowsAffected > 0, index };
     }
 
     return {
@@ -83,8 +84,14 @@ export function createCounters({ write, read }: ModuleCalls): (name: string) => 
       delete: (options) => change({ counter, delete: true }, options),
       async get(options) {
         const rows = await read({ operation: GET, params: [counter] }, options);
-        return rows[0]![0] as Integer;
+        return valueIn(rows, 'not-applied');
       },
     };
   };
+}
+
+function valueIn(rows: readonly (readonly unknown[])[], outcome: Outcome): Integer {
+  const value = rows[0]?.[0];
+  if (value !== undefined) return value as Integer;
+  throw new QuorliteError('CORRUPT', "the response lacks the counter's value", { outcome });
 }

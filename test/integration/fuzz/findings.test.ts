@@ -7,7 +7,9 @@ import type { BackupStore } from '../../../src/backup/stores/contract.ts';
 import { S3Store } from '../../../src/backup/stores/s3.ts';
 import { parseS3Address } from '../../../src/backup/stores/s3-address.ts';
 import { Differences } from '../../../src/client/live/row-diff.ts';
+import type { ModuleCalls } from '../../../src/client/module-calls.ts';
 import { decodePage } from '../../../src/client/modules/changes/decode.ts';
+import { createCounters } from '../../../src/client/modules/counters.ts';
 import { connectSql, type SqlClient } from '../../../src/client/remote/sql-client.ts';
 import { parseResponse } from '../../../src/client/rqlite/json.ts';
 import type { ResolvedJwt } from '../../../src/config/jwt-config.ts';
@@ -317,4 +319,11 @@ test('a vertical tab does not bypass the limit on generated columns, from featur
     expect(applyOne(machine, operation)).toMatchObject({ error: { code: 'SQL_NOT_ALLOWED' } });
   expect(applyOne(machine, execute("INSERT INTO old (a) VALUES (' \v')")).ok).toBe(true);
   machine.close();
+});
+
+test("a counter's response without a row is an error with an outcome", async () => {
+  const calls = { write: async () => ({ rows: [] }), read: async () => [] };
+  const counter = createCounters(calls as unknown as ModuleCalls)('c');
+  await expect(counter.add()).rejects.toMatchObject({ code: 'CORRUPT', outcome: 'applied' });
+  await expect(counter.get()).rejects.toMatchObject({ code: 'CORRUPT', outcome: 'not-applied' });
 });

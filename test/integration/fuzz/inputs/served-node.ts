@@ -47,6 +47,7 @@ export class ServedNode {
       service,
       limits,
       client: (guarded) => createEmbeddedClient(guarded, { platform }),
+      stream: this.cluster.servers.get(1),
       about: { version: '0.0.0' },
       gate: new NodeGate({ service, platform, limits, secret: null }),
       logger: {
@@ -59,6 +60,11 @@ export class ServedNode {
 
   get hrana(): HranaEndpoint {
     return this.#api.hrana;
+  }
+
+  /** Unlike `ask`, this does not advance time. */
+  fetch(request: Request): Promise<Response> {
+    return this.#api.fetch(request);
   }
 
   /** Sends a request to the API. `target` is the path and query. */

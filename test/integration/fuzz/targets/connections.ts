@@ -1,10 +1,11 @@
 /**
- * Fuzz targets for whole connections to a virtual node: a client connection with one mutated
- * message in either direction, and a peer handshake.
+ * Fuzz targets for whole connections to a virtual node: a client connection or a single call with one
+ * mutated message in either direction, and a peer handshake.
  */
 import assert from 'node:assert/strict';
 import type { Client } from '../../../../src/client/contract.ts';
 import type { ClientRuntime } from '../../../../src/client/remote/runtime.ts';
+import { shortLivedClient } from '../../../../src/client/remote/short-lived/client.ts';
 import { isFlowMessage } from '../../../../src/flow/messages.ts';
 import { frameOf } from '../../../../src/proxy/stream/frames.ts';
 import { connect } from '../../../../src/runtime/connect.ts';
@@ -18,7 +19,11 @@ import {
 import { encodeIntroduction } from '../../../../src/transport/handshake.ts';
 import { encodeHello } from '../../../../src/transport/hello.ts';
 import { QuorliteError } from '../../../../src/util/error.ts';
+import { ByteReader } from '../../../../src/wire/bytes.ts';
+import { shortKey } from '../../../../src/wire/short-key.ts';
 import { framesOf } from '../../../../src/wire/stream/frame-splitter.ts';
+import * as StreamFrame from '../../../../src/wire/stream/frames.ts';
+import { readSingleCall, writeSingleCall } from '../../../../src/wire/stream/single-call.ts';
 import type { FrameType } from '../../../../src/wire/stream/stream.ts';
 import * as any from '../../../support/generated-values.ts';
 import { clientRuntime } from '../../../support/virtual-clients.ts';
@@ -106,6 +111,70 @@ function conversation(direction: Direction): Target {
   };
 }
 
+const SINGLE_CALLS: readonly ((client: Client) => Promise<unknown>)[] = [
+  (client) => client.query('SELECT ? AS a, ? AS b', [1.5, new Date(0)]),
+  (client) => client.execute('SELECT ? AS c', [Uint8Array.of(1)]),
+  (client) => client.txn([{ sql: 'SELECT 1' }, { counter: 'c', add: 1 }]),
+  (client) => client.counter('c').add(1),
+  (client) => client.database('main').counter('c').get(),
+  (client) => client.status(),
+];
+
+/** Replaces the key of a write, which the client does not derive from the seed. */
+function withKey(message: Uint8Array, key: string): Uint8Array {
+  const { body, end } = framesOf(message)[0]!;
+  const head = readSingleCall(new ByteReader(message, body), end);
+  const frame = frameOf(StreamFrame.single, 0, (out) =>
+    writeSingleCall(out, { ...head, key: head.key && key }),
+  );
+  return concat([frame, message.subarray(end)]);
+}
+
+/** Like `conversation`, for the first request or response of a short-lived client. */
+function singleCall(direction: Direction): Target {
+  return {
+    ...conversation(direction),
+    name: `connection/single-${direction}`,
+    trials: 600,
+    async open(random) {
+      const node = new ServedNode(random);
+      const runtime = clientRuntime(node.cluster.world.createProcess('client'));
+      const admin = connect(urlOf(1), { runtime });
+      await node.settle(admin.migrate([{ id: 1, name: 'first', sql: 'CREATE TABLE first (a)' }]));
+      await node.settle(admin.close());
+      let calls = 0;
+      return async (trial) => {
+        const key = shortKey(++calls, 'seeded');
+        let requests = 0;
+        const through = (way: Direction, bytes: Uint8Array): Uint8Array<ArrayBuffer> =>
+          (way === direction && requests === 1 ? trial.input(bytes, IN_FRAME) : bytes).slice();
+        async function send(_: unknown, init?: RequestInit): Promise<Response> {
+          requests++;
+          const body = through('to-node', withKey(init!.body as Uint8Array, key));
+          const response = await node.fetch(
+            new Request('http://localhost/v1/stream', { ...init, body }),
+          );
+          const bytes = through('to-client', new Uint8Array(await response.arrayBuffer()));
+          const received = new Response(bytes, response);
+          // Without a length, the client reads the response as a stream.
+          if (trial.random.chance(0.5)) received.headers.delete('content-length');
+          return received;
+        }
+        const migration = trial.random.pick([undefined, 1, 'first']);
+        const client = shortLivedClient(urlOf(1), send, { runtime, migration, timeoutMs: 3000 });
+        try {
+          await node.settle(trial.random.pick(SINGLE_CALLS)(client));
+          if (trial.isIntact) assert.equal(requests, 1);
+        } finally {
+          await node.settle(client.close());
+          node.check('');
+          assert.deepEqual(node.cluster.rows(1, 'SELECT 1'), [[1]]);
+        }
+      };
+    },
+  };
+}
+
 /** The node responds with its challenge, or closes the connection. */
 const handshake: Target = {
   name: 'connection/peer-handshake',
@@ -142,5 +211,7 @@ const handshake: Target = {
 export const CONNECTIONS: readonly Target[] = [
   conversation('to-node'),
   conversation('to-client'),
+  singleCall('to-node'),
+  singleCall('to-client'),
   handshake,
 ];

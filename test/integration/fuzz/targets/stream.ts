@@ -55,6 +55,11 @@ import {
   readQuery,
   writeResult,
 } from '../../../../src/wire/stream/requests-server.ts';
+import {
+  readSingleCall,
+  type SingleCall,
+  writeSingleCall,
+} from '../../../../src/wire/stream/single-call.ts';
 import { readFrames } from '../../../../src/wire/stream/stream.ts';
 import * as any from '../../../support/generated-values.ts';
 import { chunksOf, concat, mutateBytes } from '../harness/mutate.ts';
@@ -116,7 +121,20 @@ function writeQuery(out: ByteWriter, query: DecodedQuery): void {
   writeQueryStatement(out, query.sql, query.params);
 }
 
+function anySingleCall(random: Random): SingleCall {
+  return {
+    level: any.count(random),
+    timeoutMs: any.count(random),
+    history: any.text(random),
+    key: any.text(random),
+    excludedFormats: random.below(4),
+    migration: random.pick([undefined, random.below(1000), `0001_${any.text(random)}`]),
+    database: any.text(random),
+  };
+}
+
 const BODIES: readonly Target[] = [
+  body('single', anySingleCall, writeSingleCall, readSingleCall),
   body(
     'hello',
     (random) => ({
