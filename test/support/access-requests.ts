@@ -4,6 +4,7 @@ import { expect } from 'vitest';
 import WebSocket from 'ws';
 import * as StreamFrame from '../../src/wire/stream/frames.ts';
 import { writeObserve } from '../../src/wire/stream/observe.ts';
+import { SINGLE_CALL_MEDIA_TYPE } from '../../src/wire/stream/single-call.ts';
 import { FrameWriter, STREAM_MEDIA_TYPE } from '../../src/wire/stream/stream.ts';
 import { ask, first } from './access.ts';
 
@@ -218,6 +219,16 @@ export async function observe(url: string, token: string | null): Promise<string
   return `${response.status} ${Buffer.from(await first(response.body!))}`;
 }
 
+/** A single call without frames, which an authenticated caller gets back as `BAD_REQUEST`. */
+export async function emptySingleCall(url: string, token: string | null): Promise<string> {
+  const headers = {
+    'content-type': SINGLE_CALL_MEDIA_TYPE,
+    ...(token !== null && { authorization: `Bearer ${token}` }),
+  };
+  const response = await fetch(`${url}/v1/stream`, { method: 'POST', headers });
+  return `${response.status} ${await response.text()}`;
+}
+
 /** Presents a credential of another database to every route, in the header and in the URL. */
 export async function expectRefusedEverywhere(
   url: string,
@@ -232,6 +243,7 @@ export async function expectRefusedEverywhere(
     const inUrl = `${route}${route.includes('?') ? '&' : '?'}access_token=`;
     check(inUrl, await overHttp(url, null, inUrl + token, body));
   }
+  check('a single call', await emptySingleCall(url, token));
   check('observe', await observe(url, token));
   check('Hrana', await overHranaSocket(url, token, 'SELECT 1'));
 }

@@ -23,6 +23,7 @@ import {
 import {
   CREATE,
   DELETE,
+  emptySingleCall,
   expectRefusedEverywhere,
   HTTP,
   type Need,
@@ -36,6 +37,7 @@ import {
 } from '../../support/access-requests.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
 import { Provider } from '../../support/jwt-provider.ts';
+import { MockBinding } from '../../support/mock-binding.ts';
 import { ProcessCluster, patientClient } from '../../support/process-cluster.ts';
 import { startProxy } from '../../support/proxies.ts';
 
@@ -77,8 +79,10 @@ const INVALID: readonly string[] = [
   'foreignJwt',
 ];
 
+type CallRow = readonly [Need, (db: Client, name: string) => Promise<unknown>];
+
 /** The frames `query`, `write` and `call`. A function that takes a name runs for both names. */
-const FRAMES: readonly (readonly [Need, (db: Client, name: string) => Promise<unknown>])[] = [
+const FRAMES: readonly CallRow[] = [
   ['read', (db, name) => db.query(named(SELECT, name))],
   ['read', (db, name) => db.query(named(SELECT, name), [], { consistency: 'stale' })],
   ['read', (db, name) => db.query(named(SELECT, name), [], { cache: true })],
@@ -106,6 +110,25 @@ const FRAMES: readonly (readonly [Need, (db: Client, name: string) => Promise<un
   ['admin', (db) => db.statements.cancel('1-00000000')],
   ['admin', (db) => db.backups.list()],
   ['admin', (db) => db.cluster.promote(9)],
+];
+
+/** Calls that a short-lived client sends as one request. */
+const SINGLE_CALLS: readonly CallRow[] = [
+  ['read', (db, name) => db.query(named(SELECT, name))],
+  ['read', (db, name) => db.query(named(SELECT, name), [], { consistency: 'stale' })],
+  ['read', (db, name) => db.counter(name).get()],
+  ['read', (db, name) => db.cache(name).get('k')],
+  ['read', (db) => Promise.all([db.ready(), db.status(), db.settings.get()])],
+  ['edit', (db, name) => db.execute(named(DELETE, name))],
+  ['write', (db, name) => db.txn([{ topic: name, notify: 1 }])],
+  ['write', (db, name) => db.notify(name, 1)],
+  ['write', (db, name) => db.counter(name).add(1)],
+  ['write', (db, name) => db.counter(name).set(1)],
+  ['write', (db, name) => db.counter(name).delete()],
+  ['write', (db, name) => db.cache(name).set('k', 1)],
+  ['write', (db, name) => db.cache(name).delete('k')],
+  ['write', (db, name) => db.cache(name).clear()],
+  ['write+', (db) => db.batch(CREATE, { atomic: true })],
 ];
 
 const provider = new Provider();
@@ -186,7 +209,23 @@ async function holdFrames(
   const db = patientClient(at, { token: token ?? undefined, ...more });
   const isLetIn = KINDS[kind as keyof typeof KINDS].length > 0;
   // A client that fails the handshake cannot send any frame.
-  for (const [need, run] of isLetIn ? FRAMES : FRAMES.slice(0, 1)) {
+  await holdCalls(db, kind, isLetIn ? FRAMES : FRAMES.slice(0, 1));
+}
+
+async function holdSingleCalls(kind: keyof typeof KINDS): Promise<void> {
+  const token = tokens[kind];
+  await hold(kind, 'read', 'a single call', false, () => emptySingleCall(url, token));
+  if (KINDS[kind].length === 0) return;
+  const binding = new MockBinding({
+    fetch: (request) => fetch(new Request(`${url}/v1/stream`, request)),
+  });
+  await holdCalls(binding.connect({ token: token!, timeoutMs: 60_000 }), kind, SINGLE_CALLS);
+  expect(binding.counts.connected).toBe(0);
+}
+
+/** Closes the client afterwards. */
+async function holdCalls(db: Client, kind: string, rows: readonly CallRow[]): Promise<void> {
+  for (const [need, run] of rows) {
     await hold(kind, need, String(run), run.length > 1, (name) =>
       run(db, name).then(
         () => '',
@@ -218,6 +257,7 @@ test.each(Object.keys(KINDS) as (keyof typeof KINDS)[])('%s', async (kind) => {
   }
   await holdFrames(url, kind, token);
   if (KINDS[kind].length > 0) await holdFrames(url, kind, token, { webSocket: false });
+  await holdSingleCalls(kind);
   await hold(kind, 'observe', 'observe', false, () => observe(url, token));
   await hold(kind, 'read', 'Hrana', true, (name) =>
     overHranaSocket(url, token, named(SELECT, name)),
