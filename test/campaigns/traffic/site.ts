@@ -29,7 +29,7 @@ export const OBJECT = 100;
 /** The share of HTTP responses and of a node's WebSocket messages that are lost with their connection. */
 const LOSS = 0.01;
 /** The interval of heartbeats and of the API's poll for a new leader. The usual ones would cost more than the traffic. */
-const IDLE_TIMER_MS = 15_000;
+export const IDLE_TIMER_MS = 15_000;
 const JWT_SECONDS = 15 * 60;
 
 /** WebCrypto finishes in real time, so signatures are HMACs. The node still checks the claims and the expiry. */

@@ -10,7 +10,7 @@ import { openVirtualObserver } from '../../../src/simulator/cluster/observer.ts'
 import { clientRuntime } from '../../../src/simulator/cluster/virtual-clients.ts';
 import { MAIN } from '../../../src/wire/databases.ts';
 import { loadSqliteEngine } from '../../../wasm/load/node.ts';
-import { issueJwt, OBJECT, SECRET_API, type Site, urlOf } from './site.ts';
+import { IDLE_TIMER_MS, issueJwt, OBJECT, SECRET_API, type Site, urlOf } from './site.ts';
 
 /** The limits of a JWT in the multi-tenant guide. */
 const PAGE_LIMITS = { timeMs: 2000, writesPerSecond: 100, connections: 20, sessions: 20 };
@@ -159,7 +159,9 @@ export class Visitors {
     const token = (): string => issueJwt(name, grant);
     const observer = openVirtualObserver(device, { urls, token, engine: loadSqliteEngine() });
     const { client } = await openDeviceClients(device, openVirtualDevice(device, observer));
-    const { confirmed } = await client.execute(WRITE, tally.next());
+    // A first sync from a follower waits until heartbeats have confirmed that node's lag, and they are slowed here.
+    const timeoutMs = 3 * IDLE_TIMER_MS;
+    const { confirmed } = await client.execute(WRITE, tally.next(), { timeoutMs });
     await confirmed;
     this.#leave(device);
   }
