@@ -94,3 +94,14 @@ test('on a connection, a stale read excludes nodes that lag behind the migration
   await all(db.stream('SELECT 1', [], { consistency: 'stale' }));
   expect(asked).toEqual([index, index]);
 });
+
+test('single calls notice that a confirmed migration is gone, or that they need another', async () => {
+  const { admin, binding } = await servedNode();
+  await admin.migrate([FIRST]);
+  const read = (migration: number, options = {}) =>
+    binding.connect({ migration, ...options }).query('SELECT 1');
+  await read(1);
+  expect(await endOf(read(2, BRIEF))).toBe('NOT_READY not-applied');
+  await admin.execute('DELETE FROM quorlite_migrations');
+  expect(await endOf(read(1, BRIEF))).toBe('NOT_READY not-applied');
+});
