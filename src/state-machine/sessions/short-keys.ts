@@ -44,8 +44,8 @@ const TTL_MS = 600_000;
 const MAX_AHEAD_MS = 30_000;
 /** The memory of a record, besides its key, scope and outcome. */
 const RECORD_BYTES = 200;
-/** Above this part of the budget, records stay only for `SHORT_KEY_RETRY_MS`. */
-const SHORTER_TTL_FROM = 1 / 4;
+/** Above this part of the budget, records stay only for `SHORT_KEY_RETRY_MS`. It is small, because Durable Objects share memory. */
+const SHORTER_TTL_FROM = 1 / 16;
 /** Above this part of the budget, results over `SMALL_RESULT_BYTES` are not stored, so that they cannot stop writes. */
 const SMALL_RESULTS_FROM = 1 / 2;
 const SMALL_RESULT_BYTES = 512;
