@@ -24,7 +24,7 @@ export const shortKeys: Workload = { name: 'short-keys', level: Since.shortKeys,
 
 function create(context: WorkloadContext): WorkloadRun {
   const { random } = context;
-  /** Long keys fill the budget early in the run. */
+  /** Long keys fill the budget early in the run. Otherwise, only dropped records raise the horizon. */
   const padding = random.pick([0, 1000, 1000]);
   const ledger = new Ledger();
   /** The writes whose short key the cluster has accepted or refused. */
@@ -63,7 +63,7 @@ function create(context: WorkloadContext): WorkloadRun {
     async setup() {
       const db = context.connect();
       await db.execute('CREATE TABLE short_orders (write)');
-      await db.settings.set({ shortKeyBytes: 16 * 1024 });
+      await db.settings.set({ shortKeyBytes: (padding > 0 ? 16 : 128) * 1024 });
     },
     actors: [...actors(context, 'client', 3, order), ...actors(context, 'proxy', 1, duplicate)],
     async check() {

@@ -5,6 +5,7 @@ import type { ConnectOptions } from '../../../src/client/remote/remote-client.ts
 import { drizzle, migrate } from '../../../src/exports/drizzle.ts';
 import { connect } from '../../../src/runtime/servers/connect.ts';
 import { all, SECRET } from '../../support/access.ts';
+import { scratch } from '../../support/exports.ts';
 import { endOf, INSERT, recordMinIndexes, type ServedNode, servedNode } from './served-node.ts';
 
 const FIRST = { id: 1, name: 'first', sql: 'CREATE TABLE first (a)' };
@@ -96,12 +97,15 @@ test('on a connection, a stale read excludes nodes that lag behind the migration
 });
 
 test('single calls notice that a confirmed migration is gone, or that they need another', async () => {
-  const { admin, binding } = await servedNode();
+  const { admin, binding } = await servedNode({ backup: { to: scratch()('backups') } });
+  await admin.backups.flush();
+  const { index } = await admin.execute(INSERT, [1]);
   await admin.migrate([FIRST]);
   const read = (migration: number, options = {}) =>
     binding.connect({ migration, ...options }).query('SELECT 1');
   await read(1);
   expect(await endOf(read(2, BRIEF))).toBe('NOT_READY not-applied');
-  await admin.execute('DELETE FROM quorlite_migrations');
+  await admin.backups.flush();
+  await admin.backups.restore({ index });
   expect(await endOf(read(1, BRIEF))).toBe('NOT_READY not-applied');
 });

@@ -1,5 +1,5 @@
 /** Mistakes in the records and horizons of short idempotency keys. */
-import { type Mutant, nodes, OFTEN } from '../mutant.ts';
+import { type Mutant, nodes } from '../mutant.ts';
 
 const KEYS = 'src/state-machine/sessions/short-keys.ts';
 const HORIZONS = 'src/state-machine/sessions/key-horizons.ts';
@@ -35,14 +35,10 @@ export const SHORT_KEYS: readonly Mutant[] = [
     runs: CALM,
   },
   {
-    name: 'the horizon is not read from a checkpoint',
-    file: HORIZONS,
-    find: 'this.raise(new ByteReader(key).u53(), input.u53(), input.f64());',
-    put: '',
-    runs: nodes({
-      workloads: ['short-keys'],
-      faults: ['kill', 'crash'],
-      swarm: { checkpoint: OFTEN },
-    }),
+    name: 'the record of a key is not found for its retry',
+    file: KEYS,
+    find: 'this.#running.get(request.key) ?? this.#stored(request.key)',
+    put: 'this.#running.get(request.key)',
+    runs: CALM,
   },
 ];
