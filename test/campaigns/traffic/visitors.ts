@@ -17,6 +17,8 @@ const PAGE_LIMITS = { timeMs: 2000, writesPerSecond: 100, connections: 20, sessi
 /** Twice `PAGE_LIMITS.sessions` in the lifetime of a session. */
 const HOURLY_LOADS_OF_USER = 40;
 const TENANTS = 2;
+/** How long an offline page stays open after its write. A device trims its outbox in periodic ticks, and starts instantly here. */
+const OFFLINE_STAY_MS = 1000;
 /** The share of page loads that end by losing their network. */
 const UNREACHABLE = 0.25;
 const WRITE = 'UPDATE tally SET writes = writes + 1, total = total + ? RETURNING writes';
@@ -163,6 +165,7 @@ export class Visitors {
     const timeoutMs = 3 * IDLE_TIMER_MS;
     const { confirmed } = await client.execute(WRITE, tally.next(), { timeoutMs });
     await confirmed;
+    await new Promise((resolve) => setTimeout(resolve, OFFLINE_STAY_MS));
     this.#leave(device);
   }
 
