@@ -198,6 +198,7 @@ async function bundleDriverScript() {
     format: 'cjs',
     minify: false,
     minifyWhitespace: true,
+    minifySyntax: true,
     lineLimit: 200,
     // A script has neither `import()` nor `import.meta`.
     supported: { 'dynamic-import': false },
