@@ -15,7 +15,7 @@ import type { NodeService } from '../../node/contract.ts';
 import type { OpenThreads } from '../../node/reads/thread-pool.ts';
 import { openNode } from '../../node/service.ts';
 import { openObserver } from '../../observer/service.ts';
-import { type OfflineService, openOffline } from '../../offline/service.ts';
+import type { OfflineService } from '../../offline/service.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
 import type { Logger } from '../../platform/logger.ts';
@@ -64,11 +64,12 @@ export async function runNode(
     format: 'pretty',
     write: (line) => globalThis.console.log(line),
   });
+  const offlineCode = await loadOfflineCode(config);
   const storage = await openStorage(config.storage, resolved, platform);
   const tabs = new TabLinks();
   try {
     const openThreads = openBrowserThreads();
-    const parts = { config, platform, logger, engines, openThreads, storage, tabs };
+    const parts = { config, platform, logger, engines, openThreads, storage, tabs, offlineCode };
     const openCore = resolved.observe === null ? openMember : openObserverCore;
     return hostedNode(parts, openCore(parts));
   } catch (error) {
@@ -115,14 +116,29 @@ function hostedNode(parts: CoreParts, core: Core): HostedNode {
   };
 }
 
-/** Rejects with `NOT_READY` if a download fails, or with `NOT_SUPPORTED`. */
-export async function loadEngines({ node, wasm }: ResolvedBrowserConfig): Promise<HeldEngines> {
+type OfflineCode = typeof import('../../offline/service.ts');
+
+async function loadOfflineCode({ offline }: ResolvedBrowserConfig): Promise<OfflineCode | null> {
+  if (!offline) return null;
+  return import('../../offline/service.ts').catch((cause) => {
+    throw new QuorliteError('NOT_READY', 'the code for offline mode could not be downloaded', {
+      hint: 'serve all scripts of the build, and include them in your precache list',
+      cause,
+    });
+  });
+}
+
+/**
+ * It also downloads the code for offline mode, because a tab may take over the node after it has lost its network. Rejects with
+ * `NOT_READY` if a download fails, or with `NOT_SUPPORTED`.
+ */
+export async function loadEngines(config: ResolvedBrowserConfig): Promise<HeldEngines> {
+  const { node, wasm } = config;
   let official: Promise<Engine> | undefined;
   const load = (source: EngineSource): Promise<Engine> =>
     loadEngine(source, () => (official ??= fetchSqliteEngine(wasm)));
-  const [engine, ...extraEngines] = await Promise.all(
-    [node.engine, ...node.extraEngines].map(load),
-  );
+  const engines = Promise.all([node.engine, ...node.extraEngines].map(load));
+  const [[engine, ...extraEngines]] = await Promise.all([engines, loadOfflineCode(config)]);
   return { engine: engine!, extraEngines };
 }
 
@@ -145,6 +161,7 @@ interface CoreParts {
   readonly engines: HeldEngines;
   readonly openThreads: OpenThreads | undefined;
   readonly storage: OpenedStorage;
+  readonly offlineCode: OfflineCode | null;
   /** Closed by the caller. */
   readonly tabs: TabLinks;
 }
@@ -201,14 +218,12 @@ function openObserverCore(parts: CoreParts): Core {
     logger,
     openThreads,
   });
-  const offline = config.offline
-    ? openOffline(service, storage.files, {
-        ...config.node,
-        platform,
-        logger,
-        isDurable: config.storage.kind !== 'memory',
-      })
-    : undefined;
+  const offline = parts.offlineCode?.openOffline(service, storage.files, {
+    ...config.node,
+    platform,
+    logger,
+    isDurable: config.storage.kind !== 'memory',
+  });
   // Reconnect without waiting for the backoff when the network returns.
   const wake = (): void => service.wake();
   globalThis.addEventListener('online', wake);
