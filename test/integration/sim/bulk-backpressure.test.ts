@@ -7,6 +7,8 @@ import { drive, ServedCluster } from '../../support/virtual-clients.ts';
 const MIB = 2 ** 20;
 
 enableImport();
+// Otherwise virtual time would pass while the importer loads.
+await import('../../../src/import/import.ts');
 
 test('a large page commit waits for checkpoints, so that the log in memory stays small', async () => {
   const cluster = new ServedCluster(1, { size: 1, checkpoint: { bytes: 8 * MIB, ms: 60_000 } });
