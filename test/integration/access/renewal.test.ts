@@ -176,16 +176,20 @@ describe.concurrent.each([
     ['other rights', { scope: 'quorlite:write' }, 'FORBIDDEN unknown'],
   ] as const)('is applied once if the next token has %s', async ([, next, result], { expect }) => {
     const table = await newTable();
-    let isLost = false;
+    let expiry: Promise<unknown> | undefined;
+    let hasExpired = false;
     const send: typeof fetch = async (url, init) => {
+      // On a busy machine, the client may resend while its token is still valid.
+      const isLost = !hasExpired;
       const response = await fetch(url, init);
-      if (isLost || !Buffer.from(init!.body as never).includes('INSERT')) return response;
+      if (!isLost || !Buffer.from(init!.body as never).includes('INSERT')) return response;
       await response.arrayBuffer();
-      isLost = true;
-      await sleep(LIFE_MS + 100);
+      expiry ??= sleep(LIFE_MS + 100);
+      await expiry;
+      hasExpired = true;
       throw new TypeError('fetch failed');
     };
-    const db = open(() => (isLost ? issue(next, 600_000) : issue()), send);
+    const db = open(() => (expiry ? issue(next, 600_000) : issue()), send);
     const outcome = await db.execute(`INSERT INTO ${table} VALUES (1)`).then(
       () => 'OK',
       (error) => `${error.code} ${error.outcome}`,
