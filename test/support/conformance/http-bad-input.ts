@@ -160,7 +160,9 @@ function describeTooMuch(api: () => HttpCaller): void {
 
   test('an endless read times out', async () => {
     const sql = `${ENDLESS} SELECT count(*) FROM n`;
-    expectProblem(await api().post('/v1/query', { sql, timeoutMs: 200 }), 408, 'SQL_TIMEOUT');
+    // A stale read starts without waiting for the leader or the log, where it could get `TIMEOUT`.
+    const read = { sql, consistency: 'stale', timeoutMs: 1000 };
+    expectProblem(await api().post('/v1/query', read), 408, 'SQL_TIMEOUT');
   });
 
   test('an oversized result is rejected', async () => {
