@@ -14,7 +14,6 @@ import type { EngineSource } from '../../config/node-config.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { OpenThreads } from '../../node/reads/thread-pool.ts';
 import { openNode } from '../../node/service.ts';
-import { openObserver } from '../../observer/service.ts';
 import type { OfflineService } from '../../offline/service.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
@@ -64,14 +63,14 @@ export async function runNode(
     format: 'pretty',
     write: (line) => globalThis.console.log(line),
   });
-  const offlineCode = await loadOfflineCode(config);
+  const observerCode = await loadObserverCode(config);
   const storage = await openStorage(config.storage, resolved, platform);
   const tabs = new TabLinks();
   try {
     const openThreads = openBrowserThreads();
-    const parts = { config, platform, logger, engines, openThreads, storage, tabs, offlineCode };
-    const openCore = resolved.observe === null ? openMember : openObserverCore;
-    return hostedNode(parts, openCore(parts));
+    const parts = { config, platform, logger, engines, openThreads, storage, tabs };
+    const core = observerCode ? openObserverCore(parts, observerCode) : openMember(parts);
+    return hostedNode(parts, core);
   } catch (error) {
     tabs.close();
     await storage.close();
@@ -116,20 +115,28 @@ function hostedNode(parts: CoreParts, core: Core): HostedNode {
   };
 }
 
-type OfflineCode = typeof import('../../offline/service.ts');
+interface ObserverCode {
+  readonly observer: typeof import('../../observer/service.ts');
+  readonly offline: typeof import('../../offline/service.ts') | null;
+}
 
-async function loadOfflineCode({ offline }: ResolvedBrowserConfig): Promise<OfflineCode | null> {
-  if (!offline) return null;
-  return import('../../offline/service.ts').catch((cause) => {
-    throw new QuorliteError('NOT_READY', 'the code for offline mode could not be downloaded', {
+/** Resolves with null for a member of a cluster. */
+async function loadObserverCode(config: ResolvedBrowserConfig): Promise<ObserverCode | null> {
+  if (config.node.observe === null) return null;
+  const [observer, offline] = await Promise.all([
+    import('../../observer/service.ts'),
+    config.offline ? import('../../offline/service.ts') : null,
+  ]).catch((cause) => {
+    throw new QuorliteError('NOT_READY', 'the code for a read replica could not be downloaded', {
       hint: 'serve all scripts of the build, and include them in your precache list',
       cause,
     });
   });
+  return { observer, offline };
 }
 
 /**
- * It also downloads the code for offline mode, because a tab may take over the node after it has lost its network. Rejects with
+ * It also downloads an observer's code, because a tab may take over the node after it has lost its network. Rejects with
  * `NOT_READY` if a download fails, or with `NOT_SUPPORTED`.
  */
 export async function loadEngines(config: ResolvedBrowserConfig): Promise<HeldEngines> {
@@ -138,7 +145,7 @@ export async function loadEngines(config: ResolvedBrowserConfig): Promise<HeldEn
   const load = (source: EngineSource): Promise<Engine> =>
     loadEngine(source, () => (official ??= fetchSqliteEngine(wasm)));
   const engines = Promise.all([node.engine, ...node.extraEngines].map(load));
-  const [[engine, ...extraEngines]] = await Promise.all([engines, loadOfflineCode(config)]);
+  const [[engine, ...extraEngines]] = await Promise.all([engines, loadObserverCode(config)]);
   return { engine: engine!, extraEngines };
 }
 
@@ -161,7 +168,6 @@ interface CoreParts {
   readonly engines: HeldEngines;
   readonly openThreads: OpenThreads | undefined;
   readonly storage: OpenedStorage;
-  readonly offlineCode: OfflineCode | null;
   /** Closed by the caller. */
   readonly tabs: TabLinks;
 }
@@ -206,9 +212,9 @@ function openMember(parts: CoreParts): Core {
   };
 }
 
-function openObserverCore(parts: CoreParts): Core {
+function openObserverCore(parts: CoreParts, code: ObserverCode): Core {
   const { config, platform, tabs, engines, storage, logger, openThreads } = parts;
-  const service = openObserver({
+  const service = code.observer.openObserver({
     ...observerSettings(config.node),
     platform,
     runtime: browserClientRuntime(tabs, platform),
@@ -218,7 +224,7 @@ function openObserverCore(parts: CoreParts): Core {
     logger,
     openThreads,
   });
-  const offline = parts.offlineCode?.openOffline(service, storage.files, {
+  const offline = code.offline?.openOffline(service, storage.files, {
     ...config.node,
     platform,
     logger,
