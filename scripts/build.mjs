@@ -16,6 +16,7 @@ import { rm } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { build } from 'esbuild';
 import { bundleForBrowsers } from './bundle-browser.mjs';
 import { bundleConsole } from './bundle-console.mjs';
 import { bundleForNode } from './bundle-node.mjs';
@@ -65,6 +66,17 @@ for (const extension of check ? ['js', 'd.ts'] : ['js']) {
   writeFileSync(path, readFileSync(path, 'utf8').replaceAll("'drizzle-orm-1", "'drizzle-orm"));
 }
 shareEngineFiles(dist);
+// Editors read the comments from the declarations. Unlike `removeComments`, esbuild keeps those that bundlers need.
+await build({
+  absWorkingDir: dist,
+  entryPoints: ['src/**/*.js', 'wasm/**/*.js'],
+  outbase: '.',
+  outdir: '.',
+  allowOverwrite: true,
+  platform: 'neutral',
+  tsconfigRaw: {},
+  logLevel: 'error',
+});
 await bundleForNode(join(dist, 'node'));
 await bundleForBrowsers(join(dist, 'browser'));
 // Bundlers emit it as an asset of `load-encryption.js`.

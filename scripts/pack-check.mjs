@@ -95,7 +95,7 @@ function missing(module, paths) {
 
 /** The assets that bundlers emit with a module. */
 function filesLoadedBy(path) {
-  const named = readFileSync(path, 'utf8').matchAll(/new URL\('(\.[^']+)', import\.meta\.url\)/g);
+  const named = readFileSync(path, 'utf8').matchAll(/new URL\("(\.[^"]+)", import\.meta\.url\)/g);
   return [...named].map(([, name]) => resolve(dirname(path), name));
 }
 
