@@ -45,6 +45,8 @@ const PLAIN: Codec = {
 };
 
 export class Bucket {
+  /** During an outage, every request fails without an effect. */
+  isDown = false;
   readonly #run: Pick<Run, 'world'>;
   readonly #random: Random;
   readonly #objects = new Map<string, Bytes>();
@@ -69,7 +71,7 @@ export class Bucket {
       openStore: ({ signal }) => this.#store(node.options.platform.timers, signal),
     });
 
-  /** A fault strand: periodically slows the bucket down, or fails its requests. */
+  /** A fault strand: periodically slows the bucket down, fails its requests, or takes it down. */
   async injectFaults(context: FaultContext): Promise<void> {
     const { random } = context;
     while (!context.isOver) {
@@ -77,9 +79,18 @@ export class Bucket {
       this.#failing = random.pick([0, 0, 0, 0.3, 1]);
       context.log(`the bucket takes up to ${this.#longestMs} ms; failure rate ${this.#failing}`);
       await context.waitRandom();
+      if (random.chance(0.2)) await this.#outage(context);
     }
     this.#longestMs = QUICK_MS;
     this.#failing = 0;
+  }
+
+  /** It outlasts several faults of the other strands. */
+  async #outage(context: FaultContext): Promise<void> {
+    context.log('the bucket is down');
+    this.isDown = true;
+    for (let waits = context.random.between(2, 8); waits > 0; waits--) await context.waitRandom();
+    this.isDown = false;
   }
 
   #store(timers: Timers, signal: AbortSignal | undefined): BackupStore {
@@ -112,8 +123,8 @@ export class Bucket {
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted();
       this.#run.world.after(random.between(1, this.#longestMs), () => {
-        const fails = random.chance(this.#failing);
-        const result = !fails || random.chance(0.5) ? serve() : undefined;
+        const fails = this.isDown || random.chance(this.#failing);
+        const result = !fails || (!this.isDown && random.chance(0.5)) ? serve() : undefined;
         timers.after(1, () => {
           if (signal?.aborted) reject(signal.reason);
           else if (fails) reject(unavailable());
