@@ -17,14 +17,13 @@ import { asQuorliteError, QuorliteError } from '../util/error.ts';
 import { type ByteReader, malformed } from '../wire/bytes.ts';
 import { type DatabaseId, MAIN_ID } from '../wire/databases.ts';
 import type { Entry, LogIndex } from '../wire/entry.ts';
+import { originOf, parseOrigin } from '../wire/position.ts';
 import type { LeaderHint } from '../wire/stream/handshake.ts';
 import {
   FeedPart,
   type FeedPosition,
   type FeedSnapshot,
   type ObserveRequest,
-  originOf,
-  parseOrigin,
   readEntries,
   readFeedPages,
   readFeedSection,
@@ -205,7 +204,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
     this.#pendingCredit = 0;
     const wanted = this.#resync.request(this.machine, this.applier.isBetweenEntries, maxBytes);
     return {
-      history: this.#resync.incoming?.history ?? this.origin(),
+      origin: this.#resync.incoming?.origin ?? this.origin(),
       engine: engineOf(this.machine.engine),
       credit: this.#window.size,
       wakeMs: this.#options.wakeMs,
@@ -468,7 +467,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
       return;
     }
     this.counters.snapshots++;
-    const { cluster, database } = parseOrigin(snapshot.history);
+    const { cluster, database } = parseOrigin(snapshot.origin);
     this.#cluster = Number.parseInt(cluster, 16);
     this.#database = database;
     this.store.setCluster(this.#cluster, database);

@@ -200,7 +200,7 @@ export async function observe(url: string, token: string | null): Promise<string
   const frames = new FrameWriter();
   frames.begin(StreamFrame.observe, 1);
   writeObserve(frames.out, {
-    history: '',
+    origin: '',
     index: 0,
     term: 0,
     engine: '',

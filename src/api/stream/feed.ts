@@ -10,9 +10,10 @@ import { ByteReader } from '../../wire/bytes.ts';
 import { MAIN_ID } from '../../wire/databases.ts';
 import { releaseOf } from '../../wire/feature-level.ts';
 import { gapOf } from '../../wire/observer-entry.ts';
+import { originOf, parseOrigin } from '../../wire/position.ts';
 import * as Since from '../../wire/since.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
-import { FeedPart, type ObserveRequest, originOf, parseOrigin } from '../../wire/stream/observe.ts';
+import { FeedPart, type ObserveRequest } from '../../wire/stream/observe.ts';
 import { readObserve, writePosition } from '../../wire/stream/observe-server.ts';
 import type { ConnectedClient, OpenRequests, StartedRequest } from './contract.ts';
 import type { PinReader } from './pinned-snapshots.ts';
@@ -314,8 +315,8 @@ function checkObserver(observe: ObserveRequest, source: FeedSource, level: numbe
       { hint: 'run the same release and the same engine on both' },
     );
   }
-  if (observe.history === '') return;
-  const { cluster, database } = parseOrigin(observe.history);
+  if (observe.origin === '') return;
+  const { cluster, database } = parseOrigin(observe.origin);
   if (cluster !== history) {
     throw new QuorliteError(
       'CLUSTER_MISMATCH',

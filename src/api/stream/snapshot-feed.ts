@@ -15,7 +15,7 @@ const HASH_BYTES = 8;
 export class SnapshotFeed {
   readonly pin: PinnedSnapshot;
   readonly #state: FrozenState;
-  readonly #history: string;
+  readonly #origin: string;
   /** Hashes of the observer's pages. */
   readonly #hashes: DataView;
   readonly #sections: FrozenState['sections'];
@@ -26,10 +26,10 @@ export class SnapshotFeed {
   #nextPage = 0;
 
   /** `heldSections` has the `sectionBit` of each section that is not sent. */
-  constructor(pin: PinnedSnapshot, history: string, hashes: Uint8Array, heldSections: number) {
+  constructor(pin: PinnedSnapshot, origin: string, hashes: Uint8Array, heldSections: number) {
     this.pin = pin;
     this.#state = pin.state;
-    this.#history = history;
+    this.#origin = origin;
     this.#hashes = new DataView(hashes.buffer, hashes.byteOffset, hashes.byteLength);
     this.#sections = pin.state.sections.filter(
       ({ section }) => !(heldSections & sectionBit(section)),
@@ -80,7 +80,7 @@ export class SnapshotFeed {
     out.u8(FeedPart.snapshot);
     writeFeedSnapshot(out, {
       ...meta,
-      history: this.#history,
+      origin: this.#origin,
       pages: Int32Array.from(this.#pages),
       sections: this.#sections.length,
     });

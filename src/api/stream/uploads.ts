@@ -5,7 +5,7 @@ import { QuorliteError } from '../../util/error.ts';
 import { hexOf } from '../../util/hex.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import { type DatabaseId, MAIN_ID } from '../../wire/databases.ts';
-import { originOf } from '../../wire/stream/observe.ts';
+import { originOf } from '../../wire/position.ts';
 import { UPLOAD_HEAD } from '../../wire/upload.ts';
 import type { Caller } from '../access/contract.ts';
 import type { RequestContext } from './contract.ts';

@@ -5,7 +5,7 @@
 import { areRelated } from '../../node/recovery/successor-cluster.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { Arriving, MoveFacts } from '../../wire/modules/moves.ts';
-import { parseOrigin } from '../../wire/stream/observe.ts';
+import { parseOrigin } from '../../wire/position.ts';
 
 export type Database = NonNullable<MoveFacts['database']>;
 

@@ -26,7 +26,7 @@ import {
   WRITE_PAGES,
   WRITE_RECORDS,
 } from '../../wire/modules/moves.ts';
-import { originOf } from '../../wire/stream/observe.ts';
+import { originOf } from '../../wire/position.ts';
 import {
   alreadyArrived,
   cameFrom,

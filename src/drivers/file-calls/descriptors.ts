@@ -72,7 +72,7 @@ export class MirrorDescriptor implements Descriptor {
   constructor({ path, files }: Suspect, opened: number) {
     this.#files = files;
     this.#path = path;
-    this.#databaseId = glance(path).stamp?.id;
+    this.#databaseId = glance(path).stamp?.database;
     this.#current = new Snapshot(path, null);
     this.#inode = inodeOf(opened);
   }
@@ -151,7 +151,7 @@ export class MirrorDescriptor implements Descriptor {
 
   *#latest(): Task<Snapshot> {
     const path = this.#path;
-    if (path !== null && glance(path).stamp?.id === this.#databaseId) {
+    if (path !== null && glance(path).stamp?.database === this.#databaseId) {
       const mirror = yield* this.#files.request({ op: 'read', path, holds: true });
       if (mirror !== null) return new Snapshot(path, mirror.hold);
     }
@@ -168,7 +168,7 @@ export class MirrorDescriptor implements Descriptor {
     yield* this.#advance(this.#lastPosition === UNUSED);
     return () => {
       this.#path = to !== null && isBelow(from) ? to + path!.slice(from.length) : null;
-      if (this.#path !== null) this.#databaseId = glance(this.#path).stamp?.id;
+      if (this.#path !== null) this.#databaseId = glance(this.#path).stamp?.database;
     };
   }
 

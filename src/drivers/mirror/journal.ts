@@ -18,7 +18,8 @@ import { hasOtherReaders } from '../foreign-locks.ts';
 import type { MirrorLock } from './lock.ts';
 import { inSlices, readAt, syncData, writeAt } from './page-io.ts';
 import type { FileRecord, MirrorContent, Sidecar } from './sidecar.ts';
-import { inspect, isSameOrigin, tornHeader } from './stamp.ts';
+import { isRecordOf } from './sidecar.ts';
+import { inspect, tornHeader } from './stamp.ts';
 
 export const JOURNAL_FILE = 'journal';
 const ENTRY_BYTES = 4 + PAGE_SIZE;
@@ -90,7 +91,7 @@ export class Journal {
       const isForFile =
         end !== undefined &&
         kind === 'mirror' &&
-        isSameOrigin(stamp, end.record) &&
+        isRecordOf(end.record, stamp) &&
         [end.base, end.record.content.index].includes(stamp.index);
       if (isForFile) await this.#apply(journal, count!, end);
       else ftruncateSync(journal, 0);

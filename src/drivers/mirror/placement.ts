@@ -4,6 +4,7 @@ import { dirname } from 'node:path';
 import { HEADER, headerField } from '../../../wasm/file-header.ts';
 import { codeOf } from '../../runtime/servers/directory-entries.ts';
 import type { LogIndex } from '../../wire/entry.ts';
+import type { Origin } from '../../wire/position.ts';
 import { paddedMarker } from './encrypted-copy.ts';
 import { overwriteFile } from './in-place.ts';
 import { Journal } from './journal.ts';
@@ -14,7 +15,6 @@ import {
   hasData,
   inspect,
   markerText,
-  type Origin,
   placeOf,
   stampHeader,
   writeStart,
@@ -30,10 +30,10 @@ export interface MirroredFile extends Origin {
 
 /** `index` is that of the encrypted copy that follows it. */
 export function markerOf(
-  { path, name, cluster, id, isEncrypted }: MirroredFile,
+  { path, name, cluster, database, isEncrypted }: MirroredFile,
   index: LogIndex = 0,
 ): string {
-  return markerText({ cluster, id, index, place: placeOf(path) }, name, isEncrypted);
+  return markerText({ cluster, database, index, place: placeOf(path) }, name, isEncrypted);
 }
 
 /** Creates the marker and its directory, unless there is a file. */
@@ -58,7 +58,7 @@ export function placeMarker(
   label: string = new Date().toISOString().replace(/\D/g, ''),
   isInPlace: boolean = false,
 ): string | null {
-  const { path, name, cluster, id } = file;
+  const { path, name, cluster, database } = file;
   const isKept = keeps !== 'nothing' && (keeps || journalBeside(path));
   const keptName = isKept ? `original-${label}.db` : null;
   if (isInPlace) overwriteFile(sidecar, markerOf(file), keptName);
@@ -70,7 +70,12 @@ export function placeMarker(
     sidecar.replaceFile(marker, keptName);
   }
   const kept = keptName && ([keptName, stateOf(sidecar.pathOf(keptName))] as const);
-  sidecar.writeRecord({ cluster, id, database: name, kept: kept || sidecar.readRecord()?.kept });
+  sidecar.writeRecord({
+    cluster,
+    id: database,
+    database: name,
+    kept: kept || sidecar.readRecord()?.kept,
+  });
   return keptName && sidecar.pathOf(keptName);
 }
 
@@ -81,14 +86,14 @@ export async function restamp(
   file: MirroredFile,
   index?: LogIndex,
 ): Promise<void> {
-  const { path, name, cluster, id } = file;
+  const { path, name, cluster, database } = file;
   await new Journal(sidecar, lock).recover();
   const found = inspect(path);
   if (found.stamp === undefined || !hasData(found))
     return void placeMarker(sidecar, file, found.kind === 'ordinary');
   const record = sidecar.readRecord();
   const isUntouched = record?.state === stateOf(path);
-  const stamp = { cluster, id, index: index ?? found.stamp.index, place: placeOf(path) };
+  const stamp = { cluster, database, index: index ?? found.stamp.index, place: placeOf(path) };
   const { atime, mtime } = statSync(path);
   sidecar.removeRecord();
   if (found.kind === 'marker')
@@ -103,7 +108,14 @@ export async function restamp(
     ? { ...record!.content!, index: stamp.index }
     : undefined;
   const copyIndex = isKnown(record?.copyIndex) ? stamp.index : undefined;
-  sidecar.writeRecord({ cluster, id, database: name, content, copyIndex, kept: record?.kept });
+  sidecar.writeRecord({
+    cluster,
+    id: database,
+    database: name,
+    content,
+    copyIndex,
+    kept: record?.kept,
+  });
 }
 
 /** For a write that leaves the data as it was, because programs prune their backups by age. */

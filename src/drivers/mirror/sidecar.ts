@@ -22,10 +22,12 @@ import { join } from 'node:path';
 import { codeOf, removeEntry, renameEntry } from '../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { isPermitted } from '../../util/permissions.ts';
+import type { DatabaseId } from '../../wire/databases.ts';
 import type { LogIndex } from '../../wire/entry.ts';
+import type { Origin } from '../../wire/position.ts';
 import { withoutHooks } from '../file-calls/state.ts';
 import { SIDECAR_SUFFIX, SIDECAR_TAG } from './file-names.ts';
-import { inspect, type Origin } from './stamp.ts';
+import { inspect } from './stamp.ts';
 
 const RECORD_FILE = 'record.json';
 const RECORD_VERSION = 1;
@@ -38,7 +40,10 @@ const OVERWRITE_PREFIX = 'overwrite-';
 const ABANDONED_MS = 3_600_000;
 const JOURNALS = ['-wal', '-journal'];
 
-export interface FileRecord extends Origin {
+/** Stored as JSON. `id` and `database` are the id and the name of the database. */
+export interface FileRecord {
+  readonly cluster: string;
+  readonly id: DatabaseId;
   readonly path: string;
   readonly database: string;
   /** The `stateOf` the file when this was written. */
@@ -51,6 +56,13 @@ export interface FileRecord extends Origin {
   readonly copyIndex?: LogIndex | undefined;
   /** The name and the `stateOf` the file that was displaced last. */
   readonly kept?: readonly [name: string, state: string] | undefined;
+}
+
+export function isRecordOf(
+  record: Pick<FileRecord, 'cluster' | 'id'> | null | undefined,
+  origin: Origin,
+): boolean {
+  return record?.cluster === origin.cluster && record.id === origin.database;
 }
 
 export interface MirrorContent {

@@ -9,8 +9,7 @@
 import { createHash } from 'node:crypto';
 import { closeSync, existsSync, openSync, readSync, statSync, writeSync } from 'node:fs';
 import { HEADER, headerField, setHeaderField } from '../../../wasm/file-header.ts';
-import type { DatabaseId } from '../../wire/databases.ts';
-import type { LogIndex } from '../../wire/entry.ts';
+import type { Position } from '../../wire/position.ts';
 import { withoutHooks } from '../file-calls/state.ts';
 import { SIDECAR_SUFFIX, SIDECAR_TAG } from './file-names.ts';
 
@@ -26,21 +25,13 @@ To make it an ordinary SQLite file, set QUORLITE_ENCRYPTION_KEY and run: npx quo
 `;
 /** SQLite knows versions 1 and 2. It does not write a file with a higher write version, or read one with a higher read version. */
 const UNKNOWN_VERSION = 3;
-const STAMP = { cluster: 72, id: 78, index: 82, place: 88, end: 92 } as const;
+const STAMP = { cluster: 72, database: 78, index: 82, place: 88, end: 92 } as const;
 const HEAD_BYTES = 1024;
 /** The size of a marker is never a multiple of this. */
 const LEAST_PAGE_BYTES = 512;
 
-/** Identifies a database across clusters. */
-export interface Origin {
-  /** See `shortClusterId`. */
-  readonly cluster: string;
-  readonly id: DatabaseId;
-}
-
-export interface Stamp extends Origin {
-  /** The log index of the content. */
-  readonly index: LogIndex;
+/** The position of a file's content. Drivers keep only the `shortClusterId` of a cluster. */
+export interface Stamp extends Position {
   /** See `placeOf`. */
   readonly place: string;
 }
@@ -72,17 +63,13 @@ export function hasData(found: Found): boolean {
 
 /** The part of a cluster's id that fits into a stamp. */
 export function shortClusterId(id: string): string {
-  return id.slice(-2 * (STAMP.id - STAMP.cluster));
+  return id.slice(-2 * (STAMP.database - STAMP.cluster));
 }
 
 /** A hash of a real path. It tells a mirror from a copy of it elsewhere. */
 export function placeOf(path: string): string {
   const digits = 2 * (STAMP.end - STAMP.place);
   return createHash('sha256').update(path).digest('hex').slice(0, digits);
-}
-
-export function isSameOrigin(one: Partial<Origin> | null | undefined, other: Origin): boolean {
-  return one?.cluster === other.cluster && one.id === other.id;
 }
 
 /**
@@ -121,17 +108,18 @@ function readStamp(bytes: Buffer): Stamp {
   const field = (from: number, to: number): string =>
     bytes.toString('hex', from - STAMP.cluster, to - STAMP.cluster);
   return {
-    cluster: field(STAMP.cluster, STAMP.id),
-    id: Number.parseInt(field(STAMP.id, STAMP.index), 16),
+    cluster: field(STAMP.cluster, STAMP.database),
+    database: Number.parseInt(field(STAMP.database, STAMP.index), 16),
     index: Number.parseInt(field(STAMP.index, STAMP.place), 16),
     place: field(STAMP.place, STAMP.end),
   };
 }
 
-function stampText({ cluster, id, index, place }: Stamp): string {
+function stampText({ cluster, database, index, place }: Stamp): string {
   const digits = (value: number, bytes: number): string =>
     value.toString(16).padStart(2 * bytes, '0');
-  const numbers = digits(id, STAMP.index - STAMP.id) + digits(index, STAMP.place - STAMP.index);
+  const numbers =
+    digits(database, STAMP.index - STAMP.database) + digits(index, STAMP.place - STAMP.index);
   return cluster + numbers + place;
 }
 

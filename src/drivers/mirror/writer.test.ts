@@ -77,7 +77,7 @@ function setUp(seed: number) {
     return withMirrorLock(sidecar, 0, async (lock) => {
       await new Journal(sidecar, lock).recover();
       const pin = store.pin();
-      const stamp = { cluster: 'abcdef012345', id: 7, index, place: '01234567' };
+      const stamp = { cluster: 'abcdef012345', database: 7, index, place: '01234567' };
       const writer = new MirrorWriter(sidecar, lock, { database: 'a.db', stamp, pin, hashPage });
       const base = inspect(sidecar.file).stamp;
       const writing = base
@@ -220,7 +220,7 @@ test('an encrypted copy that mixes two states or is damaged is refused, and the 
 
 test('a marker has its stamp, and a part of one is an ordinary file', () => {
   const { sidecar } = setUp(5);
-  const stamp = { cluster: 'abcdef012345', id: 2 ** 27, index: 2 ** 47, place: '00000001' };
+  const stamp = { cluster: 'abcdef012345', database: 2 ** 27, index: 2 ** 47, place: '00000001' };
   const text = markerText(stamp, 'data@a.db', false);
   writeFileSync(sidecar.file, text);
   expect(inspect(sidecar.file)).toEqual({

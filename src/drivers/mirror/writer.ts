@@ -207,7 +207,7 @@ export class MirrorWriter {
 
   #record(): JournalEnd['record'] {
     const { database, stamp, pin } = this.#source;
-    const { cluster, id, index } = stamp;
+    const { cluster, database: id, index } = stamp;
     const restHash = hashText(this.#restHash.lo, this.#restHash.hi);
     const content = { index, hash: pin.hash, restHash, pageCount: pin.pageCount };
     return { cluster, id, database, content, kept: this.#sidecar.readRecord()?.kept };

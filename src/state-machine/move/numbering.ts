@@ -5,6 +5,7 @@
 import { QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { SERIES_STEP } from '../../wire/modules/positions.ts';
+import type { Position } from '../../wire/position.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import type { BoundValue } from '../../wire/value.ts';
 
@@ -32,8 +33,7 @@ type Range = readonly [first: LogIndex, last: LogIndex];
 export const UNMOVED: Numbering = { start: 0, offset: 0, earlier: [] };
 
 /** A database's numbering at a log index. */
-interface Moment {
-  readonly index: LogIndex;
+interface Moment extends Pick<Position, 'index'> {
   readonly numbering: Numbering;
   readonly mayLag?: boolean | undefined;
 }

@@ -16,7 +16,7 @@ const HASH_BYTES = 8;
 export function readObserve(input: ByteReader, end: number): ObserveRequest {
   const flags = input.u8();
   const request = {
-    history: input.text(),
+    origin: input.text(),
     index: input.uint(),
     term: input.uint(),
     engine: input.text(),
@@ -41,7 +41,7 @@ export function writePosition(out: ByteWriter, position: FeedPosition): void {
 
 /** Writes a snapshot's header. The caller writes the `FeedPart` byte first. */
 export function writeFeedSnapshot(out: ByteWriter, snapshot: FeedSnapshot): void {
-  out.text(snapshot.history);
+  out.text(snapshot.origin);
   out.uint(snapshot.index);
   out.uint(snapshot.term);
   out.f64(snapshot.wall);

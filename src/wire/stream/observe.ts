@@ -8,7 +8,6 @@
  *     snapshot  a header, then `section` and `pages` frames; entries follow
  */
 import { type ByteReader, type ByteWriter, malformed } from '../bytes.ts';
-import { type DatabaseId, MAIN_ID } from '../databases.ts';
 import { type Entry, readEntry } from '../entry.ts';
 import { finishFrame } from './stream.ts';
 
@@ -25,19 +24,9 @@ export function sectionBit(section: string): number {
   return at < 0 ? 0 : 1 << at;
 }
 
-/** Identifies a database among all clusters: the cluster id, followed by `/` and the database's id unless it is `main`. */
-export function originOf(cluster: string, database: DatabaseId = MAIN_ID): string {
-  return database === MAIN_ID || cluster === '' ? cluster : `${cluster}/${database}`;
-}
-
-export function parseOrigin(origin: string): { cluster: string; database: DatabaseId } {
-  const [cluster = '', database = MAIN_ID] = origin.split('/');
-  return { cluster, database: Number(database) };
-}
-
 export interface ObserveRequest {
   /** The origin (`originOf`) of the observer's data; '' if it has none. */
-  readonly history: string;
+  readonly origin: string;
   /**
    * The last entry that it has applied. With `snapshot`, from `Since.resumedSnapshots` on, `index` is
    * instead that of an interrupted snapshot or 0, and `term` has the `sectionBit` of each section
@@ -66,7 +55,7 @@ export interface ObserveRequest {
 export function writeObserve(out: ByteWriter, request: ObserveRequest): void {
   const { hashes } = request;
   out.u8((request.snapshot ? FLAG_SNAPSHOT : 0) | (hashes.length > 0 ? FLAG_HASHES : 0));
-  out.text(request.history);
+  out.text(request.origin);
   out.uint(request.index);
   out.uint(request.term);
   out.text(request.engine);
@@ -126,7 +115,7 @@ export function readEntries(input: ByteReader, end: number): Entry[] {
 /** The header of a snapshot. */
 export interface FeedSnapshot {
   /** See `originOf`. */
-  readonly history: string;
+  readonly origin: string;
   readonly index: number;
   readonly term: number;
   readonly wall: number;
@@ -143,7 +132,7 @@ export interface FeedSnapshot {
 
 export function readFeedSnapshot(input: ByteReader, end: number): FeedSnapshot {
   const head = {
-    history: input.text(),
+    origin: input.text(),
     index: input.uint(),
     term: input.uint(),
     wall: input.f64(),

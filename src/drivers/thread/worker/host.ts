@@ -2,7 +2,7 @@
 import type { Client } from '../../../client/contract.ts';
 import type { StateMachine } from '../../../state-machine/contract.ts';
 import type { LogIndex } from '../../../wire/entry.ts';
-import type { Origin } from '../../mirror/stamp.ts';
+import type { Origin } from '../../../wire/position.ts';
 import type { SharedLease } from './shared-lease.ts';
 
 export interface Host {

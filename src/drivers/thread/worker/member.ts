@@ -121,7 +121,7 @@ export class Member implements Host {
         return machine;
       },
       origin(this: LocalReplica) {
-        return { cluster, id: this.machine().database.id };
+        return { cluster, database: this.machine().database.id };
       },
       whenFresh: (index, timeoutMs) =>
         new Promise((resolve, reject) => {

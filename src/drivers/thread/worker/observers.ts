@@ -28,9 +28,9 @@ import { openFileBacking } from '../../../storage/page-backing/file.ts';
 import { amendError, QuorliteError } from '../../../util/error.ts';
 import { MAIN } from '../../../wire/databases.ts';
 import type { LogIndex } from '../../../wire/entry.ts';
-import { parseOrigin } from '../../../wire/stream/observe.ts';
+import { type Origin, parseOrigin } from '../../../wire/position.ts';
 import { openSeed } from '../../mirror/seed.ts';
-import { type Origin, shortClusterId } from '../../mirror/stamp.ts';
+import { shortClusterId } from '../../mirror/stamp.ts';
 import { type Credentials, keysOf } from './environment.ts';
 import type { Host, LocalReplica } from './host.ts';
 import { ReplicaDirectory, removeQuietly } from './replica-directory.ts';
@@ -249,7 +249,7 @@ class Observed implements LocalReplica {
   origin(): Origin {
     this.machine();
     const { cluster, database } = parseOrigin(this.#inside.cluster);
-    return { cluster: shortClusterId(cluster), id: database };
+    return { cluster: shortClusterId(cluster), database };
   }
 
   /** Waits for as long as the download progresses. An observer retries a refusal forever, so that is checked here. */

@@ -3,7 +3,7 @@
 import { QuorliteError } from '../../../util/error.ts';
 import type { BlockRow } from '../../../wire/modules/changes/operations.ts';
 import type { ModuleRecords } from '../records.ts';
-import { firstOf, isAfter, type Position } from '../topics/reads.ts';
+import { type EventPosition, firstOf, isAfter } from '../topics/reads.ts';
 import { blocksOf, HEAD, type Segment, type StoredBlock, segmentKey } from './segments.ts';
 
 /**
@@ -33,7 +33,7 @@ export class FeedView {
   }
 
   /** Throws `INDEX_GONE` if changes after `from` are no longer retained. */
-  pageAfter(from: Position): Page {
+  pageAfter(from: EventPosition): Page {
     const oldest = this.#firstAfter(from).before;
     // Position 0 means the oldest retained change.
     if (from.index > 0 && isAfter(oldest, from)) throw missed(from, oldest);
@@ -93,7 +93,7 @@ export class FeedView {
   }
 
   /** The first retained segment with events after `from`, or else the newest. */
-  #firstAfter(from: Position): Segment {
+  #firstAfter(from: EventPosition): Segment {
     const head = this.#head;
     if (!isAfter(head.before, from)) return head;
     const first = firstOf(head.number - 1, (number) =>
@@ -102,7 +102,7 @@ export class FeedView {
     return this.#segment(first)!;
   }
 
-  *#blocksAfter(from: Position): Generator<StoredBlock> {
+  *#blocksAfter(from: EventPosition): Generator<StoredBlock> {
     let segment: Segment | undefined = this.#firstAfter(from);
     for (; segment && isAfter(segment, from); segment = this.#segment(segment.number + 1)) {
       yield* blocksOf(segment, from);
@@ -123,7 +123,7 @@ export class FeedView {
   }
 }
 
-function missed(from: Position, oldest: Position): QuorliteError {
+function missed(from: EventPosition, oldest: EventPosition): QuorliteError {
   const what = `changes behind index ${from.index} are gone: the oldest index to go on after is ${oldest.index}`;
   return new QuorliteError('INDEX_GONE', what, {
     hint: 'read the tables again and go on after the index of that read, or after 0 for what is kept',

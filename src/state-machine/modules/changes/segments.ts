@@ -6,7 +6,7 @@
 import { ByteReader, type ByteWriter } from '../../../wire/bytes.ts';
 import type { Block } from '../../capture/items.ts';
 import { requireFormat } from '../../state-module.ts';
-import { isAfter, type Position } from '../topics/reads.ts';
+import { type EventPosition, isAfter } from '../topics/reads.ts';
 
 const FEED_VERSION = 1;
 /** Key of the newest segment, which always exists, even if empty. */
@@ -16,7 +16,7 @@ export const HEAD = '';
  * A segment's position is that of its last event. It is immutable, but `bytes` may be appended to
  * beyond `length`.
  */
-export interface Segment extends Position {
+export interface Segment extends EventPosition {
   /**
    * Starts at 1. Segments below `floor` predate the last time that the feed was turned on or off.
    */
@@ -26,7 +26,7 @@ export interface Segment extends Position {
    * Position of the preceding event, or of the start of the feed. The index is 0 while the feed is
    * off.
    */
-  readonly before: Position;
+  readonly before: EventPosition;
   /** Expiry time on the replicated clock. An empty segment has that of its predecessor. */
   readonly endsAt: number;
   readonly bytes: Uint8Array;
@@ -35,7 +35,7 @@ export interface Segment extends Position {
 }
 
 /** A stored block. Its position is that of its last event. */
-export interface StoredBlock extends Pick<Block, 'events' | 'more'>, Position {
+export interface StoredBlock extends Pick<Block, 'events' | 'more'>, EventPosition {
   /** Folded names. */
   readonly tables: readonly string[];
   /** See `format.ts`. */
@@ -93,7 +93,7 @@ export function writeBlock(
 }
 
 /** The blocks of a segment that have events after `from`. */
-export function* blocksOf({ bytes, length }: Segment, from: Position): Generator<StoredBlock> {
+export function* blocksOf({ bytes, length }: Segment, from: EventPosition): Generator<StoredBlock> {
   const input = new ByteReader(bytes);
   for (let end = 0; end < length; input.at = end) {
     end = input.u32();

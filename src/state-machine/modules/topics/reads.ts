@@ -19,7 +19,7 @@ export type Records = Parameters<ReturnType<Operate<TopicRecord>>>[0];
  * A listener's position: after `part` events of entry `index`, or after all of them for `Infinity`. In topics and in the
  * change feed, an entry's `index` includes the offset of its database (`wire/modules/positions.ts`).
  */
-export interface Position {
+export interface EventPosition {
   readonly index: LogIndex;
   readonly part: number;
 }
@@ -27,7 +27,7 @@ export interface Position {
 /**
  * Parses `12`, or `12.3` for the position after the third event of entry 12. Throws `BAD_REQUEST`.
  */
-export function positionIn(after: BoundValue): Position | null {
+export function positionIn(after: BoundValue): EventPosition | null {
   if (after === null) return null;
   const [, index, part] = /^(\d{1,15})(?:\.(\d{1,9}))?$/.exec(String(after)) ?? [];
   if (typeof after !== 'string' || index === undefined) {
@@ -39,7 +39,7 @@ export function positionIn(after: BoundValue): Position | null {
 /**
  * The events after a position, with their ids. Throws `INDEX_GONE` if some are no longer retained.
  */
-export function pageAfter(records: Records, topic: string, from: Position): SqlValue[][] {
+export function pageAfter(records: Records, topic: string, from: EventPosition): SqlValue[][] {
   const head = headOf(records, topic);
   // Fast path: a listener that is up to date makes this call once per delivery.
   if (head !== undefined && !isAfter(head, from)) return [];
@@ -67,7 +67,11 @@ export function rowOf(
 }
 
 /** Number of the first retained event after a position, or of the next event to be published. */
-export function firstAfter(records: Pick<Records, 'get'>, topic: string, from: Position): number {
+export function firstAfter(
+  records: Pick<Records, 'get'>,
+  topic: string,
+  from: EventPosition,
+): number {
   return firstOf(headOf(records, topic)?.last ?? 0, (number) => {
     const event = eventOf(records, topic, number);
     return event !== undefined && isAfter(event, from);
@@ -78,7 +82,7 @@ export function firstAfter(records: Pick<Records, 'get'>, topic: string, from: P
 export function hasMissed(
   records: Records,
   topic: string,
-  from: Position,
+  from: EventPosition,
   first: TopicEvent | undefined,
 ): boolean {
   const before = first ? previousPosition(first) : (headOf(records, topic) ?? beforeAll(records));
@@ -86,11 +90,11 @@ export function hasMissed(
   return from.index > 0 && isAfter(before, from);
 }
 
-function previousPosition({ index, part, distance }: TopicEvent): Position {
+function previousPosition({ index, part, distance }: TopicEvent): EventPosition {
   return distance === 0 ? { index, part: part - 1 } : { index: index - distance, part: Infinity };
 }
 
-export function isAfter({ index, part }: Position, from: Position): boolean {
+export function isAfter({ index, part }: EventPosition, from: EventPosition): boolean {
   return index > from.index || (index === from.index && part > from.part);
 }
 
@@ -142,7 +146,11 @@ export function topicIn(name: BoundValue | undefined): string {
   return textIn(name, 'the name of a topic', MAX_TOPIC_LENGTH);
 }
 
-function missed(topic: string, { index }: Position, oldest: TopicEvent | undefined): QuorliteError {
+function missed(
+  topic: string,
+  { index }: EventPosition,
+  oldest: TopicEvent | undefined,
+): QuorliteError {
   const kept =
     oldest === undefined ? 'none is kept now' : `the oldest kept has index ${oldest.index}`;
   const what = `events of topic ${JSON.stringify(topic)} behind index ${index} are gone: ${kept}`;

@@ -199,7 +199,7 @@ const BODIES: readonly Target[] = [
   body(
     'observe',
     (random) => ({
-      history: any.text(random),
+      origin: any.text(random),
       index: any.count(random),
       term: 1,
       engine: any.text(random),
@@ -235,7 +235,7 @@ const BODIES: readonly Target[] = [
   body<ReturnType<typeof readFeedSnapshot>>(
     'feed-snapshot',
     (random) => ({
-      history: any.text(random),
+      origin: any.text(random),
       index: 5,
       term: 1,
       wall: 1,

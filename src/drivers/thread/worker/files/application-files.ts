@@ -4,6 +4,7 @@ import { dirname, relative, sep } from 'node:path';
 import { fingerprintOf, importedMark, renamedMark } from '../../../../import/sqlite/file-marks.ts';
 import { codeOf } from '../../../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../../../util/error.ts';
+import { isSameOrigin } from '../../../../wire/position.ts';
 import { hasOtherReaders } from '../../../foreign-locks.ts';
 import { LocalFiles } from '../../../local-files.ts';
 import { type CopyKeys, hashOfCopy } from '../../../mirror/encrypted-copy.ts';
@@ -11,15 +12,8 @@ import { hasSourceName } from '../../../mirror/file-names.ts';
 import { withCopy } from '../../../mirror/in-place.ts';
 import { withMirrorLock } from '../../../mirror/lock.ts';
 import { createMarker, placeMarker, restamp } from '../../../mirror/placement.ts';
-import { expectWritable, stateOf } from '../../../mirror/sidecar.ts';
-import {
-  glance,
-  hasData,
-  hasEncryptedCopy,
-  inspect,
-  isBareMarker,
-  isSameOrigin,
-} from '../../../mirror/stamp.ts';
+import { expectWritable, isRecordOf, stateOf } from '../../../mirror/sidecar.ts';
+import { glance, hasData, hasEncryptedCopy, inspect, isBareMarker } from '../../../mirror/stamp.ts';
 import { DatabaseNames } from '../../../names.ts';
 import type { OpenRequest, PathResults, Settings } from '../../protocol.ts';
 import type { Host } from '../host.ts';
@@ -295,7 +289,7 @@ export class ApplicationFiles {
     const { path, name, found, record } = location;
     if (found.stamp === undefined || !hasData(found)) return;
     const recorded = record?.content?.index ?? record?.copyIndex ?? 0;
-    if (isSameOrigin(record, found.stamp) && recorded > found.stamp.index)
+    if (isRecordOf(record, found.stamp) && recorded > found.stamp.index)
       throw changedOutside(path, name);
     mirror.expectNotOlder();
     const { index, hash } = await mirror.catchUp();
@@ -449,8 +443,8 @@ async function importedAs(
   keys: CopyKeys,
 ): Promise<string | null> {
   if (stamp?.cluster === cluster) {
-    const renamed = renamedMark(locator.database(name), stamp.id);
-    if ((await locator.read((options) => renamed.get(options))) === 1) return `${stamp.id}`;
+    const renamed = renamedMark(locator.database(name), stamp.database);
+    if ((await locator.read((options) => renamed.get(options))) === 1) return `${stamp.database}`;
   }
   const state = stateOf(path);
   const local = await openLocalFile(path, keys).catch(() => null);

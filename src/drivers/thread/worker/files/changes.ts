@@ -39,7 +39,7 @@ export class FileChanges {
     await locator.expectVisible(location);
     // The directory of an earlier release can have a second mirror of a database that lives on under the current root.
     const usual = this.#files.names.pathOf(location.name) ?? path;
-    if (usual !== path && glance(usual).stamp?.id === location.id) return null;
+    if (usual !== path && glance(usual).stamp?.database === location.id) return null;
     if (await locator.isMirrored(location)) return location;
     if (location.id !== null) this.#files.noticeOnce(withoutEffect(location));
     return null;
@@ -210,7 +210,13 @@ export class FileChanges {
         const sidecar = new Sidecar(path);
         if (name === null) await releaseMirror(path, settings.timeoutMs);
         else {
-          const file = { path, name, cluster: source.cluster, id, isEncrypted: source.isEncrypted };
+          const file = {
+            path,
+            name,
+            cluster: source.cluster,
+            database: id,
+            isEncrypted: source.isEncrypted,
+          };
           await withMirrorLock(sidecar, settings.timeoutMs, (lock) => restamp(sidecar, lock, file));
         }
         if (name === source.name) continue;

@@ -36,7 +36,7 @@ export async function listDirectory(
   for (const path of listing.files) {
     const { stamp } = glance(path);
     // Another instance may have deleted it.
-    if (stamp !== undefined && stamp.id !== ids.get(path) && !local.has(path))
+    if (stamp !== undefined && stamp.database !== ids.get(path) && !local.has(path))
       await files.exists(path);
   }
   const missing: string[] = [];

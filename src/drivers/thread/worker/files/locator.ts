@@ -41,7 +41,7 @@ export interface Location {
 }
 
 export function mirroredFileOf({ path, name, cluster, id, isEncrypted }: Location): MirroredFile {
-  return { path, name, cluster, id: id!, isEncrypted };
+  return { path, name, cluster, database: id!, isEncrypted };
 }
 
 /** The name of the database that the file had last. */
@@ -80,7 +80,7 @@ export class Locator {
     const isHere = stamp?.place === placeOf(path);
     const earlier =
       found.kind === 'marker' && isHere
-        ? { ...found.stamp, database: found.database }
+        ? { cluster: stamp.cluster, id: stamp.database, database: found.database }
         : record?.path === path && record;
     // The program may have started in another directory.
     if (earlier && earlier.cluster === cluster && earlier.database !== name) {
@@ -91,13 +91,13 @@ export class Locator {
     }
     const isEncrypted = this.encryption === 'on';
     const base = { path, name, cluster, id, isEncrypted, sidecar, record, found };
-    if (stamp?.cluster === cluster && stamp.id === id) return { ...base, relation: 'own' };
+    if (stamp?.cluster === cluster && stamp.database === id) return { ...base, relation: 'own' };
     if (stamp === undefined || !isHere) return { ...base, relation: 'other' };
-    if (stamp.cluster !== cluster || !(await this.wasDeleted(stamp.id)))
+    if (stamp.cluster !== cluster || !(await this.wasDeleted(stamp.database)))
       return { ...base, relation: 'orphan' };
     // Without its record, a mirror is a backup that was put back.
-    if (hasData(found) && record?.id !== stamp.id) return { ...base, relation: 'other' };
-    if (inspect(path).stamp?.id === stamp.id) sidecar.removeWithFile();
+    if (hasData(found) && record?.id !== stamp.database) return { ...base, relation: 'other' };
+    if (inspect(path).stamp?.database === stamp.database) sidecar.removeWithFile();
     return this.locate(path);
   }
 

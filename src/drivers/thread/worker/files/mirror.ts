@@ -6,7 +6,7 @@ import { codeOf } from '../../../../runtime/servers/directory-entries.ts';
 import type { StateMachine } from '../../../../state-machine/contract.ts';
 import { arrival, arrivalIn } from '../../../../state-machine/move/arrival.ts';
 import { asQuorliteError, QuorliteError } from '../../../../util/error.ts';
-import { parseOrigin } from '../../../../wire/stream/observe.ts';
+import { isSameOrigin, type Origin, parseOrigin } from '../../../../wire/position.ts';
 import { seesAllLocks } from '../../../foreign-locks.ts';
 import { type CopyKeys, hashOfCopy, updateCopy } from '../../../mirror/encrypted-copy.ts';
 import { Journal } from '../../../mirror/journal.ts';
@@ -15,6 +15,7 @@ import { keepTimes, type MirroredFile, markerOf, placeMarker } from '../../../mi
 import { removeWorkingCopies } from '../../../mirror/plain-copies.ts';
 import {
   copyPermissions,
+  isRecordOf,
   journalBeside,
   type MirrorContent,
   Sidecar,
@@ -24,8 +25,6 @@ import {
   hasData,
   hasEncryptedCopy,
   inspect,
-  isSameOrigin,
-  type Origin,
   placeOf,
   type Stamp,
   shortClusterId,
@@ -117,9 +116,9 @@ export class Mirror {
     const origin = replica.origin();
     if (isSameOrigin(origin, old)) return replica.machine();
     const isSameCluster = origin.cluster === old.cluster;
-    if (isSameCluster && origin.id < old.id)
+    if (isSameCluster && origin.database < old.database)
       throw new QuorliteError('NOT_READY', `the local copy of ${old.name} is outdated`);
-    this.isGone ||= isSameCluster && (await this.#deps.wasDeleted(old.id));
+    this.isGone ||= isSameCluster && (await this.#deps.wasDeleted(old.database));
     if (this.isGone) throw fileDeleted(old.path);
     this.file = { ...old, ...origin };
     // The mirror of another cluster may be the last copy of it, and stays in place.
@@ -166,7 +165,7 @@ export class Mirror {
       return origins
         .map(parseOrigin)
         .some(({ cluster, database }) =>
-          isSameOrigin(other, { cluster: shortClusterId(cluster), id: database }),
+          isSameOrigin(other, { cluster: shortClusterId(cluster), database }),
         );
     });
   }
@@ -251,7 +250,8 @@ export class Mirror {
     const result = this.#queue
       .then(work)
       .catch(async (error) => {
-        if (hasCode(error, 'NOT_FOUND')) this.isGone ||= await this.#deps.wasDeleted(this.file.id);
+        if (hasCode(error, 'NOT_FOUND'))
+          this.isGone ||= await this.#deps.wasDeleted(this.file.database);
         throw error;
       })
       .finally(() => this.#pending--);
@@ -357,7 +357,7 @@ export class Mirror {
 
   /** Updates the encrypted copy, or replaces a mirror with one. */
   async #writeCopy(lock: MirrorLock, { pin, index, written }: Update): Promise<true> {
-    const { path, name, cluster, id } = this.file;
+    const { path, name, cluster, database } = this.file;
     const sidecar = this.#sidecar;
     await new Journal(sidecar, lock).recover();
     const found = inspect(path);
@@ -368,7 +368,7 @@ export class Mirror {
     const isUntouched = record?.state === stateOf(path);
     removeWorkingCopies(sidecar);
     if (hasEncryptedCopy(found)) {
-      if (isSameOrigin(record, base) && (record!.copyIndex ?? 0) > base.index)
+      if (isRecordOf(record, base) && (record!.copyIndex ?? 0) > base.index)
         throw changedOutside(path, name);
       // Another process on this machine may have been faster.
       if (base.index > index || this.#hasCopy(pin)) return true;
@@ -393,7 +393,7 @@ export class Mirror {
     await updateCopy(path, lock, { key: this.#deps.keys[0]!, marker, pin, written: hint });
     if (isSame) keepTimes(path, atime, mtime);
     const kept = sidecar.readRecord()?.kept;
-    sidecar.writeRecord({ cluster, id, database: name, copyIndex, kept });
+    sidecar.writeRecord({ cluster, id: database, database: name, copyIndex, kept });
     return true;
   }
 
@@ -412,7 +412,7 @@ export class Mirror {
     { machine, pin, index, written }: Update,
     mayWait: boolean,
   ): Promise<boolean> {
-    const { path, name, cluster, id } = this.file;
+    const { path, name, cluster, database } = this.file;
     const sidecar = this.#sidecar;
     await new Journal(sidecar, lock).recover();
     const { kind, stamp: base } = inspect(path);
@@ -423,7 +423,7 @@ export class Mirror {
     const known = kind === 'mirror' ? this.#recordedContent(base.index) : undefined;
     // Another process on this machine may have been faster.
     if (kind === 'mirror' && (base.index > index || this.#has(pin))) return true;
-    const stamp = { cluster, id, index, place: placeOf(path) };
+    const stamp = { cluster, database, index, place: placeOf(path) };
     const source = { database: name, stamp, pin, hashPage: machine.engine.pageHash! };
     const writer = new MirrorWriter(sidecar, lock, source);
     const { isHeld } = sidecar;
@@ -441,7 +441,7 @@ export class Mirror {
   /** Throws if the file is older than the record, as after a restore by another program. */
   #recordedContent(index: number): MirrorContent | undefined {
     const record = this.#sidecar.readRecord();
-    const content = isSameOrigin(record, this.file) ? record!.content : undefined;
+    const content = isRecordOf(record, this.file) ? record!.content : undefined;
     if (content !== undefined && content.index > index)
       throw changedOutside(this.file.path, this.file.name);
     return content?.index === index ? content : undefined;
