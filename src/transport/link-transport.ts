@@ -4,6 +4,9 @@
  * Both sides may dial, so two connections can appear together. Both sides apply the same rules:
  *
  * - A newer boot of a replica replaces the connection of an older one. An older boot is refused.
+ * - On a server, a newer boot may run on a copy of the data directory, so it waits until the older
+ *   one's connection has closed. If the older one answers a probe instead, the copy is told, and
+ *   connects to no peer from then on. Browsers and Workers choose the valid instance themselves.
  * - A live connection stays, and a second one is refused as a duplicate. The first is pinged, to
  *   detect sooner if it is dead. If the peer dialled both, the second wins, because the peer
  *   considers the first dead.
@@ -31,7 +34,7 @@ import type { TransportLimits } from './limits.ts';
 import { type MutableStats, type Origin, PeerLink, type PeerLinkOwner } from './peer-link.ts';
 import { PendingLink, type PendingOwner } from './pending-link.ts';
 import { type RedialOwner, RedialTarget } from './redial.ts';
-import type { Refusal } from './refusal.ts';
+import { COPY, type Refusal } from './refusal.ts';
 
 export interface LinkTransportOptions {
   readonly dialer: Dialer;
@@ -64,6 +67,8 @@ export function createLinkTransport(options: LinkTransportOptions): Transport {
 const MISCONFIGURED =
   /ENOTFOUND|EAI_|EACCES|EPERM|ENETUNREACH|EPROTO|Invalid URL|Parse Error|server response: [234]|Expected 101|certificate/i;
 
+const FROM_COPY: Refusal = { duplicate: false, reason: 'the node is a copy of a running member' };
+
 class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwner {
   readonly limits: TransportLimits;
   readonly platform: Platform;
@@ -86,6 +91,7 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
   #targets: RedialTarget[] = [];
   #handler: TransportHandler | null = null;
   #closed = false;
+  #isCopy = false;
   #beat: TimerHandle | null = null;
   #connections = 0;
   /**
@@ -113,7 +119,7 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
   }
 
   setPeers(peers: readonly { readonly node: number; readonly url: string }[]): void {
-    if (this.#closed) return;
+    if (this.#closed || this.#isCopy) return;
     const self = this.hello();
     const before = this.#targets;
     const wanted = peers.filter((peer) => peer.node !== self.node || peer.node === 0);
@@ -207,8 +213,13 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
   }
 
   judge(pending: PendingLink, hello: Hello): Refusal | null {
-    const old = this.#peers.get(hello.replica)?.peer.hello;
-    if (old !== undefined && hello.boot < old.boot) {
+    if (this.#isCopy) return FROM_COPY;
+    const old = this.#peers.get(hello.replica);
+    if (old !== undefined && hello.server && hello.boot > old.peer.hello.boot) {
+      if (old.runsBeside(hello)) return { duplicate: false, reason: COPY };
+      return { duplicate: true, reason: 'an older process of this replica is connected' };
+    }
+    if (old !== undefined && hello.boot < old.peer.hello.boot) {
       return { duplicate: false, reason: 'a newer process of this replica is connected' };
     }
     if (this.#isDuplicate(pending, hello)) {
@@ -279,6 +290,11 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
 
   refused(link: PeerLink, refusal: Refusal): void {
     if (!refusal.duplicate) this.#report(link.origin.label, refusal.reason);
+    if (refusal.reason !== COPY) return;
+    // Otherwise this process would take over when the original or a peer restarts.
+    this.setPeers([]);
+    this.#isCopy = true;
+    for (const other of [...this.#peers.values()]) if (other !== link) other.refuse(FROM_COPY);
   }
 
   blocked(link: PeerLink): void {

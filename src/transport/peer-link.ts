@@ -35,6 +35,7 @@ import { decodeRefusal, encodeRefusal, type Refusal } from './refusal.ts';
 const NOTHING: readonly Uint8Array[] = [];
 /** Heartbeats between two measurements of the round trip. */
 const BEATS_PER_PROBE = 4;
+const PROBE_BYTES = 64;
 /** A caller may reuse the buffer of a smaller part. */
 const RETAINED_BYTES = 64 * 1024;
 
@@ -93,6 +94,8 @@ export class PeerLink {
   #heard = true;
   #missed = 0;
   #beats = 0;
+  /** The last probe that the peer has echoed. Releases before 0.6 echo none. */
+  #echoed = '';
 
   constructor(
     owner: PeerLinkOwner,
@@ -234,6 +237,13 @@ export class PeerLink {
     this.#sendOwn(FrameKind.ping, NOTHING);
   }
 
+  /** Probes the peer. Returns whether it has answered an earlier probe about `rival`, and so ran at the same time. */
+  runsBeside(rival: Hello): boolean {
+    const probe = new TextEncoder().encode(`${rival.boot} ${rival.lineage?.[0]}`);
+    this.#sendOwn(FrameKind.ping, [probe]);
+    return this.#echoed === probe.join();
+  }
+
   /**
    * Called once per heartbeat. It counts heartbeats instead of time, so a process pause counts
    * once, and pending messages are read before the next one (rule T1).
@@ -329,9 +339,10 @@ export class PeerLink {
   #receiveOwn(kind: number, payload: Uint8Array): void {
     switch (kind) {
       case FrameKind.ping:
-        this.#sendOwn(FrameKind.pong, NOTHING);
+        this.#sendOwn(FrameKind.pong, [payload]);
         break;
       case FrameKind.pong:
+        if (payload.length > 0) this.#echoed = payload.subarray(0, PROBE_BYTES).join();
         break;
       case FrameKind.goodbye:
         this.#end('the peer is leaving', true);

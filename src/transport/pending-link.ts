@@ -30,7 +30,7 @@ import {
 import { decodeHello, encodeHello } from './hello.ts';
 import type { TransportLimits } from './limits.ts';
 import type { Origin, PeerLink } from './peer-link.ts';
-import { decodeRefusal, encodeRefusal, type Refusal } from './refusal.ts';
+import { COPY, decodeRefusal, encodeRefusal, type Refusal } from './refusal.ts';
 
 /** The transport's callbacks. */
 export interface PendingOwner {
@@ -217,6 +217,9 @@ export class PendingLink implements LinkEvents {
     }
     const refusal = this.#owner.judge(this, must(this.#hello));
     if (refusal === null) return true;
+    // A copy believes only an authenticated peer.
+    if (refusal.reason === COPY && side === 'dialer')
+      this.#send(FrameKind.accept, [this.#proof('acceptor')]);
     this.refuse(refusal.reason, refusal.duplicate);
     return false;
   }

@@ -10,6 +10,10 @@ export interface Refusal {
   readonly reason: string;
 }
 
+/** Tells a process that it is a copy. The receiver recognises the reason, so it must not change. */
+export const COPY =
+  'the connecting node is a copy of a running member: stop it, and empty its data directory';
+
 /** Longer reasons are truncated. */
 const REASON_BYTES = 400;
 

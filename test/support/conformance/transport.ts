@@ -320,6 +320,29 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
         expect(old.refusals[0]).toContain('newer process');
         expect(one.transport.peers()[0]?.hello.boot).toBe(2);
       });
+
+      test('a copy of a running server never takes its place, but its restart does', async () => {
+        const one = await start(1);
+        const original = await start(2, { server: true, lineage: [7] });
+        original.dial(one);
+        await connected(one, original);
+        const copy = await start(2, { server: true, boot: 2, lineage: [8, 7] });
+        copy.dial(one);
+        await medium.until(() => copy.refusals.length > 0, 'the copy to be refused');
+        expect(copy.refusals[0]).toContain('copy of a running member');
+        expect(one.log).toEqual(['up 2']);
+
+        const three = await start(3);
+        three.dial(copy);
+        await medium.until(() => three.refusals.length > 0, 'the copy to refuse another peer');
+        expect(three.log).toEqual([]);
+
+        original.transport.close();
+        const restarted = await start(2, { server: true, boot: 2, lineage: [9, 7] });
+        restarted.dial(one);
+        await medium.until(() => one.log.length === 3, 'the restart to connect');
+        expect(one.transport.peers()[0]?.hello.lineage).toEqual([9, 7]);
+      });
     });
 
     describe('refuses a connection', () => {
