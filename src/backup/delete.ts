@@ -4,7 +4,6 @@
  * object is deleted, and the bases that take over are first read back in full.
  */
 import type { DeleteBackupsRequest, DeletedBackups } from '../node/backup-contract.ts';
-import { areRelated } from '../node/recovery/successor-cluster.ts';
 import { amendError, asQuorliteError, badRequest, QuorliteError } from '../util/error.ts';
 import { type Base, storedBase } from './format/base.ts';
 import {
@@ -16,8 +15,10 @@ import {
 } from './format/catalog.ts';
 import { getHeader, isDamage, unlessDamaged } from './format/object.ts';
 import { parseChainName, undoKey } from './format/object-keys.ts';
+import { precedes } from './format/succession.ts';
 import { noBackup } from './restore/replay.ts';
 import { type Bound, boundOf, isWithin, lastCluster } from './restore/restore-point.ts';
+import { SKEW_MS } from './shipping/due-time.ts';
 import { deleteBefore, deleteChain, exhaust } from './shipping/retention.ts';
 import type { BackupStore } from './stores/contract.ts';
 
@@ -57,7 +58,7 @@ export async function deleteBackups(
     return deleteUnrestorable(store, name, request);
   const plan =
     name === undefined
-      ? await planBefore(store, chains, bound, request, own)
+      ? await planBefore(store, chains, bound, now, request, own)
       : await planByName(store, chains, request, own);
   const { abandoned = [] } = plan;
   await checkRemaining(store, plan, request);
@@ -107,6 +108,7 @@ async function planBefore(
   store: BackupStore,
   all: readonly Chain[],
   bound: Bound,
+  now: number,
   { cluster, force, discardUndo }: DeleteBackupsRequest,
   own: string | undefined,
 ): Promise<Plan> {
@@ -117,15 +119,15 @@ async function planBefore(
   const newest = all.findLast((chain) => chain.cluster === subject)!;
   const chains =
     cluster === undefined
-      ? all.filter((chain) => chain.cluster === last || precedes(chain, last, all))
+      ? all.filter((chain) => chain.cluster === last || precedes(chain.cluster, last, all))
       : selected;
   const undo = discardUndo ? null : await undoPoint(store, all, subject);
   const cuts: Cut[] = [];
   const kept: DeletedBackups['kept'][number][] = [];
+  const counts = countsBefore(chains, bound, now);
   for (const chain of chains) {
-    const { name, bases, end, writtenAt } = chain;
-    const isOlder = end.index < bound.index && writtenAt < bound.wall;
-    const wanted = isOlder ? bases.length : basesBefore(chain, bound);
+    const { name, bases } = chain;
+    const wanted = counts.get(chain) ?? 0;
     const forUndo = undo?.chain === chain ? basesBefore(chain, undo) : Infinity;
     const forLatest = chain === newest && !force ? bases.length - 1 : Infinity;
     const count = Math.min(wanted, forUndo, forLatest);
@@ -136,6 +138,30 @@ async function planBefore(
   const isNewestGone = cuts.some(({ chain, count }) => chain === newest && !chain.bases[count]);
   const abandoned = await abandonedBefore(store, chains, bound);
   return { cuts, kept, abandoned, survivor: isNewestGone ? undefined : newest };
+}
+
+/**
+ * The number of bases of each chain that no point from `bound` on needs. Everything after a cluster's first later date
+ * stays, whatever its own date. A date in the future is wrong, so the next date decides for it.
+ */
+function countsBefore(chains: readonly Chain[], bound: Bound, now: number): Map<Chain, number> {
+  const isLater = ({ wall }: Bound): boolean => wall > bound.wall && wall <= now + SKEW_MS;
+  const counts = new Map<Chain, number>();
+  for (const cluster of new Set(chains.map((chain) => chain.cluster))) {
+    const undated: Chain[] = [];
+    for (const chain of chains.filter((one) => one.cluster === cluster)) {
+      const { end, writtenAt } = chain;
+      const later = chain.bases.findIndex(isLater);
+      const bases = later < 0 ? chain.bases : chain.bases.slice(0, later);
+      if (bases.some((base) => isWithin(base, bound)))
+        for (const one of undated.splice(0)) counts.set(one, one.bases.length);
+      const isOlder = later < 0 && end.index < bound.index && writtenAt < bound.wall;
+      counts.set(chain, isOlder ? bases.length : basesBefore({ ...chain, bases }, bound));
+      if (later >= 0 || isLater(end)) break;
+      if (writtenAt > Math.max(bound.wall, now + SKEW_MS)) undated.push(chain);
+    }
+  }
+  return counts;
 }
 
 /** The directories without a base that a later chain of their cluster had replaced by `bound`. They hold parts and log. */
@@ -162,16 +188,9 @@ function basesBefore({ bases }: Chain, bound: Bound): number {
   );
 }
 
-/** Whether `chain` belongs to a related cluster that stopped writing before `cluster` started. */
-function precedes(chain: Chain, cluster: string, all: readonly Chain[]): boolean {
-  const since = all.find((one) => one.cluster === cluster)!.bases[0]!.takenAt;
-  const { writtenAt } = all.findLast((one) => one.cluster === chain.cluster)!;
-  return areRelated(chain.cluster, cluster) && writtenAt <= since;
-}
-
 /** The newest cluster that was restored from the chain's cluster, or else that cluster. */
 function successorOf(chain: Chain, all: readonly Chain[]): string {
-  return (all.findLast(({ cluster }) => precedes(chain, cluster, all)) ?? chain).cluster;
+  return (all.findLast(({ cluster }) => precedes(chain.cluster, cluster, all)) ?? chain).cluster;
 }
 
 /** Null if the cluster was never restored, or the undo point has expired. */

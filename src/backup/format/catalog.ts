@@ -9,6 +9,7 @@ import type { LogIndex } from '../../wire/entry.ts';
 import { collect, readAhead } from '../async-helpers.ts';
 import type { BackupStore } from '../stores/contract.ts';
 import type { Base } from './base.ts';
+import { type Relatives, readClusterRecord } from './cluster-records.ts';
 import { listedPieces } from './log.ts';
 import {
   type BaseHeader,
@@ -20,6 +21,7 @@ import {
   unlessDamaged,
 } from './object.ts';
 import { baseKey, headKey, isBaseName, NEWEST, parseChainName, pieceKey } from './object-keys.ts';
+import { byIndex, inOrder } from './succession.ts';
 
 /** Concurrency for reading chains, and for reading the manifests of each. */
 const CONCURRENCY = 12;
@@ -35,10 +37,12 @@ export interface Chain {
   readonly tail: PieceHeader | null;
   /** Time of the last known write to the chain. */
   readonly writtenAt: number;
+  /** The cluster's record. `listChains` reads it if it finds several clusters. */
+  readonly relatives?: Relatives | undefined;
 }
 
 /**
- * Lists the chains that have a complete base, for one cluster or all, most recently written last.
+ * Lists the chains that have a complete base, for one cluster or all, oldest first.
  * Appends a message to `problems` for each damaged object that is skipped.
  */
 export async function listChains(
@@ -46,9 +50,25 @@ export async function listChains(
   cluster?: string,
   problems?: string[],
 ): Promise<Chain[]> {
-  return readChains(store, await chainNames(store, cluster), problems);
+  const chains = await readChains(store, await chainNames(store, cluster), problems);
+  if (chains.length < 2) return chains;
+  const clusters = new Set(chains.map((chain) => chain.cluster));
+  const records = readAhead(clusters.size > 1 ? [...clusters] : [], CONCURRENCY, async (one) => {
+    return [one, await readClusterRecord(store, 'relatives', one)] as const;
+  });
+  const relatives = new Map(await collect(records));
+  return inOrder(
+    chains.map((chain) => ({ ...chain, relatives: relatives.get(chain.cluster) ?? undefined })),
+    await newestChain(store),
+  );
 }
 
+/** The name of the chain that most recently got a base. */
+export async function newestChain(store: BackupStore): Promise<string | undefined> {
+  return (await unlessDamaged(getHeader<{ chain: string }>(store, NEWEST)))?.chain;
+}
+
+/** Returns the chains in the order of their last indexes. */
 export async function readChains(
   store: BackupStore,
   names: readonly string[],
@@ -57,14 +77,13 @@ export async function readChains(
   const chains = await collect(
     readAhead(names, CONCURRENCY, (name) => readChain(store, name, problems)),
   );
-  return chains.filter((chain) => chain !== null).sort((a, b) => a.writtenAt - b.writtenAt);
+  return chains.filter((chain) => chain !== null).sort(byIndex);
 }
 
 /** Returns the chain names in ascending order, including chains without a base. */
 export async function chainNames(store: BackupStore, cluster: string = ''): Promise<string[]> {
   const names = new Set(await store.folders());
-  const newest = await unlessDamaged(getHeader<{ chain: string }>(store, NEWEST));
-  if (newest !== null) names.add(newest.chain);
+  names.add((await newestChain(store)) ?? '');
   return [...names].filter((name) => parseChainName(name) && name.startsWith(cluster)).sort();
 }
 
@@ -104,9 +123,10 @@ async function readBases(
     const header = await unlessDamaged(readManifest(name), problems);
     return header && { ...header, chain, name };
   });
+  const rank = ({ name }: Base): number => Number(name === head?.base);
   return (await collect(bases))
     .filter((base) => base !== null)
-    .sort((a, b) => a.index - b.index || a.takenAt - b.takenAt);
+    .sort((a, b) => a.index - b.index || rank(a) - rank(b) || a.takenAt - b.takenAt);
 }
 
 async function lastPiece(

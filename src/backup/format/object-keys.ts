@@ -8,6 +8,8 @@
  *     CHAIN/parts/INDEX-RANDOM/N  parts of a base
  *     CHAIN/log/SHARD/FIRST       a log piece; the next one's FIRST is its last index + 1
  *     proofs/CLUSTER              record of the cluster's last successful verification
+ *     ages/CLUSTER                the cluster's retention clock
+ *     relatives/CLUSTER           related clusters that the cluster has found in this store
  *     undo/CLUSTER                undo point of the cluster's most recent restore
  */
 import type { Entropy } from '../../platform/contract.ts';
@@ -18,9 +20,18 @@ export const NEWEST = 'newest';
 
 const CHAIN = /^([0-9a-f]{14})-(\d{4})(\d\d)(\d\dT\d\d)(\d\d)(\d\dZ)-[0-9a-f]{6}$/;
 
-/** Returns a unique name: `CLUSTER-20270102T030405Z-RANDOM`. */
-export function newChainName(cluster: string, wallMs: number, entropy: Entropy): string {
-  return `${cluster}-${new Date(wallMs).toISOString().replace(/[:-]|\.\d+/g, '')}-${random(entropy)}`;
+/**
+ * Returns a unique name: `CLUSTER-20270102T030405Z-RANDOM`. It sorts after `last`, the cluster's highest name so far,
+ * even if the date has gone back.
+ */
+export function newChainName(
+  cluster: string,
+  wallMs: number,
+  entropy: Entropy,
+  last: string = '',
+): string {
+  const date = new Date(Math.max(wallMs, (parseChainName(last)?.begunAt || -1000) + 1000));
+  return `${cluster}-${date.toISOString().replace(/[:-]|\.\d+/g, '')}-${random(entropy)}`;
 }
 
 /** Returns null if `name` is not a chain name. */

@@ -9,9 +9,9 @@ import { badRequest, QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { Chain } from '../format/catalog.ts';
 import { parseChainName } from '../format/object-keys.ts';
+import { precedes } from '../format/succession.ts';
+import { SKEW_MS } from '../shipping/due-time.ts';
 
-/** How far the caller's clock may be ahead. */
-const SKEW_MS = 60_000;
 const ISO_TIME = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|[+-]\d\d:\d\d)$/;
 
 /** Inclusive upper limit of a replay. An unspecified field is `Infinity`. */
@@ -120,13 +120,12 @@ function ambiguousHistory(chains: readonly Chain[]): QuorliteError {
   return badRequest(`${problem}: ${listed}`, 'select one with --cluster NAME');
 }
 
-/** Returns the cluster that wrote last. Throws unless all other clusters are its predecessors. */
+/** Returns the newest cluster. Throws unless all other clusters are its predecessors. */
 export function lastCluster(chains: readonly Chain[]): string {
   const { cluster } = chains.at(-1)!;
-  const since = chains.find((chain) => chain.cluster === cluster)!.bases[0]!.takenAt;
-  const isEarlier = (other: Chain): boolean =>
-    areRelated(other.cluster, cluster) && other.writtenAt <= since;
-  if (chains.every((chain) => chain.cluster === cluster || isEarlier(chain))) return cluster;
+  const others = new Set(chains.map((chain) => chain.cluster));
+  others.delete(cluster);
+  if ([...others].every((other) => precedes(other, cluster, chains))) return cluster;
   throw ambiguousCluster('the store contains backups of several clusters', chains);
 }
 

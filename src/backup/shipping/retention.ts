@@ -5,34 +5,49 @@
  * a listed base is always complete.
  */
 
+import type { LogIndex } from '../../wire/entry.ts';
 import { readAhead } from '../async-helpers.ts';
 import { type Base, storedBase } from '../format/base.ts';
 import { type Chain, chainNames, readChains } from '../format/catalog.ts';
 import { baseKey, headKey, isBaseName, parseChainName, pieceKey } from '../format/object-keys.ts';
 import type { BackupStore } from '../stores/contract.ts';
+import { SKEW_MS } from './due-time.ts';
 
 const CONCURRENCY = 4;
-/** A chain that has no base after this long is considered abandoned. */
-const ABANDONED_MS = 86_400_000;
+
+/** The start of the retention period. A base has expired only if it is before both `wall` and `index`. */
+export interface Cutoff {
+  readonly wall: number;
+  /** See `RetentionClock.expiredIndex`. */
+  readonly index: LogIndex;
+  /** The current date. */
+  readonly now: number;
+}
 
 /**
  * Deletes the objects that no point from `cutoff` on needs. `current` is the chain being written.
  * Returns whether an older state is kept only because it is in one of the two newest bases.
  * Throws `CORRUPT` rather than rely on a damaged base.
  */
-export async function prune(store: BackupStore, current: string, cutoff: number): Promise<boolean> {
+export async function prune(store: BackupStore, current: string, cutoff: Cutoff): Promise<boolean> {
   const { cluster } = parseChainName(current)!;
   const problems: string[] = [];
+  // A date in the future is wrong. Such an object expires with the first base after it.
+  const mayBeOld = (date: number): boolean => date <= cutoff.wall || date > cutoff.now + SKEW_MS;
+  const hasExpired = ({ index, takenAt }: Base): boolean =>
+    takenAt <= cutoff.wall && index <= cutoff.index;
+  // Names run ahead of the date if several chains start within a second.
   const names = (await chainNames(store, cluster)).filter(
-    (name) => name === current || parseChainName(name)!.begunAt <= cutoff,
+    (name) => name === current || mayBeOld(parseChainName(name)!.begunAt - SKEW_MS),
   );
   const chains = await readChains(store, names, problems);
-  const all = chains.flatMap(({ bases }) => bases).sort((a, b) => a.takenAt - b.takenAt);
-  const aged = all.slice(0, -1).filter(({ takenAt }) => takenAt <= cutoff);
+  chains.sort((a, b) => Number(a.name === current) - Number(b.name === current));
+  const all = chains.flatMap(({ bases }) => bases);
+  const aged = all.slice(0, all.slice(0, -1).findLastIndex(hasExpired) + 1);
   const successor = aged.at(-1);
   const newest = all.at(-1);
   const isHeldBack =
-    successor !== undefined && newest!.takenAt <= cutoff && successor.index < newest!.index;
+    all.length > 1 && hasExpired(newest!) && (successor ?? all[0]!).index < newest!.index;
   const checked = new Set<Base>();
   async function relyOn(base: Base): Promise<void> {
     if (!checked.has(base)) await exhaust(storedBase(store, base));
@@ -41,7 +56,10 @@ export async function prune(store: BackupStore, current: string, cutoff: number)
   for (const chain of chains) {
     const oldest = chain.bases.findLast((base) => aged.includes(base));
     const isOver =
-      chain.name !== current && chain.writtenAt <= cutoff && oldest === chain.bases.at(-1);
+      chain.name !== current &&
+      mayBeOld(chain.writtenAt) &&
+      chain.end.index <= cutoff.index &&
+      oldest === chain.bases.at(-1);
     if (isOver && oldest !== successor) {
       await relyOn(successor!);
       await deleteChain(store, chain.name);
@@ -55,7 +73,8 @@ export async function prune(store: BackupStore, current: string, cutoff: number)
   if (problems.length > 0) return false;
   for (const name of names) {
     if (name === current || chains.some((chain) => chain.name === name)) continue;
-    if (parseChainName(name)!.begunAt < cutoff - ABANDONED_MS) await deleteChain(store, name);
+    // Names sort by age, so this chain was replaced before the retention period.
+    if (successor !== undefined && name < successor.chain) await deleteChain(store, name);
   }
   return isHeldBack;
 }

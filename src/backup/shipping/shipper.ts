@@ -15,6 +15,7 @@ import { semaphore } from '../async-helpers.ts';
 import { type Chain, chainNames, readChains } from '../format/catalog.ts';
 import { newChainName, parseChainName } from '../format/object-keys.ts';
 import { ChainWriter, type ChainWriterDeps } from './chain-writer.ts';
+import { isDue } from './due-time.ts';
 import {
   type Cut,
   cutCheckpoint,
@@ -23,7 +24,9 @@ import {
   writeFullBackup,
 } from './full-backup.ts';
 import { Job } from './job.ts';
+import { RelativeWatch } from './relatives.ts';
 import { prune } from './retention.ts';
+import { RetentionClock } from './retention-clock.ts';
 import type { Schedule } from './schedule.ts';
 import { PIECE_BYTES } from './spool.ts';
 
@@ -58,6 +61,10 @@ export class Shipper {
   readonly #pruning: Job;
   readonly #deps: ShipperDeps;
   readonly #exclusively = semaphore(1);
+  readonly #relatives: RelativeWatch;
+  readonly #ages: RetentionClock;
+  /** The highest name among the cluster's chains. */
+  #lastName: string | undefined;
   #hasTakenOver = false;
   /** The chain being written, and the previous one, which is used until the new one has a base. */
   #chain: ChainWriter | null = null;
@@ -71,6 +78,8 @@ export class Shipper {
   #needsSecondBase = false;
   /** Wall-clock time of the next scheduled full backup. */
   copyAt: number = Number.POSITIVE_INFINITY;
+  /** The date from which `copyAt` was computed. */
+  #scheduledAt = 0;
 
   constructor(deps: ShipperDeps) {
     this.#deps = deps;
@@ -81,6 +90,9 @@ export class Shipper {
     this.copy = job('copy', COPY_PAUSE_MS, () => this.#copy());
     this.#pruning = job('prune', PRUNE_MS, () => this.#prune());
     this.#pruneAt = deps.node.now() + PRUNE_MS;
+    const cluster = formatId(deps.node.identity.cluster);
+    this.#relatives = new RelativeWatch(deps.store, cluster, deps.node.options.logger);
+    this.#ages = new RetentionClock(deps.store, cluster, clock, deps.config.keep);
   }
 
   /** The newest chain that can be restored. */
@@ -123,15 +135,24 @@ export class Shipper {
   }
 
   #isCopyDue(): boolean {
-    const { node, config, spool, schedule } = this.#deps;
+    const { node, config, spool } = this.#deps;
     const chain = this.#chain;
     if (!config.continuous && config.cron === 'off') return false;
     if (chain?.base == null || chain.broken !== '') return true;
     if (chain.logBytes > Math.max(LONG_LOG_BYTES, chain.base.bytes)) return true;
     if (this.#needsSecondBase && config.cron !== 'off') return true;
     const wallMs = node.options.platform.clock.wallMs();
-    if (wallMs >= this.copyAt && spool.last === chain.base.index) this.copyAt = schedule(wallMs);
-    return wallMs >= this.copyAt || this.copy.failure !== null;
+    if (isDue(this.#scheduledAt, this.copyAt, wallMs)) {
+      // A base with a future date could never start the retention period.
+      if (spool.last !== chain.base.index || chain.base.takenAt > wallMs) return true;
+      this.#scheduleAfter(wallMs);
+    }
+    return this.copy.failure !== null;
+  }
+
+  #scheduleAfter(wallMs: number): void {
+    this.#scheduledAt = wallMs;
+    this.copyAt = this.#deps.schedule(wallMs);
   }
 
   async #ship(): Promise<void> {
@@ -141,15 +162,18 @@ export class Shipper {
     if (config.continuous) await this.#chain?.shipTo(spool.last);
     if (node.now() < this.#checkAt) return;
     await this.#chain?.check();
+    await this.#relatives.check();
     this.#checkAt = node.now() + CHECK_MS;
   }
 
   async #takeOver(): Promise<void> {
     if (this.#hasTakenOver) return;
-    const { node, config, store, schedule, catchUp } = this.#deps;
+    const { node, config, store, catchUp } = this.#deps;
     const names = await chainNames(store);
     const cluster = formatId(node.identity.cluster);
     const own = names.filter((name) => name.startsWith(cluster));
+    this.#lastName = own.at(-1);
+    await this.#relatives.record(names);
     const foreign = names.filter((name) => !areRelated(parseChainName(name)!.cluster, cluster));
     const chains = await readChains(store, own.slice(-CANDIDATES));
     await catchUp();
@@ -159,7 +183,7 @@ export class Shipper {
     this.#hasTakenOver = true;
     if (found !== undefined) {
       this.#chain = new ChainWriter(this.#deps, found);
-      this.copyAt = schedule(found.bases.at(-1)!.takenAt);
+      this.#scheduleAfter(found.bases.at(-1)!.takenAt);
     } else if (chains.length > 0 && config.continuous) {
       const { name, end } = chains.at(-1)!;
       const reason = "it has another key, or its last entry is not in this node's log";
@@ -182,7 +206,7 @@ export class Shipper {
   }
 
   async #copy(): Promise<void> {
-    const { node, config, store, codec, schedule } = this.#deps;
+    const { node, config, store, codec } = this.#deps;
     await this.#exclusively(async () => {
       await this.#takeOver();
       // Check before the checkpoint: this waits for an unreachable store, and the log after an
@@ -199,7 +223,9 @@ export class Shipper {
       const stalled = (error: QuorliteError | null): void => this.copy.report(error);
       const base = await writeFullBackup(this.#deps, chain.name, { ...cut, crc, piece }, stalled);
       await this.#exclusively(() => chain.addBase(base));
-      this.copyAt = schedule(base.takenAt);
+      this.#scheduleAfter(base.takenAt);
+      // A lost mark only delays expiry.
+      await this.#ages.mark(chain.end.index).catch(() => {});
       this.#pruneAt = 0;
       this.#needsSecondBase = false;
       const { index, storedBytes: bytes } = base;
@@ -241,7 +267,9 @@ export class Shipper {
       formatId(node.identity.cluster),
       takenAt,
       node.options.platform.entropy,
+      this.#lastName,
     );
+    this.#lastName = name;
     this.#previous = this.newest;
     this.#chain = new ChainWriter(this.#deps, {
       name,
@@ -265,11 +293,11 @@ export class Shipper {
       this.#checkedBase = chain.base;
     }
     const { base } = chain;
-    const isHeldBack = await prune(
-      store,
-      chain.name,
-      node.options.platform.clock.wallMs() - config.keep,
-    );
+    // A full store must still be pruned.
+    await this.#ages.mark(chain.end.index, CHECK_MS).catch(() => {});
+    const now = node.options.platform.clock.wallMs();
+    const cutoff = { wall: now - config.keep, index: this.#ages.expiredIndex, now };
+    const isHeldBack = await prune(store, chain.name, cutoff);
     this.#needsSecondBase = isHeldBack && chain.base === base;
   }
 }

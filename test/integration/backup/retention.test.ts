@@ -3,10 +3,10 @@
 import fc from 'fast-check';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { collect } from '../../../src/backup/async-helpers.ts';
-import { listChains } from '../../../src/backup/format/catalog.ts';
+import { chainNames, listChains } from '../../../src/backup/format/catalog.ts';
 import { encodeObject, getObject } from '../../../src/backup/format/object.ts';
 import { newBaseName, newChainName, partKey } from '../../../src/backup/format/object-keys.ts';
-import { prune } from '../../../src/backup/shipping/retention.ts';
+import { type Cutoff, prune } from '../../../src/backup/shipping/retention.ts';
 import type { BackupStore } from '../../../src/backup/stores/contract.ts';
 import { createSystemEntropy } from '../../../src/runtime/entropy.ts';
 import { openServerStore } from '../../../src/runtime/servers/backup-store.ts';
@@ -14,6 +14,18 @@ import { INSERT, nodeWith, replayed, scratch } from '../../support/backups.ts';
 import { eventually } from '../../support/process-cluster.ts';
 
 const VALUES = [1, 2, 3, 4];
+
+/** A cutoff at which only the date protects a backup. */
+function dated(wall: number): Cutoff {
+  return { wall, index: Infinity, now: Date.now() };
+}
+
+function passTwoHours(): void {
+  const [wall, monotonic] = [Date.now, performance.now.bind(performance)];
+  vi.spyOn(Date, 'now').mockImplementation(() => wall() + 7_200_000);
+  vi.spyOn(performance, 'now').mockImplementation(() => monotonic() + 7_200_000);
+  onTestFinished(() => void vi.restoreAllMocks());
+}
 
 /** Runs a cluster that takes a full backup after each value, then stops it. */
 async function history(to: string = scratch(), continuous = true) {
@@ -40,7 +52,7 @@ test('the full backup needed for the oldest retained time survives an interrupte
       if (deleting !== undefined) throw new Error('away');
       await (deleting = remove(key));
     };
-    isDone = await prune(store, name, all.at(-2)!.takenAt - 1).then(
+    isDone = await prune(store, name, dated(all.at(-2)!.takenAt - 1)).then(
       () => true,
       () => false,
     );
@@ -54,9 +66,7 @@ test('the full backup needed for the oldest retained time survives an interrupte
 test('the leader prunes automatically, and retains two full backups regardless of its clock', async () => {
   const { client: db } = await nodeWith({ to: scratch(), cron: 'off', keep: '1h' });
   for (const _ of VALUES) await db.backups.create();
-  const now = Date.now;
-  const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + 7_200_000);
-  onTestFinished(() => clock.mockRestore());
+  passTwoHours();
   await db.backups.create();
   await eventually(async () => (await db.backups.list())[0]!.copies.length === 2);
 });
@@ -67,19 +77,16 @@ test('an idle cluster takes another full backup, so that an expired state does n
   await db.backups.create();
   const { index } = await db.execute(INSERT, [1]);
   await db.backups.create();
-  const [wall, monotonic] = [Date.now, performance.now.bind(performance)];
-  vi.spyOn(Date, 'now').mockImplementation(() => wall() + 7_200_000);
-  vi.spyOn(performance, 'now').mockImplementation(() => monotonic() + 3_700_000);
-  onTestFinished(() => void vi.restoreAllMocks());
+  passTwoHours();
   await eventually(async () => (await db.backups.list())[0]!.from.index >= index);
 });
 
 test('a new cluster on the path of an old one neither overwrites nor prunes it', async () => {
   const old = await history();
   const { store, name, bases, all } = await history(old.to, false);
-  await prune(store, name, Number.POSITIVE_INFINITY);
+  await prune(store, name, dated(Infinity));
   expect(await bases()).toEqual(all.slice(-2));
-  expect((await store.folders()).length).toBe(3);
+  expect((await chainNames(store)).length).toBe(3);
   expect(await old.bases()).toEqual(old.all);
   expect(await replayed(store, { base: old.all[0] })).toEqual(VALUES);
 });
@@ -91,7 +98,9 @@ test.each([true, false])(
     const heir = all.at(-2)!;
     const key = partKey(heir.chain, heir.name, 0);
     await store.put(key, (await store.get(key))!.subarray(0, -1));
-    await expect(prune(store, name, heir.takenAt)).rejects.toThrow(`${key} fails its checksum`);
+    await expect(prune(store, name, dated(heir.takenAt))).rejects.toThrow(
+      `${key} fails its checksum`,
+    );
     expect(await bases()).toEqual(all);
   },
 );
@@ -105,11 +114,11 @@ test('pruning removes abandoned uploads, but not a running backup or unrelated f
   ];
   const kept = [
     partKey(name, newBaseName(1e6, entropy), 0),
-    `${newChainName(clusterId, Date.now(), entropy)}/log/0/1`,
+    `${newChainName(clusterId, Date.now(), entropy, name)}/log/0/1`,
     'photos/1',
   ];
   for (const key of [...left, ...kept]) await store.put(key, Uint8Array.of(1));
-  await prune(store, name, Date.now());
+  await prune(store, name, dated(Date.now()));
   for (const key of left) expect(await store.get(key)).toBe(null);
   for (const key of kept) expect(await store.get(key)).not.toBe(null);
 });

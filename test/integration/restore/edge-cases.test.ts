@@ -26,6 +26,21 @@ test("the backup of a cloned disk is not mistaken for the original's", async () 
   expect(await numbers(db)).toEqual([1, 2, 3]);
 });
 
+test('a restored copy does not succeed an idle original that is still running', async () => {
+  const site = new Site();
+  const original = await site.begin();
+  await insert(original.client, 1);
+  const copy = await site.start('staging', { restoreIfEmpty: true });
+  await insert(copy.client, 7);
+  const { name } = await copy.client.backups.flush();
+  await copy.shutdown();
+  await original.client.backups.flush();
+  expect((await site.restore('new')).stderr).toMatch(/several clusters[\s\S]*--cluster/);
+  await original.client.backups.delete({ name, force: true });
+  await site.restored('new');
+  expect(await numbers((await site.start('new')).client)).toEqual([1]);
+});
+
 test('--if-empty fails if the full backup was deleted', async () => {
   const site = new Site();
   const node = await site.begin();
