@@ -359,6 +359,8 @@ export interface LogPage {
   readonly commit: LogIndex;
   /** Last index applied here. */
   readonly applied: LogIndex;
+  /** In a search: the index of the newest entry that set the date back. */
+  readonly correctedAt?: LogIndex | undefined;
 }
 
 /** The argument of an `onApplied` listener, which is called after the node has applied new log entries. */

@@ -38,6 +38,7 @@ import { openThreadPool } from './reads/open-thread-pool.ts';
 import { NodeIdentity } from './recovery/node-identity.ts';
 import { intactBoot, recover, removedBefore } from './recovery/recover.ts';
 import { CatchUp } from './replica/catch-up.ts';
+import { DateWatch } from './replica/date-watch.ts';
 import { expireWhenDue, stampForPeer } from './replica/expiry.ts';
 import { Replica, type ReplicaHooks } from './replica/replica.ts';
 import { Ticker } from './replica/ticker.ts';
@@ -120,6 +121,7 @@ export class Node implements NodeParts {
   /** The cluster that this node asked to join, or 0. */
   joinedCluster = 0;
   readonly #ticker: Ticker;
+  readonly #dateWatch: DateWatch;
   readonly joining: Joining;
   #maintainedAt = Number.NEGATIVE_INFINITY;
   /** Why a connection was refused while there was no leader, or ''. */
@@ -179,6 +181,7 @@ export class Node implements NodeParts {
     this.lostMajority = new LostMajority(this);
     this.checkpointer = new Checkpointer(this);
     this.engines = new EngineSwitch(this);
+    this.#dateWatch = new DateWatch(this);
     this.joining = new Joining(this);
     this.#ticker = new Ticker(platform, this.timing, (count) => this.#tick(count));
     this.backups = options.openBackups?.(this);
@@ -553,6 +556,7 @@ export class Node implements NodeParts {
     }
     if (this.pristine) return;
     this.replica.stateMachine.databases.closeIdle(this.now());
+    this.#dateWatch.step();
     this.engines.step();
     this.checkpointer.consider();
     this.reclaimer.consider(this.disk.isFull);

@@ -2,6 +2,7 @@
  * Simulates whole nodes for one seed: bootstrap, faults under load, and healing. The healed cluster
  * must then elect a leader, converge and serve, and no call may hang.
  */
+
 import type { Engine } from '../../wasm/engine.ts';
 import { createRandom } from '../runtime/virtual/random.ts';
 import { MAIN } from '../wire/databases.ts';
@@ -23,6 +24,7 @@ import { disturbReadLeases } from './faults/read-leases.ts';
 import { FAULTS } from './faults/registry.ts';
 import { heldAt, upgrade } from './faults/upgrade.ts';
 import { watchAdmission } from './invariants/admission.ts';
+import { followsVoters } from './invariants/dates.ts';
 import { watchDurability } from './invariants/durability.ts';
 import { watchReadLeases } from './invariants/read-leases.ts';
 import { compareReplicas, logicalCut } from './invariants/replicas.ts';
@@ -162,6 +164,9 @@ class Scenario {
       this.#describeFailure(`${load.unfinishedActors} hang`),
     );
     await this.#withTimeout('the checks do not finish', load.check());
+    await this.#waitFor("the log's date does not follow the voters' clocks", () =>
+      followsVoters(this.#cluster),
+    );
     if (swarm.backups) await this.#restore();
     await this.#withTimeout('not every node serves', this.#serve());
     if (swarm.slowLinks) await new SlowLinkDrill(this.#cluster, load).execute();

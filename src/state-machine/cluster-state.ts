@@ -2,8 +2,11 @@
  * The replicated state that belongs to the cluster and not to a database: the clock, settings and feature level,
  * sessions, idempotency keys and tokens. The membership is in the consensus core.
  */
+
 import type { DatabaseId } from '../wire/databases.ts';
+import type { LogIndex } from '../wire/entry.ts';
 import * as Since from '../wire/since.ts';
+import { DateCorrections } from './date-corrections.ts';
 import { ModuleRecords } from './modules/records.ts';
 import { type StoredToken, tokens } from './modules/tokens.ts';
 import { DeletedKeys } from './sessions/deleted-keys.ts';
@@ -22,13 +25,16 @@ export class ClusterState {
   readonly shortKeys: ShortKeys = new ShortKeys(this);
   /** Module operations change them, in order with the other commands of their entry. */
   readonly tokens: ModuleRecords<StoredToken> = new ModuleRecords(tokens);
+  readonly corrections: DateCorrections = new DateCorrections();
   wall = 0;
   elapsed = 0;
   /** No session or key expires before this replicated time. */
   #expiryAt = -Infinity;
 
   /** Advances the clock to an entry's time, and expires sessions and idempotency keys. */
-  advance(wall: number, elapsed: number): void {
+  advance(wall: number, elapsed: number, index: LogIndex): void {
+    if (wall < this.wall && this.settings.level >= Since.dateCorrections)
+      this.corrections.add(index, this.wall - this.elapsed);
     const now = Math.max(this.elapsed, elapsed);
     this.wall = wall;
     this.elapsed = now;

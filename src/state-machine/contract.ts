@@ -33,6 +33,7 @@ import type { EntryDirectory } from './catalog/entry-directory.ts';
 import type { EntryThread } from './database/offload.ts';
 import type { TrialEnd, TrialRequest } from './database/trial.ts';
 import type { TrialThreadOptions } from './database/trial-threads.ts';
+import type { DateCorrections } from './date-corrections.ts';
 import type { DatabaseRecord } from './modules/databases.ts';
 import type { Modules } from './modules/dispatch.ts';
 import type { PendingRead } from './modules/pending-read.ts';
@@ -264,6 +265,7 @@ export interface StateMachine {
   /** Replicated clocks as of `applied`. */
   readonly wall: number;
   readonly elapsed: number;
+  readonly corrections: Pick<DateCorrections, 'last' | 'uncorrectedDate'>;
   /** Set if an entry could not be applied or pages could not be read. The node must then stop. */
   readonly failure?: Error | null;
   /** Hash of the pages, from feature level 2 on also of settings and modules: equal on replicas that applied the same entries. */

@@ -420,6 +420,10 @@ class DatabaseView implements StateMachine {
     return this.#core.cluster.wall;
   }
 
+  get corrections(): StateMachine['corrections'] {
+    return this.#core.cluster.corrections;
+  }
+
   get elapsed(): number {
     return this.#core.cluster.elapsed;
   }

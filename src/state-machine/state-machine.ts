@@ -143,7 +143,7 @@ class ReplicatedStateMachine implements MachineCore {
     if (entry.kind !== EntryKind.commands || this.lacksEngine) this.#reconfigure(entry);
     if (entry.kind !== EntryKind.commands || !admission.open(entry)) return;
 
-    cluster.advance(admission.header.wall, admission.header.elapsed);
+    cluster.advance(admission.header.wall, admission.header.elapsed, index);
 
     const known = catalog.get(admission.database);
     const state = known?.isAbsent ? undefined : known;
@@ -212,7 +212,8 @@ class ReplicatedStateMachine implements MachineCore {
 
   skipTo({ index, term, wall, elapsed }: Parameters<StateMachine['skipTo']>[0]): void {
     assert(!this.slicer.busy && index > this.index, 'entries are skipped between two entries');
-    this.cluster.advance(Math.max(wall, this.cluster.wall), elapsed);
+    // A gap before another entry has no date.
+    this.cluster.advance(wall || this.cluster.wall, elapsed, index);
     this.index = index;
     this.term = term;
     this.appliedAt = this.cluster.elapsed;

@@ -147,3 +147,5 @@ export const sessionEviction = 6;
 export const conflictClauses = 6;
 /** The begin of a transaction names the subject of its JWT to the leader. */
 export const beginSubjects = 6;
+/** An entry may set the date back. What expires by date also needs elapsed time. */
+export const dateCorrections = 6;

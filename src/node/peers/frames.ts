@@ -111,6 +111,7 @@ export type NodeFrame =
       /** See `RaftEnvelope`. */
       readonly hasLongWrite?: boolean;
       readonly hasSlowLink?: boolean;
+      readonly date?: number | undefined;
     }
   | { readonly kind: 'call'; readonly id: number; readonly call: LeaderCall }
   | { readonly kind: 'writes'; readonly writes: { id: number; command: Uint8Array }[] }
@@ -150,6 +151,8 @@ export interface RaftEnvelope {
   readonly hasLongWrite?: boolean;
   /** The sender leads, and its commits wait for a slow link. It is another value of that byte. */
   readonly hasSlowLink?: boolean;
+  /** The sender's wall clock. It follows that byte, and only in a message without entries. */
+  readonly date?: number | undefined;
 }
 
 /** An empty append must not overtake the entries whose arrival it checks (rule R15). */
@@ -174,10 +177,15 @@ export function raftFrame(envelope: RaftEnvelope, message: Message): Uint8Array[
   out.uint(envelope.commit);
   out.f64(envelope.leaderLag);
   writeMessage(out, message, { withEntries: false });
+  const delay = envelope.hasLongWrite ? Delay.longWrite : envelope.hasSlowLink ? Delay.slowLink : 0;
+  if (envelope.date !== undefined) {
+    out.u8(delay);
+    out.f64(envelope.date);
+    return [out.view()];
+  }
   const parts = [out.view()];
   for (const entry of message.entries) parts.push(entry.bytes);
-  if (envelope.hasLongWrite) parts.push(Uint8Array.of(Delay.longWrite));
-  else if (envelope.hasSlowLink) parts.push(Uint8Array.of(Delay.slowLink));
+  if (delay !== 0) parts.push(Uint8Array.of(delay));
   return parts;
 }
 
@@ -372,6 +380,7 @@ export function readFrame(bytes: Uint8Array): NodeFrame {
         message,
         hasLongWrite: delay === Delay.longWrite,
         hasSlowLink: delay === Delay.slowLink,
+        date: input.remaining >= 8 ? input.f64() : undefined,
       };
     }
     case Kind.writes:

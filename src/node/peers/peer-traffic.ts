@@ -57,6 +57,7 @@ import { OutcomeChannel } from './outcome-channel.ts';
 import type { PeerDirectory } from './peer-directory.ts';
 import type { PeerRequests } from './requests.ts';
 import type { TransferWatch } from './transfer-watch.ts';
+import { carriesDate } from './voter-dates.ts';
 
 type Reply = (error: QuorliteError | null, result?: unknown) => void;
 
@@ -78,6 +79,7 @@ interface TrafficNode {
     | 'applying'
     | 'areWritesDelayed'
     | 'clock'
+    | 'dates'
     | 'heardLongWrite'
     | 'proposals'
     | 'raft'
@@ -162,6 +164,7 @@ export class PeerTraffic {
       leaderLag: node.leaderLagMs() ?? -1,
       hasLongWrite: raft.role === 'leader' && node.replica.isBusyLocally,
       hasSlowLink: message.type === MessageType.heartbeat && node.replica.slowLink !== '',
+      date: carriesDate(message) ? node.options.platform.clock.wallMs() : undefined,
     };
     // An append that a full lane drops is detected like any lost one, after those before it have arrived.
     transport.send(message.to, laneOf(message), raftFrame(envelope, message));
@@ -261,6 +264,8 @@ export class PeerTraffic {
     if (peer && frame.sentAt >= peer.theirSentAt) {
       peer.theirSentAt = frame.sentAt;
       peer.heardAt = node.now();
+      if (frame.date !== undefined)
+        node.replica.dates.heard(from, frame.date, peer.heardAt - frame.echo);
       this.#notePeer(from, frame);
     }
     if (message.type === MessageType.append && !this.#hasSpaceFor(message, bytes)) return;

@@ -36,6 +36,7 @@ import type { CommandOutcome } from '../../wire/result.ts';
 import type { NodeService } from '../contract.ts';
 import { machineOf } from '../in-database.ts';
 import type { Probes } from '../metrics/monitor.ts';
+import { VoterDates } from '../peers/voter-dates.ts';
 import { ReadLeases, type ReadLeasesOptions } from '../read-leases/read-leases.ts';
 import { ReadGate } from '../reads/read-gate.ts';
 import { ReadPacing } from '../reads/read-pacing.ts';
@@ -105,6 +106,7 @@ export class Replica {
   readonly leases: ReadLeases;
   readonly applyWaiters: ApplyWaiters;
   readonly clock: CachedClock;
+  readonly dates: VoterDates;
   /** Number of incoming messages that were dropped because of `maxInboxBytes`. */
   droppedMessages = 0;
   readonly #options: ReplicaOptions;
@@ -146,6 +148,7 @@ export class Replica {
     this.#measuredMs = measuredClock(platform.clock);
     this.stateMachine = options.stateMachine;
     this.raft = createRaft(options.start);
+    this.dates = new VoterDates(platform.clock, this.raft.id, () => this.raft.membership.voters);
     this.#storedTerm = options.start.hardState.term;
     this.leases = new ReadLeases({ ...options.leases, platform, raft: () => this.raft, wake });
     this.applyWaiters = new ApplyWaiters(this.stateMachine.applied.index, () => {
@@ -556,7 +559,8 @@ export class Replica {
       const isAlone = raft.membership.voters.length + raft.membership.outgoing.length === 1;
       const { clock } = this.#options.platform;
       if (hasNewLeader && !isAlone && state.term > 1) this.succeededAt = Infinity;
-      this.proposals.lead(newStamper(clock, raft, stateMachine, isAlone, this.#idle.ms));
+      const dates = { voters: this.dates, level: () => this.stateMachine.level };
+      this.proposals.lead(newStamper(clock, raft, stateMachine, isAlone, this.#idle.ms, dates));
       // Waiting writes are routed before the entries of earlier leaders are applied, which may have further records.
       this.#restoreLocks();
       this.applyWaiters.wait(raft.lastIndex, () => {

@@ -25,7 +25,7 @@ const KINDS = ['empty', 'commands', 'membership', 'level', 'engine'] as const;
 export interface LogSource {
   readonly raft: Raft;
   readonly stateMachine: { readonly applied: { readonly index: number } } & Partial<
-    Pick<StateMachine, 'databases'>
+    Pick<StateMachine, 'corrections' | 'databases'>
   >;
 }
 
@@ -49,6 +49,7 @@ export function readLogPage({ raft, stateMachine }: LogSource, request: LogReque
     last,
     commit,
     applied: stateMachine.applied.index,
+    ...(searchUpTo !== undefined && { correctedAt: stateMachine.corrections?.last?.index }),
   };
 }
 

@@ -151,7 +151,13 @@ export function searchNodeLog(
   search: LogSearch,
 ): NodeLogMatches {
   const filter = new LogFilter(search);
-  const { entries, first, commit, applied } = readLog({
+  const {
+    entries,
+    first,
+    commit,
+    applied,
+    correctedAt = 0,
+  } = readLog({
     limit: SEARCHED_ENTRIES,
     searchUpTo: filter.maxIndex,
   });
@@ -161,7 +167,10 @@ export function searchNodeLog(
     const match = filter.match(entry);
     if (match !== null) matches.unshift(match);
     next = entry.index - 1;
-    if (matches.length < filter.limit && (entry.wallMs ?? Infinity) >= filter.sinceMs) continue;
+    // Entries before a correction have later dates.
+    const isOrdered = correctedAt < first || entry.index === first;
+    const isTooOld = isOrdered && (entry.wallMs ?? Infinity) < filter.sinceMs;
+    if (matches.length < filter.limit && !isTooOld) continue;
     next = null;
     break;
   }

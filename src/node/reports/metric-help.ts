@@ -20,6 +20,9 @@ const HELP: { readonly [name: string]: string } = {
   apply_backlog_entries: 'Log entries that are committed but not applied',
   feature_level: 'Current feature level',
   replica_lag_ms: 'Upper bound on the replication lag of this node; -1 if unknown',
+  clock_skew_ms:
+    'On the leader, the largest difference between its clock and that of a voter; 0 within a second',
+  log_date_ahead_ms: 'How far the date of the last log entry is ahead of the clock of this node',
   writes_pending: 'Writes that are accepted but not completed',
   reads_pending: 'Reads waiting for a leader or a log index',
   read_lease_held: '1 while this node holds a read lease',

@@ -5,6 +5,7 @@ import type { BackupPart } from '../backup-contract.ts';
 import type { Metric } from '../contract.ts';
 import type { PartOptions } from '../part-options.ts';
 import type { PeerDirectory } from '../peers/peer-directory.ts';
+import { clockNumbers } from '../replica/date-watch.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { SnapshotExchange } from '../snapshots/exchange.ts';
 import type { DiskGuard } from '../space/disk-guard.ts';
@@ -15,11 +16,18 @@ import { machineNumbers, type Numbers, toMetrics } from './machine-metrics.ts';
 
 /** What `nodeMetrics` needs from its node. */
 interface MetricsNode {
-  readonly options: Pick<PartOptions, 'storage' | 'transport'>;
+  readonly options: Pick<PartOptions, 'logger' | 'platform' | 'storage' | 'transport'>;
   readonly self: ReplicaId;
   readonly replica: Pick<
     Replica,
-    'applyBacklog' | 'droppedMessages' | 'leases' | 'proposals' | 'raft' | 'reads' | 'stateMachine'
+    | 'applyBacklog'
+    | 'dates'
+    | 'droppedMessages'
+    | 'leases'
+    | 'proposals'
+    | 'raft'
+    | 'reads'
+    | 'stateMachine'
   >;
   readonly peers: Pick<PeerDirectory, 'all' | 'connected'>;
   readonly disk: Pick<DiskGuard, 'isFull'>;
@@ -35,6 +43,7 @@ interface MetricsNode {
 export function nodeMetrics(node: MetricsNode): Metric[] {
   return toMetrics({
     ...raftNumbers(node),
+    ...clockNumbers(node),
     ...queueNumbers(node),
     ...storageNumbers(node),
     ...node.reclaimer.eraser.keyChange.numbers(),

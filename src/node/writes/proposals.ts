@@ -146,6 +146,11 @@ export class Proposals {
     return this.#stamper?.elapsed();
   }
 
+  /** The date that an entry would get now. Undefined unless this node leads. */
+  date(): number | undefined {
+    return this.#stamper?.date();
+  }
+
   /** The current time as SQL sees it. Leader only. */
   wall(): number {
     return this.#stamper!.wall();

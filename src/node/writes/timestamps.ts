@@ -1,18 +1,30 @@
 /**
  * The two timestamps that a leader writes into each entry.
  *
- * `wall` is the time that SQL sees, and never decreases. `elapsed` is the replicated clock by which sessions and keys
- * expire. It advances by each leader's monotonic clock, so a leader whose wall clock is an hour ahead expires nothing
+ * `wall` is the date that SQL sees: the median of the voters' clocks. It decreases only in a correction. `elapsed` is the
+ * replicated clock by which records expire. It advances by each leader's monotonic clock, so a wrong date expires nothing
  * early. A sole voter also counts its downtime, by the wall clock, because Durable Objects and web pages are mostly
- * not running.
+ * not running. The rules are in `docs/reference/clocks.md`.
  */
+
 import { type Clock, measuredClock } from '../../platform/contract.ts';
 import type { Raft } from '../../raft/contract.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
+import { isPlausibleDate } from '../../util/plausible-date.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import { readBatchHeader } from '../../wire/command.ts';
 import { type Entry, EntryKind, entryPayload } from '../../wire/entry.ts';
 import * as Since from '../../wire/since.ts';
+import type { VoterDates } from '../peers/voter-dates.ts';
+
+/** A date that is ahead by less stands still until the clocks reach it. */
+const CORRECTION_MS = 60_000;
+
+/** The volatile log has none, because nothing reads its dates. */
+export interface DateSource {
+  readonly voters: VoterDates;
+  level(): number;
+}
 
 export interface Stamp {
   readonly wall: number;
@@ -31,40 +43,65 @@ export class Stamper {
   readonly wokeAt: number;
   readonly #clock: Clock;
   readonly #now: () => number;
+  readonly #source: DateSource | undefined;
   #last: Stamp;
+  /** The `elapsed` at which `#last.wall` was the date. */
+  #datedAt: number;
   #monotonic: number;
 
   /** `last` is the newest stamp in this leader's log, committed or not, or else the state machine's. */
-  constructor(clock: Clock, last: Stamp, sleptMs: number = 0) {
+  constructor(
+    clock: Clock,
+    last: Stamp,
+    sleptMs: number = 0,
+    idleMs: number = 0,
+    source?: DateSource,
+  ) {
     this.#clock = clock;
-    this.#last = { wall: last.wall, elapsed: last.elapsed + sleptMs };
+    this.#source = source;
+    this.#datedAt = last.elapsed;
+    this.#last = { wall: last.wall, elapsed: last.elapsed + (sleptMs || idleMs) };
     this.wokeAt = sleptMs && this.#last.elapsed;
     this.#now = measuredClock(clock);
     this.#monotonic = this.#now();
   }
 
   /** The `elapsed` that an entry would get now. */
-  elapsed(): number {
-    const passed = this.#now() - this.#monotonic;
+  elapsed(now: number = this.#now()): number {
+    const passed = now - this.#monotonic;
     return this.#last.elapsed + Math.max(0, Math.floor(passed));
   }
 
-  /** The time for a statement that runs before its entry exists. No later stamp is earlier. */
+  /** The `wall` that an entry would get now. */
+  date(now: number = this.#now()): number {
+    const own = Math.floor(this.#clock.wallMs());
+    const last = this.#last.wall;
+    const source = this.#source;
+    if (source === undefined) return Math.max(last, own);
+    const expected = Math.floor(last + this.elapsed(now) - this.#datedAt);
+    const agreed = source.voters.median(own, now, expected);
+    if (agreed === undefined) return isPlausibleDate(last) ? expected : Math.max(last, own);
+    if (agreed >= last) return agreed;
+    const mayCorrect = source.level() >= Since.dateCorrections;
+    return mayCorrect && source.voters.areBefore(last - CORRECTION_MS, own, now) ? agreed : last;
+  }
+
+  /** The time for a statement that runs before its entry exists. No later stamp is earlier, except in a correction. */
   wall(): number {
-    const wall = Math.max(this.#last.wall, Math.floor(this.#clock.wallMs()));
-    this.#last = { wall, elapsed: this.#last.elapsed };
-    return wall;
+    return this.next().wall;
   }
 
   next(): Stamp {
     const now = this.#now();
+    const wall = this.date(now);
     const passed = Math.max(0, Math.floor(now - this.#monotonic));
     // Fractions of a millisecond carry over to the next entry.
     this.#monotonic += passed;
     this.#last = {
-      wall: Math.max(this.#last.wall, Math.floor(this.#clock.wallMs())),
+      wall,
       elapsed: this.#last.elapsed + passed,
     };
+    this.#datedAt = this.#last.elapsed;
     return this.#last;
   }
 }
@@ -76,22 +113,41 @@ export class Stamper {
 export function newStamper(
   clock: Clock,
   raft: Pick<Raft, 'firstIndex' | 'lastIndex' | 'entries'>,
-  stateMachine: Pick<StateMachine, 'applied' | 'wall' | 'elapsed'> & { readonly level?: number },
+  stateMachine: Pick<StateMachine, 'applied' | 'wall' | 'elapsed'> &
+    Partial<Pick<StateMachine, 'level' | 'corrections'>>,
   isAlone: boolean = false,
   idleMs: number = 0,
+  source?: DateSource,
 ): Stamper {
   const { applied, wall, elapsed, level = 1 } = stateMachine;
   const from = Math.max(raft.firstIndex, applied.index + 1);
   const entries =
     from > raft.lastIndex ? [] : raft.entries(from, raft.lastIndex, Number.POSITIVE_INFINITY);
-  const newest = entries.findLast(({ kind }) => kind === EntryKind.commands);
-  const last = newest ? stampOf(newest) : { wall, elapsed };
+  let last = { wall, elapsed };
+  let formerOffset = stateMachine.corrections?.last?.offset ?? -Infinity;
+  for (const entry of entries) {
+    if (entry.kind !== EntryKind.commands) continue;
+    const stamp = stampOf(entry);
+    if (stamp.wall < last.wall) formerOffset = last.wall - last.elapsed;
+    last = stamp;
+  }
   // At feature level 1 downtime does not count towards expiry.
   const isRaised =
     level >= Since.downtimeExpiry || entries.some(({ kind }) => kind === EntryKind.level);
-  const sleptMs = isAlone && isRaised && last.wall > 0 ? Math.floor(clock.wallMs()) - last.wall : 0;
-  if (sleptMs > 0) return new Stamper(clock, last, sleptMs);
-  return new Stamper(clock, { wall: last.wall, elapsed: last.elapsed + Math.floor(idleMs) });
+  const now = Math.floor(clock.wallMs());
+  const counts = isAlone && isRaised && isPlausibleDate(last.wall) && isPlausibleDate(now);
+  const sleptMs = counts ? downtimeMs(last, now, formerOffset) : 0;
+  return new Stamper(clock, last, sleptMs, Math.floor(idleMs), source);
+}
+
+/**
+ * The last correction may have followed a clock that was wrongly in the past. If the clock is back at the date from before
+ * that correction, its return is not downtime.
+ */
+function downtimeMs(last: Stamp, now: number, formerOffset: number): number {
+  const former = formerOffset + last.elapsed;
+  const hasReturned = former > last.wall && now >= former - CORRECTION_MS / 2;
+  return Math.max(0, now - (hasReturned ? former : last.wall));
 }
 
 /**

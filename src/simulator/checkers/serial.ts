@@ -37,9 +37,9 @@ export class SerialReplay {
     followIds(this.#writer, tables, log);
   }
 
-  /** The cluster may choose the time of a statement, but the clock of a serial run never goes back. */
-  advanceTo(wall: number): void {
-    this.#wall = Math.max(this.#wall, wall);
+  /** The cluster may choose the time of a statement, but the clock of a serial run goes back only in a correction. */
+  advanceTo(wall: number, mayBeCorrected: boolean = false): void {
+    this.#wall = mayBeCorrected ? wall : Math.max(this.#wall, wall);
   }
 
   /** Runs a statement, and throws a `Violation` unless its result is the one that was `seen`. */

@@ -8,7 +8,10 @@ const UNTIMED_WORKLOADS = ['register', 'list-append', 'guards', 'interactive', '
 /** A strand of faults. It leaves the setting as it was. */
 export async function disturbReadLeases(context: FaultContext): Promise<void> {
   const { run, swarm } = context.cluster;
-  const maySuspend = swarm.workloads.every((name) => UNTIMED_WORKLOADS.includes(name));
+  // Leases assume that the wall clock shows the time of a suspension.
+  const maySuspend =
+    !swarm.faults.includes('clock-jump') &&
+    swarm.workloads.every((name) => UNTIMED_WORKLOADS.includes(name));
   const faults = [
     changeSetting,
     ...(maySuspend ? [suspend] : []),

@@ -2,14 +2,17 @@
  * Invariants checked after every event: one leader per term, one state per index, monotonic terms
  * and indexes, and bounded queues.
  */
+
 import type { NodeInside } from '../../node/inside.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import { stagedCommit } from '../../state-machine/pages/staged.ts';
 import { MAIN } from '../../wire/databases.ts';
 import type { LogIndex, Term } from '../../wire/entry.ts';
+import * as Since from '../../wire/since.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Machine } from '../cluster/machine.ts';
 import { Violation } from '../contract.ts';
+import { clockJump } from '../faults/clocks.ts';
 import { databasesById } from './replicas.ts';
 
 /** A state hash begins with the hash of its pages. */
@@ -118,6 +121,12 @@ export class Invariants {
       this.#states.set(index, own);
       if (index > this.#top.index) this.#top = { index, term: raft.term };
       this.#cluster.run.count('cluster entries');
+      if (wall < (this.#states.get(index - 1)?.wall ?? 0)) {
+        const hasCause = this.#cluster.swarm.faults.includes(clockJump.name);
+        if (!hasCause || stateMachine.level < Since.dateCorrections)
+          return `sets the log's date back at index ${index}`;
+        this.#cluster.run.count('cluster date corrections');
+      }
       const before = this.#states.get(index - 1)?.elapsed ?? 0;
       return elapsed < before ? `sets the log's clock back from ${before} to ${elapsed}` : null;
     }

@@ -76,6 +76,8 @@ function create(context: WorkloadContext): WorkloadRun {
     for (const [at, one] of issues.entries()) {
       demandEqual('the id of an issue', one.id, at + 1);
       demandEqual('a row against its response', one, returned.get(one.write) ?? one);
+      // A correction sets the date back.
+      if (context.conditions.clockJumps) continue;
       demand(at === 0 || one.at >= issues[at - 1]!.at, () => `time went back before id ${one.id}`);
     }
   }

@@ -182,7 +182,7 @@ function create(context: WorkloadContext): WorkloadRun {
         demand(attempts.has(txn), () => `transaction ${txn} committed without running`);
         replay.exec('BEGIN');
         for (const { sql, tag, seen } of attempts.get(txn)!) {
-          replay.advanceTo(times.get(tag) ?? 0);
+          replay.advanceTo(times.get(tag) ?? 0, context.conditions.clockJumps && times.has(tag));
           replay.expect(sql, seen);
         }
         replay.exec('COMMIT');

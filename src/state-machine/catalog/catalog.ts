@@ -59,10 +59,18 @@ export class Catalog {
   #digest = 0;
 
   constructor(host: DatabaseHost, store: VersionedPageStore) {
-    const { settings, sessions, keys, deletedKeys, shortKeys } = host.cluster;
+    const { settings, sessions, keys, deletedKeys, shortKeys, corrections } = host.cluster;
     this.#host = host;
     this.#shared = new SharedPages(store, (page, bytes) => host.engine.pageHash!(page, bytes));
-    this.sections = [settings, sessions, keys, deletedKeys, shortKeys, shortKeys.horizons];
+    this.sections = [
+      settings,
+      sessions,
+      keys,
+      deletedKeys,
+      shortKeys,
+      shortKeys.horizons,
+      corrections,
+    ];
     this.main = this.#newState(MAIN_RECORD, this.sections);
   }
 

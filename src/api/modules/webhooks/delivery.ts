@@ -66,7 +66,10 @@ const encoder = new TextEncoder();
 /** What webhook delivery needs from its node. */
 interface DeliveringNode {
   readonly options: Pick<PartOptions, 'logger' | 'platform'>;
-  readonly replica: Pick<Replica, 'raft' | 'reads' | 'slowLink' | 'stateMachine' | 'stopped'>;
+  readonly replica: Pick<
+    Replica,
+    'proposals' | 'raft' | 'reads' | 'slowLink' | 'stateMachine' | 'stopped'
+  >;
   readonly timeouts: LinkTimeouts;
   readonly identity: Identity;
   readonly watchers: Watchers;
@@ -171,21 +174,36 @@ export class Delivery {
 
   /** Rejects after a cluster failure. */
   async run(): Promise<void> {
-    const { options, replica } = this.#node;
     const unwatch = databaseWatchers(this.#node).watch(() => {
       if (this.#webhook === undefined) this.#stop.abort();
     }, this.#database);
     try {
-      // This node's clock may be behind the one that set the time.
-      const now = Math.max(options.platform.clock.wallMs(), replica.stateMachine.wall);
-      const leftMs = (this.#webhook?.retryAt ?? 0) - now;
-      await this.#pause(Math.min(leftMs, MAX_RETRY_AFTER_MS));
+      await this.#pause(Math.min(this.#backoffLeftMs(), MAX_RETRY_AFTER_MS));
       for (let webhook = this.#webhook; webhook; webhook = this.#webhook) await this.#step(webhook);
     } catch (thrown) {
       if (this.#webhook !== undefined) throw thrown;
     } finally {
       unwatch();
     }
+  }
+
+  /** The cluster's date, which this node's clock may not show. */
+  get #date(): number {
+    const { proposals, stateMachine } = this.#node.replica;
+    return Math.max(proposals.date() ?? 0, stateMachine.wall);
+  }
+
+  get #elapsed(): number {
+    const { proposals, stateMachine } = this.#node.replica;
+    return proposals.elapsed() ?? stateMachine.elapsed;
+  }
+
+  /** A time that was set before a correction refers to the uncorrected date. */
+  #backoffLeftMs(): number {
+    const { retryAt = 0, turn = 0 } = this.#webhook ?? {};
+    const { last } = this.#node.replica.stateMachine.corrections;
+    const uncorrected = last !== undefined && turn <= last.index ? last.offset + this.#elapsed : 0;
+    return retryAt - Math.max(this.#date, uncorrected);
   }
 
   /** The committed webhook, or undefined if this delivery must stop. */
@@ -227,7 +245,7 @@ export class Delivery {
   }
 
   async #failed(webhook: Webhook, { body, events }: Request, failure: Failure): Promise<void> {
-    const { platform, logger } = this.#node.options;
+    const { logger } = this.#node.options;
     const { status, retryAfterMs = 0 } = failure;
     if (status === 410) {
       logger.warn('webhook disabled', { ...this.#names, error: GONE });
@@ -250,7 +268,7 @@ export class Delivery {
     // A request that reported only a gap had no events.
     this.#retryEvents = Math.max(1, events.length);
     const pauseMs = Math.max(backoffMs, Math.min(retryAfterMs, MAX_RETRY_AFTER_MS));
-    await this.#report(webhook, webhook.after, error, Math.ceil(platform.clock.wallMs() + pauseMs));
+    await this.#report(webhook, webhook.after, error, Math.ceil(this.#date + pauseMs));
     const hint = signatureHint(webhook, status);
     logger.warn('webhook failed', { ...this.#names, error, pauseMs, ...(hint && { hint }) });
     await this.#pause(pauseMs);

@@ -46,6 +46,20 @@ export const MODULES: readonly Mutant[] = [
     runs: nodes({ workloads: ['cache'], faults: ['clock-jump'] }),
   },
   {
+    name: "the log's date is never corrected",
+    file: 'src/node/writes/timestamps.ts',
+    find: 'source.level() >= Since.dateCorrections',
+    put: 'false',
+    runs: nodes({ workloads: ['ids'], faults: ['clock-jump'] }),
+  },
+  {
+    name: "the log's date ignores the other voters",
+    file: 'src/node/writes/timestamps.ts',
+    find: 'source.voters.median(own, now, expected)',
+    put: 'own',
+    runs: nodes({ workloads: ['ids'], faults: ['clock-jump'] }),
+  },
+  {
     name: 'a counter passes its lower bound',
     file: 'src/state-machine/modules/counters.ts',
     find: 'if (sum < min || sum > max) {',
