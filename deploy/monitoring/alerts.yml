@@ -132,6 +132,14 @@ groups:
           summary: 'The clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}'
           description: Run NTP on the node and on the Prometheus server.
 
+      - alert: QuorliteClocksDisagree
+        expr: quorlite_clock_skew_ms > 5000 or quorlite_log_date_ahead_ms > 5000
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The clock of {{ $labels.instance }} disagrees with another voter or with the log'
+          description: quorlite doctor names the wrong clock. Writes get a wrong date if most voters have one.
+
       - alert: QuorliteCertificateExpiring
         expr: quorlite_tls_certificate_expiry_seconds < 14 * 86400
         for: 10m

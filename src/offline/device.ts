@@ -28,6 +28,7 @@ import {
   epochPrefix,
   NO_POSITION,
   seedEachStatement,
+  startOfEpoch,
   WRITE_SEED_BYTES,
   type WritePosition,
 } from '../wire/upload.ts';
@@ -48,6 +49,8 @@ const MAX_BYTES = 128 * MIB;
 const MAX_OVERLAY_BYTES = 256 * MIB;
 /** An applied write stays in the outbox at least this long, for its client's retry and result, unless they take too much space. */
 export const RETAIN_MS = 60_000;
+/** After a jump of the date by more than this, that time starts again. */
+const DATE_JUMP_MS = 5000;
 const MAX_APPLIED_BYTES = 32 * MIB;
 /** Minimum interval between the rewrites of the outbox that erase removed writes. */
 const ERASE_PAUSE_MS = 60_000;
@@ -73,6 +76,11 @@ export class Device implements ObserverFollower {
   readonly reads: LocalReads;
   /** Notified when the status may have changed. */
   readonly watchers: Watchers = new Watchers();
+  /** The date minus the monotonic time, at the last tick. */
+  #dateOffset: number | undefined;
+  #jumpedAt = -Infinity;
+  /** The replica's `UploadProgress.horizon`, when it was last read. */
+  #horizon = '';
   held: HoldReason | null = null;
   /** Set once the device has stopped. */
   failure: QuorliteError | null = null;
@@ -274,8 +282,9 @@ export class Device implements ObserverFollower {
     if (this.#epoch === null || now - this.#epoch.startedAt > EPOCH_MS) {
       const random = new Uint8Array(10);
       this.#options.platform.entropy.fill(random);
-      // With a clock that is far behind, the cluster would forget the epoch early.
-      const start = Math.max(now, this.#observer.machine.wall);
+      const { machine } = this.#observer;
+      // With a clock that is far behind, the cluster would forget the epoch early. A horizon can outlast a corrected date.
+      const start = Math.max(now, machine.wall, startOfEpoch(this.#horizon) + 1);
       const id = epochPrefix(start) + hexOf(random);
       this.#epoch = { id, startedAt: now, sequence: 0 };
     }
@@ -367,6 +376,7 @@ export class Device implements ObserverFollower {
     const { outbox } = this;
     const { machine } = this.#observer;
     const progress = new UploadProgress(machine, outbox.owner.user);
+    this.#horizon = progress.horizon;
     // The cluster tracks each user separately, so it would apply a write again whose response was lost.
     for (const write of this.#isOtherUser ? [...outbox.pending.values()] : []) {
       const outcome = progress.outcomeOf(write);
@@ -490,6 +500,7 @@ export class Device implements ObserverFollower {
       else return this.#hold(isOtherCluster ? 'other-cluster' : 'other-user');
     }
     const progress = new UploadProgress(machine, user);
+    this.#horizon = progress.horizon;
     const { after, afterIndex } = outbox.owner;
     const isKnown = after.epoch > progress.horizon && machine.applied.index >= afterIndex;
     if (isKnown && progress.lastOf(after.epoch) < after.sequence) {
@@ -545,9 +556,12 @@ export class Device implements ObserverFollower {
     this.changed();
     const { outbox } = this;
     const { size } = outbox.applied;
+    const offset = this.#wallMs - now;
+    if (Math.abs(offset - (this.#dateOffset ?? offset)) > DATE_JUMP_MS) this.#jumpedAt = now;
+    this.#dateOffset = offset;
     for (const [id, { settlement }] of outbox.applied) {
       const isRecent =
-        Math.abs(this.#wallMs - settlement.time) < RETAIN_MS &&
+        Math.min(Math.abs(this.#wallMs - settlement.time), now - this.#jumpedAt) < RETAIN_MS &&
         outbox.appliedBytes <= MAX_APPLIED_BYTES;
       if (isRecent || settlement.index > this.#observer.storedIndex) break;
       outbox.remove(id);

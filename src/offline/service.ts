@@ -191,7 +191,7 @@ export class OfflineService {
     };
     const outcomes = earlier();
     if (outcomes !== null) return void device.flushWithBase((error) => done(error, outcomes));
-    if (this.#options.platform.clock.wallMs() - sentAt > RETAIN_MS / 2) {
+    if (Math.abs(this.#options.platform.clock.wallMs() - sentAt) > RETAIN_MS / 2) {
       const message = 'the write reached the node too late to tell whether it was queued before';
       throw new QuorliteError('TIMEOUT', message, { outcome: 'unknown', retryable: false });
     }

@@ -70,6 +70,9 @@ export function swarmOf(seed: number, options: Omit<NodeRunOptions, 'engine'>): 
   const swarm = { ...drawn, ...options.swarm };
   // The load starts before the upgrade, when only `main` exists.
   if (swarm.upgrade) swarm.database = MAIN;
+  // A jump by days would start the periodic erasure, which changes pages that the checks expect to stay.
+  if (swarm.faults.includes(clockJump.name))
+    swarm.limits = { eraseMs: Number.MAX_SAFE_INTEGER, ...swarm.limits };
   // These runs have checks that a leadership transfer would fail.
   const needsOneLeader = swarm.faults.length === 0 || swarm.slowLinks || swarm.backups;
   return needsOneLeader ? { ...swarm, leaderPriorities: [] } : swarm;

@@ -137,6 +137,11 @@ export function epochPrefix(wallMs: number): string {
   return Math.max(0, Math.floor(wallMs)).toString(16).padStart(12, '0');
 }
 
+/** 0 for ''. */
+export function startOfEpoch(epoch: string): number {
+  return Number.parseInt(epoch.slice(0, 12), 16) || 0;
+}
+
 export const OUTCOMES: Layout<readonly Uint8Array[]> = /* @__PURE__ */ list(BLOB);
 
 export interface Settled {

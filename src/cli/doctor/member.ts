@@ -22,6 +22,7 @@ import { type Finding, finding } from './finding.ts';
 
 const LAG_MS = 10_000;
 const SKEW_MS = 2000;
+const COMMON_SKEW_MS = 60_000;
 /** Threshold for the 99th percentile, and the minimum number of syncs for it to count. */
 const SLOW_SYNC = { ms: 100, among: 100 };
 const STALLED_MS = 5000;
@@ -42,6 +43,8 @@ const CHECKS: readonly Check[] = [
   damage,
   encryption,
   clock,
+  commonClock,
+  logDate,
   certificate,
   reload,
   log,
@@ -207,6 +210,30 @@ function clock({ skewMs }: NodeView, { members }: Survey): Problem | null {
     'warn',
     `its clock is ${Math.round(Math.abs(off) / 1000)} s ${off > 0 ? 'ahead' : 'behind'}`,
     'run on that node: timedatectl set-ntp true',
+  ];
+}
+
+/** The voters cannot notice an error that most of them share, and a single node has no peer to compare with. */
+function commonClock(view: NodeView, cluster: Survey): Problem | null {
+  const { skewMs, status } = view;
+  if (status.role !== 'leader' || skewMs === null || Math.abs(skewMs) <= COMMON_SKEW_MS)
+    return null;
+  if (clock(view, cluster) !== null) return null;
+  return [
+    'warn',
+    `the cluster's date is ${Math.round(Math.abs(skewMs) / 1000)} s ${skewMs > 0 ? 'ahead of' : 'behind'} this machine's`,
+    'run on the machines whose date is wrong: timedatectl set-ntp true',
+  ];
+}
+
+/** If only this node's clock is behind, `clock` reports that. */
+function logDate(view: NodeView, cluster: Survey): Problem | null {
+  const aheadMs = total(view.samples, 'log_date_ahead_ms') ?? 0;
+  if (aheadMs <= 2 * SKEW_MS || clock(view, cluster) !== null) return null;
+  return [
+    'warn',
+    `the log's date is ${Math.round(aheadMs / 1000)} s ahead of its clock`,
+    'set the clocks of all voters, and finish any upgrade; the leader then corrects the date',
   ];
 }
 

@@ -104,10 +104,17 @@ export interface Databases {
 /** The largest result page that a node returns. */
 const PAGE_SIZE = 1000;
 
+export const DELETE_AGED: unique symbol = /* @__PURE__ */ Symbol.for('quorlite.deleteAged');
+
+/** What the drop-in drivers use besides the public methods. */
+export interface InternalDatabases extends Databases {
+  [DELETE_AGED](info: DatabaseInfo, minAgeMs: number, options: CallOptions): Promise<boolean>;
+}
+
 export function createDatabases(
   calls: ModuleCalls,
   forkFromBackup: (request: ForkOptions & { from: string; to: string }) => Promise<DatabaseInfo>,
-): Databases {
+): InternalDatabases {
   async function change<T>(
     operation: ModuleOperation,
     params: (string | number)[],
@@ -142,6 +149,8 @@ export function createDatabases(
       checkOptions('databases.delete', options, CALL_OPTIONS);
       return change(DELETE, [databaseNameIn(name)], options);
     },
+    [DELETE_AGED]: ({ name, id }, minAgeMs, options) =>
+      change(DELETE, [name, id, minAgeMs], options),
     setLimits: async (name, limits, options) =>
       change(SET_LIMITS, [databaseNameIn(name), limitsJson(limits)], options),
     async setReadOnly(name, readOnly, options) {

@@ -54,3 +54,19 @@ test('estimated work does not advance the clock of TTLs and leases', () => {
   vi.advanceTimersByTime(10);
   expect(stamper.next().elapsed).toBe(10);
 });
+
+test.each([3_600_000, -3_600_000, -60_000])(
+  'a jump of the date by %i ms and back neither advances nor stops TTLs',
+  (ms) => {
+    vi.useFakeTimers();
+    onTestFinished(() => void vi.useRealTimers());
+    const stamper = new Stamper(new WorkClock(), { wall: 0, elapsed: 0 });
+    const seen = [ms, -ms].map((jumpMs) => {
+      vi.setSystemTime(Date.now() + jumpMs);
+      stamper.next();
+      vi.advanceTimersByTime(10);
+      return stamper.next().elapsed;
+    });
+    expect(seen).toEqual([10, 20]);
+  },
+);

@@ -21,6 +21,8 @@ const STORAGE_BYTE_MS = 1 / 200_000;
 const RENEW_SHARE = 1 / 8;
 /** Work then pauses for this long, because a busy object does not get its alarm. */
 const RENEW_PAUSE_MS = 50;
+/** A running node reads its clock more often than this, even at the highest CPU limit. A larger step is a jump of the date. */
+const MAX_STEP = { forwardMs: 600_000, backMs: 1000 } as const;
 
 /**
  * A clock that also advances by counted work. On Cloudflare, `Date.now()` moves only with I/O, so by itself it would never
@@ -32,9 +34,12 @@ export class WorkClock implements Clock {
   readonly activity: { at: number } = { at: Date.now() };
   /** The estimated time of all work so far. */
   workMs = 0;
-  /** The highest `Date.now()`. It is the wall clock, which may be set back. */
-  #measured = Date.now();
-  /** This clock's time and `workMs` when `#measured` last changed. */
+  /** The highest `Date.now()` since it last jumped. */
+  #date = Date.now();
+  #measured = this.#date;
+  /** How far the date was set back. Its return is not time that has passed. */
+  #setBackMs = 0;
+  /** This clock's time and `workMs` when `#date` last advanced. */
   #timeThen = this.#measured;
   #workThen = 0;
 
@@ -45,12 +50,15 @@ export class WorkClock implements Clock {
   }
 
   measuredMs(): number {
-    const passed = Date.now() - this.#measured;
-    if (passed > 0) {
-      this.#measured += passed;
-      this.#timeThen += Math.max(passed, this.workMs - this.#workThen);
-      this.#workThen = this.workMs;
-    }
+    const step = Date.now() - this.#date;
+    if (step <= 0 && step >= -MAX_STEP.backMs) return this.#measured;
+    this.#date += step;
+    const returnedMs = step < 0 || step > this.#setBackMs / 2 ? Math.min(step, this.#setBackMs) : 0;
+    this.#setBackMs -= returnedMs;
+    const passed = step - returnedMs;
+    if (passed <= MAX_STEP.forwardMs) this.#measured += passed;
+    this.#timeThen += Math.max(passed, this.workMs - this.#workThen);
+    this.#workThen = this.workMs;
     return this.#measured;
   }
 

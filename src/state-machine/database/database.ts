@@ -166,6 +166,7 @@ export class Database {
     context.begin(admission.input);
     context.index = index;
     context.wall = context.host.wall = wall;
+    context.elapsed = long ? null : admission.header.elapsed;
     context.host.entropy.seed(seed);
     context.mayOffload = mode === 'auto' && this.#thread?.isUsable === true;
     context.mayDefer = context.level >= Since.longWrites && this.#hasLimits && long === null;

@@ -5,12 +5,14 @@
  * A compaction erases all of them. The periodic cleaning adds the time to a row when it first sees it, and erases the row's
  * data `keyMs` later. Uploads therefore store no time, and rows from earlier feature levels need no migration.
  */
+
 import { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { QuorliteError } from '../../util/error.ts';
-import { ByteReader } from '../../wire/bytes.ts';
+import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import type { CleaningResult } from '../../wire/cleaning.ts';
-import { encode, UINT } from '../../wire/layout.ts';
+import { encode } from '../../wire/layout.ts';
 import { decodeOutcome, encodeOutcome } from '../../wire/result.ts';
+import * as Since from '../../wire/since.ts';
 import { HAS_UPLOADS, RESULTS, type Settled, UPLOADS_TABLE } from '../../wire/upload.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { damagedTable } from './errors.ts';
@@ -48,10 +50,10 @@ export function* eraseUploads({ writer, slicer }: CommandContext): Sliced<void> 
 
 /** One step of the periodic cleaning, for the rows after the key `after`. */
 export function expireUploads(
-  { writer, wall, settings }: CommandContext,
+  context: CommandContext,
   after: readonly (string | number)[] = ['', '', 0],
 ): CleaningResult {
-  const sql = new Trusted(writer);
+  const sql = new Trusted(context.writer);
   let isPending = false;
   for (let rows = 0, bytes = 0; rows < STEP_ROWS && bytes < STEP_BYTES; rows++) {
     const [row] = sql.run<[Uint8Array | null, Uint8Array | null, ...Key]>(NEXT_ROW, ...after);
@@ -61,17 +63,33 @@ export function expireUploads(
     bytes += (rejection?.length ?? 0) + (results?.length ?? 0);
     if (results === null && (rejection === null || errorOf(rejection).message === ERASED)) continue;
     const stored = resultsOf(results);
-    const seenAt = stored[0]?.sequence === 0 ? UINT.read(new ByteReader(stored[0].outcome)) : null;
-    if (seenAt !== null && Math.abs(wall - seenAt) >= settings.keyMs) {
+    const seenAt = stored[0]?.sequence === 0 ? stored[0].outcome : null;
+    if (seenAt !== null && hasExpired(seenAt, context)) {
       sql.run(ERASE_ROW, rejection === null ? null : withoutMessage(rejection), ...key);
       continue;
     }
     isPending = true;
     if (seenAt !== null) continue;
-    const time = { sequence: 0, outcome: encode(UINT, Math.max(0, Math.floor(wall))) };
+    const time = { sequence: 0, outcome: encodeTime(context) };
     sql.run(SET_RESULTS, encode(RESULTS, [time, ...stored]), ...key);
   }
   return { isPending, after };
+}
+
+/** The date and, from feature level 6, the elapsed time. */
+function encodeTime({ level, wall, elapsed }: CommandContext): Uint8Array {
+  const out = new ByteWriter(16);
+  out.uint(Math.max(0, Math.floor(wall)));
+  if (level >= Since.dateCorrections && elapsed !== null) out.f64(elapsed);
+  return out.view();
+}
+
+/** Both clocks must agree. Either can go back: the date in a correction, and elapsed time in a move. */
+function hasExpired(time: Uint8Array, { level, wall, elapsed, settings }: CommandContext): boolean {
+  const input = new ByteReader(time);
+  if (Math.abs(wall - input.uint()) < settings.keyMs) return false;
+  if (level < Since.dateCorrections || elapsed === null || input.remaining === 0) return true;
+  return Math.abs(elapsed - input.f64()) >= settings.keyMs;
 }
 
 /** A value of the column `results` without the results. Null if it has no time. */

@@ -96,6 +96,8 @@ export class CommandContext {
   scope = '';
   index: LogIndex = 0;
   wall = 0;
+  /** Null in a long write, whose trial run does not know it. */
+  elapsed: number | null = null;
   /**
    * Statements or migrations to skip in this attempt, with their errors. They failed and rolled
    * back the transaction.

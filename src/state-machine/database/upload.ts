@@ -8,6 +8,7 @@
  * Savepoints double the cost of a short statement, so an upload first runs its statements without them. The first failure
  * starts it again, with a savepoint for each.
  */
+
 import { forgetHistory, Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
@@ -19,7 +20,6 @@ import { decodeOutcome, encodeOutcome, type OperationResult } from '../../wire/r
 import * as Since from '../../wire/since.ts';
 import {
   ERASING_HEAD,
-  epochPrefix,
   HAS_UPLOADS,
   LAST_UPLOAD,
   MAX_LARGE_UPLOAD_WRITES,
@@ -44,13 +44,10 @@ import { CommandEntropy } from './entropy.ts';
 import { eraseUploads, onlyTimeOf } from './erase-uploads.ts';
 import { damagedTable, isCrash, isLimit, PartFailed, publicError } from './errors.ts';
 import { type CommandContext, runExecute } from './executor.ts';
+import { expireEpochs } from './expire-epochs.ts';
 import { slicedSavepoint } from './savepoint.ts';
 import { runTxn } from './txn.ts';
 
-/** How long the rows of an epoch are retained, counted from its start. */
-const RETENTION_MS = 365 * 24 * 3_600_000;
-/** Each new epoch removes the epochs of at most this many expired rows. */
-const EXPIRED_ROWS = 100;
 /** The results of an epoch's last upload are retained up to this size per 1,024 writes, in case its response is lost. */
 const RETAINED_RESULT_BYTES = 32 * 1024;
 const MAX_REJECTION_BYTES = 8 * 1024;
@@ -248,7 +245,8 @@ class Progress {
     if (!this.#hasTable) {
       this.#context.writer.exec(CREATE_TABLE);
       this.#context.schema++;
-    } else if (this.#last === 0) this.#deleteExpired();
+    }
+    if (this.#last === 0) expireEpochs(this.#context, sql, this.#key[0], !this.#hasTable);
     else {
       const previous = `${OF_EPOCH} AND sequence = ${this.#last}`;
       sql.run(`DELETE FROM ${UPLOADS_TABLE} ${previous} AND rejection IS NULL`, ...this.#key);
@@ -277,19 +275,6 @@ class Progress {
     const update = `UPDATE ${UPLOADS_TABLE} SET results =`;
     if (time === null) this.#sql.run(`${update} NULL ${row}`, ...this.#key);
     else this.#sql.run(`${update} ? ${row}`, time, ...this.#key);
-  }
-
-  /** The newest deleted epoch becomes the horizon, so that a late upload is refused instead of applied twice. */
-  #deleteExpired(): void {
-    const [[newest]] = this.#sql.run<[string | null]>(
-      `SELECT max(epoch) FROM (SELECT epoch FROM ${UPLOADS_TABLE} WHERE epoch > '' AND epoch < min(?, ?)
-       ORDER BY epoch LIMIT ${EXPIRED_ROWS})`,
-      epochPrefix(this.#context.wall - RETENTION_MS),
-      this.#key[0],
-    ) as [[string | null]];
-    if (newest === null) return;
-    this.#sql.run(`DELETE FROM ${UPLOADS_TABLE} WHERE epoch <= ?`, newest);
-    this.#sql.run(`INSERT INTO ${UPLOADS_TABLE} VALUES ('', ?, 0, 0, NULL, NULL)`, newest);
   }
 }
 

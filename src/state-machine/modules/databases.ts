@@ -47,6 +47,8 @@ const LIMIT_LEVELS: { readonly [name: string]: number } = { schemaSteps: Since.s
 export interface DatabaseRecord extends Omit<DatabaseInfo, 'bytes' | 'move'> {
   /** The source of a fork. It may have been deleted since. */
   readonly parent?: DatabaseId | undefined;
+  /** From feature level 6: the elapsed time at which a fork was created. */
+  readonly forkedAt?: number | undefined;
   /** Only in `NEWEST`: a database that had issued fencing tokens was deleted. */
   readonly hasDeletedLocks?: true;
   /** A move to another cluster, in progress or finished. */
@@ -66,12 +68,18 @@ const create: Operate<DatabaseRecord> = ([name, limits], level) =>
   add(databaseNameIn(name), limitsIn(limits, level));
 
 const fork: Operate<DatabaseRecord> = ([from, name, limits], level) =>
-  add(databaseNameIn(name), limitsIn(limits, level), databaseNameIn(from));
+  add(
+    databaseNameIn(name),
+    limitsIn(limits, level),
+    databaseNameIn(from),
+    level >= Since.dateCorrections,
+  );
 
 export function add(
   name: string,
   changes: LimitChanges,
   from?: string,
+  isTimed: boolean = false,
 ): ReturnType<Operate<DatabaseRecord>> {
   return (records, at) => {
     const source = from === undefined ? undefined : existing(records, from);
@@ -91,24 +99,31 @@ export function add(
       throw badRequest(`this cluster has used all ${MAX_ID} database ids; use another cluster`);
     const limits = changed(source?.limits ?? {}, changes);
     const record = { name, id, createdAt: Math.floor(at.wall!), limits, parent: source?.id };
-    records.set(name, record);
+    records.set(name, isTimed ? { ...record, forkedAt: at.elapsed } : record);
     records.set(NEWEST, { ...MAIN_RECORD, ...records.get(NEWEST), id });
     return jsonResult({ ...infoOf(record, at), bytes: source ? at.databaseBytes!(source.id) : 0 });
   };
 }
 
-const remove: Operate<DatabaseRecord> = ([named, id = null]) => {
+const remove: Operate<DatabaseRecord> = ([named, id = null, age = null], level) => {
   const name = databaseNameIn(named);
   if (name === MAIN) throw badRequest('the database "main" cannot be deleted');
-  return (records) => {
+  const hasAge = age !== null && level >= Since.dateCorrections;
+  const minAgeMs = hasAge ? integerIn(age, 'the age', 0, Number.MAX_SAFE_INTEGER) : -Infinity;
+  return (records, at) => {
     const record = records.get(name);
     const exists = record !== undefined && (id === null || id === record.id);
+    if (exists && ageOf(record, at) < minAgeMs) return jsonResult(false);
     // Only this record proves that the target may be activated.
     if (exists && record.outgoing?.state === 'committed') throw isMoving(record);
     if (exists) records.set(name, null);
     return jsonResult(exists);
   };
 };
+
+function ageOf({ forkedAt, createdAt }: DatabaseRecord, at: OperationContext): number {
+  return forkedAt === undefined ? at.wall! - createdAt! : at.elapsed - forkedAt;
+}
 
 const beginDraft: Operate<DatabaseRecord> = ([limits], level) =>
   add(DRAFT, limitsIn(limits, level));

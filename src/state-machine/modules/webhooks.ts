@@ -31,6 +31,16 @@ const DAY_MS = 86_400_000;
  */
 export const GONE = 'status 410: disabled until the webhook is set or updated';
 
+/** The secret before the last rotation, which also signs requests for a while. */
+interface PreviousSecret {
+  readonly secret: string;
+  /** The date at which that ends. */
+  readonly until: number;
+  /** From level 6: its duration, and its end in elapsed time. */
+  readonly overlapMs?: number;
+  readonly endsAt?: number;
+}
+
 /** Immutable. The optional fields exist from level 3. */
 export interface Webhook {
   readonly url: string;
@@ -49,8 +59,7 @@ export interface Webhook {
   readonly error: string | null;
   /** The wall-clock time before which the receiver must not be called. */
   readonly retryAt?: number | undefined;
-  /** The secret before the last rotation, which also signs requests until this wall-clock time. */
-  readonly previous?: { readonly secret: string; readonly until: number } | undefined;
+  readonly previous?: PreviousSecret | undefined;
   /** Absent if the webhook was created at level 2: smaller bodies would lower its throughput. */
   readonly maxBodyBytes?: number | undefined;
   /** Its messages contain the cluster id. From level 4. */
@@ -121,8 +130,9 @@ const update: Operate<Webhook> = (
     if (old === undefined) throw new QuorliteError('NOT_FOUND', `there is no webhook "${id}"`);
     // Repeating a rotation changes only how long the previous secret is used.
     const former = secret === old.secret ? old.previous?.secret : old.secret;
+    const timed = level >= Since.dateCorrections && { overlapMs, endsAt: at.elapsed + overlapMs };
     const previous =
-      former && overlapMs > 0 ? { secret: former, until: wall + overlapMs } : undefined;
+      former && overlapMs > 0 ? { secret: former, until: wall + overlapMs, ...timed } : undefined;
     records.set(id, {
       ...old,
       ...(secret !== null && { secret, previous }),
@@ -153,7 +163,7 @@ const remove: Operate<Webhook> = ([name]) => {
 
 const list: Operate<Webhook> =
   (_args, level) =>
-  (records, { wall = 0 }) => {
+  (records, { wall = 0, elapsed }) => {
     const entries = records.list('', '', MAX_WEBHOOKS, 0).map(([name, webhook]) => {
       const { url, tables, after, failures, error } = webhook;
       // Only the origin is listed, because many services put a token in the path.
@@ -163,7 +173,7 @@ const list: Operate<Webhook> =
         ...entry,
         disabled: error === GONE,
         retryAt: webhook.retryAt ?? null,
-        rotatingUntil: previousAt(webhook, wall)?.until ?? null,
+        rotatingUntil: previousAt(webhook, wall, elapsed)?.until ?? null,
         maxBodyBytes: webhook.maxBodyBytes ?? null,
       };
     });
@@ -179,23 +189,32 @@ const tried: Operate<Webhook> = ([name, turn, reached, problem = null, time = nu
     level < Since.webhookOptions || time === null
       ? undefined
       : integerIn(time, 'retryAt', 0, Number.MAX_SAFE_INTEGER);
-  return (records, { index, wall = 0 }) => {
+  return (records, { index, wall = 0, elapsed }) => {
     const old = records.get(id);
     if (old === undefined || old.turn !== turn) return affected(false);
     const failures = error === null ? 0 : old.failures + 1;
-    const timed = level >= Since.webhookOptions && { retryAt, previous: previousAt(old, wall) };
+    const timed = level >= Since.webhookOptions && {
+      retryAt,
+      previous: previousAt(old, wall, elapsed),
+    };
     const next = { after: reached as string, ...(error === null && nextMessage(level)) };
     records.set(id, { ...old, ...next, turn: index, failures, error, ...timed });
     return affected(true);
   };
 };
 
-/** The previous secret, while it is in use. */
+/** The previous secret, while its overlap is running by the date or by elapsed time. */
 export function previousAt(
   { previous }: Pick<Webhook, 'previous'>,
   wallMs: number,
+  elapsed: number,
 ): Webhook['previous'] {
-  return previous && wallMs < previous.until ? previous : undefined;
+  if (previous === undefined) return undefined;
+  const { until, overlapMs = Infinity, endsAt = 0 } = previous;
+  const isRunning = [until - wallMs, endsAt - elapsed].some(
+    (leftMs) => leftMs > 0 && leftMs <= overlapMs,
+  );
+  return isRunning ? previous : undefined;
 }
 
 function keyOf(secret: string): Uint8Array | null {

@@ -251,3 +251,28 @@ describe('an ordinary key of a JWT', () => {
     expect(send('k', first)).toBe('replayed');
   });
 });
+
+describe('after a correction of the date', () => {
+  test.each([0, 30])(
+    'that was wrong for %i minutes, new keys run and no old one does',
+    (minutes) => {
+      const used: string[] = [];
+      function write(count: number, aheadMs = 0) {
+        return Array.from({ length: count }, () => {
+          pass(MINUTE);
+          used.push(fresh(aheadMs));
+          return send(used.at(-1)!);
+        });
+      }
+      write(12);
+      wall += 365 * DAY;
+      write(1 + minutes);
+      // A client whose clock is right.
+      expect(write(1, -365 * DAY)).toEqual([minutes > 0 ? REFUSED : 'ran']);
+      wall -= 365 * DAY;
+      expect(new Set(write(15))).toEqual(new Set(['ran']));
+      pass(11 * MINUTE);
+      expect(new Set(apply(...used.map((key) => command(key))))).toEqual(new Set([REFUSED]));
+    },
+  );
+});

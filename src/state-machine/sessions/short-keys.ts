@@ -35,7 +35,7 @@ import {
   mayHaveApplied,
   sentWithOtherToken,
 } from './idempotency-keys.ts';
-import { KeyHorizons } from './key-horizons.ts';
+import { type Horizon, KeyHorizons } from './key-horizons.ts';
 import { BASE_BYTES, erased, notKept, outcomeBytes } from './result-sizes.ts';
 import { packRecord, type ShortKeyRecord, unpackRecord } from './short-key-record.ts';
 
@@ -61,7 +61,7 @@ interface Cluster {
 
 export class ShortKeys extends MapSection<string, string> implements StateModule {
   readonly section = 'short-keys';
-  readonly horizons: KeyHorizons = new KeyHorizons();
+  readonly horizons: KeyHorizons = new KeyHorizons(() => this.#cluster.settings.current.keyMs);
   readonly #cluster: Cluster;
   readonly #shares = new Shares();
   /** A record that was replaced leaves a place with its earlier time. */
@@ -105,12 +105,21 @@ export class ShortKeys extends MapSection<string, string> implements StateModule
     const date = dateOfShortKey(key);
     if (date === null) return false;
     const horizon = this.horizons.of(nameHash);
-    if (horizon !== undefined && date <= horizon.date) throw belowHorizon();
+    if (horizon !== undefined && date <= horizon.date)
+      this.#refuseUnlessNew(nameHash, horizon, date);
     if (date > this.#cluster.wall + MAX_AHEAD_MS) return false;
     if (this.#fits(database, RECORD_BYTES, 1, databases)) return true;
     // The client now sends the write in another way, so a delayed duplicate must be refused too.
     this.horizons.raise(nameHash, date, this.#cluster.elapsed);
     throw budgetFull();
+  }
+
+  /** A horizon that a correction has left in the future refuses only the dates in its ranges. */
+  #refuseUnlessNew(nameHash: number, horizon: Horizon, date: number): void {
+    const { wall, elapsed } = this.#cluster;
+    if (horizon.date <= wall + MAX_AHEAD_MS) this.horizons.cover(nameHash, horizon, date, elapsed);
+    else if (!this.horizons.covers(horizon, date, elapsed)) return;
+    throw belowHorizon();
   }
 
   /** Enough databases could use up the common reserve, so a second one is divided equally. */
@@ -215,7 +224,7 @@ export class ShortKeys extends MapSection<string, string> implements StateModule
       if (!key.startsWith(MOVED_HORIZON)) continue;
       const date = Number(key.slice(MOVED_HORIZON.length));
       if (Number.isSafeInteger(date) && date >= 0)
-        this.horizons.raise(hashOf(name), date, this.#cluster.elapsed);
+        this.horizons.raise(hashOf(name), date, this.#cluster.elapsed, 0);
     }
   }
 

@@ -15,7 +15,7 @@ export const CREATE: ModuleOperation = {
 };
 /** Source, name, limits that override those of the source. Returns the `DatabaseInfo`. */
 export const FORK: ModuleOperation = { code: 97, name: 'databases.fork', since: 4, role: 'admin' };
-/** Name, and optionally the id that it must have. Returns whether it existed. */
+/** Name, and optionally the id and the minimum age that it must have. Levels below 6 ignore the age. Returns whether it was deleted. */
 export const DELETE: ModuleOperation = {
   code: 98,
   name: 'databases.delete',

@@ -90,8 +90,9 @@ test('the last good keys outlast an outage for staleKeysMs, with a warning', asy
   provider.isAway = false;
   pass(1);
   expect(await check()).toBe('OK');
-  // A reachable provider withdraws a key within the ordinary TTL.
+  // A reachable provider withdraws a key within the ordinary TTL, even if the date is set back.
   provider.withdrawKeys();
+  vi.setSystemTime(Date.now() - 3_600_000);
   pass(11);
   expect(await check()).toBe('UNAUTHENTICATED');
 });

@@ -72,9 +72,11 @@ test('discard gives up all writes although the clock has gone back', async () =>
 });
 
 test('a device writes although the cluster has forgotten epochs that are ahead of its clock', async () => {
-  const { cluster, server, device, db, addDevice, pass } = await withDevice();
+  const { cluster, server, device, db, addDevice, pass } = await withDevice({ size: 1 });
   async function jumpClocks(days: number): Promise<void> {
     for (const { clock } of cluster.world.processes) clock.jumpWall(days * DAY_MS);
+    cluster.member(1).process.kill();
+    cluster.member(1).process.restart();
     await pass(1000);
   }
   device.process.clock.jumpWall(DAY_MS);

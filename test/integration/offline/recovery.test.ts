@@ -223,13 +223,18 @@ test('another cluster at the same URLs gets the writes only after resume', async
 });
 
 describe('time offline', () => {
-  async function awayFor(days: number) {
-    const parts = await withDevice();
+  async function awayFor(days: number, hasElapsed = true) {
+    const parts = await withDevice({ size: 1 });
     const { cluster, device, db, addDevice, pass } = parts;
     await (await db.execute(INCREMENT)).confirmed;
     await device.disconnect();
     await db.execute(INCREMENT);
     for (const process of cluster.world.processes) process.clock.jumpWall(days * DAY_MS);
+    // A sole voter counts its downtime as elapsed time.
+    if (hasElapsed) {
+      cluster.member(1).process.kill();
+      cluster.member(1).process.restart();
+    }
     await pass(1000);
     // Another device's first upload deletes what has expired.
     const other = await addDevice();
@@ -240,6 +245,14 @@ describe('time offline', () => {
 
   test('of a month changes nothing', async () => {
     const { server, device } = await awayFor(31);
+    await device.synced();
+    expect(await server.queryValue(TALLY)).toBe(2);
+  });
+
+  test('of a year by the date alone changes nothing', async () => {
+    const { server, device, sync, pass } = await awayFor(370, false);
+    await pass(30_000);
+    expect(sync.status().held).toBe(null);
     await device.synced();
     expect(await server.queryValue(TALLY)).toBe(2);
   });

@@ -128,3 +128,16 @@ test('top shows rates, error codes and plans, and escapes control characters in 
   expect((await diagnosis(url, /fail cluster/)).fix).toContain('--token');
   expect((await top('--count', '0')).code).toBe(2);
 });
+
+test('doctor reports the wrong clock of a single node, and the date that it leaves in the log', async () => {
+  const cluster = await clusterOf(1, ['--feature-level', '5']);
+  const node = cluster.nodes[0]!;
+  const clock = join(cluster.directory, 'clock.cjs');
+  writeFileSync(clock, 'const { now } = Date; Date.now = () => now() + 3_690_000;');
+  await node.start({ env: { NODE_OPTIONS: `--require ${clock}` } });
+  await clientOf(cluster.urls).execute('CREATE TABLE t (a)');
+  await diagnosis(node.url, /warn node 1: the cluster's date is 36\d\d s ahead of this machine's/);
+  await node.kill();
+  await node.start({ env: {} });
+  await diagnosis(node.url, /warn node 1: the log's date is 3\d{3} s ahead of its clock/);
+}, 60_000);

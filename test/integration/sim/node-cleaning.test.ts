@@ -243,7 +243,12 @@ test('the results of a device expire after keyMs, and it still learns what was a
   device.process.kill();
   const KEPT =
     "SELECT count(*) FROM quorlite_uploads WHERE instr(coalesce(rejection, results), CAST('zqx' AS BLOB))";
-  await pass(59_000);
+  await pass(40_000);
+  // The date alone erases nothing.
+  for (let jumps = 0; jumps < 2; jumps++) {
+    for (const { process } of cluster.members) process.clock.jumpWall(3_600_000);
+    await pass(9500);
+  }
   expect(await server.queryValue(KEPT)).toBe(2);
   expect(found(cluster.members)).toEqual(['message', 'result']);
   await pass(ERASE_MS + BOUND_MS);

@@ -1,7 +1,9 @@
 /** The date of log entries under wrong clocks: `docs/reference/clocks.md`. */
+
 import { describe, expect, test } from 'vitest';
 import { searchNodeLog } from '../../../src/node/reports/log-search.ts';
 import { ADD } from '../../../src/wire/modules/counters.ts';
+import { DELETE, FORK } from '../../../src/wire/modules/databases.ts';
 import { founded } from '../../support/cluster-setup.ts';
 import type { VirtualClusterOptions, VirtualMember } from '../../support/virtual-cluster.ts';
 import { metric } from '../incidents/nodes.ts';
@@ -130,4 +132,15 @@ test('a search by date finds the entries before a correction', () => {
   }
   const { matches } = searchNodeLog((request) => leader.service.log!(request), { sinceMs: START });
   expect(matches.filter((one) => JSON.stringify(one).includes('REPLACE'))).toHaveLength(2);
+});
+
+test.each([YEAR, -YEAR])('the age of an undo point ignores a jump by %i ms', (ms) => {
+  const { cluster, world } = scene({ size: 1 });
+  cluster.write(1, { op: 'call', code: FORK.code, params: ['main', 'undo', '{}'] });
+  jump(cluster.members, ms);
+  for (const isDeleted of ['false', 'true']) {
+    const outcome = cluster.write(1, { op: 'call', code: DELETE.code, params: ['undo', 1, 5000] });
+    expect(outcome).toMatchObject({ result: { result: { rows: [[isDeleted]] } } });
+    world.run(5001);
+  }
 });

@@ -60,8 +60,7 @@ class ProviderKeys {
   readonly #url: string;
   readonly #staleMs: number;
   #keys: KeySet | null = null;
-  /** Wall time, which also passes while the machine is suspended. */
-  #fetchedAt = -Infinity;
+  #fetchedAt = { date: -Infinity, monotonicMs: -Infinity };
   #attemptedAt = -Infinity;
   #warnedAt = -Infinity;
   #fetching: Promise<void> | null = null;
@@ -74,7 +73,7 @@ class ProviderKeys {
   }
 
   async find(token: Parameters<JWTVerifyGetKey>, logger: Logger | undefined): ReturnType<KeySet> {
-    if (Date.now() - this.#fetchedAt >= KEYS_TTL_MS) {
+    if (this.#ageMs >= KEYS_TTL_MS) {
       const refreshing = this.#refresh(logger);
       // Once an outage is known, no request waits for another timeout.
       if (this.#failure === null || this.#leftMs <= 0) await refreshing;
@@ -91,9 +90,15 @@ class ProviderKeys {
     }
   }
 
+  /** The date can be set back, and the monotonic clock stops while the machine is suspended. */
+  get #ageMs(): number {
+    const { date, monotonicMs } = this.#fetchedAt;
+    return Math.max(Date.now() - date, performance.now() - monotonicMs);
+  }
+
   /** How much longer the keys may be used without a successful fetch. */
   get #leftMs(): number {
-    return Math.max(0, this.#fetchedAt + KEYS_TTL_MS + this.#staleMs - Date.now());
+    return Math.max(0, KEYS_TTL_MS + this.#staleMs - this.#ageMs);
   }
 
   /** Never rejects. */
@@ -122,7 +127,7 @@ class ProviderKeys {
       // The parser's message would quote the response.
       throw new Error('the response is not a JSON Web Key Set');
     }
-    this.#fetchedAt = Date.now();
+    this.#fetchedAt = { date: Date.now(), monotonicMs: performance.now() };
     this.#failure = null;
   }
 

@@ -17,6 +17,7 @@ interface Attempt {
   readonly bytes: number;
   readonly events: readonly ChangeEvent[];
   readonly status: number;
+  readonly secrets: number;
 }
 
 class Scene {
@@ -44,11 +45,20 @@ class Scene {
     this.db = this.cluster.connect(ids);
   }
 
-  readonly #post: Post = async (_webhook, { id, body }) => {
+  readonly #post: Post = async ({ previous }, { id, body }) => {
     const bytes = new TextEncoder().encode(body).length;
     const status = this.respond(bytes);
     const { events } = JSON.parse(body);
-    this.attempts.push({ atMs: this.cluster.world.nowMs, id, body, bytes, events, status });
+    const secrets = previous ? 2 : 1;
+    this.attempts.push({
+      atMs: this.cluster.world.nowMs,
+      id,
+      body,
+      bytes,
+      events,
+      status,
+      secrets,
+    });
     const { retryAfterMs } = this;
     return status === 200 ? null : { error: `status ${status}`, status, retryAfterMs };
   };
@@ -240,17 +250,20 @@ test('a new leader honours Retry-After, which is at most an hour', async () => {
   expect(scene.attempts).toHaveLength(1);
 });
 
-test('a new leader whose clock is behind does not prolong a backoff', async () => {
-  const scene = new Scene(3, 3);
-  scene.respond = () => (scene.attempts.length === 0 ? 429 : 200);
-  await scene.insert(1);
-  await scene.hook();
-  await scene.pass(1000);
-  for (const { process } of scene.cluster.members) process.clock.jumpWall(-1_800_000);
-  await scene.replaceLeader();
-  await scene.pass(10_000);
-  expect(scene.attempts.map(({ status }) => status)).toEqual([429, 200]);
-});
+test.each([3, 6])(
+  'at level %i, a new leader whose clock is behind does not prolong a backoff',
+  async (level) => {
+    const scene = new Scene(level, 3);
+    scene.respond = () => (scene.attempts.length === 0 ? 429 : 200);
+    await scene.insert(1);
+    await scene.hook();
+    await scene.pass(1000);
+    for (const { process } of scene.cluster.members) process.clock.jumpWall(-1_800_000);
+    await scene.replaceLeader();
+    await scene.pass(10_000);
+    expect(scene.attempts.map(({ status }) => status)).toEqual([429, 200]);
+  },
+);
 
 test.each([429, 502, 504, 500])('status %i throttles only if it means overload', async (status) => {
   const scene = new Scene(3);
@@ -342,3 +355,20 @@ test('each database delivers its own events, under a new leader too, until it is
   await scene.pass(5000);
   expect(scene.attempts).toHaveLength(5);
 });
+
+test.each([0, 3_600_000, -3_600_000])(
+  'the previous secret signs for its overlap if the date jumps by %i ms',
+  async (ms) => {
+    const scene = new Scene(6);
+    await scene.hook();
+    await scene.run(
+      scene.db.webhooks.update('w', { secret: `whsec_${'B'.repeat(32)}`, overlapMs: 3000 }),
+    );
+    scene.cluster.member(1).process.clock.jumpWall(ms);
+    for (let i = 0; i < 2; i++) {
+      await scene.insert(1);
+      await scene.pass(4000);
+    }
+    expect(scene.attempts.map(({ secrets }) => secrets)).toEqual([2, 1]);
+  },
+);

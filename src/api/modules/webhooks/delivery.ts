@@ -22,6 +22,7 @@ import { changes } from '../../../state-machine/modules/changes/state.ts';
 import {
   GONE,
   MAX_WEBHOOKS,
+  previousAt,
   SECRET_PREFIX,
   type Webhook,
   webhooks,
@@ -231,7 +232,7 @@ export class Delivery {
     }
     const request = this.#request(webhook, batch);
     const failure = await this.#send(
-      webhook,
+      { ...webhook, previous: previousAt(webhook, this.#date, this.#elapsed) },
       request,
       this.#node.options.platform,
       this.#stop.signal,

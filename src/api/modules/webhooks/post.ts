@@ -1,11 +1,7 @@
 /** Sends one webhook request, signed according to the Standard Webhooks specification. */
 
 import type { Platform } from '../../../platform/contract.ts';
-import {
-  previousAt,
-  SECRET_PREFIX,
-  type Webhook,
-} from '../../../state-machine/modules/webhooks.ts';
+import { SECRET_PREFIX, type Webhook } from '../../../state-machine/modules/webhooks.ts';
 import { encodeBase64 } from '../../../util/base64.ts';
 import { QuorliteError } from '../../../util/error.ts';
 import { requireNetPermission } from '../../../util/permissions.ts';
@@ -47,7 +43,7 @@ export async function post(
   try {
     requireNetPermission(webhook.url);
     const seconds = String(Math.floor(clock.wallMs() / 1000));
-    const previous = previousAt(webhook, clock.wallMs());
+    const { previous } = webhook;
     const secrets = previous ? [webhook.secret, previous.secret] : [webhook.secret];
     const signatures = await Promise.all(
       secrets.map((one) => sign(one, `${id}.${seconds}.${body}`)),

@@ -1,11 +1,16 @@
 /** The forks that keep a database's state from before the application deleted or overwrote its file. */
+
 import { randomBytes } from 'node:crypto';
+import { DELETE_AGED, type InternalDatabases } from '../../../../client/modules/databases.ts';
 import type { DatabaseInfo } from '../../../../wire/databases.ts';
+import * as Since from '../../../../wire/since.ts';
 import { undoPrefix } from '../../../names.ts';
 import type { FileStatus } from '../../protocol.ts';
 import type { Locator } from './locator.ts';
 
 const MAX_NAME_LENGTH = 128;
+/** An undo point that is further in the future was created under a wrong date. */
+const SKEW_MS = 60_000;
 const SWEEP_MS = { first: 10_000, later: 600_000, afterExpiry: 1000 } as const;
 
 export class UndoPoints {
@@ -52,8 +57,18 @@ export class UndoPoints {
 
   async #deleteExpired(prefix: string): Promise<void> {
     const { host, limits } = this.#locator;
+    const databases = host.client.databases as InternalDatabases;
     for (const info of await this.#list(prefix))
-      if (expiryOf(info) <= Date.now()) await host.client.databases.delete(info.name, limits);
+      if (await this.#mayHaveExpired(info))
+        await databases[DELETE_AGED](info, keepMsOf(info), limits);
+  }
+
+  /** The date only selects candidates. From feature level 6, the cluster decides by elapsed time. */
+  async #mayHaveExpired(info: DatabaseInfo): Promise<boolean> {
+    if (!Number.isSafeInteger(keepMsOf(info))) return false;
+    if (info.createdAt! <= Date.now() + SKEW_MS) return expiryOf(info) <= Date.now();
+    const { features } = await this.#locator.host.client.status();
+    return (features?.level ?? 0) >= Since.dateCorrections;
   }
 
   #list(prefix: string): Promise<DatabaseInfo[]> {
@@ -62,7 +77,11 @@ export class UndoPoints {
   }
 }
 
+function expiryOf(info: DatabaseInfo): number {
+  return info.createdAt! + keepMsOf(info);
+}
+
 /** NaN for a database that only has such a prefix. */
-function expiryOf({ name, createdAt }: DatabaseInfo): number {
-  return createdAt! + Number(/^_undo@[0-9a-f]{16}@(\d+)@[0-9a-f]{8}@/.exec(name)?.[1]);
+function keepMsOf({ name }: DatabaseInfo): number {
+  return Number(/^_undo@[0-9a-f]{16}@(\d+)@[0-9a-f]{8}@/.exec(name)?.[1]);
 }
