@@ -22,17 +22,21 @@ const RESERVED = `
   unhex unicode unicode_lower unicode_upper unistr unistr_quote unixepoch unknown unlikely upper
   uuid4 uuid7 zeroblob`;
 
+/** `name` is in lower case. */
+export function isBuiltIn(name: string): boolean {
+  return RESERVED.split(/\s+/).includes(name) || RESERVED_PREFIX.test(name);
+}
+
 export function checkFunctions(value: unknown): string | null {
   if (typeof value !== 'object' || value === null || Array.isArray(value))
     return `must be an object of functions by their SQL names, not ${show(value)}`;
-  const reserved = RESERVED.split(/\s+/);
   const seen = new Set<string>();
   for (const [given, run] of Object.entries(value)) {
     const name = given.toLowerCase();
     if (!NAME.test(given))
       return `has the name ${show(given)}: use at most 64 ASCII letters, digits and _, and start with a letter`;
     if (typeof run !== 'function') return `has ${given}, which is not a function`;
-    if (reserved.includes(name) || RESERVED_PREFIX.test(name))
+    if (isBuiltIn(name))
       return `has ${given}, which is reserved for a built-in function: choose another name`;
     if (seen.has(name)) return `has ${given} twice: names in SQL ignore case`;
     seen.add(name);

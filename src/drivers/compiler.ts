@@ -43,6 +43,8 @@ export class Facts {
   writesSchema = false;
   /** The tables that it writes, creates or alters, in their original case, by database. */
   readonly written: Map<string, Set<string>> = new Map();
+  /** The indexes that it creates or rebuilds, likewise. */
+  readonly filledIndexes: Map<string, Set<string>> = new Map();
   readonly tables: Set<string> = new Set();
   readonly databases: Set<string> = new Set();
   readonly functions: Set<string> = new Set();
@@ -82,6 +84,8 @@ type Parsed = ReturnType<LocalDatabase['compile']>;
 
 const DENY = 1;
 const IGNORE = 2;
+const CREATE_INDEX = 1;
+const REINDEX = 27;
 const ANALYZE = 28;
 const CONTROLS: { readonly [action: number]: { readonly [verb: string]: Kind } } = {
   [ACTION.TRANSACTION]: { BEGIN: 'begin', COMMIT: 'commit', ROLLBACK: 'rollback' },
@@ -265,6 +269,12 @@ export class Compiler {
         (this.#facts ?? this.running)?.addWritten(database, first!);
         this.hasLocalSchemas ||= database === 'temp';
         break;
+      case CREATE_INDEX:
+      case REINDEX: {
+        const filled = facts.filledIndexes.get(foldCase(database!)) ?? new Set<string>();
+        facts.filledIndexes.set(foldCase(database!), filled.add(first!));
+        break;
+      }
       case ANALYZE:
         // The copies of TEMP tables have no statistics, and must get the same plans.
         if (database === 'temp' && this.files[0]?.cluster.commitsPages === false) return IGNORE;

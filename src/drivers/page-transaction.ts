@@ -5,6 +5,7 @@ import { PageCommitWriter } from '../wire/page-commit.ts';
 import type { SqlValue } from '../wire/value.ts';
 import type { Compiled } from './compiler.ts';
 import type { ConnectedFile } from './connected-file.ts';
+import { IndexMarks } from './index-marks.ts';
 import type { Task } from './task.ts';
 import { allRows, LocalTransaction, type Send, type Step } from './transaction.ts';
 import { WriteSummary } from './write-summary.ts';
@@ -15,8 +16,17 @@ const BEFORE = new Int32Array(PAGE_WORDS);
 const AFTER = new Int32Array(PAGE_WORDS);
 const [BEFORE_BYTES, AFTER_BYTES] = [new Uint8Array(BEFORE.buffer), new Uint8Array(AFTER.buffer)];
 
+const indexMarks = new WeakMap<ConnectedFile, IndexMarks>();
+
 export class PageTransaction extends LocalTransaction {
   #summaries = new Map<ConnectedFile, WriteSummary>();
+  readonly #onMarksChange = (): void => this.noteSchemaChange();
+
+  #marksOf(file: ConnectedFile): IndexMarks {
+    let marks = indexMarks.get(file);
+    if (marks === undefined) indexMarks.set(file, (marks = new IndexMarks(this.owner, file)));
+    return marks;
+  }
 
   #summaryOf(file: ConnectedFile): WriteSummary {
     let summary = this.#summaries.get(file);
@@ -26,6 +36,18 @@ export class PageTransaction extends LocalTransaction {
   }
 
   protected write(compiled: Compiled, { values }: Pick<Step, 'values'>): SqlValue[][] {
+    const { files } = this.owner;
+    const { changesRows, facts, kind } = compiled;
+    for (const file of files)
+      if (changesRows && file.isWriter)
+        this.#marksOf(file).beforeWrite(compiled, this.#onMarksChange);
+    const rows = this.#runSummarized(compiled, values);
+    if (changesRows || kind === 'vacuum' || facts.pragma) return rows;
+    for (const file of files) if (file.isWriter) this.#marksOf(file).afterDefinition(compiled);
+    return rows;
+  }
+
+  #runSummarized(compiled: Compiled, values: Step['values']): SqlValue[][] {
     const { compiler, files } = this.owner;
     for (const file of files) this.#summaryOf(file).before(compiled);
     const outer = compiler.running;
@@ -53,6 +75,7 @@ export class PageTransaction extends LocalTransaction {
   /** Called when something other than a statement may write to any table of `file`. */
   expectUnknownWrites(file: ConnectedFile): void {
     this.forbidReplay();
+    if (file.isWriter) this.#marksOf(file).beforeWrite(null, this.#onMarksChange);
     this.#summaryOf(file).isUnknown = true;
   }
 

@@ -149,3 +149,7 @@ export const conflictClauses = 6;
 export const beginSubjects = 6;
 /** An entry may set the date back. What expires by date also needs elapsed time. */
 export const dateCorrections = 6;
+/** Writes that would fill an index of `index-marks.ts` differently from its application are refused. */
+export const indexMarks = 6;
+/** Setting the limits of a database reports those that it exceeds, and suspends one whose schema is far too large. */
+export const exceededLimits = 6;

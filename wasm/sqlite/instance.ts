@@ -250,6 +250,10 @@ export class Instance {
     return index;
   }
 
+  functionAt(index: number): (...args: number[]) => void {
+    return this.#table!.get(index) as () => void;
+  }
+
   /** Adds a WebAssembly function to SQLite's function table, and returns its index. */
   pointerTo(exported: WebAssembly.ExportValue): number {
     assert(typeof exported === 'function', 'only a function has a pointer');

@@ -67,6 +67,8 @@ export class LinkedInstance {
   #nextConnection = 1;
   /** Addresses of the function pointers in the two definitions of `like()`. */
   likeCalls: readonly Pointer[] = [];
+  /** See `like-hook.ts`. The user data of LIKE is an address, which is not the number of any function. */
+  likeHook: SqlFunction | undefined;
   /** Charged bytes that do not yet amount to a whole step. */
   chargedBytes = 0;
   /**
@@ -96,7 +98,7 @@ export class LinkedInstance {
         this.#authorize(id, action, first, second, database, trigger),
       call: (fn, context, argc, argv) => {
         this.instance.meter.use(HOST_FUEL.call);
-        must(this.functions[fn])(context, argc, argv);
+        must(this.functions[fn] ?? this.likeHook)(context, argc, argv);
       },
       table: (method, self, a, b, c) => {
         this.instance.meter.use(HOST_FUEL.call);

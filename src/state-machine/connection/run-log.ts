@@ -266,9 +266,13 @@ class LogRun {
     }
     const before = writer.totalChanges();
     let failure: SqlError | null = null;
-    try {
+    const step = (): void => {
       if (evasion === null || evasion.clause === 'FAIL') this.#step(statement, boundBytes);
       else this.#stepStrictly(evasion, statement, boundBytes);
+    };
+    try {
+      if (context.markedIndexes.exist) context.markedIndexes.run(statement, written, step);
+      else step();
     } catch (error) {
       if (!(error instanceof SqlError) || error.kind !== 'sql' || !log.hasOutcome) throw error;
       if ((error.code & 0xff) === SQLITE_CORRUPT) throw error;

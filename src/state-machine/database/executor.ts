@@ -31,6 +31,7 @@ import type { Sliced, TimeSlicer } from '../time-slicing.ts';
 import type { Effect } from './effect.ts';
 import { CommandEntropy } from './entropy.ts';
 import { ForeignKeys } from './foreign-keys.ts';
+import { MarkedIndexes } from './marked-indexes.ts';
 import { bindEncoded, RETAINED_BYTES, type RefReader } from './params.ts';
 import { NO_OP_SQL, type Pragma, refuseMore } from './pragmas.ts';
 import { danglingKeysError } from './savepoint.ts';
@@ -69,6 +70,7 @@ export class CommandContext {
   readonly texts: SqlTexts = new SqlTexts();
   readonly host: EntryHost = new EntryHost();
   readonly sequences: Sequences = new Sequences(this);
+  readonly markedIndexes: MarkedIndexes = new MarkedIndexes(this);
   readonly tables: TableMarks;
   readonly modules: () => CommandModules;
   /** Results of this transaction's module operations, by position. */
@@ -304,7 +306,8 @@ export class CommandContext {
     this.capture?.before(statement, effect, this);
     try {
       if (mayDraw) this.sequences.before(written, effect);
-      while (statement.step()) this.#collectRow(statement, (rows ??= []));
+      if (mayDraw && this.markedIndexes.exist) rows = this.#stepMarked(statement, written);
+      else while (statement.step()) this.#collectRow(statement, (rows ??= []));
     } finally {
       if (mayDraw) this.sequences.unhook();
       statement.reset();
@@ -322,6 +325,14 @@ export class CommandContext {
     if (mayDraw) this.sequences.after(statement, effect, writer.totalChanges() !== before);
     if (columns === undefined) return { rowsAffected, lastInsertRowid };
     return { rowsAffected, lastInsertRowid, columns, rows: rows ?? [] };
+  }
+
+  #stepMarked(statement: Statement, written: readonly string[]): SqlValue[][] {
+    const rows: SqlValue[][] = [];
+    this.markedIndexes.run(statement, written, () => {
+      while (statement.step()) this.#collectRow(statement, rows);
+    });
+    return rows;
   }
 
   #collectRow(statement: Statement, rows: SqlValue[][]): void {

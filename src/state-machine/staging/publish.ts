@@ -41,6 +41,7 @@ export function* publish(
     context.capture?.tableReplaced(table);
     forgetTable(sql, table);
   }
+  for (const [type, name] of outgoing) if (type === 'index') context.markedIndexes.forget(name);
   exchange(sql, live, outgoing, incoming);
   context.schema++;
   context.tables.schemaChanged(context.index);

@@ -1,0 +1,179 @@
+/** Indexes that a driver's connection evaluates differently from the nodes stay intact, whoever writes. */
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { openTestConnection, TestFile } from '../../test/support/driver-files.ts';
+import { defineFunction } from '../../wasm/local/functions.ts';
+import { startNode } from '../runtime/node/start-node.ts';
+import type { RunningNode } from '../runtime/servers/running-node.ts';
+
+type Connection = ReturnType<typeof openTestConnection>;
+
+const REFUSED = { code: 'SQL_NOT_ALLOWED', message: expect.stringContaining('depends on') };
+const TABLES = 'CREATE TABLE t (id INTEGER PRIMARY KEY, v); CREATE TABLE other (v)';
+const INDEX = 'CREATE INDEX i ON t (lower(v))';
+const INSERT = "INSERT INTO t (v) VALUES ('Ä')";
+
+let node: RunningNode;
+let app: Connection;
+const opened: Connection[] = [];
+
+function connect(commitsPages = true): Connection {
+  opened.push(openTestConnection(new TestFile(node, { commitsPages })));
+  return opened.at(-1)!;
+}
+
+function replace(name: string, argumentCount = 1) {
+  const signature = { name, argumentCount, deterministic: true, directOnly: false, bigints: false };
+  defineFunction(app.connection.local, signature, (args) => args.join().toLowerCase());
+}
+
+async function start(featureLevel?: number) {
+  node = await startNode({ storage: 'memory', log: 'error', featureLevel });
+  await node.client.batch(TABLES);
+  app = connect();
+  replace('lower');
+}
+
+async function stop() {
+  for (const { connection } of opened.splice(0)) connection.close();
+  await node.shutdown();
+}
+
+async function expectIntact() {
+  expect(await app.all('PRAGMA integrity_check')).toEqual([['ok']]);
+}
+
+beforeEach(() => start());
+afterEach(stop);
+
+test.each([
+  INDEX,
+  `CREATE INDEX i ON t (v) WHERE "LOWER" /* quoted */ (v) = 'ä'`,
+  "CREATE INDEX i ON t (v REGEXP 'a')",
+  "CREATE INDEX i ON t (json_quote(v)->>'$')",
+  'ALTER TABLE t ADD g AS (trim(lower(v))); CREATE INDEX i ON t (g)',
+  'DROP TABLE t; CREATE TABLE n (v, g AS (lower(v)) UNIQUE); ALTER TABLE n RENAME TO t',
+])('only the application writes after %s', async (sql) => {
+  replace('regexp', 2);
+  replace('->>', 2);
+  await app.exec(sql);
+  await expect(node.client.execute(INSERT)).rejects.toMatchObject(REFUSED);
+  await app.exec(INSERT);
+  await node.client.execute('INSERT INTO other SELECT v FROM t');
+  await expectIntact();
+});
+
+test('every kind of write is refused, also after VACUUM and in a fork', async () => {
+  const { client } = node;
+  await app.exec(
+    `${INDEX}; ${INSERT}; CREATE TRIGGER g AFTER INSERT ON other BEGIN ${INSERT}; END`,
+  );
+  await app.exec('VACUUM');
+  await client.execute('VACUUM');
+  await client.execute('REINDEX other');
+  await client.databases.fork('main', 'copy');
+  for (const write of [
+    () => client.execute('DELETE FROM t WHERE id = 1'),
+    () => client.execute('INSERT INTO other VALUES (1)'),
+    () => client.execute('REINDEX'),
+    () => client.execute('REINDEX main."I"'),
+    () => client.batch("ALTER TABLE t RENAME TO u; UPDATE u SET v = 'Ö'"),
+    () => client.transaction(async (tx) => tx.execute(INSERT)),
+    () => client.database('copy').execute(INSERT),
+  ])
+    await expect(write(), String(write)).rejects.toMatchObject(REFUSED);
+  for (const commitsPages of [true, false])
+    await expect(connect(commitsPages).exec(INSERT)).rejects.toThrow('depends on');
+  await expectIntact();
+});
+
+test('an index that others have filled is rebuilt by the first write that is committed', async () => {
+  await node.client.batch(`${INDEX}; ${INSERT}`);
+  expect(await app.all('PRAGMA integrity_check')).not.toEqual([['ok']]);
+  await app.exec(`BEGIN; ${INSERT}; ROLLBACK`);
+  await node.client.execute(INSERT);
+  await app.exec(
+    'BEGIN; SAVEPOINT s; DELETE FROM t WHERE 0; ROLLBACK TO s; DELETE FROM t WHERE id = 1; COMMIT',
+  );
+  expect(await app.all('SELECT total_changes(), last_insert_rowid()')).toEqual([[2, 2]]);
+  await expectIntact();
+  await expect(node.client.execute(INSERT)).rejects.toMatchObject(REFUSED);
+});
+
+test('duplicates that prevent the rebuild are reported', async () => {
+  await node.client.batch(`CREATE UNIQUE INDEX i ON t (lower(v)); ${INSERT}, ('ä')`);
+  await expect(app.exec('DELETE FROM t WHERE id = 1')).rejects.toThrow('has duplicates');
+  await app.exec('DROP INDEX i; DELETE FROM t WHERE id = 1');
+});
+
+test.each<[string, () => Promise<unknown>]>([
+  ['a client creates the index again', () => node.client.batch(`DROP INDEX i; ${INDEX}`)],
+  [
+    'a client creates the table again',
+    () => node.client.batch(`DROP TABLE t; CREATE TABLE t (v); ${INDEX}`),
+  ],
+  [
+    'the application drops the index',
+    () => app.exec('DROP INDEX i').then(() => node.client.execute(INDEX)),
+  ],
+  ['a connection without the function rebuilds it', () => connect().exec('REINDEX i')],
+  [
+    'an import replaces the table',
+    () =>
+      node.client.import(Buffer.from(`CREATE TABLE t (v); ${INDEX}; ${INSERT};`), {
+        format: 'sql',
+        existing: 'replace',
+      }),
+  ],
+])('the mark ends when %s', async (_, release) => {
+  await app.exec(`${INDEX}; ${INSERT}`);
+  await release();
+  await node.client.execute(INSERT);
+  expect(await node.client.queryValue('PRAGMA integrity_check')).toBe('ok');
+  await app.exec(INSERT);
+  await expectIntact();
+});
+
+test('a function that no index depends on leaves no trace', async () => {
+  await app.exec(`CREATE TABLE lower (v UNIQUE CHECK (lower(v) <> '') DEFAULT (lower('A')));
+    CREATE INDEX i ON lower (upper(v)) WHERE v LIKE 'a'; INSERT INTO lower DEFAULT VALUES`);
+  expect(await app.all("SELECT name FROM sqlite_schema WHERE name GLOB '*quorlite*'")).toEqual([]);
+});
+
+describe('an index with LIKE', () => {
+  beforeEach(async () => {
+    await app.exec(`CREATE INDEX a ON t (v); CREATE INDEX i ON t (v) WHERE v LIKE 'a%'; CREATE INDEX z ON t (v, id);
+      INSERT INTO t (v) VALUES ('A'), (x'61')`);
+  });
+
+  test('is closed by case_sensitive_like', async () => {
+    await app.exec(`PRAGMA case_sensitive_like = ON; ${INSERT}`);
+    await expectIntact();
+    await expect(node.client.execute(INSERT)).rejects.toMatchObject(REFUSED);
+  });
+
+  test('of a driver that never matches BLOBs is closed only for those', async () => {
+    const { client } = node;
+    app = connect();
+    const { local } = app.connection;
+    local.build.setDialect(local.db, { likeSkipsBlobs: true });
+    await app.exec(INSERT);
+    await client.execute("INSERT INTO t (v) VALUES ('ab'), ('b')");
+    for (const sql of ["INSERT INTO t (v) VALUES (x'61')", 'DELETE FROM t WHERE id = 2']) {
+      await expect(client.execute(sql)).rejects.toMatchObject(REFUSED);
+      const tx = await client.begin();
+      await expect(tx.execute(sql)).rejects.toMatchObject(REFUSED);
+      await tx.execute(INSERT);
+      await tx.commit();
+    }
+    await client.execute("INSERT INTO other VALUES (x'61' LIKE 'a')");
+    expect(await client.queryColumn('SELECT v FROM other')).toEqual([1]);
+    await expectIntact();
+  });
+});
+
+test('nodes ignore the marks below feature level 6', async () => {
+  await stop();
+  await start(5);
+  await app.exec(INDEX);
+  expect(await node.client.execute(INSERT)).toMatchObject({ rowsAffected: 1 });
+});

@@ -1,0 +1,221 @@
+/**
+ * Keeps the marks of `wire/index-marks.ts` true for the tables that a connection writes. An index that the connection
+ * evaluates in its own way, and that has no mark yet, may have entries from another client, so it is rebuilt first.
+ */
+import { CONFIG } from '../../wasm/local/database.ts';
+import { SqliteFailure } from '../../wasm/local/errors.ts';
+import { isBuiltIn } from '../config/functions.ts';
+import { foldCase, quotedName, quotedText } from '../sql/names.ts';
+import { tableChangeAt } from '../sql/rebuilds.ts';
+import { tokensOf, unquoted } from '../sql/tokenizer.ts';
+import { LIKE_SKIPS_BLOBS, MARKS_TABLE } from '../wire/index-marks.ts';
+import type { Compiled } from './compiler.ts';
+import type { ConnectedFile } from './connected-file.ts';
+import { CONSTRAINT, countersOf, type TransactionOwner } from './transaction.ts';
+
+const CASE_SENSITIVE_LIKE = 'case_sensitive_like';
+const JSON_OPERATORS = ['->', '->>'];
+
+interface Index {
+  readonly name: string;
+  /** The reasons that are stored, and those that apply to this connection. Both are sorted. */
+  readonly marked: readonly string[];
+  readonly own: readonly string[];
+}
+
+/** Its SQL calls no function, because the application may have replaced any. */
+export class IndexMarks {
+  readonly #owner: TransactionOwner;
+  readonly #file: ConnectedFile;
+  /** The tables whose marks agree with the connection, as of `#epoch` and the number of the application's functions. */
+  readonly #checked = new Set<string>();
+  #last: Compiled | null = null;
+  #epoch = -1;
+  #functions = 0;
+
+  constructor(owner: TransactionOwner, file: ConnectedFile) {
+    this.#owner = owner;
+    this.#file = file;
+  }
+
+  /** Precedes a change of rows, or with null one of any table. `onChange` precedes each change of the marks. */
+  beforeWrite(compiled: Compiled | null, onChange: () => void): void {
+    const { local, compiler } = this.#owner;
+    if (this.#epoch !== compiler.epoch || this.#functions !== local.applicationNames.size) {
+      this.#epoch = compiler.epoch;
+      this.#functions = local.applicationNames.size;
+      this.#checked.clear();
+      this.#last = null;
+    }
+    if (compiled !== null && compiled === this.#last) return;
+    for (const table of compiled ? this.#writtenBy(compiled) : this.#tablesOfIndexes('1')) {
+      if (this.#checked.has(table)) continue;
+      for (const index of this.#differing(table)) {
+        const lacking = lackingReason(index);
+        if (lacking !== undefined) throw refusal(index.name, lacking);
+        onChange();
+        this.#rebuild(index);
+        this.#mark(index);
+      }
+      this.#checked.add(table);
+    }
+    this.#last = compiled;
+  }
+
+  /** Marks the indexes that a statement has created, rebuilt or renamed, and forgets those that it has dropped. */
+  afterDefinition({ sql, facts }: Compiled): void {
+    const change = tableChangeAt(sql);
+    if (change?.verb === 'rename') this.#followRename(change.table, change.to);
+    const filled = facts.filledIndexes.get(foldCase(this.#file.schema)) ?? new Set<string>();
+    if (filled.size > 0) {
+      for (const table of this.#tablesOfIndexes(`name IN (${[...filled].map(quotedText)})`))
+        for (const index of this.#differing(table)) if (filled.has(index.name)) this.#mark(index);
+    }
+    const orphans = `FROM ${this.#table} WHERE name NOT IN (SELECT name FROM ${this.#objects} WHERE type = 'index')`;
+    if (this.#hasTable && this.#rows(`SELECT 1 ${orphans}`).length > 0)
+      this.#edit([`DELETE ${orphans}`]);
+  }
+
+  /** The name of a constraint's index contains that of its table. */
+  #followRename(from: string, to: string): void {
+    if (!this.#hasTable) return;
+    const ofConstraints = `SELECT name FROM ${this.#objects} WHERE sql ISNULL AND tbl_name = ${quotedText(to)} COLLATE NOCASE`;
+    for (const [name] of this.#rows(ofConstraints)) {
+      const old = `sqlite_autoindex_${from}${name.slice(name.lastIndexOf('_'))}`;
+      this.#edit([
+        `UPDATE ${this.#table} SET name = ${quotedText(name)} WHERE name = ${quotedText(old)} COLLATE NOCASE`,
+      ]);
+    }
+  }
+
+  get #schema(): string {
+    return quotedName(this.#file.schema);
+  }
+
+  get #objects(): string {
+    return `${this.#schema}.sqlite_schema`;
+  }
+
+  get #table(): string {
+    return `${this.#schema}.${MARKS_TABLE}`;
+  }
+
+  get #hasTable(): boolean {
+    return this.#rows(`SELECT 1 FROM ${this.#objects} WHERE name = '${MARKS_TABLE}'`).length > 0;
+  }
+
+  #rows(sql: string): [string, ...(string | null)[]][] {
+    return this.#owner.local.rows(sql) as [string][];
+  }
+
+  #writtenBy({ facts }: Compiled): Iterable<string> {
+    return facts.written.get(foldCase(this.#file.schema)) ?? [];
+  }
+
+  #tablesOfIndexes(condition: string): string[] {
+    const query = `SELECT DISTINCT tbl_name FROM ${this.#objects} WHERE type = 'index' AND ${condition}`;
+    return this.#rows(query).map(([table]) => table);
+  }
+
+  /** The indexes of a table whose marks are not those of this connection. Any of them may contain a generated column. */
+  #differing(table: string): Index[] {
+    const objects = this.#rows(
+      `SELECT name, type, sql FROM ${this.#objects} WHERE tbl_name = ${quotedText(table)} COLLATE NOCASE`,
+    );
+    const indexes = objects.filter(([, type]) => type === 'index');
+    if (indexes.length === 0) return [];
+    const generated = storedFunctions(
+      objects.find(([, type]) => type === 'table')?.[2] ?? '',
+      false,
+    );
+    const marks = this.#hasTable ? this.#rows(`SELECT name, reason FROM ${this.#table}`) : [];
+    return indexes.flatMap(([name, , sql]) => {
+      const used = [...generated, ...storedFunctions(sql ?? '', true)];
+      const own = [...new Set(used.flatMap((one) => this.#reasonsFor(one)))].sort();
+      const marked = marks.flatMap(([index, reason]) => (index === name ? reason! : [])).sort();
+      return own.join() === marked.join() ? [] : { name, own, marked };
+    });
+  }
+
+  /** A function that the nodes lack needs no mark, because their statements fail. */
+  #reasonsFor(name: string): string[] {
+    if (this.#owner.local.applicationNames.has(name))
+      return isBuiltIn(name) || JSON_OPERATORS.includes(name) ? [name] : [];
+    const reasons: string[] = [];
+    const fails = (test: string): boolean => this.#rows(`SELECT 1 WHERE ${test}`).length === 0;
+    if (name === 'like' && fails("'a' LIKE 'A'")) reasons.push(CASE_SENSITIVE_LIKE);
+    if (/^(like|glob)$/.test(name) && fails(`x'61' ${name} 'a'`)) reasons.push(LIKE_SKIPS_BLOBS);
+    return reasons;
+  }
+
+  #rebuild({ name }: Index): void {
+    try {
+      this.#rows(`REINDEX ${this.#schema}.${quotedName(name)}`);
+    } catch (error) {
+      if (!(error instanceof SqliteFailure) || (error.code & 0xff) !== CONSTRAINT) throw error;
+      const message = `the statement was not applied, because the unique index ${name} has duplicates under the functions of this connection: drop the index, remove them, and create it again`;
+      throw new SqliteFailure('SQLITE_AUTH', message, { outcome: 'not-applied' });
+    }
+  }
+
+  #mark({ name, own }: Index): void {
+    const index = quotedText(name);
+    this.#edit([
+      // Without a primary key, it is left out of the application's changesets.
+      `CREATE TABLE IF NOT EXISTS ${this.#table} (name TEXT, reason TEXT)`,
+      `DELETE FROM ${this.#table} WHERE name = ${index}`,
+      ...own.map((reason) => `INSERT INTO ${this.#table} VALUES (${index}, ${quotedText(reason)})`),
+      // Other connections notice the change by the version of the schema.
+      `CREATE VIEW ${this.#schema}.quorlite_nothing AS SELECT 1`,
+      `DROP VIEW ${this.#schema}.quorlite_nothing`,
+    ]);
+  }
+
+  /** Allows the reserved name of the table, and leaves the connection's counters as they are. */
+  #edit(statements: readonly string[]): void {
+    const { local } = this.#owner;
+    const counters = countersOf(local);
+    const isDefensive = local.config(CONFIG.defensive);
+    const isWritable = local.config(CONFIG.writableSchema);
+    local.config(CONFIG.defensive, false);
+    local.config(CONFIG.writableSchema, true);
+    try {
+      for (const sql of statements) local.rows(sql);
+    } finally {
+      local.config(CONFIG.writableSchema, isWritable);
+      local.config(CONFIG.defensive, isDefensive);
+      local.setCounters(counters);
+    }
+  }
+}
+
+/** An application cannot choose how its driver treats BLOBs, so that difference only causes a rebuild. */
+function lackingReason({ marked, own }: Index): string | undefined {
+  return marked.find((reason) => reason !== LIKE_SKIPS_BLOBS && !own.includes(reason));
+}
+
+function refusal(index: string, reason: string): SqliteFailure {
+  const what =
+    reason === CASE_SENSITIVE_LIKE
+      ? `PRAGMA ${reason} = ON`
+      : `an application's own function ${reason}`;
+  const message = `the statement was not applied, because the index ${index} depends on ${what}: add that to this connection, or run REINDEX ${quotedName(index)} here to do without it`;
+  return new SqliteFailure('SQLITE_AUTH', message, { outcome: 'not-applied' });
+}
+
+/** The functions that the definition of an index calls, or the generated columns in that of a table. */
+function storedFunctions(sql: string, isIndex: boolean): string[] {
+  const tokens = [...tokensOf(sql)];
+  const names: string[] = [];
+  let isStored = false;
+  for (const [at, { word, from, to, depth }] of tokens.entries()) {
+    if (isIndex) isStored ||= word === '(';
+    else if (depth <= 1) isStored = word === '(' && tokens[at - 1]?.word === 'AS';
+    if (!isStored) continue;
+    const operator = JSON_OPERATORS.findLast((one) => sql.startsWith(one, from));
+    if (operator !== undefined) names.push(operator);
+    else if (tokens[at + 1]?.word === '(' || /^(LIKE|GLOB|REGEXP|MATCH)$/.test(word))
+      names.push(foldCase(unquoted(sql.slice(from, to))));
+  }
+  return names;
+}
