@@ -22,6 +22,7 @@ import {
   withClient,
   withoutDatabase,
 } from './connection.ts';
+import { listChecked, warnOfExcess } from './exceeded-limits.ts';
 import { keyOf, pointOf, SOURCE_FLAGS } from './restore/source.ts';
 import { printTable, rightAligned } from './table.ts';
 import { asUsage, UsageError } from './usage.ts';
@@ -165,6 +166,7 @@ async function fork(invocation: Invocation): Promise<void> {
   output.result(created, () =>
     output.line(`forked ${from} to ${to} (${formatBytes(created.bytes)})`),
   );
+  warnOfExcess(output, created);
 }
 
 async function remove(invocation: Invocation): Promise<void> {
@@ -193,11 +195,12 @@ async function limits(invocation: Invocation): Promise<void> {
   const info = await ask(invocation, urls, async ({ databases }, calls) =>
     changes
       ? databases.setLimits(name, changes, calls)
-      : (await databases.list({ ...calls, prefix: name, limit: 1 }))[0],
+      : (await listChecked(databases, { ...calls, prefix: name, limit: 1 }))[0],
   );
   if (info?.name !== name) throw noSuchDatabase(name);
   const rows = LIMIT_NAMES.map((limit) => [limit, String(info.limits[limit] ?? 'none')]);
   output.result(info, () => printTable(output, ['limit', ...rightAligned('value')], rows));
+  warnOfExcess(output, info);
 }
 
 async function readOnly(invocation: Invocation): Promise<void> {
@@ -271,7 +274,8 @@ function cellsOf(info: DatabaseInfo): string[] {
   ];
 }
 
-function stateOf({ readOnly, move }: DatabaseInfo): string {
+function stateOf({ readOnly, suspended, move }: DatabaseInfo): string {
+  if (move === undefined && suspended) return 'suspended';
   if (move === undefined) return readOnly ? 'read-only' : '-';
   if (move.state === 'incoming') return 'incoming';
   if (move.state === 'moved') return `moved to ${move.url}`;

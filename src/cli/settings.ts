@@ -5,8 +5,12 @@ import { SETTINGS, type SettingName } from '../state-machine/settings/settings.t
 import { didYouMean } from '../util/did-you-mean.ts';
 import type { Command, Invocation } from './command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS, withClient } from './connection.ts';
+import { checkLimits } from './exceeded-limits.ts';
 import { printTable, rightAligned } from './table.ts';
 import { UsageError } from './usage.ts';
+
+/** The settings that existing data can exceed for good. */
+const CAPACITIES: readonly SettingName[] = ['maxPageCount', 'schemaSteps', 'counters', 'locks'];
 
 /** Also available as `quorlite cluster settings`. */
 export const settingsCommand: Command = {
@@ -37,6 +41,8 @@ async function settings(invocation: Invocation): Promise<void> {
     });
     printTable(output, ['setting', ...rightAligned('value', 'default'), 'bounds'], rows);
   });
+  if (CAPACITIES.some((name) => name in patch))
+    await checkLimits(output, targetOf(invocation, urls), null);
 }
 
 function isAssignment(word: string): boolean {

@@ -119,7 +119,12 @@ export type { Constraint, ConstraintKind } from '../util/constraint.ts';
 export { type ErrorCode, type Outcome, QuorliteError } from '../util/error.ts';
 export type { Grant, Right, TokenLimits } from '../wire/access/grant.ts';
 export type { TokenFunction } from '../wire/access/token-format.ts';
-export type { DatabaseInfo, DatabaseLimits, DatabaseMove } from '../wire/databases.ts';
+export type {
+  DatabaseInfo,
+  DatabaseLimits,
+  DatabaseMove,
+  ExceededLimit,
+} from '../wire/databases.ts';
 export type { Expectation } from '../wire/expectation.ts';
 export type { LimitPreset } from '../wire/limit-presets.ts';
 export type { ListOptions } from '../wire/module-operation.ts';

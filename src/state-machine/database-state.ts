@@ -60,6 +60,7 @@ export interface DatabaseHost {
   readonly index: LogIndex;
   readonly databaseBytes: (id: DatabaseId) => number;
   readonly databaseHash: (id: DatabaseId) => string;
+  readonly exceededLimits: ModulesHost['exceededLimits'];
   /** Set once a database has had `writeSteps`. */
   hasTenants: boolean;
 }
@@ -111,6 +112,10 @@ export class DatabaseState implements OpenDatabase, ModulesHost, CommitTarget {
 
   get databaseHash(): ModulesHost['databaseHash'] {
     return this.#host.databaseHash;
+  }
+
+  get exceededLimits(): ModulesHost['exceededLimits'] {
+    return this.#host.exceededLimits;
   }
 
   /** Whether it was deleted, has moved away, or has not arrived yet. */

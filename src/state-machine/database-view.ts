@@ -14,12 +14,14 @@ import {
 } from '../wire/databases.ts';
 import type { Entry, LogIndex, Term } from '../wire/entry.ts';
 import type { Membership } from '../wire/membership.ts';
+import { LIST } from '../wire/modules/databases.ts';
 import { isMoveRead } from '../wire/modules/moves.ts';
 import { isClusterOperation, moduleOperation } from '../wire/modules/operations.ts';
 import * as Since from '../wire/since.ts';
 import type { SqlValue } from '../wire/value.ts';
 import { absenceOf } from './catalog/availability.ts';
 import type { Catalog } from './catalog/catalog.ts';
+import { withExceededLimits } from './catalog/exceeded-limits.ts';
 import type { Checkpoints } from './checkpoint.ts';
 import type {
   Databases,
@@ -236,7 +238,9 @@ class DatabaseView implements StateMachine {
     this.#schema ??= {
       // The writer and the readers see the same schema only between entries.
       ask: (sql, params) =>
-        this.#core.slicer.busy || state.isAbsent ? null : state.reads.askSchema(sql, params),
+        this.#core.slicer.busy || state.isAbsent || state.record.suspended
+          ? null
+          : state.reads.askSchema(sql, params),
       changedAt: () => state.tables.schemaChangedAt,
       ownLimit: (setting) => {
         const isSize = setting === 'maxPageCount';
@@ -325,12 +329,10 @@ class DatabaseView implements StateMachine {
     const isOfCluster = isClusterOperation(moduleOperation(name)?.code ?? 0);
     const modules = (isOfCluster ? catalog.main : this.#existing).openModules();
     modules.committedAt = appliedAt;
-    const {
-      columns = [],
-      rows = [],
-      pending,
-      scan,
-    } = modules.read(name, args, index, this.wall, mayLag);
+    const result = modules.read(name, args, index, this.wall, mayLag);
+    const { columns = [], rows = [], pending } = result;
+    const checksLimits = name === LIST.name && (args as unknown[])[3];
+    const scan = checksLimits ? withExceededLimits(this.#core, result) : result.scan;
     return { columns, rows: rows as SqlValue[][], index, pending, scan };
   }
 

@@ -23,6 +23,7 @@ import { changesCatalog } from '../wire/modules/databases.ts';
 import * as Since from '../wire/since.ts';
 import { absenceOf } from './catalog/availability.ts';
 import { Catalog } from './catalog/catalog.ts';
+import { exceededLimits } from './catalog/exceeded-limits.ts';
 import { OpenDatabases } from './catalog/open-databases.ts';
 import { Checkpoints, freezeState } from './checkpoint.ts';
 import { ClusterState } from './cluster-state.ts';
@@ -75,6 +76,8 @@ class ReplicatedStateMachine implements MachineCore {
   readonly databaseBytes = (id: DatabaseId): number =>
     (this.catalog.get(id)?.pageCount ?? 0) * PAGE_SIZE;
   readonly databaseHash = (id: DatabaseId): string => this.catalog.get(id)?.store.hash() ?? '';
+  readonly exceededLimits: MachineCore['exceededLimits'] = (id, limits) =>
+    exceededLimits(this, id, limits);
   index: LogIndex = 0;
   term: Term = 0;
   appliedAt = 0;

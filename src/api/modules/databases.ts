@@ -88,6 +88,19 @@ const INFO = {
 const STATE = {
   readOnly: field('boolean', 'True if the database refuses writes; otherwise absent'),
   move: field('object', 'The state of a move between clusters, and on its source the new url'),
+  suspended: field(
+    'boolean',
+    'True if it runs no SQL, because its schema is far above schemaSteps',
+  ),
+  exceeded: {
+    type: 'array',
+    description: 'The limits that its data exceeds',
+    items: objectSchema(['limit', 'allowed', 'used'], {
+      limit: { type: 'string' },
+      allowed: { type: 'integer' },
+      used: { type: 'integer' },
+    }),
+  },
 };
 
 /** A fork from the backups reports no position. */
@@ -96,8 +109,14 @@ const infoSchema = described(
   objectSchema(Object.keys(INFO), { ...INFO, ...STATE, ...POSITION_SCHEMA }),
 );
 
+const CHECK_LIMITS = 'true reports the limits that each database exceeds; requires the admin right';
+const checkShape = oneOf(CHECK_LIMITS, ['true', 'false']);
+
 async function list(call: Call): Promise<ApiResponse> {
-  const { rows, index } = await readModule(call, LIST, listQuery(call));
+  const params = listQuery(call);
+  if (checkShape.read(call.query?.get('checkLimits') ?? 'false', ['checkLimits']) === 'true')
+    params.push(1);
+  const { rows, index } = await readModule(call, LIST, params);
   return indexedResponse(call, `"databases":${rows[0]![0]}`, index);
 }
 
@@ -146,7 +165,7 @@ export const databaseRoutes: readonly AnyRoute[] = [
     summary: 'List the databases that the token can open, ordered by name',
     access: 'read',
     unbound: true,
-    query: { ...LIST_QUERY, ...FRESHNESS_QUERY, ...TIMEOUT_QUERY },
+    query: { ...LIST_QUERY, checkLimits: CHECK_LIMITS, ...FRESHNESS_QUERY, ...TIMEOUT_QUERY },
     response: listSchema('DatabasesAnswer', 'databases', { ...INFO, ...STATE }, Object.keys(INFO)),
     handle: list,
   }),

@@ -3,6 +3,7 @@ import { formatBytes } from '../../config/units.ts';
 import { type DatabaseInfo, MAIN, REHEARSAL_PREFIX } from '../../wire/databases.ts';
 import { type Target, withClient } from '../connection.ts';
 import { reasonOf } from '../errors.ts';
+import { describeExcess, listChecked } from '../exceeded-limits.ts';
 import { counted } from '../shell/tally.ts';
 import { total } from '../survey/scrape.ts';
 import type { Survey } from '../survey/survey.ts';
@@ -17,7 +18,9 @@ export async function checkDatabases({ best }: Survey, target: Target): Promise<
   if ((count === 1 && unerased.length === 0) || leader === null) return [];
   let listed: DatabaseInfo[];
   try {
-    listed = await withClient(target, (db, { timeoutMs }) => db.databases.list({ timeoutMs }));
+    listed = await withClient(target, (db, { timeoutMs }) =>
+      listChecked(db.databases, { timeoutMs }),
+    );
   } catch (error) {
     return [finding('databases', 'warn', `cannot be listed: ${reasonOf(error)}`)];
   }
@@ -25,6 +28,9 @@ export async function checkDatabases({ best }: Survey, target: Target): Promise<
   const full = listed.filter(
     ({ name, bytes, limits }) =>
       name !== MAIN && bytes >= FULL_SHARE * Math.min(maxBytes, limits.maxBytes ?? Infinity),
+  );
+  const exceeding = listed.flatMap(({ name, exceeded = [] }) =>
+    exceeded.length === 0 ? [] : { name: `${name} (${exceeded.map(describeExcess).join(', ')})` },
   );
   const forks = listed.filter(({ name }) => name.startsWith(REHEARSAL_PREFIX));
   const inState = (state: string) => listed.filter(({ move }) => move?.state === state);
@@ -37,6 +43,16 @@ export async function checkDatabases({ best }: Survey, target: Target): Promise<
       full,
       'near the size limit',
       `quorlite databases limits NAME maxBytes=SIZE ${best.url}; the setting maxPageCount also applies`,
+    ),
+    ...warning(
+      exceeding,
+      'above a limit',
+      `remove data, or raise it: quorlite databases limits NAME LIMIT=VALUE ${best.url}`,
+    ),
+    ...warning(
+      listed.filter(({ suspended }) => suspended),
+      'suspended because of a large schema',
+      `quorlite databases limits NAME schemaSteps=N ${best.url} with a higher limit resumes it`,
     ),
     ...warning(
       unerased.map((id) => listed.find((database) => database.id === id) ?? { name: `id ${id}` }),

@@ -8,6 +8,7 @@ import {
   whenReady,
   withClient,
 } from '../connection.ts';
+import { checkLimits } from '../exceeded-limits.ts';
 import { UsageError } from '../usage.ts';
 import { IMPORT_FLAGS, optionsOfFlags } from './flags.ts';
 import { importPath } from './run.ts';
@@ -58,7 +59,9 @@ async function run(invocation: Invocation): Promise<void> {
       'the first argument must be the file to import',
       'quorlite import FILE [URL…]',
     );
-  await whenReady(databaseTargetOf(invocation, urls), (client) =>
+  const target = databaseTargetOf(invocation, urls);
+  await whenReady(target, (client) =>
     importPath({ client, output }, path, { ...options, timeoutMs }),
   );
+  if (!options.dryRun) await checkLimits(output, target);
 }

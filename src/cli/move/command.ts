@@ -12,6 +12,7 @@ import {
   withClient,
   withoutDatabase,
 } from '../connection.ts';
+import { checkLimits } from '../exceeded-limits.ts';
 import { interruptibly } from '../stop-request.ts';
 import { asUsage, UsageError } from '../usage.ts';
 import { abortMove, type MoveStep, moveDatabase, reserveName } from './move.ts';
@@ -120,6 +121,7 @@ async function run(invocation: Invocation): Promise<number | void> {
       return output.result({ name, reserved: true }, () =>
         output.line(`reserved ${name} on the target; the source still serves it`),
       );
+    await checkLimits(output, to, name);
     output.result(result, () => {
       const pause = result.pausedMs === null ? '' : `; writes paused for ${result.pausedMs} ms`;
       output.line(`moved ${name} to ${result.url}${pause}`);

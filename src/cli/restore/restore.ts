@@ -21,6 +21,8 @@ import { oneLine } from '../../util/control-characters.ts';
 import { amendError, QuorliteError } from '../../util/error.ts';
 import { MAIN } from '../../wire/databases.ts';
 import type { Command, Invocation } from '../command.ts';
+import { targetOf } from '../connection.ts';
+import { checkLimits } from '../exceeded-limits.ts';
 import { NODE_FLAGS } from '../node-flags.ts';
 import type { Output } from '../output.ts';
 import { counted } from '../shell/tally.ts';
@@ -150,6 +152,7 @@ async function intoCluster(invocation: Invocation): Promise<void> {
     (backups, request) => backups.restore({ ...request, database, dryRun }),
     FOLDER_FLAGS,
   );
+  if (!dryRun) await checkLimits(output, targetOf(invocation, invocation.positionals), database);
   output.result(result, () => {
     printVerification(result, output);
     output.line(dryRun ? UNCHANGED : `restored  at log index ${result.appliedIndex}`);
@@ -182,6 +185,8 @@ async function tablesIntoCluster(invocation: Invocation, tables: string): Promis
       .replace(/`(as|replace)`/g, '--$1');
     throw amendError(error, { message: oneLine(error.message), hint });
   });
+  if (!options.dryRun)
+    await checkLimits(output, targetOf(invocation, positionals), options.database);
   output.result(result, () => {
     printVerification(result, output);
     for (const { name, action, rows } of result.tables)

@@ -44,6 +44,8 @@ export interface ListDatabasesOptions extends FreshnessOptions {
   readonly after?: string | undefined;
   /** The maximum number of databases. Default: all. */
   readonly limit?: number | undefined;
+  /** Reports the limits that each database exceeds, in `exceeded`. It loads their schemas, and requires the `admin` right. */
+  readonly checkLimits?: boolean | undefined;
 }
 
 /** The databases of a cluster, available as `db.databases`. Changes require the `admin` right and feature level 4. */
@@ -74,7 +76,8 @@ export interface Databases {
    */
   delete(name: string, options?: CallOptions): Promise<boolean>;
   /**
-   * Changes the given limits, and keeps the others.
+   * Changes the given limits, and keeps the others. The result's `exceeded` lists those that the database already exceeds.
+   * If its schema is far above a new `schemaSteps`, it is `suspended`.
    *
    * @example
    * await db.databases.setLimits('acme', { readMs: 500, maxBytes: null });
@@ -103,6 +106,8 @@ export interface Databases {
 
 /** The largest result page that a node returns. */
 const PAGE_SIZE = 1000;
+/** A node can load this many schemas within the timeout of one request. */
+const CHECKED_PAGE_SIZE = 50;
 
 export const DELETE_AGED: unique symbol = /* @__PURE__ */ Symbol.for('quorlite.deleteAged');
 
@@ -163,23 +168,29 @@ export function createDatabases(
         'prefix',
         'after',
         'limit',
+        'checkLimits',
         'consistency',
         'minIndex',
         ...CALL_OPTIONS,
       ]);
-      const { limit = Number.MAX_SAFE_INTEGER } = options;
+      const {
+        limit = Number.MAX_SAFE_INTEGER,
+        prefix = null,
+        after = null,
+        checkLimits,
+        ...read
+      } = options;
+      const pageSize = checkLimits ? CHECKED_PAGE_SIZE : PAGE_SIZE;
       if (!Number.isSafeInteger(limit) || limit < 1)
         throw badRequest('limit must be a positive integer');
       const all: DatabaseInfo[] = [];
       for (;;) {
-        const rows = await calls.list(LIST, [], {
-          ...options,
-          after: all.at(-1)?.name ?? options.after,
-          limit: Math.min(limit - all.length, PAGE_SIZE),
-        });
+        const params = [prefix, all.at(-1)?.name ?? after, Math.min(limit - all.length, pageSize)];
+        if (checkLimits) params.push(1);
+        const rows = await calls.read({ operation: LIST, params }, read);
         const page: DatabaseInfo[] = JSON.parse(rows[0]![0] as string);
         all.push(...page);
-        if (page.length < PAGE_SIZE || all.length === limit) return all;
+        if (page.length < pageSize || all.length === limit) return all;
       }
     },
   };

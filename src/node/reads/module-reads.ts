@@ -128,8 +128,9 @@ export class ModuleReads {
 
   /** Runs a live or cached query. */
   #track(request: QueryRequest, done: Callback<QueryResult>): () => void {
-    if (this.#closed) {
-      done(this.#closed, null);
+    const refusal = this.#closed ?? this.#deps.gate.suspension(request);
+    if (refusal) {
+      done(refusal, null);
       return () => {};
     }
     this.#tracked ??= new TrackedReads(this.#deps);

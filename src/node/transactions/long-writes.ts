@@ -393,7 +393,9 @@ export class LongWrites {
     if (isLong) for (const write of job.writes) write.attempts++;
     else this.#discard?.();
     const isExempt =
-      isLong && command.maxSteps === MAINTENANCE_STEPS && this.#machine.database.readOnly;
+      isLong &&
+      command.maxSteps === MAINTENANCE_STEPS &&
+      (this.#machine.database.readOnly || this.#machine.database.suspended);
     const extras = {
       database: command.database,
       resolution,

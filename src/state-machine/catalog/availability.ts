@@ -1,7 +1,7 @@
 /** What a database accepts, by its record in the catalog: everything, only reads, or nothing because of a move. */
 
 import { QuorliteError } from '../../util/error.ts';
-import { databaseDeleted } from '../../wire/databases.ts';
+import { databaseDeleted, type ExceededLimit } from '../../wire/databases.ts';
 import { ERASE } from '../../wire/modules/erasures.ts';
 import { isClusterOperation, moduleOperation } from '../../wire/modules/operations.ts';
 import { CANCEL } from '../../wire/modules/restore.ts';
@@ -31,8 +31,32 @@ export function absenceOf(record: DatabaseRecord | undefined): QuorliteError {
   });
 }
 
-export function refusesWrites({ readOnly, outgoing }: DatabaseRecord): boolean {
-  return readOnly === true || outgoing?.state === 'paused';
+/** The size of a schema at which setting the limit `schemaSteps` suspends its database (decision 0062). */
+export function suspendingSteps(schemaSteps: number): number {
+  return Math.max(4 * schemaSteps, 1000);
+}
+
+export function suspends({ limit, used, allowed }: ExceededLimit): boolean {
+  return limit === 'schemaSteps' && used >= suspendingSteps(allowed);
+}
+
+/** The error for SQL in a suspended database; otherwise undefined. */
+export function suspensionOf(
+  record: DatabaseRecord | undefined,
+  code: 'FORBIDDEN' | 'READ_ONLY' = 'FORBIDDEN',
+): QuorliteError | undefined {
+  if (!record?.suspended) return undefined;
+  return new QuorliteError(
+    code,
+    `the database "${record.name}" is suspended, because its schema is too large`,
+    {
+      hint: 'an administrator can raise its limit schemaSteps',
+    },
+  );
+}
+
+export function refusesWrites({ readOnly, suspended, outgoing }: DatabaseRecord): boolean {
+  return suspended || readOnly === true || outgoing?.state === 'paused';
 }
 
 /**
@@ -45,6 +69,8 @@ export function readOnlyRefusal(
   isMaintenance: boolean = false,
 ): QuorliteError | undefined {
   const { name, outgoing } = record;
+  // With this code, observers skip the write, and offline devices keep it pending.
+  if (record.suspended && runsSql(code) && !isMaintenance) return suspensionOf(record, 'READ_ONLY');
   const readOnly = record.readOnly && !isMaintenance;
   if (!(readOnly || outgoing?.state === 'paused') || !changesData(code)) return undefined;
   if (readOnly)

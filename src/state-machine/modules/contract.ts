@@ -1,5 +1,6 @@
 /** The interface of a feature module: its records and its log operations. */
 import type { ByteReader } from '../../wire/bytes.ts';
+import type { DatabaseLimits, ExceededLimit } from '../../wire/databases.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import type { ModuleOperation } from '../../wire/module-operation.ts';
@@ -28,6 +29,8 @@ export interface OperationContext {
   readonly databaseBytes?: (id: number) => number;
   /** The hash of a database's pages. Absent in reads. */
   readonly databaseHash?: (id: number) => string;
+  /** Which of `limits` a database exceeds. Absent in reads, and below feature level 6. */
+  readonly exceededLimits?: ((id: number, limits: DatabaseLimits) => ExceededLimit[]) | undefined;
   /** Converts `index` to a position in topics and in the change feed. */
   readonly numbering: Numbering;
   /** Set in a read that is not linearizable. */

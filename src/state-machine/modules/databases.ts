@@ -28,6 +28,7 @@ import {
 import type { Arriving, Incoming, Outgoing } from '../../wire/modules/moves.ts';
 import * as Since from '../../wire/since.ts';
 import type { BoundValue } from '../../wire/value.ts';
+import { suspends } from '../catalog/availability.ts';
 import { requireFormat } from '../state-module.ts';
 import { integerIn, jsonIn, listIn } from './arguments.ts';
 import { jsonResult, type Operate, type OperationContext, type RecordModule } from './contract.ts';
@@ -43,8 +44,11 @@ export const DRAFT = '~';
 /** The feature levels of the limits that are newer than databases. */
 const LIMIT_LEVELS: { readonly [name: string]: number } = { schemaSteps: Since.schemaLimit };
 
+/** The limits on what a fork takes from its source. */
+const FORKED: readonly string[] = ['maxBytes', 'schemaSteps', 'counters'];
+
 /** Immutable. */
-export interface DatabaseRecord extends Omit<DatabaseInfo, 'bytes' | 'move'> {
+export interface DatabaseRecord extends Omit<DatabaseInfo, 'bytes' | 'move' | 'exceeded'> {
   /** The source of a fork. It may have been deleted since. */
   readonly parent?: DatabaseId | undefined;
   /** From feature level 6: the elapsed time at which a fork was created. */
@@ -98,11 +102,37 @@ export function add(
     if (id > MAX_ID)
       throw badRequest(`this cluster has used all ${MAX_ID} database ids; use another cluster`);
     const limits = changed(source?.limits ?? {}, changes);
-    const record = { name, id, createdAt: Math.floor(at.wall!), limits, parent: source?.id };
+    const { suspended, exceeded } = source ? checked(source, changes, at, FORKED) : {};
+    const record = {
+      name,
+      id,
+      createdAt: Math.floor(at.wall!),
+      limits,
+      parent: source?.id,
+      suspended,
+    };
     records.set(name, isTimed ? { ...record, forkedAt: at.elapsed } : record);
     records.set(NEWEST, { ...MAIN_RECORD, ...records.get(NEWEST), id });
-    return jsonResult({ ...infoOf(record, at), bytes: source ? at.databaseBytes!(source.id) : 0 });
+    return jsonResult({
+      ...infoOf(record, at),
+      bytes: source ? at.databaseBytes!(source.id) : 0,
+      exceeded,
+    });
   };
+}
+
+/** Checks the data of `record` against changed limits. Only a change that bounds the schema begins a suspension. */
+function checked(
+  record: DatabaseRecord,
+  changes: LimitChanges,
+  at: OperationContext,
+  only?: readonly string[],
+): Pick<DatabaseInfo, 'suspended' | 'exceeded'> {
+  const all = at.exceededLimits?.(record.id, changed(record.limits, changes)) ?? [];
+  const exceeded = all.filter(({ limit }) => only?.includes(limit) ?? true);
+  if (exceeded.length === 0) return {};
+  const maySuspend = record.suspended || changes['schemaSteps'] || changes['writeSteps'];
+  return maySuspend && exceeded.some(suspends) ? { suspended: true, exceeded } : { exceeded };
 }
 
 const remove: Operate<DatabaseRecord> = ([named, id = null, age = null], level) => {
@@ -145,9 +175,10 @@ const setLimits: Operate<DatabaseRecord> = ([named, limits], level) => {
   const changes = limitsIn(limits, level);
   return (records, at) => {
     const old = changeable(records, name);
-    const record = { ...old, limits: changed(old.limits, changes) };
+    const { suspended, exceeded } = checked(old, changes, at);
+    const record = { ...old, limits: changed(old.limits, changes), suspended };
     records.set(name, record);
-    return jsonResult(infoOf(record, at));
+    return jsonResult({ ...infoOf(record, at), exceeded });
   };
 };
 
@@ -201,12 +232,12 @@ function existing(records: Records, name: string): DatabaseRecord {
 }
 
 export function infoOf(
-  { name, id, createdAt, limits, readOnly, outgoing, incoming }: DatabaseRecord,
+  { name, id, createdAt, limits, readOnly, suspended, outgoing, incoming }: DatabaseRecord,
   at: Pick<OperationContext, 'databaseBytes'>,
 ): DatabaseInfo {
   const leaving = outgoing && { state: outgoing.state, url: outgoing.url };
   const move = incoming ? ({ state: 'incoming' } as const) : leaving;
-  return { name, id, createdAt, bytes: at.databaseBytes!(id), limits, readOnly, move };
+  return { name, id, createdAt, bytes: at.databaseBytes!(id), limits, readOnly, move, suspended };
 }
 
 export function limitsIn(json: BoundValue | undefined, level: number): LimitChanges {
@@ -236,10 +267,10 @@ export function changed(limits: DatabaseLimits, changes: LimitChanges): Database
 export const databases: RecordModule<DatabaseRecord> = {
   section: 'databases',
   isSecret: true,
-  write(out, { readOnly, outgoing, incoming, arrived, ...rest }) {
+  write(out, { readOnly, outgoing, incoming, arrived, suspended, ...rest }) {
     out.u8(DATABASE_VERSION);
     // These fields come and go, so their order in the object depends on when the replica last restarted.
-    out.text(JSON.stringify({ ...rest, readOnly, outgoing, incoming, arrived }));
+    out.text(JSON.stringify({ ...rest, readOnly, outgoing, incoming, arrived, suspended }));
   },
   read(input) {
     requireFormat(input.u8(), DATABASE_VERSION, 'a database');

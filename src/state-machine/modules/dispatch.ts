@@ -131,6 +131,7 @@ function partError(error: unknown, called: string, position: number): QuorliteEr
 /** The state that the modules of a database read. `settings` include that database's limits. */
 export interface ModulesHost
   extends Pick<ClusterState, 'tokens'>,
+    Pick<OperationContext, 'exceededLimits'>,
     Required<Pick<OperationContext, 'databaseBytes' | 'databaseHash'>> {
   readonly settings: Pick<ClusterState['settings'], 'current' | 'level'>;
 }
@@ -259,6 +260,7 @@ export class Modules {
       strict,
       databaseBytes: this.#host.databaseBytes,
       databaseHash: this.#host.databaseHash,
+      exceededLimits: level >= Since.exceededLimits ? this.#host.exceededLimits : undefined,
       databaseId: this.#databaseId,
       numbering: this.numbering,
     };

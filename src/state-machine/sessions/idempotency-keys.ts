@@ -92,6 +92,10 @@ export class Keys extends MapSection<string, KeyRecord> implements StateModule {
     return undefined;
   }
 
+  countOf(database: DatabaseId): number {
+    return this.#perDatabase.get(database)?.size ?? 0;
+  }
+
   /** Throws `OVERLOADED` if a new key would exceed a limit. The settings are divided among `databases`. */
   requireCapacity(
     scope: string,

@@ -29,7 +29,7 @@ export const SET_LIMITS: ModuleOperation = {
   since: 4,
   role: 'admin',
 };
-/** Prefix, after, limit. Returns a list of `DatabaseInfo`, with the databases of every tenant. */
+/** Prefix, after, limit, and 1 to check the limits. Returns a list of `DatabaseInfo`, with the databases of every tenant. */
 export const LIST: ModuleOperation = { code: 100, name: 'databases.list', since: 4, role: 'read' };
 /** Limits. Creates the draft, a hidden database in which a fork of a past time is built. Returns its `DatabaseInfo`. */
 export const BEGIN_DRAFT: ModuleOperation = {

@@ -151,6 +151,7 @@ function admitRead(guard: Guard, request: QueryRequest): QueryRequest['params'] 
   guard.share?.count(isSql(request) ? 'reads' : 'calls');
   if (request.call && isMoveRead(sql)) checkRight(guard.grant, 'admin');
   const isListing = request.call && sql === LIST_DATABASES.name;
+  if (isListing && Array.isArray(params) && params[3]) checkRight(guard.grant, 'admin');
   if (!isListing || request.database) guard.databases.check(request.database);
   if (isSql(request) || isListing || !guard.isNarrowed) return params;
   if (sql === CHANGES.name) return guard.tables ? feedParams(guard.tables, params) : params;
