@@ -2,9 +2,11 @@
 
 import { type HostPort, parseHostPort } from '../config/address.ts';
 import { KEY_SYNTAX } from '../config/key-syntax.ts';
+import type { ConfigKey } from '../config/keys.ts';
 import { flagLayer } from '../config/layers.ts';
 import { resolveLimits } from '../config/limits.ts';
 import type { NodeConfig } from '../config/node-config.ts';
+import { unreadVariables } from '../config/protections.ts';
 import { resolveTls } from '../config/tls.ts';
 import type { ResolvedTls } from '../config/tls-config.ts';
 import type { StartObserver } from '../proxy/local-replica/replica.ts';
@@ -106,6 +108,8 @@ async function run(invocation: Invocation): Promise<number> {
     {},
     queuedStderr(),
   );
+  for (const warning of proxyWarnings(invocation.env, target.tls, flags.text('listen-tls')))
+    logger.warn(warning);
   const stop = new StopRequest();
   if (flags.on('exit-with-parent')) stop.onInputEnd();
   stop.onSignals(logger);
@@ -139,6 +143,27 @@ async function run(invocation: Invocation): Promise<number> {
   await proxy.close();
   stop.close();
   return ExitCode.ok;
+}
+
+/** Warns of the security settings of a node that do not protect a proxy. */
+export function proxyWarnings(
+  env: Invocation['env'],
+  tls?: Target['tls'],
+  listenTls?: string,
+): string[] {
+  const used: ConfigKey[] = ['encryptionKey', 'previousEncryptionKeys', 'secretApi', 'tls'];
+  if (tls?.auto) used.push('secretRaft');
+  const warnings = unreadVariables(
+    'quorlite proxy',
+    (name) => env[name],
+    used,
+    'configure the nodes instead',
+  );
+  if (tls && listenTls === undefined)
+    warnings.push(
+      'tls encrypts only the connections to the nodes: set --listen-tls for the port of the proxy',
+    );
+  return warnings;
 }
 
 function addressOf(flag: string, text: string): HostPort {

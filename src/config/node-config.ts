@@ -73,13 +73,17 @@ export interface NodeConfig {
   /**
    * Key that encrypts and authenticates everything that this node stores: 64 hex digits, as printed by
    * `quorlite keygen`. On servers, `file:PATH` and `env:NAME` read it from a file or an environment variable. Each node
-   * can have its own key. `'none'` with `previousEncryptionKeys` turns encryption off. Default: no encryption.
+   * can have its own key. `'none'` with `previousEncryptionKeys` turns encryption off. Default: on servers,
+   * `QUORLITE_ENCRYPTION_KEY`; otherwise no encryption.
    *
    * @example
    * const node = await startNode({ encryptionKey: 'env:DATABASE_KEY' });
    */
   readonly encryptionKey?: string | undefined;
-  /** Keys that only decrypt older data, while the key is rotated or encryption is turned off. Requires `encryptionKey`. */
+  /**
+   * Keys that only decrypt older data, while the key is rotated or encryption is turned off. Requires `encryptionKey`.
+   * Default: on servers, `QUORLITE_PREVIOUS_ENCRYPTION_KEYS`.
+   */
   readonly previousEncryptionKeys?: readonly string[] | undefined;
   /** Role of this member. A learner replicates the log but does not vote. Default: `'voter'`. */
   readonly role?: 'voter' | 'learner' | undefined;

@@ -172,7 +172,8 @@ async function open(invocation: Invocation): Promise<BenchConnection> {
   const sync = (flags.text('sync') ?? 'durable') as NodeConfig['sync'];
   const problem = KEY_CHECKS.sync(sync);
   if (problem !== null) throw new UsageError(`--sync ${problem}`);
-  const cluster = await startEmbedded({ sync, parent: flags.text('data-dir'), output });
+  const keys = { QUORLITE_ENCRYPTION_KEY: invocation.env['QUORLITE_ENCRYPTION_KEY'] };
+  const cluster = await startEmbedded({ sync, parent: flags.text('data-dir'), output, keys });
   return openEmbeddedConnection(cluster, target.timeoutMs);
 }
 

@@ -24,6 +24,8 @@ export interface EmbeddedOptions {
   /** Parent of the data directory. Default: the system's temporary directory. */
   readonly parent: string | undefined;
   readonly output: Output;
+  /** The variables with the encryption keys, which the node in this process reads by itself. */
+  readonly keys: NodeJS.ProcessEnv;
 }
 
 /** Resolves when the node in this process is the leader. */
@@ -37,7 +39,7 @@ export async function startEmbedded(options: EmbeddedOptions): Promise<EmbeddedC
     const id = String(i + 2);
     const own = ['--id', id, '--nodes', list, '--data-dir', join(folder, `node-${id}`)];
     const args = ['serve', ...own, '--sync', sync, '--log', 'warn,pretty'];
-    return startChild(args, Number(id), output);
+    return startChild(args, Number(id), output, options.keys);
   });
   const startNode = await loadStartNode();
   let node: RunningNode | null = null;

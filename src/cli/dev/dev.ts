@@ -69,7 +69,9 @@ function sharedArguments(flags: Flags): string[] {
 }
 
 /** Returns a warning about the node variables that `quorlite dev` ignores, or null. */
-function unusedVariables(env: { readonly [name: string]: string | undefined }): string | null {
+export function unusedVariables(env: {
+  readonly [name: string]: string | undefined;
+}): string | null {
   const names = Object.keys(env).filter(
     (name) => name.startsWith('QUORLITE_') && env[name] !== '' && !EXPECTED_VARIABLES.test(name),
   );

@@ -58,6 +58,8 @@ export interface ResolvedBrowserConfig {
 }
 
 const BROWSER_KEYS = new Set(['storage', 'wasm', 'worker', 'inWorker', 'links', 'offline']);
+/** Security settings of the HTTP API and of ports, which a browser does not have. */
+const SERVER_KEYS = ['audit', 'auditValues', 'origins', 'console', 'listenRaft'];
 const KINDS = ['opfs', 'indexeddb', 'memory'];
 /** Tabs close without a shutdown, so observers write checkpoints more often by default. */
 const OBSERVER_CHECKPOINT_MS = 10_000;
@@ -95,7 +97,15 @@ export function resolveBrowserConfig(config: BrowserNodeConfig): ResolvedBrowser
       hint: 'a name has at most 64 letters, digits, dots, dashes and underscores',
     });
   }
-  return { node, storage, wasm: engineUrls(config.wasm), links: config.links, offline };
+  const idle = SERVER_KEYS.filter((key) => shared[key] && shared[key] !== 'off');
+  const warnings = [...node.warnings, ...idle.map((key) => `${key} has no effect in a browser`)];
+  return {
+    node: { ...node, warnings },
+    storage,
+    wasm: engineUrls(config.wasm),
+    links: config.links,
+    offline,
+  };
 }
 
 /** Leaves a value that is not an object for `resolveConfig` to reject. */

@@ -8,6 +8,7 @@ import { DEFAULT_LISTEN } from '../../config/address.ts';
 import { resolveBackup } from '../../config/backup.ts';
 import { configError, type Origins } from '../../config/config-error.ts';
 import { resolveJwt } from '../../config/jwt.ts';
+import { conflictingProtections } from '../../config/protections.ts';
 import { checkOffline, resolveConfig } from '../../config/resolve.ts';
 import type { ResolveContext, ResolvedConfig } from '../../config/resolved-config.ts';
 import { withTls } from '../../config/tls.ts';
@@ -49,13 +50,14 @@ export function resolveNodeConfig(
     defaultListen: options.server === true ? DEFAULT_LISTEN : undefined,
   };
   const resolved = withTls(resolveConfig({ ...config, tls: undefined }, context), config, context);
-  if (resolved.storage === 'memory') return resolved;
+  const warnings = [...resolved.warnings, ...conflictingProtections(resolved)];
+  if (resolved.storage === 'memory') return { ...resolved, warnings };
   const { pageCacheBytes = defaultPageCacheBytes(processMemory()) } = config.limits ?? {};
   return {
     ...resolved,
     limits: { ...resolved.limits, pageCacheBytes },
     dataDir: findDataFolder(resolved.dataDir, options.origins),
-    warnings: [...resolved.warnings, ...syncWarnings(resolved), ...spaceWarnings(config)],
+    warnings: [...warnings, ...syncWarnings(resolved), ...spaceWarnings(config)],
   };
 }
 

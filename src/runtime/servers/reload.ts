@@ -10,8 +10,8 @@ import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { Metric } from '../../node/contract.ts';
 import { sample } from '../../node/metrics/monitor.ts';
 import { asQuorliteError } from '../../util/error.ts';
-import { resolveNodeConfig } from './config.ts';
 import type { ServerDriver } from './driver.ts';
+import { resolverFor } from './environment.ts';
 import type { ProcessLog } from './process-log.ts';
 
 export class Reloader {
@@ -24,6 +24,8 @@ export class Reloader {
   readonly #running: ResolvedConfig;
   readonly #log: ProcessLog;
   readonly #certificates: ServerDriver['certificates'];
+  readonly #resolve: (config: NodeConfig) => ResolvedConfig;
+  #warnings: readonly string[];
   #given: NodeConfig;
   #failed = false;
   #restartKeys = 0;
@@ -36,6 +38,8 @@ export class Reloader {
   ) {
     this.#certificates = certificates;
     this.#given = given;
+    this.#resolve = resolverFor(given);
+    this.#warnings = running.warnings;
     // The CLI passes its own logger in place of the log settings.
     this.#running = Object.assign(running, log.settings);
     this.#log = log;
@@ -58,11 +62,15 @@ export class Reloader {
   }
 
   #apply(config: NodeConfig): Reloaded {
-    const next = resolveNodeConfig(config);
+    const next = this.#resolve(config);
     const policy = policyOf(this.#running, next.origins);
     const reloaded = applyReload(this.#running, next);
     Object.assign(this.originPolicy, policy);
     this.applied?.();
+    // The new log level may hide them.
+    for (const warning of next.warnings)
+      if (!this.#warnings.includes(warning)) this.#log.warn(warning);
+    this.#warnings = next.warnings;
     this.#log.configure(next);
     this.#given = config;
     return reloaded;

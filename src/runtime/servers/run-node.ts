@@ -30,9 +30,9 @@ import { acceptsPeers, nodeSettings } from '../node-settings.ts';
 import { createLifecycle } from '../shutdown.ts';
 import { heal } from './auto-heal.ts';
 import { allClosed } from './closing.ts';
-import { resolveNodeConfig } from './config.ts';
 import type { ServerDriver } from './driver.ts';
 import { loadEngines } from './engine.ts';
+import { hiddenKeyNotice, resolverFor } from './environment.ts';
 import { filesClosed } from './files.ts';
 import { provideFileImporter } from './importer.ts';
 import { LazyApi } from './lazy-api.ts';
@@ -50,7 +50,7 @@ import { type OpenStorage, openStorage } from './storage.ts';
 import type { UpgradeOptions } from './upgrade-rules.ts';
 
 export async function runNode(options: StartOptions, driver: ServerDriver): Promise<RunningNode> {
-  const resolved = resolveNodeConfig(options);
+  const resolved = resolverFor(options)(options);
   const start = (): Promise<StartedNode> => startUp(options, resolved, driver);
   return options.reuse ? reuseNode(options, resolved, start) : (await start()).node;
 }
@@ -65,6 +65,8 @@ async function startUp(
   const { log, id } = resolved;
   const logger = log instanceof ProcessLog ? log : new ProcessLog(resolved, { node: id });
   for (const warning of resolved.warnings) logger.warn(warning);
+  const notice = hiddenKeyNotice(config);
+  if (notice !== null) logger.info(notice);
   const monitor = openMonitor(resolved, platform);
   const driver = resolved.tls
     ? await (await import('../tls/secure-driver.ts')).secureDriver(plain, resolved, logger)

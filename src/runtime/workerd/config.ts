@@ -8,6 +8,11 @@ import type { ResolvedBackup } from '../../config/backup-config.ts';
 import type { ResolvedJwt } from '../../config/jwt-config.ts';
 import { environmentLayer } from '../../config/layers.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
+import {
+  conflictingProtections,
+  securityKeysIn,
+  unreadVariables,
+} from '../../config/protections.ts';
 import { resolveConfig } from '../../config/resolve.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { OpenBackups } from '../../node/node-options.ts';
@@ -93,7 +98,27 @@ export function resolveObjectConfig(given: NodeConfig, id: number): ResolvedConf
   );
   checkPath(resolved);
   checkSecrets(resolved);
-  return resolved;
+  return withWarnings(resolved);
+}
+
+function withWarnings(resolved: ResolvedConfig): ResolvedConfig {
+  const warnings = [...resolved.warnings, ...conflictingProtections(resolved)];
+  if (resolved.listenRaft !== null)
+    warnings.push('listenRaft has no effect in a Worker: nodes connect to the same URL as clients');
+  return { ...resolved, warnings };
+}
+
+/** For `startNode`, which sees the Worker's variables only if `nodejs_compat` puts them into `process.env`. */
+export function resolveOwnObjectConfig(given: NodeConfig, id: number): ResolvedConfig {
+  const { process } = globalThis as { process?: { env?: WorkerEnvironment } };
+  const resolved = resolveObjectConfig(given, id);
+  const unread = unreadVariables(
+    'startNode',
+    (name) => process?.env?.[name],
+    securityKeysIn(given),
+    'pass each setting as an option',
+  );
+  return { ...resolved, warnings: [...resolved.warnings, ...unread] };
 }
 
 /**
@@ -130,7 +155,7 @@ export function resolveObserverConfig(config: NodeConfig): ResolvedConfig {
       hint: 'bind the class QuorliteNode for a learner, a voter, or a standalone database',
     });
   }
-  return resolveConfig(withObjectDefaults(config));
+  return withWarnings(resolveConfig(withObjectDefaults(config)));
 }
 
 function withObjectDefaults(config: NodeConfig): NodeConfig {

@@ -7,7 +7,7 @@ import type { NodeConfig } from '../../config/node-config.ts';
 import type { OnApplied } from '../../node/contract.ts';
 import { parseWatchedTables } from '../../node/observers/on-applied.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
-import { resolveObjectConfig } from './config.ts';
+import { resolveOwnObjectConfig } from './config.ts';
 import {
   nodeOfPath,
   nodePath,
@@ -107,7 +107,7 @@ export async function startNode(config: WorkerNodeConfig): Promise<WorkerNode> {
   }
   if (!(typeof sleepMs === 'number' && sleepMs > 0))
     throw configError('sleepMs', 'must be a number of milliseconds above 0, or Infinity');
-  const resolved = resolveObjectConfig(rest, id);
+  const resolved = resolveOwnObjectConfig(rest, id);
   const hibernation = new Hibernation();
   /** Each adds one `onApplied` listener to a node. */
   const listeners = new Set<(node: ObjectNode) => void>();

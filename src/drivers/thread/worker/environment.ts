@@ -3,6 +3,7 @@
 import { type EncryptionKeys, resolveEncryptionKeys } from '../../../config/encryption.ts';
 import { environmentLayer, mergeLayers, tomlLayer } from '../../../config/layers.ts';
 import type { NodeConfig } from '../../../config/node-config.ts';
+import { securityKeysIn } from '../../../config/protections.ts';
 import type { TlsConfig } from '../../../config/tls-config.ts';
 import { readSecret, resolveNodeConfig } from '../../../runtime/servers/config.ts';
 import { readTextFile } from '../../../runtime/servers/text-file.ts';
@@ -43,6 +44,28 @@ export function readConfig(env: Environment): NodeConfig {
   // Only here do the errors name the variable that is wrong.
   resolveNodeConfig(config, { origins });
   return config;
+}
+
+/** Warns of the security settings that do not cover what this process does. */
+export function driverWarnings(config: NodeConfig, env: Environment): string[] {
+  const warnings: string[] = [];
+  if (env['QUORLITE_LOCAL_FILES'] && encryptionOf(config) === 'on')
+    warnings.push('encryptionKey does not encrypt the files of QUORLITE_LOCAL_FILES');
+  if (!env['QUORLITE_URL']) {
+    if (config.audit === 'writes' || config.audit === 'all')
+      warnings.push(
+        "audit records other clients, but not the statements of this node's own application",
+      );
+    return warnings;
+  }
+  const used = ['encryptionKey', 'previousEncryptionKeys', 'secretApi', 'tls'];
+  if ((config.tls as TlsConfig | undefined)?.auto) used.push('secretRaft');
+  const idle = securityKeysIn(config).filter((key) => !used.includes(key));
+  if (idle.length > 0)
+    warnings.push(
+      `QUORLITE_URL is set, so this process is a client and ignores ${idle.join(', ')}: configure the nodes instead`,
+    );
+  return warnings;
 }
 
 /** What a client in this environment presents, as in the CLI. */

@@ -22,7 +22,14 @@ import {
   type OwnerAddress,
   secretOf,
 } from './directory.ts';
-import { credentialsOf, type Encryption, encryptionOf, keysOf, readConfig } from './environment.ts';
+import {
+  credentialsOf,
+  driverWarnings,
+  type Encryption,
+  encryptionOf,
+  keysOf,
+  readConfig,
+} from './environment.ts';
 import type { Host } from './host.ts';
 import { notice, openLog } from './log.ts';
 import { Member } from './member.ts';
@@ -68,9 +75,10 @@ export class Hosts {
     this.keys = copyKeys(keysOf(config));
     if (this.encryption === 'on') encryptTemporaryFiles();
     this.isDurable = Boolean(env['QUORLITE_URL']) || config.storage !== 'memory';
+    const logger = openLog(config, {});
+    for (const warning of driverWarnings(config, env)) logger.warn(warning);
     if (!env['QUORLITE_URL']) return this.#enter(this.#withDirectory(config), null);
     const urls = urlsIn(env['QUORLITE_URL']);
-    const logger = openLog(config, {});
     if (config.nodes !== undefined)
       logger.warn('QUORLITE_URL is set, so this process is a client and ignores QUORLITE_NODES');
     return this.#connect({

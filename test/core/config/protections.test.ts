@@ -1,0 +1,261 @@
+/** Every entry point uses, refuses or warns about every security setting. A new setting needs a row here. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import type { Invocation } from '../../../src/cli/command.ts';
+import { targetOf } from '../../../src/cli/connection.ts';
+import { unusedVariables } from '../../../src/cli/dev/dev.ts';
+import { encryptionOptions } from '../../../src/cli/encryption-flags.ts';
+import { loadConfig } from '../../../src/cli/node-flags.ts';
+import { proxyWarnings } from '../../../src/cli/proxy.ts';
+import { environmentName } from '../../../src/config/key-syntax.ts';
+import { CONFIG_KEY_NAMES, type ConfigKey } from '../../../src/config/keys.ts';
+import { environmentLayer } from '../../../src/config/layers.ts';
+import type { NodeConfig } from '../../../src/config/node-config.ts';
+import { SECURITY_KEYS, SILENT_AUDIT } from '../../../src/config/protections.ts';
+import {
+  credentialsOf,
+  driverWarnings,
+  keysOf,
+  readConfig,
+} from '../../../src/drivers/thread/worker/environment.ts';
+import { createLogger } from '../../../src/platform/logger.ts';
+import { resolveBrowserConfig } from '../../../src/runtime/browser/config.ts';
+import { startNode } from '../../../src/runtime/node/start-node.ts';
+import { resolveNodeConfig } from '../../../src/runtime/servers/config.ts';
+import { resolverFor } from '../../../src/runtime/servers/environment.ts';
+import {
+  configOfEnvironment,
+  resolveObjectConfig,
+  resolveObserverConfig,
+  resolveOwnObjectConfig,
+} from '../../../src/runtime/workerd/config.ts';
+import { scratch } from '../../support/exports.ts';
+
+type Variables = Record<string, string>;
+type Texts = { [key in ConfigKey]?: string };
+
+const KEY = '5a'.repeat(32);
+const OLD_KEY = '6b'.repeat(32);
+const SECRET = 'a-secret-for-the-api';
+const URL = 'https://127.0.0.1:1';
+const flags = { text: () => undefined, integer: () => undefined, on: () => false };
+
+afterEach(() => vi.unstubAllEnvs());
+
+function optionsOf(env: Variables) {
+  return environmentLayer(env).values;
+}
+
+function setVariables(env: Variables) {
+  vi.unstubAllEnvs();
+  for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value);
+}
+
+/** Each returns what the entry point takes from the settings, and its warnings. */
+const ENTRY_POINTS: Record<string, (env: Variables) => { warnings: readonly string[] }> = {
+  serve: (env) => loadConfig(flags, env).resolved,
+  dev: (env) => ({
+    ...encryptionOptions({ flags, env } as unknown as Invocation),
+    warnings: [unusedVariables(env) ?? ''],
+  }),
+  proxy(env) {
+    const invocation = { flags, env } as unknown as Invocation;
+    const target = targetOf(invocation, [URL]);
+    return {
+      ...target,
+      ...encryptionOptions(invocation),
+      warnings: proxyWarnings(env, target.tls),
+    };
+  },
+  options: (env) => resolverFor({})(optionsOf(env)),
+  variables(env) {
+    setVariables(env);
+    return resolverFor({})({});
+  },
+  observer: (env) => resolverFor({})({ ...optionsOf(env), observe: [URL] }),
+  driver: (env) => ({
+    ...resolveNodeConfig(readConfig(env)),
+    warnings: driverWarnings(readConfig(env), env),
+  }),
+  driverUrl(given) {
+    const env = { ...given, QUORLITE_URL: URL };
+    const config = readConfig(env);
+    return { ...credentialsOf(config), ...keysOf(config), warnings: driverWarnings(config, env) };
+  },
+  worker: (env) => resolveObjectConfig(configOfEnvironment(env), 1),
+  workerObs: (env) => resolveObserverConfig({ ...configOfEnvironment(env), observe: [URL] }),
+  workerVar(env) {
+    setVariables(env);
+    return resolveOwnObjectConfig({}, 1);
+  },
+  browser: (env) => resolveBrowserConfig(optionsOf(env)).node,
+};
+
+const DECISIONS = `
+  setting                serve dev   proxy options variables observer driver driverUrl worker  workerObs workerVar browser
+  listenRaft             uses  warns warns uses    warns     refuses  uses   warns     warns   refuses   warns     warns
+  secretRaft             uses  warns warns uses    warns     refuses  uses   warns     uses    refuses   warns     uses
+  secretApi              uses  warns uses  uses    warns     uses     uses   uses      uses    uses      warns     uses
+  secretApiAlternate     uses  warns warns uses    warns     uses     uses   warns     uses    uses      warns     uses
+  encryptionKey          uses  uses  uses  uses    uses      uses     uses   uses      refuses refuses   warns     uses
+  previousEncryptionKeys uses  uses  uses  uses    uses      uses     uses   uses      refuses refuses   warns     uses
+  tls                    uses  warns warns uses    warns     uses     uses   uses      refuses refuses   warns     refuses
+  jwt                    uses  warns warns uses    warns     refuses  uses   warns     refuses refuses   warns     refuses
+  audit                  uses  warns warns uses    warns     uses     warns  warns     uses    uses      warns     warns
+  auditValues            uses  warns warns uses    warns     uses     uses   warns     uses    uses      warns     warns
+  origins                uses  warns warns uses    warns     uses     uses   warns     uses    uses      warns     warns
+  console                uses  warns warns uses    warns     uses     uses   warns     uses    uses      warns     uses
+  backup                 uses  warns warns uses    warns     refuses  uses   warns     refuses refuses   warns     refuses`;
+
+/** Leaving one of these out opens no data to anyone. Without `listen`, a node accepts only local connections. */
+const OTHER_KEYS =
+  `id nodes listen advertise dataDir storage sync engine extraEngines role observe token wakeMs cpuMs
+  expectExisting autoHeal foundWith featureLevel leaderPriority readLeases heartbeatMs electionMs checkpoint limits
+  tracing log logFormat logStatements slowQueryMs`.split(/\s+/);
+
+/** A value of each setting, and the settings that it requires. */
+const SAMPLES: Record<string, [string, Texts?]> = {
+  listenRaft: ['127.0.0.1:2'],
+  secretRaft: [SECRET],
+  secretApi: [SECRET],
+  secretApiAlternate: [`${SECRET}-2`, { secretApi: SECRET }],
+  encryptionKey: [KEY],
+  previousEncryptionKeys: [KEY, { encryptionKey: 'none' }],
+  tls: ['cert=node.pem,key=node.key'],
+  jwt: [`jwksUrl=${URL},issuer=a,audience=b`, { secretApi: SECRET }],
+  audit: ['writes'],
+  auditValues: ['true', { audit: 'admin' }],
+  origins: ['https://app.example.com'],
+  console: ['false'],
+  backup: ['./backups'],
+};
+
+function decisionOf(entryPoint: string, key: ConfigKey): string {
+  const [value, required = {}] = SAMPLES[key]!;
+  const enter = (texts: Texts) =>
+    ENTRY_POINTS[entryPoint]!(
+      Object.fromEntries(
+        Object.entries(texts).map(([name, text]) => [environmentName(name as ConfigKey), text]),
+      ),
+    );
+  const without = enter(required);
+  try {
+    const taken = enter({ ...required, [key]: value });
+    if (new RegExp(`\\b(${key}|${environmentName(key)})\\b`).test(taken.warnings.join()))
+      return 'warns';
+    return JSON.stringify(taken) === JSON.stringify(without) ? 'ignores' : 'uses';
+  } catch (error) {
+    expect(error).toMatchObject({ code: 'CONFIG_INVALID' });
+    return 'refuses';
+  }
+}
+
+describe('the decisions', () => {
+  const [header, ...rows] = DECISIONS.trim()
+    .split('\n')
+    .map((line) => line.trim().split(/ +/));
+
+  test('cover every setting', () => {
+    expect(rows.map(([key]) => key)).toEqual(SECURITY_KEYS);
+    expect([...SECURITY_KEYS, ...OTHER_KEYS].sort()).toEqual([...CONFIG_KEY_NAMES].sort());
+  });
+
+  test.each(Object.keys(ENTRY_POINTS))('hold for %s', (name) => {
+    const column = header!.indexOf(name);
+    expect(SECURITY_KEYS.map((key) => `${decisionOf(name, key)} ${key}`)).toEqual(
+      rows.map((row) => `${row[column]} ${row[0]}`),
+    );
+  });
+});
+
+test.each<[string, NodeConfig]>([
+  ['bypass secretApi', { secretApi: SECRET, id: 1, nodes: { 1: URL, 2: `${URL}2`, 3: `${URL}3` } }],
+  ['act as nodes', { secretApi: SECRET, secretRaft: SECRET }],
+  ['any web page', { origins: ['*'] }],
+  ['no certificate', { tls: { ca: 'ca.pem' }, listen: '127.0.0.1:1' }],
+  ['discards the audit log', { audit: 'all', log: 'silent' }],
+  ['while audit is off', { auditValues: true }],
+  ['values to the log', { encryptionKey: KEY, audit: 'all', auditValues: true }],
+])('a combination warns: %s', (text, config) => {
+  expect(resolveNodeConfig(config).warnings).toEqual([expect.stringContaining(text)]);
+});
+
+test('a silent node still reports that it discards its audit log', async () => {
+  const warn = vi.spyOn(console, 'warn').mockReturnValue();
+  onTestFinished(() => warn.mockRestore());
+  const node = await startNode({
+    storage: 'memory',
+    listen: '127.0.0.1:0',
+    audit: 'all',
+    log: 'silent',
+  });
+  await node.shutdown();
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining(SILENT_AUDIT));
+});
+
+describe('startNode with the variables of encryption', () => {
+  /** Adds a row, and reports the state of the node. */
+  async function runOnce(dataDir: string, env: Variables, options: NodeConfig = {}) {
+    setVariables(env);
+    const lines: string[] = [];
+    const log = createLogger({
+      level: 'warn',
+      format: 'json',
+      wallMs: () => 0,
+      write: (line) => lines.push(line),
+    });
+    const node = await startNode({ dataDir, log, sync: 'os', ...options });
+    try {
+      await node.client.batch(
+        "CREATE TABLE IF NOT EXISTS t (v); INSERT INTO t VALUES ('confidential')",
+      );
+      expect((await node.reload()).needRestart).toEqual([]);
+      const isEncrypted = (await node.client.status()).encryption?.enabled === true;
+      return {
+        rows: await node.client.queryValue('SELECT count(*) FROM t'),
+        isEncrypted,
+        log: lines.join(),
+      };
+    } finally {
+      await node.shutdown();
+    }
+  }
+
+  test('stores no plain text', async () => {
+    const folder = scratch()();
+    await runOnce(folder, { QUORLITE_ENCRYPTION_KEY: KEY });
+    const files = readdirSync(folder, { withFileTypes: true }).filter((entry) => entry.isFile());
+    expect(
+      files.filter(({ name }) => readFileSync(join(folder, name)).includes('confidential')),
+    ).toEqual([]);
+    await expect(runOnce(folder, {})).rejects.toMatchObject({ code: 'ENCRYPTION_KEY' });
+  });
+
+  test('keeps the data of a plain directory, rotates its key, and yields to the option', async () => {
+    const folder = scratch()();
+    await runOnce(folder, {});
+    const old = { QUORLITE_ENCRYPTION_KEY: OLD_KEY };
+    expect(await runOnce(folder, old, { encryptionKey: 'none' })).toMatchObject({
+      isEncrypted: false,
+      log: expect.stringContaining('overrides'),
+    });
+    expect(await runOnce(folder, old)).toMatchObject({ rows: 3, isEncrypted: true });
+    const rotation = { QUORLITE_ENCRYPTION_KEY: KEY, QUORLITE_PREVIOUS_ENCRYPTION_KEYS: OLD_KEY };
+    expect(await runOnce(folder, rotation)).toMatchObject({ rows: 4, isEncrypted: true });
+  });
+
+  test.each(['', 'a passphrase', 'file:missing.key'])(
+    'accepts %j only for existing plain data',
+    async (text) => {
+      const folder = scratch()();
+      const env = { QUORLITE_ENCRYPTION_KEY: text };
+      await expect(runOnce(folder, env)).rejects.toThrow('QUORLITE_ENCRYPTION_KEY');
+      await runOnce(folder, {});
+      expect(await runOnce(folder, env)).toMatchObject({
+        rows: 2,
+        log: expect.stringContaining('NOT in use'),
+      });
+    },
+  );
+});
