@@ -2,7 +2,7 @@
 
 import type { Databases, ListDatabasesOptions } from '../client/modules/databases.ts';
 import { formatBytes } from '../config/units.ts';
-import { suspends } from '../state-machine/catalog/availability.ts';
+import { suspends } from '../state-machine/catalog/suspension.ts';
 import type { QuorliteError } from '../util/error.ts';
 import { type DatabaseInfo, type ExceededLimit, MAIN } from '../wire/databases.ts';
 import { type Target, withClient, withoutDatabase } from './connection.ts';

@@ -110,11 +110,11 @@ function withWarnings(resolved: ResolvedConfig): ResolvedConfig {
 
 /** For `startNode`, which sees the Worker's variables only if `nodejs_compat` puts them into `process.env`. */
 export function resolveOwnObjectConfig(given: NodeConfig, id: number): ResolvedConfig {
-  const { process } = globalThis as { process?: { env?: WorkerEnvironment } };
+  const env: WorkerEnvironment = Reflect.get(globalThis, 'process')?.env ?? {};
   const resolved = resolveObjectConfig(given, id);
   const unread = unreadVariables(
     'startNode',
-    (name) => process?.env?.[name],
+    (name) => env[name],
     securityKeysIn(given),
     'pass each setting as an option',
   );

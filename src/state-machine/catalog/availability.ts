@@ -1,7 +1,7 @@
 /** What a database accepts, by its record in the catalog: everything, only reads, or nothing because of a move. */
 
 import { QuorliteError } from '../../util/error.ts';
-import { databaseDeleted, type ExceededLimit } from '../../wire/databases.ts';
+import { databaseDeleted } from '../../wire/databases.ts';
 import { ERASE } from '../../wire/modules/erasures.ts';
 import { isClusterOperation, moduleOperation } from '../../wire/modules/operations.ts';
 import { CANCEL } from '../../wire/modules/restore.ts';
@@ -29,15 +29,6 @@ export function absenceOf(record: DatabaseRecord | undefined): QuorliteError {
   return new QuorliteError('MOVED', `the database "${name}" has moved to ${outgoing.url}`, {
     hint: 'connect to that URL, with a token of its cluster',
   });
-}
-
-/** The size of a schema at which setting the limit `schemaSteps` suspends its database (decision 0062). */
-export function suspendingSteps(schemaSteps: number): number {
-  return Math.max(4 * schemaSteps, 1000);
-}
-
-export function suspends({ limit, used, allowed }: ExceededLimit): boolean {
-  return limit === 'schemaSteps' && used >= suspendingSteps(allowed);
 }
 
 /** The error for SQL in a suspended database; otherwise undefined. */

@@ -5,13 +5,18 @@ import type { DatabaseInfo, DatabaseLimits, ExceededLimit } from '../../wire/dat
 import type { Steps } from '../../wire/long-result.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import { schemaFuelOf } from '../database/schema-limit.ts';
-import type { MachineCore } from '../database-view.ts';
+import type { DatabaseHost } from '../database-state.ts';
 import { jsonResult } from '../modules/contract.ts';
 import { engineLimits } from '../settings/state.ts';
-import { suspendingSteps } from './availability.ts';
+import type { Catalog } from './catalog.ts';
+import { suspendingSteps } from './suspension.ts';
+
+interface Machine extends DatabaseHost {
+  readonly catalog: Catalog;
+}
 
 export function exceededLimits(
-  { catalog, cluster, engine }: MachineCore,
+  { catalog, cluster, engine }: Machine,
   id: number,
   limits: DatabaseLimits,
 ): ExceededLimit[] {
@@ -43,7 +48,7 @@ export function exceededLimits(
 
 /** Adds `exceeded` to a result of `databases.list`, with one step for each database. */
 export function* withExceededLimits(
-  core: MachineCore,
+  core: Machine,
   listing: StatementResult & { readonly scan?: Steps<StatementResult> },
 ): Steps<StatementResult> {
   const { rows } = listing.scan ? yield* listing.scan : listing;

@@ -1,5 +1,5 @@
 /** Refuses the statements that would fill an index with other values than its application does (`wire/index-marks.ts`). */
-import { SqlError, type Statement } from '../../../wasm/engine.ts';
+import { SqlError, type Statement, type Writer } from '../../../wasm/engine.ts';
 import { Inspector } from '../../../wasm/sqlite/inspector.ts';
 import { refusingBlobs } from '../../../wasm/sqlite/like-hook.ts';
 import { RowidHook } from '../../../wasm/sqlite/rowid-hook.ts';
@@ -10,10 +10,17 @@ import { skipBlank, Tokens } from '../../sql/tokenizer.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { LIKE_SKIPS_BLOBS, MARKS_TABLE } from '../../wire/index-marks.ts';
 import * as Since from '../../wire/since.ts';
-import type { CommandContext } from './executor.ts';
 
 const MARKS = `SELECT s.name, s.tbl_name, m.reason FROM main.sqlite_schema s JOIN main.${MARKS_TABLE} m USING (name)
   WHERE s.type = 'index' ORDER BY 1, 3`;
+
+/** The fields of `CommandContext` that marks use. */
+interface Command {
+  readonly writer: Writer;
+  readonly schema: number;
+  readonly level: number;
+  mustUndo: boolean;
+}
 
 interface Mark {
   readonly index: string;
@@ -23,12 +30,12 @@ interface Mark {
 }
 
 export class MarkedIndexes {
-  readonly #context: CommandContext;
+  readonly #context: Command;
   #marks: readonly Mark[] = [];
-  #writer: unknown;
+  #writer: Writer | undefined;
   #schema = -1;
 
-  constructor(context: CommandContext) {
+  constructor(context: Command) {
     this.#context = context;
   }
 

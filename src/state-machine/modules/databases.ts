@@ -28,7 +28,7 @@ import {
 import type { Arriving, Incoming, Outgoing } from '../../wire/modules/moves.ts';
 import * as Since from '../../wire/since.ts';
 import type { BoundValue } from '../../wire/value.ts';
-import { suspends } from '../catalog/availability.ts';
+import { suspends } from '../catalog/suspension.ts';
 import { requireFormat } from '../state-module.ts';
 import { integerIn, jsonIn, listIn } from './arguments.ts';
 import { jsonResult, type Operate, type OperationContext, type RecordModule } from './contract.ts';
