@@ -389,7 +389,7 @@ export type Callback<T> = (error: QuorliteError | null, value: T | null) => void
 export interface MemberState {
   readonly replica: { readonly stateMachine: StateMachine; readonly slowLink?: string };
   readonly watchers: Watchers;
-  readonly timeouts?: { readonly quorumRttMs: number };
+  readonly timeouts?: { readonly quorumRttMs: number; readonly storeMs?: number };
   /**
    * While the node receives or applies a long entry, asks the leader whether the local tokens are current. Otherwise returns false
    * without calling `done`.

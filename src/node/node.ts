@@ -39,8 +39,10 @@ import { NodeIdentity } from './recovery/node-identity.ts';
 import { intactBoot, recover, removedBefore } from './recovery/recover.ts';
 import { CatchUp } from './replica/catch-up.ts';
 import { DateWatch } from './replica/date-watch.ts';
+import { DiskHealth } from './replica/disk-health.ts';
 import { expireWhenDue, stampForPeer } from './replica/expiry.ts';
-import { Replica, type ReplicaHooks } from './replica/replica.ts';
+import { Replica } from './replica/replica.ts';
+import type { ReplicaHooks } from './replica/replica-options.ts';
 import { Ticker } from './replica/ticker.ts';
 import { type Timing, timing } from './replica/timing.ts';
 import { formatId } from './reports/format-id.ts';
@@ -151,6 +153,7 @@ export class Node implements NodeParts {
       timeouts: this.timeouts,
       monitor: options.monitor,
       log: storage.log,
+      diskHealth: new DiskHealth(this, recovered.start.hardState.term),
       stateMachine: recovered.stateMachine,
       start: recovered.start,
       firstReadIndex: firstReadIndex(options, recovered.start),
@@ -206,7 +209,9 @@ export class Node implements NodeParts {
 
   /** Upper bound of this node's lag behind the leader; null if unknown. */
   lagMs(): number | null {
-    const { raft, stateMachine } = this.replica;
+    const { raft, stateMachine, diskHealth } = this.replica;
+    // Observers leave a node whose lag is unknown.
+    if (diskHealth.isStuck && stateMachine.applied.index < raft.lastIndex) return null;
     const now = this.options.platform.clock.monotonicMs();
     if (raft.role === 'leader') {
       const at = this.lag.confirmedAt(now, this.self, raft);
@@ -516,6 +521,8 @@ export class Node implements NodeParts {
       return;
     }
     this.disk.step();
+    this.replica.diskHealth.tick();
+    if (this.replica.stopped) return;
     if (this.peering) {
       this.timeouts.tick();
       const { raft, proposals } = this.replica;
@@ -548,6 +555,7 @@ export class Node implements NodeParts {
     if (this.recovering) this.#recoverAlone();
     if (raft.role === 'leader') {
       this.#stepMembership();
+      if (raft.ready) this.catchUp.heard(raft.commit);
       this.storedIdentity.recordProgress();
       this.features.step();
       this.cpuLimit.step();
@@ -576,6 +584,7 @@ export class Node implements NodeParts {
   #stopParts(error: QuorliteError): void {
     this.#stopError = error;
     this.#ticker.stop();
+    this.options.storage.identity.cancel?.();
     this.localTransactions.close(error);
     this.volatile?.stop(error);
     this.peering?.sender.stop();

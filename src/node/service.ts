@@ -172,6 +172,9 @@ class Service implements NodeService {
       if (code === SET_READ_ONLY.code && isFirstTry)
         done = afterVolatileSwitch(node, request, done);
       if (code === WRITE_PAGES.code) admitPages(node, request);
+      // A driver would hold the write lock while it waits for this replica.
+      if (code === STEP_CODE && node.replica.diskHealth.hungError)
+        throw node.replica.diskHealth.hungError;
       if (node.disk.isRestricting) node.disk.admit(operationBytes(request.operation));
       this.#touches?.flush(request.database);
       const { session, key } = request;

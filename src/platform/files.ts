@@ -56,6 +56,8 @@ export interface FileFolder {
   freeBytes?(): number | null;
   /** Makes creations, renames and removals durable. */
   syncFolder(): void;
+  /** Like `syncFolder`, but on another thread. Absent if the runtime has none. */
+  readonly syncFolderAsync?: FileHandle['syncAsync'] | undefined;
   /**
    * Locks the directory for this process. Throws `FileError('locked')` if another process holds the
    * lock.

@@ -243,7 +243,7 @@ export interface Raft {
    * checks, and with `requestTicks` for forwarded reads and leadership transfers.
    */
   setTimeouts(silenceTicks: number, requestTicks: number): void;
-  /** While the log's disk is stalled, the replica does not lead or campaign (rule P7). */
+  /** While the log's disk is stalled and a healthier majority exists, the replica does not lead or campaign (rule P7). */
   setStorageStalled(stalled: boolean): void;
   /** Entries [from, to], for tests, the console and the checkpoint floor. */
   entries(from: LogIndex, to: LogIndex, maxBytes: number): Entry[];

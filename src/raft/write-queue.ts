@@ -6,6 +6,9 @@ import { assert } from '../util/assert.ts';
 import type { LogIndex, Term } from '../wire/entry.ts';
 import { type Message, MessageType } from '../wire/message.ts';
 
+/** Beyond this many messages for one write, redundant ones are dropped. */
+const MAX_REPEATED = 64;
+
 interface PendingWrite {
   readonly token: number;
   /** The log is durable up to here once this write and all before it are; a later truncation lowers it. */
@@ -65,7 +68,12 @@ export class WriteQueue {
     this.#held = [];
     const newest = this.#pending[this.#pending.length - 1];
     if (newest === undefined) return held;
-    for (const message of held) newest.held.push(message);
+    for (const message of held) {
+      // A hung disk would otherwise collect one acknowledgement per heartbeat.
+      if (newest.held.length >= MAX_REPEATED && supersedes(message, newest.held.at(-1)!))
+        newest.held.pop();
+      newest.held.push(message);
+    }
     return [];
   }
 

@@ -31,6 +31,7 @@ import { compareReplicas, logicalCut } from './invariants/replicas.ts';
 import { Invariants } from './invariants/safety.ts';
 import { LivenessFailure, type RunResult } from './result.ts';
 import { Run } from './run.ts';
+import { SlowDiskDrill } from './slow-disks.ts';
 import { SlowLinkDrill } from './slow-links.ts';
 import { drawSwarm, type Swarm } from './swarm.ts';
 import { WorkloadRunner } from './workload-runner.ts';
@@ -74,7 +75,8 @@ export function swarmOf(seed: number, options: Omit<NodeRunOptions, 'engine'>): 
   if (swarm.faults.includes(clockJump.name))
     swarm.limits = { eraseMs: Number.MAX_SAFE_INTEGER, ...swarm.limits };
   // These runs have checks that a leadership transfer would fail.
-  const needsOneLeader = swarm.faults.length === 0 || swarm.slowLinks || swarm.backups;
+  const needsOneLeader =
+    swarm.faults.length === 0 || swarm.slowLinks || swarm.slowDisks || swarm.backups;
   return needsOneLeader ? { ...swarm, leaderPriorities: [] } : swarm;
 }
 
@@ -172,6 +174,8 @@ class Scenario {
     );
     if (swarm.backups) await this.#restore();
     await this.#withTimeout('not every node serves', this.#serve());
+    if (swarm.slowDisks && swarm.sync.mode === 'durable')
+      await new SlowDiskDrill(this.#cluster, load).execute();
     if (swarm.slowLinks) await new SlowLinkDrill(this.#cluster, load).execute();
     await this.#waitFor('the observer does not catch up', () => this.#observer?.isCaughtUp ?? true);
     await this.#compare();

@@ -43,6 +43,8 @@ export interface Swarm {
   readonly maxOpenDatabases: readonly number[];
   /** At the end, large values must cross links that stay slow. */
   readonly slowLinks: boolean;
+  /** At the end, writes must continue on slow disks, and beside a hung one. Only in the sync mode `durable`. */
+  readonly slowDisks: boolean;
   /** Nodes, observers and devices encrypt their disks, and change their keys at restarts. */
   readonly encryption: boolean;
   /** The nodes that have an apply thread. With `some`, those with odd ids. */
@@ -127,6 +129,7 @@ export function drawSwarm(
     database: managers.length > 0 ? databases.pick([MAIN, TENANT]) : MAIN,
     maxOpenDatabases: databases.shuffle([1, 3, 128]),
     slowLinks: random.split('slow links').chance(0.1),
+    slowDisks: random.split('slow disks').chance(0.05),
     encryption: random.split('encryption').chance(0.15),
     threads: random.split('threads').pick(['all', 'all', 'some', 'none']),
     leaderPriorities: drawPriorities(random.split('priorities')),

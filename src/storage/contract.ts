@@ -115,6 +115,10 @@ export interface LogStore {
    * Milliseconds for which the oldest unfinished append has made no progress, or 0. It detects a stalled disk (rule P7).
    */
   stalledMs(): number;
+  /** How long a sync may take, judging by the recent ones. 0 on a fast disk, and absent if syncs are not measured. */
+  readonly slowSyncMs?: number;
+  /** Called regularly. Tests the disk in the background if the log has been idle, which shows in `stalledMs` (rule P11). Only then is `done` called. */
+  probe?(done: Done): void;
   readonly bytes: number;
 }
 
@@ -122,6 +126,10 @@ export interface LogStore {
 export interface IdentityStore {
   load(): Identity | null;
   save(identity: Identity): void;
+  /** Saves without blocking. A later call of either method supersedes it. */
+  saveInBackground?(identity: Identity, failed: (error: Error) => void): void;
+  /** Abandons a background save, so that no file changes after the node has stopped. */
+  cancel?(): void;
 }
 
 export interface CheckpointMeta {

@@ -1,6 +1,7 @@
 /** File helpers: complete reads and writes, atomic replacement, and conversion of disk errors. */
 import { FileError, type FileFolder, type FileHandle } from '../platform/files.ts';
 import { type Outcome, QuorliteError } from '../util/error.ts';
+import { entriesOf, type SyncSteps } from './syncs.ts';
 
 /**
  * Writes all of `bytes`, continuing after short writes. Throws `FileError` if a write makes no
@@ -48,22 +49,25 @@ export function readWhole(folder: FileFolder, name: string, limit: number): Uint
  */
 export function replaceFile(folder: FileFolder, name: string, bytes: Uint8Array): void {
   if (folder.overwrite?.(name, bytes)) return;
-  folder.rename(writeTemporary(folder, name, bytes), name);
-  folder.syncFolder();
+  for (const target of replaceInSteps(folder, name, bytes)) target.sync();
 }
 
-/** Writes and syncs the file that is to replace `name`, and returns its name. */
-export function writeTemporary(folder: FileFolder, name: string, bytes: Uint8Array): string {
+export function* replaceInSteps(folder: FileFolder, name: string, bytes: Uint8Array): SyncSteps {
   const temp = `${name}.tmp`;
-  const handle = folder.open(temp, { create: true });
+  yield* writeSynced(folder, temp, bytes);
+  folder.rename(temp, name);
+  yield entriesOf(folder);
+}
+
+export function* writeSynced(folder: FileFolder, name: string, bytes: Uint8Array): SyncSteps {
+  const handle = folder.open(name, { create: true });
   try {
     handle.truncate(0);
     writeFully(handle, bytes, 0);
-    handle.sync();
+    yield handle;
   } finally {
     handle.close();
   }
-  return temp;
 }
 
 export function storageFailed(label: string, error: FileError, outcome: Outcome): QuorliteError {

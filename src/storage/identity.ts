@@ -7,8 +7,16 @@ import { assert } from '../util/assert.ts';
 import { type ByteReader, readCounted } from '../wire/bytes.ts';
 import type { Identity, IdentityStore } from './contract.ts';
 import { decodeEnvelope, encodeEnvelope } from './envelope.ts';
-import { corruptFile, guardFiles, readWhole, replaceFile } from './file-io.ts';
+import {
+  corruptFile,
+  guardFiles,
+  readWhole,
+  replaceFile,
+  replaceInSteps,
+  settle,
+} from './file-io.ts';
 import { IDENTITY_BYTES_MAX } from './limits.ts';
+import { SyncRunner, type SyncSteps } from './syncs.ts';
 
 export const IDENTITY_FILE = 'identity';
 /** `QLID`. */
@@ -21,15 +29,38 @@ const FORMAT_WITH_LEASE = { ...FORMAT, version: 5 };
  * vote twice (rule M6). Both methods throw `STORAGE_FAILED` on an I/O error.
  */
 export function createIdentityStore(folder: FileFolder): IdentityStore {
+  const runner = new SyncRunner();
+  let queued: Uint8Array | null = null;
+  function* saveQueued(): SyncSteps {
+    while (queued !== null) {
+      const bytes = queued;
+      queued = null;
+      yield* replaceInSteps(folder, IDENTITY_FILE, bytes);
+    }
+  }
   return {
     load: () => guardFiles(folder.label, () => loadIdentity(folder)),
-    save: (identity) =>
-      guardFiles(folder.label, () => {
-        const bytes = encodeIdentity(identity);
-        assert(bytes.length <= IDENTITY_BYTES_MAX, 'an identity is small');
-        replaceFile(folder, IDENTITY_FILE, bytes);
-      }),
+    save(identity) {
+      queued = null;
+      runner.finish();
+      guardFiles(folder.label, () => replaceFile(folder, IDENTITY_FILE, fileBytes(identity)));
+    },
+    saveInBackground(identity, failed) {
+      queued = fileBytes(identity);
+      if (runner.isRunning) return;
+      runner.run(saveQueued(), true, (error) => {
+        const failure = settle(folder.label, error, () => {});
+        if (failure !== null) failed(failure);
+      });
+    },
+    cancel: () => runner.cancel(),
   };
+}
+
+function fileBytes(identity: Identity): Uint8Array {
+  const bytes = encodeIdentity(identity);
+  assert(bytes.length <= IDENTITY_BYTES_MAX, 'an identity is small');
+  return bytes;
 }
 
 export function createMemoryIdentityStore(): IdentityStore {

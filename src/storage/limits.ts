@@ -17,10 +17,12 @@ export const LOG_SLICE_BYTES: number = 1024 * 1024;
 /** Largest batch buffer that is retained between batches. */
 export const LOG_BUFFER_KEEP_BYTES: number = 1024 * 1024;
 
-/** After a sync that takes longer than this, syncs run off the event loop (rule P7). */
+/** After a sync that takes longer than this, syncs run off the event loop (rule P10). */
 export const SLOW_SYNC_MS: number = 20;
 /** Consecutive fast syncs after which syncs run on the event loop again. */
 export const HEALTHY_SYNCS: number = 16;
+/** On a disk with longer syncs, checkpoints sync off the event loop too, and timeouts grow (rules P10, P12). */
+export const SLOW_DISK_MS: number = 100;
 
 /** Bytes that one checksum of a checkpoint file covers; also the piece of work done per slice. */
 export const CHECKPOINT_BLOCK_BYTES: number = 256 * 1024;

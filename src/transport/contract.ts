@@ -82,6 +82,8 @@ export interface Hello {
   readonly levels?: LevelRange | undefined;
   /** Its option `leaderPriority`. Absent: 0. */
   readonly leaderPriority?: number | undefined;
+  /** The duration of its disk syncs; 0 if they are fast. Absent before release 0.6. */
+  readonly diskMs?: number | undefined;
 }
 
 export interface Peer {

@@ -103,6 +103,8 @@ describe('hellos', () => {
       } as const,
       { ...HELLO, engines: [HELLO.engine, 'sqljs/3.54.1/00'] },
       { ...HELLO, leaderPriority: 7 },
+      { ...HELLO, diskMs: 0 },
+      { ...HELLO, leaderPriority: 7, diskMs: 1300 },
       { ...HELLO, cluster: 0, url: '', sync: 'durable', engine: '' } as const,
     ]) {
       const bytes = encodeHello(hello);

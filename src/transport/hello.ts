@@ -13,6 +13,7 @@ const FLAG_LARGE = 8;
 const FLAG_SERVER = 16;
 const FLAG_FLOW = 32;
 const FLAG_PRIORITY = 64;
+const FLAG_DISK = 128;
 const SYNC_MODES = ['durable', 'interval', 'os'] as const;
 
 export function encodeHello(hello: Hello): Uint8Array {
@@ -29,6 +30,7 @@ export function encodeHello(hello: Hello): Uint8Array {
       (hello.large ? FLAG_LARGE : 0) |
       (hello.server ? FLAG_SERVER : 0) |
       (hello.leaderPriority ? FLAG_PRIORITY : 0) |
+      (hello.diskMs === undefined ? 0 : FLAG_DISK) |
       (hello.flow ? FLAG_FLOW : 0),
   );
   out.u8(SYNC_MODES.indexOf(hello.sync));
@@ -47,14 +49,15 @@ export function encodeHello(hello: Hello): Uint8Array {
   out.text(hello.note ?? '');
   out.uint(hello.messageBytes ?? 0);
   // Earlier releases ignore trailing bytes.
-  const { engines = [], leaderPriority = 0 } = hello;
-  const hasEngines = engines.length > 0 || leaderPriority > 0;
+  const { engines = [], leaderPriority = 0, diskMs } = hello;
+  const hasEngines = engines.length > 0 || leaderPriority > 0 || diskMs !== undefined;
   const hasCpu = hello.cpuMs || hasEngines;
   if (hello.spareBytes !== undefined || hasCpu) out.f64(hello.spareBytes ?? Number.NaN);
   if (hasCpu) out.f64(hello.cpuMs ?? 0);
   if (hasEngines) out.uint(engines.length);
   for (const engine of engines) out.text(engine);
   if (leaderPriority > 0) out.uint(leaderPriority);
+  if (diskMs !== undefined) out.uint(diskMs);
   return out.take();
 }
 
@@ -86,6 +89,7 @@ export function decodeHello(bytes: Uint8Array): Hello {
   const cpuMs = hasCpu ? input.f64() : 0;
   const engines = hasCpu && input.remaining > 0 ? readList(input, () => input.text()) : [];
   const leaderPriority = (flags & FLAG_PRIORITY) !== 0 ? input.uint() : 0;
+  const diskMs = (flags & FLAG_DISK) !== 0 ? input.uint() : undefined;
   return {
     cluster,
     replica,
@@ -113,6 +117,7 @@ export function decodeHello(bytes: Uint8Array): Hello {
     ...(Number.isSafeInteger(spareBytes) && { spareBytes }),
     ...(Number.isSafeInteger(cpuMs) && cpuMs > 0 && { cpuMs }),
     ...(leaderPriority > 0 && { leaderPriority }),
+    ...(diskMs !== undefined && { diskMs }),
   };
 }
 

@@ -35,7 +35,8 @@ function firstSeed(isWanted: (swarm: Swarm) => boolean): number {
 /** Slow disks and links keep the number of events low. */
 function isSmall(swarm: Swarm): boolean {
   const { learners, workloads, faultsMs, syncMs, latencyMs, sync } = swarm;
-  const isPlain = learners === 0 && !swarm.backups && !swarm.slowLinks && !swarm.observer;
+  const isPlain =
+    learners === 0 && !swarm.backups && !swarm.slowLinks && !swarm.slowDisks && !swarm.observer;
   const isSlow = sync.mode === 'durable' && syncMs[1] >= 30 && latencyMs[1] >= 10;
   return isPlain && isSlow && workloads.length === 1 && faultsMs < 6500;
 }

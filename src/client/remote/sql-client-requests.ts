@@ -26,7 +26,7 @@ import {
 } from './retry-policy.ts';
 import type { ClientClock } from './runtime.ts';
 import type { WriteKey } from './sql-client-key.ts';
-import { AttemptTimer } from './sql-client-timer.ts';
+import { AttemptTimer, optionalController } from './sql-client-timer.ts';
 import { holderChanged, type IssuedToken, lacksRight, TokenSource } from './token-source.ts';
 import { webClock } from './web-clock.ts';
 
@@ -52,6 +52,9 @@ const DECIDED =
 /** A transfer that has started over this often would never finish. */
 const MAX_SETBACKS = 3;
 
+/** A node that has not responded to a call is tested after `afterMs`. It is left if another responds `leadMs` sooner. */
+const SILENCE = { afterMs: 1500, leadMs: 1500 } as const;
+
 /** The timeout of a call, across its attempts. */
 interface CallTime {
   deadline: number;
@@ -59,6 +62,8 @@ interface CallTime {
   setbacks: number;
   /** The latest attempt lost its connection during a transfer. */
   isCut?: boolean;
+  /** How often it has left a silent node. */
+  moves: number;
 }
 
 export class HttpExchange {
@@ -70,6 +75,8 @@ export class HttpExchange {
   readonly #token: string | TokenSource | undefined;
   /** Position of the URL to try first. */
   #first = 0;
+  /** The running tests for silence, by position of the URL. */
+  readonly #tests: (Promise<boolean> | undefined)[] = [];
 
   constructor(options: HttpOptions) {
     const { token } = options;
@@ -102,7 +109,7 @@ export class HttpExchange {
     const { signal, timeoutMs } = call.limits;
     if (this.closed) throw clientClosed('not-applied');
     if (signal?.aborted) throw aborted(signal, 'not-applied');
-    const time: CallTime = { deadline: performance.now() + timeoutMs, setbacks: 0 };
+    const time: CallTime = { deadline: performance.now() + timeoutMs, setbacks: 0, moves: 0 };
     const retry: RetryState = { isWrite: call.key !== null, repeatable: true, patient: true };
     const source = this.#token;
     let holder: string | undefined;
@@ -147,6 +154,35 @@ export class HttpExchange {
     }
   }
 
+  /** Ends the attempt if its node is frozen, as by a hung disk, while the next one runs. Returns a cancel function. */
+  #watchSilence(urlIndex: number, time: CallTime, attempt: AttemptTimer): (() => void) | undefined {
+    if (time.moves >= this.#options.urls.length - 1) return undefined;
+    let isWaiting = true;
+    const timer = setInterval(async () => {
+      if (!(await this.#isSilent(urlIndex)) || !isWaiting) return;
+      isWaiting = false;
+      time.moves++;
+      attempt.stop(new Error('the node does not respond'));
+    }, SILENCE.afterMs);
+    return () => {
+      isWaiting = false;
+      clearInterval(timer);
+    };
+  }
+
+  /** Concurrent calls share one test. */
+  #isSilent(urlIndex: number): Promise<boolean> {
+    const { urls, fetch: send = globalThis.fetch } = this.#options;
+    this.#tests[urlIndex] ??= respondsLater(
+      send,
+      urls[urlIndex]!,
+      urls[(urlIndex + 1) % urls.length]!,
+    ).finally(() => {
+      this.#tests[urlIndex] = undefined;
+    });
+    return this.#tests[urlIndex];
+  }
+
   async #attempt(
     { path, body, limits, key }: HttpCall,
     token: string | undefined,
@@ -182,6 +218,7 @@ export class HttpExchange {
     };
     const timer = new AttemptTimer(limits, time, poll);
     const url = this.#options.urls[urlIndex]!;
+    const unwatch = uploadsUntil ? undefined : this.#watchSilence(urlIndex, time, timer);
     let response: Response;
     let text: string;
     try {
@@ -189,6 +226,7 @@ export class HttpExchange {
       const init = { method, headers, body: sent, ...timer.init };
       response = await timer.race(callFetch(send, url + path, init, outcome));
       uploadsUntil = 0;
+      unwatch?.();
       // After a refusal, only the next attempt's upload may restart the timeout again.
       if (!response.ok && hasProgressed) time.setbacks += MAX_SETBACKS - 1;
       text = await timer.race(response.ok ? responseText(response, progressed) : response.text());
@@ -203,6 +241,7 @@ export class HttpExchange {
         new QuorliteError('NO_QUORUM', `${url}: ${describe(cause)}`, { outcome, cause })
       );
     } finally {
+      unwatch?.();
       timer.finish();
     }
     time.isCut = false;
@@ -218,6 +257,29 @@ export class HttpExchange {
     }
     const { code, detail, hint } = await explainResponse(response, url);
     throw new QuorliteError(code, detail, { hint, outcome: 'unknown' });
+  }
+}
+
+/** Whether `other` responds, and `url` still has not after `SILENCE.leadMs`. A slow link delays both. */
+async function respondsLater(send: typeof fetch, url: string, other: string): Promise<boolean> {
+  const requests = optionalController();
+  const ping = async (node: string): Promise<unknown> =>
+    (await send(`${node}/livez`, requests && { signal: requests.signal })).text();
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const wait = (): Promise<void> =>
+    new Promise((resolve) => {
+      clearTimeout(timer);
+      timer = setTimeout(resolve, SILENCE.leadMs);
+    });
+  try {
+    const own = ping(url).then(() => false);
+    const isOtherFirst = await Promise.race([own, ping(other).then(() => true), wait()]);
+    return isOtherFirst === true && (await Promise.race([own, wait().then(() => true)]));
+  } catch {
+    return false;
+  } finally {
+    clearTimeout(timer);
+    requests?.abort();
   }
 }
 

@@ -27,8 +27,8 @@ export class AttemptTimer {
       this.#interrupt = reject;
     });
     this.#interrupted.catch(() => {});
-    if (signal?.aborted) this.#stop(signal.reason);
-    else this.#unlink = signal && onAbort(signal, () => this.#stop(signal.reason));
+    if (signal?.aborted) this.stop(signal.reason);
+    else this.#unlink = signal && onAbort(signal, () => this.stop(signal.reason));
     const leftMs = Math.max(1, Math.ceil(time.deadline - performance.now()));
     const everyMs = waitForLongWrites ? timeoutMs / POLLS : leftMs;
     this.#timer = setInterval(() => {
@@ -38,7 +38,7 @@ export class AttemptTimer {
         poll(this.#polls?.signal).catch(() => {});
       } else {
         this.isExpired = true;
-        this.#stop(new Error('the deadline has passed'));
+        this.stop(new Error('the deadline has passed'));
       }
     }, everyMs);
   }
@@ -59,12 +59,12 @@ export class AttemptTimer {
     this.#polls?.abort();
   }
 
-  #stop(reason: unknown): void {
+  stop(reason: unknown): void {
     this.#interrupt(reason);
     this.#request?.abort(reason);
   }
 }
 
-function optionalController(): AbortController | undefined {
+export function optionalController(): AbortController | undefined {
   return typeof AbortController === 'function' ? new AbortController() : undefined;
 }

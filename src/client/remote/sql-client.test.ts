@@ -42,6 +42,18 @@ test('a truncated response is retried, and its write is applied once', async () 
   expect(posts).toBe(6);
 });
 
+test('a write leaves a node that has frozen, and is applied once', async () => {
+  const frozen = `${node.url}/frozen`;
+  const db = connectSql([frozen, node.url], {
+    async fetch(url, init) {
+      const response = await fetch(String(url).replace(frozen, node.url), init);
+      return String(url).startsWith(frozen) ? new Promise(() => {}) : response;
+    },
+  });
+  await db.execute('INSERT INTO t VALUES (2)', [], { timeoutMs: 20_000 });
+  expect(await db.queryColumn('SELECT v FROM t WHERE v = 2')).toEqual([2]);
+}, 30_000);
+
 test.each([
   ['an unset variable', undefined],
   ['a binding', { idFromName() {} }],

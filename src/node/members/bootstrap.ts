@@ -182,7 +182,9 @@ export class Bootstrap {
    */
   promise(promised: Promised): boolean {
     const identity = this.#node.identity;
-    return this.#node.storedIdentity.save({ ...identity, promise: JSON.stringify(promised) });
+    const promise = JSON.stringify(promised);
+    // On a slow disk, only the response to a repeated request is in time.
+    return identity.promise === promise || this.#node.storedIdentity.save({ ...identity, promise });
   }
 }
 

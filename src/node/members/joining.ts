@@ -67,7 +67,7 @@ interface JoiningNode {
   readonly self: ReplicaId;
   readonly replica: Pick<
     Replica,
-    'fail' | 'raft' | 'restart' | 'start' | 'stateMachine' | 'withRaft'
+    'diskHealth' | 'fail' | 'raft' | 'restart' | 'start' | 'stateMachine' | 'withRaft'
   >;
   readonly peers: Pick<PeerDirectory, 'all' | 'connected'>;
   readonly disk: Pick<DiskGuard, 'advertised'>;

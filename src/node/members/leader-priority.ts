@@ -25,7 +25,10 @@ const FORGET_ELECTIONS = 2 * HEALTHY_ELECTIONS * 2 ** MAX_DOUBLINGS;
 interface PriorityNode {
   readonly options: Pick<PartOptions, 'leaderPriority' | 'limits' | 'logger'>;
   readonly timing: Timing;
-  readonly replica: Pick<Replica, 'areWritesDelayed' | 'proposals' | 'raft' | 'withRaft'>;
+  readonly replica: Pick<
+    Replica,
+    'areWritesDelayed' | 'diskHealth' | 'proposals' | 'raft' | 'withRaft'
+  >;
   readonly peers: Pick<PeerDirectory, 'connected'>;
   readonly lag: LagMeter;
   readonly timeouts: LinkTimeouts;
@@ -85,6 +88,7 @@ export class LeaderPriority {
   #isHealthy({ replica, learner, recovering, state }: ProgressView): boolean {
     const { lag, disk, timeouts } = this.#node;
     if (learner || recovering || state !== 'replicate' || disk.isFullAt(replica)) return false;
+    if (this.#node.replica.diskHealth.isWorseAt(replica)) return false;
     return (lag.peerSilence(this.#node.now(), replica) ?? Infinity) < timeouts.requestMs;
   }
 

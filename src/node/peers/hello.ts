@@ -41,7 +41,7 @@ interface HelloNode {
     | 'wakeMs'
   >;
   readonly self: ReplicaId;
-  readonly replica: Pick<Replica, 'raft' | 'stateMachine'>;
+  readonly replica: Pick<Replica, 'diskHealth' | 'raft' | 'stateMachine'>;
   readonly disk: Pick<DiskGuard, 'advertised'>;
   readonly identity: Identity;
   readonly pristine: boolean;
@@ -75,6 +75,7 @@ export function ownHello(node: HelloNode): Hello {
     levels: ownLevels(node),
     note: ownNote(node),
     spareBytes: node.disk.advertised,
+    diskMs: node.replica.diskHealth.advertisedMs,
   };
 }
 

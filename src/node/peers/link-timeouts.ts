@@ -4,6 +4,7 @@ import type { Raft } from '../../raft/contract.ts';
 import { quorumValue } from '../../raft/quorum.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import type { PartOptions } from '../part-options.ts';
+import type { DiskHealth } from '../replica/disk-health.ts';
 import type { Timing } from '../replica/timing.ts';
 import type { LagMeter } from './lag.ts';
 import type { PeerDirectory } from './peer-directory.ts';
@@ -22,7 +23,11 @@ export interface LinkedNode {
   readonly options: Pick<PartOptions, 'node' | 'transport'>;
   readonly timing: Timing;
   readonly self: ReplicaId;
-  readonly replica: { readonly raft: Raft; readonly slowLink: string };
+  readonly replica: {
+    readonly raft: Raft;
+    readonly slowLink: string;
+    readonly diskHealth: DiskHealth;
+  };
   readonly peers: PeerDirectory;
   readonly lag: LagMeter;
   readonly timeouts: LinkTimeouts;
@@ -39,6 +44,12 @@ export class LinkTimeouts {
   constructor(node: LinkedNode) {
     this.#node = node;
     this.requestMs = node.timing.electionMs;
+  }
+
+  /** How long an entry may wait for slow disks: for the running sync, and then for its own (rule P12). */
+  get storeMs(): number {
+    const { diskHealth } = this.#node.replica;
+    return diskHealth.isStuck || diskHealth.mustYield ? 0 : 2 * diskHealth.quorumSyncMs;
   }
 
   get requestTicks(): number {
@@ -60,7 +71,7 @@ export class LinkTimeouts {
     const { replica, timing } = this.#node;
     const { voters, outgoing } = replica.raft.membership;
     const farthestMs = Math.max(0, ...[...voters, ...outgoing].map((id) => this.rttMs(id)));
-    this.requestMs = Math.max(timing.electionMs, REQUEST_ROUND_TRIPS * farthestMs);
+    this.requestMs = Math.max(timing.electionMs, REQUEST_ROUND_TRIPS * farthestMs + this.storeMs);
     this.quorumRttMs = this.#nearestQuorumMs();
     this.adjust(replica.raft, replica.raft.leader);
   }

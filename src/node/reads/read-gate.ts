@@ -606,6 +606,12 @@ export class ReadGate {
     this.#deps.threads?.close();
   }
 
+  /** Fails the reads that wait for an entry to be applied here, and do not run on another node. */
+  failUnapplied(error: QuorliteError): void {
+    for (const waiting of [...this.#waiting])
+      if (waiting.withdraw && !waiting.recall) this.#settle(waiting, error);
+  }
+
   /** Fails all reads that are not yet admitted. */
   answerAll(error: QuorliteError): void {
     for (const waiting of [...this.#waiting]) this.#settle(waiting, error);

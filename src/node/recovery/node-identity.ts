@@ -58,6 +58,11 @@ export class NodeIdentity {
     if (this.#disk.isCritical) return;
     const { members } = this.#replica.raft.membership;
     const peers = this.#peers.memory(new Set(members.map(({ replica }) => replica)));
-    this.save({ ...this.#identity, peers });
+    const identity = { ...this.#identity, peers };
+    const replica = this.#replica;
+    if (this.#store.saveInBackground && replica.diskHealth.isSlow && !replica.stopped) {
+      this.#identity = identity;
+      this.#store.saveInBackground(identity, (error) => replica.fail(error));
+    } else if (!replica.diskHealth.hungError) this.save(identity);
   }
 }

@@ -7,14 +7,12 @@
  * same iteration.
  */
 
-import type { NodeLimits } from '../../config/limits.ts';
-import { measuredClock, type Platform } from '../../platform/contract.ts';
+import { measuredClock } from '../../platform/contract.ts';
 import type { Effects, Raft, RaftStart, SoftState, StorageWrite } from '../../raft/contract.ts';
 import { createRaft } from '../../raft/raft.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import { checkHistory } from '../../state-machine/move/guards.ts';
 import { needsOwnEntry } from '../../state-machine/validation/own-entry.ts';
-import type { LogStore } from '../../storage/contract.ts';
 import type { NodeTracing } from '../../tracing/contract.ts';
 import { assert } from '../../util/assert.ts';
 import { QuorliteError } from '../../util/error.ts';
@@ -33,70 +31,25 @@ import {
 import type { Membership } from '../../wire/membership.ts';
 import type { Message } from '../../wire/message.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
-import type { NodeService } from '../contract.ts';
 import { machineOf } from '../in-database.ts';
-import type { Probes } from '../metrics/monitor.ts';
 import { VoterDates } from '../peers/voter-dates.ts';
-import { ReadLeases, type ReadLeasesOptions } from '../read-leases/read-leases.ts';
+import { ReadLeases } from '../read-leases/read-leases.ts';
 import { ReadGate } from '../reads/read-gate.ts';
 import { ReadPacing } from '../reads/read-pacing.ts';
-import type { ThreadPool } from '../reads/thread-pool.ts';
 import { runSliced } from '../run-sliced.ts';
 import { lockRecords } from '../transactions/lock-records.ts';
-import type { WriteName } from '../writes/pending-write.ts';
 import { Proposals } from '../writes/proposals.ts';
-import type { ProposalsOptions } from '../writes/proposals-options.ts';
 import { IdleTime, newStamper } from '../writes/timestamps.ts';
 import { ApplyQueue } from './apply-queue.ts';
 import { ApplyWaiters } from './apply-waiters.ts';
 import { CachedClock } from './cached-clock.ts';
+import type { DiskHealth } from './disk-health.ts';
 import { ElectionHold } from './election-hold.ts';
 import { Pacer } from './pacer.ts';
-import type { Timing } from './timing.ts';
+import type { ReplicaOptions } from './replica-options.ts';
 
 /** The most unapplied entries that are searched for each read of a round. */
 const SKIPPED_ENTRIES = 256;
-
-export interface ReplicaOptions {
-  readonly platform: Platform;
-  readonly limits: NodeLimits;
-  readonly timing: Timing;
-  readonly timeouts: ProposalsOptions['timeouts'];
-  readonly monitor?: Probes | undefined;
-  readonly log: LogStore;
-  readonly stateMachine: StateMachine;
-  readonly start: RaftStart;
-  /** No read is served before this index is applied. */
-  readonly firstReadIndex: number;
-  /** Threads for long reads, if the runtime has any. The replica closes them. */
-  readonly threads?: ThreadPool | undefined;
-  readonly leases: Pick<ReadLeasesOptions, 'mayHold' | 'storedMs' | 'store'>;
-  readonly hooks: ReplicaHooks;
-}
-
-/** Callbacks from the replica to its node. */
-export interface ReplicaHooks
-  extends Required<Pick<ProposalsOptions, 'forward' | 'openGate' | 'takeLocally' | 'preloads'>> {
-  send(message: Message): void;
-  lagMs(): number | null;
-  /** See `TransferWatch`. */
-  slowLink(): string;
-  isBehind(): boolean;
-  /** The cluster id as clients see it. */
-  history(): string;
-  /** The leader, if it can run this follower's reads. */
-  leaderReads(): Pick<NodeService, 'query' | 'stream'> | null;
-  /** The callers of these forwarded writes have stopped waiting. */
-  abandoned(writes: readonly WriteName[]): void;
-  roleChanged(state: SoftState): void;
-  membershipChanged(membership: Membership, index: LogIndex): void;
-  applied(index: LogIndex): void;
-  snapshotWanted(to: ReplicaId, index: LogIndex): void;
-  removed(index: LogIndex): void;
-  recovered(): void;
-  /** The replica has stopped because of an error. */
-  failed(error: Error): void;
-}
 
 export class Replica {
   raft: Raft;
@@ -107,6 +60,7 @@ export class Replica {
   readonly applyWaiters: ApplyWaiters;
   readonly clock: CachedClock;
   readonly dates: VoterDates;
+  readonly diskHealth: DiskHealth;
   /** Number of incoming messages that were dropped because of `maxInboxBytes`. */
   droppedMessages = 0;
   readonly #options: ReplicaOptions;
@@ -139,6 +93,7 @@ export class Replica {
 
   constructor(options: ReplicaOptions) {
     this.#options = options;
+    this.diskHealth = options.diskHealth;
     this.#trace = options.monitor?.tracing?.mark;
     const { platform, limits, timing, hooks } = options;
     const wake = this.wake.bind(this);
@@ -194,6 +149,7 @@ export class Replica {
       long: {
         isRunning: () => this.areWritesDelayed,
         isStalled: () => this.isBehindLongEntry,
+        isDiskStuck: () => this.diskHealth.isStuck,
         answeredEarly: (index) => this.reads.saw(index),
         abandoned: hooks.abandoned,
       },
@@ -274,8 +230,8 @@ export class Replica {
   // kind that turns out to take long (`isApplyStalled`). Three flags combine them, each for one decision:
   //
   // - `isBusyLocally`: either cause. Should the leader tell its followers to be patient?
-  // - `isBehindLongEntry`: a stalled apply, or an entry that is slow to arrive. Should a read go to the leader?
-  // - `areWritesDelayed`: either cause, here or on the leader, or a slow link. Should a write outlast its timeout?
+  // - `isBehindLongEntry`: a stalled apply, or an entry that is slow to arrive or to be stored. Should a read go to the leader?
+  // - `areWritesDelayed`: either cause, here or on the leader, or slow links or disks. Should a write outlast its timeout?
   //
   // `areElectionsSuspended` is independent of them: it follows the `slow` flag of a committed command.
 
@@ -294,9 +250,9 @@ export class Replica {
     return this.isExecutingLongWrite || this.isApplyStalled;
   }
 
-  /** Whether a committed entry takes long to apply or to arrive, so that requests should not wait for it. */
+  /** Whether a committed entry takes long to arrive, to be stored or to apply, so that requests should not wait for it. */
   get isBehindLongEntry(): boolean {
-    return this.isApplyStalled || this.#options.hooks.isBehind();
+    return this.isApplyStalled || this.#options.hooks.isBehind() || this.diskHealth.isStuck;
   }
 
   /** Describes the slow link that requests are waiting for, or is ''. */
@@ -304,8 +260,9 @@ export class Replica {
     return this.raft.leader === 0 ? '' : this.#options.hooks.slowLink();
   }
 
-  /** Whether writes are held up by a long write or a slow link, here or on the leader, and not by an unavailable cluster. */
+  /** Whether writes are held up by a long write, a slow link or slow disks, here or on the leader, and not by an unavailable cluster. */
   get areWritesDelayed(): boolean {
+    if (this.diskHealth.delaysWrites) return true;
     if (this.raft.leader === 0) return false;
     if (this.isBusyLocally || this.slowLink !== '') return true;
     return this.clock.now() - this.#longWriteAt < this.#options.timing.electionMs;
@@ -414,16 +371,16 @@ export class Replica {
   }
 
   #deliverTicks(): void {
-    const { log, timing } = this.#options;
+    const { mustYield, awaitsVotes, hungError } = this.diskHealth;
     const ticks = this.#ticks;
     this.#ticks = 0;
-    // A leader with a stalled disk steps down (rule P7).
-    this.raft.setStorageStalled(log.stalledMs() > timing.diskMs);
-    const isSuspended = this.areElectionsSuspended && this.raft.role !== 'leader';
+    this.raft.setStorageStalled(mustYield);
+    const isSuspended = (this.areElectionsSuspended || awaitsVotes) && this.raft.role !== 'leader';
     if (!isSuspended) for (let i = 0; i < ticks; i++) this.raft.tick();
     const leaderKnown = this.raft.leader !== 0;
     this.proposals.expire(leaderKnown, this.slowLink);
     this.reads.expire(leaderKnown, this.slowLink);
+    if (hungError) this.reads.failUnapplied(hungError);
   }
 
   /** Executes effects and applies entries until nothing is left, or the time slice for applying is used up. */

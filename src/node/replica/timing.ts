@@ -14,8 +14,6 @@ export interface Timing {
   readonly heartbeatTicks: number;
   readonly electionTicks: number;
   readonly electionMs: number;
-  /** A leader whose disk is stalled for this long steps down (rule P7). */
-  readonly diskMs: number;
   /** How long a slow command may suspend elections after its commit (rule T6). */
   readonly slowMaxMs: number;
 }
@@ -34,7 +32,6 @@ export function timing(config: {
     heartbeatTicks: TICKS_PER_HEARTBEAT,
     electionTicks: Math.max(TICKS_PER_HEARTBEAT * 2, Math.round(config.electionMs / tickMs)),
     electionMs: config.electionMs,
-    diskMs: config.electionMs,
     slowMaxMs: 60_000,
   };
 }

@@ -13,7 +13,7 @@ import type { VolatilePart } from '../volatile/contract.ts';
 /** What `notReadyReason` needs from its node. */
 interface NotReadyNode {
   readonly self: ReplicaId;
-  readonly replica: Pick<Replica, 'raft' | 'replay' | 'stateMachine'>;
+  readonly replica: Pick<Replica, 'diskHealth' | 'raft' | 'replay' | 'stateMachine'>;
   readonly peers: Pick<PeerDirectory, 'byNode'>;
   readonly disk: Pick<DiskGuard, 'isPaused' | 'problem'>;
   readonly catchUp: CatchUp;
@@ -30,7 +30,8 @@ export function notReadyReason(node: NotReadyNode, refusal: string): string {
   if (node.failure) return `stopped: ${node.failure.message}`;
   if (node.removedAt !== null) return 'this node was removed from the cluster';
   if (node.disk.isPaused) return node.disk.problem;
-  const { replay, stateMachine, raft } = node.replica;
+  const { replay, stateMachine, raft, diskHealth } = node.replica;
+  if (diskHealth.hungError) return diskHealth.hungError.message;
   if (replay !== null) return `replaying the log: ${replay.applied} of ${replay.entries} entries`;
   const missing = node.pristine
     ? node.joining.waiting()

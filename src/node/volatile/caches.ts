@@ -66,6 +66,7 @@ interface CachesNode {
   readonly replica: Pick<
     Replica,
     | 'applyWaiters'
+    | 'diskHealth'
     | 'fail'
     | 'leases'
     | 'raft'

@@ -43,7 +43,15 @@ interface GroupNode {
   readonly self: ReplicaId;
   readonly replica: Pick<
     Replica,
-    'applyWaiters' | 'fail' | 'leases' | 'raft' | 'reads' | 'slowLink' | 'start' | 'stateMachine'
+    | 'applyWaiters'
+    | 'diskHealth'
+    | 'fail'
+    | 'leases'
+    | 'raft'
+    | 'reads'
+    | 'slowLink'
+    | 'start'
+    | 'stateMachine'
   >;
   readonly peers: PeerDirectory;
   readonly lag: LagMeter;

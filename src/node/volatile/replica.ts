@@ -61,7 +61,10 @@ interface VolatileReplicaNode {
   readonly options: Pick<PartOptions, 'limits' | 'node' | 'platform' | 'readLeases' | 'transport'>;
   readonly timing: Timing;
   readonly self: ReplicaId;
-  readonly replica: Pick<Replica, 'fail' | 'raft' | 'slowLink' | 'start' | 'stateMachine'>;
+  readonly replica: Pick<
+    Replica,
+    'diskHealth' | 'fail' | 'raft' | 'slowLink' | 'start' | 'stateMachine'
+  >;
   readonly peers: PeerDirectory;
   readonly lag: LagMeter;
   readonly timeouts: LinkTimeouts;

@@ -15,7 +15,11 @@ const MAX_DOUBLINGS = 5;
 
 export interface ForwardingOptions {
   /** See `LinkTimeouts`. */
-  readonly timeouts: { readonly requestMs: number; readonly quorumRttMs: number };
+  readonly timeouts: {
+    readonly requestMs: number;
+    readonly quorumRttMs: number;
+    readonly storeMs?: number;
+  };
   readonly clock: { now(): number };
   /** Sends commands to the leader. Returns false if there is no connection, or its buffer is full. */
   forward(

@@ -123,6 +123,7 @@ export class NodeSession {
     const operation: WriteRequest = {
       operation: (out) => writeOperation(out, { op: 'openSession', session }),
       timeoutMs: limits.requestTimeoutMs,
+      waitForLongWrites: true,
     };
     try {
       this.#node.replica.proposals.submit(operation, NO_SESSION, (outcome) => {

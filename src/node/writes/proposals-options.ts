@@ -40,6 +40,8 @@ export interface ProposalsOptions extends ForwardingOptions {
     isRunning(): boolean;
     /** Whether this node is held up by the entry that it is applying or receiving. */
     isStalled(): boolean;
+    /** Whether the reason is a disk that may never respond (rule P13). */
+    isDiskStuck?(): boolean;
     /** A caller gets an outcome before this node has applied its entry. */
     answeredEarly(index: LogIndex): void;
     /** Reports forwarded writes whose callers have stopped waiting to the leader. */

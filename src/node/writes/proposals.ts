@@ -68,7 +68,7 @@ import { type RoundTarget, type WriteQueue, WriteQueues } from './write-queues.t
 
 /** With this many rounds in flight, new writes accumulate in the next batch (group commit). */
 const MAX_BATCHES_IN_FLIGHT = 4;
-/** A distant quorum gets one more round per `ms` of its round trip, or writes would wait for two round trips. */
+/** A distant or slow quorum gets one more round per `ms` of its round trip, or writes would wait for two round trips. */
 const EXTRA_BATCHES = { ms: 2, max: 124 };
 
 type Done = (outcome: CommandOutcome) => void;
@@ -137,7 +137,8 @@ export class Proposals {
   }
 
   get #maxInFlight(): number {
-    const extra = Math.floor(this.#options.timeouts.quorumRttMs / EXTRA_BATCHES.ms);
+    const { quorumRttMs, storeMs = 0 } = this.#options.timeouts;
+    const extra = Math.floor((quorumRttMs + storeMs) / EXTRA_BATCHES.ms);
     return MAX_BATCHES_IN_FLIGHT + Math.min(extra, EXTRA_BATCHES.max);
   }
 
@@ -501,8 +502,8 @@ export class Proposals {
     if (!write) return;
     if (outcome.ok || outcome.index > 0) {
       write.held = outcome;
-      this.#options.whenApplied(outcome.index, () => this.answer(write, outcome));
       this.#answerEarly(write, false);
+      if (write.done) this.#options.whenApplied(outcome.index, () => this.answer(write, outcome));
       return;
     }
     // This attempt failed, but an earlier one may still take effect.
@@ -515,8 +516,8 @@ export class Proposals {
 
   /**
    * Completes a write whose entry is stuck after a long one on this follower. A SQL write does so only instead of
-   * timing out. The others, such as lease renewals, must continue. A transaction step never waits, because it may hold
-   * the write lock.
+   * timing out, or if the disk is stuck. The others, such as lease renewals, must continue. A transaction step never
+   * waits, because it may hold the write lock.
    */
   #answerEarly(write: PendingWrite, isDue: boolean): void {
     const { long } = this.#options;
@@ -524,7 +525,7 @@ export class Proposals {
     const mayBeStep = write.held.ok && write.held.result.type === 'statements';
     if (!long.isStalled() && !(mayBeStep && bodyOf(write)[0] === STEP_CODE)) return;
     const code = bodyOf(write)[0]!;
-    if (!isDue && (runsSql(code) || code === COMMIT_CODE)) return;
+    if (!isDue && !long.isDiskStuck?.() && (runsSql(code) || code === COMMIT_CODE)) return;
     long.answeredEarly(write.held.index);
     this.answer(write, write.held);
   }

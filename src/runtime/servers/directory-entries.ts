@@ -1,6 +1,7 @@
 /** Renames, removes and syncs directory entries, with the precautions that Windows needs. */
 import {
   closeSync,
+  fsync,
   fsyncSync,
   lstatSync,
   openSync,
@@ -87,6 +88,18 @@ export function syncDirectory(path: string): void {
     } finally {
       closeSync(fd);
     }
+  } catch (error) {
+    if (process.platform !== 'win32' || isDiskFailure(error)) throw error;
+  }
+}
+
+/** Like `syncDirectory`, but the sync runs on another thread. */
+export async function syncDirectoryAsync(path: string): Promise<void> {
+  try {
+    const fd = openSync(path, DIRECTORY_SYNC_MODE);
+    const error = await new Promise((resolve) => fsync(fd, resolve));
+    closeSync(fd);
+    if (error) throw error;
   } catch (error) {
     if (process.platform !== 'win32' || isDiskFailure(error)) throw error;
   }

@@ -25,7 +25,13 @@ import {
 } from '../../platform/files.ts';
 import { encryptionOf } from '../../storage/encryption/detect.ts';
 import { trackClosing } from './closing.ts';
-import { codeOf, removeEntry, renameEntry, syncDirectory } from './directory-entries.ts';
+import {
+  codeOf,
+  removeEntry,
+  renameEntry,
+  syncDirectory,
+  syncDirectoryAsync,
+} from './directory-entries.ts';
 import { type FolderLock, LOCK_FILE, lockFolder } from './lock.ts';
 import { diskSpace } from './system.ts';
 
@@ -168,6 +174,13 @@ class NodeFolder implements FileFolder {
 
   syncFolder(): void {
     if (!this.isScratch) guard(this.label, () => syncDirectory(this.label));
+  }
+
+  syncFolderAsync(done: (error: FileError | null) => void): void {
+    syncDirectoryAsync(this.label).then(
+      () => done(null),
+      (error) => done(fileError(this.label, error)),
+    );
   }
 
   lock(): void {

@@ -18,6 +18,7 @@ import { createIdentityStore } from '../../storage/identity.ts';
 import { CHECKPOINT_START_BYTES, LOG_FIRST_SEGMENT_BYTES } from '../../storage/limits.ts';
 import { createMemoryFolder } from '../../storage/memory-folder.ts';
 import { openFileBacking, removeFileBacking } from '../../storage/page-backing/file.ts';
+import { isSlowDisk } from '../../storage/syncs.ts';
 import { speedUpCrc32c } from '../../util/crc32c.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { useNativeUtf8 } from '../../wire/bytes.ts';
@@ -109,12 +110,14 @@ function storageIn(options: StorageOptions): OpenStorage {
   // A killed process leaves its scratch files and its unfinished restore behind.
   if (!inMemory) removeEntry(join(raw.label, RESTORING));
   for (const name of folder.list()) if (isScratchFile(name)) removeFileBacking(folder, name);
+  const log = logIn(folder, options);
   return {
     folder,
     identity: createIdentityStore(folder),
-    log: logIn(folder, options),
+    log,
     snapshots: createSnapshotStore({
       folder,
+      isSlow: () => isSlowDisk(log),
       checkBytes: checksPages ? CHECKPOINT_START_BYTES : undefined,
     }),
     sync: resolved.sync,

@@ -151,6 +151,18 @@ function processFolder(
     rename: (from, to) => run(() => inner.rename(from, to)),
     remove: (name) => run(() => inner.remove(name)),
     syncFolder: () => block(() => inner.syncFolder()),
+    syncFolderAsync(done) {
+      incarnation.at(incarnation.now + Math.max(1, syncMicros()), 'io', () => {
+        let failure: FileError | null = null;
+        try {
+          run(() => inner.syncFolder());
+        } catch (error) {
+          if (!(error instanceof FileError)) throw error;
+          failure = error;
+        }
+        done(failure);
+      });
+    },
     lock: () => run(() => inner.lock()),
     unlock() {
       if (incarnation.alive) inner.unlock();

@@ -12,6 +12,7 @@ import type { SyncMode } from '../../storage/contract.ts';
 import { createFileLogStore } from '../../storage/file-log/file-log.ts';
 import { createIdentityStore } from '../../storage/identity.ts';
 import { openFileBacking } from '../../storage/page-backing/file.ts';
+import { isSlowDisk } from '../../storage/syncs.ts';
 import type { Transport } from '../../transport/contract.ts';
 import { transportLimits } from '../../transport/limits.ts';
 import { createLinkTransport } from '../../transport/link-transport.ts';
@@ -76,6 +77,7 @@ export function openVirtualNode(runtime: VirtualRuntime, given: VirtualNodeOptio
   const folder = runtime.folder(DATA_FOLDER);
   folder.lock();
   const link = openVirtualTransport(runtime, node, logger, given.secret);
+  const log = createFileLogStore({ folder, sync, clock, timers, entropy, segmentBytes });
   return openInspectedNode({
     node,
     url: urlOf(node),
@@ -93,8 +95,8 @@ export function openVirtualNode(runtime: VirtualRuntime, given: VirtualNodeOptio
     transport: given.transport?.(link) ?? link,
     storage: {
       identity: createIdentityStore(folder),
-      log: createFileLogStore({ folder, sync, clock, timers, entropy, segmentBytes }),
-      snapshots: createSnapshotStore({ folder }),
+      log,
+      snapshots: createSnapshotStore({ folder, isSlow: () => isSlowDisk(log) }),
       sync,
       folder,
       openPages: () => openFileBacking(folder),

@@ -1,5 +1,5 @@
 /**
- * Disk faults that lose no data: I/O errors, a full disk, short reads and writes, and hanging
+ * Disk faults that lose no data: I/O errors, a full disk, short reads and writes, and slow or hanging
  * syncs.
  */
 import type { FaultPlan } from '../../storage/faulty-folder.ts';
@@ -86,6 +86,7 @@ const shortIo: Fault = {
 const hang: Fault = {
   name: 'disk-hang',
   async inject(context) {
+    if (context.random.chance(0.3)) return slowDown(context);
     const { name, process } = await context.pickVictim();
     const ms = context.random.between(10, 5 * context.cluster.swarm.electionMs);
     context.log(`the disk of ${name} hangs for ${ms} ms`);
@@ -94,5 +95,25 @@ const hang: Fault = {
     return true;
   },
 };
+
+/** Slows all disks down, so that their syncs leave the event loop. One of them may then hang while its node keeps running. */
+async function slowDown(context: FaultContext): Promise<boolean> {
+  const { random, cluster } = context;
+  const { run, swarm, machines } = cluster;
+  const syncMs = random.pick([120, 120, 1.3 * swarm.electionMs]);
+  context.log(`all disks take up to ${syncMs} ms per sync`);
+  for (const { process } of machines) process.disk.syncMs = [syncMs / 2, syncMs];
+  await context.waitRandom();
+  const { name, process } = await context.pickVictim();
+  for (const machine of machines) machine.process.disk.syncMs = swarm.syncMs;
+  const ms = context.isOver ? 0 : random.pick([0, 4000, 8000]);
+  if (ms > 0) {
+    context.log(`the disk of ${name} hangs for ${ms} ms`);
+    process.disk.hang(ms);
+  }
+  // The fault lasts until its syncs have finished.
+  await run.sleep(ms + 5 * syncMs);
+  return true;
+}
 
 export const DISK_FAULTS: readonly Fault[] = [ioError, noSpace, shortIo, hang];

@@ -13,9 +13,10 @@ import {
   readWhole,
   replaceFile,
   unlessFileError,
-  writeTemporary,
+  writeSynced,
 } from '../file-io.ts';
 import { CHECKPOINT_RESERVE_BYTES, MANIFEST_BYTES_MAX } from '../limits.ts';
+import { entriesOf, type SyncSteps } from '../syncs.ts';
 import { LayeredContent } from './content.ts';
 import { GenerationReader, openGenerations } from './generation.ts';
 import { decodeManifest, type GenerationFile, type Manifest } from './manifest.ts';
@@ -265,14 +266,19 @@ export class CheckpointFiles {
    * Installs a manifest durably. Throws `FileError`, after calling `onUnknown` if the new manifest
    * may have taken effect.
    */
-  putManifest(number: number, bytes: Uint8Array, onUnknown: (error: FileError) => void): void {
+  *putManifest(
+    number: number,
+    bytes: Uint8Array,
+    onUnknown: (error: FileError) => void,
+  ): SyncSteps {
     const name = this.#manifestName(number);
-    const temp = writeTemporary(this.folder, name, bytes);
+    const temp = `${name}.tmp`;
+    yield* writeSynced(this.folder, temp, bytes);
     // The data files' directory entries must be durable before the manifest that references them.
-    this.folder.syncFolder();
+    yield entriesOf(this.folder);
     try {
       this.folder.rename(temp, name);
-      this.folder.syncFolder();
+      yield entriesOf(this.folder);
     } catch (error) {
       if (error instanceof FileError) onUnknown(error);
       throw error;

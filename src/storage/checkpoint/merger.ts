@@ -5,7 +5,7 @@
  */
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { QuorliteError } from '../../util/error.ts';
-import { settle } from '../file-io.ts';
+import type { SyncSteps } from '../syncs.ts';
 import type { CheckpointFiles } from './checkpoint-files.ts';
 import { bytesOf, type GenerationFile } from './manifest.ts';
 import { firstOfDue } from './merge-plan.ts';
@@ -48,16 +48,22 @@ export class Merger {
     this.#merged = merged;
     const content = { cut: null, merged, whole: first === 0 };
     const work = this.#write(name, content, liveBytes ?? newest.meta.pageCount * PAGE_SIZE);
-    this.#stop = runInSlices(work, slice, (error, file) => {
+    const finish: Done = (failure) => {
       this.#merged = [];
-      const failure = this.#replace(merged, error, file);
       const isNamed = this.#retained.files.some((kept) => kept.name === name);
       // After an ambiguous failure, a manifest may reference the file.
       if (!isNamed && this.#retained.error === null) this.#files.forget(name);
       unpin();
       for (const run of this.#waiting.splice(0)) run();
       done(failure);
-    });
+    };
+    const stop = runInSlices(work, slice, (error, file) =>
+      this.#retained.runSwitch(this.#replace(merged, error, file), finish),
+    );
+    this.#stop = (reason) => {
+      stop(reason);
+      this.#retained.finishSwitch();
+    };
     return this.#stop;
   }
 
@@ -72,20 +78,19 @@ export class Merger {
   }
 
   /** Replaces the merged files with `file` in a new manifest. */
-  #replace(
+  *#replace(
     merged: readonly GenerationFile[],
     error: unknown,
     file: GenerationFile | null,
-  ): QuorliteError | null {
+  ): SyncSteps {
     const { files, newest, previous } = this.#retained;
     const at = files.findIndex(({ name }) => name === merged[0]!.name);
     const areThere = merged.every(({ name }, i) => files[at + i]?.name === name);
     // A snapshot has replaced the merged files.
-    if (newest === null || !areThere) return null;
-    return settle(this.#files.label, error, () => {
-      const replaced = [...files.slice(0, at), file!, ...files.slice(at + merged.length)];
-      this.#retained.switchTo(newest.meta, replaced, previous ?? newest);
-    });
+    if (newest === null || !areThere) return;
+    if (error !== null) throw error;
+    const replaced = [...files.slice(0, at), file!, ...files.slice(at + merged.length)];
+    yield* this.#retained.switchTo(newest.meta, replaced, previous ?? newest);
   }
 
   /** Number of files of the newest checkpoint, up to and including those being merged. */

@@ -6,7 +6,8 @@ import { FileError } from '../../platform/files.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { corrupt } from '../../wire/entry.ts';
 import type { CheckpointContent, CheckpointMeta, SnapshotStore } from '../contract.ts';
-import { storageFailed } from '../file-io.ts';
+import { settle, storageFailed } from '../file-io.ts';
+import { SyncRunner, type SyncSteps } from '../syncs.ts';
 import type { CheckpointFiles } from './checkpoint-files.ts';
 import { encodeManifest, type GenerationFile, type Manifest } from './manifest.ts';
 
@@ -17,10 +18,17 @@ export class RetainedCheckpoints {
   error: QuorliteError | null = null;
   readonly #files: CheckpointFiles;
   readonly #isReceived: (part: string) => boolean;
+  readonly #isSlow: () => boolean;
+  readonly #switches = new SyncRunner();
   #lastSequence = 0;
 
   /** `isReceived` identifies the partial files of a snapshot that is being received. */
-  constructor(files: CheckpointFiles, isReceived: (part: string) => boolean) {
+  constructor(
+    files: CheckpointFiles,
+    isReceived: (part: string) => boolean,
+    isSlow: () => boolean,
+  ) {
+    this.#isSlow = isSlow;
     this.#files = files;
     this.#isReceived = isReceived;
   }
@@ -98,14 +106,33 @@ export class RetainedCheckpoints {
     }
   }
 
+  /** Runs steps that call `switchTo`, after any earlier ones. They block unless the disk is slow. */
+  runSwitch(steps: SyncSteps, done: (error: QuorliteError | null) => void): void {
+    this.#switches.run(steps, this.#isSlow(), (error) =>
+      done(settle(this.#files.label, error, () => {})),
+    );
+  }
+
+  /** Switches to a checkpoint without a fallback, and blocks on any disk. Throws `FileError`. */
+  switchNow(meta: CheckpointMeta, files: readonly GenerationFile[]): void {
+    this.#switches.run(this.switchTo(meta, files, null), false, (error) => {
+      if (error !== null) throw error;
+    });
+  }
+
+  /** A switch cannot be cancelled, because its manifest may already be in place. */
+  finishSwitch(): void {
+    this.#switches.finish();
+  }
+
   /** Makes a checkpoint the newest, with `previous` to fall back to. Throws `FileError`. */
-  switchTo(
+  *switchTo(
     meta: CheckpointMeta,
     files: readonly GenerationFile[],
     previous: Manifest | null,
-  ): void {
+  ): SyncSteps {
     const manifest = { sequence: ++this.#lastSequence, meta, files };
-    this.#files.putManifest(manifest.sequence, encodeManifest(manifest), (error) => {
+    yield* this.#files.putManifest(manifest.sequence, encodeManifest(manifest), (error) => {
       this.error = storageFailed(this.#files.label, error, 'unknown');
     });
     this.previous = previous;

@@ -19,6 +19,7 @@ import type {
 } from '../contract.ts';
 import { guardFiles, readFully, settle, storageFailed } from '../file-io.ts';
 import { CHECKPOINT_LEVEL_BYTES, RECLAIM_MIN_BYTES } from '../limits.ts';
+import type { SyncSteps } from '../syncs.ts';
 import { BlockReader } from './block-file.ts';
 import { CheckpointFiles } from './checkpoint-files.ts';
 import { GenerationReader } from './generation.ts';
@@ -53,6 +54,8 @@ export interface SnapshotStoreOptions {
    * read and verified in parts, when they are needed. Readers of pages must check their hashes.
    */
   readonly checksOnRead?: boolean | undefined;
+  /** Whether the syncs of a manifest must not block. Default: never. */
+  readonly isSlow?: (() => boolean) | undefined;
 }
 
 /**
@@ -81,6 +84,7 @@ class FileSnapshotStore implements SnapshotStore {
     this.#retained = new RetainedCheckpoints(
       this.#files,
       (part) => this.#receiver?.owns(part) === true,
+      options.isSlow ?? (() => false),
     );
     this.#levelBytes = options.levelBytes ?? CHECKPOINT_LEVEL_BYTES;
     this.#merger = new Merger(this.#files, this.#retained, this.#levelBytes);
@@ -164,17 +168,26 @@ class FileSnapshotStore implements SnapshotStore {
     };
     const name = this.#files.newName();
     const work = writeDataFile(this.#files, name, { cut, merged, whole: older().length === 0 });
-    return runInSlices(work, slice, (error, file) => {
-      const failure = settle(this.#files.label, error, () => {
-        this.#retained.switchTo(cut.meta, [...older(), must(file)], this.#retained.fallback());
-      });
+    const retained = this.#retained;
+    function* install(error: unknown, file: GenerationFile | null): SyncSteps {
+      if (error !== null) throw error;
+      yield* retained.switchTo(cut.meta, [...older(), must(file)], retained.fallback());
+    }
+    const finish = (failure: QuorliteError | null): void => {
       // After an ambiguous failure, a manifest may reference the file.
       if (failure !== null && this.#retained.error === null) this.#files.forget(name);
       // Nothing else may ever read the damaged block, and every later checkpoint would fail on it.
       if (this.#files.checksOnRead && failure?.code === 'CORRUPT') this.#retained.error ??= failure;
       this.#release();
       done(failure);
-    });
+    };
+    const stop = runInSlices(work, slice, (error, file) =>
+      retained.runSwitch(install(error, file), finish),
+    );
+    return (reason) => {
+      stop(reason);
+      retained.finishSwitch();
+    };
   }
 
   /**
@@ -262,11 +275,12 @@ class FileSnapshotStore implements SnapshotStore {
       receiver.prepare(),
       (work) => work(),
       (error, files) => {
+        this.#retained.finishSwitch();
         const failure = settle(this.#files.label, error ?? this.#retained.error, () => {
           const { meta } = receiver;
           const newest = this.newest?.index ?? 0;
           if (meta.index < newest) throw stale(receiver, newest);
-          this.#retained.switchTo(meta, must(files), null);
+          this.#retained.switchNow(meta, must(files));
           this.#merger.drop(stale(receiver, meta.index));
         });
         this.#receiver = null;

@@ -175,6 +175,10 @@ class SealingFolder implements FileFolder {
     return this.raw.freeBytes?.() ?? null;
   }
 
+  get syncFolderAsync(): FileFolder['syncFolderAsync'] {
+    return this.raw.syncFolderAsync?.bind(this.raw);
+  }
+
   syncFolder(): void {
     this.raw.syncFolder();
   }

@@ -137,8 +137,10 @@ describe('file log', () => {
     bench.time.advance(40);
     expect(bench.answers).toEqual([1, 2]);
     expect(bench.calls).toEqual([`write ${328}`, 'syncAsync']);
-    expect(bench.store.stalledMs()).toBe(40);
-    bench.time.advance(100);
+    expect(bench.store.stalledMs()).toBe(0);
+    bench.time.advance(30);
+    expect(bench.store.stalledMs()).toBe(30);
+    bench.time.advance(70);
     expect(bench.answers).toEqual([1, 2, 3, 4, 5, 6]);
     expect(bench.store.stalledMs()).toBe(0);
   });

@@ -21,12 +21,14 @@ import {
   LOG_SEGMENT_BYTES,
   LOG_SEGMENT_BYTES_MIN,
   LOG_SLICE_BYTES,
+  SLOW_DISK_MS,
   SLOW_SYNC_MS,
 } from '../limits.ts';
 import { type LogChange, LogTail, tailBytes } from './log-tail.ts';
 import { openLog } from './open-log.ts';
 import { alignRecord, RECORD_HEADER_BYTES } from './record.ts';
 import { type SegmentFile, SegmentPool } from './segment-pool.ts';
+import { SyncTimes } from './sync-times.ts';
 
 export interface FileLogOptions {
   /** The folder; the caller holds its lock. */
@@ -99,12 +101,14 @@ class FileLog implements LogStore {
   readonly #rolls: SegmentFile[] = [];
   #busy = false;
   #syncsInFlight = 0;
+  readonly #syncTimes = new SyncTimes();
+  #syncedAt = 0;
   /** When a slice was last written. Between slices, a batch waits for the event loop and not for the disk. */
   #slicedAt = -Infinity;
   readonly #sliced = (): void => {
     this.#slicedAt = this.#clock.monotonicMs();
   };
-  /** Fast syncs still needed after a slow one before syncs may block the event loop again (rule P7). */
+  /** Fast syncs still needed after a slow one before syncs may block the event loop again (rule P10). */
   #fastSyncsNeeded = 0;
   #timer: TimerHandle | null = null;
   #claimTimer: TimerHandle | null = null;
@@ -134,6 +138,7 @@ class FileLog implements LogStore {
 
   open(mustExist: boolean = false): RecoveredLog {
     assert(this.#tail === null, 'a log is opened once');
+    const start = this.#clock.monotonicMs();
     try {
       const { state, live, recovered } = openLog(this.#folder, this.#pool, {
         segmentBytes: this.#segmentBytes,
@@ -145,6 +150,12 @@ class FileLog implements LogStore {
       this.#nextIndex = state.nextIndex;
       this.#compacted = state.compactedIndex;
       this.#term = state.term;
+      this.#syncedAt = this.#clock.monotonicMs();
+      // The first election must already know whether the disk is slow.
+      if (this.#syncedAt - start > SLOW_DISK_MS) {
+        this.#tail.touch();
+        this.#sync(this.#tail);
+      }
       this.#tail.claim();
       this.#pool.prepare();
       // A segment has one key, so new entries need a new segment after the key has changed.
@@ -220,7 +231,18 @@ class FileLog implements LogStore {
   stalledMs(): number {
     const oldest = this.#batch[0] ?? this.#waiting[0];
     if (oldest === undefined) return 0;
-    return this.#clock.monotonicMs() - Math.max(oldest.queuedAt, this.#slicedAt);
+    return this.#clock.monotonicMs() - Math.max(oldest.queuedAt, this.#slicedAt, this.#syncedAt);
+  }
+
+  get slowSyncMs(): number {
+    return this.#syncTimes.slowMs;
+  }
+
+  /** A probe is queued like an append. A concurrent sync could take the error that the append's sync must report. */
+  probe(done: Done): void {
+    if (this.#busy || this.#closed || this.#mode.mode !== 'durable') return;
+    if (this.#clock.monotonicMs() - this.#syncedAt >= this.#syncTimes.probeAfterMs)
+      this.#enqueue('probe', null, 0, 0, 0, done);
   }
 
   get bytes(): number {
@@ -313,6 +335,11 @@ class FileLog implements LogStore {
       this.#stage = 'deliver';
       return !tail.mustSync || this.#sync(tail);
     }
+    if (batch[0]!.kind === 'probe') {
+      this.#stage = 'deliver';
+      tail.touch();
+      return this.#sync(tail, true);
+    }
     const rolls = batch[0]!.kind === 'roll';
     const fits = !rolls && tail.fits(bytes);
     const last = batch[0]!.kind === 'close';
@@ -343,28 +370,38 @@ class FileLog implements LogStore {
   }
 
   /** Syncs the active segment. Returns false if the sync continues on a thread. */
-  #sync(tail: LogTail): boolean {
+  #sync(tail: LogTail, isProbe = false): boolean {
     const { handle } = tail.active.file;
-    const through = tail.written;
+    // To the log, a probe changes nothing: a claim stays unsynced, and a roll may replace it.
+    const through = isProbe ? tail.state.synced : tail.written;
     const start = this.#clock.monotonicMs();
-    if (this.#fastSyncsNeeded === 0) {
+    if (this.#fastSyncsNeeded === 0 && !isProbe) {
       handle.sync();
-      this.#recordSync(this.#clock.monotonicMs() - start);
+      this.#recordSync(start);
       tail.synced(through, this.#syncsInFlight > 0);
       return true;
     }
     this.#syncsInFlight++;
     handle.syncAsync((error) => {
       this.#syncsInFlight--;
-      this.#recordSync(this.#clock.monotonicMs() - start);
+      this.#recordSync(start);
       this.#afterSync(tail, through, error);
       if (this.#error === null) this.#run(tail);
     });
     return false;
   }
 
-  #recordSync(ms: number): void {
+  #measureSync(start: number): number {
+    this.#syncedAt = this.#clock.monotonicMs();
+    const ms = this.#syncedAt - start;
     this.#syncDurations?.observe(ms);
+    this.#syncTimes.record(ms);
+    this.#pool.isSlow = this.slowSyncMs > 0;
+    return ms;
+  }
+
+  #recordSync(start: number): void {
+    const ms = this.#measureSync(start);
     if (ms > SLOW_SYNC_MS) this.#fastSyncsNeeded = HEALTHY_SYNCS;
     else if (this.#fastSyncsNeeded > 0) this.#fastSyncsNeeded--;
   }
@@ -389,7 +426,7 @@ class FileLog implements LogStore {
       const start = this.#clock.monotonicMs();
       this.#syncsInFlight++;
       tail.active.file.handle.syncAsync((error) => {
-        this.#syncDurations?.observe(this.#clock.monotonicMs() - start);
+        this.#measureSync(start);
         this.#syncsInFlight--;
         this.#afterSync(tail, through, error);
         if (this.#error !== null || this.#closed) return;

@@ -23,7 +23,7 @@ export function tailBytes(pool: SegmentPool): number {
 
 /** One change to the log. `write` is set for an append; `index` and `term` for a compaction or reset. */
 export interface LogChange {
-  readonly kind: 'append' | 'compact' | 'reset' | 'roll' | 'close';
+  readonly kind: 'append' | 'compact' | 'reset' | 'roll' | 'probe' | 'close';
   readonly write: StorageWrite | null;
   readonly index: LogIndex;
   readonly term: Term;
@@ -249,6 +249,12 @@ export class LogTail {
     this.#buffer.finish(this.state);
     this.#takeBuffer();
     this.flush();
+  }
+
+  /** Writes a zero after the last record, because a sync without changes may never reach the disk. */
+  touch(): void {
+    const { file, end } = this.active;
+    if (end < file.bytes) writeFully(file.handle, new Uint8Array(1), end);
   }
 
   close(): void {

@@ -50,6 +50,8 @@ export class SegmentPool {
   readonly codec: SegmentCodec | undefined;
   /** The data key of new segments; 0 if they are plain. */
   readonly key: number;
+  /** Whether syncs must not block (rule P10). */
+  isSlow = false;
   readonly #folder: FileFolder;
   readonly #timers: Timers;
   readonly #segmentBytes: number;
@@ -108,7 +110,8 @@ export class SegmentPool {
     if (spare !== undefined) return spare;
     const begun = isStandardSize ? this.#preparation : null;
     const preparation = begun ?? this.#start(Math.max(bytes, this.#segmentBytes));
-    if (preparation.file.bytes <= this.#sliceBytes) return this.#finishNow(preparation);
+    if (preparation.file.bytes <= this.#sliceBytes && !this.isSlow)
+      return this.#finishNow(preparation);
     preparation.provided = provided;
     this.#progressed = progressed;
     if (isStandardSize) this.#preparation = preparation;
@@ -220,7 +223,7 @@ export class SegmentPool {
     }
   }
 
-  #prepared(preparation: Preparation, error: FileError | null): void {
+  #prepared(preparation: Preparation, error: FileError | null, isListed = false): void {
     const { file, provided } = preparation;
     preparation.syncing = false;
     if (!this.#isWanted(preparation)) {
@@ -228,9 +231,14 @@ export class SegmentPool {
       if (this.#closed) file.handle.close();
       return;
     }
+    if (provided !== null) this.#progressed();
+    if (error === null && !isListed && this.isSlow && this.#folder.syncFolderAsync) {
+      this.#folder.syncFolderAsync((failure) => this.#prepared(preparation, failure, true));
+      return;
+    }
     try {
       if (error !== null) throw error;
-      this.#folder.syncFolder();
+      if (!isListed) this.#folder.syncFolder();
     } catch (failure) {
       this.#failed(preparation, failure);
       return;

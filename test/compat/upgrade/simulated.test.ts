@@ -66,6 +66,7 @@ describe.each(ciOrCampaign([RELEASES[0]!, NEWEST_RELEASE], RELEASES))('from %s',
         voters: 3,
         faultsMs: 5000,
         slowLinks: false,
+        slowDisks: false,
       },
       earlierRelease,
     });

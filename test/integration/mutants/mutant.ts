@@ -41,6 +41,7 @@ export function nodes({ swarm, ...narrowed }: Omit<Runs, 'kind'>): Runs {
     access: 'open',
     observer: false,
     slowLinks: false,
+    slowDisks: false,
     encryption: false,
     leaderPriorities: [],
     readLeaseMs: 0,

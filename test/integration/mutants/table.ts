@@ -1,6 +1,7 @@
 /** All mutants, by the field that they are in. */
 import { CORE } from './fields/core.ts';
 import { DATABASES } from './fields/databases.ts';
+import { DISKS } from './fields/disks.ts';
 import { DRIVERS } from './fields/drivers.ts';
 import { LINKS } from './fields/links.ts';
 import { LOG } from './fields/log.ts';
@@ -37,6 +38,7 @@ export const FIELDS: { readonly [field: string]: readonly Mutant[] } = {
   offline: OFFLINE,
   upgrades: UPGRADES,
   links: LINKS,
+  disks: DISKS,
   databases: DATABASES,
   drivers: DRIVERS,
 };

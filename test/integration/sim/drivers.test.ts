@@ -18,6 +18,7 @@ const SHORT = {
   faultsMs: ciOrCampaign(3000, 6000),
   upgrade: false,
   slowLinks: false,
+  slowDisks: false,
 } as const;
 
 async function run(seed: number, swarm: Partial<Swarm>): Promise<RunResult> {

@@ -24,6 +24,7 @@ export function simulateSessions(
       upgrade: false,
       backups: false,
       slowLinks: false,
+      slowDisks: false,
       ...(connectWith && PLAIN),
       ...options.swarm,
     },

@@ -88,7 +88,8 @@ export class TokenTable {
       const failure = error && cannotVerify(error);
       for (const done of waiting) done(failure);
     };
-    const timeoutMs = ROUND_MS + ROUND_TRIPS * (this.#node.timeouts?.quorumRttMs ?? 0);
+    const { quorumRttMs = 0, storeMs = 0 } = this.#node.timeouts ?? {};
+    const timeoutMs = ROUND_MS + ROUND_TRIPS * quorumRttMs + storeMs;
     if (this.#node.confirmTokens?.(timeoutMs, finish)) return;
     this.#service.whenFresh({ consistency: 'linearizable', timeoutMs }, finish);
   }

@@ -20,7 +20,7 @@ export const LOG: readonly Mutant[] = [
   {
     name: 'the folder is not synced behind a new segment',
     file: 'src/storage/file-log/segment-pool.ts',
-    find: 'throw error;\n      this.#folder.syncFolder();',
+    find: 'throw error;\n      if (!isListed) this.#folder.syncFolder();',
     put: 'throw error;\n',
     runs: nodes({ workloads: ['sets'], faults: ['power-cut', 'blackout', 'crash'] }),
   },
@@ -62,7 +62,7 @@ export const LOG: readonly Mutant[] = [
   {
     name: 'the identity is renamed before it is synced',
     file: 'src/storage/file-io.ts',
-    find: '    handle.sync();',
+    find: '    yield handle;',
     put: '',
     runs: nodes({ workloads: ['ids'], faults: ['power-cut', 'blackout', 'crash'] }),
   },

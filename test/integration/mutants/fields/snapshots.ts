@@ -41,7 +41,7 @@ export const SNAPSHOTS: readonly Mutant[] = [
   {
     name: 'the folder is not synced behind a manifest',
     file: 'src/storage/checkpoint/checkpoint-files.ts',
-    find: 'rename(temp, name);\n      this.folder.syncFolder();',
+    find: 'rename(temp, name);\n      yield entriesOf(this.folder);',
     put: 'rename(temp, name);\n',
     runs: nodes({
       workloads: ['ids'],
