@@ -11,6 +11,7 @@ import { isPermitted } from '../../util/permissions.ts';
 import { readSecret, resolveNodeConfig } from './config.ts';
 import { ProcessLog } from './process-log.ts';
 import type { StartOptions } from './running-node.ts';
+import { variable } from './system.ts';
 
 const KEYS = ['encryptionKey', 'previousEncryptionKeys'] as const;
 const KEY_VARIABLE = 'QUORLITE_ENCRYPTION_KEY';
@@ -52,7 +53,7 @@ export function hiddenKeyNotice({ encryptionKey, storage }: StartOptions): strin
 }
 
 function ifPermitted(name: string): string | undefined {
-  return isPermitted('env', name) ? process.env[name] : undefined;
+  return isPermitted('env', name) ? variable(name) : undefined;
 }
 
 /** The keys that the options leave out. Throws `CONFIG_INVALID` with the name of the variable. */
