@@ -22,12 +22,12 @@ import { damaged, isDamage } from '../format/object.ts';
 import { baseKey, parseChainName } from '../format/object-keys.ts';
 import { notShared } from '../shipping/standby.ts';
 import type { BackupStore } from '../stores/contract.ts';
+import { resolveTime } from './point-in-time.ts';
 import {
   type Bound,
   boundOf,
   chooseChain,
   formatPosition,
-  isWithin,
   notCovered,
 } from './restore-point.ts';
 
@@ -69,7 +69,8 @@ export async function replay(
   point: RestorePoint,
   own?: string,
 ): Promise<Replayed> {
-  const bound = boundOf(point, options.platform.clock.wallMs());
+  const now = options.platform.clock.wallMs();
+  const wanted = boundOf(point, now);
   const warnings: string[] = [];
   const { store, current } = options;
   const chains = await listChains(store, point.cluster, warnings);
@@ -77,7 +78,10 @@ export async function replay(
   if (current?.startsWith(point.cluster ?? '') && !seen.some((text) => text.includes(current)))
     throw new QuorliteError('NOT_FOUND', notShared(current, store));
   if (chains.length === 0) throw noBackup(store, point, warnings);
-  const chain = chooseChain(chains, bound, point.cluster === undefined ? own : undefined, current);
+  const chosen = chooseChain(chains, wanted, point.cluster === undefined ? own : undefined, current);
+  const search = { ...options, time: wanted.wall, now, pace: pacer(options) };
+  const { chain, bound } =
+    point.at === undefined ? { chain: chosen, bound: wanted } : await resolveTime(search, chains, chosen);
   const ends = chains.map(({ cluster, end }) => (cluster === chain.cluster ? end.index : 0));
   const replayed = await new Replay(options, chain, bound, warnings).run();
   return { ...replayed, endIndex: Math.max(replayed.report.index, ...ends) };
@@ -132,7 +136,6 @@ class Replay {
   readonly #bound: Bound;
   readonly #warnings: string[];
   readonly #pace: () => Promise<void>;
-  readonly #begunAt: number;
   #snapshots: SnapshotStore | undefined;
   #machine: StateMachine | undefined;
   #verifiedIndex: LogIndex = 0;
@@ -143,7 +146,6 @@ class Replay {
     this.#bound = bound;
     this.#warnings = warnings;
     this.#pace = pacer(options);
-    this.#begunAt = options.platform.clock.wallMs();
   }
 
   async run(): Promise<Omit<Replayed, 'endIndex'>> {
@@ -164,7 +166,7 @@ class Replay {
 
   /** Falls back to older bases, which reach the same state with more of the log. */
   async #openNewestBase(): Promise<Base> {
-    const bases = this.#chain.bases.filter((base) => isWithin(base, this.#bound));
+    const bases = this.#chain.bases.filter(({ index }) => index <= this.#bound.index);
     for (;;) {
       const base = bases.pop()!;
       try {
@@ -254,7 +256,7 @@ class Replay {
     try {
       for await (const { key, records } of readLog(store, codec, base)) {
         for (const { entry, wall, hash } of records) {
-          if (wall > this.#bound.wall) return;
+          if (entry.index > end.index && wall > this.#bound.wall) return;
           await this.#pace();
           await settled((done) => machine.apply(entry, null, done));
           this.#compare(machine, hash, key);
@@ -263,7 +265,7 @@ class Replay {
         }
         progress?.(`entry ${good.index - base.index} of ${end.index - base.index}`);
         // A live cluster may write faster than the replay reads.
-        if (good.index > end.index && good.wall > this.#begunAt) return;
+        if (good.index > end.index && this.#bound.index === Infinity) return;
       }
       if (good.index < end.index)
         throw damaged(`${base.chain}/log`, `ends before index ${end.index}`);

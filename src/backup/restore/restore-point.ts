@@ -79,7 +79,7 @@ export function chooseChain(
 ): Chain {
   const related = all.filter(({ cluster }) => own === undefined || areRelated(cluster, own));
   if (related.length === 0) throw ambiguousCluster('this cluster has no backup yet', all);
-  const begun = related.filter(({ bases }) => isWithin(bases[0]!, bound));
+  const begun = related.filter((chain) => mayHaveBegun(chain, bound));
   if (begun.length === 0) {
     const [oldest] = related.map(({ bases }) => bases[0]!).sort((a, b) => a.wall - b.wall);
     throw notCovered(`the oldest is ${formatPosition(oldest!)}`);
@@ -91,10 +91,18 @@ export function chooseChain(
   const chain = candidates.findLast((one) => reaches(one, bound)) ?? candidates.at(-1)!;
   const overlapping = candidates.filter((one) => one === chain || overlap(one, chain));
   if (overlapping.length > 1) throw ambiguousHistory(overlapping);
+  // `resolveTime` finds the gap around a time.
+  if (bound.wall < Infinity) return chain;
   const next = related.find((one) => one.cluster === cluster && !begun.includes(one))?.bases[0];
   if (next === undefined || reaches(chain, bound) || next.index <= chain.end.index + 1)
     return chain;
   throw notCovered(`the nearest are ${formatPosition(chain.end)} and ${formatPosition(next)}`);
+}
+
+/** Any of a chain's dates may be wrong, so the earliest counts. */
+function mayHaveBegun({ bases, end }: Chain, bound: Bound): boolean {
+  const dates = [end.wall, ...bases.flatMap(({ wall, takenAt }) => [wall, takenAt])];
+  return bases[0]!.index <= bound.index && dates.some((date) => date <= bound.wall);
 }
 
 function reaches({ end, writtenAt }: Chain, bound: Bound): boolean {
@@ -105,7 +113,7 @@ function reaches({ end, writtenAt }: Chain, bound: Bound): boolean {
  * Within one history, a chain starts at or after the end of the previous one. The exception is a
  * key change, when two leaders may upload the same entries.
  */
-function overlap(a: Chain, b: Chain): boolean {
+export function overlap(a: Chain, b: Chain): boolean {
   const [fromA, fromB] = [a.bases[0]!, b.bases[0]!];
   return (
     fromA.keys.join() === fromB.keys.join() &&

@@ -15,18 +15,21 @@ import { type Entry, EntryKind, entryPayload } from '../../wire/entry.ts';
 import { changesCatalog } from '../../wire/modules/databases.ts';
 import { readOperation } from '../../wire/operation.ts';
 import { type Base, requireKey } from '../format/base.ts';
-import { listChains } from '../format/catalog.ts';
+import { type Chain, listChains } from '../format/catalog.ts';
 import { readLog } from '../format/log.ts';
 import { isDamage, type Position } from '../format/object.ts';
 import { nameField, recordIn } from './find-database.ts';
 import { discardReplay, noBackup, pacer, type ReplayOptions, replay } from './replay.ts';
 import { boundOf, lastCluster } from './restore-point.ts';
+import { sampleOf, Timeline, UNMEASURED } from './timeline.ts';
 
 type Options = Pick<ReplayOptions, 'store' | 'codec' | 'platform' | 'signal' | 'progress'>;
 
 /** The log from a base to the next base, or to the end of its chain. */
 interface Span {
   readonly base: Base;
+  /** The span belongs to another cluster than the searched one. */
+  readonly isInherited: boolean;
   readonly end: Position;
 }
 
@@ -79,7 +82,7 @@ export async function searchBackups(
   const subject = cluster === undefined ? (own ?? lastCluster(all)) : null;
   const spans = all
     .filter((chain) => subject === null || areRelated(chain.cluster, subject))
-    .flatMap(({ bases, end }) => bases.map((base, i) => ({ base, end: bases[i + 1] ?? end })))
+    .flatMap((chain) => spansOf(chain, subject ?? all.at(-1)!.cluster))
     .filter((span) => overlaps(span, filter));
   let matches: LogMatch[] = [];
   for (const span of spans.reverse()) {
@@ -89,17 +92,31 @@ export async function searchBackups(
   return { matches: matches.slice(-filter.limit), warnings };
 }
 
+function spansOf({ cluster, bases, end }: Chain, subject: string): Span[] {
+  return bases.map((base, i) => ({ base, end: bases[i + 1] ?? end, isInherited: cluster !== subject }));
+}
+
 function overlaps({ base, end }: Span, filter: LogFilter): boolean {
+  const dates = [base.wall, base.takenAt, end.wall];
   return (
     Math.max(base.index + 1, filter.minIndex) <= Math.min(end.index, filter.maxIndex) &&
-    Math.max(base.wall, filter.sinceMs) <= Math.min(end.wall, filter.untilMs)
+    Math.max(Math.min(...dates), filter.sinceMs) <= Math.min(Math.max(...dates), filter.untilMs)
+  );
+}
+
+/** A warning for each end of the range of times that the span's dates leave open. */
+function dateWarnings(base: Base, limits: readonly Timeline[], now: number): string[] {
+  const ambiguities = limits.flatMap((timeline) => timeline.ambiguity(now) ?? []);
+  return ambiguities.map(
+    ({ reason, indexes }) =>
+      `a search by time may miss writes of ${base.chain} near index ${indexes.join(', ')}, so search without times: ${reason}`,
   );
 }
 
 /** Resolves to the newest matches. Damage ends the span with a warning. */
 async function searchSpan(
   options: Options,
-  { base, end }: Span,
+  { base, end, isInherited }: Span,
   filter: LogFilter,
   database: DatabaseRecord,
   warnings: string[],
@@ -108,23 +125,29 @@ async function searchSpan(
   const last = Math.min(end.index, filter.maxIndex);
   const pace = pacer(options);
   const matches: LogMatch[] = [];
+  const times = [filter.sinceMs, filter.untilMs].filter((time) => time > 0 && time < Infinity);
+  const limits = times.map((time) => new Timeline(time));
+  for (const timeline of limits) timeline.add({ index: base.index, wall: base.wall, ...UNMEASURED });
   let searched = base.index;
   requireKey(codec, base);
   try {
     for await (const { records } of readLog(store, codec, base)) {
       for (const { entry, wall } of records) {
-        if (wall > filter.untilMs) return matches;
         await pace();
+        if (entry.kind === EntryKind.commands)
+          for (const timeline of limits) timeline.add(sampleOf(entry));
         // Before its creation, the id may have been used in a cluster that this one was restored from.
         const isOwn =
           entry.kind === EntryKind.commands &&
           databaseOfRecord(entry.bytes) === database.id &&
-          wall >= (database.createdAt ?? 0);
+          (!isInherited || wall >= (database.createdAt ?? 0));
         const match = isOwn ? filter.match({ ...withNames(entry), ...nameField(database) }) : null;
         if (match !== null && matches.push({ ...match, backup: base.chain }) > filter.limit)
           matches.shift();
         searched = entry.index;
-        if (searched === last) return matches;
+        if (searched < last) continue;
+        warnings.push(...dateWarnings(base, limits, options.platform.clock.wallMs()));
+        return matches;
       }
       progress?.(`searched ${base.chain} from index ${base.index + 1} to ${searched}`);
     }
