@@ -10,6 +10,7 @@ import { FEATURE_LEVELS } from '../wire/feature-level.ts';
 import * as Since from '../wire/since.ts';
 import { Bucket } from './backups/bucket.ts';
 import { RestoreDrill } from './backups/drill.ts';
+import { PointDrill } from './backups/points.ts';
 import { Cluster } from './cluster/cluster.ts';
 import { type Release, thisRelease } from './cluster/machine.ts';
 import { ObserverMachine } from './cluster/observer.ts';
@@ -229,6 +230,11 @@ class Scenario {
     const client = this.#load.connect(random);
     const drill = new RestoreDrill(this.#cluster, this.#invariants, client, random);
     await this.#waitFor("a workload's restore does not finish", () => drill.isIdle);
+    const points = new PointDrill(this.#cluster, this.#invariants, client);
+    await this.#withTimeout(
+      'random points are not restored',
+      points.execute(random.split('points')),
+    );
     await this.#withTimeout('the backups are not verified', drill.verify());
     if (random.chance(0.4)) await this.#withTimeout('a restore hangs', drill.restore());
     else

@@ -44,6 +44,7 @@ import { damaged, putObject, unlessDamaged } from '../format/object.ts';
 import { undoKey } from '../format/object-keys.ts';
 import { readVerificationRecord } from '../format/verification-record.ts';
 import type { BackupSetup } from '../setup.ts';
+import { isDue, SKEW_MS } from '../shipping/due-time.ts';
 import { deleteChain } from '../shipping/retention.ts';
 import type { BackupStore } from '../stores/contract.ts';
 import { idleDraft, requestedName, restoreTarget } from './find-database.ts';
@@ -100,7 +101,8 @@ export class NodeRestores {
   readonly #running = new Map<Work, AbortController>();
   /** Wall-clock time; 0 for never. */
   #verifiedAt = 0;
-  #triedAt = 0;
+  /** Monotonic time before which no scheduled verification starts. */
+  #retryAt = 0;
   #pollAt = 0;
   /** The draft that was idle at the last poll. */
   #idleDraft: DatabaseId | undefined;
@@ -119,9 +121,10 @@ export class NodeRestores {
     return this.#running.size > 0;
   }
 
-  /** -1 if no verification is known. */
+  /** -1 if no verification is known, or its date is in the future. */
   get verifiedAgeMs(): number {
-    return this.#verifiedAt === 0 ? -1 : Math.max(0, Math.floor(this.#wallMs - this.#verifiedAt));
+    const ageMs = Math.floor(this.#wallMs - this.#verifiedAt);
+    return this.#verifiedAt === 0 || ageMs < -SKEW_MS ? -1 : Math.max(0, ageMs);
   }
 
   get #wallMs(): number {
@@ -317,14 +320,12 @@ export class NodeRestores {
     const { verifyEvery } = setup.config;
     await this.#refreshVerifiedAt();
     if (verifyEvery === 0 || node.replica.raft.role !== 'leader' || this.isBusy) return;
-    const dueAt = Math.max(
-      this.#verifiedAt + verifyEvery,
-      this.#triedAt + Math.min(verifyEvery, RETRY_MS),
-    );
-    if (this.#wallMs < dueAt) return;
-    this.#triedAt = Math.floor(this.#wallMs);
+    if (node.now() < this.#retryAt) return;
+    if (!isDue(this.#verifiedAt, this.#verifiedAt + verifyEvery, this.#wallMs)) return;
+    this.#retryAt = node.now() + Math.min(verifyEvery, RETRY_MS);
     try {
       const { index, hash } = await this.verify({});
+      this.problem = '';
       node.options.logger.info('backup verified', { index, hash });
     } catch (thrown) {
       const { code, message, hint } = asQuorliteError(thrown);
@@ -344,8 +345,12 @@ export class NodeRestores {
       setup.openStore({ signal, patienceMs: 0 }),
       this.#cluster,
     ).catch(() => null);
-    this.#verifiedAt = record?.provenAt ?? this.#verifiedAt;
-    if (this.#verifiedAt >= this.#triedAt) this.problem = '';
+    if (record === null || record.provenAt === this.#verifiedAt) return;
+    // The first record that this node reads may be older than its failed attempt, and is then still due.
+    const { provenAt } = record;
+    if (this.#verifiedAt > 0 || !isDue(provenAt, provenAt + setup.config.verifyEvery, this.#wallMs))
+      this.problem = '';
+    this.#verifiedAt = provenAt;
   }
 }
 

@@ -23,13 +23,7 @@ import { baseKey, parseChainName } from '../format/object-keys.ts';
 import { notShared } from '../shipping/standby.ts';
 import type { BackupStore } from '../stores/contract.ts';
 import { resolveTime } from './point-in-time.ts';
-import {
-  type Bound,
-  boundOf,
-  chooseChain,
-  formatPosition,
-  notCovered,
-} from './restore-point.ts';
+import { type Bound, boundOf, chooseChain, formatPosition, notCovered } from './restore-point.ts';
 
 /** Page cache limit of a replay. Other pages stay on disk. */
 const CACHE_BYTES = 64 * 1024 * 1024;
@@ -78,10 +72,17 @@ export async function replay(
   if (current?.startsWith(point.cluster ?? '') && !seen.some((text) => text.includes(current)))
     throw new QuorliteError('NOT_FOUND', notShared(current, store));
   if (chains.length === 0) throw noBackup(store, point, warnings);
-  const chosen = chooseChain(chains, wanted, point.cluster === undefined ? own : undefined, current);
+  const chosen = chooseChain(
+    chains,
+    wanted,
+    point.cluster === undefined ? own : undefined,
+    current,
+  );
   const search = { ...options, time: wanted.wall, now, pace: pacer(options) };
   const { chain, bound } =
-    point.at === undefined ? { chain: chosen, bound: wanted } : await resolveTime(search, chains, chosen);
+    point.at === undefined
+      ? { chain: chosen, bound: wanted }
+      : await resolveTime(search, chains, chosen);
   const ends = chains.map(({ cluster, end }) => (cluster === chain.cluster ? end.index : 0));
   const replayed = await new Replay(options, chain, bound, warnings).run();
   return { ...replayed, endIndex: Math.max(replayed.report.index, ...ends) };

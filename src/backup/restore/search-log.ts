@@ -93,7 +93,11 @@ export async function searchBackups(
 }
 
 function spansOf({ cluster, bases, end }: Chain, subject: string): Span[] {
-  return bases.map((base, i) => ({ base, end: bases[i + 1] ?? end, isInherited: cluster !== subject }));
+  return bases.map((base, i) => ({
+    base,
+    end: bases[i + 1] ?? end,
+    isInherited: cluster !== subject,
+  }));
 }
 
 function overlaps({ base, end }: Span, filter: LogFilter): boolean {
@@ -106,7 +110,11 @@ function overlaps({ base, end }: Span, filter: LogFilter): boolean {
 
 /** A warning for each end of the range of times that the span's dates leave open. */
 function dateWarnings(base: Base, limits: readonly Timeline[], now: number): string[] {
-  const ambiguities = limits.flatMap((timeline) => timeline.ambiguity(now) ?? []);
+  const ambiguities = limits.flatMap((timeline) => {
+    const { misdated } = timeline;
+    const undone = misdated && { reason: 'the clock was wrong', indexes: [misdated.index] };
+    return timeline.ambiguity(now) ?? undone ?? [];
+  });
   return ambiguities.map(
     ({ reason, indexes }) =>
       `a search by time may miss writes of ${base.chain} near index ${indexes.join(', ')}, so search without times: ${reason}`,
@@ -127,7 +135,8 @@ async function searchSpan(
   const matches: LogMatch[] = [];
   const times = [filter.sinceMs, filter.untilMs].filter((time) => time > 0 && time < Infinity);
   const limits = times.map((time) => new Timeline(time));
-  for (const timeline of limits) timeline.add({ index: base.index, wall: base.wall, ...UNMEASURED });
+  for (const timeline of limits)
+    timeline.add({ index: base.index, wall: base.wall, ...UNMEASURED });
   let searched = base.index;
   requireKey(codec, base);
   try {

@@ -49,7 +49,10 @@ export interface Ambiguity {
 }
 
 const FRESH = { shiftMs: 0, stillMs: 0, gainMs: 0, since: Number.NaN };
-export const UNMEASURED: Pick<Sample, 'elapsed' | 'term'> = { elapsed: Number.NaN, term: Number.NaN };
+export const UNMEASURED: Pick<Sample, 'elapsed' | 'term'> = {
+  elapsed: Number.NaN,
+  term: Number.NaN,
+};
 
 /** The sample of a `commands` entry. */
 export function sampleOf(entry: Entry): Sample {
@@ -57,6 +60,8 @@ export function sampleOf(entry: Entry): Sample {
 }
 
 export class Timeline {
+  /** The first sample that is on the wrong side of the time, because of a jump that was undone. */
+  misdated: Sample | null = null;
   readonly #time: number;
   /** Forwards and backwards in turn, without the jumps that were undone. */
   readonly #crossings: Crossing[] = [];
@@ -138,7 +143,9 @@ export class Timeline {
     const isTrusted =
       crossings.length === 1 || (crossings.length === 2 && isMeasured(first!) && !isJump(first!));
     if (isTrusted && undoes(crossing, second ?? first!)) {
-      const { shiftMs, gainMs } = crossings.pop()!.from;
+      const away = crossings.pop()!;
+      const { shiftMs, gainMs } = away.from;
+      this.misdated ??= away.to;
       this.#last = { ...crossing.to, shiftMs, gainMs };
       if (crossings.length === 0) this.#setback = null;
     } else if (crossings.length < MAX_CROSSINGS) crossings.push(crossing);

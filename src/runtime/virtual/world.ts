@@ -24,7 +24,7 @@ export interface VirtualWorldOptions {
 }
 
 /** The default initial wall clock time: 2023-11-14 22:13:20 UTC. */
-const WALL_MS = 1_700_000_000_000;
+export const WALL_MS = 1_700_000_000_000;
 
 /**
  * Creates a world whose events are all determined by `seed`.

@@ -4,6 +4,7 @@
  */
 
 import type { NodeInside } from '../../node/inside.ts';
+import { WALL_MS } from '../../runtime/virtual/world.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import { stagedCommit } from '../../state-machine/pages/staged.ts';
 import { MAIN } from '../../wire/databases.ts';
@@ -38,6 +39,12 @@ interface Applied {
   readonly schemaAt: string;
 }
 
+export interface DatedEntry extends Pick<Applied, 'term' | 'wall' | 'elapsed'> {
+  readonly index: LogIndex;
+  /** The true date when the entry was first applied. */
+  readonly trueWall: number;
+}
+
 /** The progress of one incarnation at the last check. */
 interface Progress {
   readonly machine: Machine;
@@ -53,6 +60,7 @@ export class Invariants {
   readonly #seen = new Map<Machine, Progress>();
   readonly #leaders = new Map<Term, Progress>();
   readonly #states = new Map<LogIndex, Applied>();
+  readonly #dates: DatedEntry[] = [];
   /** The highest index applied anywhere, and the term of the replica that applied it. */
   #top = { index: 0, term: 0 };
 
@@ -74,6 +82,10 @@ export class Invariants {
   /** The state hash after entry `index`; undefined if no replica has applied it. */
   hashAt(index: LogIndex): string | undefined {
     return this.#states.get(index)?.hash;
+  }
+
+  datesOf(first: LogIndex, last: LogIndex): DatedEntry[] {
+    return this.#dates.filter(({ index }) => index >= first && index <= last);
   }
 
   databasesAt(index: LogIndex): DatabaseHashes | undefined {
@@ -119,6 +131,8 @@ export class Invariants {
     const first = this.#states.get(index);
     if (first === undefined) {
       this.#states.set(index, own);
+      const trueWall = WALL_MS + this.#cluster.run.world.nowMs;
+      this.#dates.push({ index, term, wall, elapsed, trueWall });
       if (index > this.#top.index) this.#top = { index, term: raft.term };
       this.#cluster.run.count('cluster entries');
       if (wall < (this.#states.get(index - 1)?.wall ?? 0)) {

@@ -77,4 +77,11 @@ export const LOG: readonly Mutant[] = [
       swarm: { sync: { mode: 'os' } },
     }),
   },
+  {
+    name: 'a restore by time stops at a date that was corrected later',
+    file: 'src/backup/restore/timeline.ts',
+    find: 'const from = this.#last;',
+    put: 'const from = this.#last; if (this.next !== null) return; this.ambiguity = () => null;',
+    runs: nodes({ workloads: ['ids'], faults: ['clock-jump'], swarm: { backups: true } }),
+  },
 ];
