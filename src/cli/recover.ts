@@ -33,8 +33,8 @@ that node. Delete the data directories of all other nodes before you restart the
 members. Start them with --expect-existing.
 
 Acknowledged writes that never reached this node are lost. Unacknowledged writes, whose outcome clients saw as unknown,
-may appear. The new cluster rejects members of the old one. A read with a minIndex from the old cluster fails with
-CLUSTER_MISMATCH.
+may appear. The new cluster rejects members of the old one. Clients of the old cluster fail with CLUSTER_MISMATCH.
+Log indexes, event ids, fencing tokens and cache versions continue far above the lost ones.
 
 From a corrupt data directory, the command recovers the latest intact checkpoint and the intact log entries after it,
 and reports which log indexes are lost. The corrupt files are kept in a subdirectory of the data directory.
@@ -73,6 +73,7 @@ function printReport(report: ClusterRecoveryReport, dataDir: string, output: Out
   for (const [name, fact] of facts) output.line(`${pad(name, 10)}  ${fact}`);
   if (damage !== null) output.line(`${pad('damaged', 10)}  ${output.paint('bad', damage)}`);
   if (lost !== null) output.line(`${pad('lost', 10)}  ${output.paint('bad', lostRange(lost))}`);
+  for (const warning of report.warnings) output.note(`warning: ${warning}`, 'warn');
   if (!lostBoot) return;
   const warning = 'the end of this log may be missing: it was not synced when the system went down';
   output.note(`warning: ${warning}`, 'warn');

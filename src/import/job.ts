@@ -8,7 +8,7 @@ import type {
 } from '../client/import-contract.ts';
 import { crc32c } from '../util/crc32c.ts';
 import { amendError, asQuorliteError, type QuorliteError } from '../util/error.ts';
-import { type Begin, objectKey, STAGED } from '../wire/import-steps.ts';
+import { type Begin, KEEPS_COUNTERS, objectKey, STAGED } from '../wire/import-steps.ts';
 import type { ClusterClient, UnfinishedImport } from './cluster-client.ts';
 import { checkForeignKeys, countStaged, refersToDeferred } from './load/checks.ts';
 import { probe } from './load/probe-views-and-triggers.ts';
@@ -170,6 +170,7 @@ export class Job {
       ),
       isScript: plan.followsKeysPragma || options.allowDangling === true,
       checksKeys: this.#checksKeysLater,
+      keepsCounters: KEEPS_COUNTERS in options,
     });
     const tables = this.publicPlan.tables.map((table) => {
       const counted = plan.countedBy(table.name);

@@ -30,6 +30,7 @@ import { watchDurability } from './invariants/durability.ts';
 import { watchReadLeases } from './invariants/read-leases.ts';
 import { compareReplicas, logicalCut } from './invariants/replicas.ts';
 import { Invariants } from './invariants/safety.ts';
+import { RecoveryDrill } from './recovery.ts';
 import { LivenessFailure, type RunResult } from './result.ts';
 import { Run } from './run.ts';
 import { SlowDiskDrill } from './slow-disks.ts';
@@ -180,6 +181,8 @@ class Scenario {
     if (swarm.slowLinks) await new SlowLinkDrill(this.#cluster, load).execute();
     await this.#waitFor('the observer does not catch up', () => this.#observer?.isCaughtUp ?? true);
     await this.#compare();
+    if (swarm.recovery && !swarm.slowLinks && !swarm.slowDisks)
+      await this.#withTimeout('a recovery hangs', new RecoveryDrill(this.#cluster).execute());
   }
 
   /** Waits for the feature level `to`, then starts the load that needs a level above `from` and at most `to`. */

@@ -45,6 +45,8 @@ export interface Swarm {
   readonly slowLinks: boolean;
   /** At the end, writes must continue on slow disks, and beside a hung one. Only in the sync mode `durable`. */
   readonly slowDisks: boolean;
+  /** At the very end, all nodes are lost, and the cluster is recovered from a disk that lags. */
+  readonly recovery: boolean;
   /** Nodes, observers and devices encrypt their disks, and change their keys at restarts. */
   readonly encryption: boolean;
   /** The nodes that have an apply thread. With `some`, those with odd ids. */
@@ -130,6 +132,7 @@ export function drawSwarm(
     maxOpenDatabases: databases.shuffle([1, 3, 128]),
     slowLinks: random.split('slow links').chance(0.1),
     slowDisks: random.split('slow disks').chance(0.05),
+    recovery: random.split('recovery').chance(0.1),
     encryption: random.split('encryption').chance(0.15),
     threads: random.split('threads').pick(['all', 'all', 'some', 'none']),
     leaderPriorities: drawPriorities(random.split('priorities')),

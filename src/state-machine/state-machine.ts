@@ -232,7 +232,10 @@ class ReplicatedStateMachine implements MachineCore {
   }
 
   #raiseLevel(entry: Entry): void {
+    const before = this.cluster.settings.level;
     this.cluster.settings.raise(decodeLevelChange(entryPayload(entry)));
+    if (before < Since.uniqueNumbers && this.cluster.settings.level >= Since.uniqueNumbers)
+      this.catalog.storeFloors();
     this.#useSettings(entry.index);
   }
 

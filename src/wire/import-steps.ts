@@ -25,6 +25,8 @@ export const SYSTEM_TABLES: ReadonlyMap<string, string> = new Map([
 ]);
 /** Conflict clauses of an INSERT. Append only. */
 export const CONFLICTS: readonly string[] = ['', 'OR IGNORE', 'OR REPLACE', 'OR ABORT'];
+/** The key of an internal import option, which sets `Publish.keepsCounters`. */
+export const KEEPS_COUNTERS: unique symbol = Symbol('keepsCounters');
 /** Rows per staging statement. */
 export const GROUP_ROWS = 32;
 
@@ -98,6 +100,8 @@ export interface Publish {
   readonly isScript?: boolean;
   /** All foreign keys must hold at the end. */
   readonly checksKeys?: boolean;
+  /** The AUTOINCREMENT counter of a replaced table is not lowered. Ignored before feature level 6. */
+  readonly keepsCounters?: boolean;
 }
 
 /** Discards an unpublished import, and deletes a part of the leftovers. */
@@ -145,7 +149,7 @@ export const IMPORT_REQUEST: Layout<ImportRequest> = oneOf<ImportRequest>('reque
     deferred: BLOB,
   }),
   publish: flagged<Body<Publish>>(
-    { isScript: 1, checksKeys: 2 },
+    { isScript: 1, checksKeys: 2, keepsCounters: 4 },
     { id: TEXT, slices: UINT, replaced: NAMES, withheld: NAMES, untouched: NAMES },
   ),
   sweep: record<Body<Sweep>>({ id: TEXT }),

@@ -153,3 +153,8 @@ export const dateCorrections = 6;
 export const indexMarks = 6;
 /** Setting the limits of a database reports those that it exceeds, and suspends one whose schema is far too large. */
 export const exceededLimits = 6;
+/**
+ * The numbers of a new or arriving database exceed those of deleted databases and of a lost history, without using the
+ * date. A restored table keeps its AUTOINCREMENT counter.
+ */
+export const uniqueNumbers = 6;

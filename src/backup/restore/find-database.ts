@@ -3,22 +3,15 @@
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { BoundDatabase } from '../../node/backup-contract.ts';
 import { machineOf } from '../../node/in-database.ts';
+import { applyAt, fastForward } from '../../node/recovery/fast-forward.ts';
 import { areRelated } from '../../node/recovery/successor-cluster.ts';
 import type { RestorePoint, RestoreRequest, RestoreResult } from '../../node/restore-contract.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
-import { type DatabaseRecord, DRAFT, databases } from '../../state-machine/modules/databases.ts';
-import { restore } from '../../state-machine/modules/restore/state.ts';
+import type { DatabaseRecord } from '../../state-machine/modules/databases.ts';
 import { mayBeForeign } from '../../state-machine/move/numbering.ts';
 import { amendError, badRequest, QuorliteError } from '../../util/error.ts';
-import {
-  type DatabaseId,
-  databaseNameIn,
-  MAIN,
-  MAIN_ID,
-  noSuchDatabase,
-} from '../../wire/databases.ts';
+import { databaseNameIn, MAIN, MAIN_ID, noSuchDatabase } from '../../wire/databases.ts';
 import { ABORT } from '../../wire/modules/moves.ts';
-import { applyAt, fastForward } from './fast-forward.ts';
 import type { Replayed } from './replay.ts';
 
 type Request = Pick<RestoreRequest, 'database'> & BoundDatabase;
@@ -121,11 +114,4 @@ export async function restoreSource(
 /** Results omit the name of `main`, so that nodes of release 0.3 accept its undo points. */
 export function nameField({ id, name }: DatabaseRecord): Pick<RestoreResult, 'database'> {
   return id === MAIN_ID ? {} : { database: name };
-}
-
-/** The draft (`past-fork.ts`), unless a restore holds its pause. It is then abandoned, or between two steps of its fork. */
-export function idleDraft(main: StateMachine): DatabaseId | undefined {
-  const id = main.modules?.recordsIfAny(databases)?.committed(DRAFT, 0)?.id;
-  if (id === undefined) return undefined;
-  return main.databases.get(id)?.modules?.recordsIfAny(restore)?.get('') ? undefined : id;
 }

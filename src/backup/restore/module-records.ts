@@ -1,15 +1,16 @@
 /**
- * Adjusts the records of counters, caches, topics and locks for a restore: expiry times, versions,
- * fencing tokens and event positions.
+ * Adjusts the records of counters, caches and topics for a restore into a running cluster: expiry
+ * times and event positions.
  */
 
+import { recordsIn } from '../../node/recovery/fast-forward.ts';
+import { entriesOf } from '../../node/recovery/renew-numbers.ts';
+import { cachesOf } from '../../state-machine/catalog/floors.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
-import { cache, type DurableCaches } from '../../state-machine/modules/cache/state.ts';
-import { readEntries, type WrittenEntry } from '../../state-machine/modules/cache/store/frozen.ts';
-import type { Store } from '../../state-machine/modules/cache/store/store.ts';
+import { cache } from '../../state-machine/modules/cache/state.ts';
+import type { WrittenEntry } from '../../state-machine/modules/cache/store/frozen.ts';
 import { changes } from '../../state-machine/modules/changes/state.ts';
 import { counters } from '../../state-machine/modules/counters.ts';
-import { locks } from '../../state-machine/modules/locks.ts';
 import { isGroup, type TopicRecord } from '../../state-machine/modules/topics/records.ts';
 import { renumbered } from '../../state-machine/modules/topics/renumber.ts';
 import { topics } from '../../state-machine/modules/topics/state.ts';
@@ -23,11 +24,10 @@ import {
   withLost,
 } from '../../state-machine/move/numbering.ts';
 import { QuorliteError } from '../../util/error.ts';
-import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
+import type { ByteWriter } from '../../wire/bytes.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { LAST_SERIES, SERIES_STEP } from '../../wire/modules/positions.ts';
 import * as Since from '../../wire/since.ts';
-import { recordsIn } from './fast-forward.ts';
 import { stagedRecords } from './staged-bytes.ts';
 
 /** The running cluster that receives the records. */
@@ -99,29 +99,6 @@ function* allShifted<T extends Expiring>(records: Pairs<T>, { shiftMs }: Destina
   for (const [key, record] of records) yield [key, shifted(record, shiftMs)];
 }
 
-function cachesOf(machine: StateMachine): Store {
-  return (machine.section(cache.section) as DurableCaches).store;
-}
-
-/** In eviction order, without the reservations of `getOrSet`. */
-function* entriesOf(store: Store): Pairs<WrittenEntry> {
-  const frozen = store.freeze();
-  const out = new ByteWriter();
-  for (const segment of frozen.segments.toSorted((a, b) => a.id - b.id)) {
-    frozen.write(out, segment);
-    for (const entry of readEntries(new ByteReader(out.take())))
-      if (!entry.value.isReservation) yield [entry.key, entry];
-  }
-}
-
-/** For a new cluster: rewrites each cache entry with a version above `floor`. */
-export function renewVersions(machine: StateMachine, floor: number): void {
-  const store = cachesOf(machine);
-  store.version = Math.max(store.version, floor);
-  for (const [key, entry] of entriesOf(store))
-    store.put(entry.cache, key, entry.value, entry.endsAt);
-}
-
 /** With a `position`, all events are renumbered to it. */
 function* restoredTopics(
   machine: StateMachine,
@@ -143,21 +120,4 @@ function* restoredTopics(
 
 function shifted<T extends Expiring>(record: T, ms: number): T {
   return { ...record, endsAt: record.endsAt + ms };
-}
-
-/**
- * In a new cluster, locks stay held until their leases expire, under fencing tokens that no client
- * has. The holder may still be working, or may have changed after the backup's end.
- */
-export function orphanLocks(machine: StateMachine): void {
-  const records = recordsIn(machine, locks);
-  let token = records.get('') as number;
-  for (const [key, requests] of [...records.all()]) {
-    if (typeof requests === 'number') continue;
-    records.put(
-      key,
-      requests.map((request) => ({ ...request, token: ++token })),
-    );
-  }
-  records.put('', token);
 }

@@ -16,6 +16,7 @@ import type { HibernatingLearners } from '../../node/members/hibernation.ts';
 import { requireManyDatabases } from '../../node/members/single-database.ts';
 import type { PartOptions } from '../../node/part-options.ts';
 import type { PeerDirectory } from '../../node/peers/peer-directory.ts';
+import { idleDraft } from '../../node/recovery/fast-forward.ts';
 import type { Replica } from '../../node/replica/replica.ts';
 import { formatId } from '../../node/reports/format-id.ts';
 import type {
@@ -47,7 +48,7 @@ import type { BackupSetup } from '../setup.ts';
 import { isDue, SKEW_MS } from '../shipping/due-time.ts';
 import { deleteChain } from '../shipping/retention.ts';
 import type { BackupStore } from '../stores/contract.ts';
-import { idleDraft, requestedName, restoreTarget } from './find-database.ts';
+import { requestedName, restoreTarget } from './find-database.ts';
 import { checkFork, discardDraft, forkPast } from './past-fork.ts';
 import { clearReplay, type ReplayOptions } from './replay.ts';
 import { boundOf, notCovered } from './restore-point.ts';

@@ -3,6 +3,8 @@
  * neither list nor open. One log entry then forks the draft under the new name and deletes it, so the name never refers
  * to an incomplete database. A cluster has at most one draft.
  */
+
+import { idleDraft } from '../../node/recovery/fast-forward.ts';
 import type { PastForkRequest } from '../../node/restore-contract.ts';
 import { operationBytes } from '../../node/writes/encode-command.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
@@ -18,7 +20,7 @@ import type { ModuleOperation } from '../../wire/module-operation.ts';
 import { BEGIN_DRAFT, END_DRAFT, FORK } from '../../wire/modules/databases.ts';
 import { writeOperation } from '../../wire/operation.ts';
 import type { SqlInput } from '../../wire/value.ts';
-import { databaseIn, idleDraft, requireOwnIndex } from './find-database.ts';
+import { databaseIn, requireOwnIndex } from './find-database.ts';
 import { discardReplay, type ReplayOptions, replay } from './replay.ts';
 import {
   type RestoringNode,

@@ -5,15 +5,18 @@
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import { machineOf } from '../../node/in-database.ts';
 import type { NodeParts } from '../../node/parts.ts';
+import { fastForward } from '../../node/recovery/fast-forward.ts';
+import { floorsAfter } from '../../node/recovery/renew-numbers.ts';
 import { settled } from '../../node/recovery/successor-cluster.ts';
 import type { RestoreRequest, RestoreResult } from '../../node/restore-contract.ts';
 import { operationBytes } from '../../node/writes/encode-command.ts';
 import type { TimerHandle } from '../../platform/contract.ts';
+import { lastToken } from '../../state-machine/catalog/floors.ts';
 import type { FrozenState, StateMachine } from '../../state-machine/contract.ts';
 import { requireSchema } from '../../state-machine/database/engines.ts';
 import { reword } from '../../state-machine/legacy/rewording.ts';
 import { type DatabaseRecord, DRAFT } from '../../state-machine/modules/databases.ts';
-import { PAUSE_MS } from '../../state-machine/modules/restore/state.ts';
+import { MAX_FLOOR, PAUSE_MS } from '../../state-machine/modules/restore/state.ts';
 import { arrival, arrivalIn } from '../../state-machine/move/arrival.ts';
 import { DEFAULT_SETTINGS } from '../../state-machine/settings/settings.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../../util/error.ts';
@@ -26,7 +29,6 @@ import { type Operation, writeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
 import type { SqlInput } from '../../wire/value.ts';
-import { fastForward, versionFloor } from './fast-forward.ts';
 import {
   nameField,
   type ReplayedDatabase,
@@ -106,8 +108,20 @@ export async function replaceWith(
 ): Promise<RestoreResult> {
   // `requireCompatible` has checked the schema on the cluster's engine.
   replayed.machine.setEngine(node.replica.stateMachine.engineName);
+  const floor = Math.min(MAX_FLOOR, versionFloor(options, node, replayed));
   await fastForward(replayed.machine, options.platform.clock.wallMs());
-  return new Replacement(options, node, replayed).run();
+  return new Replacement(options, node, replayed, floor).run();
+}
+
+/** The lower bound for fencing tokens and versions; 0 if the cluster is the backup's and knows its own. */
+function versionFloor(
+  { platform }: Options,
+  node: RestoringNode,
+  { machine, report, endIndex = 0 }: ReplayedDatabase,
+): number {
+  // The rows of a fork may contain the fencing tokens of its source.
+  if (node.database.name === DRAFT) return lastToken(machine);
+  return report.cluster === node.cluster ? 0 : floorsAfter(machine, endIndex, platform).version;
 }
 
 /** Throws `NOT_SUPPORTED`, `TRANSACTION_TOO_LARGE`. */
@@ -175,20 +189,18 @@ class Replacement {
   readonly #node: RestoringNode;
   readonly #replayed: ReplayedDatabase;
   readonly #restored: FrozenState;
-  /** Lower bound for versions; 0 if the cluster is the backup's and knows its own. */
   readonly #floor: number;
   readonly #isFork: boolean;
   #since: LogIndex = 0;
   #renewal: TimerHandle | null = null;
 
-  constructor(options: Options, node: RestoringNode, replayed: ReplayedDatabase) {
+  constructor(options: Options, node: RestoringNode, replayed: ReplayedDatabase, floor: number) {
     this.#options = options;
     this.#node = node;
     this.#replayed = replayed;
     this.#restored = replayed.machine.freeze!([]);
     this.#isFork = node.database.name === DRAFT;
-    this.#floor =
-      this.#isFork || replayed.report.cluster === node.cluster ? 0 : versionFloor(replayed.machine);
+    this.#floor = floor;
   }
 
   async run(): Promise<RestoreResult> {

@@ -12,11 +12,13 @@ import type { NodeService } from '../../node/contract.ts';
 import { inDatabase } from '../../node/in-database.ts';
 import type { TableRestoreRequest, TableRestoreResult } from '../../node/restore-contract.ts';
 import type { FileHandle } from '../../platform/files.ts';
-import { foldCase, quotedName } from '../../sql/names.ts';
+import { foldCase, quotedName, quotedText } from '../../sql/names.ts';
 import { Tokens } from '../../sql/tokenizer.ts';
 import { amendError, asQuorliteError, badRequest, QuorliteError } from '../../util/error.ts';
 import { MAIN_ID } from '../../wire/databases.ts';
 import type { LogIndex } from '../../wire/entry.ts';
+import { KEEPS_COUNTERS } from '../../wire/import-steps.ts';
+import { SEQUENCES_TABLE } from '../../wire/sequences.ts';
 import { listChains } from '../format/catalog.ts';
 import { nameField, type ReplayedDatabase, restoreSource } from './find-database.ts';
 import { discardReplay, pacer, type ReplayOptions, replay, requireFreeSpace } from './replay.ts';
@@ -24,6 +26,8 @@ import type { RestoringNode } from './running-cluster.ts';
 
 const MAX_TABLES = 1000;
 const RESERVED = /^(sqlite|quorlite)_/i;
+const HAS_SEQUENCES = `SELECT 1 FROM sqlite_schema WHERE name = '${SEQUENCES_TABLE}'`;
+const SEQUENCES = `SELECT name, CAST(next AS INTEGER) FROM ${SEQUENCES_TABLE} WHERE typeof(name) = 'text'`;
 
 export interface ImportingNode extends RestoringNode {
   readonly service: NodeService;
@@ -95,8 +99,9 @@ async function exportTables(
     snapshot.begin();
     const found = objectsOf(snapshot, request.tables, report.index);
     const { objects, renames } = renamed(found, request, warnings);
+    const sequences = sequenceStatements(snapshot, request);
     let size = 0;
-    for (const chunk of fileChunks(pages, snapshot, objects, renames)) {
+    for (const chunk of fileChunks(pages, snapshot, objects, renames, sequences)) {
       await pace();
       if (chunk.length === 0) continue;
       // The cluster needs as much space again for the imported rows.
@@ -165,6 +170,22 @@ function renamed(
   return { objects, renames };
 }
 
+/** Statements that store the sequences of the tables under their new names. An import never lowers a sequence. */
+function sequenceStatements(
+  snapshot: Snapshot,
+  { tables, as = tables }: TableRestoreRequest,
+): string[] {
+  if (snapshot.all(HAS_SEQUENCES).length === 0) return [];
+  const names = new Map(tables.map((table, i) => [foldCase(table), as[i]!]));
+  const inserts = snapshot.all<[string, number | bigint]>(SEQUENCES).flatMap(([table, next]) => {
+    const name = names.get(foldCase(table));
+    return name === undefined
+      ? []
+      : `INSERT INTO ${SEQUENCES_TABLE} VALUES (${quotedText(name)}, ${next})`;
+  });
+  return inserts.length === 0 ? [] : [`CREATE TABLE ${SEQUENCES_TABLE} (name, next)`, ...inserts];
+}
+
 function fileOf(handle: FileHandle, name: string): ImportFile {
   return {
     name,
@@ -194,6 +215,7 @@ async function importTables(
   );
   try {
     const result = await client.import(file, {
+      ...{ [KEEPS_COUNTERS]: true },
       format: 'sqlite',
       only: as,
       existing: 'replace',
@@ -216,7 +238,7 @@ async function importTables(
     });
     // The tables do not determine these values, so a difference is expected.
     warnings.push(...result.notes.filter((note) => !/^(user_version|application_id) /.test(note)));
-    const restored = result.tables.map(({ name, action, rows }) => ({
+    const restored = withoutSequences(result.tables).map(({ name, action, rows }) => ({
       name,
       action: action as 'create' | 'replace',
       rows,
@@ -260,9 +282,16 @@ async function isRestorable(
   }
 }
 
+/** An import lists the table of the sequences among the others. */
+function withoutSequences(tables: ImportPlan['tables']): ImportPlan['tables'] {
+  return tables.filter(({ name }) => name !== SEQUENCES_TABLE);
+}
+
 /** Throws `CONFLICT`, `TRANSACTION_TOO_LARGE`. */
 function checkPlan({ tables, limits }: ImportPlan, mayReplace: boolean): void {
-  const existing = tables.filter(({ action }) => action !== 'create').map(({ name }) => name);
+  const existing = withoutSequences(tables)
+    .filter(({ action }) => action !== 'create')
+    .map(({ name }) => name);
   if (existing.length > 0 && !mayReplace) {
     throw new QuorliteError('CONFLICT', `the database already has ${existing.join(', ')}`, {
       retryable: false,

@@ -15,7 +15,7 @@ import {
 import { checkLimits } from '../exceeded-limits.ts';
 import { interruptibly } from '../stop-request.ts';
 import { asUsage, UsageError } from '../usage.ts';
-import { abortMove, type MoveStep, moveDatabase, reserveName } from './move.ts';
+import { abortMove, type MoveResult, type MoveStep, moveDatabase, reserveName } from './move.ts';
 
 /** Long enough for an election and a checkpoint. */
 const TIMEOUT_MS = 30_000;
@@ -125,8 +125,17 @@ async function run(invocation: Invocation): Promise<number | void> {
     output.result(result, () => {
       const pause = result.pausedMs === null ? '' : `; writes paused for ${result.pausedMs} ms`;
       output.line(`moved ${name} to ${result.url}${pause}`);
+      if (result.missedBy?.length !== 0) output.note(cutoverWarning(result), 'warn');
     });
   });
+}
+
+function cutoverWarning({ name, missedBy }: MoveResult): string {
+  const problem =
+    missedBy === null
+      ? "the source's leader did not report which members have stored the cutover"
+      : `the cutover has not reached node ${missedBy.join(' and node ')} of the source`;
+  return `warning: ${problem}. quorlite cluster recover on a member without it would make ${name} writable in both clusters; check with quorlite cluster status that all catch up`;
 }
 
 /** The target never gets the credentials of the source. */

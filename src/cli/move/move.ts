@@ -78,6 +78,11 @@ export interface MoveResult {
   readonly sentBytes: number;
   /** For how long neither cluster accepted writes. Null if an earlier run had committed the move. */
   readonly pausedMs: number | null;
+  /**
+   * The node ids of the source's members that have not stored the cutover. `cluster recover` on one of them would reopen the
+   * database. Null if the source's leader could not be asked.
+   */
+  readonly missedBy: readonly number[] | null;
 }
 
 export async function moveDatabase(options: MoveOptions): Promise<MoveResult> {
@@ -201,7 +206,8 @@ class Run {
       throw await this.#failed(asQuorliteError(thrown));
     }
     const { name } = this.#options;
-    return { name, url: this.#move.url, sentBytes: this.#sentBytes, pausedMs };
+    const missedBy = await this.#source.membersWithout(this.#move.committedAt!);
+    return { name, url: this.#move.url, sentBytes: this.#sentBytes, pausedMs, missedBy };
   }
 
   async #handOver({ settings }: MoveFacts): Promise<void> {

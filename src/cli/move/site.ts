@@ -10,6 +10,8 @@ import { DESCRIBE, type MoveFacts } from '../../wire/modules/moves.ts';
 import type { SqlInput, SqlValue } from '../../wire/value.ts';
 
 const RETRY_MS = 50;
+/** How long a connected member may take to store an entry. */
+const CATCH_UP_MS = 2000;
 
 export class Site {
   readonly #role: 'source' | 'target';
@@ -40,6 +42,23 @@ export class Site {
 
   async clusterId(): Promise<string> {
     return (await this.#retrying(() => this.#client.status(this.#options))).clusterId;
+  }
+
+  /**
+   * The ids of the members that are not known to store the entry `index`. Null if the leader does not respond, because only
+   * it knows them.
+   */
+  async membersWithout(index: LogIndex): Promise<number[] | null> {
+    const options = { signal: this.#options.signal, timeoutMs: CATCH_UP_MS };
+    for (const end = this.now() + CATCH_UP_MS; ; await this.#driver.pause(RETRY_MS, undefined)) {
+      const status = await this.#client.status(options).catch(() => null);
+      const behind =
+        status?.role === 'leader'
+          ? status.members.filter(({ matchIndex }) => (matchIndex ?? 0) < index)
+          : null;
+      if (behind?.every(({ reachable }) => !reachable) || this.now() >= end)
+        return behind?.map(({ id }) => id) ?? null;
+    }
   }
 
   async describe(): Promise<MoveFacts> {

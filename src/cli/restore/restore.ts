@@ -1,7 +1,6 @@
 /** `quorlite restore`: restores a backup into a data directory or a running cluster. */
 
-import { validTokens } from '../../backup/restore/new-cluster.ts';
-import { replay } from '../../backup/restore/replay.ts';
+import { replayCluster, validTokens } from '../../backup/restore/new-cluster.ts';
 import { silentLogger } from '../../platform/logger.ts';
 import {
   type FolderRestore,
@@ -216,7 +215,7 @@ async function dryRunLocally(invocation: Invocation): Promise<void> {
   const point = pointOf(flags);
   const source = await openSource(invocation);
   await inTemporaryFolder(source, async (options) => {
-    const { machine, report } = await replay(options, point);
+    const { machine, report } = await replayCluster(options, point);
     const { size } = validTokens(machine, Date.now());
     machine.close();
     const tokens = tokensOf(

@@ -8,6 +8,7 @@ import type { EngineHost, Writer } from '../../../wasm/engine.ts';
 import { DEFAULT_ENGINE_LIMITS } from '../../../wasm/limits.ts';
 import { createMemoryPageStore } from '../../../wasm/page-store/memory.ts';
 import { PAGE_SIZE, type Pin } from '../../../wasm/page-store.ts';
+import { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import type { DatabaseExport } from '../../state-machine/reads/export.ts';
 import { assert } from '../../util/assert.ts';
 import { counterStatements, type SchemaObject } from '../schema.ts';
@@ -40,17 +41,25 @@ interface Skeleton {
 
 /**
  * Yields the file's chunks. Yields empty chunks during the first pass, which counts the pages.
- * `renames` are `ALTER TABLE … RENAME` statements to run on the file's schema.
+ * `renames` are `ALTER TABLE … RENAME` statements to run on the file's schema. `additions` then create
+ * and fill system tables.
  */
 export function* fileChunks(
   pages: DatabaseExport,
   snapshot: Snapshot,
   objects: readonly SchemaObject[],
   renames: readonly string[] = [],
+  additions: readonly string[] = [],
 ): Generator<Uint8Array> {
   // Send the first bytes immediately, before the caller times out.
   yield MAGIC;
-  const skeleton = yield* skeletonOf(pages, objects, counterStatements(snapshot, objects), renames);
+  const skeleton = yield* skeletonOf(
+    pages,
+    objects,
+    counterStatements(snapshot, objects),
+    renames,
+    additions,
+  );
   let bytes = 0;
   for (const chunk of graft(skeleton, pages.pin)) {
     bytes += chunk.length;
@@ -67,6 +76,7 @@ function* skeletonOf(
   objects: readonly SchemaObject[],
   counters: readonly string[],
   renames: readonly string[],
+  additions: readonly string[],
 ): Generator<Uint8Array, Skeleton> {
   const store = createMemoryPageStore({ maxBytes: 2 ** 30 });
   const writer = engine.openWriter(store, HOST, LIMITS);
@@ -80,6 +90,7 @@ function* skeletonOf(
     // Renaming does not move a root page.
     const roots = rootsOf(writer, objects);
     for (const sql of renames) writer.exec(sql);
+    for (const sql of additions) new Trusted(writer).run(sql);
     const bytes = new Uint8Array(store.pageCount * PAGE_SIZE);
     store.read(store.epoch, 0, bytes);
     return { bytes, roots };

@@ -7,25 +7,21 @@
  * acknowledged without this node are lost. The new cluster has a new id, so returning members of
  * the old one are rejected and cannot vote (rules M6, M9).
  */
+
+import { isHidden } from '../../state-machine/catalog/availability.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import { replaceMissingEngine } from '../../state-machine/database/engines.ts';
 import type { LogStore, SalvagedLog } from '../../storage/contract.ts';
 import { must } from '../../util/assert.ts';
 import { QuorliteError } from '../../util/error.ts';
-import {
-  corrupt,
-  type Entry,
-  EntryKind,
-  type LogIndex,
-  makeEntry,
-  type Term,
-} from '../../wire/entry.ts';
-import { type Membership, soleVoter } from '../../wire/membership.ts';
+import { MAIN_ID } from '../../wire/databases.ts';
+import { corrupt, type Entry, type LogIndex, type Term } from '../../wire/entry.ts';
 import { formatId } from '../reports/format-id.ts';
+import { clockWarnings, createSuccessor } from './create-successor.ts';
 import { asDamage, DamagedStorage } from './damaged-storage.ts';
 import { type RecoverOptions, recover } from './recover.ts';
 import { type LostEntries, type Salvaged, salvage } from './salvage.ts';
-import { beginLog, settled, successorIdentity } from './successor-cluster.ts';
+import { settled } from './successor-cluster.ts';
 
 export interface ClusterRecoveryOptions extends RecoverOptions {
   /** This node's URL in the new cluster. */
@@ -67,6 +63,8 @@ export interface ClusterRecoveryReport {
   readonly damage: string | null;
   /** The entries lost to the damage, or null. */
   readonly lost: LostEntries | null;
+  /** What the operator should check before the new cluster serves applications. */
+  readonly warnings: readonly string[];
 }
 
 /** Opened storage from which a new cluster can be created. */
@@ -118,6 +116,7 @@ export async function openClusterRecovery(
       lostBoot,
       damage,
       lost,
+      warnings: [...clockWarnings(stateMachine, options.platform), ...moveWarnings(stateMachine)],
     };
     return { report, restart: () => restart(options, remains), close };
   } catch (error) {
@@ -139,6 +138,7 @@ function readRemains(options: ClusterRecoveryOptions): Remains {
       checkpointIndex: start.applied.index,
       entries: start.entries.filter(({ index }) => index > start.applied.index),
       last: start.entries.at(-1) ?? start.compacted,
+      highestIndex: start.compacted.index + start.entries.length,
       lostBoot: start.recovering,
       damage: null,
       lost: null,
@@ -186,28 +186,31 @@ async function applied(stateMachine: StateMachine, entry: Entry): Promise<void> 
   }
 }
 
-/**
- * The order is crash-safe. First the storage gets a new identity, so that it cannot vote in the old
- * cluster. Then a checkpoint makes it the only voter of the new one. The old log is discarded last.
- */
+/** Only the lost entries can show a move. */
+function moveWarnings({ databases }: StateMachine): string[] {
+  const open = databases
+    .all()
+    .map(({ database }) => database)
+    .filter((record) => record.id !== MAIN_ID && !isHidden(record));
+  if (open.length === 0) return [];
+  const moving = open.filter(({ outgoing }) => outgoing !== undefined);
+  return [
+    'if a database was moved to another cluster after the end of this log, both clusters will accept its writes: repeat the command of each recent move before applications write',
+    ...moving.map(
+      ({ name, outgoing }) =>
+        `the database "${name}" was being moved to ${outgoing!.url}, and may have arrived there`,
+    ),
+  ];
+}
+
 async function restart(options: ClusterRecoveryOptions, remains: Remains): Promise<Restarted> {
   const { storage, platform, node, url, damaged } = options;
-  const { snapshots } = storage;
-  const { stateMachine, damage } = remains;
+  const { stateMachine: machine, identity, hardState, highestIndex, damage } = remains;
   const kept = damage === null ? null : must(damaged).keep(damage);
-  const identity = successorIdentity(remains.identity, platform);
-  storage.identity.save(identity);
-  // An entry in a new term, which no log of the old cluster contains.
-  const term = Math.max(remains.hardState.term, stateMachine.applied.term) + 1;
-  const first = makeEntry(term, stateMachine.applied.index + 1, EntryKind.empty);
-  const hardState = { term, vote: 0, commit: remains.hardState.commit };
-  const write = { token: 1, hardState, entries: [], mustSync: true };
-  if (damage === null) await settled((done) => storage.log.append(write, done));
-  await applied(stateMachine, first);
-  const membership: Membership = soleVoter({ replica: identity.replica, node, url });
-  const cut = stateMachine.cut(snapshots.newest?.index ?? 0, membership);
-  await settled((done) => snapshots.write(cut, (work) => platform.timers.soon(work), done));
-  if (damage === null) await settled((done) => storage.log.reset(first.index, term, done));
-  else await beginLog(must(damaged).freshLog(), first);
-  return { clusterId: formatId(identity.cluster), kept };
+  const log = damage === null ? storage.log : () => must(damaged).freshLog();
+  const clusterId = await createSuccessor(
+    { machine, identity, hardState, lastIndex: highestIndex },
+    { node, url, platform, identity: storage.identity, snapshots: storage.snapshots, log },
+  );
+  return { clusterId, kept };
 }

@@ -28,6 +28,8 @@ export interface Salvaged {
   /** The contiguous entries after the checkpoint. */
   readonly entries: readonly Entry[];
   readonly lost: LostEntries | null;
+  /** The highest index in any part of the log. */
+  readonly highestIndex: LogIndex;
 }
 
 /** Reads the remaining data without modifying it. Throws if nothing is usable. */
@@ -53,6 +55,10 @@ export function salvage(
       stateMachine: openMachine(options, content, false),
       checkpoint: { index, term },
       entries,
+      highestIndex: log.pieces.reduce(
+        (most, piece) => Math.max(most, piece.first + piece.entries.length - 1),
+        lastIndex ?? end,
+      ),
       lost: lastIndex !== null && lastIndex <= end ? null : { from: end + 1, to: lastIndex },
     };
   } finally {

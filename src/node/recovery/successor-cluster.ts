@@ -1,18 +1,22 @@
 /**
- * Creates the identity and log of a cluster that succeeds another one, after `cluster recover` or a
+ * The identity of a cluster that succeeds another one, after `cluster recover` or a
  * restore. Its id is new, so that old members are rejected. The id keeps the first seven digits,
  * which lets a restore recognise related backups.
  */
 import { type Platform, randomId } from '../../platform/contract.ts';
-import type { Identity, LogStore } from '../../storage/contract.ts';
-import type { LogIndex, Term } from '../../wire/entry.ts';
+import type { Identity } from '../../storage/contract.ts';
 
 /** Ids that differ in their last seven hexadecimal digits only. */
 const FAMILY = 2 ** 28;
 
+/** The prefix that the ids of all related clusters have. */
+export function familyOf(cluster: string): string {
+  return cluster.slice(0, -7);
+}
+
 /** Whether one cluster descends from the other, or both from a third. */
 export function areRelated(a: string, b: string): boolean {
-  return a.slice(0, -7) === b.slice(0, -7);
+  return familyOf(a) === familyOf(b);
 }
 
 /**
@@ -33,21 +37,6 @@ export function successorIdentity(old: Partial<Identity> | null, platform: Platf
     peers: [],
     engine: old?.engine,
   };
-}
-
-/** Creates an empty log that starts after a checkpoint, and closes it. */
-export async function beginLog(
-  log: LogStore,
-  { index, term }: { readonly index: LogIndex; readonly term: Term },
-): Promise<void> {
-  log.open();
-  try {
-    const hardState = { term, vote: 0, commit: 0 };
-    await settled((done) => log.append({ token: 1, hardState, entries: [], mustSync: true }, done));
-    await settled((done) => log.reset(index, term, done));
-  } finally {
-    await settled((done) => log.close(done));
-  }
 }
 
 /** Adapts a callback of a store or state machine to a promise. */

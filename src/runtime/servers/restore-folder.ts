@@ -4,8 +4,12 @@
  */
 import { join } from 'node:path';
 import { listChains } from '../../backup/format/catalog.ts';
-import { bootstrapFromReplay, validTokens } from '../../backup/restore/new-cluster.ts';
-import { type ReplayOptions, replay } from '../../backup/restore/replay.ts';
+import {
+  bootstrapFromReplay,
+  replayCluster,
+  validTokens,
+} from '../../backup/restore/new-cluster.ts';
+import type { ReplayOptions } from '../../backup/restore/replay.ts';
 import type { BackupSetup } from '../../backup/setup.ts';
 import { configError } from '../../config/config-error.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
@@ -104,7 +108,7 @@ async function build(
   point: RestorePoint,
 ): Promise<Omit<RestoredFolder, 'movedTo'>> {
   const { folder, resolved, platform } = options;
-  const replayed = await replay(
+  const replayed = await replayCluster(
     { ...options, limits: resolved.limits, prefix: CHECKPOINTS },
     point,
   );
@@ -113,7 +117,7 @@ async function build(
     const founder = {
       ...options,
       node: resolved.id,
-      log,
+      log: () => log,
       identity: createIdentityStore(folder),
     };
     const { size } = validTokens(replayed.machine, platform.clock.wallMs());

@@ -68,16 +68,31 @@ export function openVirtualTransport(
   return transport;
 }
 
-/** Opens a node that listens for peers. Throws the errors of `openNode`. */
-export function openVirtualNode(runtime: VirtualRuntime, given: VirtualNodeOptions): VirtualNode {
-  const { node, sync, segmentBytes } = given;
-  const { platform } = runtime;
-  const { clock, timers, entropy } = platform;
-  const logger = given.options.logger ?? silentLogger;
+export function openVirtualStorage(
+  runtime: VirtualRuntime,
+  { sync, segmentBytes }: VirtualNodeOptions,
+): NodeOptions['storage'] {
+  const { clock, timers, entropy } = runtime.platform;
   const folder = runtime.folder(DATA_FOLDER);
   folder.lock();
-  const link = openVirtualTransport(runtime, node, logger, given.secret);
   const log = createFileLogStore({ folder, sync, clock, timers, entropy, segmentBytes });
+  return {
+    identity: createIdentityStore(folder),
+    log,
+    snapshots: createSnapshotStore({ folder, isSlow: () => isSlowDisk(log) }),
+    sync,
+    folder,
+    openPages: () => openFileBacking(folder),
+  };
+}
+
+/** Opens a node that listens for peers. Throws the errors of `openNode`. */
+export function openVirtualNode(runtime: VirtualRuntime, given: VirtualNodeOptions): VirtualNode {
+  const { node } = given;
+  const { platform } = runtime;
+  const logger = given.options.logger ?? silentLogger;
+  const storage = openVirtualStorage(runtime, given);
+  const link = openVirtualTransport(runtime, node, logger, given.secret);
   return openInspectedNode({
     node,
     url: urlOf(node),
@@ -93,14 +108,7 @@ export function openVirtualNode(runtime: VirtualRuntime, given: VirtualNodeOptio
     logger,
     engine: given.engine,
     transport: given.transport?.(link) ?? link,
-    storage: {
-      identity: createIdentityStore(folder),
-      log,
-      snapshots: createSnapshotStore({ folder, isSlow: () => isSlowDisk(log) }),
-      sync,
-      folder,
-      openPages: () => openFileBacking(folder),
-    },
+    storage,
     ...given.options,
   });
 }

@@ -25,16 +25,18 @@ import {
   MAIN_RECORD,
   mainRecordOf,
   NEWEST,
+  withDeletedToken,
 } from '../modules/databases.ts';
-import { LAST_TOKEN, locks } from '../modules/locks.ts';
 import type { ModuleRecords } from '../modules/records.ts';
-import { VERSIONS_PER_MS } from '../modules/restore/fences.ts';
+import { raiseVolatileVersions, VERSIONS_PER_MS } from '../modules/restore/fences.ts';
+import { MAX_FLOOR } from '../modules/restore/state.ts';
 import { movedKeys } from '../move/arrival.ts';
 import type { StateModule } from '../state-module.ts';
 import { runToCompletion, type Sliced } from '../time-slicing.ts';
 import { isHidden } from './availability.ts';
 import { DatabaseSections } from './database-sections.ts';
 import { EntryDirectory } from './entry-directory.ts';
+import { lastToken, raiseLastToken, raiseNumbers, unstaged, versionFloorAt } from './floors.ts';
 import { PageTables } from './page-tables.ts';
 
 export class Catalog {
@@ -167,16 +169,34 @@ export class Catalog {
 
   #arrived(state: DatabaseState): void {
     const { settings, shortKeys } = this.#host.cluster;
-    this.#exceedDeletedTokens(state);
+    this.#exceedEarlierNumbers(state);
     const moved = state.modules?.recordsIfAny(movedKeys);
     if (moved && settings.level >= Since.shortKeys)
       shortKeys.arrive(state.record.name, moved.all());
   }
 
-  /** The name or the rows may have belonged to a database with fencing tokens, which later ones must exceed. */
-  #exceedDeletedTokens(state: DatabaseState): void {
-    if (state.record.name === DRAFT || this.#records!.get(NEWEST)!.hasDeletedLocks)
+  /** The name or the rows may have belonged to a deleted or lost database, whose numbers later ones must exceed. */
+  #exceedEarlierNumbers(state: DatabaseState): void {
+    const { hasDeletedLocks, deletedToken = 0 } = this.#records!.get(NEWEST)!;
+    if (this.#host.cluster.settings.level >= Since.uniqueNumbers) {
+      raiseLastToken(state, deletedToken);
+      raiseNumbers(state, versionFloorAt(this.#host.index));
+    } else if (state.record.name === DRAFT || hasDeletedLocks)
       raiseLastToken(state, state.record.createdAt! * VERSIONS_PER_MS);
+  }
+
+  /** For the rise to `Since.uniqueNumbers`: stores the floors that earlier levels could not. */
+  storeFloors(): void {
+    const { wall, settings } = this.#host.cluster;
+    const newest = this.#records?.get(NEWEST);
+    // Until this level, the date has never decreased.
+    const token = Math.min(MAX_FLOOR, Math.floor(wall + 1) * VERSIONS_PER_MS);
+    if (newest?.hasDeletedLocks)
+      this.#records!.put(NEWEST, withDeletedToken(newest, token, settings.level));
+    const floor = versionFloorAt(this.#host.index);
+    if (floor === 0) return;
+    for (const state of this.all()) if (!state.isAbsent) raiseNumbers(state, floor);
+    raiseVolatileVersions(unstaged(this.main), floor);
   }
 
   *#create(record: DatabaseRecord, index: LogIndex): Sliced<DatabaseState> {
@@ -191,7 +211,7 @@ export class Catalog {
     if (record.parent === undefined)
       runToCompletion(state.store.load({ chunks: [], pageCount: 0 }));
     else yield* slicer.steps(copy(must(this.get(record.parent)), state));
-    this.#exceedDeletedTokens(state);
+    this.#exceedEarlierNumbers(state);
     // Guards and cached results from an earlier database of this name must not match.
     state.tables.schemaChanged(index);
     this.named.set(record.id, state);
@@ -202,7 +222,10 @@ export class Catalog {
   *#delete(state: DatabaseState): Sliced<void> {
     if (lastToken(state) > 0 && state.record.name !== DRAFT) {
       const records = this.#records!;
-      records.set(NEWEST, { ...records.get(NEWEST)!, hasDeletedLocks: true });
+      records.set(
+        NEWEST,
+        withDeletedToken(records.get(NEWEST)!, lastToken(state), this.#host.cluster.settings.level),
+      );
       records.settle(true);
     }
     state.isDeleted = true;
@@ -280,13 +303,4 @@ function* copy(source: DatabaseState, fork: DatabaseState): Sliced<void> {
     (fork.section(counters.section) as ModuleRecords<unknown>).put(name, value);
     yield;
   }
-}
-
-function lastToken({ modules }: DatabaseState): number {
-  return (modules?.recordsIfAny(locks)?.committed(LAST_TOKEN, 0) as number | undefined) ?? 0;
-}
-
-function raiseLastToken(state: DatabaseState, token: number): void {
-  if (token > lastToken(state))
-    (state.section(locks.section) as ModuleRecords<unknown>).put(LAST_TOKEN, token);
 }

@@ -53,8 +53,10 @@ export interface DatabaseRecord extends Omit<DatabaseInfo, 'bytes' | 'move' | 'e
   readonly parent?: DatabaseId | undefined;
   /** From feature level 6: the elapsed time at which a fork was created. */
   readonly forkedAt?: number | undefined;
-  /** Only in `NEWEST`: a database that had issued fencing tokens was deleted. */
+  /** Only in `NEWEST`: a database that had issued fencing tokens was deleted below feature level 6. */
   readonly hasDeletedLocks?: true;
+  /** Only in `NEWEST`: the highest fencing token of the databases that were deleted or lost from that level on. */
+  readonly deletedToken?: number;
   /** A move to another cluster, in progress or finished. */
   readonly outgoing?: Outgoing | undefined;
   /** A move from another cluster, until it is activated. */
@@ -203,6 +205,16 @@ const list: Operate<DatabaseRecord> = (args) => {
     return jsonResult(found.slice(0, limit).map((record) => infoOf(record, at)));
   };
 };
+
+/** The record `NEWEST`, changed so that later databases issue fencing tokens above `token`. */
+export function withDeletedToken(
+  newest: DatabaseRecord,
+  token: number,
+  level: number,
+): DatabaseRecord {
+  if (level < Since.uniqueNumbers) return { ...newest, hasDeletedLocks: true };
+  return { ...newest, deletedToken: Math.max(token, newest.deletedToken ?? 0) };
+}
 
 export function mainRecordOf(newest: DatabaseRecord | undefined): DatabaseRecord {
   return newest?.readOnly ? { ...MAIN_RECORD, readOnly: true } : MAIN_RECORD;

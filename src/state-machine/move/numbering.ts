@@ -65,6 +65,15 @@ export function afterForcedAbort(committed: Moment, index: LogIndex): Numbering 
   return { ...seriesAfter(seriesUntil(committed), index, 2), lost };
 }
 
+/**
+ * For a series that a successor begins at `index`. The lost history may have begun the same series, so this one starts
+ * further into its step, at a place that depends on the successor's log.
+ */
+export function staggered(numbering: Numbering, index: LogIndex): Numbering {
+  const shift = MAX_LAG + (index % (SERIES_STEP / 2));
+  return { ...numbering, start: numbering.start + shift, offset: numbering.offset + shift };
+}
+
 /** Merges overlapping ranges, so that repeated restores do not lengthen the list. */
 export function withLost<N extends Numbering>(numbering: N, ...added: Range[]): N {
   const lost: [LogIndex, LogIndex][] = [];

@@ -9,15 +9,17 @@ import { QuorliteError } from '../../util/error.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { ABORT, ACTIVATE, WRITE_PAGES, WRITE_RECORDS } from '../../wire/modules/moves.ts';
+import * as Since from '../../wire/since.ts';
 import { readParams } from '../../wire/value.ts';
 import type { Catalog } from '../catalog/catalog.ts';
+import { isSuccessorIndex } from '../catalog/floors.ts';
 import type { DatabaseHost, DatabaseState } from '../database-state.ts';
 import { databases } from '../modules/databases.ts';
 import type { ModuleRecords } from '../modules/records.ts';
 import { type AdmittedEntry, Verdict } from '../sessions/admission.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { type Arrival, arrival, arrivalIn } from './arrival.ts';
-import { afterForcedAbort, afterMove } from './numbering.ts';
+import { afterForcedAbort, afterMove, type Numbering, staggered } from './numbering.ts';
 import { clearRecords, putRecords } from './records.ts';
 
 /** A device that was offline during more moves than this has its outbox held. */
@@ -37,11 +39,12 @@ export function* receive(host: Host, entry: AdmittedEntry, index: LogIndex): Sli
   const { catalog, slicer } = host;
   const state = catalog.find(name)!;
   const records = catalog.main.modules!.recordsIfAny(databases)!;
-  if (code === ABORT.code && records.get(name)!.outgoing === undefined) noteAbort(state, index);
+  if (code === ABORT.code && records.get(name)!.outgoing === undefined)
+    noteAbort(host, state, index);
   if (state.record.incoming === undefined) return;
   try {
     if (code === ACTIVATE.code) {
-      noteArrival(state, origin, args[0] as LogIndex, index);
+      noteArrival(host, state, origin, args[0] as LogIndex, index);
       state.tables.schemaChanged(index);
     } else if (code === WRITE_PAGES.code)
       yield* writePages(host, state, ...(args as [number, Uint8Array, Uint8Array]));
@@ -85,6 +88,7 @@ function* writePages(
 }
 
 function noteArrival(
+  host: Host,
   state: DatabaseState,
   origin: string,
   sourceIndex: LogIndex,
@@ -93,15 +97,23 @@ function noteArrival(
   const records = state.section(arrival.section) as ModuleRecords<Arrival>;
   const numbering = arrivalIn(records);
   const origins = [...numbering.origins, origin].slice(-MAX_ORIGINS);
-  records.put('', { ...afterMove({ index: sourceIndex, numbering }, index), origins });
+  const series = afterMove({ index: sourceIndex, numbering }, index);
+  records.put('', { ...unused(host, series), origins });
 }
 
 /** Once a move is committed, the target may have issued ids, which this cluster must never issue or accept. */
-function noteAbort(state: DatabaseState, index: LogIndex): void {
+function noteAbort(host: Host, state: DatabaseState, index: LogIndex): void {
   const committedAt = state.record.outgoing?.committedAt;
   if (committedAt === undefined) return;
   const records = state.section(arrival.section) as ModuleRecords<Arrival>;
   const numbering = arrivalIn(records);
-  records.put('', { ...numbering, ...afterForcedAbort({ index: committedAt, numbering }, index) });
+  const series = afterForcedAbort({ index: committedAt, numbering }, index);
+  records.put('', { ...numbering, ...unused(host, series) });
   state.tables.schemaChanged(index);
+}
+
+/** Keeps a new series apart from the same one in a lost history. */
+function unused({ cluster, index }: Host, series: Numbering): Numbering {
+  const mayBeUsed = cluster.settings.level >= Since.uniqueNumbers && isSuccessorIndex(index);
+  return mayBeUsed ? staggered(series, index) : series;
 }

@@ -17,7 +17,13 @@ import type { Sliced } from '../time-slicing.ts';
 import { runDeferred } from './deferred.ts';
 import { hiddenName, hiddenRow, type SchemaRow } from './hidden-schema.ts';
 import { ADD_TO_SCHEMA, importConflict, journalOf, offloadIfLarge, REPLACED } from './journal.ts';
-import { forgetTable, raiseCounters, takeSequences, takeSystemRows } from './system-rows.ts';
+import {
+  forgetTable,
+  raiseCounters,
+  stageCounter,
+  takeSequences,
+  takeSystemRows,
+} from './system-rows.ts';
 
 /** Returns the counts of deferred rows by table. A repeated request returns the same counts. */
 export function* publish(
@@ -39,6 +45,7 @@ export function* publish(
 
   for (const table of tablesIn(outgoing)) {
     context.capture?.tableReplaced(table);
+    if (request.keepsCounters && context.level >= Since.uniqueNumbers) stageCounter(sql, table);
     forgetTable(sql, table);
   }
   for (const [type, name] of outgoing) if (type === 'index') context.markedIndexes.forget(name);

@@ -18,6 +18,15 @@ export function forgetTable(sql: Trusted, table: string): void {
   if (hasTable(sql, 'sqlite_stat1')) sql.run('DELETE FROM sqlite_stat1 WHERE tbl = ?', table);
 }
 
+/** Adds the counter of a table to the staged ones, of which the highest takes effect. */
+export function stageCounter(sql: Trusted, table: string): void {
+  if (!hasTable(sql, 'sqlite_sequence')) return;
+  sql.run(
+    `INSERT INTO ${STAGED}sqlite_sequence SELECT name, seq FROM sqlite_sequence WHERE name = ?`,
+    table,
+  );
+}
+
 /** Copies the staged system rows for the objects that were just published. */
 export function takeSystemRows(
   sql: Trusted,

@@ -56,12 +56,15 @@ function fragile<T extends object>(store: T): T {
       if (typeof value !== 'function') return value;
       return (...args: unknown[]): unknown => {
         if (name !== armed) return value.apply(target, args);
-        const done = args.at(-1);
+        const done = args.findLast((arg) => typeof arg === 'function');
         if (typeof done !== 'function') {
           value.apply(target, args);
           throw new Error(DOWN);
         }
-        return value.apply(target, [...args.slice(0, -1), () => done(new Error(DOWN))]);
+        return value.apply(
+          target,
+          args.with(args.indexOf(done), () => done(new Error(DOWN))),
+        );
       };
     },
   });

@@ -42,6 +42,7 @@ export function nodes({ swarm, ...narrowed }: Omit<Runs, 'kind'>): Runs {
     observer: false,
     slowLinks: false,
     slowDisks: false,
+    recovery: false,
     encryption: false,
     leaderPriorities: [],
     readLeaseMs: 0,

@@ -15,6 +15,7 @@ import { READS } from './fields/reads.ts';
 import { SESSIONS } from './fields/sessions.ts';
 import { SHORT_KEYS } from './fields/short-keys.ts';
 import { SNAPSHOTS } from './fields/snapshots.ts';
+import { SUCCESSORS } from './fields/successors.ts';
 import { TOKENS } from './fields/tokens.ts';
 import { TRANSACTIONS } from './fields/transactions.ts';
 import { UPGRADES } from './fields/upgrades.ts';
@@ -41,6 +42,7 @@ export const FIELDS: { readonly [field: string]: readonly Mutant[] } = {
   disks: DISKS,
   databases: DATABASES,
   drivers: DRIVERS,
+  successors: SUCCESSORS,
 };
 
 /** All of them, each with its field before its name. */

@@ -189,3 +189,29 @@ test('a table returns with its vector index', async () => {
   await db.backups.restoreTables({ tables: ['docs'], index });
   expect(await rows(db, "SELECT id FROM vector_top_k('near', '[1, 0]', 1)")).toEqual([[2]]);
 });
+
+test.each(['a sequence', 'AUTOINCREMENT'])(
+  'a restore keeps %s, and never lowers it',
+  async (kind) => {
+    const { client: db } = await new Site().begin();
+    const hasSequence = kind === 'a sequence';
+    await db.execute(`CREATE TABLE Items (id INTEGER PRIMARY KEY ${hasSequence ? '' : kind})`);
+    if (hasSequence) await db.sequences.enable('items');
+    const add = async (table: string) =>
+      (await db.execute(`INSERT INTO "${table}" DEFAULT VALUES`)).lastInsertRowid;
+    await add('items');
+    const { index } = await db.execute('DELETE FROM items');
+    await db.execute('DROP TABLE items');
+    const request = { tables: ['ITEMS'], index };
+    expect(await db.backups.restoreTables(request)).toMatchObject({
+      tables: [{ name: 'Items' }],
+      warnings: [],
+    });
+    expect(await add('items')).toBe(2);
+    await db.backups.restoreTables({ ...request, replace: true });
+    expect(await add('items')).toBe(3);
+    await db.backups.restoreTables({ ...request, as: ["it's"] });
+    expect(await add("it's")).toBe(2);
+    expect(await db.sequences.list()).toHaveLength(hasSequence ? 2 : 0);
+  },
+);

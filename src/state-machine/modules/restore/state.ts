@@ -17,7 +17,7 @@ export const PAUSE_MS = 30_000;
 /** The `endsAt` of a pause that finishes with the entry being applied. */
 export const OVER: number = Number.POSITIVE_INFINITY;
 /** Maximum floor for fencing tokens and versions. */
-const MAX_FLOOR = 2 ** 52;
+export const MAX_FLOOR: number = 2 ** 52;
 const MAX_PAGE = 2 ** 30;
 const DONE: ModuleResult = { rowsAffected: 0, lastInsertRowid: 0 };
 

@@ -1,22 +1,16 @@
-/**
- * Advances a replayed state to the current time. Expired records are removed. Indexes, fencing
- * tokens and versions jump past any that may have been issued after the backup's end. They derive
- * from the wall clock, so a second restore of the same backup also exceeds the first.
- */
+/** Changes a state that belongs to no running node: a replayed backup, or the data of a survivor. */
 
-import { settled } from '../../node/recovery/successor-cluster.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import type { RecordModule } from '../../state-machine/modules/contract.ts';
+import { DRAFT, databases } from '../../state-machine/modules/databases.ts';
 import type { ModuleRecords } from '../../state-machine/modules/records.ts';
-import { VERSIONS_PER_MS } from '../../state-machine/modules/restore/fences.ts';
 import { restore } from '../../state-machine/modules/restore/state.ts';
 import { BatchBuilder, SEED_BYTES } from '../../wire/command.ts';
-import { EntryKind, type LogIndex, stampEntry } from '../../wire/entry.ts';
+import type { DatabaseId } from '../../wire/databases.ts';
+import { EntryKind, stampEntry } from '../../wire/entry.ts';
 import { CANCEL } from '../../wire/modules/restore.ts';
 import { type Operation, writeOperation } from '../../wire/operation.ts';
-
-/** More than a cluster issues per millisecond. Event ids allow 15 digits for an index. */
-const ENTRIES_PER_MS = 100;
+import { settled } from './successor-cluster.ts';
 
 /** Applies an entry timed `now` to one database, which also cancels its restore if one is in progress in the backup. */
 export function fastForward(machine: StateMachine, now: number): Promise<void> {
@@ -41,17 +35,14 @@ export function applyAt(machine: StateMachine, now: number, operation: Operation
   return settled((done) => machine.apply(entry, null, done));
 }
 
-/** The first log index of a new cluster. */
-export function indexFloor({ wall, applied }: StateMachine): LogIndex {
-  return Math.max(wall * ENTRIES_PER_MS, applied.index);
-}
-
-/** The lower bound for new fencing tokens and versions. */
-export function versionFloor({ wall }: StateMachine): number {
-  return wall * VERSIONS_PER_MS;
-}
-
 /** Requires feature level 2. */
 export function recordsIn<V>(machine: StateMachine, module: RecordModule<V>): ModuleRecords<V> {
   return machine.section(module.section) as ModuleRecords<V>;
+}
+
+/** The draft (`backup/restore/past-fork.ts`), unless a restore holds its pause. It is then abandoned, or between two steps of its fork. */
+export function idleDraft(main: StateMachine): DatabaseId | undefined {
+  const id = main.modules?.recordsIfAny(databases)?.committed(DRAFT, 0)?.id;
+  if (id === undefined) return undefined;
+  return main.databases.get(id)?.modules?.recordsIfAny(restore)?.get('') ? undefined : id;
 }

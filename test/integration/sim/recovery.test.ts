@@ -1,0 +1,17 @@
+/** The simulator's recoveries from a survivor that lags. */
+import { expect, test } from 'vitest';
+import { simulate } from '../../../src/simulator/simulate.ts';
+import { seeds } from '../../support/campaign.ts';
+import { engineUnderTest } from '../../support/engine.ts';
+
+test.each(seeds(2))('seed %i issues no number twice', { timeout: 300_000 }, async (seed) => {
+  const swarm = { recovery: true, slowLinks: false, slowDisks: false, faultsMs: 100 };
+  const { failure, counts } = await simulate(seed, {
+    engine: engineUnderTest(),
+    kind: 'node',
+    faults: [],
+    swarm,
+  });
+  expect(failure).toBeNull();
+  expect(counts['recoveries']).toBe(3);
+});
