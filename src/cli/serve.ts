@@ -1,7 +1,7 @@
 /** `quorlite serve`: runs one node, reports when it is ready, and shuts it down on a signal. */
 
 import { existsSync } from 'node:fs';
-import { clearTimeout, setTimeout } from 'node:timers';
+import { setTimeout } from 'node:timers';
 import { databaseOfUrls } from '../client/database-url.ts';
 import { formatHostPort } from '../config/address.ts';
 import type { NodeConfig } from '../config/node-config.ts';
@@ -11,12 +11,14 @@ import type { RunningNode } from '../runtime/servers/running-node.ts';
 import { QuorliteError } from '../util/error.ts';
 import { MAIN } from '../wire/databases.ts';
 import { type Definition, ExitCode, type Invocation } from './command.ts';
+import { runBelowInit } from './init-process.ts';
 import { type LoadedConfig, loadConfig, NODE_FLAGS } from './node-flags.ts';
 import type { Output } from './output.ts';
 import { queuedStderr } from './queued-stderr.ts';
 import { loadStartNode } from './runtime.ts';
 import { StopRequest } from './stop-request.ts';
 import { flushTracing, loadTracing, type TracingModule } from './tracing-module.ts';
+import { exitWhenPossible, Watchdog } from './watchdog.ts';
 
 export const serveCommand: Definition = {
   flags: {
@@ -26,7 +28,8 @@ export const serveCommand: Definition = {
   details: `Prints "ready URL node=N role=ROLE term=T" when the node can serve requests. Logs go to stderr.
 
 The first SIGINT or SIGTERM starts a graceful shutdown: the node transfers leadership, drains requests and flushes its
-log. A second signal stops it immediately. SIGHUP reloads the configuration.`,
+log. A second signal stops it immediately. SIGHUP reloads the configuration. A shutdown that takes 10 s longer than
+limits.shutdownMs ends with SIGKILL.`,
   examples: [
     'quorlite serve',
     'quorlite serve --id 1 --nodes 1=http://127.0.0.1:4001,2=http://127.0.0.1:4002,3=http://127.0.0.1:4003',
@@ -46,21 +49,34 @@ const FLUSH_MS = 10_000;
 /** Time allowed for flushing the logger after the node stops, and again for the process to exit. */
 const LINGER_MS = 1000;
 
+/** Time allowed for running file calls before an exit without a shutdown. */
+const EXIT_MS = 3000;
+
 async function serve(invocation: Invocation): Promise<number> {
   const { flags, env } = invocation;
   const loaded = loadConfig(flags, env);
   requireObservedDatabase(loaded, env['QUORLITE_DATABASE']);
+  const stopMs = stopMsOf(loaded);
+  const childCode = await runBelowInit(stopMs + LINGER_MS);
+  if (childCode !== null) return childCode;
   const logger = new ProcessLog(loaded.resolved, { node: loaded.resolved.id }, queuedStderr());
   // Unlike other commands, a server must survive a closed stdout.
   process.stdout.removeAllListeners('error').on('error', () => {});
+  const watchdog = new Watchdog(loaded.resolved.limits.diskStallMs, logger);
   announce(loaded, logger);
   try {
-    return await runUntilStopped(invocation, loaded, logger);
+    return await runUntilStopped(invocation, loaded, logger, watchdog);
   } finally {
+    // After a failed start there is no deadline yet.
+    watchdog.killAfter(stopMs);
     // Neither a stuck log reader nor a trace exporter may keep the process alive.
     await logger.flush(LINGER_MS);
-    setTimeout(() => process.exit(), LINGER_MS).unref();
+    setTimeout(() => void exitWhenPossible(), LINGER_MS).unref();
   }
+}
+
+function stopMsOf({ resolved }: LoadedConfig): number {
+  return resolved.limits.shutdownMs + FLUSH_MS;
 }
 
 /** An observer's configuration selects its database, so a variable that names another must not be ignored. */
@@ -79,24 +95,30 @@ async function runUntilStopped(
   invocation: Invocation,
   loaded: LoadedConfig,
   logger: Logger,
+  watchdog: Watchdog,
 ): Promise<number> {
   const { flags, output } = invocation;
   const stop = new StopRequest();
   if (flags.on('exit-with-parent')) stop.onInputEnd();
-  stop.onSignals(logger);
+  function exitNow(code: number): Promise<never> {
+    watchdog.killAfter(EXIT_MS);
+    return exitWhenPossible(code);
+  }
+  stop.onSignals(logger, exitNow);
   const module = loadTracing(loaded.config.tracing);
   const starting = start(invocation, loaded, logger, module);
   // The node logs the result of the reload.
   stop.onHangUp(() => void starting.then((node) => node.reload()).catch(() => {}));
   const node = await Promise.race([starting, stop.wanted.then(() => null)]);
   // Before the node has started, there is nothing to transfer or drain.
-  if (node === null) process.exit(ExitCode.ok);
+  if (node === null) return exitNow(ExitCode.ok);
   try {
     const end = Promise.race([stop.wanted.then(() => ExitCode.ok), waitForFailure(node, logger)]);
     await Promise.race([reportReady(node, output, logger, stop), end]);
     return await end;
   } finally {
-    await shutDown(node, loaded.resolved.limits.shutdownMs + FLUSH_MS, logger);
+    watchdog.killAfter(stopMsOf(loaded));
+    await node.shutdown();
     await flushTracing(await module, logger);
     stop.close();
   }
@@ -129,19 +151,6 @@ function rethrowWithoutOutcome(error: unknown): never {
   if (!(error instanceof QuorliteError)) throw error;
   const { code, message, hint, cause } = error;
   throw new QuorliteError(code, message, { hint, cause });
-}
-
-/** Exits the process if the shutdown hangs, because a supervisor is waiting for it. */
-async function shutDown(node: RunningNode, ms: number, logger: Logger): Promise<void> {
-  const timer = setTimeout(() => {
-    logger.error('shutdown timed out', { afterMs: ms });
-    process.exit(ExitCode.failed);
-  }, ms);
-  try {
-    await node.shutdown();
-  } finally {
-    clearTimeout(timer);
-  }
 }
 
 /** Unlike an embedded node, a server listens even if no address is configured. */

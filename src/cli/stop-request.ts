@@ -21,13 +21,13 @@ export class StopRequest {
   }
 
   /** The first signal requests a graceful stop. The second exits immediately. */
-  onSignals(logger: Logger): void {
+  onSignals(logger: Logger, exit: (code: number) => void = process.exit): void {
     for (const [signal, number] of [
       ['SIGINT', 2],
       ['SIGTERM', 15],
     ] as const) {
       process.on(signal, () => {
-        if (this.requested) process.exit(128 + number);
+        if (this.requested) return exit(128 + number);
         logger.info('stopping', { signal });
         this.request();
       });

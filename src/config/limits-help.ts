@@ -51,6 +51,8 @@ export const LIMIT_HELP = {
   requestTimeoutMs: 'Timeout of a request that does not specify one',
   maxRequestTimeoutMs: 'Longest timeout that a request may specify',
   shutdownMs: 'Time to drain requests at shutdown before connections are closed',
+  diskStallMs:
+    'Time that one file call may block the event loop before quorlite serve kills its process',
   headersMs: 'Time to receive the headers of an HTTP request',
   snapshotChunkBytes: 'Size of one chunk of a snapshot or an export',
   maxFrameBytes: 'Size of one message between nodes',

@@ -56,6 +56,7 @@ export const NODE_LIMITS: { readonly [N in LimitName]: LimitSpec } = {
   requestTimeoutMs: ms(10_000),
   maxRequestTimeoutMs: ms(600_000),
   shutdownMs: ms(10_000),
+  diskStallMs: ms(60_000, 1000),
   headersMs: ms(10_000, 100, 600_000),
   snapshotChunkBytes: bytes(256 * KIB, 4 * KIB, 16 * MIB),
   // A frame must fit the largest entry that the cluster setting entryBytes allows.

@@ -39,19 +39,22 @@ export async function loadAnySqliteEngine(files?: SqliteFiles): Promise<Engine> 
  * results.
  */
 export function loadFastModule(): Promise<WebAssembly.Module | null> {
-  fast ??= compileFast(instrument);
+  fast ??= compileFast(async () => instrument(await readFile(fastPath())));
   return fast;
 }
 
 /** Like `loadFastModule`, for a thread. It needs no fuel counter, because it can be terminated. */
 export function loadUnmeteredFastModule(): Promise<WebAssembly.Module | null> {
-  unmeteredFast ??= compileFast((bytes) => bytes);
+  // The thread's first read waits for this, so it must not depend on the runtime's thread pool.
+  unmeteredFast ??= compileFast(async () => readFileSync(fastPath()));
   return unmeteredFast;
 }
 
-async function compileFast(transform: typeof instrument): Promise<WebAssembly.Module | null> {
+async function compileFast(
+  load: () => Promise<ReturnType<typeof instrument>>,
+): Promise<WebAssembly.Module | null> {
   try {
-    return await WebAssembly.compile(transform(await readFile(fastPath())));
+    return await WebAssembly.compile(await load());
   } catch {
     return null;
   }

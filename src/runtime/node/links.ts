@@ -14,6 +14,7 @@ import { requireNetPermission } from '../../util/permissions.ts';
 import { plainBytes } from '../buffers.ts';
 import { trackClosingSocket } from '../servers/closing.ts';
 import { CLOSE_CODE, describeClose, raftEndpoint, truncateReason } from '../websocket.ts';
+import { lookUpPeer } from './peer-lookup.ts';
 import { unmaskLargeFrames } from './unmask.ts';
 
 /** Timeout of the closing handshake, after which the socket is destroyed. */
@@ -30,6 +31,9 @@ export const RAFT_SOCKET_OPTIONS: {
   perMessageDeflate: false,
   closeTimeout: CLOSE_MS,
 };
+
+/** Deno checks its permissions against the results of its own lookups. */
+const DIAL_OPTIONS: object = 'Deno' in globalThis ? {} : { lookup: lookUpPeer };
 
 /**
  * Leaves the mask at zero, which makes `ws` skip masking. Masks stop browser scripts from poisoning
@@ -51,6 +55,7 @@ export function createWebSocketDialer(options: ClientOptions = {}): Dialer {
         requireNetPermission(url);
         const ws = new WebSocket(raftEndpoint(url), {
           ...RAFT_SOCKET_OPTIONS,
+          ...DIAL_OPTIONS,
           ...options,
           generateMask: zeroMask,
         });

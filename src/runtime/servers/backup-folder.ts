@@ -4,6 +4,7 @@
  */
 
 import { randomBytes } from 'node:crypto';
+import { setMaxListeners } from 'node:events';
 import type { Dirent } from 'node:fs';
 import { link, mkdir, open, readdir, rm, rmdir } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
@@ -11,6 +12,7 @@ import type { BackupStore, Bytes } from '../../backup/stores/contract.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { plainBytes } from '../buffers.ts';
 import { DIRECTORY_SYNC_MODE, isDiskFailure, renameEntryAsync } from './directory-entries.ts';
+import { inTurn } from './directory-queue.ts';
 
 /** The directory is created with the first object. */
 export class FolderStore implements BackupStore {
@@ -20,6 +22,8 @@ export class FolderStore implements BackupStore {
   constructor(path: string, signal?: AbortSignal) {
     this.label = resolve(path);
     this.#signal = signal;
+    // Each waiting operation listens.
+    if (signal) setMaxListeners(0, signal);
   }
 
   async put(key: string, bytes: Bytes): Promise<void> {
@@ -31,7 +35,7 @@ export class FolderStore implements BackupStore {
       try {
         await link(temporary, path);
       } catch {
-        if ((await this.get(key, 1)) !== null) return false;
+        if ((await readObject(path, 1)) !== null) return false;
         // The file system has no hard links.
         await renameEntryAsync(temporary, path);
       }
@@ -61,17 +65,7 @@ export class FolderStore implements BackupStore {
   }
 
   get(key: string, maxBytes?: number): Promise<Bytes | null> {
-    return this.#at(key, 'reading', async (path) => {
-      const file = await open(path).catch(unlessMissing);
-      if (file === null) return null;
-      try {
-        if (maxBytes === undefined) return plainBytes(await file.readFile());
-        const { buffer, bytesRead } = await file.read(new Uint8Array(maxBytes), 0, maxBytes, 0);
-        return buffer.subarray(0, bytesRead);
-      } finally {
-        await file.close();
-      }
-    });
+    return this.#at(key, 'reading', (path) => readObject(path, maxBytes));
   }
 
   async *list(folder: string, after: string = ''): AsyncGenerator<string> {
@@ -112,14 +106,27 @@ export class FolderStore implements BackupStore {
     try {
       if (key.split(/[\\/]/).includes('..'))
         throw new Error('the path is outside the backup directory');
-      return await work(join(this.label, key));
+      return await inTurn(this.label, this.#signal, () => work(join(this.label, key)));
     } catch (cause) {
+      if (cause === this.#signal?.reason) throw cause;
       const message = `${this.label}: ${doing} ${key} failed: ${(cause as Error).message}`;
       const hint = this.label.endsWith('.tar')
         ? 'unpack the download with tar -xf, and pass the resulting directory'
         : undefined;
       throw new QuorliteError('STORAGE_FAILED', message, { cause, hint });
     }
+  }
+}
+
+async function readObject(path: string, maxBytes?: number): Promise<Bytes | null> {
+  const file = await open(path).catch(unlessMissing);
+  if (file === null) return null;
+  try {
+    if (maxBytes === undefined) return plainBytes(await file.readFile());
+    const { buffer, bytesRead } = await file.read(new Uint8Array(maxBytes), 0, maxBytes, 0);
+    return buffer.subarray(0, bytesRead);
+  } finally {
+    await file.close();
   }
 }
 

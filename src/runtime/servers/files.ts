@@ -3,7 +3,6 @@ import {
   close,
   closeSync,
   existsSync,
-  fdatasync,
   fdatasyncSync,
   fstatSync,
   ftruncateSync,
@@ -24,6 +23,7 @@ import {
   type FileHandle,
 } from '../../platform/files.ts';
 import { encryptionOf } from '../../storage/encryption/detect.ts';
+import { blockingCall } from './blocking-calls.ts';
 import { trackClosing } from './closing.ts';
 import {
   codeOf,
@@ -33,6 +33,7 @@ import {
   syncDirectoryAsync,
 } from './directory-entries.ts';
 import { type FolderLock, LOCK_FILE, lockFolder } from './lock.ts';
+import { type SyncThreads, syncThreadsOf } from './sync-threads.ts';
 import { diskSpace } from './system.ts';
 
 /**
@@ -79,17 +80,26 @@ function createFolder(path: string): void {
 /** Freeing a larger file blocks for milliseconds. */
 const LARGE_FILE_BYTES = 1024 * 1024;
 
+/** Descriptors that the thread pool is slow to close. While there are any, it gets no more. */
+const overdue = new Set<Promise<unknown>>();
+
 /**
  * Unlinks immediately. A large file's blocks are freed with its last descriptor, which the thread
  * pool closes.
  */
 function removeFile(path: string): void {
-  const fd = holdIfLarge(path);
+  const fd = overdue.size === 0 ? holdIfLarge(path) : null;
   try {
     unlinkSync(path);
   } finally {
-    if (fd !== null) trackClosing(new Promise((closed) => close(fd, closed)));
+    if (fd !== null) closeInPool(fd);
   }
+}
+
+function closeInPool(fd: number): void {
+  const closed = new Promise((resolve) => close(fd, resolve));
+  trackClosing(closed, () => overdue.add(closed));
+  void closed.then(() => overdue.delete(closed));
 }
 
 function holdIfLarge(path: string): number | null {
@@ -125,7 +135,9 @@ function finishRemoval(path: string): void {
 class NodeFolder implements FileFolder {
   readonly label: string;
   readonly isScratch: boolean;
-  /** Syncs and closes of its files that are running on the thread pool. */
+  /** Set by the first background sync. */
+  threads: SyncThreads | undefined;
+  /** Background syncs of its files. */
   backgroundCalls = 0;
   #lock: FolderLock | null = null;
 
@@ -156,7 +168,7 @@ class NodeFolder implements FileFolder {
   }
 
   exists(name: string): boolean {
-    return existsSync(this.#path(name));
+    return blockingCall(() => existsSync(this.#path(name)));
   }
 
   rename(from: string, to: string): void {
@@ -208,7 +220,7 @@ class NodeFile implements FileHandle {
   readonly #path: string;
   readonly #folder: NodeFolder;
   #closed = false;
-  /** Syncs running on the thread pool. The descriptor must stay open until they finish. */
+  /** Background syncs. The descriptor must stay open until they finish. */
   #syncs = 0;
 
   constructor(fd: number, path: string, folder: NodeFolder) {
@@ -222,19 +234,11 @@ class NodeFile implements FileHandle {
   }
 
   read(out: Uint8Array, position: number): number {
-    try {
-      return readSync(this.#open(), out, 0, out.length, position);
-    } catch (error) {
-      throw fileError(this.#path, error);
-    }
+    return guard(this.#path, () => readSync(this.#open(), out, 0, out.length, position));
   }
 
   write(bytes: Uint8Array, position: number): number {
-    try {
-      return writeSync(this.#open(), bytes, 0, bytes.length, position);
-    } catch (error) {
-      throw fileError(this.#path, error);
-    }
+    return guard(this.#path, () => writeSync(this.#open(), bytes, 0, bytes.length, position));
   }
 
   truncate(size: number): void {
@@ -242,25 +246,23 @@ class NodeFile implements FileHandle {
   }
 
   sync(): void {
-    try {
-      const fd = this.#open();
-      if (!this.#folder.isScratch) fdatasyncSync(fd);
-    } catch (error) {
-      throw fileError(this.#path, error);
-    }
+    const fd = this.#open();
+    if (!this.#folder.isScratch) guard(this.#path, () => fdatasyncSync(fd));
   }
 
   syncAsync(done: (error: FileError | null) => void): void {
     const fd = this.#open();
+    this.#folder.threads ??= syncThreadsOf(deviceOf(fd));
     this.#syncs++;
     this.#folder.backgroundCalls++;
-    const sync = this.#folder.isScratch ? skipSync : fdatasync;
-    sync(fd, (error) => {
+    const synced = (error: Error | null): void => {
       this.#syncs--;
-      if (this.#closed && this.#syncs === 0) close(fd, () => this.#folder.backgroundCalls--);
-      else this.#folder.backgroundCalls--;
+      this.#folder.backgroundCalls--;
+      if (this.#closed && this.#syncs === 0) closeAfterSync(fd);
       done(error === null ? null : fileError(this.#path, error));
-    });
+    };
+    if (this.#folder.isScratch) setImmediate(synced, null);
+    else this.#folder.threads.sync(fd, synced);
   }
 
   close(): void {
@@ -275,8 +277,21 @@ class NodeFile implements FileHandle {
   }
 }
 
-function skipSync(_fd: number, done: (error: Error | null) => void): void {
-  setImmediate(done, null);
+function deviceOf(fd: number): number {
+  try {
+    return blockingCall(() => fstatSync(fd)).dev;
+  } catch {
+    // The sync reports a failed disk.
+    return 0;
+  }
+}
+
+function closeAfterSync(fd: number): void {
+  try {
+    blockingCall(() => closeSync(fd));
+  } catch {
+    // The sync has reported whether the data is durable.
+  }
 }
 
 function openExisting(path: string): number | null {
@@ -290,7 +305,7 @@ function openExisting(path: string): number | null {
 
 function guard<T>(path: string, work: () => T): T {
   try {
-    return work();
+    return blockingCall(work);
   } catch (error) {
     throw fileError(path, error);
   }

@@ -1,5 +1,7 @@
 /** Opens an observer on a server runtime, as `openNode` opens a member. Loaded on demand. */
 
+import { pbkdf2Sync } from 'node:crypto';
+import { type Hashing, plainHashing } from '../../client/remote/hashing.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { threadPoolOver } from '../../node/reads/thread-pool.ts';
 import { applyThreadOver } from '../../node/replica/apply-thread.ts';
@@ -27,6 +29,11 @@ export interface ObserverParts extends HeldEngines {
   readonly driver: Pick<ServerDriver, 'threads' | 'dialCluster'>;
 }
 
+/** With WebCrypto, a login would wait for the runtime's thread pool. */
+async function findHashing(): Promise<Hashing> {
+  return { ...plainHashing, pbkdf2: async (...input) => pbkdf2Sync(...input, 32, 'sha256') };
+}
+
 /** Rejects with `CONFIG_INVALID` or `STORAGE_FAILED`. */
 export async function openNodeObserver(parts: ObserverParts): Promise<{
   readonly core: ObserverService;
@@ -40,7 +47,7 @@ export async function openNodeObserver(parts: ObserverParts): Promise<{
   const core = openObserver({
     ...observerSettings(resolved),
     platform,
-    runtime: { ...runtime, dial: driver.dialCluster ?? runtime.dial },
+    runtime: { ...runtime, findHashing, dial: driver.dialCluster ?? runtime.dial },
     engine,
     extraEngines,
     storage,

@@ -2,10 +2,10 @@
 
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { webCodec } from '../../flow/web-codec.ts';
 import type { Platform, TimerHandle, Timers } from '../../platform/contract.ts';
 import { isPermitted } from '../../util/permissions.ts';
 import { createSystemEntropy } from '../entropy.ts';
+import { linkCodec } from './link-codec.ts';
 
 const LINUX_BOOT_ID = '/proc/sys/kernel/random/boot_id';
 const SYSCTL = '/usr/sbin/sysctl';
@@ -23,7 +23,7 @@ export function createNodePlatform(options: NodePlatformOptions = {}): Platform 
     clock: { monotonicMs: () => performance.now(), wallMs: () => Date.now(), isReliable: true },
     timers: createNodeTimers(options.keepAlive ?? true),
     entropy: createSystemEntropy(),
-    codec: webCodec,
+    codec: linkCodec,
     osBootId: readOsBootId(),
   };
 }

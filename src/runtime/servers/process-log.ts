@@ -4,6 +4,7 @@
  */
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { createLogger, type LogFields, type Logger } from '../../platform/logger.ts';
+import { blockingCall } from './blocking-calls.ts';
 
 /** The maximum number of characters buffered for a slow reader. */
 const MAX_WAITING = 1024 * 1024;
@@ -16,11 +17,14 @@ export type WriteText = (text: string, done: (error?: Error | null) => void) => 
 
 const toStderr: WriteText = (text, done) => {
   const { stderr } = process;
-  stderr.write(text, (error) => {
+  function written(error?: Error | null): void {
     // An `error` event follows, which would terminate the process if unhandled.
     if (error && !stderr.listeners('error').includes(ignore)) stderr.on('error', ignore);
     done(error);
-  });
+  }
+  // A write to a file blocks if its disk hangs. A terminal blocks only because its user has paused it.
+  if (stderr.isTTY) stderr.write(text, written);
+  else blockingCall(() => stderr.write(text, written));
 };
 
 function ignore(): void {}

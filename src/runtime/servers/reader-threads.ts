@@ -1,7 +1,8 @@
 /** Starts worker threads with `node:worker_threads`, on Node, Deno and Bun. */
 import { existsSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
-import { Worker } from 'node:worker_threads';
+import { fileURLToPath } from 'node:url';
+import { Worker, type WorkerOptions } from 'node:worker_threads';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type {
   ReaderThread,
@@ -10,6 +11,7 @@ import type {
   ThreadEvents,
 } from '../../platform/reader-threads.ts';
 import { isPermitted } from '../../util/permissions.ts';
+import { blockingCall, trackBusyThread } from './blocking-calls.ts';
 import { trackClosing } from './closing.ts';
 import { newScratchPlace, removeScratch } from './thread-scratch.ts';
 
@@ -63,6 +65,17 @@ function entryBeside(): URL | null {
   return runsSources ? new URL('./reader-thread.ts', import.meta.url) : null;
 }
 
+/**
+ * Node.js and Bun read imported files on their thread pool, so a slow entry would wait for that pool. `require` reads them
+ * directly, but bypasses custom loaders.
+ */
+function newWorker(entry: URL, options: WorkerOptions): Worker {
+  if ('Deno' in globalThis || entry.protocol !== 'file:') return new Worker(entry, options);
+  const path = JSON.stringify(fileURLToPath(entry));
+  const script = `try { require(${path}); } catch { import(${JSON.stringify(entry)}); }`;
+  return new Worker(script, { ...options, eval: true });
+}
+
 function startThread(entry: URL, events: ThreadEvents, place?: ScratchDirectory): ReaderThread {
   const scratch = place && newScratchPlace(place);
   let worker: Worker | null = null;
@@ -83,14 +96,14 @@ function startThread(entry: URL, events: ThreadEvents, place?: ScratchDirectory)
   attempt(() => {
     // By default, a worker copies the whole environment.
     const env = isPermitted('env') ? undefined : {};
-    worker = new Worker(entry, { name: 'quorlite reader', workerData: scratch, env });
+    worker = newWorker(entry, { name: 'quorlite reader', workerData: scratch, env });
     worker.on('message', (message) => {
       if (!isStopped) events.message(message);
     });
     worker.on('error', fail);
     worker.on('messageerror', fail);
     worker.on('exit', (code) => {
-      if (scratch) removeScratch(scratch);
+      if (scratch) blockingCall(() => removeScratch(scratch));
       fail(new Error(`the thread exited with code ${code}`));
     });
     worker.unref();
@@ -99,7 +112,7 @@ function startThread(entry: URL, events: ThreadEvents, place?: ScratchDirectory)
     send: (message, transfer) => attempt(() => worker?.postMessage(message, transfer)),
     terminate() {
       isStopped = true;
-      if (worker !== null) trackClosing(worker.terminate());
+      if (worker !== null) trackClosing(trackBusyThread(worker.terminate()));
     },
   };
 }

@@ -22,6 +22,7 @@ import { isSlowDisk } from '../../storage/syncs.ts';
 import { speedUpCrc32c } from '../../util/crc32c.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { useNativeUtf8 } from '../../wire/bytes.ts';
+import { blockingCall } from './blocking-calls.ts';
 import { removeEntry } from './directory-entries.ts';
 import { quickText } from './fast-utf8.ts';
 import { openNodeFolder } from './files.ts';
@@ -148,8 +149,8 @@ function onDisk(
   const { resolved } = options;
   return {
     dataDir: resolved.dataDir,
-    asides: () => allAsides(folder),
-    damage: () => damageNote(folder),
+    asides: () => blockingCall(() => allAsides(folder)),
+    damage: () => blockingCall(() => damageNote(folder)),
     openPages: () => openFileBacking(folder),
     disk: {
       folder,

@@ -1,7 +1,8 @@
 /** Facts about the machine and the environment. On Deno each needs a permission, and none of these functions prompts for it. */
 import { statfsSync } from 'node:fs';
-import { homedir, hostname, tmpdir, totalmem } from 'node:os';
+import { constants, homedir, hostname, tmpdir, totalmem } from 'node:os';
 import { isPermitted, requirePermission } from '../../util/permissions.ts';
+import { blockingCall } from './blocking-calls.ts';
 
 /** The lower of the machine's memory and the container's limit, in bytes; 0 if unknown. */
 export function processMemory(): number {
@@ -17,13 +18,17 @@ export function machineMemory(): number | null {
 
 /** The free and total bytes of the file system at `path`; null if unknown. */
 export function diskSpace(path: string): { readonly free: number; readonly size: number } | null {
-  const stats = ifAvailable('statfs', () => statfsSync(path));
+  const stats = ifAvailable('statfs', () => blockingCall(() => statfsSync(path)));
   return stats && { free: stats.bavail * stats.bsize, size: stats.blocks * stats.bsize };
 }
 
 /** Null if the user has none, or it is unknown. */
 export function homeDirectory(): string | null {
   return ifAvailable('homedir', homedir) || null;
+}
+
+export function signalNumber(signal: NodeJS.Signals): number {
+  return constants.signals[signal];
 }
 
 /** Null without the permission, or if the system cannot answer. */

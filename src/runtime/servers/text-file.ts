@@ -3,12 +3,13 @@ import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { decodeText } from '../../util/decode-text.ts';
 import { type ErrorCode, QuorliteError } from '../../util/error.ts';
+import { blockingCall } from './blocking-calls.ts';
 
 /** Throws an error with `code` that explains the problem. */
 export function readTextFile(path: string, code: ErrorCode): string {
   let bytes: Uint8Array;
   try {
-    bytes = readFileSync(path);
+    bytes = blockingCall(() => readFileSync(path));
   } catch (cause) {
     throw new QuorliteError(code, `${path}: ${whyUnreadable(cause, path)}`, { cause });
   }

@@ -3,6 +3,7 @@
 import { X509Certificate } from 'node:crypto';
 import type { Server as HttpServer } from 'node:http';
 import { Agent } from 'node:https';
+import { setTimeout } from 'node:timers/promises';
 import { checkServerIdentity, type PeerCertificate } from 'node:tls';
 import { addressOfUrl } from '../../config/address.ts';
 import type { ResolvedTls } from '../../config/tls-config.ts';
@@ -18,6 +19,8 @@ import { Pins } from './pins.ts';
  * Certificate files are polled, because file watchers miss swapped symlinks, which Kubernetes uses.
  */
 const POLL_MS = 2_000;
+/** A dial then uses the previous certificates, because reading files needs the runtime's thread pool. */
+const RELOAD_WAIT_MS = 1_000;
 
 /** For `tls.connect`, `https.request` and `ws`. */
 export interface DialOptions {
@@ -93,7 +96,8 @@ export class Tls {
   /** Rejects if a pinned CA is still unknown and `url` does not present it, or if Deno does not allow `url`. */
   async optionsFor(url: string, signal?: AbortSignal): Promise<DialOptions> {
     requireNetPermission(this.secureUrl(url));
-    if (performance.now() - this.#polledAt > 2 * POLL_MS) await this.reload();
+    if (performance.now() - this.#polledAt > 2 * POLL_MS)
+      await Promise.race([this.reload(), setTimeout(RELOAD_WAIT_MS, null, { ref: false })]);
     const { fingerprint, peers } = this.#config;
     const { own, ca: configured } = this.certificates.current;
     const ca = [...configured];

@@ -169,6 +169,8 @@ describe('nothing makes Deno prompt for a permission', () => {
     expect(unguarded.map(({ path }) => path).sort()).toEqual([
       // `quorlite dev` cannot work without its child processes.
       'src/cli/dev/child.ts',
+      // Only on Node.js.
+      'src/cli/init-process.ts',
       // Only in browsers.
       'src/client/remote/diagnose-url.ts',
       // It passes the environment that it was given.

@@ -51,7 +51,7 @@ test('node limits', () => {
     'bounds one request, entry or message': `maxBodyBytes maxNesting maxBatchCommands maxBatchBytes maxReadRows
       maxReadBytes snapshotChunkBytes maxFrameBytes maxAppendBytes maxApplyBytes`,
     'is a duration': `applyGatherMs sendGatherMs readDeadlineMs readSliceMs transactionIdleMs transactionMs pinIdleMs
-      pinMs requestTimeoutMs maxRequestTimeoutMs shutdownMs headersMs eraseMs`,
+      pinMs requestTimeoutMs maxRequestTimeoutMs shutdownMs diskStallMs headersMs eraseMs`,
     'applies to each database': 'maxReadMemoryBytes autoAnalyzeBytes',
     'carries the one log, to which databases propose in turns': `maxInboxBytes maxPeerQueueBytes maxSnapshotQueueBytes
       maxInflightMessages maxInflightBytes maxUncommittedBytes`,
@@ -111,6 +111,8 @@ test('constants that bound a queue or a pool', () => {
     'holds no request of a database': `node/peers/lag:MAX_PENDING runtime/servers/process-log:MAX_WAITING
       backup/downloads:MAX_DOWNLOADS`,
     'fills before the caller is known': 'api/access/credentials/token-table:MAX_WAITING',
+    'fills only while a disk or a resolver is slow': `runtime/node/peer-lookup:MAX_WAITING
+      runtime/servers/directory-queue:MAX_WAITING runtime/servers/sync-threads:MAX_THREADS`,
     'a link drains it, whatever the databases do': `node/peers/outcome-channel:MAX_WAITING_BYTES
       client/remote/http-link:MAX_UPLOADS`,
     'further requests still run, but cannot be retried or resumed': `api/stream/resumable-exports:MAX_EXPORTS

@@ -5,7 +5,7 @@
 import { QuorliteError } from '../../../util/error.ts';
 import { Fifo } from '../../../util/fifo.ts';
 
-/** Checks use the thread pool that also writes the node's files. */
+/** Checks use the runtime's thread pool, which backups and the application also need. */
 const CONCURRENCY = 2;
 
 export class VerificationQueue {
