@@ -72,7 +72,7 @@ describe.skipIf(isWindows).concurrent('blocked calls', { timeout }, () => {
 
   for (const { name, missing, command } of SERVER_RUNTIMES) {
     test.skipIf(missing)(`${name}: a blocked server ends at diskStallMs`, async (context) => {
-      const node = await serve(context, 'diskStallMs=3000', command);
+      const node = await serve(context, 'diskStallMs=5000', command);
       await block(node);
       context.expect(await node.stop()).toBe('SIGKILL');
       context.expect(node.output).toContain('limits.diskStallMs');

@@ -4,6 +4,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { get } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { openNodeFolder } from '../../dist/src/runtime/servers/files.js';
 import { createNodePlatform } from '../../dist/src/runtime/servers/platform.js';
 
 const LONG = 'WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c LIMIT 400000)';
@@ -42,6 +43,9 @@ await db.execute('DELETE FROM t', [], PATIENT);
 console.log('election');
 const response = await new Promise((resolve) => get(`${urls[1]}/v1/cluster`, resolve));
 console.log('connection', response.statusCode);
+
+// The log needs this only on a slow disk.
+deepStrictEqual(await new Promise((done) => openNodeFolder('n1').syncFolderAsync(done)), null);
 
 // A local link is too fast to be compressed.
 const { codec } = createNodePlatform();

@@ -1,7 +1,6 @@
 /** Renames, removes and syncs directory entries, with the precautions that Windows needs. */
 import {
   closeSync,
-  fsync,
   fsyncSync,
   lstatSync,
   openSync,
@@ -13,6 +12,7 @@ import {
 import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
+import { blockingCall } from './blocking-calls.ts';
 
 /** Pauses between attempts, about two seconds in total. */
 const RETRY_MS = [1, 5, 20, 50, 100, 200, 400, 600, 600];
@@ -94,11 +94,14 @@ export function syncDirectory(path: string): void {
 }
 
 /** Like `syncDirectory`, but the sync runs on another thread. */
-export async function syncDirectoryAsync(path: string): Promise<void> {
+export async function syncDirectoryAsync(
+  path: string,
+  fsync: (fd: number, done: (error: Error | null) => void) => void,
+): Promise<void> {
   try {
-    const fd = openSync(path, DIRECTORY_SYNC_MODE);
+    const fd = blockingCall(() => openSync(path, DIRECTORY_SYNC_MODE));
     const error = await new Promise((resolve) => fsync(fd, resolve));
-    closeSync(fd);
+    blockingCall(() => closeSync(fd));
     if (error) throw error;
   } catch (error) {
     if (process.platform !== 'win32' || isDiskFailure(error)) throw error;

@@ -135,8 +135,7 @@ function finishRemoval(path: string): void {
 class NodeFolder implements FileFolder {
   readonly label: string;
   readonly isScratch: boolean;
-  /** Set by the first background sync. */
-  threads: SyncThreads | undefined;
+  #threads: SyncThreads | undefined;
   /** Background syncs of its files. */
   backgroundCalls = 0;
   #lock: FolderLock | null = null;
@@ -189,10 +188,19 @@ class NodeFolder implements FileFolder {
   }
 
   syncFolderAsync(done: (error: FileError | null) => void): void {
-    syncDirectoryAsync(this.label).then(
-      () => done(null),
-      (error) => done(fileError(this.label, error)),
-    );
+    this.backgroundCalls++;
+    syncDirectoryAsync(this.label, (fd, synced) => this.threadsFor(fd).sync(fd, synced, true))
+      .finally(() => this.backgroundCalls--)
+      .then(
+        () => done(null),
+        (error) => done(fileError(this.label, error)),
+      );
+  }
+
+  /** `fd` is this directory, or a file in it. */
+  threadsFor(fd: number): SyncThreads {
+    this.#threads ??= syncThreadsOf(deviceOf(fd));
+    return this.#threads;
   }
 
   lock(): void {
@@ -252,7 +260,6 @@ class NodeFile implements FileHandle {
 
   syncAsync(done: (error: FileError | null) => void): void {
     const fd = this.#open();
-    this.#folder.threads ??= syncThreadsOf(deviceOf(fd));
     this.#syncs++;
     this.#folder.backgroundCalls++;
     const synced = (error: Error | null): void => {
@@ -262,7 +269,7 @@ class NodeFile implements FileHandle {
       done(error === null ? null : fileError(this.#path, error));
     };
     if (this.#folder.isScratch) setImmediate(synced, null);
-    else this.#folder.threads.sync(fd, synced);
+    else this.#folder.threadsFor(fd).sync(fd, synced);
   }
 
   close(): void {

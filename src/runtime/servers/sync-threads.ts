@@ -2,7 +2,7 @@
  * Background syncs on threads that do nothing else. The runtime's own pool is shared with the application, and a few
  * blocked calls fill it (decision 0073).
  */
-import { fdatasync } from 'node:fs';
+import { fdatasync, fsync } from 'node:fs';
 import { clearTimeout, setTimeout } from 'node:timers';
 import type { Worker } from 'node:worker_threads';
 import { trackBusyThread } from './blocking-calls.ts';
@@ -17,10 +17,11 @@ const IDLE_MS = 60_000;
 /** A preload from `NODE_OPTIONS` also runs here, and must not end the thread. */
 const SCRIPT = `
 process.on('uncaughtException', () => {});
-parentPort.on('message', (fd) => {
+parentPort.on('message', ({ fd, isDirectory }) => {
   let failure = null;
   try {
-    fs.fdatasyncSync(fd);
+    if (isDirectory) fs.fsyncSync(fd);
+    else fs.fdatasyncSync(fd);
   } catch ({ code, message }) {
     failure = { code, message };
   }
@@ -35,6 +36,7 @@ interface Report {
 
 interface Sync {
   readonly fd: number;
+  readonly isDirectory: boolean;
   done(error: Error | null): void;
 }
 
@@ -62,9 +64,9 @@ export class SyncThreads {
   #startAfter: number = 'Deno' in globalThis ? Infinity : -Infinity;
 
   /** `fd` must stay open until `done` is called, which is never synchronously. */
-  sync(fd: number, done: Sync['done']): void {
+  sync(fd: number, done: Sync['done'], isDirectory: boolean = false): void {
     const synced = new Promise<Error | null>((resolve) => {
-      this.#waiting.push({ fd, done: resolve });
+      this.#waiting.push({ fd, isDirectory, done: resolve });
     });
     // Outside of the promise, so that an exception is not turned into a rejection.
     void trackBusyThread(synced).then((error) => process.nextTick(done, error));
@@ -79,7 +81,7 @@ export class SyncThreads {
       thread.state = this.#waiting.shift()!;
       clearTimeout(thread.idleTimer);
       thread.worker.ref();
-      thread.worker.postMessage(thread.state.fd);
+      thread.worker.postMessage({ fd: thread.state.fd, isDirectory: thread.state.isDirectory });
     }
     if (this.#waiting.length === 0) this.#cancelGrowth();
     else if (this.#threads.size === 0) this.#grow();
@@ -97,7 +99,10 @@ export class SyncThreads {
     this.#cancelGrowth();
     const worker = performance.now() < this.#startAfter ? null : startScriptThread(SCRIPT);
     if (worker === null) {
-      for (const { fd, done } of this.#waiting.splice(0)) fdatasync(fd, done);
+      for (const { fd, isDirectory, done } of this.#waiting.splice(0)) {
+        const sync = isDirectory ? fsync : fdatasync;
+        sync(fd, done);
+      }
       return;
     }
     const thread: Thread = { worker, state: 'starting' };
