@@ -13,7 +13,7 @@ import type { WorkloadRunner } from './workload-runner.ts';
 const WRITES = 8;
 const INSERT = 'INSERT INTO synced VALUES (1)';
 /** Syncs that take this long no longer block the event loop. */
-const BACKGROUND_MS = 110;
+const BACKGROUND_MS = 130;
 const HANG_MS = 12_000;
 const SETTLE_MS = 120_000;
 
