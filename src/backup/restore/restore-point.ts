@@ -61,8 +61,12 @@ export function isWithin({ index, wall }: Bound, bound: Bound): boolean {
   return index <= bound.index && wall <= bound.wall;
 }
 
+export function formatDate(wall: number): string {
+  return new Date(wall).toISOString();
+}
+
 export function formatPosition({ index, wall }: Bound): string {
-  return `index ${index} (${new Date(wall).toISOString()})`;
+  return `index ${index} (${formatDate(wall)})`;
 }
 
 /**

@@ -28,12 +28,15 @@ const ATTEMPTS = 60;
 const RETRY_MS = 1000;
 
 /** A pinned checkpoint. The caller closes it. */
-export type Cut = Pick<BaseSource, 'snapshot' | 'hash' | 'takenAt'>;
+export type Cut = Pick<BaseSource, 'snapshot' | 'hash' | 'takenAt'> & {
+  /** This node's own date, by which it schedules. */
+  readonly localDate: number;
+};
 
 /** What a full backup needs from its node. */
 export interface FullBackupNode {
   readonly options: Pick<PartOptions, 'platform' | 'storage'>;
-  readonly replica: Pick<Replica, 'applying' | 'raft' | 'stateMachine' | 'stopped'>;
+  readonly replica: Pick<Replica, 'applying' | 'proposals' | 'raft' | 'stateMachine' | 'stopped'>;
   readonly watchers: Watchers;
   now(): number;
   readonly checkpointer: Pick<Checkpointer, 'take'>;
@@ -62,8 +65,14 @@ export function cutCheckpoint({
   function note(): void {
     const { stateMachine, applying, stopped } = replica;
     if (applying || stopped) return;
-    const takenAt = options.platform.clock.wallMs();
-    states.set(stateMachine.applied.index, { hash: stateMachine.databases.hash(), takenAt });
+    const localDate = options.platform.clock.wallMs();
+    // A date that is ahead would claim that this state was still current then.
+    const takenAt = Math.min(localDate, replica.proposals.date() ?? Infinity);
+    states.set(stateMachine.applied.index, {
+      hash: stateMachine.databases.hash(),
+      takenAt,
+      localDate,
+    });
   }
   return new Promise((resolve, reject) => {
     const unwatch = watchers.watch(note);

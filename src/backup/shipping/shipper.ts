@@ -221,11 +221,11 @@ export class Shipper {
       const crc = this.#deps.spool.crcAt(cut.snapshot.meta.index) ?? 0;
       const { chain, piece } = await this.#exclusively(() => this.#chainFor(cut, crc));
       const stalled = (error: QuorliteError | null): void => this.copy.report(error);
-      const base = await writeFullBackup(this.#deps, chain.name, { ...cut, crc, piece }, stalled);
-      await this.#exclusively(() => chain.addBase(base));
-      this.#scheduleAfter(base.takenAt);
       // A lost mark only delays expiry.
       await this.#ages.mark(chain.end.index).catch(() => {});
+      const base = await writeFullBackup(this.#deps, chain.name, { ...cut, crc, piece }, stalled);
+      await this.#exclusively(() => chain.addBase(base));
+      this.#scheduleAfter(cut.localDate);
       this.#pruneAt = 0;
       this.#needsSecondBase = false;
       const { index, storedBytes: bytes } = base;

@@ -2,6 +2,7 @@
  * Restores random points of the backups, by index and by time, and compares them with the history that the replicas
  * applied. A time may be refused only if a clock was wrong or the backups have a gap.
  */
+import { formatDate } from '../../backup/restore/restore-point.ts';
 import type { Client } from '../../client/contract.ts';
 import type { BackupEntry } from '../../node/backup-contract.ts';
 import type { Random } from '../../runtime/virtual/random.ts';
@@ -50,7 +51,7 @@ export class PointDrill {
   async #restoreTime(time: number): Promise<void> {
     const { run } = this.#cluster;
     try {
-      const { index, hash } = await this.#client.backups.verify({ at: new Date(time) });
+      const { index, hash } = await this.#client.backups.verify({ at: formatDate(time) });
       this.#compare(index, hash);
       const misplaced = this.#witnesses(index).find(
         (one) => one.index <= index !== one.wall <= time,
