@@ -265,7 +265,7 @@ export interface StateMachine {
   /** Replicated clocks as of `applied`. */
   readonly wall: number;
   readonly elapsed: number;
-  readonly corrections: Pick<DateCorrections, 'last' | 'uncorrectedDate'>;
+  readonly corrections: Pick<DateCorrections, 'last'>;
   /** Set if an entry could not be applied or pages could not be read. The node must then stop. */
   readonly failure?: Error | null;
   /** Hash of the pages, from feature level 2 on also of settings and modules: equal on replicas that applied the same entries. */

@@ -15,8 +15,6 @@ export interface Correction {
   readonly index: LogIndex;
   /** `wall - elapsed` before it. */
   readonly offset: number;
-  /** The highest `offset` of any correction so far. */
-  readonly highestOffset: number;
 }
 
 export class DateCorrections extends MapSection<string, Correction> implements StateModule {
@@ -31,14 +29,7 @@ export class DateCorrections extends MapSection<string, Correction> implements S
   }
 
   add(index: LogIndex, offset: number): void {
-    const highestOffset = Math.max(offset, this.last?.highestOffset ?? offset);
-    this.map.set('', { index, offset, highestOffset });
-  }
-
-  /** Continues the latest date that was ever corrected; 0 if none was. Numbers that derive from dates must exceed it too. */
-  uncorrectedDate(elapsed: number): number {
-    const { last } = this;
-    return last === undefined ? 0 : Math.floor(last.highestOffset + elapsed);
+    this.map.set('', { index, offset });
   }
 
   override freeze(): FrozenModule {
@@ -49,14 +40,13 @@ export class DateCorrections extends MapSection<string, Correction> implements S
     for (const [, value] of pairs) {
       const input = new ByteReader(value);
       requireFormat(input.u8(), CORRECTION_VERSION, 'a correction of the date');
-      this.map.set('', { index: input.u53(), offset: input.f64(), highestOffset: input.f64() });
+      this.map.set('', { index: input.u53(), offset: input.f64() });
     }
   }
 
-  protected write(out: ByteWriter, { index, offset, highestOffset }: Correction): void {
+  protected write(out: ByteWriter, { index, offset }: Correction): void {
     out.u8(CORRECTION_VERSION);
     out.u53(index);
     out.f64(offset);
-    out.f64(highestOffset);
   }
 }

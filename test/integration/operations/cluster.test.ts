@@ -137,7 +137,7 @@ test('doctor reports the wrong clock of a single node, and the date that it leav
   await node.start({ env: { NODE_OPTIONS: `--require ${clock}` } });
   await clientOf(cluster.urls).execute('CREATE TABLE t (a)');
   await diagnosis(node.url, /warn node 1: the cluster's date is 36\d\d s ahead of this machine's/);
-  await node.kill();
+  await node.stop();
   await node.start({ env: {} });
   await diagnosis(node.url, /warn node 1: the log's date is 3\d{3} s ahead of its clock/);
 }, 60_000);
