@@ -516,7 +516,7 @@ export class Proposals {
 
   /**
    * Completes a write whose entry is stuck after a long one on this follower. A SQL write does so only instead of
-   * timing out, or if the disk is stuck. The others, such as lease renewals, must continue. A transaction step never
+   * timing out, or if the disk is stuck (rule P13). The others, such as lease renewals, must continue. A transaction step never
    * waits, because it may hold the write lock.
    */
   #answerEarly(write: PendingWrite, isDue: boolean): void {

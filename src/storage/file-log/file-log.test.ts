@@ -90,7 +90,7 @@ describe('file log', () => {
     expect(bench.calls).toEqual([`write ${120 + 50 * 52}`, 'sync']);
   });
 
-  it('moves syncs off the event loop after a slow one, and back when the disk is healthy (rule P7)', () => {
+  it('moves syncs off the event loop after a slow one, and back when the disk is healthy (rule P10)', () => {
     const bench = new Bench({ mode: 'durable' });
     bench.syncMs = SLOW_SYNC_MS + 1;
     bench.append();
