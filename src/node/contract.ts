@@ -17,6 +17,7 @@ import type { NumberBinding } from '../wire/number-binding.ts';
 import type { DecodedOperation } from '../wire/operation.ts';
 import type { Column, CommandOutcome } from '../wire/result.ts';
 import type { Params, SqlInput, SqlValue } from '../wire/value.ts';
+import type { WriteOrder } from '../wire/write-order.ts';
 import type { BackupPart, BackupStatus } from './backup-contract.ts';
 import type { FeedSource } from './observers/feed-contract.ts';
 import type { CompactionReport, CompactRequest, EncryptionStatus } from './space/contract.ts';
@@ -33,6 +34,14 @@ import type { Watchers } from './watchers.ts';
  */
 export type Consistency = 'linearizable' | 'session' | 'stale' | { readonly maxLagMs: number };
 
+/** The position of a write in its client's session. */
+export interface ClientSession {
+  readonly id: number;
+  readonly sequence: number;
+  readonly acknowledged: number;
+  readonly order?: WriteOrder | undefined;
+}
+
 /** Without `session` and `key`, the write is deduplicated by the node's own session. */
 export interface WriteRequest extends Deadline {
   /** Default: `main`. */
@@ -45,9 +54,7 @@ export interface WriteRequest extends Deadline {
    */
   readonly code?: number | undefined;
   /** The client's session, which must have been opened with `openSession`. */
-  readonly session?:
-    | { readonly id: number; readonly sequence: number; readonly acknowledged: number }
-    | undefined;
+  readonly session?: ClientSession | undefined;
   readonly key?: IdempotencyKey | undefined;
   /** The caller's span, as a W3C `traceparent`, optionally followed by a space and a `tracestate`. */
   readonly trace?: string | undefined;

@@ -26,6 +26,8 @@ import { CREATE, FORK, SET_READ_ONLY } from '../wire/modules/databases.ts';
 import { MAX_SENT_PAGES, RECEIVE, WRITE_PAGES } from '../wire/modules/moves.ts';
 import { COMMIT_CODE, STEP_CODE } from '../wire/operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
+import * as Since from '../wire/since.ts';
+import { outOfOrder } from '../wire/write-order.ts';
 import type { BackupPart } from './backup-contract.ts';
 import type {
   AdminRequest,
@@ -66,7 +68,7 @@ import type { CompactionReport, CompactRequest } from './space/contract.ts';
 import type { StatementList, StatementsRequest } from './statements-contract.ts';
 import { afterVolatileSwitch } from './volatile/copy-switch.ts';
 import { codeOf, copyOperation, operationBytes } from './writes/encode-command.ts';
-import { isPremature } from './writes/premature.ts';
+import { isCatchingUp, isPremature } from './writes/premature.ts';
 
 /** Opens the storage, recovers and starts. Throws `CORRUPT`, `STORAGE_FAILED`, `CONFIG_INVALID`. */
 export function openNode(options: NodeOptions): NodeService {
@@ -98,6 +100,7 @@ class Service implements NodeService {
   #touches: CacheTouches | null = null;
   #feeds: NodeFeeds | null = null;
   #compaction: Compaction | null = null;
+  #knowsLevel = false;
 
   constructor(node: Node) {
     this.#node = node;
@@ -189,6 +192,7 @@ class Service implements NodeService {
             session: session.id,
             sequence: session.sequence,
             acknowledged: session.acknowledged,
+            order: session.order && this.#checksOrder() ? session.order : undefined,
             key,
           }
         : { session: 0, sequence: 0, acknowledged: 0, key };
@@ -208,6 +212,14 @@ class Service implements NodeService {
       done({ ok: false, index: 0, error });
       return () => {};
     }
+  }
+
+  /** Whether commands can name a predecessor. Throws while a restarted node cannot tell, so that the client waits for it. */
+  #checksOrder(): boolean {
+    if (this.#machine().level >= Since.writeOrder) return true;
+    this.#knowsLevel ||= !isCatchingUp(this.#node);
+    if (!this.#knowsLevel) throw outOfOrder();
+    return false;
   }
 
   /**

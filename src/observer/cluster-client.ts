@@ -18,6 +18,7 @@ import { RowsCall } from '../client/remote/stream-calls.ts';
 import type { LinkStatus } from '../flow/contract.ts';
 import type {
   Callback,
+  ClientSession,
   QueryRequest,
   QueryResult,
   QueryStream,
@@ -33,14 +34,13 @@ import { Op, STEP_CODE } from '../wire/operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
 import {
   type StreamMethod,
+  writePredecessor,
   writeQueryStatement,
   writeWriteHeader,
 } from '../wire/stream/requests.ts';
 import type { FrameWriter } from '../wire/stream/stream.ts';
 import { UPLOAD_HEAD } from '../wire/upload.ts';
 import type { SqlValue } from '../wire/value.ts';
-
-type ClientSession = NonNullable<WriteRequest['session']>;
 
 /**
  * A forwarded write. If the client has a session, its own sequence number makes the write
@@ -71,8 +71,11 @@ class ForwardedWrite extends WriteCall {
       super.send(frames, context);
       return;
     }
-    const { id, sequence, acknowledged } = this.#client;
+    const { id, sequence, acknowledged, order } = this.#client;
     writeWriteHeader(frames.out, id, sequence, acknowledged, context.timeoutMs, context.trace);
+    // Only a member can skip writes, so this is the predecessor that the client has named.
+    if (order && this.connection?.ordersWrites)
+      writePredecessor(frames.out, order.skipped.at(-1) ?? order.predecessor);
     frames.out.raw(this.#bytes);
   }
 

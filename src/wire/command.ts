@@ -8,7 +8,7 @@
  *     f64   elapsed: replicated monotonic milliseconds (expiry of sessions, keys, leases)
  *     32 B  seed of all randomness in the entry
  *     u32   number of commands
- *     …     commands: uint session, uint sequence, uint acknowledged, u8 flags,
+ *     …     commands: uint session, uint sequence, uint acknowledged, u8 flags, [order: see `writeOrder`],
  *           [key: text scope, text key, 16 B body hash], [text: see `scope.ts`], [uint database],
  *           [uint maximum steps | uint steps, uint wall, 32 B seed | error: see `Resolution`],
  *           u32 length, operation bytes
@@ -25,6 +25,7 @@ import { type DatabaseId, MAIN_ID } from './databases.ts';
 import { ENTRY_HEADER_BYTES } from './entry.ts';
 import { FLAG_REPEATS_SQL, Op } from './operation.ts';
 import { readError, writeError } from './result.ts';
+import { NONE_SKIPPED, type WriteOrder } from './write-order.ts';
 
 export const SEED_BYTES = 32;
 /** Minimum size of a command: three varints, flags and length. */
@@ -42,6 +43,8 @@ const FLAG_LONG = 8;
 const FLAG_FAILED = 16;
 /** Requires feature level 4. A command without it belongs to `main`. */
 const FLAG_DATABASE = 32;
+/** Requires feature level 6. */
+const FLAG_ORDER = 64;
 export const KEY_HASH_BYTES = 16;
 /** The `maxSteps` of a node's own maintenance, which neither `writeSteps` nor the read-only switch stops. No token has it. */
 export const MAINTENANCE_STEPS: number = Number.MAX_SAFE_INTEGER;
@@ -67,6 +70,7 @@ export interface CommandHeader {
    * The client has received all responses below this sequence, so their results can be discarded.
    */
   readonly acknowledged: number;
+  readonly order?: WriteOrder | undefined;
   readonly key?: IdempotencyKey | undefined;
 }
 
@@ -153,6 +157,7 @@ export class BatchBuilder implements SqlDeduplicator {
     key?: IdempotencyKey,
     scope?: string,
     extras?: CommandExtras,
+    order?: WriteOrder,
   ): void {
     const { writer } = this;
     this.#commandAt = writer.length;
@@ -161,7 +166,9 @@ export class BatchBuilder implements SqlDeduplicator {
     writer.uint(session);
     writer.uint(sequence);
     writer.uint(acknowledged);
-    writer.u8((key ? FLAG_KEY : 0) | (scope ? FLAG_SCOPE : 0) | (extras ? flagOf(extras) : 0));
+    const flags = (key ? FLAG_KEY : 0) | (scope ? FLAG_SCOPE : 0) | (extras ? flagOf(extras) : 0);
+    writer.u8(order ? flags | FLAG_ORDER : flags);
+    if (order) writeOrder(writer, sequence, order);
     if (key) {
       writer.text(key.subject ? `${key.scope}\n${key.subject}` : key.scope);
       writer.text(key.key);
@@ -311,6 +318,21 @@ export function writeExtras(
   }
 }
 
+/** Sequence numbers are stored as distances from the command's own. A zero ends the list. */
+function writeOrder(out: ByteWriter, sequence: number, { predecessor, skipped }: WriteOrder): void {
+  out.uint(sequence - predecessor);
+  for (const one of skipped) out.uint(sequence - one);
+  out.uint(0);
+}
+
+function readOrder(input: ByteReader, sequence: number): WriteOrder {
+  const predecessor = sequence - input.uint();
+  let skipped: number[] | undefined;
+  for (let distance = input.uint(); distance > 0; distance = input.uint())
+    (skipped ??= []).push(sequence - distance);
+  return { predecessor, skipped: skipped ?? NONE_SKIPPED };
+}
+
 function readKey(input: ByteReader): IdempotencyKey {
   const [scope = '', subject] = input.text().split('\n');
   return { scope, subject, key: input.text(), hash: input.raw(KEY_HASH_BYTES) };
@@ -384,6 +406,7 @@ export class CommandReader implements CommandHeader {
   session = 0;
   sequence = 0;
   acknowledged = 0;
+  order: WriteOrder | undefined = undefined;
   key: IdempotencyKey | undefined = undefined;
   scope = '';
   extras: CommandExtras | undefined = undefined;
@@ -395,8 +418,9 @@ export class CommandReader implements CommandHeader {
     this.session = input.uint();
     this.sequence = input.uint();
     this.acknowledged = input.uint();
-    const flags = input.u8();
-
+    const allFlags = input.u8();
+    const flags = allFlags & ~FLAG_ORDER;
+    this.order = flags === allFlags ? undefined : readOrder(input, this.sequence);
     this.key = flags & FLAG_KEY ? readKey(input) : undefined;
     this.scope = flags & FLAG_SCOPE ? input.text() : '';
     this.extras = flags < FLAG_MAX_STEPS ? undefined : readExtras(input, flags);

@@ -145,6 +145,8 @@ export const subjectKeys = 6;
 export const sessionEviction = 6;
 /** The `edit` right cannot evade a trigger with a conflict clause. */
 export const conflictClauses = 6;
+/** A command can name a predecessor in its session (`write-order.ts`). */
+export const writeOrder = 6;
 /** The begin of a transaction names the subject of its JWT to the leader. */
 export const beginSubjects = 6;
 /** An entry may set the date back. What expires by date also needs elapsed time. */

@@ -330,6 +330,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
       traces: endpoint?.traces,
       waits: true,
       hasReserve: true,
+      ordersWrites: true,
       user: userOf(this.context.caller),
       traceStates: endpoint?.traces,
       history: service.status().clusterId,

@@ -30,6 +30,7 @@ import {
   decodeDeadline,
   readCall,
   readDatabaseOfWrite,
+  readPredecessor,
   readQuery,
   readTrace,
   writeResult,
@@ -54,6 +55,7 @@ import { errorAtLevel } from './error-codes.ts';
 import { createExportStream } from './export.ts';
 import { createFeedStream } from './feed.ts';
 import { RESEND_MS } from './limits.ts';
+import { RefusedWrites } from './refused-writes.ts';
 import { RowStream } from './rows.ts';
 import { checkUpload } from './uploads.ts';
 
@@ -74,6 +76,7 @@ export class Requests implements OpenRequests {
   readonly #running: Map<number, RunningRequest> = new Map();
   /** What larger requests hold in the shared pool. */
   readonly #charges = new Map<number, number>();
+  readonly #refused = new RefusedWrites();
   #resolver: DatabaseResolver | undefined;
   #bytes = 0;
   readonly #streams = new Shares();
@@ -111,7 +114,7 @@ export class Requests implements OpenRequests {
     if (request === 0 || this.#running.has(request)) throw malformed(`request id ${request}`);
     const bytes = end - input.at;
     try {
-      if (bytes > SMALL_BYTES) this.#charge(request, bytes);
+      if (bytes > SMALL_BYTES && type !== StreamFrame.write) this.#charge(request, bytes);
       if (type === StreamFrame.write) this.#write(request, bytes, input, end);
       else if (type === StreamFrame.query)
         this.#query(request, bytes, this.#readQuery(request, input, end));
@@ -225,8 +228,17 @@ export class Requests implements OpenRequests {
     const requestedMs = input.uint();
     const trace = readTrace(input, end);
     const database = this.#databaseOf(readDatabaseOfWrite(input, end));
+    const predecessor = readPredecessor(input, end, sequence);
+    const order = predecessor === 0 ? undefined : this.#refused.orderAfter(id, predecessor);
+    const session = id === 0 ? undefined : { id, sequence, acknowledged, order };
     const operation = restOfFrame(input, end);
-    this.#admit(bytes, isStep(operation[0]));
+    try {
+      if (bytes > SMALL_BYTES) this.#charge(request, bytes);
+      this.#admit(bytes, isStep(operation[0]));
+    } catch (error) {
+      if (session) this.#refused.add(session, asQuorliteError(error));
+      throw error;
+    }
     if (operation.length === 0) throw malformed('a write without operation');
     if (operation[0] === Op.tick) throw malformed('ticks are for nodes only');
     if (operation[0] === Op.evictSession) throw malformed('evictions are for nodes only');
@@ -235,7 +247,6 @@ export class Requests implements OpenRequests {
     const { key } = this.#connection;
     if (key && (id !== 0 || !isSingleWrite(operation[0]!)))
       throw malformed('a single call with a write that needs a connection');
-    const session = id === 0 ? undefined : { id, sequence, acknowledged };
     const { timeoutMs, waitForLongWrites } = this.#deadline(requestedMs);
     const write = {
       operation,
@@ -273,9 +284,11 @@ export class Requests implements OpenRequests {
       isUpload,
     };
     this.#hold(request, running);
-    running.cancel = this.context.service.write(write, (outcome) =>
-      this.#sendOutcome(request, outcome),
-    );
+    const { session } = write;
+    running.cancel = this.context.service.write(write, (outcome) => {
+      if (session && !outcome.ok && outcome.index === 0) this.#refused.add(session, outcome.error);
+      this.#sendOutcome(request, outcome);
+    });
   }
 
   #sendOutcome(request: number, outcome: CommandOutcome): void {

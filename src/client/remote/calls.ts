@@ -19,6 +19,7 @@ import {
   type StreamQuery,
   writeCall,
   writeDatabaseRef,
+  writePredecessor,
   writeQueryHeader,
   writeWriteHeader,
 } from '../../wire/stream/requests.ts';
@@ -28,6 +29,7 @@ import type { DriverResult } from '../driver.ts';
 import type { ClientConnection } from './connection.ts';
 import { type RetryState, withSqliteDetails } from './retry-policy.ts';
 import type { WriteSession } from './session.ts';
+import { type ChainKind, chainKindOf, type WriteChain } from './write-chain.ts';
 
 export interface SendContext {
   /** The node's timeout for this attempt. */
@@ -143,6 +145,11 @@ export class WriteCall extends Call {
   readonly keyed: boolean;
   session: WriteSession | null = null;
   sequence = 0;
+  readonly chainKind: ChainKind | null;
+  /** Its chain and its neighbours there, while it has a session. */
+  chain: WriteChain | null = null;
+  previous: WriteCall | null = null;
+  next: WriteCall | null = null;
   /** An attempt may have been applied. */
   inDoubt = false;
   /** Calls of `keepAlive`. A step that sees only one is not slow. */
@@ -153,6 +160,7 @@ export class WriteCall extends Call {
   constructor(operation: Uint8Array, keyed: boolean, done: (outcome: CommandOutcome) => void) {
     super();
     this.keyed = keyed;
+    this.chainKind = chainKindOf(operation[0]!);
     this.isStep = isStep(operation[0]);
     this.#operation = operation;
     this.#done = done;
@@ -196,6 +204,8 @@ export class WriteCall extends Call {
       out.u8(DATABASE_MARK);
       writeDatabaseRef(out, database);
     }
+    if (this.previous && this.connection?.ordersWrites)
+      writePredecessor(out, this.previous.sequence);
     out.raw(this.#operation);
   }
 

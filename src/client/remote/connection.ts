@@ -111,6 +111,7 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
   traceStates = false;
   /** Whether the node can restart timeouts during long writes. */
   waits = false;
+  ordersWrites = false;
   maxRequests = 0;
   /** The further requests that the node accepts for other databases. */
   #reserve = 0;
@@ -399,6 +400,7 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
     this.traces = welcome.traces === true;
     this.traceStates = welcome.traceStates === true;
     this.waits = welcome.waits === true;
+    this.ordersWrites = welcome.ordersWrites === true;
     this.maxRequests = welcome.maxRequests;
     this.#reserve = welcome.hasReserve ? reserveOf(welcome.maxRequests) : 0;
     this.maxCallBytes = welcome.maxMessageBytes;

@@ -16,6 +16,7 @@ import { readError } from '../../wire/result.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
 import type { StreamWelcome } from '../../wire/stream/handshake.ts';
 import { encodeTimeout } from '../../wire/stream/requests.ts';
+import { isOutOfOrder } from '../../wire/write-order.ts';
 import { aborted, clientClosed, onAbort } from '../abort.ts';
 import { databaseOfUrls } from '../database-url.ts';
 import type { CallLimits } from '../driver.ts';
@@ -301,6 +302,10 @@ export class Dispatcher implements Dispatching {
 
   #send(call: Call, connection: ClientConnection): void {
     this.#dequeue(call);
+    if (isKeyed(call) && call.chain?.held.size) {
+      call.chain.held.add(call);
+      return;
+    }
     const { maxCallBytes } = connection;
     if (call.bytes > maxCallBytes) {
       this.#fail(call, tooLarge(call, maxCallBytes));
@@ -323,6 +328,7 @@ export class Dispatcher implements Dispatching {
     call.attempts++;
     connection.calls.add(call);
     this.#sent.charge(call.share, 1);
+    if (isKeyed(call) && call.chain) call.chain.sent++;
     const { frames } = connection;
     frames.begin(call.frame, call.id);
     call.send(frames, {
@@ -400,7 +406,13 @@ export class Dispatcher implements Dispatching {
 
   #detach(call: Call): void {
     if (call.connection?.calls.delete(call)) this.#sent.charge(call.share, -1);
+    const chain = call.connection && isKeyed(call) ? call.chain : null;
     call.connection = null;
+    if (chain === null) return;
+    chain.sent--;
+    if (chain.sent > 0 || chain.held.size === 0) return;
+    this.#requeue([...chain.held]);
+    chain.held.clear();
   }
 
   #failed(call: Call, connection: ClientConnection, failed: FailedAttempt): void {
@@ -411,6 +423,11 @@ export class Dispatcher implements Dispatching {
     const attempt = { ...failed, error: connection.checkRefusal(failed.error) };
     if (isTokenTrouble(attempt.error)) this.#router.unauthenticated(connection);
     const verdict = judge(call, attempt);
+    if (isKeyed(call) && isOutOfOrder(attempt.error)) {
+      if (call.chain?.sent) call.chain.held.add(call);
+      else this.#requeue([call]);
+      return;
+    }
     call.lastError = attempt.error;
     if (call.bytes > LARGE_BYTES) this.#extend(call, connection);
     call.refusals++;
@@ -434,6 +451,7 @@ export class Dispatcher implements Dispatching {
    * then repeated. A write is not: later ones may have been applied, and another grant has other sessions.
    */
   #lackedRight(call: Call, connection: ClientConnection, error: QuorliteError): void {
+    if (isKeyed(call)) call.chain?.remove(call);
     // A call that is aborted meanwhile reports its own outcome.
     if (error.outcome !== call.outcome) this.#fail(call, error);
     const finish = (hasOtherGrant: boolean): void => {

@@ -10,6 +10,7 @@ import {
   withParsedDetails,
 } from '../../util/error.ts';
 import { parseSqliteError } from '../../util/sqlite-error-details.ts';
+import { isOutOfOrder } from '../../wire/write-order.ts';
 import { LocalError } from '../local-error.ts';
 
 /** The node's timeout is this much shorter than the caller's, so that the node's more precise error arrives first. */
@@ -83,6 +84,12 @@ export function judge(call: RetryState, { error, decided }: FailedAttempt): Verd
       expiredSession: false,
       outcome: error.outcome,
     };
+  }
+  if (isOutOfOrder(error)) {
+    call.inDoubt ||= error.outcome === 'unknown';
+    const outcome = call.inDoubt ? 'unknown' : 'not-applied';
+    // An observer passes it on to the client whose session it is.
+    return { again: call.keyed === true, avoid: false, expiredSession: false, outcome };
   }
   // An observer reports whether its own attempts to forward the write are in doubt.
   const wasInDoubt =

@@ -17,6 +17,7 @@ import { WriteCall } from './calls.ts';
 import { backoff, type RemoteLimits } from './limits.ts';
 import { type ClientRuntime, randomFraction, randomId } from './runtime.ts';
 import { WriteSession } from './session.ts';
+import { type ChainKind, WriteChain } from './write-chain.ts';
 
 const OPEN_TIMEOUT_MS = 10_000;
 /** A client needs a further session only when the windows of all that it has are full. */
@@ -30,6 +31,7 @@ const REFUSED_MS = 10_000;
 interface Loan {
   readonly share: string;
   readonly session: WriteSession;
+  readonly chains: Partial<Record<ChainKind, WriteChain>>;
   pending: number;
 }
 
@@ -86,6 +88,7 @@ export class SessionManager {
     loan.pending++;
     call.session = loan.session;
     call.sequence = loan.session.take();
+    if (call.chainKind) (loan.chains[call.chainKind] ??= new WriteChain()).add(call);
     return true;
   }
 
@@ -100,13 +103,15 @@ export class SessionManager {
       if (call.isStep) session = this.#sessions.find((one) => one.hasCapacity(true));
       if (session === undefined) return undefined;
     }
-    const loan = { share: call.share, session, pending: 0 };
+    const loan = { share: call.share, session, chains: {}, pending: 0 };
     this.#loans.set(call.share, loan);
     return loan;
   }
 
   /** A write has its outcome, or was abandoned. */
-  complete({ session, sequence, share }: WriteCall): void {
+  complete(call: WriteCall): void {
+    const { session, sequence, share } = call;
+    call.chain?.remove(call);
     session?.complete(sequence);
     const loan = this.#loans.get(share);
     if (loan?.session !== session) {
@@ -166,8 +171,8 @@ export class SessionManager {
 
   #failed({ error }: CommandOutcome & { ok: false }): void {
     const { runtime, limits, failed, retry } = this.#options;
-    const isRefused = !error.retryable || error.code === 'OVERLOADED';
-    if (this.#sessions.length > 0 && (isRefused || error.code === 'RATE_LIMITED')) {
+    const isAtLimit = error.code === 'OVERLOADED' || error.code === 'RATE_LIMITED';
+    if (this.#sessions.length > 0 && (isAtLimit || !error.retryable)) {
       this.#opening = null;
       this.#wasRefused = true;
       runtime.timers.after(REFUSED_MS, () => {
@@ -178,7 +183,7 @@ export class SessionManager {
     }
     this.#failures++;
     this.#lastError = error;
-    if (isRefused) {
+    if (!error.retryable) {
       this.#opening = null;
       failed(error);
       return;

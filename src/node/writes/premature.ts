@@ -15,8 +15,11 @@ interface PrematureNode {
 }
 
 /** Whether the rejected request might be accepted once the node has caught up. */
-export function isPremature({ replica, catchUp }: PrematureNode, { code }: QuorliteError): boolean {
-  if (!BY_STATE.includes(code)) return false;
+export function isPremature(node: PrematureNode, { code }: QuorliteError): boolean {
+  return BY_STATE.includes(code) && isCatchingUp(node);
+}
+
+export function isCatchingUp({ replica, catchUp }: PrematureNode): boolean {
   const { raft, stateMachine } = replica;
   const { index, term } = stateMachine.applied;
   return term !== raft.term || catchUp.missing(raft, index) !== '';

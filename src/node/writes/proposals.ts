@@ -197,7 +197,8 @@ export class Proposals {
       database || (maxSteps !== undefined && options.level() >= Since.longWrites)
         ? { database, maxSteps }
         : undefined;
-    builder.begin(header.session, header.sequence, header.acknowledged, header.key, scope, extras);
+    const { session, sequence, acknowledged, key, order } = header;
+    builder.begin(session, sequence, acknowledged, key, scope, extras, order);
     const bodyAt = writer.length;
     try {
       this.#encode(builder, request, database);

@@ -2,6 +2,7 @@
 import { type ErrorCode, type Outcome, QuorliteError } from '../../util/error.ts';
 import { decodeCommand } from '../../wire/command.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
+import { isOutOfOrder, outOfOrder } from '../../wire/write-order.ts';
 import { commandBytes, type PendingWrite } from './pending-write.ts';
 
 /** The refusals that leave an idempotency key without a record: its limits, and a paused database. */
@@ -58,6 +59,7 @@ export function rejectedInDoubt({ code, message, hint }: QuorliteError): Command
 export function afterResend(write: PendingWrite, outcome: CommandOutcome): CommandOutcome {
   if (outcome.ok || outcome.error.outcome !== 'not-applied') return outcome;
   const { error } = outcome;
+  if (isOutOfOrder(error)) return { ...outcome, error: outOfOrder('unknown') };
   // A client that has sent the write once would repeat it in a new session. `NodeSession` counts the attempts itself.
   if (error.code === 'SESSION_EXPIRED' && write.own === null)
     return { ...outcome, error: sessionLostInDoubt() };

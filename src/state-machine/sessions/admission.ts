@@ -32,6 +32,7 @@ import {
 import type { CommandOutcome, OperationResult } from '../../wire/result.ts';
 import { dateOfShortKey } from '../../wire/short-key.ts';
 import * as Since from '../../wire/since.ts';
+import { outOfOrder } from '../../wire/write-order.ts';
 import type { ClusterState } from '../cluster-state.ts';
 import type { ModuleRecords } from '../modules/records.ts';
 import { admitScope } from '../modules/tokens.ts';
@@ -182,6 +183,8 @@ export class Admission implements AdmittedEntry {
         if ((command.extras?.database ?? MAIN_ID) !== this.database)
           throw malformed('a command of another database');
         if (command.extras !== undefined) this.#checkExtras(command.extras);
+        if (command.order && this.#cluster.settings.level < Since.writeOrder)
+          throw malformed('command flags');
       } catch (error) {
         if (!(error instanceof QuorliteError)) throw error;
         // The framing is broken, so the remaining commands cannot be delimited. No client can cause this.
@@ -210,7 +213,7 @@ export class Admission implements AdmittedEntry {
 
   #admit(
     ordinal: number,
-    { session: id, sequence, acknowledged, key, scope, extras }: Readonly<CommandReader>,
+    { session: id, sequence, acknowledged, order, key, scope, extras }: Readonly<CommandReader>,
   ): void {
     const op = this.input.bytes[this.starts[ordinal]!]!;
     const paused =
@@ -243,6 +246,7 @@ export class Admission implements AdmittedEntry {
       // A page commit checks its own base, and cannot be tried like a long write.
       if (mustWait && op !== Op.pages && runsSql(op, this.#cluster.settings.level))
         throw postponed();
+      if (order && session?.awaits(order.predecessor)) throw outOfOrder();
       this.scopes[ordinal] = scope && admitScope(this.#cluster.tokens, scope, this.#elapsed);
       // During a pause the key stays free for another try. The session retains the refusal, because
       // a duplicate may still be in flight.
@@ -253,6 +257,7 @@ export class Admission implements AdmittedEntry {
     }
     if (session && (slot || resolves))
       this.#cluster.sessions.clear(session, sequence, database, resolves);
+    if (session && order?.skipped.length) this.#skip(session, order.skipped);
     session?.assign(sequence, database);
     session?.set(sequence, ordinal);
     const error =
@@ -265,6 +270,20 @@ export class Admission implements AdmittedEntry {
       this.verdicts[ordinal] = isDenied ? Verdict.denied : Verdict.answered;
       this.outcomes[ordinal] = { ok: false, index: this.#index, error };
     } else this.#route(ordinal);
+  }
+
+  /** A client that has lost the refusals of these writes sends them again. They must not run after their successor. */
+  #skip(session: Session, sequences: readonly number[]): void {
+    const error = new QuorliteError(
+      'OVERLOADED',
+      'a node refused an earlier attempt of this write, and a later write has passed it; nothing was applied',
+      { hint: 'send it again as a new write' },
+    );
+    for (const sequence of sequences) {
+      if (!session.awaits(sequence)) continue;
+      session.assign(sequence, this.database);
+      this.#cluster.sessions.settle(session, sequence, { ok: false, index: this.#index, error });
+    }
   }
 
   /** Throws if the key may have been used elsewhere, or is new and exceeds a limit. */

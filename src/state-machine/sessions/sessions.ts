@@ -401,6 +401,11 @@ export class Session {
     this.generation = generation;
   }
 
+  /** Whether a command has been neither admitted nor acknowledged. */
+  awaits(sequence: number): boolean {
+    return sequence >= this.base && this.at(sequence) === undefined;
+  }
+
   /** Outcomes are immutable, so the copy shares them. */
   clone(generation: number): Session {
     const copy = new Session(this.id, this.used, generation);

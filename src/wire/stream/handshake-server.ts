@@ -40,11 +40,12 @@ export function writeWelcome(out: ByteWriter, welcome: StreamWelcome): void {
   out.uint(welcome.maxMessageBytes);
   out.uint(welcome.sessionWindow);
   const flags = [welcome.traces, welcome.waits, welcome.traceStates];
-  const hasUser = Boolean(welcome.user || welcome.hasReserve);
+  const hasUser = Boolean(welcome.user || welcome.hasReserve || welcome.ordersWrites);
   const count = hasUser ? flags.length : flags.lastIndexOf(true) + 1;
   for (const flag of flags.slice(0, count)) out.uint(flag ? 1 : 0);
   if (hasUser) out.text(welcome.user ?? '');
-  if (welcome.hasReserve) out.uint(1);
+  if (welcome.hasReserve || welcome.ordersWrites) out.uint(welcome.hasReserve ? 1 : 0);
+  if (welcome.ordersWrites) out.uint(1);
 }
 
 export function writeLeader(out: ByteWriter, hint: LeaderHint): void {

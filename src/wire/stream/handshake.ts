@@ -75,6 +75,8 @@ export interface StreamWelcome {
   readonly user?: string | undefined;
   /** A connection whose requests name their databases may exceed `maxRequests` by the reserve of `util/shares.ts`. */
   readonly hasReserve?: boolean | undefined;
+  /** Writes may carry `ORDER_MARK`. */
+  readonly ordersWrites?: boolean | undefined;
 }
 
 /** Ignores trailing fields from newer servers. */
@@ -90,6 +92,7 @@ export function readWelcome(input: ByteReader, end: number): StreamWelcome {
     traceStates: (input.at < end && input.uint() === 1) || undefined,
     user: (input.at < end && input.text()) || undefined,
     hasReserve: (input.at < end && input.uint() === 1) || undefined,
+    ordersWrites: (input.at < end && input.uint() === 1) || undefined,
   };
   restOfFrame(input, end);
   return welcome;

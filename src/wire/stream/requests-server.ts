@@ -15,6 +15,7 @@ import {
   FLAG_UNLIMITED,
   LEVEL_MAX_LAG,
   LEVELS,
+  ORDER_MARK,
   RESTARTS,
   type StreamQuery,
   type StreamResult,
@@ -70,6 +71,15 @@ export function readDatabaseOfWrite(input: ByteReader, end: number): DatabaseRef
   if (input.at + 1 >= end || input.bytes[input.at] !== DATABASE_MARK) return undefined;
   input.at++;
   return readDatabaseRef(input);
+}
+
+/** The field after the database of the write with this sequence number; 0 if it is absent. */
+export function readPredecessor(input: ByteReader, end: number, sequence: number): number {
+  if (input.at >= end || input.bytes[input.at] !== ORDER_MARK) return 0;
+  input.at++;
+  const predecessor = input.uint();
+  if (predecessor >= sequence) throw malformed('the predecessor of a write');
+  return predecessor;
 }
 
 function readDatabaseRef(input: ByteReader): DatabaseRef {

@@ -39,6 +39,15 @@ export function writeDatabaseRef(out: ByteWriter, { name, id = 0 }: DatabaseRef)
  */
 export const DATABASE_MARK = 18;
 
+/** In place of a `write`'s operation code, announces its predecessor. The flow layer takes it for an ordinary write. */
+export const ORDER_MARK = 29;
+
+/** Writes the last field before the operation. */
+export function writePredecessor(out: ByteWriter, predecessor: number): void {
+  out.u8(ORDER_MARK);
+  out.uint(predecessor);
+}
+
 /** Writes the part of a `write` before the operation. Session 0 means the node's own session. */
 export function writeWriteHeader(
   out: ByteWriter,

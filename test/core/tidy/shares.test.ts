@@ -150,6 +150,8 @@ test('places that refuse a request for lack of capacity', () => {
     ].map((name) => [name, name.split(':')[0]!]),
   );
   expectClassified(found, shared, {
+    'keeps the order of writes, and limits nothing':
+      'wire/write-order:1 state-machine/sessions/admission:1',
     'is a helper': 'node/overloaded:1',
     'applies to each database, or to a client of one request': 'client/remote/held-calls:1',
     'applies to each database': `state-machine/modules/topics/groups:1 state-machine/modules/locks:3
