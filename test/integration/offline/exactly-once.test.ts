@@ -38,6 +38,31 @@ test('a copy learns that its original has discarded their common writes', async 
   expect(await server.queryColumn(IDS)).toEqual(['before', 'after']);
 });
 
+test('after later loads, the cluster still tells an old copy from a fork of the same load', async () => {
+  const { server, device, addDevice } = await withDevice();
+  const copy = await addDevice();
+  const beforeWrite = copyDisk(device.process);
+  await device.disconnect();
+  await device.node.client.execute(INCREMENT);
+  const withPendingWrite = copyDisk(device.process);
+  device.reconnect();
+  for (let load = 0; load < 3; load++) {
+    await device.reload();
+    await (await device.node.client.execute(INCREMENT)).confirmed;
+  }
+  for (const restore of [withPendingWrite, beforeWrite]) {
+    await copy.reload(() => {
+      copy.process.wipe();
+      restore(copy.process);
+    });
+    if (restore === beforeWrite) await copy.node.client.execute(INCREMENT);
+    await copy.synced();
+    expect(await copy.node.sync.rejected()).toEqual([]);
+    expect(await server.queryValue(TALLY)).toBe(restore === beforeWrite ? 5 : 4);
+  }
+  expect(await server.queryValue('SELECT count(*) FROM quorlite_uploads')).toBe(5);
+});
+
 test('a resume as another user does not repeat writes whose response was lost', async () => {
   const { cluster, server, addDevice, pass } = await withCluster({ token: SECRET });
   const rights = ['observe', 'edit'] as const;
