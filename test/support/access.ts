@@ -4,6 +4,7 @@ import type { Client } from '../../src/client/contract.ts';
 import type { TokenOptions } from '../../src/client/modules/tokens.ts';
 import { DEFAULT_LIMITS } from '../../src/config/limits.ts';
 import { type RunningCluster, runningCluster } from './running-cluster.ts';
+import type { ServedClusterOptions } from './virtual-clients.ts';
 import type { VirtualMember } from './virtual-cluster.ts';
 
 /** The API secret of every cluster in these tests. */
@@ -37,8 +38,12 @@ export interface Secured extends RunningCluster {
   holder(name: string, what: TokenOptions, node?: number): Promise<Client>;
 }
 
-export async function secured(seed: string, schema = 'CREATE TABLE t (a)'): Promise<Secured> {
-  const running = runningCluster(seed, { token: SECRET });
+export async function secured(
+  seed: string,
+  schema = 'CREATE TABLE t (a)',
+  options: ServedClusterOptions = {},
+): Promise<Secured> {
+  const running = runningCluster(seed, { ...options, token: SECRET });
   const admin = running.cluster.connect([1, 2, 3], { token: SECRET });
   await admin.batch(schema, { atomic: true });
   return {

@@ -21,6 +21,11 @@ export class Inspector {
     return this.#connection.schemaGeneration;
   }
 
+  /** Whether the build has the pre-update hook. */
+  get reportsRows(): boolean {
+    return 'sqlite3_preupdate_hook' in this.#connection.instance.x;
+  }
+
   /** Whether an extension defines a table-valued function with this lower-case name. */
   hasTableFunction(name: string): boolean {
     return (this.#connection as LinkedConnection).linked.tables?.has(name) === true;

@@ -104,6 +104,11 @@ export class CompiledStatement implements Statement {
     this.columnCount = x.sqlite3_column_count(pointer);
   }
 
+  /** 0 once it is finalized. */
+  get pointer(): Pointer {
+    return this.#pointer;
+  }
+
   parameterName(index: number): string | null {
     const { rewritten } = this.text;
     if (rewritten !== null) return rewritten.names[index - 1] ?? null;

@@ -279,9 +279,9 @@ export class CommandContext {
     const shape = text?.shape(given);
     const written = text === null ? writtenBy(given) : text.written(given, this.schema);
     given.clearBindings();
-    return runStrictly(this, evasion, (statement, isRepeat) => {
+    return runStrictly(this, evasion, (statement) => {
       if (shape) bindEncoded(statement, shape, new ByteReader(bytes, at - boundBytes), refs);
-      if (!isRepeat) this.beforeStatement?.();
+      this.beforeStatement?.();
       return this.#runAllowed(statement, text, boundBytes, effect, written);
     });
   }

@@ -1,39 +1,31 @@
-/** Rewrites a write so that it fails at the conflicts that it must not resolve. */
+/**
+ * Rewrites a write so that it fails at the conflicts that it must not resolve, and at some others. It takes the place of traps
+ * on the sql.js engine, where REPLACE can overwrite a row without a `Delete`.
+ */
 import { SqlError } from '../../../wasm/engine.ts';
 import type { Inspector } from '../../../wasm/sqlite/inspector.ts';
 import { quotedName } from '../../sql/names.ts';
-import { endBefore, withClause, writeHeadOf } from './write-syntax.ts';
+import { endBefore, type WriteHead } from './write-syntax.ts';
 
-export interface StrictForm {
-  /** The word after OR, or ''. */
-  readonly clause: string;
-  /** An additional upsert, or ''. Unlike the clause, it does not reach into triggers. */
-  readonly upsert: string;
-}
+export const DUPLICATE_MESSAGE = 'integer overflow';
 
-export const SKIP_DUPLICATES = 'ON CONFLICT DO NOTHING';
-export const TRAP_MESSAGE = 'integer overflow';
-
-/** An upsert that fails with `TRAP_MESSAGE`. RAISE is not available outside triggers. */
-export function trapDuplicates(column: string): string {
-  return `ON CONFLICT DO UPDATE SET ${quotedName(column)} = NULL WHERE abs(-9223372036854775808)`;
-}
-
-export function inForm(sql: string, { clause, upsert }: StrictForm): string {
-  const end = endBefore(sql, 'returning', ';');
-  return withClause(`${sql.slice(0, end)} ${upsert} ${sql.slice(end)}`, writeHeadOf(sql)!, clause);
-}
-
-/** The form that adds an upsert to an INSERT. There is none for a view, DEFAULT VALUES, or after an upsert for every key. */
-export function upsertForm(
+/**
+ * Adds an upsert that fails with `DUPLICATE_MESSAGE`, because RAISE is not available outside triggers. That is impossible for
+ * an UPDATE, a view, DEFAULT VALUES, or after an upsert for every key.
+ */
+export function failingAtDuplicates(
   inspector: Inspector,
   sql: string,
-  clause: string,
-  upsert: string,
-): StrictForm | undefined {
+  { verb, table }: WriteHead,
+): string | undefined {
+  if (verb !== 'insert') return undefined;
+  const column = String(inspector.rows(`PRAGMA table_info(${quotedName(table)})`).at(-1)?.[1]);
+  const upsert = `ON CONFLICT DO UPDATE SET ${quotedName(column)} = NULL WHERE abs(-9223372036854775808)`;
+  const end = endBefore(sql, 'returning', ';');
   // Directly after FROM, the ON would belong to a join.
-  const forms = [upsert, `WHERE 1 ${upsert}`].map((text) => ({ clause, upsert: text }));
-  return forms.find((form) => compiles(inspector, inForm(sql, form)));
+  return [upsert, `WHERE 1 ${upsert}`]
+    .map((text) => `${sql.slice(0, end)} ${text} ${sql.slice(end)}`)
+    .find((form) => compiles(inspector, form));
 }
 
 function compiles(inspector: Inspector, sql: string): boolean {

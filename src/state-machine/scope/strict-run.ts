@@ -1,77 +1,109 @@
-/**
- * Runs a write whose conflict clause can evade a trigger, and refuses it if it does.
- *
- * Its strict form runs instead. That fails at each conflict whose resolution could evade a trigger, and otherwise does exactly
- * the same. After such a failure the write runs as it was sent. If it then changes nothing or violates a constraint too, it
- * has evaded nothing.
- */
+/** Runs a write whose conflict clause can evade a trigger, and refuses it at the instruction that would. */
 import { SqlError, type Statement, type Writer } from '../../../wasm/engine.ts';
+import { setTraps, trapOfCode } from '../../../wasm/sqlite/traps.ts';
 import { foldCase } from '../../sql/names.ts';
 import { QuorliteError } from '../../util/error.ts';
-import type { Capture } from '../capture/capture.ts';
 import { CONSTRAINT_KINDS } from './compiled-steps.ts';
 import type { Evasion } from './conflict-clauses.ts';
-import { TRAP_MESSAGE } from './strict-form.ts';
+import { DUPLICATE_MESSAGE } from './strict-form.ts';
+import { withClause, writeHeadOf } from './write-syntax.ts';
 
 /** The fields of `CommandContext` that a strict run uses. */
 interface Context {
   readonly writer: Writer;
-  readonly capture: Capture | undefined;
   mustUndo: boolean;
 }
 
 /** Virtual tables report no extended code. */
 const SQLITE_CONSTRAINT = 19;
 const SQLITE_ERROR = 1;
-const SQLITE_CORRUPT = 11;
 
 /** `run` binds a statement and runs it. The statement that the caller has prepared may be finalized meanwhile. */
 export function runStrictly<T>(
   context: Context,
   evasion: Evasion,
-  run: (statement: Statement, isRepeat: boolean) => T,
+  run: (statement: Statement) => T,
 ): T {
-  const { writer, capture } = context;
-  const counters = writer.counters();
-  const captured = capture?.count ?? 0;
+  const { writer } = context;
+  const { sql, strictSql, programs, traps } = evasion;
+  if (strictSql !== null) return runForm(context, evasion, strictSql, run);
+  let statement = writer.prepare(sql)!;
+  let removeTraps = setTraps(writer, statement, programs, traps);
+  if (removeTraps === null) {
+    writer.clearStatements();
+    statement = writer.prepare(sql)!;
+    removeTraps = setTraps(writer, statement, programs, traps);
+  }
+  // This build of SQLite has an unknown layout.
+  if (removeTraps === null)
+    return runForm(context, evasion, withClause(sql, writeHeadOf(sql)!, 'abort'), run);
+  let result: T;
   try {
-    return run(writer.prepare(evasion.strictSql)!, false);
+    result = run(statement);
   } catch (error) {
-    if (!isConflict(error) || writer.autocommit()) throw error;
+    removeTraps();
+    const trigger = evadedBy(error, evasion);
+    throw trigger === undefined ? error : refuse(context, { ...evasion, trigger });
   }
-  if (evasion.failsAtomically) {
-    capture?.undo(captured);
-    writer.setCounters(...counters);
-    const before = writer.totalChanges();
-    try {
-      const result = run(writer.prepare(evasion.sql)!, true);
-      if (writer.totalChanges() === before) return result;
-    } catch (error) {
-      if (!mayLeaveRows(error) || writer.autocommit()) throw error;
-    }
+  if (!removeTraps()) throw refuse(context, evasion);
+  return result;
+}
+
+/** Runs a form of the write that fails at every conflict that may be an evasion. */
+function runForm<T>(
+  context: Context,
+  evasion: Evasion,
+  sql: string,
+  run: (statement: Statement) => T,
+): T {
+  try {
+    return run(context.writer.prepare(sql)!);
+  } catch (error) {
+    throw isConflict(error) && wouldResolve(evasion, error as SqlError)
+      ? refuse(context, evasion)
+      : error;
   }
+}
+
+function wouldResolve({ clause, defaulted }: Evasion, conflict: SqlError): boolean {
+  const kind = CONSTRAINT_KINDS.get(conflict.code);
+  if (clause !== 'REPLACE') return true;
+  return kind === 'notNull' ? defaulted.has(constraintOf(conflict)) : kind !== 'check';
+}
+
+function constraintOf({ message }: SqlError): string {
+  return foldCase(message.replace(/^[A-Z ]+ constraint failed: /, ''));
+}
+
+/** The trigger of the trap that has caused an error. */
+function evadedBy(error: unknown, { traps, clause }: Evasion): string | undefined {
+  if (!(error instanceof SqlError) || error.kind !== 'sql') return undefined;
+  const { code, message } = error;
+  // REPLACE does not resolve the invalid bounds of an R-Tree.
+  if (clause === 'REPLACE' && message.startsWith('rtree constraint')) return undefined;
+  const isVirtual =
+    code === SQLITE_CONSTRAINT || (isConflict(error) && message === 'constraint failed');
+  const trap = isVirtual ? traps.find(({ when }) => when === 'conflict') : traps[trapOfCode(code)];
+  return trap?.trigger;
+}
+
+/** SQLite did not expect the write to stop, so it may have no journal to undo it with. */
+function refuse(context: Context, evasion: Evasion): QuorliteError {
   context.mustUndo = true;
-  throw refusalOf(evasion);
+  return refusalOf(evasion);
 }
 
 /** Throws `FORBIDDEN` if OR FAIL may have stopped in the middle of a trigger. Only a drop-in driver keeps its changes. */
 export function refusePartialTrigger(evasion: Evasion, failure: SqlError): void {
   if (evasion.clause !== 'FAIL' || !isConflict(failure)) return;
-  const name = failure.message.replace(/^[A-Z ]+ constraint failed: /, '');
-  if (!evasion.ownConstraints.has(foldCase(name))) throw refusalOf(evasion);
+  if (!evasion.ownConstraints.has(constraintOf(failure))) throw refusalOf(evasion);
 }
 
 function isConflict(error: unknown): boolean {
   if (!(error instanceof SqlError) || error.kind !== 'sql') return false;
   const { code, message } = error;
-  if (code === SQLITE_ERROR) return message === TRAP_MESSAGE;
+  if (code === SQLITE_ERROR) return message === DUPLICATE_MESSAGE;
   return code === SQLITE_CONSTRAINT || CONSTRAINT_KINDS.has(code);
-}
-
-/** Whether a transaction can continue after this error with some of the statement's rows, as after RAISE(FAIL). */
-function mayLeaveRows(error: unknown): boolean {
-  if (!(error instanceof SqlError) || error.kind !== 'sql') return false;
-  return !isConflict(error) && (error.code & 0xff) !== SQLITE_CORRUPT;
 }
 
 function refusalOf({ clause, trigger }: Evasion): QuorliteError {

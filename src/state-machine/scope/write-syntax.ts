@@ -4,24 +4,19 @@
  */
 import { ACCESS_DIALECT } from '../../sql/dialects.ts';
 import { foldCase } from '../../sql/names.ts';
-import { Tokens, unquoted } from '../../sql/tokenizer.ts';
+import { Tokens } from '../../sql/tokenizer.ts';
 
 /** Case-folded tokens, with their quotes. */
-export type Words = readonly string[];
+type Words = readonly string[];
 
 export interface WriteHead {
   readonly verb: 'insert' | 'update' | 'delete';
   /** The word after OR, or ''. */
   readonly clause: string;
   readonly table: string;
-  /** The offsets of the verb with its clause, and the offset after the table. */
+  /** The offsets of the verb with its clause. */
   readonly from: number;
   readonly to: number;
-  readonly restAt: number;
-}
-
-export interface TriggerWrite extends WriteHead {
-  readonly rest: Words;
 }
 
 export interface Trigger {
@@ -31,17 +26,16 @@ export interface Trigger {
   readonly timing: 'before' | 'after' | 'instead';
   readonly words: Words;
   /** Null for a SELECT. */
-  readonly steps: readonly (TriggerWrite | null)[];
+  readonly steps: readonly (WriteHead | null)[];
 }
 
 /** These keywords cannot be names, and cannot occur in a WITH clause or an expression. */
 const VERB = /^(insert|update|delete)$/;
 
-/** The words from an offset up to the next `end`. */
-export function wordsOf(sql: string, from: number = 0, end: string = ''): string[] {
-  const tokens = new Tokens(sql, from, ACCESS_DIALECT);
+function wordsOf(sql: string): string[] {
+  const tokens = new Tokens(sql, 0, ACCESS_DIALECT);
   const words: string[] = [];
-  while (tokens.token !== '' && tokens.token !== end) words.push(foldCase(tokens.next()));
+  while (tokens.token !== '') words.push(foldCase(tokens.next()));
   return words;
 }
 
@@ -86,7 +80,7 @@ export function writeHeadOf(sql: string, at: number = 0): WriteHead | null {
     skip(verb === 'delete' ? 'from' : 'into');
     const first = tokens.name();
     const table = foldCase(skip('.') ? tokens.name() : first);
-    return { verb, clause: isReplace ? word : stated, table, from, to, restAt: tokens.at };
+    return { verb, clause: isReplace ? word : stated, table, from, to };
   }
   return null;
 }
@@ -103,50 +97,7 @@ export function parseTrigger(name: string, table: string, sql: string): Trigger 
   const timing = words[3] === 'after' || words[3] === 'instead' ? words[3] : 'before';
   const tokens = new Tokens(sql, 0, ACCESS_DIALECT);
   for (let at = 0; at <= eventAt; at++) tokens.next();
-  const steps: (TriggerWrite | null)[] = [];
-  for (let from = tokens.at; tokens.pass(';'); from = tokens.at) {
-    const head = writeHeadOf(sql, from);
-    steps.push(head && { ...head, rest: wordsOf(sql, head.restAt, ';') });
-  }
+  const steps: (WriteHead | null)[] = [];
+  for (let from = tokens.at; tokens.pass(';'); from = tokens.at) steps.push(writeHeadOf(sql, from));
   return { name, table: foldCase(table), event: words[eventAt]!, timing, words, steps };
-}
-
-/** Splits at the separators outside parentheses. */
-export function split(words: Words, ...separators: string[]): Words[] {
-  const parts: string[][] = [[]];
-  let depth = 0;
-  for (const word of words) {
-    if (word === '(') depth++;
-    if (word === ')') depth--;
-    if (depth === 0 && separators.includes(word)) parts.push([]);
-    else parts.at(-1)!.push(word);
-  }
-  return parts;
-}
-
-/** The items of a list in parentheses, or null if `words` are anything else. */
-export function listOf(words: Words): Words[] | null {
-  const [, after] = split(words, ')');
-  return words[0] === '(' && after?.length === 0 ? split(words.slice(1, -1), ',') : null;
-}
-
-/**
- * The expressions that a write assigns to a column: none if it omits the column, and null if they are unknown. `columns`
- * are those of an INSERT without a column list.
- */
-export function assignedBy(write: TriggerWrite, column: string, columns: Words): Words[] | null {
-  if (write.verb === 'update') {
-    const assignments = split(split(write.rest.slice(1), 'from', 'where')[0]!, ',');
-    if (assignments.some(([first]) => first === '(')) return null;
-    return assignments.filter(([name]) => unquoted(name!) === column).map((one) => one.slice(2));
-  }
-  const [list = [], ...sources] = split(write.rest, 'values', 'select', 'with');
-  if (list[0] === 'as') return null;
-  const at = (listOf(list)?.map(([name]) => unquoted(name!)) ?? columns).indexOf(column);
-  if (at < 0) return [];
-  if (sources.length !== 1) return null;
-  const source = split(split(sources[0]!, 'on', 'from', 'where')[0]!, ',');
-  if (source.some((item) => item.at(-1) === '*')) return null;
-  const rows = write.rest[list.length] === 'values' ? source.map(listOf) : [source];
-  return rows.map((row) => row?.[at] ?? ['null']);
 }

@@ -3,8 +3,13 @@
  * without restrictions, and then either keeps or breaks the invariant that the triggers maintain.
  */
 import { expect, test } from 'vitest';
+import type { OpenApplyThread } from '../../../src/node/replica/apply-thread.ts';
+import { inProcessThread } from '../../../src/state-machine/database/offload-worker.ts';
+import { hardStepLimit } from '../../../wasm/limits.ts';
 import { codeOf, SECRET, secured } from '../../support/access.ts';
 import { engineUnderTest } from '../../support/engine.ts';
+import { MANY_STEPS } from '../../support/expensive-sql.ts';
+import { withCluster } from '../../support/offline.ts';
 import { runningCluster } from '../../support/running-cluster.ts';
 
 interface Case {
@@ -79,7 +84,33 @@ const SEATS = `CREATE TABLE t (id INTEGER PRIMARY KEY, n CHECK (n > 0)); INSERT 
   CREATE TRIGGER book AFTER INSERT ON t BEGIN INSERT OR IGNORE INTO relay VALUES (1); ${BOOK}; END;
   CREATE TRIGGER move AFTER UPDATE ON t BEGIN UPDATE u SET free = free + old.n - new.n; END`;
 
+/** Each insert must add its own row to a history. */
+function versioned(definition: string, further: string = 'SELECT 1'): Case {
+  return {
+    schema: `CREATE TABLE t (id INTEGER PRIMARY KEY, n NOT NULL DEFAULT 9, note); CREATE TABLE u ${definition};
+      CREATE TABLE relay (a UNIQUE); CREATE TABLE child (inserts); INSERT INTO child VALUES (0);
+      CREATE TRIGGER log AFTER INSERT ON t BEGIN
+        UPDATE child SET inserts = inserts + 1; ${further}; INSERT INTO u VALUES (new.n, coalesce(new.note, NULL)); END;
+      INSERT INTO t VALUES (1, 1, 'a')`,
+    invariant: "SELECT count(*) = inserts FROM u, child WHERE note IS NOT 'default'",
+    statements: [
+      ...withEachClause("INTO t VALUES (1, 2, 'b'), (2, NULL, 'c'), (3, 3, 'd')").slice(3),
+      ...withEachClause("INTO t VALUES (1, 2, 'b'), (2, 1, 'c')").slice(3),
+      ...withEachClause('INTO t VALUES (2, 2, NULL)').slice(3),
+    ],
+  };
+}
+
 const CASES: readonly Case[] = [
+  versioned("(n UNIQUE, note NOT NULL DEFAULT (coalesce(NULL, 'default')))"),
+  versioned(
+    '(n UNIQUE, note)',
+    'DELETE FROM relay; REPLACE INTO relay VALUES (0); INSERT OR IGNORE INTO relay VALUES (new.n)',
+  ),
+  {
+    ...audited('new.given - new.given'),
+    statements: withEachClause('INTO t VALUES (1, 9e999, NULL)'),
+  },
   {
     schema: SEATS,
     invariant: 'SELECT sum(n) + free = 4 FROM t, u',
@@ -94,6 +125,8 @@ const CASES: readonly Case[] = [
       'INSERT OR IGNORE INTO t VALUES (1, 1), (3, 1) ON CONFLICT DO UPDATE SET n = 2',
       'REPLACE INTO t VALUES (3, 0)',
       'UPDATE OR IGNORE t SET id = 1 WHERE id = 2',
+      'INSERT OR IGNORE INTO t VALUES (3, 0), (4, 1)',
+      'UPDATE OR IGNORE t SET id = id + 1',
       'UPDATE OR IGNORE t SET n = 2',
       'UPDATE OR IGNORE t SET n = 3',
     ],
@@ -114,6 +147,11 @@ const CASES: readonly Case[] = [
   onInsert(FULL, 'UPDATE u SET n = n + 1 WHERE 1', 'n'),
   onInsert(FULL, 'UPDATE u SET n = n + new.optional', 'n'),
   onInsert(FULL, 'UPDATE u SET n = (SELECT count(*) FROM t)', 'n'),
+  onInsert(
+    'TABLE u (n NOT NULL); INSERT INTO u VALUES (0); CREATE TRIGGER b BEFORE UPDATE ON u BEGIN SELECT 1; END',
+    'UPDATE u SET n = new.optional',
+    'n IS NULL',
+  ),
   onInsert(RELAY, 'INSERT INTO relay VALUES (1)', 'free < 0'),
   onInsert(RELAY, 'DELETE FROM relay', 'free < 0'),
   onInsert(KEYED, 'INSERT INTO u VALUES (new.id, 0)', 'count(*) = 2'),
@@ -147,7 +185,21 @@ const CASES: readonly Case[] = [
     statements: ['UPDATE OR REPLACE t SET state = NULL', 'UPDATE OR REPLACE t SET note = NULL'],
   },
 ];
-const VIRTUAL: readonly Case[] = [
+const NOT_ON_SQLJS: readonly Case[] = [
+  versioned('(n INTEGER PRIMARY KEY, note)'),
+  versioned(
+    "(n PRIMARY KEY, note NOT NULL DEFAULT 'default', size AS (length(note))) WITHOUT ROWID",
+  ),
+  onInsert(
+    "VIRTUAL TABLE u USING fts5 (a); INSERT INTO u VALUES ('first')",
+    'INSERT INTO u (rowid, a) VALUES (new.id, new.given)',
+    'count(*) = 2',
+  ),
+  onInsert(
+    'VIRTUAL TABLE u USING rtree (id, a, b); INSERT INTO u VALUES (1, 0, 0)',
+    'INSERT INTO u VALUES (new.id, 1, 2)',
+    'count(*) = 2',
+  ),
   onInsert('VIRTUAL TABLE u USING fts5 (a)', 'INSERT INTO u VALUES (new.given)', 'count(*)'),
   onInsert('VIRTUAL TABLE u USING rtree (id, a, b)', 'INSERT INTO u VALUES (1, 2, 1)', 'count(*)'),
 ];
@@ -156,7 +208,7 @@ test('a statement is refused if and only if it breaks the invariant of the trigg
   const { admin, holder, cluster } = await secured('clauses');
   const member = await holder('member', { rights: ['edit'] });
   const drop = ['child', 't', 'u', 'relay'].map((name) => `DROP TABLE IF EXISTS ${name};`).join('');
-  const cases = engineUnderTest().capabilities.fts5 ? [...CASES, ...VIRTUAL] : CASES;
+  const cases = engineUnderTest().capabilities.fts5 ? [...CASES, ...NOT_ON_SQLJS] : CASES;
   let evasions = 0;
   for (const { schema, invariant, statements } of cases) {
     await admin.batch(`DROP VIEW IF EXISTS v; ${drop} ${schema}`);
@@ -189,16 +241,23 @@ test('a statement is refused if and only if it breaks the invariant of the trigg
   }
   expect(evasions).toBeGreaterThan(30);
   cluster.converge();
-});
+}, 120_000);
 
 test('every kind of write applies the harmless runs of a statement, on warm and cold replicas', async () => {
-  const { admin, holder, cluster } = await secured('runs', SEATS);
+  const openApplyThread: OpenApplyThread = ({ timers }) => {
+    const thread = inProcessThread(engineUnderTest(), null);
+    return { ...thread, run: (...work) => void timers.after(1, () => thread.run(...work)) };
+  };
+  const { admin, holder, cluster } = await secured('runs', SEATS, { openApplyThread });
+  // `MANY_STEPS` then makes a long write.
+  await admin.settings.set({ softSteps: 100, hardSteps: hardStepLimit(100), slowSteps: 4000 });
   const member = await holder('member', { rights: ['edit'] });
   const sql = 'INSERT OR IGNORE INTO t VALUES (?, 1 + abs(random() % 1000))';
   const script = (id: number) => `SELECT 1; ${sql.replace('?', `${id}`)}; SELECT 2`;
   const writes: ((id: number) => Promise<unknown>)[] = [
     (id) => member.execute(sql, [id]),
     (id) => member.execute(sql.replace('?', ':id'), { id }),
+    (id) => member.txn([{ sql: MANY_STEPS }, { sql, params: [id] }]),
     (id) => member.txn([{ sql, many: [[1], [id]] }]),
     (id) =>
       member.txn([
@@ -225,6 +284,34 @@ test('every kind of write applies the harmless runs of a statement, on warm and 
   }
 });
 
+test('an offline write may replace its own row, and keeps its random values', async () => {
+  const { server, addDevice } = await withCluster({ token: SECRET });
+  await server.batch(versioned('(n UNIQUE, note)').schema);
+  const { token } = await server.tokens.create('phone', { rights: ['observe', 'edit'] });
+  const db = (await addDevice({ token })).node.client;
+  // On sql.js, a device does not queue random values that reach a trigger.
+  const note = engineUnderTest().id.name === 'sqljs' ? "'b'" : 'hex(randomblob(8))';
+  const sql = `REPLACE INTO t VALUES (1, 2, ${note}) RETURNING note`;
+  const { rows, confirmed } = await db.execute(sql);
+  await confirmed;
+  expect(await codeOf((await db.execute(sql)).confirmed)).toBe('FORBIDDEN');
+  expect(await server.query('SELECT note FROM t')).toEqual(rows);
+});
+
+test('a cached statement is checked for each token, also after SQLite has expired it', async () => {
+  const { admin, holder, cluster } = await secured('cached', versioned('(n UNIQUE, note)').schema);
+  const member = await holder('member', { rights: ['edit'] });
+  const sql = 'REPLACE INTO t VALUES (1, ?, NULL)';
+  for (const n of [2, 3]) {
+    await member.execute(sql, [n]);
+    await admin.execute(sql, [n]);
+    expect(await codeOf(member.execute(sql, [n]))).toBe('FORBIDDEN');
+    await admin.execute(sql, [n]);
+    await admin.batch('PRAGMA defer_foreign_keys = ON; DELETE FROM relay', { atomic: true });
+  }
+  cluster.converge();
+});
+
 test('a new key is allowed while a trigger resolves its own conflict', async () => {
   const schema = `${SEATS.replace('KEY', 'KEY ON CONFLICT REPLACE')};
     CREATE TRIGGER keep DELETE ON t BEGIN SELECT RAISE(ABORT, 'no'); END`;
@@ -238,20 +325,22 @@ test.each([
     'REPLACE INTO v VALUES (1, 0)',
     `${ledger('(id INTEGER PRIMARY KEY, n)').schema};
       CREATE TRIGGER stop AFTER INSERT ON t BEGIN SELECT RAISE(FAIL, 'no'); END`,
+    'FORBIDDEN',
   ],
   [
     'INSERT OR IGNORE INTO t VALUES (3, 1)',
     `${SEATS}; CREATE TRIGGER clear AFTER INSERT ON t BEGIN DELETE FROM u; END;
       CREATE TRIGGER stop BEFORE DELETE ON u BEGIN INSERT OR FAIL INTO relay VALUES (1); END`,
+    'SQL_CONSTRAINT',
   ],
-])('%s leaves no rows when it stops halfway', async (sql, schema) => {
+])('%s leaves no rows when it stops halfway', async (sql, schema, code) => {
   const { admin, holder } = await secured('halfway', `${schema}; CREATE TABLE y (a)`);
   const member = await holder('member', { rights: ['edit'] });
   const rows = await admin.query('SELECT * FROM t');
   // They share an entry, whose transaction commits.
   const writes = ['INSERT INTO y VALUES (1)', sql, 'INSERT INTO y VALUES (2)'];
   const codes = writes.map((write) => codeOf(member.execute(write)));
-  expect(await Promise.all(codes)).toEqual(['OK', 'FORBIDDEN', 'OK']);
+  expect(await Promise.all(codes)).toEqual(['OK', code, 'OK']);
   expect(await admin.query('SELECT * FROM t')).toEqual(rows);
 });
 

@@ -40,7 +40,7 @@ test('no write overtakes one that a node has refused for now', async () => {
   expect(write).toHaveBeenCalledTimes(2 * VALUES.length);
   failNext(running, new QuorliteError('NOT_READY', 'not yet'));
   const counts = await Promise.all(VALUES.map(() => db.counter('c').add(1)));
-  expect(counts.map(({ value }) => value - 1)).toEqual(VALUES);
+  expect(counts.map(({ value }) => Number(value) - 1)).toEqual(VALUES);
 });
 
 test('a write that gets no response delays only its successors, until it is aborted', async () => {
@@ -116,7 +116,7 @@ test.each(seeds(1))(
         for (const db of clients) writes.push(codeOf(db.execute(INSERT, [writes.length])));
         await pass(step < 100 ? 3 : 100);
         if (step !== 5) continue;
-        if (round % 3 === 0) service.handOver(() => {});
+        if (round % 3 === 0) service.handOver!(() => {});
         else if (round % 3 === 1) process.restart();
         else network.isolate(process.name);
       }
