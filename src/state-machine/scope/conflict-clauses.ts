@@ -21,6 +21,7 @@ import {
 } from './resolutions.ts';
 import { failingAtDuplicates } from './strict-form.ts';
 import {
+  hasReplacingKey,
   parseTrigger,
   resolutionsIn,
   type Trigger,
@@ -104,7 +105,7 @@ export class ConflictClauses {
     if (head.verb === 'delete' || head.clause === 'abort' || head.clause === 'rollback')
       return false;
     if (![...this.#triggers.values()].some(({ table }) => table === head.table)) return false;
-    return head.clause !== '' || this.#clausesIn(head, []).includes('replace');
+    return head.clause !== '' || hasReplacingKey(this.#tables.get(head.table) ?? '');
   }
 
   /** How a write can evade the triggers of its own table. */

@@ -63,6 +63,11 @@ export function resolutionsIn(sql: string): string[] {
   return words.filter((_, at) => words[at - 2] === 'on' && words[at - 1] === 'conflict');
 }
 
+/** Whether a CREATE TABLE may have a key with ON CONFLICT REPLACE. */
+export function hasReplacingKey(sql: string): boolean {
+  return /(?<! null) on conflict replace /.test(wordsOf(sql).join(' '));
+}
+
 /** The head of the statement at an offset, or null if it is not a write. */
 export function writeHeadOf(sql: string, at: number = 0): WriteHead | null {
   const tokens = new Tokens(sql, at, ACCESS_DIALECT);
