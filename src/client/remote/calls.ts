@@ -147,7 +147,7 @@ export class WriteCall extends Call {
   sequence = 0;
   readonly chainKind: ChainKind | null;
   /** Its chain and its neighbours there, while it has a session. */
-  chain: WriteChain | null = null;
+  chain: WriteChain<WriteCall> | null = null;
   previous: WriteCall | null = null;
   next: WriteCall | null = null;
   /** An attempt may have been applied. */

@@ -31,7 +31,7 @@ const REFUSED_MS = 10_000;
 interface Loan {
   readonly share: string;
   readonly session: WriteSession;
-  readonly chains: Partial<Record<ChainKind, WriteChain>>;
+  readonly chains: Partial<Record<ChainKind, WriteChain<WriteCall>>>;
   pending: number;
 }
 
@@ -88,7 +88,7 @@ export class SessionManager {
     loan.pending++;
     call.session = loan.session;
     call.sequence = loan.session.take();
-    if (call.chainKind) (loan.chains[call.chainKind] ??= new WriteChain()).add(call);
+    if (call.chainKind) (loan.chains[call.chainKind] ??= new WriteChain<WriteCall>()).add(call);
     return true;
   }
 

@@ -1,7 +1,6 @@
 /** The pending writes of one session and database that must be applied in order (`wire/write-order.ts`). */
 import { isRenewal } from '../../wire/modules/renewals.ts';
 import { FIRST_MODULE_CODE, Op } from '../../wire/operation.ts';
-import type { WriteCall } from './calls.ts';
 
 /** The operations of modules continue while SQL writes wait for a lock, so they have their own chain. */
 export type ChainKind = 'sql' | 'modules';
@@ -16,14 +15,20 @@ export function chainKindOf(code: number): ChainKind | null {
   return isOfModule && !isRenewal(code) ? 'modules' : null;
 }
 
-export class WriteChain {
+interface Linked<Write extends Linked<Write>> {
+  chain: WriteChain<Write> | null;
+  previous: Write | null;
+  next: Write | null;
+}
+
+export class WriteChain<Write extends Linked<Write>> {
   /** The number of writes that await a response. */
   sent = 0;
   /** After a write has arrived out of order, the later ones would too. They wait here until `sent` is 0. */
-  readonly held: Set<WriteCall> = new Set();
-  #last: WriteCall | null = null;
+  readonly held: Set<Write> = new Set();
+  #last: Write | null = null;
 
-  add(call: WriteCall): void {
+  add(call: Write): void {
     call.chain = this;
     call.previous = this.#last;
     if (this.#last) this.#last.next = call;
@@ -31,7 +36,7 @@ export class WriteChain {
   }
 
   /** The write must not await a response. */
-  remove(call: WriteCall): void {
+  remove(call: Write): void {
     const { previous, next } = call;
     if (previous) previous.next = next;
     if (next) next.previous = previous;

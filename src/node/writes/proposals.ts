@@ -64,7 +64,7 @@ import {
   tooLarge,
   writeTimeout,
 } from './write-errors.ts';
-import { type RoundTarget, type WriteQueue, WriteQueues } from './write-queues.ts';
+import { type Proposed, type RoundTarget, type WriteQueue, WriteQueues } from './write-queues.ts';
 
 /** With this many rounds in flight, new writes accumulate in the next batch (group commit). */
 const MAX_BATCHES_IN_FLIGHT = 4;
@@ -72,16 +72,6 @@ const MAX_BATCHES_IN_FLIGHT = 4;
 const EXTRA_BATCHES = { ms: 2, max: 124 };
 
 type Done = (outcome: CommandOutcome) => void;
-
-/** An entry that this node proposed and has not applied yet. */
-interface Proposed {
-  readonly term: Term;
-  readonly queue: WriteQueue;
-  isLastOfRound: boolean;
-  readonly writes: PendingWrite[];
-  /** The leadership that proposed it has ended, so its writes were also queued for the next leader. */
-  requeued: boolean;
-}
 
 export class Proposals {
   /** True if no write was pending or queued at the last `flush`, and none has arrived since. */

@@ -6,7 +6,7 @@
 import { Fifo } from '../../util/fifo.ts';
 import { ByteReader, Slabs } from '../../wire/bytes.ts';
 import { type DatabaseId, isDatabaseName, MAIN, MAIN_ID } from '../../wire/databases.ts';
-import type { LogIndex } from '../../wire/entry.ts';
+import type { LogIndex, Term } from '../../wire/entry.ts';
 import { changesCatalog } from '../../wire/modules/databases.ts';
 import { Op, runsSql } from '../../wire/operation.ts';
 import { readParams } from '../../wire/value.ts';
@@ -77,6 +77,16 @@ export class WriteQueue implements Backlog {
   get isEmpty(): boolean {
     return this.batches.queue.length === 0;
   }
+}
+
+/** An entry that this node proposed and has not applied yet. */
+export interface Proposed {
+  readonly term: Term;
+  readonly queue: WriteQueue;
+  isLastOfRound: boolean;
+  readonly writes: PendingWrite[];
+  /** The leadership that proposed it has ended, so its writes were also queued for the next leader. */
+  requeued: boolean;
 }
 
 /** The log that a round is proposed to. */
