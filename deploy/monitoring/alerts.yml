@@ -116,6 +116,14 @@ groups:
           summary: 'The backups of {{ $labels.job }} are failing or lagging'
           description: Run quorlite backup status to see the cause.
 
+      - alert: QuorliteBackupGap
+        expr: quorlite_backup_gaps > 0 and quorlite_raft_is_leader == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The backups of {{ $labels.job }} have a gap or are damaged'
+          description: Run quorlite backup status to see what cannot be restored.
+
       - alert: QuorliteDataDamaged
         expr: quorlite_damage_set_aside == 1
         for: 1m

@@ -3,7 +3,13 @@
  * the log in case they take over. Also reports backup status and serves backup requests.
  */
 
-import type { BackupPart, BackupRequest, BackupStatus } from '../node/backup-contract.ts';
+import type {
+  BackupGap,
+  BackupPart,
+  BackupRequest,
+  BackupStatus,
+  SpoolRequest,
+} from '../node/backup-contract.ts';
 import type { ClusterStatus, NodeService } from '../node/contract.ts';
 import type { HibernatingLearners } from '../node/members/hibernation.ts';
 import type { PartOptions } from '../node/part-options.ts';
@@ -31,9 +37,12 @@ import { describeChain, listChains, readChain } from './format/catalog.ts';
 import type { Codec } from './format/codec.ts';
 import { NodeRestores } from './restore/node-restores.ts';
 import type { BackupSetup } from './setup.ts';
+import { ClusterSpool } from './shipping/cluster-spool.ts';
 import { BackupLag } from './shipping/lag.ts';
 import { Shipper } from './shipping/shipper.ts';
 import { Spool } from './shipping/spool.ts';
+import { SpoolFiles } from './shipping/spool-files.ts';
+import { Spooler, type SpoolerNode, UPLOAD_WAIT_MS } from './shipping/spooler.ts';
 import { Standby } from './shipping/standby.ts';
 import type { BackupStore, Warn } from './stores/contract.ts';
 
@@ -106,7 +115,7 @@ type LeaderRequest = Exclude<
 >;
 
 /** What `NodeBackups` needs from its node. */
-interface BackupsNode {
+interface BackupsNode extends SpoolerNode {
   readonly options: PartOptions;
   readonly self: ReplicaId;
   readonly replica: Replica;
@@ -131,6 +140,8 @@ export class NodeBackups implements BackupPart {
   readonly #stop = new AbortController();
   readonly #store: BackupStore;
   readonly #spool: Spool;
+  readonly #spooler: Spooler;
+  readonly #clusterSpool: ClusterSpool;
   readonly #standby: Standby;
   readonly #lag = new BackupLag();
   readonly #downloads = new Downloads();
@@ -141,6 +152,8 @@ export class NodeBackups implements BackupPart {
   #codec: Codec | null = null;
   #leading: { term: number; shipper: Shipper; stop: AbortController } | null = null;
   #leaderStatus: BackupStatus | null = null;
+  /** The gaps that were last known, for the time until a new leader has read the store. */
+  #gaps: readonly BackupGap[] = [];
   #pollAt = 0;
   /** A problem that prevents all backups; '' if there is none. */
   #problem = '';
@@ -156,7 +169,7 @@ export class NodeBackups implements BackupPart {
   };
 
   constructor(node: BackupsNode, setup: BackupSetup) {
-    const { raft, stateMachine } = node.replica;
+    const { config } = setup;
     this.#node = node;
     this.#setup = setup;
     this.#timers = node.options.platform.timers;
@@ -165,7 +178,21 @@ export class NodeBackups implements BackupPart {
       patienceMs: STORE_RETRY_MS,
       warn: this.#warn,
     });
-    this.#spool = new Spool(setup.config.spoolBytes, raft, stateMachine.applied.index);
+    const files = new SpoolFiles(
+      must(node.options.storage.folder),
+      node,
+      node.replica.raft.firstIndex,
+    );
+    if (!config.continuous) files.discardBefore(Infinity);
+    const spool = new Spool(config.spoolBytes, node, files);
+    this.#spool = spool;
+    this.#spooler = new Spooler({
+      node,
+      config,
+      spool,
+      requestUpload: () => this.#requestUpload(),
+    });
+    this.#clusterSpool = new ClusterSpool(node, spool);
     this.#standby = new Standby(this.#store, node.options.platform.clock);
     this.#restores = new NodeRestores({
       node,
@@ -211,6 +238,8 @@ export class NodeBackups implements BackupPart {
     const node = this.#node;
     this.#downloads.expire();
     this.#lagMs();
+    this.#gaps = this.#leading?.shipper.gaps ?? this.#leaderStatus?.gaps ?? this.#gaps;
+    this.#spooler.step();
     if (this.#codec === null || node.shuttingDown) return;
     const shipper = this.#shipper();
     if (node.replica.raft.role === 'leader') shipper?.step();
@@ -252,6 +281,7 @@ export class NodeBackups implements BackupPart {
       ...this.#setup,
       node: this.#node,
       spool: this.#spool,
+      clusterSpool: this.#clusterSpool,
       store: this.#setup.openStore({ signal, patienceMs: STORE_RETRY_MS, warn: this.#warn }),
       codec,
       signal,
@@ -277,11 +307,14 @@ export class NodeBackups implements BackupPart {
     this.#pollAt = this.#node.now() + POLL_MS;
     try {
       this.#leaderStatus = await leaderBackups(this.#node);
-      this.#spool.discardBefore(this.#leaderStatus.index);
+      this.#spool.markUploaded(this.#leaderStatus.uploadedIndex ?? this.#leaderStatus.index);
       this.#setProblem(this.#standby.problemWith(this.#leaderStatus, must(this.#codec).sealsFor));
     } catch (thrown) {
       const error = asQuorliteError(thrown);
-      if (error.code === 'NOT_SUPPORTED') this.#setProblem(error.message);
+      if (error.code !== 'NOT_SUPPORTED') return;
+      this.#setProblem(error.message);
+      // No upload would ever erase the files.
+      if (!this.#spool.files.isEmpty) this.#spooler.abandon(error.message);
     }
   }
 
@@ -303,11 +336,25 @@ export class NodeBackups implements BackupPart {
     return this.#leading?.shipper.newest?.end.index ?? this.#leaderStatus?.index ?? 0;
   }
 
-  get compactableIndex(): LogIndex | undefined {
-    const { continuous, spoolBytes } = this.#setup.config;
-    if (!continuous || this.#node.options.storage.log.bytes >= spoolBytes) return undefined;
-    // The backup's last entry proves that it has the same history.
-    return Math.max(0, this.#backedUpIndex - 1);
+  releaseLog(index: LogIndex, isUrgent: boolean): LogIndex | null {
+    if (!this.#setup.config.continuous) return index;
+    return this.#spooler.release(index, isUrgent);
+  }
+
+  readSpool(request: SpoolRequest): unknown {
+    return this.#clusterSpool.serve(request);
+  }
+
+  /** A failure shows in the status. */
+  #requestUpload(): boolean {
+    if (this.status().problem !== '') return false;
+    const [request, timeoutMs] = [{ op: 'flush' } as const, UPLOAD_WAIT_MS];
+    const flush =
+      this.#node.replica.raft.role === 'leader'
+        ? this.ask(request, timeoutMs)
+        : askLeader(this.#node, { op: 'backup', request, timeoutMs }, timeoutMs);
+    void flush.catch(() => {}).then(() => (this.#pollAt = 0));
+    return true;
   }
 
   #lagMs(): number {
@@ -345,12 +392,14 @@ export class NodeBackups implements BackupPart {
       copiedAt: timeOf(shipper?.newest?.base?.takenAt),
       nextCopyAt: timeOf(shipper?.copyAt),
       copying: Boolean(shipper?.copy.running),
-      problem: shipper?.failure?.message ?? this.#restores.problem,
+      problem: shipper?.failure?.message ?? (shipper?.openGap || this.#restores.problem),
+      gaps: shipper?.gaps ?? this.#gaps,
+      uploadedIndex: this.#spool.uploaded,
     };
   }
 
   numbers(): { readonly [name: string]: number } {
-    const { index, lagMs, copiedAt, problem } = this.status();
+    const { index, lagMs, copiedAt, problem, gaps = [] } = this.status();
     const wallMs = this.#node.options.platform.clock.wallMs();
     const { verifiedAgeMs } = this.#restores;
     return {
@@ -361,6 +410,8 @@ export class NodeBackups implements BackupPart {
       // Verifying an outdated backup again must not lower the age.
       backup_verified_age_ms: verifiedAgeMs < 0 ? -1 : Math.max(verifiedAgeMs, lagMs),
       backup_spool_bytes: this.#spool.bytes,
+      backup_spool_disk_bytes: this.#spool.files.bytes,
+      backup_gaps: gaps.length,
       backup_failures_total: this.#failures,
     };
   }

@@ -39,6 +39,11 @@ export interface BackupConfig {
   readonly keep?: Amount | undefined;
   /** Memory for log entries that are waiting to be uploaded. Default: `64MiB`. */
   readonly spoolBytes?: Amount | undefined;
+  /**
+   * Disk space for those entries during an outage of the store. A node uses less if its disk is nearly full.
+   * Default: `1GiB`, or `256MiB` in a Durable Object.
+   */
+  readonly spoolDiskBytes?: Amount | undefined;
   /** Encrypts backups to these age public keys (1 to 16). Any one of the private keys can decrypt them. */
   readonly publicKey?: string | readonly string[] | undefined;
   /** Private key for nodes that verify or restore encrypted backups themselves. Accepts `file:PATH` and `env:NAME`. */
@@ -70,6 +75,7 @@ export interface ResolvedBackup extends BackupConfig {
   readonly cron: string;
   readonly keep: number;
   readonly spoolBytes: number;
+  readonly spoolDiskBytes: number;
   readonly publicKey: readonly string[];
   readonly verifyEvery: number;
   readonly restoreIfEmpty: boolean;

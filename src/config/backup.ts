@@ -28,6 +28,7 @@ const MEMBERS: { readonly [K in keyof BackupConfig]-?: Read } = {
   // The minimum catches `30` meant as days, which would delete the backups.
   keep: amount('ms', '30d', '1h', '36500d'),
   spoolBytes: amount('bytes', '64MiB', '1MiB', '16GiB'),
+  spoolDiskBytes: amount('bytes', '1GiB', '0', '64GiB'),
   publicKey: publicKeys,
   privateKey: text,
   // The minimum catches `24` meant as hours, which would download the backup continuously.
@@ -82,7 +83,9 @@ function contradiction(
   if (/\p{Cc}/u.test(to)) {
     return ".to contains a control character; in TOML, put a path with backslashes in single quotes: 'D:\\backups'";
   }
-  const idle = ['interval', 'spoolBytes'].find((name) => !continuous && given[name] !== undefined);
+  const idle = ['interval', 'spoolBytes', 'spoolDiskBytes'].find(
+    (name) => !continuous && given[name] !== undefined,
+  );
   if (idle !== undefined) return `.${idle} has no effect while continuous is false`;
   if (!accessKeyId !== !secretAccessKey) return 'needs accessKeyId and secretAccessKey together';
   const sources = (['accessKeyId', 'credentials'] as const).filter((name) => backup[name]);

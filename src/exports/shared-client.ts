@@ -96,6 +96,7 @@ export { toDate } from '../client/to-date.ts';
 export { withDecoding } from '../client/with-decoding.ts';
 export type {
   BackupEntry,
+  BackupGap,
   BackupLogMatches,
   BackupLogSearch,
   BackupMoment,

@@ -37,6 +37,20 @@ export interface BackupStatus {
   readonly copying: boolean;
   /** A description of the current problem, or an empty string if backups are healthy. */
   readonly problem: string;
+  /** The known gaps and damaged objects, at most 16. They stay after a full backup has ended `problem`. Absent before release 0.6. */
+  readonly gaps?: readonly BackupGap[] | undefined;
+  /** The last log index that was uploaded. It exceeds `index` until a new backup has its first full backup. Absent before release 0.6. */
+  readonly uploadedIndex?: LogIndex | undefined;
+}
+
+/** Log entries that a backup lacks, or one of its objects that is damaged. */
+export interface BackupGap {
+  /** The name of the backup. */
+  readonly name: string;
+  /** What is missing or damaged. */
+  readonly problem: string;
+  /** The key of the object in the store that records it. Delete that object to acknowledge the gap. */
+  readonly record: string;
 }
 
 /** A point in the history of a backup. */
@@ -197,6 +211,17 @@ export interface ArchivePage {
   readonly window?: number;
 }
 
+/** A leader's request to another member: for the checksum of an entry, or for a part of the entries after it. */
+export type SpoolRequest =
+  | { readonly read: 'crc'; readonly index: LogIndex }
+  | {
+      readonly read: 'piece';
+      readonly index: LogIndex;
+      readonly wall: number;
+      readonly maxBytes: number;
+      readonly offset: number;
+    };
+
 /** The backups of one node. */
 export interface BackupPart {
   /** Whether this node is running a restore or verification. */
@@ -211,8 +236,13 @@ export interface BackupPart {
   ask(request: BackupRequest, timeoutMs: number, isForwarded?: boolean): Promise<unknown>;
   /** Whether the store fails a transfer that stops progressing. */
   readonly detectsStalls?: boolean | undefined;
-  /** A restarted node needs the log after this index to continue the backup. Undefined if it retains none for that. */
-  readonly compactableIndex?: LogIndex | undefined;
+  /**
+   * Asks to drop the log up to the applied `index`. Returns how far it may be dropped, which is `index` if `isUrgent`.
+   * Returns null while the entries are being uploaded or spooled; that work advances only if the caller keeps asking.
+   */
+  releaseLog(index: LogIndex, isUrgent: boolean): LogIndex | null;
+  /** Returns JSON, or null if this node lacks the entry. */
+  readSpool(request: SpoolRequest): unknown;
   /** Uploads the remaining log before shutdown, for a bounded time. */
   last(done: () => void): void;
 }

@@ -6,9 +6,11 @@
 import type { NodeService } from './contract.ts';
 import type { NodeInside } from './inside.ts';
 import type { HibernatingLearners } from './members/hibernation.ts';
+import type { NodeIdentity } from './recovery/node-identity.ts';
 import type { Checkpointer } from './snapshots/checkpointer.ts';
 import type { SnapshotExchange } from './snapshots/exchange.ts';
 import type { Cleaner } from './space/cleaner.ts';
+import type { DiskGuard } from './space/disk-guard.ts';
 import type { Reclaimer } from './space/reclaimer.ts';
 import type { NodeSession } from './writes/node-session.ts';
 
@@ -21,4 +23,6 @@ export interface NodeParts extends NodeInside {
   readonly checkpointer: Checkpointer;
   readonly reclaimer: Reclaimer;
   readonly cleaner: Cleaner;
+  readonly storedIdentity: NodeIdentity;
+  readonly disk: DiskGuard;
 }

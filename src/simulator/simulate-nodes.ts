@@ -10,6 +10,7 @@ import { FEATURE_LEVELS } from '../wire/feature-level.ts';
 import * as Since from '../wire/since.ts';
 import { Bucket } from './backups/bucket.ts';
 import { RestoreDrill } from './backups/drill.ts';
+import { OutageDrill } from './backups/outage.ts';
 import { PointDrill } from './backups/points.ts';
 import { Cluster } from './cluster/cluster.ts';
 import { type Release, thisRelease } from './cluster/machine.ts';
@@ -116,7 +117,9 @@ class Scenario {
   constructor(run: Run, swarm: Swarm, options: ScenarioOptions) {
     this.#run = run;
     this.#options = options;
-    this.#bucket = swarm.backups ? new Bucket(run) : null;
+    // With little memory, ordinary checkpoints write spool files.
+    const spoolBytes = run.world.random.split('spool').pick([4096, 1024 * 1024]);
+    this.#bucket = swarm.backups ? new Bucket(run, { spoolBytes }) : null;
     this.#cluster = new Cluster(run, swarm, {
       engines: options.faults.includes(engineSwitch)
         ? [options.engine, twinOf(options.engine)]
@@ -175,6 +178,8 @@ class Scenario {
       followsVoters(this.#cluster),
     );
     if (swarm.backups) await this.#restore();
+    if (this.#bucket && this.#options.faults.some(({ restarts }) => restarts))
+      await this.#outage(this.#bucket);
     await this.#withTimeout('not every node serves', this.#serve());
     if (swarm.slowDisks && swarm.sync.mode === 'durable')
       await new SlowDiskDrill(this.#cluster, load).execute();
@@ -248,6 +253,14 @@ class Scenario {
     drill.check();
     await client.close();
     await this.#withTimeout('the checks of the restore do not finish', this.#load.checkRestored());
+  }
+
+  async #outage(bucket: Bucket): Promise<void> {
+    const random = this.#run.world.random.split('outage');
+    const client = this.#load.connect(random);
+    const drill = new OutageDrill(this.#cluster, this.#invariants, client, random);
+    await this.#withTimeout('the backup does not resume after an outage', drill.execute(bucket));
+    await client.close();
   }
 
   get #level(): number {

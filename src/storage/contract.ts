@@ -45,6 +45,8 @@ export interface Identity {
   readonly engine?: string | undefined;
   /** The longest read lease that this replica may have confirmed and that may still be held (rule Q8). Absent: 0. */
   readonly leaseMs?: number | undefined;
+  /** The checksum of the backup's last entry, saved when the log dropped that entry. */
+  readonly uploaded?: { readonly index: LogIndex; readonly crc: number } | undefined;
 }
 
 /** The last known state of a peer, used to detect that its disk was restored from an old copy. */

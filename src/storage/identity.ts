@@ -23,6 +23,8 @@ export const IDENTITY_FILE = 'identity';
 const FORMAT = { magic: 0x44494c51, version: 4 };
 /** Appends `leaseMs` (rule Q8). It is written only while that is above 0, which needs feature level 4. */
 const FORMAT_WITH_LEASE = { ...FORMAT, version: 5 };
+/** Appends `leaseMs` and `uploaded`. It is written only with the latter, which needs feature level 6. */
+const FORMAT_WITH_UPLOAD = { ...FORMAT, version: 6 };
 
 /**
  * `load` throws `CORRUPT` for a corrupt file, because a replica that guessed its identity might
@@ -83,7 +85,9 @@ function loadIdentity(folder: FileFolder): Identity | null {
 }
 
 export function encodeIdentity(identity: Identity): Uint8Array {
-  return encodeEnvelope(identity.leaseMs ? FORMAT_WITH_LEASE : FORMAT, (out) => {
+  const { leaseMs = 0, uploaded } = identity;
+  const format = uploaded ? FORMAT_WITH_UPLOAD : leaseMs ? FORMAT_WITH_LEASE : FORMAT;
+  return encodeEnvelope(format, (out) => {
     out.u53(identity.replica);
     out.u53(identity.cluster);
     out.u53(identity.boot);
@@ -100,7 +104,10 @@ export function encodeIdentity(identity: Identity): Uint8Array {
       out.u53(peer.index);
     }
     out.text(identity.engine ?? '');
-    if (identity.leaseMs) out.uint(identity.leaseMs);
+    if (format !== FORMAT) out.uint(leaseMs);
+    if (!uploaded) return;
+    out.u53(uploaded.index);
+    out.u32(uploaded.crc);
   });
 }
 
@@ -110,6 +117,11 @@ export function decodeIdentity(bytes: Uint8Array): Identity | null {
     decodeEnvelope(FORMAT_WITH_LEASE, bytes, (input) => ({
       ...readIdentity(input),
       leaseMs: input.uint(),
+    })) ??
+    decodeEnvelope(FORMAT_WITH_UPLOAD, bytes, (input) => ({
+      ...readIdentity(input),
+      leaseMs: input.uint(),
+      uploaded: { index: input.u53(), crc: input.u32() },
     }))
   );
 }

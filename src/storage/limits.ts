@@ -72,3 +72,6 @@ export const ROW_PACK_BYTES: number = 4000;
 export const ROW_PARTS_MAX: number = 256;
 /** Bytes of a file per row. Reading a page reads its whole row. */
 export const ROW_CHUNK_BYTES: number = 64 * 1024;
+
+/** The name of a file with log entries that wait for their upload to the backup store. It has their first and last index. */
+export const SPOOL_FILE: RegExp = /^backup-(\d+)-(\d+)\.spool$/;

@@ -160,3 +160,5 @@ export const exceededLimits = 6;
  * date. A restored table keeps its AUTOINCREMENT counter.
  */
 export const uniqueNumbers = 6;
+/** A node serves its backup spool to the leader, and its identity file may have `uploaded`. */
+export const backupSpool = 6;

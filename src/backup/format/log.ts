@@ -44,6 +44,10 @@ export function writeRecord(out: ByteWriter, { entry, wall, hash }: LogRecord): 
   out.text(hash);
 }
 
+export function readRecord(input: ByteReader): LogRecord {
+  return { entry: readEntry(input.blob()), wall: input.f64(), hash: input.text() };
+}
+
 export function skipRecord(input: ByteReader): void {
   input.blob();
   input.f64();
@@ -87,7 +91,7 @@ function readRecords(key: string, { first, index }: PieceHeader, bytes: Bytes): 
   const records: LogRecord[] = [];
   try {
     for (const input = new ByteReader(bytes); input.remaining > 0; ) {
-      records.push({ entry: readEntry(input.blob()), wall: input.f64(), hash: input.text() });
+      records.push(readRecord(input));
     }
   } catch (error) {
     if ((error as { code?: string }).code === 'NOT_SUPPORTED') throw error;

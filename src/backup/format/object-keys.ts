@@ -7,6 +7,7 @@
  *     CHAIN/base/INDEX-RANDOM     manifest of a base, written after its parts
  *     CHAIN/parts/INDEX-RANDOM/N  parts of a base
  *     CHAIN/log/SHARD/FIRST       a log piece; the next one's FIRST is its last index + 1
+ *     gaps/CLUSTER/CHAIN_KIND_AT  record of a gap or a damaged object
  *     proofs/CLUSTER              record of the cluster's last successful verification
  *     ages/CLUSTER                the cluster's retention clock
  *     relatives/CLUSTER           related clusters that the cluster has found in this store

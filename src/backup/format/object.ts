@@ -38,6 +38,7 @@ const FIELDS: readonly (readonly [RegExp, Fields])[] = [
   [/\/log\//, { first: isCount, index: isCount, wall: isTime }],
   [/\/head$/, { base: isString, piece: isCount }],
   [/^newest$/, { chain: isString }],
+  [/^gaps\//, { problem: isString, foundAt: isTime }],
   [/^undo\//, { index: isCount }],
 ];
 
@@ -153,6 +154,7 @@ function checksum(json: string): string {
   return crc32c(new TextEncoder().encode(json)).toString(16);
 }
 
+/** `damageIn` reads the key from this message. */
 export function damaged(key: string, problem: string): QuorliteError {
   return new QuorliteError('CORRUPT', `the backup is damaged: ${key} ${problem}`);
 }

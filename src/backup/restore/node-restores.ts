@@ -51,6 +51,7 @@ import type { BackupStore } from '../stores/contract.ts';
 import { requestedName, restoreTarget } from './find-database.ts';
 import { checkFork, discardDraft, forkPast } from './past-fork.ts';
 import { clearReplay, type ReplayOptions } from './replay.ts';
+import { reportingDamage } from './report-damage.ts';
 import { boundOf, notCovered } from './restore-point.ts';
 import { type RestoringNode, restoreRunning } from './running-cluster.ts';
 import { searchBackups, searchedDatabase } from './search-log.ts';
@@ -186,7 +187,9 @@ export class NodeRestores {
       // Flush, because the restore point may be within the last second. Without continuous backup,
       // the undo point is a new full backup.
       const flushed = setup.config.continuous ? await flush() : null;
-      if (flushed && needsUndo && (await unlessDamaged(checkUndoPoint(store, flushed))) === null) {
+      const check = (point: Flushed) =>
+        reportingDamage({ store, platform: options.platform }, () => checkUndoPoint(store, point));
+      if (flushed && needsUndo && (await unlessDamaged(check(flushed))) === null) {
         await ask({ op: 'create' }, leftMs());
         await checkUndoPoint(store, await flush());
       }
@@ -280,7 +283,18 @@ export class NodeRestores {
     try {
       const codec = await (key === undefined ? setup.codec : this.#codecWith(key));
       const [store, folder] = [setup.openStore({ signal }), must(node.options.storage.folder)];
-      return await run({ ...node.options, store, codec, folder, prefix, signal, sharesDisk: true });
+      // A flush makes the leader read the record. A failure shows in the backup status.
+      const damageRecorded = () => void this.#deps.ask({ op: 'flush' }, POLL_MS).catch(() => {});
+      return await run({
+        ...node.options,
+        damageRecorded,
+        store,
+        codec,
+        folder,
+        prefix,
+        signal,
+        sharesDisk: true,
+      });
     } finally {
       if (timer !== null) timers.cancel(timer);
       this.#running.delete(prefix);
@@ -317,7 +331,7 @@ export class NodeRestores {
   }
 
   async #verifyIfDue(): Promise<void> {
-    const { node, setup, signal, ask } = this.#deps;
+    const { node, setup, signal } = this.#deps;
     const { verifyEvery } = setup.config;
     await this.#refreshVerifiedAt();
     if (verifyEvery === 0 || node.replica.raft.role !== 'leader' || this.isBusy) return;
@@ -329,13 +343,10 @@ export class NodeRestores {
       this.problem = '';
       node.options.logger.info('backup verified', { index, hash });
     } catch (thrown) {
-      const { code, message, hint } = asQuorliteError(thrown);
+      const { message, hint } = asQuorliteError(thrown);
       this.problem = `the last verification failed: ${message}`;
       if (!signal.aborted)
         node.options.logger.error('backup verification failed', { error: message, hint });
-      // The log after a damaged object is useless without a new full backup. A failure shows in the
-      // backup status.
-      if (code === 'CORRUPT') await ask({ op: 'create' }, RETRY_MS).catch(() => {});
     }
   }
 

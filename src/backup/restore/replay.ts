@@ -23,6 +23,7 @@ import { baseKey, parseChainName } from '../format/object-keys.ts';
 import { notShared } from '../shipping/standby.ts';
 import type { BackupStore } from '../stores/contract.ts';
 import { resolveTime } from './point-in-time.ts';
+import { type DamageOptions, reportingDamage } from './report-damage.ts';
 import { type Bound, boundOf, chooseChain, formatPosition, notCovered } from './restore-point.ts';
 
 /** Page cache limit of a replay. Other pages stay on disk. */
@@ -32,7 +33,9 @@ const FREE_BYTES = 8 * 1024 * 1024;
 /** Time slice after which a replay yields to the event loop. */
 const SLICE_MS = 5;
 
-export interface ReplayOptions extends Omit<OpenMachineOptions, 'storage' | 'modules'> {
+export interface ReplayOptions
+  extends Omit<OpenMachineOptions, 'storage' | 'modules'>,
+    Pick<DamageOptions, 'damageRecorded'> {
   readonly store: BackupStore;
   readonly codec: Codec;
   /** The chain that the requesting cluster is writing. */
@@ -58,14 +61,22 @@ export interface Replayed {
 }
 
 /** Replays up to `point`. For `own`, see `chooseChain`. Removes its files on failure. */
-export async function replay(
+export function replay(
   options: ReplayOptions,
   point: RestorePoint,
   own?: string,
 ): Promise<Replayed> {
+  return reportingDamage(options, (warnings) => replayTo(options, point, own, warnings));
+}
+
+async function replayTo(
+  options: ReplayOptions,
+  point: RestorePoint,
+  own: string | undefined,
+  warnings: string[],
+): Promise<Replayed> {
   const now = options.platform.clock.wallMs();
   const wanted = boundOf(point, now);
-  const warnings: string[] = [];
   const { store, current } = options;
   const chains = await listChains(store, point.cluster, warnings);
   const seen = [...chains.map(({ name }) => name), ...warnings];
@@ -173,8 +184,12 @@ class Replay {
       try {
         await this.#open(base);
         return base;
-      } catch (error) {
-        if (!isDamage(error)) throw error;
+      } catch (thrown) {
+        if (!isDamage(thrown)) throw thrown;
+        // An error of the checkpoint's own checks names no object.
+        const error = thrown.message.includes(base.name)
+          ? thrown
+          : damaged(baseKey(base.chain, base.name), `cannot be opened: ${thrown.message}`);
         if (bases.length === 0) {
           throw amendError(error, { hint: 'run quorlite backup list to look for other backups' });
         }

@@ -3,6 +3,7 @@
 import type { RestorePoint, Verification } from '../../node/restore-contract.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import type { Base } from '../format/base.ts';
+import { clearGaps } from '../format/gap-records.ts';
 import { baseKey } from '../format/object-keys.ts';
 import { writeVerificationRecord } from '../format/verification-record.ts';
 import { discardReplay, type ReplayOptions, replay } from './replay.ts';
@@ -26,6 +27,8 @@ export async function verifyBackup(
       hint: `index ${report.index} can still be restored; take a new backup: quorlite backup create`,
     });
   }
+  // With read-only access, the records stay.
+  await clearGaps(options.store, base, report.index).catch(() => {});
   if (point.at !== undefined || point.index !== undefined) return report;
   try {
     const index = report.verifiedIndex;

@@ -6,7 +6,7 @@
 
 import type { LogIndex } from '../../wire/entry.ts';
 import type { Base } from '../format/base.ts';
-import type { Chain } from '../format/catalog.ts';
+import { type Chain, readChain } from '../format/catalog.ts';
 import type { Codec } from '../format/codec.ts';
 import { type Piece, writePiece } from '../format/log.ts';
 import {
@@ -19,17 +19,23 @@ import {
 } from '../format/object.ts';
 import { baseKey, headKey, NEWEST, pieceKey } from '../format/object-keys.ts';
 import type { BackupStore } from '../stores/contract.ts';
+import type { ClusterSpool } from './cluster-spool.ts';
 import { nextObjectBytes, SMALL_OBJECT_BYTES } from './object-size.ts';
 import { PIECE_BYTES, type Spool } from './spool.ts';
 
 const PIECES_PER_HEAD = 60;
 const MAX_STARTS = 1024;
 
+export const LOG_NOT_KEPT =
+  'no member kept the log that waited for upload (see backup.spoolDiskBytes)';
+export const OTHER_WRITER = 'another writer has continued it, such as a clone of this cluster';
+
 export interface ChainWriterDeps {
   readonly node: { now(): number };
   readonly store: BackupStore;
   readonly codec: Codec;
   readonly spool: Spool;
+  readonly clusterSpool: ClusterSpool;
   /** Resolves when this node has applied everything that is committed now. */
   catchUp(): Promise<void>;
 }
@@ -44,6 +50,8 @@ export class ChainWriter {
   logBytes = 0;
   /** Why the chain cannot be continued; '' while it can. */
   broken = '';
+  /** The first entry of a piece that was replaced after this writer had stored it. */
+  replacedFrom: LogIndex | undefined;
   readonly #deps: ChainWriterDeps;
   #tail: PieceHeader | null;
   /**
@@ -63,15 +71,15 @@ export class ChainWriter {
     this.base = chain.bases.at(-1) ?? null;
     this.#tail = chain.tail;
     this.#starts = [chain.end.index + 1];
+    deps.spool.markUploaded(chain.end.index);
   }
 
   /** Ships the log up to `index` at least, unless the chain breaks. */
   async shipTo(index: LogIndex): Promise<void> {
     while (this.end.index < index && this.broken === '') {
-      const piece = this.#deps.spool.pieceAfter(this.end, Math.min(this.#pieceBytes, PIECE_BYTES));
-      if (piece === null)
-        this.broken =
-          'the log waiting for upload exceeded backup.spoolBytes, or was compacted before a restart';
+      const maxBytes = Math.min(this.#pieceBytes, PIECE_BYTES);
+      const piece = await this.#deps.clusterSpool.pieceAfter(this.end, maxBytes);
+      if (piece === null) await this.#adoptTail(LOG_NOT_KEPT);
       else if (await this.#write(piece)) {
         this.#contested ??= piece.header;
         this.logBytes += piece.bytes.length;
@@ -95,18 +103,39 @@ export class ChainWriter {
    * previous leader, or a clone of this cluster.
    */
   async #adoptExisting(first: LogIndex): Promise<void> {
-    const { spool, catchUp } = this.#deps;
     const stored = await this.#header(pieceKey(this.name, first));
-    if (stored !== null && stored.index > spool.last) await catchUp();
-    if (stored !== null && spool.crcAt(stored.index) === stored.crc) await this.#advanceTo(stored);
-    else this.broken = 'another writer has continued it, such as a clone of this cluster';
+    if (stored !== null && (await this.#isOurs(stored))) await this.#advanceTo(stored);
+    else if (stored !== null) await this.#adoptTail(OTHER_WRITER);
+    else this.broken = 'its last log object is damaged';
+  }
+
+  /** Members drop what another leader has uploaded meanwhile. If the chain has not advanced that way, it breaks. */
+  async #adoptTail(reason: string): Promise<void> {
+    for (let seen = this.end.index; ; ) {
+      const tail = (await readChain(this.#deps.store, this.name))?.tail;
+      if (tail == null || tail.index <= seen) break;
+      const isOurs = await this.#isOurs(tail);
+      if (isOurs) return this.#advanceTo(tail);
+      if (isOurs === false) break;
+      seen = tail.index;
+    }
+    this.broken = reason;
+  }
+
+  /** Null if no member has the entry any more. */
+  async #isOurs({ index, crc }: PieceHeader): Promise<boolean | null> {
+    const { spool, clusterSpool, catchUp } = this.#deps;
+    if (index > spool.last) await catchUp();
+    if (index > spool.last) return false;
+    const known = await clusterSpool.crcAt(index);
+    return known === null ? null : known === crc;
   }
 
   async #advanceTo(piece: PieceHeader): Promise<void> {
     this.end = piece;
     this.#tail = piece;
     if (this.#starts.push(piece.index + 1) > MAX_STARTS) this.#starts.splice(1, 1);
-    this.#deps.spool.discardBefore(piece.index);
+    this.#deps.spool.markUploaded(piece.index);
     if (++this.#pieces % PIECES_PER_HEAD !== 0) return;
     await this.check();
     await this.#writeHead(this.base);
@@ -126,8 +155,9 @@ export class ChainWriter {
       this.base = null;
     } else if (this.#contested !== null && this.#contested.first >= this.base.piece) {
       const stored = await this.#header(pieceKey(this.name, this.#contested.first));
-      if (stored?.crc !== this.#contested.crc)
-        this.broken ||= 'one of its log objects was replaced';
+      if (stored?.crc === this.#contested.crc) return;
+      this.broken ||= 'one of its log objects was removed or replaced';
+      this.replacedFrom = this.#contested.first;
     }
   }
 

@@ -5,6 +5,7 @@
  */
 
 import type { ResolvedBackup } from '../../config/backup-config.ts';
+import type { BackupGap } from '../../node/backup-contract.ts';
 import type { PartOptions } from '../../node/part-options.ts';
 import { areRelated } from '../../node/recovery/successor-cluster.ts';
 import { formatId } from '../../node/reports/format-id.ts';
@@ -12,9 +13,10 @@ import type { Identity } from '../../storage/contract.ts';
 import type { QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { semaphore } from '../async-helpers.ts';
-import { type Chain, chainNames, readChains } from '../format/catalog.ts';
+import { type Chain, chainNames, readChain, readChains } from '../format/catalog.ts';
+import { recordGap } from '../format/gap-records.ts';
 import { newChainName, parseChainName } from '../format/object-keys.ts';
-import { ChainWriter, type ChainWriterDeps } from './chain-writer.ts';
+import { ChainWriter, type ChainWriterDeps, LOG_NOT_KEPT, OTHER_WRITER } from './chain-writer.ts';
 import { isDue } from './due-time.ts';
 import {
   type Cut,
@@ -23,6 +25,7 @@ import {
   type FullBackupNode,
   writeFullBackup,
 } from './full-backup.ts';
+import { type GapReview, reviewGaps } from './gaps.ts';
 import { Job } from './job.ts';
 import { RelativeWatch } from './relatives.ts';
 import { prune } from './retention.ts';
@@ -35,7 +38,7 @@ const CANDIDATES = 4;
 /** A log larger than this and the last base triggers a full backup, to bound replay time. */
 const LONG_LOG_BYTES = 256 * 1024 * 1024;
 const PRUNE_MS = 3_600_000;
-/** Interval for checking that the newest base is still in the store. A flush always checks. */
+/** Interval for checking that the newest base is still in the store, and for reading the gap records. A flush always checks. */
 const CHECK_MS = 60_000;
 const LOG_PAUSE_MS = 5000;
 const COPY_PAUSE_MS = 60_000;
@@ -55,6 +58,9 @@ export interface ShipperDeps extends ChainWriterDeps, FullBackupDeps {
   failed(job: string, error: QuorliteError, isFirst: boolean): void;
 }
 
+/** A chain that cannot be continued. */
+type EndedChain = Pick<ChainWriter, 'name' | 'end' | 'broken' | 'replacedFrom'>;
+
 export class Shipper {
   readonly log: Job;
   readonly copy: Job;
@@ -69,8 +75,12 @@ export class Shipper {
   /** The chain being written, and the previous one, which is used until the new one has a base. */
   #chain: ChainWriter | null = null;
   #previous: ChainWriter | null = null;
+  /** The newest chain in the store, if this leader could not take it over. */
+  #ended: EndedChain | null = null;
+  #review: GapReview | null = null;
   #shipAt = 0;
   #checkAt = 0;
+  #flushes = 0;
   #pruneAt: number;
   /** The store's settings are checked once per full backup. */
   #checkedBase: ChainWriter['base'] = null;
@@ -109,6 +119,30 @@ export class Shipper {
     return this.log.failure ?? this.copy.failure ?? this.#pruning.failure;
   }
 
+  /** Undefined until the store has been read. */
+  get gaps(): readonly BackupGap[] | undefined {
+    return this.#review?.gaps;
+  }
+
+  /** The gap or damage that keeps the latest state from being restored until the next full backup; '' if there is none. */
+  get openGap(): string {
+    const broken = (this.#chain ?? this.#ended)?.broken;
+    if (broken && this.#deps.config.continuous) return `${NEW_CHAIN}: ${broken}`;
+    const review = this.#review;
+    return review?.base === (this.#current?.base ?? null) ? review.problem : '';
+  }
+
+  /** Without continuous backup, a chain stays current until the next one has its base. */
+  get #current(): ChainWriter | null {
+    return this.#deps.config.continuous ? this.#chain : this.newest;
+  }
+
+  async #reviewGaps(current: ChainWriter | null = this.#current): Promise<void> {
+    const { node, store, config } = this.#deps;
+    const cutoff = node.options.platform.clock.wallMs() - config.keep;
+    this.#review = await reviewGaps(store, formatId(node.identity.cluster), current, cutoff);
+  }
+
   step(): void {
     const { node, config, spool } = this.#deps;
     const now = node.now();
@@ -124,8 +158,12 @@ export class Shipper {
   async flush(): Promise<void> {
     const index = this.#deps.spool.last;
     const isBackedUp = (): boolean =>
-      this.#chain?.base != null && this.#chain.broken === '' && this.#chain.end.index >= index;
+      this.#chain?.base != null &&
+      this.#chain.broken === '' &&
+      this.#chain.end.index >= index &&
+      this.openGap === '';
     this.#checkAt = 0;
+    this.#flushes++;
     await this.log.run();
     if (!isBackedUp() && this.copy.running && this.copy.failure === null) {
       await this.copy.running;
@@ -137,6 +175,7 @@ export class Shipper {
   #isCopyDue(): boolean {
     const { node, config, spool } = this.#deps;
     const chain = this.#chain;
+    if (this.openGap !== '') return true;
     if (!config.continuous && config.cron === 'off') return false;
     if (chain?.base == null || chain.broken !== '') return true;
     if (chain.logBytes > Math.max(LONG_LOG_BYTES, chain.base.bytes)) return true;
@@ -158,12 +197,15 @@ export class Shipper {
   async #ship(): Promise<void> {
     const { node, config, spool } = this.#deps;
     this.#shipAt = node.now() + config.interval;
+    const [hasTakenOver, flushes] = [this.#hasTakenOver, this.#flushes];
     await this.#takeOver();
     if (config.continuous) await this.#chain?.shipTo(spool.last);
     if (node.now() < this.#checkAt) return;
     await this.#chain?.check();
     await this.#relatives.check();
-    this.#checkAt = node.now() + CHECK_MS;
+    if (hasTakenOver) await this.#reviewGaps();
+    // A flush that arrived meanwhile needs a check of its own.
+    if (flushes === this.#flushes) this.#checkAt = node.now() + CHECK_MS;
   }
 
   async #takeOver(): Promise<void> {
@@ -177,16 +219,16 @@ export class Shipper {
     const foreign = names.filter((name) => !areRelated(parseChainName(name)!.cluster, cluster));
     const chains = await readChains(store, own.slice(-CANDIDATES));
     await catchUp();
-    const found = chains
-      .sort((a, b) => a.end.index - b.end.index)
-      .findLast((chain) => this.#canContinue(chain));
+    const found = await this.#findContinuable(chains);
+    const chain = found === undefined ? null : new ChainWriter(this.#deps, found);
+    // The status must not name the backup before it has the gaps.
+    await this.#reviewGaps(chain);
     this.#hasTakenOver = true;
     if (found !== undefined) {
-      this.#chain = new ChainWriter(this.#deps, found);
+      this.#chain = chain;
       this.#scheduleAfter(found.bases.at(-1)!.takenAt);
-    } else if (chains.length > 0 && config.continuous) {
-      const { name, end } = chains.at(-1)!;
-      const reason = "it has another key, or its last entry is not in this node's log";
+    } else if (this.#ended !== null && config.continuous) {
+      const { name, end, broken: reason } = this.#ended;
       node.options.logger.warn(NEW_CHAIN, { name, index: end.index, reason });
     } else if (own.length === 0 && foreign.length > 0) {
       const fields = { to: store.label, backups: foreign.length };
@@ -197,12 +239,50 @@ export class Shipper {
     }
   }
 
-  /** A chain can be continued only with the same history and the same keys. */
-  #canContinue({ bases, end }: Chain): boolean {
+  /** Returns the longest chain that can be continued. Sets `#ended` if that is not the longest of all. */
+  async #findContinuable(chains: readonly Chain[]): Promise<Chain | undefined> {
+    const { config, store, spool, clusterSpool, catchUp } = this.#deps;
+    const others = chains.toSorted((a, b) => a.end.index - b.end.index);
+    const longest = others.pop();
+    if (longest === undefined) return undefined;
+    const { name, end } = longest;
+    const asksMembers = config.continuous && this.#obstacle(longest, null) === LOG_NOT_KEPT;
+    const crc = await (asksMembers ? clusterSpool : spool).crcAt(end.index);
+    const broken = this.#obstacle(longest, crc);
+    if (broken === '') return longest;
+    // The previous leader may still be uploading, and members drop what it has uploaded.
+    const again = broken === LOG_NOT_KEPT ? await readChain(store, name) : null;
+    if (again !== null && again.end.index > end.index) {
+      await catchUp();
+      return this.#findContinuable([...others, again]);
+    }
+    this.#ended = { name, end, broken, replacedFrom: undefined };
+    // A chain that precedes a gap of this history would come to overlap its successor.
+    if (broken === LOG_NOT_KEPT) return undefined;
+    return others.findLast((chain) => this.#obstacle(chain, spool.crcAt(chain.end.index)) === '');
+  }
+
+  /** Why a chain cannot be continued, or ''. `crc` is this history's checksum at its end. */
+  #obstacle({ bases, end }: Chain, crc: number | null): string {
     const { config, codec, spool } = this.#deps;
-    if (bases.at(-1)!.keys.join() !== codec.sealsFor.join() || end.index > spool.last) return false;
-    const crc = spool.crcAt(end.index);
-    return crc === end.crc || (crc === null && !config.continuous);
+    if (bases.at(-1)!.keys.join() !== codec.sealsFor.join()) return 'backup.publicKey was changed';
+    if (end.index > spool.last) return OTHER_WRITER;
+    if (crc !== null) return crc === end.crc ? '' : OTHER_WRITER;
+    // Below feature level 6, an erasure keeps no checksum. The time of the last write also identifies a history.
+    const isAtCheckpoint = end.index === spool.start.index && end.wall === spool.start.wall;
+    return isAtCheckpoint || !config.continuous ? '' : LOG_NOT_KEPT;
+  }
+
+  /** Precedes the new chain's base at `next`, so that no crash can hide the gap. */
+  async #recordGap({ name, end, broken, replacedFrom }: EndedChain, next: LogIndex): Promise<void> {
+    const { node, store } = this.#deps;
+    const first = replacedFrom ?? end.index + 1;
+    if (first >= next) return;
+    const kind = replacedFrom === undefined ? 'lost' : 'log';
+    const problem = `indexes ${first} to ${next - 1} cannot be restored from ${name}: ${broken}`;
+    const foundAt = Math.floor(node.options.platform.clock.wallMs());
+    await recordGap(store, { chain: name, kind, at: String(first) }, { problem, foundAt });
+    await this.#reviewGaps(null);
   }
 
   async #copy(): Promise<void> {
@@ -226,6 +306,8 @@ export class Shipper {
       const base = await writeFullBackup(this.#deps, chain.name, { ...cut, crc, piece }, stalled);
       await this.#exclusively(() => chain.addBase(base));
       this.#scheduleAfter(cut.localDate);
+      // The base may have begun before the damage. The next check repeats a review that fails.
+      if (this.gaps?.length) await this.#exclusively(() => this.#reviewGaps()).catch(() => {});
       this.#pruneAt = 0;
       this.#needsSecondBase = false;
       const { index, storedBytes: bytes } = base;
@@ -263,6 +345,10 @@ export class Shipper {
       const fields = { name: chain.name, index: chain.end.index, reason: chain.broken };
       node.options.logger.warn(NEW_CHAIN, fields);
     }
+    const ended = chain ?? this.#ended;
+    if (ended !== null && config.continuous) await this.#recordGap(ended, index);
+    // A new chain releases the spool, which the next leader may need.
+    this.#deps.signal.throwIfAborted();
     const name = newChainName(
       formatId(node.identity.cluster),
       takenAt,

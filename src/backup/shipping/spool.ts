@@ -1,15 +1,25 @@
 /**
- * In-memory buffer of applied entries that are not yet backed up, with their state hashes. Every
- * voter has one, so that a new leader can continue without a gap. Beyond `backup.spoolBytes` the
- * oldest entries are dropped: writes never wait for a backup.
+ * The applied entries that are not yet backed up. The newest `backup.spoolBytes` are in memory, with their state hashes.
+ * Older ones are read from the spool's files or the Raft log. Every member has a spool, so that a new leader can
+ * continue without a gap.
  */
-import type { Raft } from '../../raft/contract.ts';
+import type { Replica } from '../../node/replica/replica.ts';
+import type { Identity } from '../../storage/contract.ts';
+import { must } from '../../util/assert.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import { type Entry, EntryKind, entryPayload, type LogIndex } from '../../wire/entry.ts';
 import { join } from '../bytes.ts';
-import { crcOf, type LogRecord, type Piece, skipRecord, writeRecord } from '../format/log.ts';
+import {
+  crcOf,
+  type LogRecord,
+  type Piece,
+  readRecord,
+  skipRecord,
+  writeRecord,
+} from '../format/log.ts';
 import type { Position } from '../format/object.ts';
 import type { Bytes } from '../stores/contract.ts';
+import type { SpoolFiles } from './spool-files.ts';
 
 /** Maximum uncompressed size of a piece, unless it is a single entry. */
 export const PIECE_BYTES: number = 2 * 1024 * 1024;
@@ -24,22 +34,35 @@ interface Chunk {
   end: Position;
 }
 
-/** The Raft log, which may contain entries from before the last restart. */
-export type OwnLog = Pick<Raft, 'firstIndex' | 'entries'>;
+/** An entry, and the log's clock after it. */
+type Moment = Pick<Piece['header'], 'index' | 'wall'>;
 
-/** The newest applied entries, without a gap. */
+/** What `Spool` needs from its node. */
+interface SpoolNode {
+  readonly replica: Pick<Replica, 'raft' | 'stateMachine'>;
+  readonly identity: Identity;
+}
+
 export class Spool {
+  readonly files: SpoolFiles;
+  /** The checkpoint that the node started from. */
+  readonly start: Moment;
   readonly #maxBytes: number;
-  readonly #log: OwnLog;
+  readonly #node: SpoolNode;
   readonly #chunks: Chunk[] = [];
   last: LogIndex;
+  /** The last entry that is known to need no upload; 0 until the store or a leader has reported one. */
+  uploaded: LogIndex = 0;
   /** Allocated memory. */
   bytes = 0;
 
-  constructor(maxBytes: number, log: OwnLog, applied: LogIndex) {
+  constructor(maxBytes: number, node: SpoolNode, files: SpoolFiles) {
+    const { applied, wall } = node.replica.stateMachine;
     this.#maxBytes = maxBytes;
-    this.#log = log;
-    this.last = applied;
+    this.#node = node;
+    this.files = files;
+    this.start = { index: applied.index, wall };
+    this.last = applied.index;
   }
 
   add(record: LogRecord): void {
@@ -59,12 +82,13 @@ export class Spool {
   }
 
   skipTo(index: LogIndex): void {
-    this.discardBefore(Number.POSITIVE_INFINITY);
+    while (this.#chunks.length > 0) this.#dropOldest();
     this.last = index;
   }
 
   /** Drops shipped entries. `index` stays, to match a chain's end against this history. */
-  discardBefore(index: LogIndex): void {
+  markUploaded(index: LogIndex): void {
+    this.uploaded = Math.max(this.uploaded, index);
     while (this.#chunks.length > 0 && this.#chunks[0]!.end.index < index) this.#dropOldest();
   }
 
@@ -78,18 +102,25 @@ export class Spool {
     if (index >= this.#first) {
       return crcOf(new ByteReader(recordsFrom(this.#chunksFrom(index)[0]!, index)).blob());
     }
-    const [entry] = this.#logged(index, index, PIECE_BYTES);
-    return entry === undefined ? null : crcOf(entry.bytes);
+    const { uploaded } = this.#node.identity;
+    if (index === uploaded?.index) return uploaded.crc;
+    const [record] = this.#stored(index, 1);
+    return record === undefined ? null : crcOf(record.entry.bytes);
+  }
+
+  /** The entries must be in the log. The clock before them is unknown here, and is filled in when the file is read. */
+  pieceForFile(first: LogIndex, last: LogIndex): Piece {
+    const { bytes } = must(this.pieceAfter({ index: first - 1, wall: 0 }, PIECE_BYTES));
+    return must(pieceOf(recordsIn(bytes, first, last), 0, Infinity));
   }
 
   /** `end` must precede `last`. Returns null if the next entry is gone. */
-  pieceAfter(end: Position, maxBytes: number): Piece | null {
+  pieceAfter(end: Moment, maxBytes: number): Piece | null {
     const first = end.index + 1;
-    if (first < this.#first)
-      return pieceOf(this.#logged(first, this.#first - 1, maxBytes), end.wall);
+    if (first < this.#first) return pieceOf(this.#stored(first, maxBytes), end.wall, maxBytes);
     const parts: Uint8Array[] = [];
     let bytes = 0;
-    let reached = end;
+    let reached = this.#chunks[0]!.end;
     for (const chunk of this.#chunksFrom(first)) {
       if (bytes > 0 && bytes + chunk.out.length > maxBytes) break;
       parts.push(recordsFrom(chunk, first));
@@ -110,8 +141,22 @@ export class Spool {
     return this.#chunks.filter(({ end }) => end.index >= index);
   }
 
-  #logged(from: LogIndex, to: LogIndex, maxBytes: number): readonly Entry[] {
-    return from < this.#log.firstIndex ? [] : this.#log.entries(from, to, maxBytes);
+  /** The records from `first` on that are not in memory. Files come first, because the log has no hashes. */
+  #stored(first: LogIndex, maxBytes: number): Iterable<LogRecord> {
+    const { raft } = this.#node.replica;
+    const last = this.#first - 1;
+    const spooled = this.files.read(first);
+    if (spooled !== null) return recordsIn(spooled, first, last);
+    if (first < raft.firstIndex) return [];
+    return raft.entries(first, last, maxBytes).map((entry) => ({ entry, wall: 0, hash: '' }));
+  }
+}
+
+function* recordsIn(bytes: Uint8Array, first: LogIndex, last: LogIndex): Generator<LogRecord> {
+  for (const input = new ByteReader(bytes); input.remaining > 0; ) {
+    const record = readRecord(input);
+    if (record.entry.index > last) return;
+    if (record.entry.index >= first) yield record;
   }
 }
 
@@ -121,16 +166,22 @@ function recordsFrom({ first, out }: Chunk, index: LogIndex): Uint8Array {
   return input.raw(input.remaining);
 }
 
-/** For entries whose hashes are no longer known. The next known hash covers them. */
-function pieceOf(entries: readonly Entry[], wallBefore: number): Piece | null {
-  const last = entries.at(-1);
-  if (last === undefined) return null;
+/** A record without a hash gets its clock here. The next known hash covers it. */
+function pieceOf(records: Iterable<LogRecord>, wallBefore: number, maxBytes: number): Piece | null {
   const out = new ByteWriter();
+  let first: LogIndex = 0;
+  let last: Entry | undefined;
   let wall = wallBefore;
-  for (const entry of entries) {
-    if (entry.kind === EntryKind.commands) wall = new ByteReader(entryPayload(entry)).f64();
-    writeRecord(out, { entry, wall, hash: '' });
+  for (const record of records) {
+    const { entry, hash } = record;
+    if (last !== undefined && out.length + entry.bytes.length > maxBytes) break;
+    if (hash !== '') wall = record.wall;
+    else if (entry.kind === EntryKind.commands) wall = new ByteReader(entryPayload(entry)).f64();
+    writeRecord(out, { entry, wall, hash });
+    first ||= entry.index;
+    last = entry;
   }
-  const header = { first: entries[0]!.index, index: last.index, wall, crc: crcOf(last.bytes) };
+  if (last === undefined) return null;
+  const header = { first, index: last.index, wall, crc: crcOf(last.bytes) };
   return { header, bytes: out.view() as Bytes };
 }

@@ -53,7 +53,7 @@ const COMMANDS: readonly Command[] = [
     ...CLUSTER_COMMAND,
     name: 'status',
     summary: 'Show backup progress and problems',
-    details: `${URL_DETAILS}\nExits with code 1 if backups have a problem.`,
+    details: `${URL_DETAILS}\nExits with code 1 if backups have a problem, a gap or known damage.`,
     examples: ['quorlite backup status --json'],
     run: status,
   },
@@ -129,7 +129,7 @@ async function status(invocation: Invocation): Promise<number> {
     });
   }
   output.result(backup, () => printStatus(backup, output));
-  return backup.problem === '' ? ExitCode.ok : ExitCode.failed;
+  return backup.problem === '' && !backup.gaps?.length ? ExitCode.ok : ExitCode.failed;
 }
 
 async function download(invocation: Invocation): Promise<void> {

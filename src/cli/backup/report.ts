@@ -2,6 +2,7 @@
 
 import { formatBytes } from '../../config/units.ts';
 import type { BackupEntry, BackupMoment, BackupStatus } from '../../node/backup-contract.ts';
+import { oneLine } from '../../util/control-characters.ts';
 import type { Output } from '../output.ts';
 import { printTable } from '../table.ts';
 
@@ -26,10 +27,17 @@ function momentText({ index, time }: BackupMoment): string {
 
 /** One-line summary, also shown by `cluster status`. */
 export function healthLine(status: BackupStatus, output: Output): string {
-  const { name, index, lagMs, problem } = status;
+  const { name, index, lagMs } = status;
+  const problem = oneLine(status.problem) || gapSummary(status);
   const lag = lagMs === 0 ? 'up to date' : `${(lagMs / 1000).toFixed(1)} s behind`;
   const reach = name === null ? unconfirmedBackup(status) : `backed up to index ${index}, ${lag}`;
   return problem === '' ? reach : output.paint('bad', `${reach}: ${problem}`);
+}
+
+/** '' if there are no gaps. */
+export function gapSummary({ gaps = [] }: BackupStatus): string {
+  if (gaps.length === 0) return '';
+  return `earlier points may not be restorable (${gaps.length} ${gaps.length === 1 ? 'gap' : 'gaps'})`;
 }
 
 /** A status without a backup does not prove an empty store: the node may have been unable to look. */
@@ -47,4 +55,8 @@ export function printStatus(status: BackupStatus, output: Output): void {
   output.line(`key        ${keys.join(' ') || 'not encrypted'}`);
   output.line(`last full  ${copiedAt ?? '-'}`);
   output.line(`next full  ${copying ? 'in progress' : (nextCopyAt ?? '-')}`);
+  for (const { problem, record } of status.gaps ?? []) {
+    output.line(`gap        ${oneLine(problem)}`);
+    output.line(`           to acknowledge it, delete ${oneLine(record)} from the store`);
+  }
 }

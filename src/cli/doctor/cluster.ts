@@ -1,6 +1,6 @@
 /** `quorlite doctor URL` checks for the cluster: leader, voters, releases, size and backups. */
 import { formatBytes } from '../../config/units.ts';
-import { unconfirmedBackup } from '../backup/report.ts';
+import { gapSummary, unconfirmedBackup } from '../backup/report.ts';
 import { total } from '../survey/scrape.ts';
 import {
   hasLostData,
@@ -171,6 +171,8 @@ function checkBackups({ best, members }: Survey): Finding {
   }
   const lacking = voters.filter(({ status }) => !status.backup);
   const without = lacking.map(({ status }) => status.node);
+  if (backup?.gaps?.length && without.length === 0)
+    return finding('backups', 'warn', gapSummary(backup), `quorlite backup status ${best.url}`);
   if (backup && without.length === 0)
     return finding('backups', 'ok', `to ${backup.to}, up to index ${backup.index}`);
   const detail =

@@ -14,7 +14,7 @@ import type { MemberInfo } from '../../wire/membership.ts';
 import { type Message, MessageType, readMessage, writeMessage } from '../../wire/message.ts';
 import { type CommandOutcome, readOutcome, writeOutcome } from '../../wire/result.ts';
 import { readParams, writeParams } from '../../wire/value.ts';
-import type { BackupRequest } from '../backup-contract.ts';
+import type { BackupRequest, SpoolRequest } from '../backup-contract.ts';
 import type { QueryRequest } from '../contract.ts';
 import type { WriteName } from '../writes/pending-write.ts';
 
@@ -66,6 +66,8 @@ export type PeerRequest =
   /** Only for peers that support feature level 3. See `compactMember`. */
   | { readonly op: 'compact'; readonly index: LogIndex | null; readonly database?: number }
   | { readonly op: 'backup'; readonly request: BackupRequest; readonly timeoutMs: number }
+  /** Sent only to peers that support feature level 6. */
+  | { readonly op: 'spool'; readonly request: SpoolRequest }
   /** Sent only to peers that support feature level 3. */
   | { readonly op: 'statements'; readonly cancel?: string | undefined }
   | { readonly op: 'status' };

@@ -455,6 +455,9 @@ export class PeerTraffic {
           ?.ask(request.request, request.timeoutMs, true)
           .then((answer) => reply(null, answer), reply);
         return;
+      case 'spool':
+        reply(null, this.#node.backups?.readSpool(request.request));
+        return;
       case 'statements':
         reply(null, this.#node.statements.handle(request));
         return;

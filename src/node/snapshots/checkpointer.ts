@@ -5,6 +5,8 @@
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { TimerHandle } from '../../platform/contract.ts';
 import type { CheckpointCut } from '../../storage/contract.ts';
+import { discardFile, unlessFileError } from '../../storage/file-io.ts';
+import { SPOOL_FILE } from '../../storage/limits.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
 import type { BackupPart } from '../backup-contract.ts';
@@ -16,7 +18,7 @@ import type { Replica } from '../replica/replica.ts';
 import { CheckpointPriority } from './checkpoint-priority.ts';
 import { CheckpointUpkeep } from './checkpoint-upkeep.ts';
 
-/** Log retained for a live but slow follower, to spare it a snapshot, and for a backup that lags. */
+/** Log retained for a live but slow follower, to spare it a snapshot. */
 const FOLLOWER_BUDGET_BYTES = 64 * 1024 * 1024;
 /**
  * A checkpoint merges older files up to this size itself. Larger ones are merged in the background.
@@ -41,6 +43,8 @@ const WORTH_MS = 300;
 const LAST_MS = 5000;
 /** Delay after a failed checkpoint on a real disk, because each attempt may take its free space. */
 const RETRY_MS = 5000;
+/** Interval for asking whether the backup has released the log. */
+const RELEASE_MS = 5;
 
 type CheckpointCallback = Callback<{ index: LogIndex; bytes: number }>;
 
@@ -65,7 +69,7 @@ interface CheckpointerNode {
     | 'throttleApplying'
   >;
   readonly timeouts: LinkTimeouts;
-  readonly backups: Pick<BackupPart, 'compactableIndex'> | undefined;
+  readonly backups: Pick<BackupPart, 'releaseLog'> | undefined;
   readonly storedIdentity: NodeIdentity;
   now(): number;
 }
@@ -90,7 +94,7 @@ export class Checkpointer {
   #repeats = false;
   /** The next checkpoint has every record. */
   #isThorough = false;
-  /** The running checkpoint was requested to free the log, so it retains nothing for a backup. */
+  /** The running checkpoint was requested to free the log, so the backup must upload or spool its entries. */
   #freesLog = false;
   #lastAt: number;
   #logBytesThen: number;
@@ -239,7 +243,19 @@ export class Checkpointer {
   repeat(done: CheckpointCallback, isThorough: boolean = false): void {
     this.#isThorough ||= isThorough;
     this.#repeats = true;
-    this.take(done);
+    this.take((error, taken) => {
+      if (error || isThorough) return done(error, taken);
+      this.#removeOrphanedSpool();
+      this.#compact(true, () => done(null, taken));
+    });
+  }
+
+  /** Without the `backup` option, nothing else would erase the files of an earlier outage. */
+  #removeOrphanedSpool(): void {
+    const { folder } = this.#node.options.storage;
+    if (this.#node.backups || !folder) return;
+    for (const name of unlessFileError(() => folder.list()) ?? [])
+      if (SPOOL_FILE.test(name)) discardFile(folder, name);
   }
 
   #ask(done: CheckpointCallback, timeoutMs: number | undefined): CheckpointCallback {
@@ -357,7 +373,7 @@ export class Checkpointer {
     this.#problem = '';
     this.#node.replica.stateMachine.checkpointed(index);
     this.#scratchThen = limits.pageCacheBytes === 0 ? 0 : this.#scratch();
-    this.#compact();
+    this.#compact(this.#freesLog);
     this.upkeep.merge();
     this.#node.storedIdentity.savePeers();
     logger.debug('checkpoint', { index, bytes: snapshots.bytes });
@@ -371,22 +387,37 @@ export class Checkpointer {
    * Discards the log entries that are not needed by the previous checkpoint (rule S6), a live
    * follower or the backup.
    */
-  #compact(): void {
+  #compact(isUrgent: boolean, done?: () => void): void {
     const { log, snapshots } = this.#node.options.storage;
     const { raft } = this.#node.replica;
     let floor = snapshots.previousIndex;
     if (log.bytes < FOLLOWER_BUDGET_BYTES) {
       floor = Math.min(floor, ...this.snapshotsInTransit.values());
-      if (!this.#freesLog) floor = Math.min(floor, this.#node.backups?.compactableIndex ?? floor);
       for (const { replica, match, active } of raft.progress()) {
         // Each quorum check clears `active` until the next response.
         if (active || this.#node.timeouts.movingLink(replica)) floor = Math.min(floor, match);
       }
     }
-    const term = floor >= raft.firstIndex ? raft.termAt(floor) : null;
-    if (term === null) return;
-    raft.compact(floor);
-    log.compact(floor, term);
-    this.#logBytesThen = log.bytes;
+    this.#discardLog(floor, isUrgent, done);
+  }
+
+  #discardLog(index: LogIndex, isUrgent: boolean, done?: () => void): void {
+    const { backups, options, replica } = this.#node;
+    const { log } = options.storage;
+    const { raft } = replica;
+    const isActive = (): boolean => !replica.stopped && !replica.installing;
+    const floor = backups && isActive() ? backups.releaseLog(index, isUrgent) : index;
+    if (floor === null) {
+      options.platform.timers.after(RELEASE_MS, () => this.#discardLog(index, isUrgent, done));
+      return;
+    }
+    const term = isActive() && floor >= raft.firstIndex ? raft.termAt(floor) : null;
+    if (term !== null) {
+      const grown = log.bytes - this.#logBytesThen;
+      raft.compact(floor);
+      log.compact(floor, term);
+      this.#logBytesThen = log.bytes - grown;
+    }
+    done?.();
   }
 }

@@ -9,6 +9,7 @@ import { must } from '../../util/assert.ts';
 import type { QuorliteError } from '../../util/error.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import { transactionEnded } from '../../wire/transaction-steps.ts';
+import type { BackupPart } from '../backup-contract.ts';
 import type { PartOptions } from '../part-options.ts';
 import { snapshotAckFrame } from '../peers/frames.ts';
 import type { PeerDirectory } from '../peers/peer-directory.ts';
@@ -64,6 +65,7 @@ interface InstallerNode {
   readonly localTransactions: { running(): Iterable<Running>; close(why: QuorliteError): void };
   now(): number;
   readonly checkpointer: Pick<Checkpointer, 'running'>;
+  readonly backups: Pick<BackupPart, 'releaseLog'> | undefined;
 }
 
 /** Receives at most one snapshot at a time. */
@@ -140,7 +142,15 @@ export class SnapshotInstaller {
     const { platform } = this.#node.options;
     const replica = this.#node.replica;
     if (replica.stopped) return;
-    if (this.#node.checkpointer.running || !replica.beginInstall(receiving.receiver.meta.term)) {
+    // The log may have the only copy of entries that the backup lacks.
+    const { index } = replica.stateMachine.applied;
+    const isSpooling =
+      index < receiving.receiver.meta.index && this.#node.backups?.releaseLog(index, true) === null;
+    if (
+      isSpooling ||
+      this.#node.checkpointer.running ||
+      !replica.beginInstall(receiving.receiver.meta.term)
+    ) {
       platform.timers.after(BUSY_MS, () => this.#install(receiving));
       return;
     }

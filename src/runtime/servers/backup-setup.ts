@@ -30,5 +30,9 @@ export async function setUpBackups(
   if (!to.startsWith('s3:')) requirePermission('write', to);
   if (to.startsWith('s3:') && parseS3Address(to, () => undefined).usesAwsProviders)
     await loadAwsProviders();
-  return { ...setup, open: (node) => new NodeBackups(node, setup) };
+  // With memory storage, the spool's files would be a second copy in memory.
+  const inMemory = { ...setup, config: { ...config, spoolDiskBytes: 0 } };
+  const open: OpenBackups = (node) =>
+    new NodeBackups(node, node.options.storage.dataDir === undefined ? inMemory : setup);
+  return { ...setup, open };
 }

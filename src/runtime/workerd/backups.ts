@@ -17,6 +17,8 @@ import type { ObjectBackup } from './config.ts';
 /** Small, because an object shares 128 MB with its engine. */
 const SPOOL_BYTES = 4 * 1024 * 1024;
 const PART_BYTES = 1024 * 1024;
+/** Small, because an object cannot measure its free space. */
+const SPOOL_DISK_BYTES = 256 * 1024 * 1024;
 
 /**
  * Options of `backups`. With `bucket`, `to` is a path in that bucket; use a separate path for each database. Without
@@ -34,7 +36,8 @@ export interface WorkerBackupConfig extends BackupConfig {
  * const backup = backups({ bucket: env.BACKUPS, to: `shops/${ctx.id}` });
  */
 export function backups({ bucket, ...given }: WorkerBackupConfig): BackupConfig {
-  const spool = given.continuous === false ? {} : { spoolBytes: SPOOL_BYTES };
+  const spool =
+    given.continuous === false ? {} : { spoolBytes: SPOOL_BYTES, spoolDiskBytes: SPOOL_DISK_BYTES };
   const config = resolveBackup({ ...spool, ...given }, {});
   const { to, cron, publicKey: recipients, privateKey } = config;
   if (to.startsWith('s3://') ? bucket !== undefined : typeof bucket?.put !== 'function') {

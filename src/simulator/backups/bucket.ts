@@ -27,6 +27,7 @@ const CONFIG: ResolvedBackup = {
   cron: 'by the schedule of the run',
   keep: 30 * 86_400_000,
   spoolBytes: 1024 * 1024,
+  spoolDiskBytes: 1024 * 1024 * 1024,
   publicKey: [],
   verifyEvery: 0,
   restoreIfEmpty: false,
@@ -49,21 +50,23 @@ export class Bucket {
   isDown = false;
   readonly #run: Pick<Run, 'world'>;
   readonly #random: Random;
-  readonly #objects = new Map<string, Bytes>();
+  readonly objects: Map<string, Bytes> = new Map();
   readonly #fullBackupMs: number;
+  readonly #config: ResolvedBackup;
   #longestMs = QUICK_MS;
   #failing = 0;
 
-  constructor(run: Pick<Run, 'world'>) {
+  constructor(run: Pick<Run, 'world'>, config: Partial<ResolvedBackup> = {}) {
+    this.#config = { ...CONFIG, ...config };
     this.#run = run;
     this.#random = run.world.random.split('bucket');
-    this.#fullBackupMs = this.#random.pick([5000, 3_600_000]);
+    this.#fullBackupMs = config.cron === 'off' ? Infinity : this.#random.pick([5000, 3_600_000]);
   }
 
   /** The real backup code, with this bucket as its store. An earlier release passes its own class. */
   readonly openBackups: OpenBackups = (node, Backups = NodeBackups) =>
     new Backups(node, {
-      config: CONFIG,
+      config: this.#config,
       schedule: (wallMs) => wallMs + this.#fullBackupMs,
       codec: Promise.resolve(PLAIN),
       createCodec: async () => PLAIN,
@@ -94,7 +97,7 @@ export class Bucket {
   }
 
   #store(timers: Timers, signal: AbortSignal | undefined): BackupStore {
-    const objects = this.#objects;
+    const objects = this.objects;
     const request = <T>(serve: () => T): Promise<T> => this.#request(timers, signal, serve);
     const keys = (): string[] => [...objects.keys()].sort();
     return {

@@ -12,6 +12,7 @@ import { QuorliteError } from '../../util/error.ts';
 import { CorruptFile, guardFiles, replaceFile } from '../file-io.ts';
 import { isLogFile } from '../file-log/segment-pool.ts';
 import { IDENTITY_FILE } from '../identity.ts';
+import { SPOOL_FILE } from '../limits.ts';
 import type {
   CipherOptions,
   EncryptedFolder,
@@ -121,7 +122,7 @@ function isTemporary(name: string): boolean {
 }
 
 function isOurs(name: string): boolean {
-  return SMALL.test(name) || isTemporary(name) || LARGE.test(name);
+  return SMALL.test(name) || isTemporary(name) || LARGE.test(name) || SPOOL_FILE.test(name);
 }
 
 class SealingFolder implements FileFolder {

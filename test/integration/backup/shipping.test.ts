@@ -67,7 +67,11 @@ test('full backups taken during writes all replay to the same state, including m
 });
 
 test('an outage that overflows the spool tenfold uses bounded memory, starts a new backup and retains the old one', async (t) => {
-  const { s3, db, store } = await onS3(t, { interval: 10, spoolBytes: '1MiB' });
+  const { s3, db, store } = await onS3(t, {
+    interval: 10,
+    spoolBytes: '1MiB',
+    spoolDiskBytes: '1MiB',
+  });
   await shipped(db, 1);
   s3.fault = () => '500';
   for (let i = 0; i < 100; i++) {
@@ -76,6 +80,7 @@ test('an outage that overflows the spool tenfold uses bounded memory, starts a n
     ]);
     if (i % 30 === 0) await db.snapshot();
     expect(await metric(db, 'spool_bytes')).toBeLessThanOrEqual(2 ** 20);
+    expect(await metric(db, 'spool_disk_bytes')).toBeLessThanOrEqual(2 ** 20);
   }
   s3.failNext();
   await shipped(db, 3);
@@ -86,7 +91,11 @@ test('an outage that overflows the spool tenfold uses bounded memory, starts a n
 });
 
 test('a full backup requested during an outage captures the state when the store returns', async (t) => {
-  const { s3, db, store } = await onS3(t, { interval: '1h', spoolBytes: '1MiB' });
+  const { s3, db, store } = await onS3(t, {
+    interval: '1h',
+    spoolBytes: '1MiB',
+    spoolDiskBytes: 0,
+  });
   const overflow = async () => {
     for (let i = 0; i < 15; i++)
       await db.execute('INSERT INTO t (a, luck) VALUES (2, ?)', [new Uint8Array(100_000)]);

@@ -95,4 +95,18 @@ export const SNAPSHOTS: readonly Mutant[] = [
       swarm: { checkpoint: OFTEN },
     }),
   },
+  {
+    name: 'an erasure drops log entries that the backup lacks',
+    file: 'src/backup/shipping/spooler.ts',
+    find: 'if (spool.uploaded === this.#abandonedAt) return index;',
+    put: 'if (isUrgent || spool.uploaded === this.#abandonedAt) return index;',
+    runs: nodes({ workloads: ['ids'], faults: ['kill'], swarm: { backups: true } }),
+  },
+  {
+    name: 'a leader does not ask the others for entries that the backup lacks',
+    file: 'src/backup/shipping/cluster-spool.ts',
+    find: 'if (replica === this.#node.self) continue;',
+    put: 'if (replica !== 0) continue;',
+    runs: nodes({ workloads: ['ids'], faults: ['kill'], swarm: { backups: true } }),
+  },
 ];

@@ -65,6 +65,13 @@ function State(status: BackupStatus): JSX.Element {
           {problem}
         </p>
       )}
+      {status.gaps
+        ?.filter((gap) => gap.problem !== problem)
+        .map((gap) => (
+          <p key={gap.record} class="notice-box broken" role="alert">
+            {gap.problem}
+          </p>
+        ))}
       <dl class="fact-list">
         <dt>State</dt>
         <dd>

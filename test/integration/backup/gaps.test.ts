@@ -1,0 +1,69 @@
+/** The spool and the gap records on a real disk, and through the command line. */
+import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test, vi } from 'vitest';
+import { startNode } from '../../../src/exports/index.ts';
+import { openServerStore } from '../../../src/runtime/servers/backup-store.ts';
+import { CREATE, INSERT, replayed, scratch } from '../../support/backups.ts';
+import { runHere } from '../../support/cli.ts';
+import { eventually } from '../../support/process-cluster.ts';
+
+const QUIET = { listen: '127.0.0.1:0', log: 'silent' } as const;
+
+vi.setConfig({ testTimeout: 90_000 });
+
+test('the spool is encrypted, and is uploaded after a restart with another key', async (t) => {
+  const [dataDir, mount] = [scratch(t), join(scratch(t), 'mount')];
+  const [oldKey, newKey] = ['1a'.repeat(32), '2b'.repeat(32)];
+  const to = join(mount, 'backups');
+  const options = { ...QUIET, dataDir, backup: { to } };
+  const spooled = (): string[] => readdirSync(dataDir).filter((name) => name.endsWith('.spool'));
+  mkdirSync(mount);
+  const node = await startNode({ ...options, encryptionKey: oldKey });
+  t.onTestFinished(() => node.shutdown());
+  await node.client.execute(CREATE);
+  const { name } = await node.client.backups.flush();
+  renameSync(mount, `${mount}-away`);
+  writeFileSync(mount, '');
+  await node.client.execute(INSERT, ['confidential']);
+  expect(await runHere(['compact', '--skip-backup', node.url])).toMatchObject({ code: 0 });
+  await node.shutdown();
+  expect(spooled()).not.toEqual([]);
+  for (const file of spooled())
+    expect(readFileSync(join(dataDir, file)).includes('confidential')).toBe(false);
+
+  rmSync(mount);
+  renameSync(`${mount}-away`, mount);
+  const again = await startNode({
+    ...options,
+    encryptionKey: newKey,
+    previousEncryptionKeys: [oldKey],
+  });
+  t.onTestFinished(() => again.shutdown());
+  expect(await again.client.backups.flush()).toMatchObject({ name });
+  expect(await replayed(openServerStore(to))).toEqual(['confidential']);
+  await eventually(() => spooled().length === 0);
+});
+
+test('damage that the command line finds starts a full backup, and fails the status until it is acknowledged', async (t) => {
+  const to = scratch(t);
+  const node = await startNode({ ...QUIET, dataDir: scratch(t), backup: { to } });
+  t.onTestFinished(() => node.shutdown());
+  const { client: db, url } = node;
+  await db.execute(CREATE);
+  for (let value = 0; value < 5; value++) {
+    await db.execute(INSERT, [value]);
+    await db.backups.flush();
+  }
+  const names = readdirSync(to, { recursive: true, encoding: 'utf8' }).sort();
+  rmSync(join(to, names.filter((name) => /log.\d+.\d+$/.test(name)).at(-3)!));
+  expect(await runHere(['backup', 'verify', '--from', to])).toMatchObject({ code: 1 });
+  await db.backups.flush();
+  expect(await runHere(['backup', 'verify', '--from', to])).toMatchObject({ code: 0 });
+  const { record } = (await db.status()).backup!.gaps![0]!;
+  const stdout = expect.stringContaining(record);
+  expect(await runHere(['backup', 'status', url])).toMatchObject({ code: 1, stdout });
+  rmSync(join(to, record));
+  await db.backups.flush();
+  expect(await runHere(['backup', 'status', url])).toMatchObject({ code: 0 });
+});
