@@ -392,7 +392,7 @@ export class NodeBackups implements BackupPart {
       copiedAt: timeOf(shipper?.newest?.base?.takenAt),
       nextCopyAt: timeOf(shipper?.copyAt),
       copying: Boolean(shipper?.copy.running),
-      problem: shipper?.failure?.message ?? (shipper?.openGap || this.#restores.problem),
+      problem: shipper?.failure?.message ?? (this.#restores.problem || shipper?.openGap || ''),
       gaps: shipper?.gaps ?? this.#gaps,
       uploadedIndex: this.#spool.uploaded,
     };

@@ -239,10 +239,11 @@ export interface BackupPart {
   /**
    * Asks to drop the log up to the applied `index`. Returns how far it may be dropped, which is `index` if `isUrgent`.
    * Returns null while the entries are being uploaded or spooled; that work advances only if the caller keeps asking.
+   * Like `readSpool`, it is absent from the view that a client gets.
    */
-  releaseLog(index: LogIndex, isUrgent: boolean): LogIndex | null;
+  releaseLog?(index: LogIndex, isUrgent: boolean): LogIndex | null;
   /** Returns JSON, or null if this node lacks the entry. */
-  readSpool(request: SpoolRequest): unknown;
+  readSpool?(request: SpoolRequest): unknown;
   /** Uploads the remaining log before shutdown, for a bounded time. */
   last(done: () => void): void;
 }

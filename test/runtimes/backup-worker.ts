@@ -8,6 +8,10 @@ import {
 } from '../../src/exports/worker.ts';
 import type { ObjectNode } from '../../src/runtime/workerd/object-server.ts';
 
+const UNREACHABLE = new Proxy({} as BackupBucket, {
+  get: () => () => Promise.reject(new Error('the bucket is down')),
+});
+
 /**
  * `/nodes/1/alarm` returns the object's alarm time without starting its node. A POST to it makes a
  * pending alarm due now, and with the body `fail` every start throws.
@@ -18,8 +22,8 @@ export class BackedUp extends QuorliteNode {
 
   override configure(id: number): NodeConfig {
     if (this.#fails) throw new Error('the configuration is unavailable');
-    const options = JSON.parse(this.env['OPTIONS'] as string);
-    const bucket = this.env['BACKUPS'] as BackupBucket;
+    const { isDown, ...options } = JSON.parse(this.env['OPTIONS'] as string);
+    const bucket = isDown ? UNREACHABLE : (this.env['BACKUPS'] as BackupBucket);
     return { ...super.configure(id), backup: backups({ bucket, to: 'shop', ...options }) };
   }
 

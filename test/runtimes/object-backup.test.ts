@@ -56,6 +56,29 @@ describe.skipIf(MISSING_MINIFLARE !== '')('backups to R2', () => {
     await expectStore(await storeAt('/contract/'));
   }, 90_000);
 
+  test('have no gap after an outage that outgrows the memory, and a crash', async () => {
+    const options = { cron: 'off', spoolBytes: '1MiB', isDown: false };
+    const { worker, db, storeAt } = await started(options, 3_600_000);
+    const restart = async (isDown: boolean): Promise<void> => {
+      options.isDown = isDown;
+      await worker.kill();
+      await worker.start();
+    };
+    const spooled = async (): Promise<number> =>
+      (await db.metrics()).find(({ name }) => name === 'quorlite_backup_spool_disk_bytes')!.value;
+    const { name } = await db.backups.flush();
+    await restart(true);
+    for (const value of [1, 2, 3, 4]) {
+      await db.execute('INSERT INTO t (a, luck) VALUES (?, ?)', [value, new Uint8Array(500_000)]);
+      await db.snapshot();
+    }
+    await expect.poll(spooled).toBeGreaterThan(1_000_000);
+    await restart(false);
+    expect(await db.backups.flush()).toMatchObject({ name });
+    expect(await replayed(await storeAt('shop'))).toEqual([1, 2, 3, 4]);
+    await expect.poll(spooled).toBe(0);
+  }, 90_000);
+
   test('on a cron schedule wake a hibernating object that has new writes', async () => {
     const { db, alarm } = await started({ continuous: false, cron: '0 0 29 2 *' });
     await db.backups.create();

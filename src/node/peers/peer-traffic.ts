@@ -456,7 +456,7 @@ export class PeerTraffic {
           .then((answer) => reply(null, answer), reply);
         return;
       case 'spool':
-        reply(null, this.#node.backups?.readSpool(request.request));
+        reply(null, this.#node.backups?.readSpool?.(request.request));
         return;
       case 'statements':
         reply(null, this.#node.statements.handle(request));

@@ -406,7 +406,7 @@ export class Checkpointer {
     const { log } = options.storage;
     const { raft } = replica;
     const isActive = (): boolean => !replica.stopped && !replica.installing;
-    const floor = backups && isActive() ? backups.releaseLog(index, isUrgent) : index;
+    const floor = backups?.releaseLog && isActive() ? backups.releaseLog(index, isUrgent) : index;
     if (floor === null) {
       options.platform.timers.after(RELEASE_MS, () => this.#discardLog(index, isUrgent, done));
       return;

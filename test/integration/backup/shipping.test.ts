@@ -94,7 +94,6 @@ test('a full backup requested during an outage captures the state when the store
   const { s3, db, store } = await onS3(t, {
     interval: '1h',
     spoolBytes: '1MiB',
-    spoolDiskBytes: 0,
   });
   const overflow = async () => {
     for (let i = 0; i < 15; i++)
@@ -111,8 +110,8 @@ test('a full backup requested during an outage captures the state when the store
   const index = await overflow();
   s3.failNext();
   await copy;
-  const [, ...later] = await listChains(store);
-  expect(later.map(({ bases }) => bases[0]!.index)).toEqual([index]);
+  const [, ...later] = (await listChains(store)).flatMap(({ bases }) => bases);
+  expect(later.map((base) => base.index)).toEqual([index]);
 });
 
 test('a restarted node that lacks the end of its backup warns of the new one', async (t) => {
@@ -215,6 +214,7 @@ test.concurrent('shutdown uploads the last writes, and startup uploads those tha
 test.concurrent('cron alone takes full backups only after changes, and uploads no log', async (t) => {
   const { s3, db, store } = await onS3(t, { continuous: false, cron: '* * * * * *' });
   await shipped(db, 1);
+  await eventually(async () => !(await db.status()).backup!.copying);
   const { nextCopyAt, copiedAt } = (await db.status()).backup!;
   await eventually(async () => (await db.status()).backup!.nextCopyAt !== nextCopyAt);
   expect((await db.status()).backup).toMatchObject({ copiedAt, copying: false });
