@@ -145,7 +145,8 @@ export class SnapshotInstaller {
     // The log may have the only copy of entries that the backup lacks.
     const { index } = replica.stateMachine.applied;
     const isSpooling =
-      index < receiving.receiver.meta.index && this.#node.backups?.releaseLog?.(index, true) === null;
+      index < receiving.receiver.meta.index &&
+      this.#node.backups?.releaseLog?.(index, true) === null;
     if (
       isSpooling ||
       this.#node.checkpointer.running ||

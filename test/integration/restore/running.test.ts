@@ -156,7 +156,9 @@ test('an external verification updates the metric, and a scheduled one detects c
   site.damage(site.keys('parts').at(-1)!);
   const { client: db } = await site.start('old', { verifyEvery: '1h' });
   await eventually(async () => (await metric(db, 'backup_ok')) === 0);
-  await expect.poll(async () => (await db.status()).backup!.problem).toContain('verification failed');
+  await expect
+    .poll(async () => (await db.status()).backup!.problem)
+    .toContain('verification failed');
   await eventually(() => db.backups.verify().then(Boolean, () => false));
   await eventually(async () => (await metric(db, 'backup_ok')) === 1);
 });

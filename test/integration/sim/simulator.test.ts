@@ -107,6 +107,18 @@ test(
   },
 );
 
+test('an outage of the backup store under crashes leaves no gap', LONG, async () => {
+  const faults = FAULTS.filter(({ name }) => ['kill', 'crash', 'power-cut'].includes(name));
+  const swarm = { backups: true, slowLinks: false, checkpoint: { bytes: 1000, ms: 300 } };
+  let spooled = 0;
+  for (let seed = 1; spooled === 0 && seed <= 5; seed++) {
+    const { failure, counts } = await simulate(seed, small({ faults, swarm }));
+    expect(failure).toBeNull();
+    spooled = counts['backups spooled to disk'] ?? 0;
+  }
+  expect(spooled).toBe(1);
+});
+
 test.each([1, 2, 3])(
   'an upgrade from level %i runs load before the level rises',
   LONG,
