@@ -59,11 +59,12 @@ export class OutageDrill {
     const { index } = await this.#client.execute('INSERT INTO outage VALUES (1)', [], PATIENT);
     this.#written.push(index);
     let erasing = 0;
-    for (const { node, process } of members) {
+    for (const member of members) {
+      const { node } = member;
       if (node === null) continue;
       erasing++;
       const { reclaimer, replica } = node.inside;
-      process.platform.timers.soon(() =>
+      member.process.platform.timers.soon(() =>
         reclaimer.eraser.erase(replica.stateMachine.applied.index, () => erasing--),
       );
     }
@@ -74,11 +75,11 @@ export class OutageDrill {
     await this.#waitFor('the cluster does not recover', () => this.#cluster.isHealthy);
   }
 
-  #crash({ name, process }: Machine, cutsPower: boolean): void {
-    if (!process.alive) return;
-    this.#cluster.run.log?.(`crash ${name}`);
-    if (cutsPower) process.crash();
-    else process.kill();
+  #crash(machine: Machine, cutsPower: boolean): void {
+    if (!machine.process.alive) return;
+    this.#cluster.run.log?.(`crash ${machine.name}`);
+    if (cutsPower) machine.process.crash();
+    else machine.process.kill();
   }
 
   /** Returns the backup's name. A flush also reports the failure of an attempt that began before it. */
