@@ -12,7 +12,7 @@ export function followsVoters({ leader, members }: Cluster): boolean {
   const { raft, proposals, stateMachine } = leader.node.inside.replica;
   const dates = members
     .filter(({ node }) => node !== null && raft.membership.voters.includes(node.inside.self))
-    .map(({ process }) => process.platform.clock.wallMs())
+    .map((machine) => machine.process.platform.clock.wallMs())
     .sort((a, b) => a - b);
   const earliest = dates[(dates.length - 1) >> 1]! - BEHIND_MS;
   const latest = dates[dates.length >> 1]! + AHEAD_MS;

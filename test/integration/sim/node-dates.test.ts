@@ -6,7 +6,6 @@ import { ADD } from '../../../src/wire/modules/counters.ts';
 import { DELETE, FORK } from '../../../src/wire/modules/databases.ts';
 import { founded } from '../../support/cluster-setup.ts';
 import type { VirtualClusterOptions, VirtualMember } from '../../support/virtual-cluster.ts';
-import { metric } from '../incidents/nodes.ts';
 
 const START = 1_800_000_000_000;
 const HOUR = 3_600_000;
@@ -31,6 +30,10 @@ function scene(options: VirtualClusterOptions) {
   }
   world.run(1000);
   return { cluster, world, now, errorMs, restart, leader: cluster.elect() };
+}
+
+function metric({ service }: VirtualMember, name: string): number {
+  return service.metrics().find((one) => one.name === `quorlite_${name}`)!.value;
 }
 
 function jump(members: readonly VirtualMember[], ms: number): void {
