@@ -2,6 +2,7 @@
 import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { startNode } from '../../../src/runtime/node/start-node.ts';
@@ -109,7 +110,8 @@ test('a 0.4 device whose results have expired keeps its writes, and none is appl
   await sender.shutdown();
   await released.shutdown();
 
-  const server = closing(await startNode({ ...ofServer, limits: { eraseMs: 200 } }));
+  const ofErasing = { ...ofServer, limits: { eraseMs: 200 } };
+  let server = closing(await startNode(ofErasing));
   // A second attempt of the rejected write would now succeed.
   await server.client.execute('DELETE FROM tasks');
   await server.client.settings.set({ keyMs: 60_000 });
@@ -120,12 +122,14 @@ test('a 0.4 device whose results have expired keeps its writes, and none is appl
   let skippedMs = 0;
   const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + skippedMs);
   onTestFinished(() => clock.mockRestore());
-  await expect
-    .poll(() => {
-      skippedMs += 60_000;
-      return server.client.queryValue(STORED);
-    })
-    .toBe(0);
+  // The date alone expires nothing, but a sole voter counts its downtime.
+  for (let round = 1; (await server.client.queryValue(STORED)) !== 0; round++) {
+    expect(round).toBeLessThan(10);
+    await server.shutdown();
+    skippedMs += 60_000;
+    server = closing(await startNode(ofErasing));
+    await sleep(round * 700);
+  }
 
   const old = closing(await startOld(ofUnaware));
   await old.client.execute("INSERT INTO steps VALUES ('later')");
