@@ -27,9 +27,9 @@ export function found(folder: string, owner: string): string[] {
     const path = join(folder, name);
     if (!statSync(path, { throwIfNoEntry: false })?.isFile()) continue;
     let bytes = readFileSync(path);
-    // A backup object is a header line and a gzip body.
+    // A backup object is a header line and a body, which is gzip unless it is a record of the cluster.
     const body = bytes.subarray(bytes.indexOf(10) + 1);
-    if (bytes.toString('latin1', 0, 15) === 'quorlite-backup' && body.length > 0)
+    if (bytes.toString('latin1', 0, 15) === 'quorlite-backup' && body[0] === 0x1f)
       bytes = Buffer.concat([bytes, gunzipSync(body)]);
     for (const [, feature] of bytes
       .toString('latin1')
