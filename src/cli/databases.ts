@@ -274,8 +274,7 @@ function cellsOf(info: DatabaseInfo): string[] {
   ];
 }
 
-function stateOf({ readOnly, suspended, move }: DatabaseInfo): string {
-  if (move === undefined && suspended) return 'suspended';
+function stateOf({ readOnly, move }: DatabaseInfo): string {
   if (move === undefined) return readOnly ? 'read-only' : '-';
   if (move.state === 'incoming') return 'incoming';
   if (move.state === 'moved') return `moved to ${move.url}`;

@@ -2,7 +2,6 @@
 
 import type { Databases, ListDatabasesOptions } from '../client/modules/databases.ts';
 import { formatBytes } from '../config/units.ts';
-import { suspends } from '../state-machine/catalog/suspension.ts';
 import type { QuorliteError } from '../util/error.ts';
 import { type DatabaseInfo, type ExceededLimit, MAIN } from '../wire/databases.ts';
 import { type Target, withClient, withoutDatabase } from './connection.ts';
@@ -23,19 +22,12 @@ const EFFECTS: { readonly [N in ExceededLimit['limit']]: string } = {
 export function describeExcess(excess: ExceededLimit): string {
   const { limit, used, allowed } = excess;
   const format = limit.endsWith('Bytes') ? formatBytes : String;
-  return `${limit}: ${suspends(excess) ? 'at least ' : ''}${format(used)} of ${format(allowed)}`;
+  return `${limit}: ${limit === 'schemaSteps' ? 'at least ' : ''}${format(used)} of ${format(allowed)}`;
 }
 
-export function warnOfExcess(
-  output: Output,
-  { name, exceeded = [], suspended }: DatabaseInfo,
-): void {
-  for (const excess of exceeded) {
-    const effect = suspended && suspends(excess) ? '' : `, so ${EFFECTS[excess.limit]}`;
-    output.note(`${name} exceeds ${describeExcess(excess)}${effect}`, 'warn');
-  }
-  if (suspended)
-    output.note(`${name} is suspended, and runs no SQL until you raise its schemaSteps`, 'warn');
+export function warnOfExcess(output: Output, { name, exceeded = [] }: DatabaseInfo): void {
+  for (const excess of exceeded)
+    output.note(`${name} exceeds ${describeExcess(excess)}, so ${EFFECTS[excess.limit]}`, 'warn');
 }
 
 /** Lists databases, with `exceeded` if the token may check their limits. */

@@ -5,7 +5,6 @@
 
 import { PAGE_SIZE } from '../../wasm/page-store.ts';
 import { randomId } from '../platform/contract.ts';
-import { suspensionOf } from '../state-machine/catalog/availability.ts';
 import type { SchemaSource, StateMachine } from '../state-machine/contract.ts';
 import type { DurableCaches } from '../state-machine/modules/cache/state.ts';
 import { withHistory } from '../state-machine/move/guards.ts';
@@ -427,8 +426,6 @@ class Service implements NodeService {
     _tables?: readonly string[],
     database?: DatabaseId,
   ): ReturnType<StateMachine['openExport']> {
-    const suspension = suspensionOf(this.#machine(database).database);
-    if (suspension) throw suspension;
     const pages = this.#machine(database).openExport();
     if (database) pages.schedule = (job) => this.#node.replica.reads.schedule(job, database);
     return pages;

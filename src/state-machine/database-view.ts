@@ -238,9 +238,7 @@ class DatabaseView implements StateMachine {
     this.#schema ??= {
       // The writer and the readers see the same schema only between entries.
       ask: (sql, params) =>
-        this.#core.slicer.busy || state.isAbsent || state.record.suspended
-          ? null
-          : state.reads.askSchema(sql, params),
+        this.#core.slicer.busy || state.isAbsent ? null : state.reads.askSchema(sql, params),
       changedAt: () => state.tables.schemaChangedAt,
       ownLimit: (setting) => {
         const isSize = setting === 'maxPageCount';

@@ -73,8 +73,6 @@ export interface DatabaseInfo {
   readonly readOnly?: true | undefined;
   /** Present while the database is being moved between clusters, and after it has moved away. */
   readonly move?: DatabaseMove | undefined;
-  /** Present while the database runs no SQL, because its schema is far above the `schemaSteps` that it was given. */
-  readonly suspended?: true | undefined;
   /** The limits that it exceeds. `setLimits` and `fork` report them if there are any, and `list` with `checkLimits`. */
   readonly exceeded?: readonly ExceededLimit[] | undefined;
 }
@@ -85,7 +83,7 @@ export interface ExceededLimit {
   readonly limit: Exclude<keyof DatabaseLimits, 'writeSteps' | 'readMs' | 'transactionMs'>;
   /** The lower of the database's limit and the cluster's. */
   readonly allowed: number;
-  /** The amount in use. A schema is measured only up to the size at which its database is suspended. */
+  /** The amount in use. For a schema that is far too large, it is a lower bound. */
   readonly used: number;
 }
 

@@ -153,7 +153,7 @@ export const beginSubjects = 6;
 export const dateCorrections = 6;
 /** Writes that would fill an index of `index-marks.ts` differently from its application are refused. */
 export const indexMarks = 6;
-/** Setting the limits of a database reports those that it exceeds, and suspends one whose schema is far too large. */
+/** Setting the limits of a database reports those that it exceeds. */
 export const exceededLimits = 6;
 /**
  * The numbers of a new or arriving database exceed those of deleted databases and of a lost history, without using the

@@ -88,10 +88,6 @@ const INFO = {
 const STATE = {
   readOnly: field('boolean', 'True if the database refuses writes; otherwise absent'),
   move: field('object', 'The state of a move between clusters, and on its source the new url'),
-  suspended: field(
-    'boolean',
-    'True if it runs no SQL, because its schema is far above schemaSteps',
-  ),
   exceeded: {
     type: 'array',
     description: 'The limits that its data exceeds',

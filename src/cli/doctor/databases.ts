@@ -50,11 +50,6 @@ export async function checkDatabases({ best }: Survey, target: Target): Promise<
       `remove data, or raise it: quorlite databases limits NAME LIMIT=VALUE ${best.url}`,
     ),
     ...warning(
-      listed.filter(({ suspended }) => suspended),
-      'suspended because of a large schema',
-      `quorlite databases limits NAME schemaSteps=N ${best.url} with a higher limit resumes it`,
-    ),
-    ...warning(
       unerased.map((id) => listed.find((database) => database.id === id) ?? { name: `id ${id}` }),
       'deleted data that the daily cleaning could not erase',
       `quorlite compact --database NAME ${best.url} erases it, or prints the statement that the application must run`,

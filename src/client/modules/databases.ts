@@ -77,7 +77,6 @@ export interface Databases {
   delete(name: string, options?: CallOptions): Promise<boolean>;
   /**
    * Changes the given limits, and keeps the others. The result's `exceeded` lists those that the database already exceeds.
-   * If its schema is far above a new `schemaSteps`, it is `suspended`.
    *
    * @example
    * await db.databases.setLimits('acme', { readMs: 500, maxBytes: null });

@@ -8,7 +8,7 @@ import type { ReadGate } from '../reads/read-gate.ts';
 
 /** Supplied by a node or an observer. */
 export interface QueryDeps {
-  readonly gate: Pick<ReadGate, 'whenFresh' | 'query' | 'lagNow' | 'deps' | 'live' | 'suspension'>;
+  readonly gate: Pick<ReadGate, 'whenFresh' | 'query' | 'lagNow' | 'deps' | 'live'>;
   readonly watchers: DatabaseWatchers;
   readonly platform: Platform;
   /** Throws `NOT_FOUND` for a deleted database. */

@@ -128,9 +128,8 @@ export class ModuleReads {
 
   /** Runs a live or cached query. */
   #track(request: QueryRequest, done: Callback<QueryResult>): () => void {
-    const refusal = this.#closed ?? this.#deps.gate.suspension(request);
-    if (refusal) {
-      done(refusal, null);
+    if (this.#closed) {
+      done(this.#closed, null);
       return () => {};
     }
     this.#tracked ??= new TrackedReads(this.#deps);

@@ -10,7 +10,6 @@
  */
 
 import type { Raft, ReadGrant } from '../../raft/contract.ts';
-import { suspensionOf } from '../../state-machine/catalog/availability.ts';
 import type { ReadRequest } from '../../state-machine/contract.ts';
 import type { DatabaseRecord } from '../../state-machine/modules/databases.ts';
 import { ThreadRequired } from '../../state-machine/reads/prepare.ts';
@@ -165,8 +164,7 @@ export class ReadGate {
     let stop = nothing;
     const leave = this.whenFresh(
       request,
-      (failure) => {
-        const error = failure ?? this.suspension(request);
+      (error) => {
         if (error) done(error, null);
         else stop = this.#run(request, done);
       },
@@ -184,8 +182,7 @@ export class ReadGate {
     let stop = nothing;
     const leave = this.whenFresh(
       request,
-      (failure) => {
-        const error = failure ?? this.suspension(request);
+      (error) => {
         if (error) done(error, null);
         else stop = this.#inTurn(request, open, (refusal) => done(refusal, null));
       },
@@ -196,11 +193,6 @@ export class ReadGate {
       leave();
       stop();
     };
-  }
-
-  /** The error for SQL in a suspended database. */
-  suspension({ database, isUnlimited }: QueryRequest): QuorliteError | undefined {
-    return isUnlimited ? undefined : suspensionOf(namedMachine(this.#deps, database)?.database);
   }
 
   /** `whenFresh` for a request with `inTurnOf`. */

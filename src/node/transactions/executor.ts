@@ -1,6 +1,5 @@
 /** Carries out the effects of `transitions.ts` on the node's views, write locks and log, and feeds their results back. */
 
-import { suspensionOf } from '../../state-machine/catalog/availability.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import { reword } from '../../state-machine/legacy/rewording.ts';
 import type { ClusterSettings } from '../../state-machine/settings/settings.ts';
@@ -195,11 +194,6 @@ export class Executor {
   #run(transaction: Transaction): void {
     const { replica, options } = this.#host;
     const { statement } = must(transaction.work);
-    const suspension = suspensionOf(transaction.machine.database);
-    if (suspension) {
-      options.platform.timers.soon(() => this.end(transaction, suspension));
-      return;
-    }
     // Take the time now: the statement may have waited for the lock, after writes with later timestamps.
     // A read-only transaction may run on a follower.
     statement.wall =

@@ -393,9 +393,7 @@ export class LongWrites {
     if (isLong) for (const write of job.writes) write.attempts++;
     else this.#discard?.();
     const isExempt =
-      isLong &&
-      command.maxSteps === MAINTENANCE_STEPS &&
-      (this.#machine.database.readOnly || this.#machine.database.suspended);
+      isLong && command.maxSteps === MAINTENANCE_STEPS && this.#machine.database.readOnly;
     const extras = {
       database: command.database,
       resolution,

@@ -31,23 +31,8 @@ export function absenceOf(record: DatabaseRecord | undefined): QuorliteError {
   });
 }
 
-/** The error for SQL in a suspended database; otherwise undefined. */
-export function suspensionOf(
-  record: DatabaseRecord | undefined,
-  code: 'FORBIDDEN' | 'READ_ONLY' = 'FORBIDDEN',
-): QuorliteError | undefined {
-  if (!record?.suspended) return undefined;
-  return new QuorliteError(
-    code,
-    `the database "${record.name}" is suspended, because its schema is too large`,
-    {
-      hint: 'an administrator can raise its limit schemaSteps',
-    },
-  );
-}
-
-export function refusesWrites({ readOnly, suspended, outgoing }: DatabaseRecord): boolean {
-  return suspended || readOnly === true || outgoing?.state === 'paused';
+export function refusesWrites({ readOnly, outgoing }: DatabaseRecord): boolean {
+  return readOnly === true || outgoing?.state === 'paused';
 }
 
 /**
@@ -60,8 +45,6 @@ export function readOnlyRefusal(
   isMaintenance: boolean = false,
 ): QuorliteError | undefined {
   const { name, outgoing } = record;
-  // With this code, observers skip the write, and offline devices keep it pending.
-  if (record.suspended && runsSql(code) && !isMaintenance) return suspensionOf(record, 'READ_ONLY');
   const readOnly = record.readOnly && !isMaintenance;
   if (!(readOnly || outgoing?.state === 'paused') || !changesData(code)) return undefined;
   if (readOnly)

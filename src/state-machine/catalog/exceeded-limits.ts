@@ -9,7 +9,6 @@ import type { DatabaseHost } from '../database-state.ts';
 import { jsonResult } from '../modules/contract.ts';
 import { engineLimits } from '../settings/state.ts';
 import type { Catalog } from './catalog.ts';
-import { suspendingSteps } from './suspension.ts';
 
 interface Machine extends DatabaseHost {
   readonly catalog: Catalog;
@@ -32,7 +31,7 @@ export function exceededLimits(
   compare('maxBytes', current.maxPageCount * PAGE_SIZE, pageCount * PAGE_SIZE);
   if (current.schemaSteps > 0 && pageCount > 0) {
     // The measurement must not block the node either.
-    const most = suspendingSteps(current.schemaSteps);
+    const most = Math.max(4 * current.schemaSteps, 1000);
     const pages = { store, epoch: store.epoch, pageCount };
     const fuel = schemaFuelOf(engine, engineLimits(current, level), pages, most * FUEL_PER_STEP);
     compare('schemaSteps', current.schemaSteps, Math.min(most, Math.ceil(fuel / FUEL_PER_STEP)));

@@ -28,7 +28,6 @@ import {
 import type { Arriving, Incoming, Outgoing } from '../../wire/modules/moves.ts';
 import * as Since from '../../wire/since.ts';
 import type { BoundValue } from '../../wire/value.ts';
-import { suspends } from '../catalog/suspension.ts';
 import { requireFormat } from '../state-module.ts';
 import { integerIn, jsonIn, listIn } from './arguments.ts';
 import { jsonResult, type Operate, type OperationContext, type RecordModule } from './contract.ts';
@@ -104,14 +103,13 @@ export function add(
     if (id > MAX_ID)
       throw badRequest(`this cluster has used all ${MAX_ID} database ids; use another cluster`);
     const limits = changed(source?.limits ?? {}, changes);
-    const { suspended, exceeded } = source ? checked(source, changes, at, FORKED) : {};
+    const exceeded = source ? exceededBy(source, changes, at, FORKED) : undefined;
     const record = {
       name,
       id,
       createdAt: Math.floor(at.wall!),
       limits,
       parent: source?.id,
-      suspended,
     };
     records.set(name, isTimed ? { ...record, forkedAt: at.elapsed } : record);
     records.set(NEWEST, { ...MAIN_RECORD, ...records.get(NEWEST), id });
@@ -123,18 +121,16 @@ export function add(
   };
 }
 
-/** Checks the data of `record` against changed limits. Only a change that bounds the schema begins a suspension. */
-function checked(
+/** Checks the data of `record` against changed limits. */
+function exceededBy(
   record: DatabaseRecord,
   changes: LimitChanges,
   at: OperationContext,
   only?: readonly string[],
-): Pick<DatabaseInfo, 'suspended' | 'exceeded'> {
+): DatabaseInfo['exceeded'] {
   const all = at.exceededLimits?.(record.id, changed(record.limits, changes)) ?? [];
   const exceeded = all.filter(({ limit }) => only?.includes(limit) ?? true);
-  if (exceeded.length === 0) return {};
-  const maySuspend = record.suspended || changes['schemaSteps'] || changes['writeSteps'];
-  return maySuspend && exceeded.some(suspends) ? { suspended: true, exceeded } : { exceeded };
+  return exceeded.length === 0 ? undefined : exceeded;
 }
 
 const remove: Operate<DatabaseRecord> = ([named, id = null, age = null], level) => {
@@ -177,8 +173,8 @@ const setLimits: Operate<DatabaseRecord> = ([named, limits], level) => {
   const changes = limitsIn(limits, level);
   return (records, at) => {
     const old = changeable(records, name);
-    const { suspended, exceeded } = checked(old, changes, at);
-    const record = { ...old, limits: changed(old.limits, changes), suspended };
+    const exceeded = exceededBy(old, changes, at);
+    const record = { ...old, limits: changed(old.limits, changes) };
     records.set(name, record);
     return jsonResult({ ...infoOf(record, at), exceeded });
   };
@@ -244,12 +240,12 @@ function existing(records: Records, name: string): DatabaseRecord {
 }
 
 export function infoOf(
-  { name, id, createdAt, limits, readOnly, suspended, outgoing, incoming }: DatabaseRecord,
+  { name, id, createdAt, limits, readOnly, outgoing, incoming }: DatabaseRecord,
   at: Pick<OperationContext, 'databaseBytes'>,
 ): DatabaseInfo {
   const leaving = outgoing && { state: outgoing.state, url: outgoing.url };
   const move = incoming ? ({ state: 'incoming' } as const) : leaving;
-  return { name, id, createdAt, bytes: at.databaseBytes!(id), limits, readOnly, move, suspended };
+  return { name, id, createdAt, bytes: at.databaseBytes!(id), limits, readOnly, move };
 }
 
 export function limitsIn(json: BoundValue | undefined, level: number): LimitChanges {
@@ -279,10 +275,10 @@ export function changed(limits: DatabaseLimits, changes: LimitChanges): Database
 export const databases: RecordModule<DatabaseRecord> = {
   section: 'databases',
   isSecret: true,
-  write(out, { readOnly, outgoing, incoming, arrived, suspended, ...rest }) {
+  write(out, { readOnly, outgoing, incoming, arrived, ...rest }) {
     out.u8(DATABASE_VERSION);
     // These fields come and go, so their order in the object depends on when the replica last restarted.
-    out.text(JSON.stringify({ ...rest, readOnly, outgoing, incoming, arrived, suspended }));
+    out.text(JSON.stringify({ ...rest, readOnly, outgoing, incoming, arrived }));
   },
   read(input) {
     requireFormat(input.u8(), DATABASE_VERSION, 'a database');

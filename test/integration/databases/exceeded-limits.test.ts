@@ -86,36 +86,16 @@ test('an import, a restore and a move report it too', async () => {
   }
 });
 
-test('a schema far above its new limit runs no SQL until the limit is raised', async () => {
-  const config = { dataDir: scratch()() };
-  const first = await start(config);
-  await first.databases.create('acme');
-  await first.db.batch(view('v', 3000) + view('w', 3000) + FILL);
-  expect(await first.databases.setLimits('acme', { preset: 'untrusted' })).toMatchObject({
-    suspended: true,
+test('a schema far above its new limit is measured up to a bound, and stays usable', async () => {
+  const { databases, db } = await start();
+  await databases.create('acme');
+  await db.batch(view('v', 3000) + view('w', 3000) + FILL);
+  expect(await databases.setLimits('acme', { preset: 'untrusted' })).toMatchObject({
     exceeded: [{ limit: 'schemaSteps', allowed: 250, used: 1000 }],
   });
-  await first.node.shutdown();
-
-  const { node, cli, databases, db } = await start(config);
-  for (const call of [
-    () => db.query('SELECT 1'),
-    () => db.stream('SELECT 1')[Symbol.asyncIterator]().next(),
-    () => db.execute('DROP VIEW v'),
-    () => db.begin().then((tx) => tx.query('SELECT 1')),
-    () => db.begin({ mode: 'readonly' }).then((tx) => tx.query('SELECT 1')),
-    async () => (await db.export())[Symbol.asyncIterator]().next(),
-  ])
-    await expect(call(), String(call)).rejects.toThrow('is suspended');
-  expect(node.service.inside!.replica.stateMachine.databases.openCount).toBe(0);
-  await db.counter('visits').add(1);
-  expect((await cli('doctor')).stdout).toContain('suspended because of a large schema: acme');
-  expect(await databases.fork('acme', 'copy')).toMatchObject({ suspended: true });
-
-  await databases.setLimits('acme', { schemaSteps: 2000 });
+  expect(await db.queryValue('SELECT count(*) FROM big')).toBe(1);
   await db.batch('DROP VIEW v; DROP VIEW w');
   expect(await databases.setLimits('acme', { schemaSteps: 250 })).not.toHaveProperty('exceeded');
-  expect(await db.queryValue('SELECT count(*) FROM big')).toBe(1);
 });
 
 test('below feature level 6, only a listing reports it', async () => {
