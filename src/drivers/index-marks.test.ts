@@ -4,6 +4,7 @@ import { openTestConnection, TestFile } from '../../test/support/driver-files.ts
 import { defineFunction } from '../../wasm/local/functions.ts';
 import { startNode } from '../runtime/node/start-node.ts';
 import type { RunningNode } from '../runtime/servers/running-node.ts';
+import { MARKS_TABLE } from '../wire/index-marks.ts';
 
 type Connection = ReturnType<typeof openTestConnection>;
 
@@ -131,6 +132,22 @@ test.each<[string, () => Promise<unknown>]>([
   expect(await node.client.queryValue('PRAGMA integrity_check')).toBe('ok');
   await app.exec(INSERT);
   await expectIntact();
+});
+
+test.each<[string, () => Promise<unknown>]>([
+  ['the application empties', () => app.exec(`DELETE FROM ${MARKS_TABLE}`)],
+  ['another connection empties', () => connect().exec(`DELETE FROM ${MARKS_TABLE}`)],
+  ['the application drops', () => app.exec(`DROP TABLE ${MARKS_TABLE}`)],
+  ['a client drops', () => node.client.execute(`DROP TABLE main."${MARKS_TABLE}"`)],
+])('the marks return after %s their table, as tools do with all tables', async (_, clear) => {
+  await app.exec(`${INDEX}; ${INSERT}`);
+  await node.client.execute('INSERT INTO other VALUES (1)');
+  await clear();
+  // A replica that has just started accepts this write, so one that has read the marks must too.
+  await node.client.execute(INSERT);
+  await app.exec(INSERT);
+  await expectIntact();
+  await expect(node.client.execute(INSERT)).rejects.toMatchObject(REFUSED);
 });
 
 test('a function that no index depends on leaves no trace', async () => {

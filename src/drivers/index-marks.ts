@@ -49,6 +49,7 @@ export class IndexMarks {
     }
     if (compiled !== null && compiled === this.#last) return;
     for (const table of compiled ? this.#writtenBy(compiled) : this.#tablesOfIndexes('1')) {
+      if (table === MARKS_TABLE) onChange();
       if (this.#checked.has(table)) continue;
       for (const index of this.#differing(table)) {
         const lacking = lackingReason(index);

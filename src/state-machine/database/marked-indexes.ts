@@ -69,7 +69,7 @@ export class MarkedIndexes {
     if (replaced) throw refusal(replaced);
     if (marks.length === 0) step();
     else this.#runWithoutBlobs(marks[0]!, step);
-    if (tokens.take('DROP'))
+    if (tokens.take('DROP') && tableChangeAt(sql, from)?.table !== MARKS_TABLE)
       this.#delete("name NOT IN (SELECT name FROM main.sqlite_schema WHERE type = 'index')");
   }
 
