@@ -153,6 +153,8 @@ export const beginSubjects = 6;
 export const dateCorrections = 6;
 /** Writes that would fill an index of `index-marks.ts` differently from its application are refused. */
 export const indexMarks = 6;
+/** The limits on the generated columns of a table ignore the later statements of its script. */
+export const ownGeneratedColumns = 6;
 /** Setting the limits of a database reports those that it exceeds. */
 export const exceededLimits = 6;
 /**

@@ -24,7 +24,7 @@ import { SqlFailure } from './extension.ts';
 import type { Instance } from './instance.ts';
 import type { Authorized } from './linked-instance.ts';
 import { Script } from './script.ts';
-import { definesColumns, headOf } from './sql-text.ts';
+import { definesColumns, headOf, nextGenerated } from './sql-text.ts';
 import { CompiledStatement, type Rewritten, type StatementOwner } from './statement.ts';
 import { type StatementTables, TableCollector } from './tables.ts';
 
@@ -93,7 +93,7 @@ export abstract class Compiler implements Authorized, StatementOwner {
     this.rights = rights;
     this.refusal = null;
     const defines = !trusted && rights.schema && definesColumns(head, 0, this.allowsTemp);
-    const generated = defines ? script.generatedAhead(from) : 0;
+    const generated = defines ? this.#countGenerated(script, from, head) : 0;
     if (generated > GENERATED_COLUMNS_MAX) throw refusedError(GENERATED_REFUSAL);
     const restoreLimits = lowerLimits(
       instance,
@@ -166,6 +166,11 @@ export abstract class Compiler implements Authorized, StatementOwner {
     const compiled = this.#withCollector(collector, compile);
     if (collector.isCertain) compiled.statement?.touches(collector.result(this.schemaGeneration));
     return compiled;
+  }
+
+  #countGenerated(script: Script, from: number, head: string): number {
+    if (this.featureLevel < Since.ownGeneratedColumns) return script.generatedAhead(from);
+    return nextGenerated(head, 0).count;
   }
 
   /** Refuses an ALTER TABLE that adds one generated column too many. */

@@ -321,6 +321,21 @@ test('a vertical tab does not bypass the limit on generated columns, from featur
   machine.close();
 });
 
+test('the CTEs of a later statement are not generated columns, from feature level 6 on', () => {
+  const list = Array.from({ length: 40 }, (_, i) => `c${i} AS (SELECT 1)`).join();
+  const machine = openTestMachine();
+  const run = (sql: string) => applyOne(machine, { op: 'batch', sql, atomic: true });
+  const script = `CREATE TABLE t (a); CREATE VIEW v AS WITH ${list} SELECT * FROM c0`;
+  const refused = { error: { message: expect.stringContaining('32 generated columns') } };
+  raiseLevel(machine, 5);
+  expect(run(script)).toMatchObject(refused);
+  raiseLevel(machine, 6);
+  expect(run(script).ok).toBe(true);
+  const columns = list.replaceAll('SELECT ', '');
+  expect(run(`CREATE TABLE u (a);; CREATE TABLE g (";", ${columns})`)).toMatchObject(refused);
+  machine.close();
+});
+
 test("a counter's response without a row is an error with an outcome", async () => {
   const calls = { write: async () => ({ rows: [] }), read: async () => [] };
   const counter = createCounters(calls as unknown as ModuleCalls)('c');
