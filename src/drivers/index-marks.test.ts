@@ -1,6 +1,7 @@
 /** Indexes that a driver's connection evaluates differently from the nodes stay intact, whoever writes. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { openTestConnection, TestFile } from '../../test/support/driver-files.ts';
+import { Site } from '../../test/support/restores.ts';
 import { defineFunction } from '../../wasm/local/functions.ts';
 import { startNode } from '../runtime/node/start-node.ts';
 import type { RunningNode } from '../runtime/servers/running-node.ts';
@@ -148,6 +149,26 @@ test.each<[string, () => Promise<unknown>]>([
   await app.exec(INSERT);
   await expectIntact();
   await expect(node.client.execute(INSERT)).rejects.toMatchObject(REFUSED);
+});
+
+test('a restore of tables names those whose indexes the application must rebuild', async () => {
+  await stop();
+  node = await new Site().start('data', {});
+  app = connect();
+  replace('lower');
+  await app.exec(`${TABLES}; ${INDEX}; ${INSERT}`);
+  const { backups } = node.client;
+  const { index } = await backups.flush();
+  const { warnings } = await backups.restoreTables({
+    index,
+    tables: ['T', 'other'],
+    as: ['a', 'b'],
+  });
+  expect(warnings.filter((text) => text.includes('REINDEX'))).toEqual([
+    expect.stringContaining('run REINDEX "a"'),
+  ]);
+  await app.exec('REINDEX "a"');
+  await expectIntact();
 });
 
 test('a function that no index depends on leaves no trace', async () => {

@@ -18,6 +18,7 @@ import { amendError, asQuorliteError, badRequest, QuorliteError } from '../../ut
 import { MAIN_ID } from '../../wire/databases.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { KEEPS_COUNTERS } from '../../wire/import-steps.ts';
+import { MARKS_TABLE } from '../../wire/index-marks.ts';
 import { SEQUENCES_TABLE } from '../../wire/sequences.ts';
 import { listChains } from '../format/catalog.ts';
 import { nameField, type ReplayedDatabase, restoreSource } from './find-database.ts';
@@ -28,6 +29,8 @@ const MAX_TABLES = 1000;
 const RESERVED = /^(sqlite|quorlite)_/i;
 const HAS_SEQUENCES = `SELECT 1 FROM sqlite_schema WHERE name = '${SEQUENCES_TABLE}'`;
 const SEQUENCES = `SELECT name, CAST(next AS INTEGER) FROM ${SEQUENCES_TABLE} WHERE typeof(name) = 'text'`;
+const HAS_MARKS = `SELECT 1 FROM sqlite_schema WHERE name = '${MARKS_TABLE}'`;
+const MARKED_TABLES = `SELECT tbl_name FROM sqlite_schema JOIN ${MARKS_TABLE} USING (name) WHERE type = 'index'`;
 
 export interface ImportingNode extends RestoringNode {
   readonly service: NodeService;
@@ -100,6 +103,7 @@ async function exportTables(
     const found = objectsOf(snapshot, request.tables, report.index);
     const { objects, renames } = renamed(found, request, warnings);
     const sequences = sequenceStatements(snapshot, request);
+    warnings.push(...indexWarnings(snapshot, request));
     let size = 0;
     for (const chunk of fileChunks(pages, snapshot, objects, renames, sequences)) {
       await pace();
@@ -184,6 +188,18 @@ function sequenceStatements(
       : `INSERT INTO ${SEQUENCES_TABLE} VALUES (${quotedText(name)}, ${next})`;
   });
   return inserts.length === 0 ? [] : [`CREATE TABLE ${SEQUENCES_TABLE} (name, next)`, ...inserts];
+}
+
+/** The nodes fill the restored indexes, and they lack the functions of a drop-in driver's application. */
+function indexWarnings(snapshot: Snapshot, { tables, as = tables }: TableRestoreRequest): string[] {
+  if (snapshot.all(HAS_MARKS).length === 0) return [];
+  const marked = new Set(snapshot.all<[string]>(MARKED_TABLES).map(([table]) => foldCase(table)));
+  return as
+    .filter((_, i) => marked.has(foldCase(tables[i]!)))
+    .map(
+      (name) =>
+        `an index of ${name} depends on an application, whose queries can miss restored rows: run REINDEX ${quotedName(name)} in that application`,
+    );
 }
 
 function fileOf(handle: FileHandle, name: string): ImportFile {
