@@ -60,6 +60,8 @@ import { verifyBackup } from './verify.ts';
 /** Poll interval for the verification record, and the longest delay before a retry. */
 const POLL_MS = 60_000;
 const RETRY_MS = 3_600_000;
+/** How long a deletion waits for the leader to update its gaps. */
+const REVIEW_MS = 3000;
 
 /** File name prefix for each kind of work. */
 const WORK = ['restoring', 'verifying', 'searching', 'deleting'] as const;
@@ -236,14 +238,19 @@ export class NodeRestores {
         hint: 'nothing was deleted: retry when it has finished',
       });
     return this.#work('deleting', {}, timeoutMs, async ({ store }) => {
-      const current = (await leaderStatus())?.name;
+      const status = await leaderStatus();
+      const current = status?.name;
       const result = await deleteBackups(store, request, this.#wallMs, this.#cluster);
       const isCurrentGone = result.deleted.some(({ name, from }) => name === current && !from);
-      if (isCurrentGone && setup.config.continuous && !request.dryRun) {
+      if (!setup.config.continuous || request.dryRun) return result;
+      if (isCurrentGone) {
         // The leader appends to the deleted chain until a flush makes it start a new one. A failure
         // shows in the backup status.
         await ask({ op: 'flush' }, timeoutMs).catch(() => {});
         await deleteChain(store, must(current));
+      } else if (status?.gaps?.length && status.problem === '') {
+        // A flush makes the leader drop the gaps of what was deleted.
+        await ask({ op: 'flush' }, Math.min(timeoutMs, REVIEW_MS)).catch(() => {});
       }
       return result;
     });

@@ -128,7 +128,7 @@ export class Timeline {
     if (first === undefined) return null;
     const { to } = first;
     if (isMeasured(first) && isJump(first) && to.wall - stepOf(first) <= this.#time)
-      return `the clock jumped ${describe(first)}`;
+      return `the clock jumped ${describe(first)}; if the machine was only suspended, index ${before.index} is right`;
     if (this.#setback !== null)
       return `the clock may have been ahead at ${formatPosition(to)}, because it had gone back or stood still by ${formatPosition(this.#setback)}`;
     if (isMeasured(first)) return null;

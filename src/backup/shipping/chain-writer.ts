@@ -88,6 +88,13 @@ export class ChainWriter {
     }
   }
 
+  /** Like `shipTo`, but the log waits while the chain is not in its directory. The next `check` ends that wait. */
+  async shipIfMounted(index: LogIndex): Promise<void> {
+    const mustLook = this.#deps.store.canBeUnmounted && this.end.index < index;
+    if (mustLook && (await this.#seemsUnmounted())) return;
+    await this.shipTo(index);
+  }
+
   /** After a failure, the next piece is small. Readers skip the overlap if the larger one still arrives. */
   async #write(piece: Piece): Promise<boolean> {
     const { node, store, codec } = this.#deps;
@@ -145,6 +152,15 @@ export class ChainWriter {
   pieceAfter(index: LogIndex): LogIndex {
     this.#starts = this.#starts.slice(this.#starts.findLastIndex((first) => first <= index + 1));
     return this.#starts[0]!;
+  }
+
+  /** Whether a piece might land beneath a mount point, which would leave a hole once the volume returns. */
+  async #seemsUnmounted(): Promise<boolean> {
+    const { store } = this.#deps;
+    if (this.base === null) return false;
+    for (const key of [headKey(this.name), baseKey(this.name, this.base.name)])
+      if ((await store.get(key, 1)) !== null) return false;
+    return true;
   }
 
   /** Checks that the objects that the chain depends on are still in the store. */

@@ -77,6 +77,8 @@ export class Shipper {
   #previous: ChainWriter | null = null;
   /** The newest chain in the store, if this leader could not take it over. */
   #ended: EndedChain | null = null;
+  /** The last chain that disappeared from a directory. It returns if its volume was only unmounted. */
+  #vanished: string | undefined;
   #review: GapReview | null = null;
   #shipAt = 0;
   #checkAt = 0;
@@ -199,7 +201,7 @@ export class Shipper {
     this.#shipAt = node.now() + config.interval;
     const [hasTakenOver, flushes] = [this.#hasTakenOver, this.#flushes];
     await this.#takeOver();
-    if (config.continuous) await this.#chain?.shipTo(spool.last);
+    if (config.continuous) await this.#chain?.shipIfMounted(spool.last);
     if (node.now() < this.#checkAt) return;
     await this.#chain?.check();
     await this.#relatives.check();
@@ -285,6 +287,18 @@ export class Shipper {
     await this.#reviewGaps(null);
   }
 
+  /** Records the gap after a chain that has returned, if `chain` has disappeared in its place. */
+  async #recordRemount({ name }: ChainWriter, next: LogIndex): Promise<void> {
+    const { store } = this.#deps;
+    if ((await readChain(store, name)) !== null) return;
+    const returned = this.#vanished === undefined ? null : await readChain(store, this.#vanished);
+    if (returned !== null) {
+      const broken = 'the backup directory was not mounted';
+      await this.#recordGap({ ...returned, broken, replacedFrom: undefined }, next);
+    }
+    this.#vanished = name;
+  }
+
   async #copy(): Promise<void> {
     const { node, config, store, codec } = this.#deps;
     await this.#exclusively(async () => {
@@ -344,6 +358,7 @@ export class Shipper {
       if (chain.broken === '') return { chain, piece: chain.pieceAfter(index) };
       const fields = { name: chain.name, index: chain.end.index, reason: chain.broken };
       node.options.logger.warn(NEW_CHAIN, fields);
+      if (this.#deps.store.canBeUnmounted) await this.#recordRemount(chain, index);
     }
     const ended = chain ?? this.#ended;
     if (ended !== null && config.continuous) await this.#recordGap(ended, index);

@@ -12,6 +12,8 @@ export interface BackupStore {
   readonly label: string;
   /** Whether a transfer fails when it stops progressing. */
   readonly detectsStalls?: boolean;
+  /** Whether the store can look empty for a while and still accept writes, as a mount point does. */
+  readonly canBeUnmounted?: boolean;
   /** Hexadecimal SHA-256 for virtual time, where WebCrypto's cannot be used. */
   readonly sha256?: ((bytes: Bytes) => Promise<string>) | undefined;
   /** Writes an object atomically and durably. */

@@ -17,6 +17,7 @@ import { inTurn } from './directory-queue.ts';
 /** The directory is created with the first object. */
 export class FolderStore implements BackupStore {
   readonly label: string;
+  readonly canBeUnmounted = true;
   readonly #signal: AbortSignal | undefined;
 
   constructor(path: string, signal?: AbortSignal) {

@@ -1,10 +1,19 @@
 /** The spool and the gap records on a real disk, and through the command line. */
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
-import { expect, test, vi } from 'vitest';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, type TestContext, test, vi } from 'vitest';
 import { startNode } from '../../../src/exports/index.ts';
 import { openServerStore } from '../../../src/runtime/servers/backup-store.ts';
-import { CREATE, INSERT, replayed, scratch } from '../../support/backups.ts';
+import { CREATE, INSERT, nodeWith, replayed, scratch } from '../../support/backups.ts';
 import { runHere } from '../../support/cli.ts';
 import { eventually } from '../../support/process-cluster.ts';
 
@@ -66,4 +75,48 @@ test('damage that the command line finds starts a full backup, and fails the sta
   rmSync(join(to, record));
   await db.backups.flush();
   expect(await runHere(['backup', 'status', url])).toMatchObject({ code: 0 });
+});
+
+/** Backs up the values 1 and 2 to a volume. Unmounting it leaves an empty, writable directory. */
+async function onVolume(t: TestContext) {
+  const [volume, empty, to] = [scratch(t), scratch(t), join(scratch(t), 'mount')];
+  function show(directory: string): void {
+    symlinkSync(directory, `${to}-next`);
+    renameSync(`${to}-next`, to);
+  }
+  show(volume);
+  const { client: db } = await nodeWith({ to, interval: 10, cron: 'off' }, scratch(t), t);
+  await db.backups.flush();
+  for (const value of [1, 2]) {
+    const { index } = await db.execute(INSERT, [value]);
+    await eventually(async () => (await db.status()).backup!.index >= index);
+  }
+  await db.backups.flush();
+  return { db, to, mount: () => show(volume), unmount: () => show(empty) };
+}
+
+test('a volume that is briefly unmounted gets no hole in its log', async (t) => {
+  const { db, to, mount, unmount } = await onVolume(t);
+  unmount();
+  await db.execute(INSERT, [3]);
+  await sleep(500);
+  mount();
+  await db.execute(INSERT, [4]);
+  await db.backups.flush();
+  expect(await replayed(openServerStore(to))).toEqual([1, 2, 3, 4]);
+});
+
+test('what was backed up beneath a mount point is a gap once the volume returns', async (t) => {
+  const { db, mount, unmount } = await onVolume(t);
+  const { name, index } = await db.backups.flush();
+  unmount();
+  await db.execute(INSERT, [3]);
+  await db.backups.flush();
+  await db.execute(INSERT, [4]);
+  await db.backups.flush();
+  expect((await db.status()).backup!.gaps).toEqual([]);
+  mount();
+  await db.backups.flush();
+  const problem = expect.stringContaining(`indexes ${index + 1} to`);
+  expect((await db.status()).backup!.gaps).toMatchObject([{ name, problem }]);
 });

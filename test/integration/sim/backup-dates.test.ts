@@ -160,6 +160,16 @@ test('times around a corrected date are restored, and one within it is explained
   expect(warnings[0]).toContain('may miss writes');
 });
 
+test('a time during which the machine was suspended is refused with the right index', async () => {
+  const site = new Site();
+  await site.write();
+  const index = await site.write();
+  site.jump(60_000);
+  const time = site.now - 1000;
+  await site.write();
+  await expect(site.restore(time)).rejects.toThrow(`suspended, index ${index} is right`);
+});
+
 test('a time is refused with the right index if the date stayed ahead, as at level 5', async () => {
   const site = new Site({}, 5);
   await site.write();

@@ -260,7 +260,6 @@ test('a gap beyond spoolDiskBytes is reported by every later leader, until the e
   await site.expectGap(index);
   expect(site.status(site.followers[0]).gaps).toHaveLength(1);
   await site.ask({ op: 'delete', name: site.name });
-  await site.ask({ op: 'flush' });
   expect([site.status().gaps, site.keys('gaps/')]).toEqual([[], []]);
 });
 
