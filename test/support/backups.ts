@@ -45,7 +45,11 @@ export async function nodeWith(
 /** The values in the table after a replay from `base`, by default the oldest of the newest chain. */
 export async function replayed(
   store: BackupStore,
-  { base, identities }: { base?: Base | undefined; identities?: string[] } = {},
+  {
+    base,
+    identities,
+    until = Infinity,
+  }: { base?: Base | undefined; identities?: string[]; until?: number } = {},
 ): Promise<unknown[]> {
   base ??= (await listChains(store)).at(-1)!.bases[0]!;
   const codec = await createServerCodec({ identities });
@@ -65,6 +69,7 @@ export async function replayed(
     expect(machine.databases.hash()).toBe(hash);
     for await (const { records } of readLog(store, codec, base)) {
       for (const record of records) {
+        if (record.entry.index > until) break;
         expect(await new Promise((resolve) => machine.apply(record.entry, null, resolve))).toBe(
           null,
         );

@@ -73,6 +73,7 @@ test('an outage that overflows the spool tenfold uses bounded memory, starts a n
     spoolDiskBytes: '1MiB',
   });
   await shipped(db, 1);
+  const until = await metric(db, 'index');
   s3.fault = () => '500';
   for (let i = 0; i < 100; i++) {
     await db.execute('INSERT INTO t (a, luck) VALUES (2, ?)', [
@@ -86,7 +87,10 @@ test('an outage that overflows the spool tenfold uses bounded memory, starts a n
   await shipped(db, 3);
   const chains = await listChains(store);
   expect(chains.length).toBe(2);
-  expect((await replayed(store, { base: chains[0]!.bases[0] }))[0]).toBe(1);
+  const { bases, end } = chains[0]!;
+  expect(await replayed(store, { base: bases[0], until })).toEqual([1]);
+  // A retried upload may have added entries from the Raft log, which have no hashes.
+  expect(await db.backups.verify({ index: end.index })).toMatchObject({ index: end.index });
   expect((await replayed(store)).length).toBe(102);
 });
 
