@@ -24,7 +24,8 @@ for (const runtime of SERVER_RUNTIMES) {
         const command = runtime.name === 'node' ? OWN_RUNTIME : quorliteOn(runtime);
         const cluster = await ProcessCluster.create(1, flags, [command]);
         await cluster.start();
-        const client = patientClient(cluster.urls);
+        // A slow sync can block the node. The client would then reconnect, and repeat a read on a newer snapshot.
+        const client = patientClient(cluster.urls, { limits: { pongMs: 120_000 } });
         return {
           client,
           async metric(name) {
