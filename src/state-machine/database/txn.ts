@@ -23,6 +23,7 @@ import * as Since from '../../wire/since.ts';
 import { type Ref, readParams, type SqlValue } from '../../wire/value.ts';
 import { runTranscript } from '../interactive/replay.ts';
 import { isHistory } from '../move/guards.ts';
+import { isFinalized } from '../scope/strict-run.ts';
 import { runImport } from '../staging/run-import.ts';
 import { runToCompletion, type Sliced } from '../time-slicing.ts';
 import { endOfEncoded } from '../validation/well-formed.ts';
@@ -180,7 +181,7 @@ function* runMany(
   expect: Expectation | undefined,
 ): Sliced<StatementResult> {
   const { input } = context;
-  const statement = prepareText(context, text);
+  let statement = prepareText(context, text);
   let rowsAffected = 0;
   let lastInsertRowid: number | bigint = 0;
   let last: StatementResult = { rowsAffected, lastInsertRowid };
@@ -189,6 +190,7 @@ function* runMany(
   for (let left = input.uint(); left > 0; left--) {
     // The runs share one result, so its columns count once.
     context.columnBytes = columnBytes;
+    if (isFinalized(statement)) statement = prepareText(context, text);
     last = runBound(context, text, statement, refs);
     rowsAffected += last.rowsAffected;
     if (context.level < Since.statementResults || last.lastInsertRowid !== 0)

@@ -1,5 +1,6 @@
 /** Runs a write whose conflict clause can evade a trigger, and refuses it at the instruction that would. */
 import { SqlError, type Statement, type Writer } from '../../../wasm/engine.ts';
+import type { CompiledStatement } from '../../../wasm/sqlite/statement.ts';
 import { setTraps, trapOfCode } from '../../../wasm/sqlite/traps.ts';
 import { foldCase } from '../../sql/names.ts';
 import { QuorliteError } from '../../util/error.ts';
@@ -47,6 +48,11 @@ export function runStrictly<T>(
   }
   if (!removeTraps()) throw refuse(context, evasion);
   return result;
+}
+
+/** A caller that runs a statement repeatedly must then prepare it again. */
+export function isFinalized(statement: Statement): boolean {
+  return (statement as CompiledStatement).pointer === 0;
 }
 
 /** Runs a form of the write that fails at every conflict that may be an evasion. */

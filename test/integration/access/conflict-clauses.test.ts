@@ -312,6 +312,24 @@ test('a cached statement is checked for each token, also after SQLite has expire
   cluster.converge();
 });
 
+test.each([
+  // SQLite expires the cached statement.
+  ['REPLACE INTO t VALUES (1, ?, NULL)', 'legacy_alter_table'],
+  // The writer stops caching rewritten statements.
+  ['UPDATE OR REPLACE t SET n = ? LIMIT 1', 'defer_foreign_keys'],
+])('%s runs with each of its parameter lists after PRAGMA %s', async (sql, name) => {
+  const schema = `${versioned('(n UNIQUE, note)').schema};
+    CREATE TRIGGER edit AFTER UPDATE ON t BEGIN INSERT INTO u VALUES (new.n, NULL); END`;
+  const { admin, holder, cluster } = await secured('lists', schema);
+  const member = await holder('member', { rights: ['edit'] });
+  const pragma = { sql: `PRAGMA ${name} = ON` };
+  await member.txn([{ sql, params: [2] }, pragma, { sql, many: [[3], [4]] }]);
+  const evading = member.txn([{ sql, params: [5] }, pragma, { sql, many: [[6], [6]] }]);
+  expect(await codeOf(evading)).toBe('FORBIDDEN');
+  expect(await admin.queryColumn('SELECT n FROM u ORDER BY n')).toEqual([1, 2, 3, 4]);
+  cluster.converge();
+});
+
 test('a new key is allowed while a trigger resolves its own conflict', async () => {
   const schema = `${SEATS.replace('KEY', 'KEY ON CONFLICT REPLACE')};
     CREATE TRIGGER keep DELETE ON t BEGIN SELECT RAISE(ABORT, 'no'); END`;
