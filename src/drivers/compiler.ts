@@ -10,6 +10,7 @@ import { withColumnOption } from '../../wasm/vector/definition.ts';
 import { foldCase, quotedText } from '../sql/names.ts';
 import { firstTokens, tokensOf, unquoted } from '../sql/tokenizer.ts';
 import { parseVectorIndex } from '../sql/vector-index-syntax.ts';
+import { MARKS_TABLE } from '../wire/index-marks.ts';
 import { isSequencePragma } from '../wire/sequences.ts';
 import type { ConnectedFile } from './connected-file.ts';
 import { substituteJournalMode } from './disk/journal-mode.ts';
@@ -92,6 +93,9 @@ const CONTROLS: { readonly [action: number]: { readonly [verb: string]: Kind } }
   [ACTION.SAVEPOINT]: { BEGIN: 'savepoint', RELEASE: 'release', ROLLBACK: 'rollbackTo' },
 };
 const CHANGES_ROWS = /^(?:INSERT|REPLACE|UPDATE|DELETE|WITH)$/;
+const CREATES_MARKS = `CREATE TABLE ${MARKS_TABLE} (`;
+/** SQLite ignores an unknown PRAGMA. */
+const NO_EFFECT = 'PRAGMA no_effect';
 
 export class Compiler {
   /** Changes when a statement may do something else than at its compilation. */
@@ -212,7 +216,11 @@ export class Compiler {
     try {
       return { ...this.#completeVectorIndex(sql, local.compile(sql)), names: null };
     } catch (error) {
-      if (!(error instanceof SqliteFailure) || !error.message.endsWith('syntax error')) throw error;
+      if (!(error instanceof SqliteFailure)) throw error;
+      // The program copies a schema. The copy gets its own marks.
+      if (error.message.endsWith(`internal use: ${MARKS_TABLE}`) && sql.includes(CREATES_MARKS))
+        return { ...local.compile(NO_EFFECT), length: sql.length, names: null };
+      if (!error.message.endsWith('syntax error')) throw error;
       const rowsOf = (query: string) => local.rows(query, false);
       const limited = rewriteLimitedWrite({ rowsOf, hasTemp: this.hasLocalSchemas }, sql);
       if (limited === null) throw error;

@@ -101,6 +101,70 @@ test('an index that others have filled is rebuilt by the first write that is com
   await expect(node.client.execute(INSERT)).rejects.toMatchObject(REFUSED);
 });
 
+describe('a query that uses an index without a mark', () => {
+  beforeEach(async () => {
+    await node.client.batch(`${INDEX}; ${INSERT}, ('Ä'), ('Ä')`);
+  });
+
+  test.each(['', 'BEGIN'])('returns each row once across the rebuild %s', async (begin) => {
+    await app.exec(begin);
+    const cursor = await app.start('SELECT id FROM t ORDER BY lower(v)');
+    const ids = [];
+    for (let row = cursor.next(false); row; row = cursor.next(false)) {
+      ids.push(row[0]);
+      await app.all('UPDATE t SET v = v WHERE id = ?', row[0]!);
+    }
+    expect(ids).toEqual([1, 2, 3]);
+    await expectIntact();
+  });
+
+  test('postpones the rebuild if its own function writes', async () => {
+    const write = (await app.connection.prepareAsync('DELETE FROM t WHERE 0')).statement!;
+    const signature = { argumentCount: 1, deterministic: false, directOnly: false, bigints: false };
+    defineFunction(app.connection.local, { ...signature, name: 'writing' }, ([id]) => {
+      write.start([]);
+      return id!;
+    });
+    await app.exec('BEGIN IMMEDIATE');
+    expect(await app.all('SELECT writing(id) FROM t ORDER BY lower(v)')).toEqual([[1], [2], [3]]);
+    write.start([]);
+    await expectIntact();
+  });
+});
+
+test('a connection without the function updates what the index does not use', async () => {
+  await app.exec(`ALTER TABLE t ADD a; ALTER TABLE t ADD b; ALTER TABLE t ADD c REFERENCES other (v) ON DELETE CASCADE;
+    CREATE UNIQUE INDEX u ON t (a); CREATE UNIQUE INDEX o ON other (v); ${INDEX}; ${INSERT}, ('Ö');
+    CREATE TRIGGER g AFTER UPDATE OF b ON t BEGIN ${INSERT}; END;
+    CREATE TABLE s (v, a, g AS (lower(v)) STORED UNIQUE); INSERT INTO s (v) VALUES ('Ä')`);
+  const plain = connect();
+  await plain.all('; /* first */ UPDATE t SET a = id + ?', 10);
+  for (const sql of [
+    "UPDATE t SET v = 'Ü'",
+    'UPDATE t SET rowid = rowid + 10',
+    'UPDATE OR REPLACE t SET a = 1',
+    'UPDATE t SET b = 1',
+    'DELETE FROM other',
+    'UPDATE s SET a = 1',
+  ])
+    await expect(plain.exec(sql), sql).rejects.toThrow('depends on');
+  expect(await app.all('SELECT a FROM t')).toEqual([[11], [12]]);
+  await expectIntact();
+});
+
+test.each(['memory', 'a file'])('the whole schema can be copied to %s', async (target) => {
+  await app.exec(`${INDEX}; CREATE TABLE last (v)`);
+  const schema = await app.all('SELECT sql FROM sqlite_master');
+  await node.client.databases.create('copy');
+  app = openTestConnection(target === 'memory' ? null : new TestFile(node, { name: 'copy' }));
+  opened.push(app);
+  replace('lower');
+  await app.exec(`BEGIN; ${schema.join(';')}; COMMIT`);
+  expect(await app.all('SELECT v FROM last')).toEqual([]);
+  await expect(app.exec(`CREATE TABLE ${MARKS_TABLE}2 (v)`)).rejects.toThrow('reserved');
+  await expect(app.exec(`ALTER TABLE t RENAME TO ${MARKS_TABLE}`)).rejects.toThrow();
+});
+
 test('duplicates that prevent the rebuild are reported', async () => {
   await node.client.batch(`CREATE UNIQUE INDEX i ON t (lower(v)); ${INSERT}, ('ä')`);
   await expect(app.exec('DELETE FROM t WHERE id = 1')).rejects.toThrow('has duplicates');

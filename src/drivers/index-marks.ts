@@ -7,7 +7,7 @@ import { SqliteFailure } from '../../wasm/local/errors.ts';
 import { isBuiltIn } from '../config/functions.ts';
 import { foldCase, quotedName, quotedText } from '../sql/names.ts';
 import { tableChangeAt } from '../sql/rebuilds.ts';
-import { tokensOf, unquoted } from '../sql/tokenizer.ts';
+import { skipBlank, tokensOf, unquoted } from '../sql/tokenizer.ts';
 import { LIKE_SKIPS_BLOBS, MARKS_TABLE } from '../wire/index-marks.ts';
 import type { Compiled } from './compiler.ts';
 import type { ConnectedFile } from './connected-file.ts';
@@ -18,6 +18,9 @@ const JSON_OPERATORS = ['->', '->>'];
 
 interface Index {
   readonly name: string;
+  readonly rootPage: number;
+  /** Every UPDATE computes a stored generated column again, even if it leaves the index alone. */
+  readonly mayUseStoredColumn: boolean;
   /** The reasons that are stored, and those that apply to this connection. Both are sorted. */
   readonly marked: readonly string[];
   readonly own: readonly string[];
@@ -29,7 +32,8 @@ export class IndexMarks {
   readonly #file: ConnectedFile;
   /** The tables whose marks agree with the connection, as of `#epoch` and the number of the application's functions. */
   readonly #checked = new Set<string>();
-  #last: Compiled | null = null;
+  /** The statements that need no further check, likewise. */
+  #accepted = new WeakSet<Compiled>();
   #epoch = -1;
   #functions = 0;
 
@@ -45,22 +49,38 @@ export class IndexMarks {
       this.#epoch = compiler.epoch;
       this.#functions = local.applicationNames.size;
       this.#checked.clear();
-      this.#last = null;
+      this.#accepted = new WeakSet();
     }
-    if (compiled !== null && compiled === this.#last) return;
+    if (compiled !== null && this.#accepted.has(compiled)) return;
     for (const table of compiled ? this.#writtenBy(compiled) : this.#tablesOfIndexes('1')) {
       if (table === MARKS_TABLE) onChange();
       if (this.#checked.has(table)) continue;
-      for (const index of this.#differing(table)) {
-        const lacking = lackingReason(index);
-        if (lacking !== undefined) throw refusal(index.name, lacking);
-        onChange();
-        this.#rebuild(index);
-        this.#mark(index);
-      }
-      this.#checked.add(table);
+      const differing = this.#differing(table);
+      if (differing.length === 0) this.#checked.add(table);
+      for (const index of differing) this.#reconcile(index, compiled, onChange);
     }
-    this.#last = compiled;
+    if (compiled !== null && local.depth === 0) this.#accepted.add(compiled);
+  }
+
+  #reconcile(index: Index, compiled: Compiled | null, onChange: () => void): void {
+    const lacking = lackingReason(index);
+    if (lacking !== undefined) {
+      if (compiled === null || this.#mayChange(compiled, index)) throw refusal(index.name, lacking);
+      return;
+    }
+    // A rebuild moves the entries under a cursor. One that is calling the application cannot be drained.
+    if (this.#owner.local.depth > 0 && index.marked.length === 0) return;
+    this.#owner.drainCursors();
+    onChange();
+    this.#rebuild(index);
+    this.#mark(index);
+  }
+
+  /** The statement's program includes its triggers, the actions of foreign keys, and the deletions of REPLACE. */
+  #mayChange({ sql }: Compiled, { rootPage, mayUseStoredColumn }: Index): boolean {
+    if (mayUseStoredColumn) return true;
+    const program = this.#owner.local.rows(`EXPLAIN ${sql.slice(skipBlank(sql, 0, true))}`, false);
+    return program.some(([, opcode, , page]) => opcode === 'OpenWrite' && page === rootPage);
   }
 
   /** Marks the indexes that a statement has created, rebuilt or renamed, and forgets those that it has dropped. */
@@ -121,20 +141,20 @@ export class IndexMarks {
   /** The indexes of a table whose marks are not those of this connection. Any of them may contain a generated column. */
   #differing(table: string): Index[] {
     const objects = this.#rows(
-      `SELECT name, type, sql FROM ${this.#objects} WHERE tbl_name = ${quotedText(table)} COLLATE NOCASE`,
+      `SELECT name, type, sql, rootpage FROM ${this.#objects} WHERE tbl_name = ${quotedText(table)} COLLATE NOCASE`,
     );
     const indexes = objects.filter(([, type]) => type === 'index');
     if (indexes.length === 0) return [];
-    const generated = storedFunctions(
-      objects.find(([, type]) => type === 'table')?.[2] ?? '',
-      false,
-    );
+    const definition = objects.find(([, type]) => type === 'table')?.[2] ?? '';
+    const generated = storedFunctions(definition, false);
+    const mayUseStoredColumn = generated.length > 0 && /\bSTORED\b/i.test(definition);
     const marks = this.#hasTable ? this.#rows(`SELECT name, reason FROM ${this.#table}`) : [];
-    return indexes.flatMap(([name, , sql]) => {
+    return indexes.flatMap(([name, , sql, page]) => {
       const used = [...generated, ...storedFunctions(sql ?? '', true)];
       const own = [...new Set(used.flatMap((one) => this.#reasonsFor(one)))].sort();
       const marked = marks.flatMap(([index, reason]) => (index === name ? reason! : [])).sort();
-      return own.join() === marked.join() ? [] : { name, own, marked };
+      if (own.join() === marked.join()) return [];
+      return { name, rootPage: Number(page), mayUseStoredColumn, own, marked };
     });
   }
 

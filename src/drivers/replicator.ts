@@ -256,7 +256,7 @@ export class Replicator implements TransactionOwner {
 
   *#begin(takesLocks: boolean, isExclusive: boolean): Task<void> {
     try {
-      if (this.files.some(({ pages }) => pages.isDirty)) this.#drain();
+      if (this.files.some(({ pages }) => pages.isDirty)) this.drainCursors();
       for (const file of this.files)
         if (takesLocks && !file.pages.isReadOnly) yield* this.#becomeWriter(file, isExclusive);
       for (const file of this.files) if (file.held === null) this.#hold(file, file.cluster.latest);
@@ -505,7 +505,7 @@ export class Replicator implements TransactionOwner {
       const isPinned = this.local.depth > 0 && file.held !== null;
       if (isPinned || transaction?.canReplay === false)
         throw databaseLocked('SQLITE_BUSY_SNAPSHOT');
-      if (file.held !== null) this.#drain();
+      if (file.held !== null) this.drainCursors();
       if (transaction !== null && !this.#replay(transaction, file, next))
         throw databaseLocked('SQLITE_BUSY_SNAPSHOT');
       this.#hold(file, next);
@@ -533,7 +533,7 @@ export class Replicator implements TransactionOwner {
     }
   }
 
-  #drain(): void {
+  drainCursors(): void {
     if (this.local.depth === 0) for (const cursor of this.#cursors) cursor.drain();
   }
 
@@ -559,7 +559,7 @@ export class Replicator implements TransactionOwner {
         file.pages.isDirty && transaction?.applied.has(file) !== true;
       // SQLite aborts them when it rolls back a change of the schema.
       const mayAbort = transaction?.hasChangedSchema || !this.#options.commitsPages;
-      if ((mayAbort && !local.isAutocommit) || this.files.some(isLost)) this.#drain();
+      if ((mayAbort && !local.isAutocommit) || this.files.some(isLost)) this.drainCursors();
       this.#rollBack();
       if (this.#settings & Setting.deferForeignKeys) this.#settingsAt = -1;
       if (local.isOpen) local.instance.forgetRandomness();

@@ -37,6 +37,8 @@ export interface TransactionOwner {
   readonly local: LocalDatabase;
   readonly compiler: Compiler;
   readonly files: readonly ConnectedFile[];
+  /** Reads the open cursors into memory, unless a statement is calling the application. */
+  drainCursors(): void;
 }
 
 /** Sends one part of a file's commit, and returns its index. */
