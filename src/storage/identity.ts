@@ -14,6 +14,7 @@ import {
   replaceFile,
   replaceInSteps,
   settle,
+  storageFailed,
 } from './file-io.ts';
 import { IDENTITY_BYTES_MAX } from './limits.ts';
 import { SyncRunner, type SyncSteps } from './syncs.ts';
@@ -31,7 +32,10 @@ const FORMAT_WITH_UPLOAD = { ...FORMAT, version: 6 };
  * vote twice (rule M6). Both methods throw `STORAGE_FAILED` on an I/O error.
  */
 export function createIdentityStore(folder: FileFolder): IdentityStore {
-  const runner = new SyncRunner();
+  let onFailure: ((error: Error) => void) | undefined;
+  const runner = new SyncRunner((error) =>
+    onFailure?.(storageFailed(folder.label, error, 'unknown')),
+  );
   let queued: Uint8Array | null = null;
   function* saveQueued(): SyncSteps {
     while (queued !== null) {
@@ -49,6 +53,7 @@ export function createIdentityStore(folder: FileFolder): IdentityStore {
     },
     saveInBackground(identity, failed) {
       queued = fileBytes(identity);
+      onFailure = failed;
       if (runner.isRunning) return;
       runner.run(saveQueued(), true, (error) => {
         const failure = settle(folder.label, error, () => {});

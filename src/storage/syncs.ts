@@ -24,6 +24,15 @@ export class SyncRunner {
   /** Continues the sequence that waits for a background sync. */
   #resume: ((failure?: Error) => void) | null = null;
   readonly #queued: (() => void)[] = [];
+  readonly #failedLate: (error: FileError) => void;
+
+  /**
+   * `failedLate` receives the error of a background sync that `finish` has repeated. The operating system may report an
+   * error only once, so the sequence has continued without durable data, and the node must stop (rule D3).
+   */
+  constructor(failedLate: (error: FileError) => void) {
+    this.#failedLate = failedLate;
+  }
 
   get isRunning(): boolean {
     return this.#resume !== null;
@@ -52,10 +61,15 @@ export class SyncRunner {
       const target = next.value;
       if (!target) end(null);
       else if (mayWait && target.syncAsync) {
-        const resume = (reason?: Error): void => advance(reason ?? trySync(target), false);
+        let isRepeated = false;
+        const resume = (reason?: Error): void => {
+          isRepeated = reason === undefined;
+          advance(reason ?? trySync(target), false);
+        };
         this.#resume = resume;
         target.syncAsync((error) => {
           if (this.#resume === resume) advance(error, true);
+          else if (isRepeated && error !== null) this.#failedLate(error);
         });
       } else advance(trySync(target), mayWait);
     };

@@ -19,7 +19,9 @@ export class RetainedCheckpoints {
   readonly #files: CheckpointFiles;
   readonly #isReceived: (part: string) => boolean;
   readonly #isSlow: () => boolean;
-  readonly #switches = new SyncRunner();
+  readonly #switches = new SyncRunner((error) => {
+    this.error ??= storageFailed(this.#files.label, error, 'unknown');
+  });
   #lastSequence = 0;
 
   /** `isReceived` identifies the partial files of a snapshot that is being received. */
