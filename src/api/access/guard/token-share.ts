@@ -7,6 +7,7 @@ import type { Platform } from '../../../platform/contract.ts';
 import { QuorliteError } from '../../../util/error.ts';
 import type { TokenLimits } from '../../../wire/access/grant.ts';
 import { RateLimiter } from '../rate-limiter.ts';
+import { PaidWrites } from './paid-writes.ts';
 import { Queue } from './queue.ts';
 import { Quotas, reserveAbove, type SharedNode } from './quotas.ts';
 import type { TokenContention } from './token-contention.ts';
@@ -23,6 +24,8 @@ export class TokenShare implements ReadClient {
   readonly reads: Queue;
   readonly writes: Queue;
   readonly quotas: Quotas;
+  /** Undefined unless a rate limits writes. */
+  readonly paid: PaidWrites | undefined;
   readonly reading: Set<{ readonly client?: ReadClient | undefined }> = new Set();
 
   readonly #clock: Platform['clock'];
@@ -36,6 +39,7 @@ export class TokenShare implements ReadClient {
     this.reads = new Queue(concurrency, reserve, bytes, platform, contention, this);
     this.writes = new Queue(concurrency, reserve, bytes, platform, contention, this);
     this.quotas = new Quotas(context, limits);
+    this.paid = writesPerSecond || callsPerSecond ? new PaidWrites() : undefined;
     this.#clock = platform.clock;
     this.#limit('reads', readsPerSecond);
     this.#limit('writes', writesPerSecond);

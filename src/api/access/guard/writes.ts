@@ -42,10 +42,12 @@ import {
 } from '../../../wire/transaction-steps.ts';
 import { MAX_LARGE_UPLOAD_WRITES, readUploadedWrite, UPLOAD_HEAD } from '../../../wire/upload.ts';
 import { readParams } from '../../../wire/value.ts';
+import { isOutOfOrder } from '../../../wire/write-order.ts';
 import type { ResultTable } from '../../json/response-budget.ts';
 import { maxParsedBytes } from '../pools.ts';
 import type { AuditLevel } from './audit.ts';
 import { type Guard, runQueued, thrownBy } from './guard.ts';
+import { PAID_ATTEMPTS } from './paid-writes.ts';
 import type { Queue } from './queue.ts';
 import type { Quotas } from './quotas.ts';
 import { checkWrite, rightFor } from './rights.ts';
@@ -97,10 +99,13 @@ export function guardedWrite(guard: Guard): NodeService['write'] {
     let bytes: Uint8Array = NOTHING;
     let updateQuotas: ((outcome: CommandOutcome) => void) | undefined;
     let releaseSession: (() => void) | undefined;
+    let paidAttempts = 0;
     function finish(error: QuorliteError | null, given: CommandOutcome | null): void {
       const outcome: CommandOutcome = given
         ? bounded(guard, given)
         : { ok: false, index: 0, error: error! };
+      if (!outcome.ok && request.session && isOutOfOrder(outcome.error))
+        share?.paid?.add(request.session, bytes, (paidAttempts || PAID_ATTEMPTS) - 1);
       releaseSession?.();
       updateQuotas?.(given ?? outcome);
       auditWrite(guard, bytes, database, outcome);
@@ -108,8 +113,9 @@ export function guardedWrite(guard: Guard): NodeService['write'] {
     }
     const refusal = thrownBy(() => {
       bytes = operationBytes(operation);
+      paidAttempts = share?.paid?.take(request.session, bytes) ?? 0;
       if (isStep(bytes[0]!)) bytes = admitStep(guard, bytes);
-      else admitWrite(guard, bytes);
+      else admitWrite(guard, bytes, paidAttempts > 0);
       // Sessions belong to the cluster.
       if (database || !isAboutSession(bytes)) guard.databases.check(database);
       if (share && bytes[0] === Op.upload) bytes = withinRate(bytes, share);
@@ -201,8 +207,8 @@ function holdSlot(service: NodeService, queue: Queue, database: DatabaseId): voi
 }
 
 /** Throws if the caller may not send the operation, or exceeds a rate limit. */
-function admitWrite(guard: Guard, operation: Uint8Array): void {
-  const { share } = guard;
+function admitWrite(guard: Guard, operation: Uint8Array, isPaid: boolean = false): void {
+  const share = isPaid ? undefined : guard.share;
   guard.needs(rightFor(operation) === 'edit' ? 'edit' : 'write');
   if (isAboutSession(operation)) share?.count('sessions');
   else if (operation[0]! < FIRST_MODULE_CODE) share?.count('writes');
