@@ -150,6 +150,8 @@ export class WriteCall extends Call {
   chain: WriteChain<WriteCall> | null = null;
   previous: WriteCall | null = null;
   next: WriteCall | null = null;
+  /** When its chain last stopped holding it. */
+  releasedAt: number | null = null;
   /** An attempt may have been applied. */
   inDoubt = false;
   /** Calls of `keepAlive`. A step that sees only one is not slow. */

@@ -48,6 +48,7 @@ import {
   restartAtProgress,
   slowLinkError,
 } from './transfer-timeouts.ts';
+import type { WriteChain } from './write-chain.ts';
 
 /** A node repeats its report of a long write several times within this interval. */
 const REPORT_MS = 500;
@@ -359,12 +360,13 @@ export class Dispatcher implements Dispatching {
         ? { type: 'failed', error: readError(input), decided: false }
         : call.answer(type, input, end, this.#recordIndex);
     if (progress.type === 'more') return;
+    const isHeld = progress.type === 'failed' && holdIfOutOfOrder(call, progress);
     this.#detach(call);
     if (call.bytes + bytes > LARGE_BYTES) connection.hasTransferred = true;
     if (progress.type === 'done' && progress.errors?.some((one) => lacksRight(one, call.isStep)))
       this.#tokens?.recheck(connection.issued!);
     if (progress.type === 'done') this.#settle(call);
-    else this.#failed(call, connection, progress);
+    else if (!isHeld) this.#failed(call, connection, progress);
     this.#router.settle(connection);
     this.#pump();
   }
@@ -410,9 +412,29 @@ export class Dispatcher implements Dispatching {
     call.connection = null;
     if (chain === null) return;
     chain.sent--;
-    if (chain.sent > 0 || chain.held.size === 0) return;
-    this.#requeue([...chain.held]);
-    chain.held.clear();
+    if (chain.sent === 0 && chain.held.size > 0) this.#release(chain);
+  }
+
+  /**
+   * Resends the held writes. If one times out in a node's queue, all later ones are out of order again. In a backlog the
+   * oldest is always about to time out, so after such a round, the writes without time for another one fail early.
+   */
+  #release(chain: WriteChain<WriteCall>): void {
+    const { held, stall } = chain;
+    const now = this.runtime.monotonicMs();
+    const calls = [...held];
+    held.clear();
+    const isStalled = stall !== null && calls.some((call) => call.id < stall.nextId);
+    const isLate = ({ deadline, restartMs }: Call): boolean => {
+      if (!isStalled) return false;
+      const since = restartMs > 0 ? Math.max(stall.since, this.#longWriteAt) : stall.since;
+      return !hasTimeToRetry(nodeTimeoutMs(deadline - now), now - since);
+    };
+    const again = calls.filter((call) => !isLate(call));
+    for (const call of again) call.releasedAt = now;
+    this.#requeue(again);
+    for (const call of calls.filter(isLate)) this.#fail(call, timedOut(call.outcome, undefined));
+    chain.stall = null;
   }
 
   #failed(call: Call, connection: ClientConnection, failed: FailedAttempt): void {
@@ -423,11 +445,6 @@ export class Dispatcher implements Dispatching {
     const attempt = { ...failed, error: connection.checkRefusal(failed.error) };
     if (isTokenTrouble(attempt.error)) this.#router.unauthenticated(connection);
     const verdict = judge(call, attempt);
-    if (isKeyed(call) && isOutOfOrder(attempt.error)) {
-      if (call.chain?.sent) call.chain.held.add(call);
-      else this.#requeue([call]);
-      return;
-    }
     call.lastError = attempt.error;
     if (call.bytes > LARGE_BYTES) this.#extend(call, connection);
     call.refusals++;
@@ -571,6 +588,8 @@ export class Dispatcher implements Dispatching {
 
   #fail(call: Call, error: QuorliteError): void {
     if (call.settled) return;
+    if (error.code === 'TIMEOUT' && isKeyed(call) && call.chain && call.releasedAt !== null)
+      call.chain.stall = { since: call.releasedAt, nextId: this.#nextId };
     this.#settle(call);
     call.fail(withSqliteDetails(error));
   }
@@ -620,6 +639,13 @@ export class Dispatcher implements Dispatching {
 
 function isKeyed(call: Call): call is WriteCall {
   return call instanceof WriteCall && call.keyed;
+}
+
+function holdIfOutOfOrder(call: Call, { error }: FailedAttempt): boolean {
+  if (!isKeyed(call) || call.chain === null || !isOutOfOrder(error)) return false;
+  call.inDoubt ||= error.outcome === 'unknown';
+  call.chain.held.add(call);
+  return true;
 }
 
 /** Call order, except that a write without a session may have to wait for those that have one. */

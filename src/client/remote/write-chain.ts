@@ -26,6 +26,8 @@ export class WriteChain<Write extends Linked<Write>> {
   sent = 0;
   /** After a write has arrived out of order, the later ones would too. They wait here until `sent` is 0. */
   readonly held: Set<Write> = new Set();
+  /** Set when a released write times out: its `releasedAt`, and the id of the client's next call. */
+  stall: { readonly since: number; readonly nextId: number } | null = null;
   #last: Write | null = null;
 
   add(call: Write): void {

@@ -3,6 +3,7 @@ import { expect, test, vi } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
 import { serveClients } from '../../../src/simulator/cluster/virtual-clients.ts';
 import { QuorliteError } from '../../../src/util/error.ts';
+import { outOfOrder } from '../../../src/wire/write-order.ts';
 import { codeOf, secured } from '../../support/access.ts';
 import { seeds } from '../../support/campaign.ts';
 import { type RunningCluster, runningCluster } from '../../support/running-cluster.ts';
@@ -101,6 +102,57 @@ test('a client above its rate limit still gets that rate', async () => {
   await Promise.all(writes);
   expect(await admin.queryValue('SELECT count(*) FROM t WHERE a < 0')).toBeGreaterThan(35);
 });
+
+test('a client within its rate limit does not exceed it by restoring the order', async () => {
+  const { admin, holder, pass } = await secured('resent');
+  const db = await holder('steady', { rights: ['write'], limits: { writesPerSecond: 10 } });
+  const lock = await admin.begin({ mode: 'immediate' });
+  await lock.execute('DELETE FROM t');
+  const writes = [codeOf(db.execute(INSERT, [-1], { timeoutMs: 500 }))];
+  for (const value of VALUES) {
+    writes.push(codeOf(db.execute(INSERT, [value])));
+    await pass(120);
+  }
+  await lock.commit();
+  await Promise.all(writes);
+  expect(await admin.queryColumn(STORED)).toEqual(VALUES);
+});
+
+test('a rate limit bounds the attempts of a write that stays out of order', async () => {
+  const { cluster, holder } = await secured('bounded');
+  const db = await holder('slow', { rights: ['write'], limits: { writesPerSecond: 2 } }, 1);
+  await db.execute('DELETE FROM t');
+  const write = vi.spyOn(cluster.opened(1).service, 'write').mockImplementation((_, done) => {
+    done({ ok: false, index: 0, error: outOfOrder() });
+    return () => {};
+  });
+  expect(await codeOf(db.execute(INSERT, [1]))).toBe('RATE_LIMITED');
+  expect(write).toHaveBeenCalledTimes(4);
+});
+
+test.each([300, 1000])(
+  'a backlog that times out recovers between locks of %i ms',
+  async (lockMs) => {
+    const { cluster, db, pass } = await start('backlog');
+    const other = cluster.embedded(1);
+    cluster.world.network.setAllPaths({ latencyMs: [20, 20] });
+    const writes: Promise<string>[] = [];
+    for (let ms = 3000; writes.length < 120; ms = lockMs) {
+      const lock = await other.begin({ mode: 'immediate' });
+      await lock.execute('DELETE FROM t WHERE 0');
+      for (let left = ms; left > 0; left -= 100) {
+        writes.push(codeOf(db.execute(INSERT, [writes.length], { timeoutMs: 2000 })));
+        await pass(100);
+      }
+      await lock.commit();
+    }
+    const codes = await Promise.all(writes);
+    expect(new Set(codes.slice(70))).toEqual(new Set(['OK']));
+    expect(await db.queryColumn(STORED)).toEqual(
+      [...codes.keys()].filter((i) => codes[i] === 'OK'),
+    );
+  },
+);
 
 test.each(seeds(1))(
   'restarts, lost connections and elections keep the order, seed %s',
