@@ -44,6 +44,8 @@ export class FaultyS3 {
   readonly seen: Seen[] = [];
   url = '';
   fault: (request: Seen) => Fault | Answer | undefined = () => undefined;
+  /** Responses wait for this. */
+  held: Promise<void> | undefined;
   conditions: 'honoured' | 'ignored' | 'refused' = 'honoured';
   /** Whether listings show a key. */
   lists: (key: string) => boolean = () => true;
@@ -98,6 +100,7 @@ export class FaultyS3 {
     if (fault === 'hang') return;
     if (fault === 'cut') throw new Error(fault);
     const sent = await buffer(request);
+    await this.held;
     if (seen.method === 'PUT') this.mostUploads = Math.max(this.mostUploads, ++this.#uploads);
     if (fault === 'slow') await sleep(50);
     if (seen.method === 'PUT') this.#uploads--;

@@ -104,15 +104,19 @@ test('a full backup requested during an outage captures the state when the store
       await db.execute('INSERT INTO t (a, luck) VALUES (2, ?)', [new Uint8Array(100_000)]);
     return (await db.snapshot()).index;
   };
+  // The node retries for only 3 s after the first error, so that error waits for the writes.
+  let respond = (): void => {};
+  s3.held = new Promise((resolve) => (respond = resolve));
   let asked = false;
   s3.fault = () => {
     asked = true;
     return '500';
   };
-  const copy = db.backups.create(PATIENT);
+  const copy = db.backups.create({ timeoutMs: 80_000 });
   await eventually(() => asked);
   const index = await overflow();
   s3.failNext();
+  respond();
   await copy;
   const [, ...later] = (await listChains(store)).flatMap(({ bases }) => bases);
   expect(later.map((base) => base.index)).toEqual([index]);

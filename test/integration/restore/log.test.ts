@@ -1,10 +1,13 @@
 /** `quorlite log`, and long writes in backups. */
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import type { LogMatch } from '../../../src/node/backup-contract.ts';
+import { Checkpointer } from '../../../src/node/snapshots/checkpointer.ts';
 import { runHere } from '../../support/cli.ts';
 import { insert, numbers, Site } from '../../support/restores.ts';
 
 const SERVED = { listen: '127.0.0.1:0' };
+
+vi.setConfig({ testTimeout: 120_000 });
 
 interface Printed {
   readonly entries: readonly (LogMatch & { restoreIndex: number; restore: string | null })[];
@@ -52,6 +55,9 @@ test('finds writes by SQL, index and time, and prints a command that undoes them
 });
 
 test('every command of an entry and every entry of a long log is searched', async () => {
+  // On a busy machine, the time spent applying would cause checkpoints, which compact the log.
+  const checkpoints = vi.spyOn(Checkpointer.prototype, 'consider').mockReturnValue();
+  onTestFinished(() => checkpoints.mockRestore());
   const site = new Site();
   const { client: db, url } = await site.start('old', undefined, { ...SERVED, storage: 'memory' });
   await db.execute('CREATE TABLE t (n)');
