@@ -260,13 +260,11 @@ export class NodeRestores {
     if (this.#running.has('verifying')) {
       throw new QuorliteError('CONFLICT', 'this node is already verifying a backup');
     }
-    const report = await this.#work('verifying', request, timeoutMs, async (options) =>
-      verifyBackup(
-        { ...options, current: (await this.#deps.leaderStatus())?.name },
-        request,
-        this.#cluster,
-      ),
-    );
+    const report = await this.#work('verifying', request, timeoutMs, async (options) => {
+      const status = await this.#deps.leaderStatus();
+      const uploaded = { current: status?.name, currentIndex: status?.index };
+      return verifyBackup({ ...options, ...uploaded }, request, this.#cluster);
+    });
     await this.#refreshVerifiedAt();
     return report;
   }

@@ -40,6 +40,8 @@ export interface ReplayOptions
   readonly codec: Codec;
   /** The chain that the requesting cluster is writing. */
   readonly current?: string | null | undefined;
+  /** The index that `current` had reached before the replay. The store cannot show that its last pieces are gone. */
+  readonly currentIndex?: LogIndex | undefined;
   /** Holds the replay's files, whose names start with `prefix`. Existing ones are removed first. */
   readonly folder: FileFolder;
   readonly prefix: string;
@@ -265,8 +267,9 @@ class Replay {
   }
 
   async #applyLog(machine: StateMachine, base: Base): Promise<void> {
-    const { store, codec, progress } = this.#options;
-    const { end } = this.#chain;
+    const { store, codec, progress, current, currentIndex = 0 } = this.#options;
+    const { name, end } = this.#chain;
+    const last = Math.max(end.index, name === current ? currentIndex : 0);
     let good: Bound = base;
     if (base.index === this.#bound.index) return;
     try {
@@ -283,8 +286,7 @@ class Replay {
         // A live cluster may write faster than the replay reads.
         if (good.index > end.index && this.#bound.index === Infinity) return;
       }
-      if (good.index < end.index)
-        throw damaged(`${base.chain}/log`, `ends before index ${end.index}`);
+      if (good.index < last) throw damaged(`${base.chain}/log`, `ends before index ${last}`);
     } catch (error) {
       const lacksEngine = error instanceof QuorliteError && error.code === 'ENGINE_MISMATCH';
       if (!lacksEngine && !isDamage(error)) throw error;

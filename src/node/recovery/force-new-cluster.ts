@@ -12,6 +12,7 @@ import { isHidden } from '../../state-machine/catalog/availability.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import { replaceMissingEngine } from '../../state-machine/database/engines.ts';
 import type { LogStore, SalvagedLog } from '../../storage/contract.ts';
+import { SPOOL_FILE } from '../../storage/limits.ts';
 import { must } from '../../util/assert.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { MAIN_ID } from '../../wire/databases.ts';
@@ -30,6 +31,7 @@ export interface ClusterRecoveryOptions extends RecoverOptions {
   readonly before: LogIndex | null;
   /** Without it, damaged storage is rejected. */
   readonly damaged?: DamagedFiles | undefined;
+  readonly hasContinuousBackup?: boolean | undefined;
 }
 
 /** File operations on damaged storage. */
@@ -116,7 +118,11 @@ export async function openClusterRecovery(
       lostBoot,
       damage,
       lost,
-      warnings: [...clockWarnings(stateMachine, options.platform), ...moveWarnings(stateMachine)],
+      warnings: [
+        ...clockWarnings(stateMachine, options.platform),
+        ...moveWarnings(stateMachine),
+        ...backupWarnings(options, stateMachine.applied.index),
+      ],
     };
     return { report, restart: () => restart(options, remains), close };
   } catch (error) {
@@ -200,6 +206,20 @@ function moveWarnings({ databases }: StateMachine): string[] {
       ({ name, outgoing }) =>
         `the database "${name}" was being moved to ${outgoing!.url}, and may have arrived there`,
     ),
+  ];
+}
+
+/** The new cluster uploads none of the old log. Only the store, which may be unreachable, knows where its backup ends. */
+function backupWarnings(options: ClusterRecoveryOptions, keptIndex: LogIndex): string[] {
+  const names = options.storage.folder?.list() ?? [];
+  const starts = names.flatMap((name) => SPOOL_FILE.exec(name)?.[1] ?? []).map(Number);
+  if (starts.length === 0 && !options.hasContinuousBackup) return [];
+  const waiting =
+    starts.length > 0
+      ? `the log from index ${Math.min(...starts)} to index ${keptIndex} was waiting for upload to the backup store`
+      : `the backup store may not have the log up to index ${keptIndex}`;
+  return [
+    `${waiting}. The new cluster keeps the data but discards that log, so the points that were not uploaded cannot be restored: quorlite backup list shows where the old backup ends`,
   ];
 }
 

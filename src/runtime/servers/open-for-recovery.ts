@@ -45,6 +45,7 @@ export async function openFolderForRecovery(
       node: resolved.id,
       url: resolved.advertise,
       before,
+      hasContinuousBackup: resolved.backup?.continuous,
       platform,
       storage,
       damaged: disk && {

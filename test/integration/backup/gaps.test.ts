@@ -16,6 +16,7 @@ import { openServerStore } from '../../../src/runtime/servers/backup-store.ts';
 import { CREATE, INSERT, nodeWith, replayed, scratch } from '../../support/backups.ts';
 import { runHere } from '../../support/cli.ts';
 import { eventually } from '../../support/process-cluster.ts';
+import { insert, Site } from '../../support/restores.ts';
 
 const QUIET = { listen: '127.0.0.1:0', log: 'silent' } as const;
 
@@ -75,6 +76,38 @@ test('damage that the command line finds starts a full backup, and fails the sta
   rmSync(join(to, record));
   await db.backups.flush();
   expect(await runHere(['backup', 'status', url])).toMatchObject({ code: 0 });
+});
+
+test('a node that verifies its backup finds that the newest log object is missing', async () => {
+  const site = new Site();
+  const { client: db } = await site.begin();
+  await insert(db, 1);
+  const before = await insert(db, 2);
+  const index = await insert(db, 3);
+  rmSync(join(site.backups, site.keys('log').at(-1)!));
+  await db.backups.verify({ index: before });
+  await expect(db.backups.verify()).rejects.toMatchObject({ code: 'CORRUPT' });
+  await db.backups.flush();
+  expect((await db.backups.verify()).index).toBeGreaterThanOrEqual(index);
+  const problem = expect.stringContaining('ends before index');
+  expect((await db.status()).backup!.gaps).toMatchObject([{ problem }]);
+});
+
+test.for(['spool', 'log'])('cluster recover warns of what waits in the %s', async (place) => {
+  const site = new Site();
+  const node = await site.begin({}, QUIET);
+  await insert(node.client, 1);
+  const { index: uploaded } = await node.client.backups.flush();
+  renameSync(site.backups, site.path('away'));
+  writeFileSync(site.backups, '');
+  await node.client.execute('DELETE FROM t');
+  if (place === 'spool') await runHere(['compact', '--skip-backup', node.url]);
+  await node.shutdown();
+  const flags = place === 'spool' ? [] : ['--backup', `to=${site.backups}`];
+  const command = ['cluster', 'recover', '--data-dir', site.path('old'), '--yes', '--json'];
+  const { warnings, keptIndex } = JSON.parse((await runHere([...command, ...flags])).stdout);
+  const from = place === 'spool' ? `from index ${uploaded}` : 'up';
+  expect(warnings).toEqual([expect.stringContaining(`${from} to index ${keptIndex}`)]);
 });
 
 /** Backs up the values 1 and 2 to a volume. Unmounting it leaves an empty, writable directory. */
