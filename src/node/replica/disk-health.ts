@@ -33,6 +33,7 @@ interface DiskNode {
     readonly applyWaiters: { readonly applied: number };
     fail(error: Error): void;
   };
+  readonly disk: { readonly isPaused: boolean };
   readonly peers: Pick<PeerDirectory, 'connected'>;
   readonly peering: object | null;
   readonly watchers: { changed(): void };
@@ -83,7 +84,7 @@ export class DiskHealth {
   }
 
   tick(): void {
-    const { options, replica, peering } = this.#node;
+    const { options, replica, peering, disk } = this.#node;
     const { log } = options.storage;
     const { raft } = replica;
     // A local database has no other node for its clients, so its disk may sleep.
@@ -92,7 +93,8 @@ export class DiskHealth {
     const waitMs = log.stalledMs();
     const usualMs = Math.min(log.slowSyncMs ?? 0, MAX_SYNC_MS);
     const isUnusual = waitMs > WORSE_FACTOR * usualMs;
-    this.isStuck = isUnusual && waitMs > STUCK_MS && raft.role !== 'leader';
+    const isOverdue = isUnusual && waitMs > STUCK_MS;
+    this.isStuck = (isOverdue || disk.isPaused) && raft.role !== 'leader';
     this.#setHung(isUnusual && waitMs > HUNG_MS);
     const ownMs = Math.max(usualMs, waitMs > SLOW_DISK_MS ? waitMs : 0);
     this.#advertise(ownMs);

@@ -215,6 +215,17 @@ describe('a full disk', () => {
     expect(cluster.leader()!.id).toBe(leader);
   });
 
+  it('finishes the pending write of a follower that pauses', () => {
+    const { cluster, setFree, leader } = withDisks(6);
+    const [follower] = others(cluster, leader) as [number];
+    cluster.execute(follower, INSERT);
+    // It pauses at the next entry, which is that of its own write.
+    setFree([follower], 1);
+    expect(run(cluster, follower, INSERT)).toMatchObject({ ok: true });
+    expect(cluster.member(follower).service.readiness().ok).toBe(false);
+    expect(cluster.rows(leader, 'SELECT count(*) FROM t')).toEqual([[2]]);
+  });
+
   it('lets reads continue when dirty pages cannot be evicted', () => {
     const cluster = founded(7, { size: 1, limits: { pageCacheBytes: 16 * 4096 } });
     fill(cluster, 1);
