@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { addressOfUrl, isLoopback } from '../config/address.ts';
+import { KEY_HELP } from '../config/key-help.ts';
 import { KEY_SYNTAX } from '../config/key-syntax.ts';
 import type { ConfigKey } from '../config/keys.ts';
 import { flagLayer, isTable } from '../config/layers.ts';
@@ -27,7 +28,7 @@ const initCommand: Command = {
   argumentSyntax: `[FILE]`,
   flags: {
     id: { type: 'integer', help: 'ID of this node', defaultText: '1' },
-    nodes: { type: 'text', placeholder: KEY_SYNTAX.nodes.shape, help: KEY_SYNTAX.nodes.help },
+    nodes: { type: 'text', placeholder: KEY_SYNTAX.nodes.shape, help: KEY_HELP.nodes },
     tls: AUTO_TLS_FLAG,
     stdout: { type: 'boolean', help: 'Print the configuration instead of writing a file' },
     force: { type: 'boolean', help: 'Overwrite an existing file, including its secrets' },

@@ -1,6 +1,7 @@
 /** Node configuration flags, and loading a configuration from flags, environment and file. */
 
 import type { Origins } from '../config/config-error.ts';
+import { KEY_HELP } from '../config/key-help.ts';
 import { flagName, KEY_SYNTAX } from '../config/key-syntax.ts';
 import { CONFIG_KEY_NAMES, type ConfigKey } from '../config/keys.ts';
 import { environmentLayer, flagLayer, mergeLayers, tomlLayer } from '../config/layers.ts';
@@ -89,8 +90,8 @@ export function wantsAutoTls(flags: Flags): boolean {
 
 function nodeFlag(key: ConfigKey): FlagSpec {
   const spec = KEY_SYNTAX[key];
-  if (spec.shape === 'true|false') return { type: 'boolean', help: spec.help };
-  return { type: 'text', placeholder: spec.shape, help: spec.help, alias: spec.flagAlias };
+  if (spec.shape === 'true|false') return { type: 'boolean', help: KEY_HELP[key] };
+  return { type: 'text', placeholder: spec.shape, help: KEY_HELP[key], alias: spec.flagAlias };
 }
 
 function readConfigFile(file: string): string {

@@ -1,5 +1,5 @@
 /**
- * The text syntax and help text of each configuration key, for flags, environment variables and
+ * The text syntax of each configuration key, for flags, environment variables and
  * TOML. Embedded nodes pass values directly and do not bundle this file.
  */
 import type { ConfigKey } from './keys.ts';
@@ -17,7 +17,6 @@ interface Syntax {
 }
 
 export interface KeySyntax extends Syntax {
-  readonly help: string;
   /** An alternative flag name, without dashes. Help and documentation prefer it. */
   readonly flagAlias?: string;
 }
@@ -38,139 +37,68 @@ export const KEY_SYNTAX: { readonly [K in ConfigKey]: KeySyntax } = {
   id: {
     shape: 'N|hostname',
     read: (text) => (text === 'hostname' ? text : COUNT.read(text)),
-    help: "ID of this node in nodes, or 'hostname' for the number that ends the host name plus 1",
   },
   nodes: {
     shape: '1=URL,2=URL,…',
     read: readNodes,
-    help: 'ID and URL of every configured member',
   },
   listen: {
     shape: 'HOST:PORT|false',
     read: (text) => (text === 'false' ? false : text),
-    help: 'Address to listen on; false opens no port',
   },
-  listenRaft: {
-    ...verbatim('HOST:PORT'),
-    help: 'Separate address for connections from other nodes',
-  },
-  advertise: { ...verbatim('URL'), help: 'URL at which other nodes and clients reach this node' },
-  dataDir: {
-    ...verbatim('DIR'),
-    help: 'Data directory, which holds the Raft log and the checkpoints',
-  },
-  storage: {
-    ...verbatim('file|memory'),
-    help: 'Where data is stored; memory loses all data on exit and is for tests and demos',
-  },
-  sync: {
-    ...verbatim('durable|interval:200ms|os'),
-    help: 'When the log is synced to disk: before a write is acknowledged, periodically, or by the OS',
-  },
-  engine: {
-    ...verbatim('sqlite|sqljs|FILE.wasm'),
-    help: 'SQL engine of a new cluster; must be the same on all nodes',
-  },
-  extraEngines: {
-    ...list('ENGINE,…', (text) => text),
-    help: 'Other SQL engines that the node can run, for an engine switch or for older data',
-  },
-  secretRaft: { ...SECRET, help: 'Shared secret with which nodes authenticate each other' },
-  secretApi: { ...SECRET, help: 'API secret, which grants full admin access' },
-  secretApiAlternate: { ...SECRET, help: 'Second API secret, accepted while secretApi is rotated' },
-  encryptionKey: {
-    ...verbatim('HEX|file:PATH|env:NAME|none'),
-    help: 'Key that encrypts the data directory, from quorlite keygen; each node can have its own',
-  },
-  previousEncryptionKeys: {
-    ...list('KEY,…', (text) => text),
-    help: 'Keys that only decrypt older data, while the key is rotated or encryption is turned off',
-  },
+  listenRaft: verbatim('HOST:PORT'),
+  advertise: verbatim('URL'),
+  dataDir: verbatim('DIR'),
+  storage: verbatim('file|memory'),
+  sync: verbatim('durable|interval:200ms|os'),
+  engine: verbatim('sqlite|sqljs|FILE.wasm'),
+  extraEngines: list('ENGINE,…', (text) => text),
+  secretRaft: SECRET,
+  secretApi: SECRET,
+  secretApiAlternate: SECRET,
+  encryptionKey: verbatim('HEX|file:PATH|env:NAME|none'),
+  previousEncryptionKeys: list('KEY,…', (text) => text),
   tls: {
     shape: 'auto|sha256:…|NAME=VALUE,…',
     read: readTls,
-    help: "TLS: auto for certificates from the cluster's own CA, or options such as cert, key, ca, peers",
   },
   jwt: {
     shape: 'jwksUrl=URL,issuer=…,audience=…',
     read: readBackup,
-    help: 'Accept JWTs from this identity provider',
   },
-  audit: { ...verbatim('off|admin|writes|all'), help: 'Which requests to record in the audit log' },
-  auditValues: { ...BOOLEAN, help: 'Include SQL parameters and literals in the audit log' },
-  role: {
-    ...verbatim('voter|learner'),
-    help: 'Role of this member; a learner replicates the log but does not vote',
-  },
-  observe: {
-    ...URLS,
-    help: 'Run as an observer (read replica) of the cluster at these URLs',
-  },
-  token: { ...SECRET, help: 'Token with which an observer authenticates to the cluster' },
-  wakeMs: {
-    ...MS,
-    help: 'Minimum interval between wake-ups of a hibernating Durable Object learner; 0 disables hibernation',
-  },
-  cpuMs: {
-    ...MS,
-    help: 'CPU limit of a Durable Object, the same as limits.cpu_ms in its Wrangler configuration; 0 for none',
-  },
-  origins: { ...URLS, help: 'Browser origins that may call the API (CORS)' },
-  console: { ...BOOLEAN, help: 'Serve the web console at /' },
-  expectExisting: { ...BOOLEAN, help: 'Never bootstrap; wait for an existing cluster' },
-  autoHeal: {
-    ...BOOLEAN,
-    help: 'On corruption, move the data aside and rejoin, if the other nodes form a majority',
-  },
+  audit: verbatim('off|admin|writes|all'),
+  auditValues: BOOLEAN,
+  role: verbatim('voter|learner'),
+  observe: URLS,
+  token: SECRET,
+  wakeMs: MS,
+  cpuMs: MS,
+  origins: URLS,
+  console: BOOLEAN,
+  expectExisting: BOOLEAN,
+  autoHeal: BOOLEAN,
   foundWith: {
     ...list('1,2', COUNT.read),
     flagAlias: 'bootstrap-with',
-    help: 'Bootstrap with only these nodes instead of waiting for all. Risks split brain',
   },
-  featureLevel: {
-    ...COUNT,
-    help: 'Highest feature level the cluster may enable; a lower level keeps a downgrade possible',
-  },
-  leaderPriority: {
-    ...COUNT,
-    help: 'Leadership moves to the healthy voter with the highest priority, from 0 to 100',
-  },
-  readLeases: {
-    ...BOOLEAN,
-    help: 'Hold a read lease while reading, if the cluster setting readLeaseMs is above 0',
-  },
-  heartbeatMs: { ...MS, help: "Interval between the leader's heartbeats" },
-  electionMs: {
-    ...MS,
-    help: 'Election timeout, randomized between this value and twice this value. It grows on slow links',
-  },
-  checkpoint: {
-    ...record('bytes=8MiB,ms=60000', (name) => (name === 'bytes' || name === 'ms' ? name : null)),
-    help: 'Log growth and elapsed time that trigger a checkpoint',
-  },
+  featureLevel: COUNT,
+  leaderPriority: COUNT,
+  readLeases: BOOLEAN,
+  heartbeatMs: MS,
+  electionMs: MS,
+  checkpoint: record('bytes=8MiB,ms=60000', (name) =>
+    name === 'bytes' || name === 'ms' ? name : null,
+  ),
   backup: {
     shape: 'DIR|s3://…,NAME=VALUE,…',
     read: readBackup,
-    help: 'Backup destination, followed by options such as publicKey, cron and keep',
   },
-  limits: {
-    ...record('NAME=N,…', limitKind),
-    help: 'Node limits for queues, request sizes, connections, timeouts and memory',
-  },
-  log: {
-    ...verbatim('LEVEL,FORMAT'),
-    help: 'Log level (debug, info, warn, error, silent) and format (json, pretty)',
-  },
-  tracing: {
-    ...verbatim('FILE'),
-    help: 'Module that sets up OpenTelemetry and has an export named tracing',
-  },
-  logFormat: {
-    ...verbatim('json|pretty'),
-    help: 'Log format; by default pretty on a terminal and json elsewhere',
-  },
-  logStatements: { ...BOOLEAN, help: 'Log every SQL statement' },
-  slowQueryMs: { ...MS, help: 'Threshold of the slow query log' },
+  limits: record('NAME=N,…', limitKind),
+  log: verbatim('LEVEL,FORMAT'),
+  tracing: verbatim('FILE'),
+  logFormat: verbatim('json|pretty'),
+  logStatements: BOOLEAN,
+  slowQueryMs: MS,
 };
 
 /** `dataDir` → `data-dir`. */

@@ -1,4 +1,4 @@
-/** Validation of each configuration key's value. `KEY_SYNTAX` has their syntax and help texts. */
+/** Validation of each configuration key's value. `KEY_SYNTAX` has their syntax, and `KEY_HELP` their help texts. */
 import { FEATURE_LEVELS } from '../wire/feature-level.ts';
 import { checkEncryptionKey, checkPreviousKeys } from './encryption.ts';
 import { NODE_LIMITS } from './limits.ts';

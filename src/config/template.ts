@@ -1,4 +1,5 @@
 /** The commented TOML file that `quorlite config init` writes. */
+import { KEY_HELP } from './key-help.ts';
 import { environmentName, flagName, KEY_SYNTAX } from './key-syntax.ts';
 import { CONFIG_KEY_NAMES, type ConfigKey } from './keys.ts';
 import { type LimitName, NODE_LIMITS } from './limits.ts';
@@ -63,18 +64,18 @@ export function configTemplate(values: TemplateValues): string {
   for (const key of CONFIG_KEY_NAMES) {
     if (key === 'nodes' || key === 'checkpoint' || key === 'limits') continue;
     const flag = KEY_SYNTAX[key].flagAlias ?? flagName(key);
-    lines.push('', `# ${KEY_SYNTAX[key].help}.`);
+    lines.push('', `# ${KEY_HELP[key]}.`);
     lines.push(`# Flag --${flag}, environment variable ${environmentName(key)}.`);
     if (key === 'secretRaft' || key === 'secretApi') {
       lines.push('# Also accepts "file:PATH" or "env:NAME". Must be the same on all nodes.');
     }
     lines.push(keyLine(key, values));
   }
-  lines.push('', `# ${KEY_SYNTAX.nodes.help}.`, '[nodes]');
+  lines.push('', `# ${KEY_HELP.nodes}.`, '[nodes]');
   for (const [id, url] of Object.entries(values.nodes)) lines.push(`${id} = "${url}"`);
-  lines.push('', `# ${KEY_SYNTAX.checkpoint.help}.`, '[checkpoint]');
+  lines.push('', `# ${KEY_HELP.checkpoint}.`, '[checkpoint]');
   lines.push('# bytes = "8MiB"', '# ms = "60s"');
-  lines.push('', `# ${KEY_SYNTAX.limits.help}.`, '[limits]');
+  lines.push('', `# ${KEY_HELP.limits}.`, '[limits]');
   for (const name of Object.keys(NODE_LIMITS) as LimitName[]) {
     const spec = NODE_LIMITS[name];
     lines.push(`# ${name} = ${spec.default}  # ${spec.unit}: ${LIMIT_HELP[name]}`);

@@ -169,7 +169,10 @@ describe.skipIf(MISSING_WORKERD !== '')(`workerd ${MISSING_WORKERD}`, () => {
   test('the bundle is ASCII, and under a megabyte with the engine', {
     timeout: 60 * SECONDS,
   }, async () => {
-    const { folder } = await workerd();
+    // Users do not deploy the strict profile.
+    const deployed = await WorkerdProcess.create({ strict: false });
+    made.push(deployed);
+    const { folder } = deployed;
     const sizes = BUNDLE_FILES.map((name) => gzipSync(readFileSync(join(folder, name))).length);
     expect(sizes.reduce((sum, bytes) => sum + bytes, 0)).toBeLessThan(BUNDLE_BYTES_MAX);
     // One other character makes V8 decode the whole script, and store it with two bytes per character.

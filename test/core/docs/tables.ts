@@ -5,6 +5,7 @@ import { COMMON_FLAGS, type FlagSpecs } from '../../../src/cli/command.ts';
 import { CONNECTION_FLAGS } from '../../../src/cli/connection.ts';
 import { flagDescription, flagTitle } from '../../../src/cli/help.ts';
 import { DOT_COMMANDS } from '../../../src/cli/shell/dot-commands.ts';
+import { KEY_HELP } from '../../../src/config/key-help.ts';
 import { environmentName, flagName, KEY_SYNTAX } from '../../../src/config/key-syntax.ts';
 import { CONFIG_KEY_NAMES, type ConfigKey } from '../../../src/config/keys.ts';
 import { type LimitName, NODE_LIMITS } from '../../../src/config/limits.ts';
@@ -35,9 +36,9 @@ export const TABLES: { readonly [name: string]: () => readonly Row[] } = {
   configuration: () => [
     ['Key', 'Flag', 'Environment variable', 'Value', 'Default', 'Description'],
     ...CONFIG_KEY_NAMES.map((key) => {
-      const { shape, help, flagAlias = flagName(key) } = KEY_SYNTAX[key];
+      const { shape, flagAlias = flagName(key) } = KEY_SYNTAX[key];
       const names = [key, `--${flagAlias}`, environmentName(key), shape].map(code);
-      return [...names, defaultOf(key), withCode(help)];
+      return [...names, defaultOf(key), withCode(KEY_HELP[key])];
     }),
   ],
   commonFlags: () => flagRows(COMMON_FLAGS),
