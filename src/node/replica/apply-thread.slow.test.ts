@@ -77,7 +77,7 @@ async function apply(
   const outcomes: CommandOutcome[] = [];
   let ended = false;
   threaded.apply(
-    entryOf({ index: threaded.applied.index + 1 }, operations),
+    entryOf({ index: threaded.applied.index + 1, elapsed: threaded.elapsed + 1 }, operations),
     (ordinal, outcome) => {
       outcomes[ordinal] = outcome;
     },

@@ -260,8 +260,10 @@ describe('a newer build of the same engine', () => {
       engine: engineOf(earlier),
       engines: [engineOf(sqlite), engineOf(earlier)],
     });
-    const plain = encodeHello({ ...hello, engines: undefined });
-    expect(encodeHello(hello).subarray(0, plain.length)).toEqual(plain);
+    // The sync time comes after the engines.
+    const earlierFields = { ...hello, diskMs: undefined };
+    const plain = encodeHello({ ...earlierFields, engines: undefined });
+    expect(encodeHello(earlierFields).subarray(0, plain.length)).toEqual(plain);
   });
 });
 

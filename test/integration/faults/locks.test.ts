@@ -96,16 +96,20 @@ test('clock jumps of an hour in either direction neither shorten nor extend a le
   await client.settings.set({ topicMs: 600_000 });
   await client.notify('kept', 1);
   const lock = await client.lock('long', { ttlMs: 600_000 });
-  for (const jumped of [/jumped 1/, /jumped -1/]) {
+  async function hoursAhead() {
+    await client.txn([{ sql: 'INSERT INTO t VALUES (unixepoch())' }], { lock });
+    const at = await client.queryValue('SELECT at FROM t ORDER BY rowid DESC LIMIT 1');
+    return Math.round((Number(at) - Date.now() / 1000) / 3600);
+  }
+  for (const hours of [1, -1]) {
     await client.lock('short', { ttlMs: 500, maxHoldMs: 1, waitMs: 60_000 });
     for (const node of cluster.nodes) node.signal('SIGUSR2');
-    await Promise.all(cluster.nodes.map((node) => node.says(jumped)));
-    await client.txn([{ sql: 'INSERT INTO t VALUES (unixepoch())' }], { lock });
+    await Promise.all(cluster.nodes.map((node) => node.says(new RegExp(`jumped ${hours}`))));
+    // The leader learns of the other clocks from their next heartbeat.
+    await expect.poll(hoursAhead).toBe(hours);
   }
   await client.lock('short', { waitMs: 60_000 });
   expect(await client.topics()).toMatchObject([{ events: 1 }]);
-  const { at } = await client.queryOne<{ at: number }>('SELECT min(at) AS at FROM t');
-  expect(at - Date.now() / 1000, 'SQL saw the jump').toBeGreaterThan(3000);
 });
 
 /** Alternately increments and reads a counter. */

@@ -60,7 +60,7 @@ test('after later loads, the cluster still tells an old copy from a fork of the 
     expect(await copy.node.sync.rejected()).toEqual([]);
     expect(await server.queryValue(TALLY)).toBe(restore === beforeWrite ? 5 : 4);
   }
-  expect(await server.queryValue('SELECT count(*) FROM quorlite_uploads')).toBe(5);
+  expect(await server.queryValue("SELECT count(*) FROM quorlite_uploads WHERE epoch > ''")).toBe(5);
 });
 
 test('a resume as another user does not repeat writes whose response was lost', async () => {

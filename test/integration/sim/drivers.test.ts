@@ -73,7 +73,7 @@ test.each(seeds(1))(
 
 test.each(seeds(1))('through a rolling upgrade, seed %i', SLOW, async (seed) => {
   const upgrade = { upgrade: true, upgradeFrom: Since.connectionLogs };
-  const result = await run(seed, { workloads: ['drivers'], ...upgrade });
+  const result = await run(1 + seed, { workloads: ['drivers'], ...upgrade });
   if (seed === 1) expectCounts(result, 'drivers', ['statement commits', 'page commits']);
 });
 

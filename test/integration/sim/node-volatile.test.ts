@@ -3,6 +3,7 @@
  * becomes available again.
  */
 import { afterAll, describe, expect, test, vi } from 'vitest';
+import type { NodeInside } from '../../../src/node/inside.ts';
 import { GET, ofKind } from '../../../src/wire/modules/cache.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
 import { administer, founded, others, restartAll } from '../../support/cluster-setup.ts';
@@ -57,7 +58,11 @@ describe('volatile caches', () => {
     change(cluster, 2, { key: 'a', set: 0 });
     cluster.world.run(3000);
     const touched = vi.fn(() => null);
-    for (const { process } of cluster.members) process.disk.plan = touched;
+    for (const { process, service } of cluster.members) {
+      process.disk.plan = touched;
+      // An idle node checks its disk, with or without caches.
+      (service.inside as NodeInside).options.storage.log.probe = () => {};
+    }
     for (let i = 1; i <= 300; i++) {
       change(cluster, 1 + (i % 3), { key: 'a', set: i, ttlMs: 1000 });
       expect(valuesAt(cluster, 1 + ((i + 1) % 3), ['a', 'b'])).toEqual([i, null]);

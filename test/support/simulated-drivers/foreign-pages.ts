@@ -13,6 +13,7 @@ import {
 import { Actor, actors } from '../../../src/simulator/workloads/kit/actor.ts';
 import { columnOf, eventually } from '../../../src/simulator/workloads/kit/attempt.ts';
 import { demandEqual, Ledger } from '../../../src/simulator/workloads/kit/oracles.ts';
+import { MARKS_TABLE } from '../../../src/wire/index-marks.ts';
 import * as Since from '../../../src/wire/since.ts';
 import { BAD_HEADERS, commitOfHeader } from '../page-commits.ts';
 import { Application } from './application.ts';
@@ -62,11 +63,13 @@ function create(context: WorkloadContext): WorkloadRun {
       const actor = new Actor(context, 'setup', db);
       const app = await eventually(context, 'a connection', () => Application.open(context, actor));
       app.define('sign', true, () => 7);
-      for (let isDone = false; !isDone; ) {
-        const call = app.all(
-          'CREATE INDEX IF NOT EXISTS foreign_index ON foreign_rows (v) WHERE sign(v) = 1',
-        );
-        isDone = (await actor.attempt('indexes', call, DRIVER_ERRORS)).ending === 'ok';
+      for (const sql of [
+        'CREATE INDEX IF NOT EXISTS foreign_index ON foreign_rows (v) WHERE sign(v) = 1',
+        // Drivers of release 0.5 leave no mark.
+        `DROP TABLE IF EXISTS ${MARKS_TABLE}`,
+      ]) {
+        for (let isDone = false; !isDone; )
+          isDone = (await actor.attempt('indexes', app.all(sql), DRIVER_ERRORS)).ending === 'ok';
       }
       app.connection.close();
     },
