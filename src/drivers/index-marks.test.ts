@@ -1,4 +1,4 @@
-/** Indexes that a driver's connection evaluates differently from the nodes stay intact, whoever writes. */
+/** Indexes that a driver's connection evaluates differently from the nodes stay intact under writes from any client. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { openTestConnection, TestFile } from '../../test/support/driver-files.ts';
 import { Site } from '../../test/support/restores.ts';

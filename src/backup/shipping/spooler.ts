@@ -150,7 +150,7 @@ export class Spooler {
     spool.files.discardBefore(Infinity);
   }
 
-  /** The checksum stands in for the last uploaded entry, whose data may have to be erased. */
+  /** The checksum replaces the last uploaded entry, whose data may have to be erased. */
   #saveChecksum(): void {
     const { node, spool } = this.#deps;
     const { identity } = node.storedIdentity;

@@ -32,7 +32,7 @@ function failNext({ cluster }: RunningCluster, error?: QuorliteError) {
   });
 }
 
-test('no write overtakes one that a node has refused for now', async () => {
+test('no write overtakes one that a node has temporarily refused', async () => {
   const running = await start('refused');
   const { db } = running;
   const write = failNext(running, new QuorliteError('NOT_READY', 'not yet'));
