@@ -5,18 +5,19 @@
  * replaces the separator, and `@@XX` a byte that a database name cannot have. A leading `_` is always the rule's own.
  */
 import { createHash } from 'node:crypto';
-import { readlinkSync, realpathSync } from 'node:fs';
-import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
+import { dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
 import { homeDirectory } from '../runtime/servers/system.ts';
 import { QuorliteError } from '../util/error.ts';
 import { isDatabaseName, MAIN } from '../wire/databases.ts';
+import { realPath } from './real-path.ts';
+
+export { realPath };
 
 const MAX_LENGTH = 128;
 const MAX_PREFIX_LENGTH = 48;
 const HASH_DIGITS = 32;
 /** Precedes the hash in a shortened name. No other name has four in a row. */
 const SHORTENED = '@@@@';
-const MAX_LINKS = 40;
 
 export type Environment = { readonly [name: string]: string | undefined };
 
@@ -126,27 +127,6 @@ export function stagingPrefix(name: string): string {
 /** Starts the names of the undo points of `name`, or of all databases. No file maps to such a name. */
 export function undoPrefix(name?: string): string {
   return name === undefined ? '_undo@' : `_undo@${hashOf(name).slice(0, HASH_DIGITS / 2)}@`;
-}
-
-/** The absolute path without symbolic links. The file and its directories need not exist. */
-export function realPath(path: string, links: number = 0): string {
-  try {
-    return realpathSync.native(path);
-  } catch {
-    const parent = dirname(path);
-    if (parent === path) return resolve(path);
-    const real = join(realPath(parent, links), basename(path));
-    const target = links < MAX_LINKS ? linkTarget(real) : null;
-    return target === null ? real : realPath(resolve(dirname(real), target), links + 1);
-  }
-}
-
-function linkTarget(path: string): string | null {
-  try {
-    return readlinkSync(path);
-  } catch {
-    return null;
-  }
 }
 
 /** Null if `path` is outside `directory`, or if that is the root of the file system. */

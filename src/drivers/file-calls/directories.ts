@@ -19,7 +19,8 @@ export function* databasesIn(
   const asks = hookState()!.asksForDirectories;
   const local = asks ? found : found.filter((path) => glance(path).stamp !== undefined);
   const files = asks || local.length > 0 ? filesForCalls() : null;
-  if (files === null || files.local.has(directory) || files.isInDataDirectory(directory)) return [];
+  if (files === null || !files.declared.mayContain(directory) || files.isInDataDirectory(directory))
+    return [];
   return yield* files.request({ op: 'list', path: directory, depth, files: local });
 }
 

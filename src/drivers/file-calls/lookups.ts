@@ -68,7 +68,7 @@ export function suspect(path: string | null): Suspect | null {
   const isKnown = hasSidecar(path) || (hasName && glance(path).stamp !== undefined);
   if (!isKnown && !(hasName && state?.asksForFiles)) return null;
   const files = filesForCalls();
-  return files === null || files.local.has(path) ? null : { path, files };
+  return files?.declared.isReplicated(path) ? { path, files } : null;
 }
 
 /** Like `suspect`, for an argument whose symbolic links are followed. */

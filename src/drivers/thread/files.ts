@@ -5,9 +5,9 @@ import { clearInterval, setInterval } from 'node:timers';
 import { allVariables, processMemory } from '../../runtime/servers/system.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { ClusterFile } from '../cluster-file.ts';
+import { DeclaredFiles } from '../declared-files.ts';
 import { ownFiles } from '../file-calls/own-files.ts';
 import { hookState, withoutHooks } from '../file-calls/state.ts';
-import { LocalFiles } from '../local-files.ts';
 import { DatabaseNames, type Environment, realPath } from '../names.ts';
 import { configuresMember, currentProgram, settingsIn, withInherited } from '../program.ts';
 import { type Task, waitFor } from '../task.ts';
@@ -30,7 +30,7 @@ export interface OpenFileOptions {
 
 export class ThreadFiles {
   readonly root: string;
-  readonly local: LocalFiles;
+  readonly declared: DeclaredFiles;
   readonly #settings: Settings;
   /** Null for a client. */
   readonly #dataDirectory: string | null;
@@ -48,7 +48,7 @@ export class ThreadFiles {
     const { root } = new DatabaseNames(env);
     const { QUORLITE_URL: url, QUORLITE_DATA_DIR: dataDir } = env;
     this.root = root;
-    this.local = new LocalFiles(env, root);
+    this.declared = new DeclaredFiles(env, root);
     this.#settings = { ...readSettings(env, root, directory), isCommand };
     const own = dataDir ? resolve(directory, dataDir) : join(root, DEFAULT_DATA_DIRECTORY);
     this.#dataDirectory = url ? null : realPath(own);
@@ -220,7 +220,12 @@ export function* openClusterFile(path: string, options: OpenFileOptions): Task<C
 
 /** Whether `QUORLITE_LOCAL_FILES` matches a real path. It starts no worker. Throws `CONFIG_INVALID`. */
 export function isLocalFile(path: string): boolean {
-  return threadFiles().local.has(path);
+  return declaredFiles().classOf(path) === 'local';
+}
+
+/** It starts no worker. Throws `CONFIG_INVALID`. */
+export function declaredFiles(): DeclaredFiles {
+  return threadFiles().declared;
 }
 
 /** Throws `NOT_FOUND` if it is unknown whether the file exists, as without a permission. */

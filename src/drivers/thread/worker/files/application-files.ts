@@ -5,8 +5,8 @@ import { fingerprintOf, importedMark, renamedMark } from '../../../../import/sql
 import { codeOf } from '../../../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../../../util/error.ts';
 import { isSameOrigin } from '../../../../wire/position.ts';
+import { DeclaredFiles } from '../../../declared-files.ts';
 import { hasOtherReaders } from '../../../foreign-locks.ts';
-import { LocalFiles } from '../../../local-files.ts';
 import { type CopyKeys, hashOfCopy } from '../../../mirror/encrypted-copy.ts';
 import { hasSourceName } from '../../../mirror/file-names.ts';
 import { withCopy } from '../../../mirror/in-place.ts';
@@ -64,7 +64,7 @@ interface SharedMirror {
 export class ApplicationFiles {
   readonly settings: Settings;
   readonly names: DatabaseNames;
-  readonly local: LocalFiles;
+  readonly declared: DeclaredFiles;
   readonly inUse: InUse = new InUse();
   readonly outage: Outage;
   /** Whether a connection of this thread has the write lock of that file. */
@@ -87,7 +87,7 @@ export class ApplicationFiles {
   constructor(settings: Settings, hosts: Hosts, holdsLock: (path: string) => boolean) {
     this.settings = settings;
     this.names = new DatabaseNames({ ...settings.env, QUORLITE_ROOT: settings.root });
-    this.local = new LocalFiles(settings.env, settings.root);
+    this.declared = new DeclaredFiles(settings.env, settings.root);
     this.holdsLock = holdsLock;
     this.#hosts = hosts;
     this.outage = new Outage(settings.timeoutMs, async () => {

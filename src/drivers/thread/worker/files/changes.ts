@@ -33,7 +33,7 @@ export class FileChanges {
 
   /** Null unless a change of the file concerns a database. */
   async #locateMirrored(path: string): Promise<Location | null> {
-    if (this.#files.local.has(path)) return null;
+    if (!this.#files.declared.isReplicated(path)) return null;
     const { locator } = this.#access;
     const location = await locator.locate(path, glance);
     await locator.expectVisible(location);
@@ -177,10 +177,15 @@ export class FileChanges {
 
   async #rename(sources: Location[], from: string, to: string, isFile: boolean): Promise<void> {
     const { host, locator } = this.#access;
-    const { local, names, settings } = this.#files;
+    const { declared, names, settings } = this.#files;
     const moves = sources.map((source) => {
       const path = join(to, relative(from, source.path));
-      return { source, path, name: local.has(path) ? null : names.nameOf(path), id: source.id! };
+      return {
+        source,
+        path,
+        name: declared.isReplicated(path) ? names.nameOf(path) : null,
+        id: source.id!,
+      };
     });
     await this.#expectUnused(sources);
     await this.#withoutWriters(sources, async () => {

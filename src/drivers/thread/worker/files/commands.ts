@@ -109,7 +109,7 @@ export class FileCommands {
   }
 
   #locate(path: string): Promise<Location> {
-    if (this.#files.local.has(path))
+    if (this.#files.declared.classOf(path) === 'local')
       throw badRequest(`${path} has no database, because QUORLITE_LOCAL_FILES names it`);
     return this.#access.locator.locate(path);
   }

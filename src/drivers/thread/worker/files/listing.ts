@@ -26,7 +26,7 @@ export async function listDirectory(
   directory: string,
   listing: Listing,
 ): Promise<PathResults['list']> {
-  const { names, local } = files;
+  const { names, declared } = files;
   const ids = new Map<string, number | null>(names.assignedPaths.map((path) => [path, null]));
   for (const { name, id } of await databasesOf(files, names.prefixOf(directory))) {
     const path = hasDatabaseExtension(name) ? names.pathOf(name) : null;
@@ -36,12 +36,12 @@ export async function listDirectory(
   for (const path of listing.files) {
     const { stamp } = glance(path);
     // Another instance may have deleted it.
-    if (stamp !== undefined && stamp.database !== ids.get(path) && !local.has(path))
+    if (stamp !== undefined && stamp.database !== ids.get(path) && declared.isReplicated(path))
       await files.exists(path);
   }
   const missing: string[] = [];
   for (const path of ids.keys()) {
-    if (!path.startsWith(join(directory, sep)) || local.has(path)) continue;
+    if (!path.startsWith(join(directory, sep)) || !declared.isReplicated(path)) continue;
     if (isBelowFile(path)) continue;
     if (listing.depth === 'obstacle') {
       const { locator } = await files.access();

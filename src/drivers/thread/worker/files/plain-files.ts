@@ -1,5 +1,5 @@
 /** With a key, removes the unencrypted copies that a crash has left, and tells the operator about the others. */
-import type { LocalFiles } from '../../../local-files.ts';
+import type { DeclaredFiles } from '../../../declared-files.ts';
 import { hasDatabaseExtension } from '../../../mirror/file-names.ts';
 import { hasRemains, plainCopiesOf } from '../../../mirror/plain-copies.ts';
 import { Sidecar } from '../../../mirror/sidecar.ts';
@@ -14,7 +14,7 @@ const MAX_REPORTS = 10;
 /** What the reports need from `ApplicationFiles`. */
 interface Files {
   readonly names: DatabaseNames;
-  readonly local: LocalFiles;
+  readonly declared: DeclaredFiles;
   access(): Promise<{ readonly locator: Locator }>;
   read(path: string, holds: boolean): Promise<unknown>;
   isInUse(path: string): boolean;
@@ -51,7 +51,7 @@ export async function reportUnopenedFiles(files: Files): Promise<void> {
     );
     for (const { name } of found) {
       const path = hasDatabaseExtension(name) ? files.names.pathOf(name) : null;
-      if (path === null || files.isInUse(path) || files.local.has(path)) continue;
+      if (path === null || files.isInUse(path) || !files.declared.isReplicated(path)) continue;
       // This finishes an import. It leaves a file alone unless the database has imported that very content.
       if (glance(path).kind === 'ordinary' || hasRemains(path))
         await files.read(path, false).catch(() => {});

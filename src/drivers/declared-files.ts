@@ -1,0 +1,112 @@
+/** Classifies paths by `QUORLITE_REPLICATED_FILES`, `QUORLITE_REPLACEABLE_FILES` and `QUORLITE_LOCAL_FILES`. */
+import { resolve, sep } from 'node:path';
+import { QuorliteError } from '../util/error.ts';
+import { SIDECAR_SUFFIX } from './mirror/file-names.ts';
+import type { Environment } from './names.ts';
+import { realPath } from './real-path.ts';
+
+/** The first two are replicated. Without `QUORLITE_REPLICATED_FILES`, a path is `replaceable` or `local`. */
+export type PathClass = 'protected' | 'replaceable' | 'local' | 'undeclared';
+
+/** It applies to paths that have `/` after every name. */
+interface Pattern {
+  /** Matches the entry's paths, and everything below them. */
+  readonly below: RegExp;
+  /** Matches the directories on the way to those. */
+  readonly above: RegExp;
+  /** The length of the part before the first wildcard. */
+  readonly fixedLength: number;
+}
+
+const JOURNAL_OR_SIDECAR = new RegExp(`-(?:wal|shm|journal)/$|${SIDECAR_SUFFIX}/`);
+
+/** Every path is a result of `realPath`. */
+export class DeclaredFiles {
+  /** Whether `QUORLITE_REPLICATED_FILES` is set. */
+  readonly isExplicit: boolean;
+  readonly #replicated: readonly Pattern[];
+  readonly #replaceable: readonly Pattern[];
+  readonly #local: readonly Pattern[];
+
+  /** Relative entries refer to `root`. Throws `CONFIG_INVALID`. */
+  constructor(env: Environment, root: string) {
+    this.#replicated = readPatterns(env, 'QUORLITE_REPLICATED_FILES', root);
+    this.#replaceable = readPatterns(env, 'QUORLITE_REPLACEABLE_FILES', root);
+    this.#local = readPatterns(env, 'QUORLITE_LOCAL_FILES', root);
+    this.isExplicit = this.#replicated.length > 0;
+  }
+
+  classOf(path: string): PathClass {
+    if (this.declares(path)) return matches(this.#replaceable, path) ? 'replaceable' : 'protected';
+    if (matches(this.#local, path)) return 'local';
+    return this.isExplicit ? 'undeclared' : 'replaceable';
+  }
+
+  isReplicated(path: string): boolean {
+    return this.isExplicit ? this.declares(path) : !matches(this.#local, path);
+  }
+
+  /** Whether `QUORLITE_REPLICATED_FILES` matches the path, or a directory above it. */
+  declares(path: string): boolean {
+    const text = terminated(path);
+    return this.#replicated.some(
+      ({ below, fixedLength }) =>
+        below.test(text) && !JOURNAL_OR_SIDECAR.test(text.slice(fixedLength)),
+    );
+  }
+
+  /** Whether a replicated file can be at or below the path. */
+  mayContain(path: string): boolean {
+    const text = terminated(path);
+    return this.isReplicated(path) || this.#replicated.some(({ above }) => above.test(text));
+  }
+}
+
+function matches(patterns: readonly Pattern[], path: string): boolean {
+  return patterns.some(({ below }) => below.test(terminated(path)));
+}
+
+function readPatterns(env: Environment, variable: string, root: string): Pattern[] {
+  const entries = (env[variable] ?? '').split(',').map((entry) => entry.trim());
+  return entries.filter((entry) => entry !== '').map((entry) => compile(variable, entry, root));
+}
+
+function compile(variable: string, entry: string, root: string): Pattern {
+  const invalid = (reason: string): QuorliteError =>
+    new QuorliteError(
+      'CONFIG_INVALID',
+      `${variable} has the invalid entry ${JSON.stringify(entry)}: ${reason}`,
+      { hint: `for example: ${variable}=one.db,directory,other/**/*.db` },
+    );
+  if (/^[!~]|[?[\]{}]/.test(entry))
+    throw invalid('only * and ** are expanded, and * can take the place of ? [ ] { } ! ~');
+  const names = entry.replaceAll(sep, '/').split('/');
+  const wildcardAt = names.findIndex((name) => name.includes('*'));
+  const globs = wildcardAt < 0 ? [] : names.splice(wildcardAt);
+  const start = terminated(realPath(resolve(root, names.map((name) => `${name}/`).join(''))));
+  const rest = globs
+    .filter((name) => name !== '' && name !== '.')
+    .map((name) => {
+      if (name === '**') return '(?:[^/]+/)*';
+      if (name.includes('**')) throw invalid('** must be a whole name, as in **/*.db');
+      if (name === '..') throw invalid('.. cannot follow a wildcard');
+      return `${name.split('*').map(literal).join('[^/]*')}/`;
+    });
+  const parts = [...start.split(/(?<=\/)/).map(literal), ...rest];
+  const ancestors = parts.slice(0, -1).reduceRight((inner, part) => `(?:${part}${inner})?`, '');
+  const flags = process.platform === 'win32' ? 'i' : '';
+  return {
+    below: new RegExp(`^${parts.join('')}`, flags),
+    above: new RegExp(`^${ancestors}$`, flags),
+    fixedLength: start.length,
+  };
+}
+
+function terminated(path: string): string {
+  const text = sep === '/' ? path : path.replaceAll(sep, '/');
+  return text.endsWith('/') ? text : `${text}/`;
+}
+
+function literal(text: string): string {
+  return text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
+}
