@@ -122,6 +122,24 @@ applies. ${URL_DETAILS}`,
       run: readOnly,
     },
     {
+      name: 'protect',
+      summary: 'Protect a database from being deleted, replaced or moved',
+      argumentSyntax: 'NAME [URL…]',
+      flags: CONNECTION_FLAGS,
+      details: `SQL is not restricted. ${URL_DETAILS}`,
+      examples: ['quorlite databases protect shop'],
+      run: (invocation) => changeProtection(invocation, 'protect'),
+    },
+    {
+      name: 'unprotect',
+      summary: 'Remove the protection of a database',
+      argumentSyntax: 'NAME [URL…]',
+      flags: CONNECTION_FLAGS,
+      details: `Drop-in drivers do not protect it again. ${URL_DETAILS}`,
+      examples: ['quorlite databases unprotect shop'],
+      run: (invocation) => changeProtection(invocation, 'unprotect'),
+    },
+    {
       name: 'move',
       summary: 'Move a database to another cluster',
       load: async () => (await import('./move/command.ts')).moveCommand,
@@ -214,6 +232,21 @@ async function readOnly(invocation: Invocation): Promise<void> {
   output.result(info, () => output.line(`${name} is ${info.readOnly ? 'read-only' : 'writable'}`));
 }
 
+async function changeProtection(
+  invocation: Invocation,
+  action: 'protect' | 'unprotect',
+): Promise<void> {
+  const { positionals, output } = invocation;
+  const name = nameIn(positionals[0], 'NAME');
+  const info = await ask(invocation, positionals.slice(1), (db, calls) =>
+    db.databases[action](name, calls),
+  );
+  const state = info.protected
+    ? 'protected'
+    : `unprotected until you run: quorlite databases protect ${name}`;
+  output.result(info, () => output.line(`${name} is ${state}`));
+}
+
 function ask<T>(
   invocation: Invocation,
   urls: readonly string[],
@@ -274,9 +307,13 @@ function cellsOf(info: DatabaseInfo): string[] {
   ];
 }
 
-function stateOf({ readOnly, move }: DatabaseInfo): string {
-  if (move === undefined) return readOnly ? 'read-only' : '-';
-  if (move.state === 'incoming') return 'incoming';
-  if (move.state === 'moved') return `moved to ${move.url}`;
-  return `${readOnly ? 'read-only, ' : ''}moving to ${move.url} (${move.state})`;
+function stateOf({ readOnly, protected: isProtected, move }: DatabaseInfo): string {
+  if (move?.state === 'incoming') return 'incoming';
+  if (move?.state === 'moved') return `moved to ${move.url}`;
+  const states = [
+    isProtected !== undefined && (isProtected ? 'protected' : 'unprotected'),
+    readOnly && 'read-only',
+    move && `moving to ${move.url} (${move.state})`,
+  ];
+  return states.filter(Boolean).join(', ') || '-';
 }

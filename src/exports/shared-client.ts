@@ -121,6 +121,7 @@ export { type ErrorCode, type Outcome, QuorliteError } from '../util/error.ts';
 export type { Grant, Right, TokenLimits } from '../wire/access/grant.ts';
 export type { TokenFunction } from '../wire/access/token-format.ts';
 export type {
+  DatabaseFile,
   DatabaseInfo,
   DatabaseLimits,
   DatabaseMove,

@@ -17,13 +17,14 @@ import type { PageStore, Pin, PinKind } from '../../wasm/page-store.ts';
 import type { CheckpointContent } from '../storage/contract.ts';
 import type { QuorliteError } from '../util/error.ts';
 import { ByteReader } from '../wire/bytes.ts';
-import { type DatabaseId, MAIN_ID } from '../wire/databases.ts';
+import { type DatabaseId, databaseProtected, MAIN_ID } from '../wire/databases.ts';
 import type { LogIndex } from '../wire/entry.ts';
 import { isImportRequest, Op } from '../wire/operation.ts';
 import * as Since from '../wire/since.ts';
 import type { Capture } from './capture/capture.ts';
 import { absenceOf, isHidden, readOnlyRefusal, refusesWrites } from './catalog/availability.ts';
 import type { OpenDatabase, OpenDatabases } from './catalog/open-databases.ts';
+import { replacesData } from './catalog/protection.ts';
 import { type Checkpoints, pagesOf } from './checkpoint.ts';
 import type { ClusterState } from './cluster-state.ts';
 import type { PageStorage, StateMachineOptions } from './contract.ts';
@@ -137,6 +138,11 @@ export class DatabaseState implements OpenDatabase, ModulesHost, CommitTarget {
   refusal(code: number, isMaintenance?: boolean): QuorliteError | undefined {
     const duringRestore = this.modules?.pause && this.modules.refusal(code);
     return readOnlyRefusal(this.record, code, isMaintenance) ?? duringRestore;
+  }
+
+  /** The error for an operation that it refuses while it is protected. */
+  protectionRefusal(operation: Uint8Array): QuorliteError | undefined {
+    return replacesData(operation, this.store) ? databaseProtected(this.record.name) : undefined;
   }
 
   get staged(): StagedCommit | undefined {

@@ -152,6 +152,7 @@ class ReplicatedStateMachine implements MachineCore {
     const state = known?.isAbsent ? undefined : known;
     if (state !== undefined) admission.pause = state.isRestricted ? state : null;
     else admission.pause = { refusal: () => absenceOf(known?.record), isFinal: true };
+    admission.protected = state?.record.protected ? state : undefined;
     admission.movedKeys = state?.modules?.recordsIfAny(movedKeys);
     admission.arrived = state?.modules?.recordsIfAny(arrival) && state;
     admission.admitAll(cluster.elapsed, state?.record, catalog.named.size + 1);

@@ -71,10 +71,35 @@ export interface DatabaseInfo {
   readonly limits: DatabaseLimits;
   /** Present while `databases.setReadOnly` makes the database refuse writes. */
   readonly readOnly?: true | undefined;
+  /** True after `databases.protect`, false after `databases.unprotect`, and absent before either. */
+  readonly protected?: boolean | undefined;
+  /** Present once a drop-in driver has opened or imported the database. */
+  readonly file?: DatabaseFile | undefined;
   /** Present while the database is being moved between clusters, and after it has moved away. */
   readonly move?: DatabaseMove | undefined;
   /** The limits that it exceeds. `setLimits` and `fork` report them if there are any, and `list` with `checkLimits`. */
   readonly exceeded?: readonly ExceededLimit[] | undefined;
+}
+
+/** The file that a drop-in driver keeps for a database. A new machine recreates the file from this record. */
+export interface DatabaseFile {
+  /** The path of the file. */
+  readonly path: string;
+  /** The root directory of the application. */
+  readonly root: string;
+  /** The application's `QUORLITE_DATABASE_PREFIX`, or an empty string. */
+  readonly prefix: string;
+  /** The permission bits. */
+  readonly mode: number;
+  /** The recorded modification time, in Unix milliseconds. */
+  readonly modifiedAt: number;
+}
+
+/** The limit for the JSON of a `DatabaseFile`. It bounds a result page of the listing. */
+export const MAX_FILE_RECORD_BYTES = 4096;
+
+export function fitsCatalog(file: DatabaseFile): boolean {
+  return new TextEncoder().encode(JSON.stringify(file)).length <= MAX_FILE_RECORD_BYTES;
 }
 
 /** A limit that the existing data of a database exceeds. */
@@ -144,5 +169,21 @@ export function databaseReplaced(): QuorliteError {
       retryable: false,
       hint: 'nothing was applied; send the write again if it is meant for the new database',
     },
+  );
+}
+
+const IS_PROTECTED = 'is protected from being deleted, replaced or moved';
+
+export function databaseProtected(name: string): QuorliteError {
+  return new QuorliteError('FORBIDDEN', `the database "${name}" ${IS_PROTECTED}`, {
+    hint: `nothing was changed; if this is intended, first run: quorlite databases unprotect ${name}`,
+  });
+}
+
+export function isDatabaseProtected(error: unknown): boolean {
+  return (
+    error instanceof QuorliteError &&
+    error.code === 'FORBIDDEN' &&
+    error.message.includes(IS_PROTECTED)
   );
 }

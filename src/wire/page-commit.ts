@@ -213,6 +213,12 @@ export function isUnlimitedPart(operation: Uint8Array): boolean {
   }
 }
 
+/** Whether an encoded part belongs to a replacement. Throws `BAD_REQUEST`. */
+export function isReplacingPart(operation: Uint8Array): boolean {
+  const { base, flags } = readHead(new ByteReader(operation, 1));
+  return base.hash === '' && (flags & Flag.isZeroing) === 0;
+}
+
 function readHead(
   input: ByteReader,
 ): Pick<CommitPart, 'base' | 'pageCount' | 'after'> & { flags: number } {

@@ -164,3 +164,7 @@ export const exceededLimits = 6;
 export const uniqueNumbers = 6;
 /** A node serves its backup spool to the leader, and its identity file may have `uploaded`. */
 export const backupSpool = 6;
+/** A database can be protected from deletion and replacement. */
+export const protection = 6;
+/** The catalog records the file of a drop-in driver's database. */
+export const fileRecords = 6;

@@ -89,6 +89,8 @@ export const HTTP: readonly Row[] = [
   ...rows('read', 'GET /v1/databases'),
   ...rows('admin', 'POST /v1/databases, PATCH /v1/databases/x, DELETE /v1/databases/x'),
   ...rows('admin', 'PUT /v1/databases/x/read-only'),
+  // The `pages` right, which no token of the matrices has, is enough for the first.
+  ...rows('admin', 'PUT /v1/databases/x/protection, DELETE /v1/databases/x/protection'),
   ['admin', 'PATCH /v1/webhooks/x', {}],
   ['admin', 'POST /v1/cluster/transfer', { to: 9 }],
   ['admin', 'POST /v1/cluster/engine', { engine: 'none' }],

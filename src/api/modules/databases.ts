@@ -1,4 +1,4 @@
-/** `/v1/databases`: lists, creates, forks and deletes databases, and changes their limits and their read-only switch. */
+/** `/v1/databases`: lists, creates, forks and deletes databases, and changes their limits, read-only switch and protection. */
 
 import { type DatabaseLimits, databaseNameIn, LIMIT_MINIMUMS } from '../../wire/databases.ts';
 import {
@@ -18,8 +18,10 @@ import {
   DELETE,
   FORK,
   LIST,
+  PROTECT,
   SET_LIMITS,
   SET_READ_ONLY,
+  UNPROTECT,
 } from '../../wire/modules/databases.ts';
 import type { Call } from '../context.ts';
 import type { ApiResponse } from '../http-types.ts';
@@ -87,6 +89,11 @@ const INFO = {
 
 const STATE = {
   readOnly: field('boolean', 'True if the database refuses writes; otherwise absent'),
+  protected: field('boolean', 'True if protected, false if unprotected; otherwise absent'),
+  file: field(
+    'object',
+    'The file of a drop-in driver: path, root, prefix, mode, modifiedAt',
+  ),
   move: field('object', 'The state of a move between clusters, and on its source the new url'),
   exceeded: {
     type: 'array',
@@ -196,6 +203,23 @@ export const databaseRoutes: readonly AnyRoute[] = [
     response: infoSchema,
     handle: (call) =>
       changeInfo(call, SET_READ_ONLY, [call.path['name']!, Number(call.body.readOnly)]),
+  }),
+  route({
+    ...CHANGE,
+    method: 'PUT',
+    path: `${PATH}/:name/protection`,
+    summary: 'Protect a database from being deleted, replaced or moved',
+    access: 'pages',
+    response: infoSchema,
+    handle: (call) => changeInfo(call, PROTECT, [call.path['name']!]),
+  }),
+  route({
+    ...CHANGE,
+    method: 'DELETE',
+    path: `${PATH}/:name/protection`,
+    summary: 'Remove the protection of a database',
+    response: infoSchema,
+    handle: (call) => changeInfo(call, UNPROTECT, [call.path['name']!]),
   }),
   route({
     ...CHANGE,

@@ -21,7 +21,12 @@ import { arrival, arrivalIn } from '../../state-machine/move/arrival.ts';
 import { DEFAULT_SETTINGS } from '../../state-machine/settings/settings.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
-import { type DatabaseId, databaseDeleted, MAIN_ID } from '../../wire/databases.ts';
+import {
+  type DatabaseId,
+  databaseDeleted,
+  databaseProtected,
+  MAIN_ID,
+} from '../../wire/databases.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 import { CANCEL, PAUSE, STAGE, SWITCH } from '../../wire/modules/restore.ts';
@@ -65,6 +70,7 @@ export async function restoreRunning(
   request: RestoreRequest,
 ): Promise<RestoreResult> {
   requireOwnIndex(request, node.replica.stateMachine.databases.get(node.database.id), node.cluster);
+  if (!request.dryRun) await requireUnprotected(node);
   const replayed = await replay(options, request, node.cluster);
   try {
     const { machine, report: found } = await restoreSource(replayed, node.database, node.cluster);
@@ -82,6 +88,16 @@ export async function restoreRunning(
     replayed.machine.close();
     await discardReplay(options);
   }
+}
+
+/** Saves the replay of a restore that the state machine would refuse. Throws `FORBIDDEN`. */
+async function requireUnprotected({ replica, database }: RestoringNode): Promise<void> {
+  if (!database.protected) return;
+  // This node may not have applied the removal of the protection yet.
+  const fresh = { consistency: 'linearizable', timeoutMs: PAUSE_MS } as const;
+  await settled((done) => replica.reads.whenFresh(fresh, done));
+  if (replica.stateMachine.databases.recordOf(database.id)?.protected)
+    throw databaseProtected(database.name);
 }
 
 /** A running cluster keeps its own tokens, so those of another cluster's backup are lost. */

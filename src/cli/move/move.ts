@@ -234,8 +234,9 @@ class Run {
     await onStep?.('records');
     await this.#copyRecords(partPages * PAGE_SIZE);
     await onStep?.('verify');
-    const { usage, hash, limits, readOnly } = this.#database;
+    const { usage, hash, limits, readOnly, file } = this.#database;
     const state = [JSON.stringify(limits), Number(readOnly)];
+    if (file !== undefined) state.push(JSON.stringify(file));
     await this.#onTarget(VERIFY, usage.maxPageCount, hash, this.#records.checksum, ...state);
     await this.#onSource('commit', COMMIT);
   }

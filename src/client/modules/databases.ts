@@ -2,7 +2,12 @@
 
 import type { PastForkRequest } from '../../node/restore-contract.ts';
 import { badRequest } from '../../util/error.ts';
-import { type DatabaseInfo, type DatabaseLimits, databaseNameIn } from '../../wire/databases.ts';
+import {
+  type DatabaseFile,
+  type DatabaseInfo,
+  type DatabaseLimits,
+  databaseNameIn,
+} from '../../wire/databases.ts';
 import { type LimitPreset, withPreset } from '../../wire/limit-presets.ts';
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 import {
@@ -10,8 +15,11 @@ import {
   DELETE,
   FORK,
   LIST,
+  PROTECT,
+  SET_FILE,
   SET_LIMITS,
   SET_READ_ONLY,
+  UNPROTECT,
 } from '../../wire/modules/databases.ts';
 import { CALL_OPTIONS, checkOptions } from '../call-options.ts';
 import type { ModuleCalls } from '../module-calls.ts';
@@ -69,7 +77,7 @@ export interface Databases {
   fork(from: string, to: string, options?: ForkOptions): Promise<DatabaseInfo>;
   /**
    * Deletes a database. Its transactions, locks, subscriptions and live queries end with an error. Returns false if no
-   * database has this name.
+   * database has this name. Rejects with `FORBIDDEN` if it is protected.
    *
    * @example
    * await db.databases.delete('preview');
@@ -95,6 +103,21 @@ export interface Databases {
    */
   setReadOnly(name: string, readOnly: boolean, options?: CallOptions): Promise<DatabaseInfo>;
   /**
+   * Makes deletes, restores, moves and replacing imports of a database fail with `FORBIDDEN`. SQL is not restricted.
+   * The `pages` right is enough, unless the database was unprotected. Requires feature level 6.
+   *
+   * @example
+   * await db.databases.protect('acme');
+   */
+  protect(name: string, options?: CallOptions): Promise<DatabaseInfo>;
+  /**
+   * Removes the protection of a database. Drop-in drivers do not protect it again, so call `protect` when you are done.
+   *
+   * @example
+   * await db.databases.unprotect('acme');
+   */
+  unprotect(name: string, options?: CallOptions): Promise<DatabaseInfo>;
+  /**
    * Lists the databases that the client's token can open, ordered by name.
    *
    * @example
@@ -109,10 +132,17 @@ const PAGE_SIZE = 1000;
 const CHECKED_PAGE_SIZE = 50;
 
 export const DELETE_AGED: unique symbol = /* @__PURE__ */ Symbol.for('quorlite.deleteAged');
+export const UPDATE_FILE: unique symbol = /* @__PURE__ */ Symbol.for('quorlite.updateFile');
 
 /** What the drop-in drivers use besides the public methods. */
 export interface InternalDatabases extends Databases {
   [DELETE_AGED](info: DatabaseInfo, minAgeMs: number, options: CallOptions): Promise<boolean>;
+  /** Replaces the file record. `protects` has no effect on a database that was unprotected. */
+  [UPDATE_FILE](
+    database: Pick<DatabaseInfo, 'name' | 'id'>,
+    changes: { readonly file?: DatabaseFile | undefined; readonly protects?: boolean | undefined },
+    options: CallOptions,
+  ): Promise<DatabaseInfo>;
 }
 
 export function createDatabases(
@@ -121,7 +151,7 @@ export function createDatabases(
 ): InternalDatabases {
   async function change<T>(
     operation: ModuleOperation,
-    params: (string | number)[],
+    params: (string | number | null)[],
     options: CallOptions | undefined,
   ): Promise<T> {
     const { rows } = await calls.write({ operation, params }, options);
@@ -162,6 +192,16 @@ export function createDatabases(
       if (typeof readOnly !== 'boolean') throw badRequest('readOnly must be true or false');
       return change(SET_READ_ONLY, [databaseNameIn(name), Number(readOnly)], options);
     },
+    async protect(name, options) {
+      checkOptions('databases.protect', options, CALL_OPTIONS);
+      return change(PROTECT, [databaseNameIn(name)], options);
+    },
+    async unprotect(name, options) {
+      checkOptions('databases.unprotect', options, CALL_OPTIONS);
+      return change(UNPROTECT, [databaseNameIn(name)], options);
+    },
+    [UPDATE_FILE]: ({ name, id }, { file, protects }, options) =>
+      change(SET_FILE, [name, id, file ? JSON.stringify(file) : null, protects ? 1 : 0], options),
     async list(options = {}) {
       checkOptions('databases.list', options, [
         'prefix',

@@ -64,7 +64,8 @@ export async function forwardToDatabase(
  * Deletes the standalone database with this name, and everything that its Durable Object stores. The next request for
  * that name gets an empty database, which accepts no token of the deleted one.
  *
- * The token needs the `admin` right. Rejects with the object's error, such as `UNAUTHENTICATED`.
+ * The token needs the `admin` right. Rejects with the object's error, such as `UNAUTHENTICATED`, or `FORBIDDEN` if the
+ * database is protected.
  *
  * @example
  * await deleteDatabase(env.QUORLITE, user.id, { token: env.QUORLITE_SECRET_API });

@@ -1,10 +1,12 @@
 /** The Durable Object class `QuorliteNode`, which starts, hibernates and wakes a node. */
+
 import { checkRight } from '../../api/access/guard/rights.ts';
 import { refusalOf } from '../../api/problem.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
 import { numberOf } from '../../storage/row-storage.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import type { Grant } from '../../wire/access/grant.ts';
+import { databaseProtected, MAIN } from '../../wire/databases.ts';
 import type { Migration } from '../../wire/operation.ts';
 import type { DrizzleMigrations } from '../migrators/drizzle.ts';
 import { configOfEnvironment, resolveObjectConfig } from './config.ts';
@@ -27,6 +29,8 @@ import type { ObjectNode } from './object-server.ts';
 
 /** Interval of the alarm that restarts an evicted voter, or a database whose backup may be incomplete. */
 const WATCHDOG_MS = 30_000;
+/** How long a deletion waits for the node to apply its log. */
+const REPLAY_MS = 30_000;
 
 /**
  * The Durable Object class that runs a cluster node or a standalone database. Export it from your Worker, and bind it
@@ -116,6 +120,7 @@ export class QuorliteNode {
         'this Durable Object is a cluster member: remove it from the cluster instead',
       );
     }
+    if (await isProtected(node)) throw databaseProtected(MAIN);
     const { storage } = this.ctx;
     if (storage.deleteAll === undefined) {
       throw new QuorliteError('NOT_SUPPORTED', 'this storage cannot be deleted');
@@ -273,4 +278,12 @@ export class QuorliteNode {
     sql.exec('CREATE TABLE IF NOT EXISTS own_number (id INTEGER PRIMARY KEY, node INTEGER)');
     sql.exec('INSERT OR REPLACE INTO own_number (id, node) VALUES (1, ?)', id);
   }
+}
+
+/** If the node cannot apply its whole log, its last state decides, so that a broken database can still be deleted. */
+async function isProtected({ service }: ObjectNode): Promise<boolean> {
+  await new Promise((done) =>
+    service.whenFresh({ consistency: 'linearizable', timeoutMs: REPLAY_MS }, done),
+  );
+  return service.inside?.replica.stateMachine.database.protected === true;
 }

@@ -22,6 +22,7 @@ import {
   type DatabaseRecord,
   DRAFT,
   databases,
+  MAIN_FIELDS,
   MAIN_RECORD,
   mainRecordOf,
   NEWEST,
@@ -140,7 +141,7 @@ export class Catalog {
     const changed: DatabaseState[] = [];
     for (const [name, record] of this.#records?.staged() ?? []) {
       if (name === NEWEST) {
-        if (record!.readOnly !== this.main.record.readOnly)
+        if (MAIN_FIELDS.some((field) => record![field] !== this.main.record[field]))
           this.#replace(this.main, mainRecordOf(record!));
         continue;
       }

@@ -3,15 +3,19 @@
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import { malformed } from '../../wire/bytes.ts';
 import {
+  type DatabaseFile,
   type DatabaseId,
   type DatabaseInfo,
   type DatabaseLimits,
   databaseDeleted,
   databaseNameIn,
+  databaseProtected,
+  fitsCatalog,
   isDatabaseName,
   LIMIT_MINIMUMS,
   MAIN,
   MAIN_ID,
+  MAX_FILE_RECORD_BYTES,
   noSuchDatabase,
 } from '../../wire/databases.ts';
 import { readJsonText } from '../../wire/json-text.ts';
@@ -22,22 +26,32 @@ import {
   END_DRAFT,
   FORK,
   LIST,
+  PROTECT,
+  SET_FILE,
   SET_LIMITS,
   SET_READ_ONLY,
+  UNPROTECT,
 } from '../../wire/modules/databases.ts';
 import type { Arriving, Incoming, Outgoing } from '../../wire/modules/moves.ts';
 import * as Since from '../../wire/since.ts';
 import type { BoundValue } from '../../wire/value.ts';
 import { requireFormat } from '../state-module.ts';
 import { integerIn, jsonIn, listIn } from './arguments.ts';
-import { jsonResult, type Operate, type OperationContext, type RecordModule } from './contract.ts';
+import {
+  jsonResult,
+  type ModuleResult,
+  type Operate,
+  type OperationContext,
+  type RecordModule,
+} from './contract.ts';
 
 const DATABASE_VERSION = 1;
 const MAX_DATABASES = 100_000;
 /** Keeps the keys of page tables below 2^53. */
 const MAX_ID = 2 ** 27;
-/** The key of a record whose id is the highest that was ever used. Its `readOnly` is that of `main`. */
+/** The key of a record whose id is the highest that was ever used. Its `MAIN_FIELDS` are those of `main`. */
 export const NEWEST = '';
+export const MAIN_FIELDS = ['readOnly', 'protected', 'file'] as const;
 /** The key of the draft (`backup/restore/past-fork.ts`). It is not a valid name, and sorts after all that are. */
 export const DRAFT = '~';
 /** The feature levels of the limits that are newer than databases. */
@@ -142,6 +156,11 @@ const remove: Operate<DatabaseRecord> = ([named, id = null, age = null], level) 
     const record = records.get(name);
     const exists = record !== undefined && (id === null || id === record.id);
     if (exists && ageOf(record, at) < minAgeMs) return jsonResult(false);
+    if (exists && record.protected) {
+      // A protected undo point must not stop the expiry of the others.
+      if (hasAge) return jsonResult(false);
+      throw databaseProtected(name);
+    }
     // Only this record proves that the target may be activated.
     if (exists && record.outgoing?.state === 'committed') throw isMoving(record);
     if (exists) records.set(name, null);
@@ -183,17 +202,58 @@ const setLimits: Operate<DatabaseRecord> = ([named, limits], level) => {
 const setReadOnly: Operate<DatabaseRecord> = ([named, flag]) => {
   const name = databaseNameIn(named);
   const readOnly = integerIn(flag, 'readOnly', 0, 1) === 1 || undefined;
+  return (records, at) => update(records, changeable(records, name), { readOnly }, at);
+};
+
+const protect: Operate<DatabaseRecord> = ([named, id]) => {
+  const name = databaseNameIn(named);
   return (records, at) => {
-    const record = { ...changeable(records, name), readOnly } as const;
-    if (name === MAIN) records.set(NEWEST, { ...MAIN_RECORD, ...records.get(NEWEST), readOnly });
-    else records.set(name, record);
-    return jsonResult(infoOf(record, at));
+    const record = changeable(records, name, id);
+    if (id !== undefined && record.protected === false)
+      throw new QuorliteError(
+        'FORBIDDEN',
+        `the database "${name}" was unprotected, so protecting it requires the admin right`,
+      );
+    return update(records, record, { protected: true }, at);
   };
 };
+
+const unprotect: Operate<DatabaseRecord> = ([named]) => {
+  const name = databaseNameIn(named);
+  return (records, at) => update(records, existing(records, name), { protected: false }, at);
+};
+
+const setFile: Operate<DatabaseRecord> = ([named, given, json, flag]) => {
+  const name = databaseNameIn(named);
+  const id = integerIn(given, 'an id', MAIN_ID, MAX_ID);
+  const file = fileIn(json);
+  const protects = flag === 1 || undefined;
+  return (records, at) => {
+    const record = changeable(records, name, id);
+    const changes = { file: file ?? record.file, protected: record.protected ?? protects };
+    return update(records, record, changes, at);
+  };
+};
+
+function update(
+  records: Records,
+  old: DatabaseRecord,
+  changes: Pick<DatabaseRecord, (typeof MAIN_FIELDS)[number]>,
+  at: OperationContext,
+): ModuleResult {
+  const record = { ...old, ...changes };
+  if (old.name === MAIN)
+    records.set(NEWEST, { ...MAIN_RECORD, ...records.get(NEWEST), ...changes });
+  else records.set(old.name, record);
+  return jsonResult(infoOf(record, at));
+}
 
 const list: Operate<DatabaseRecord> = (args) => {
   const [prefix, after, limit] = listIn(args);
   return (records, at) => {
+    // Drivers look up one name for each file call, which must not scan the catalog.
+    const exact = limit === 1 && prefix > after && prefix !== DRAFT && records.get(prefix);
+    if (exact) return jsonResult([infoOf(exact, at)]);
     const found = records.list(prefix, after, limit, at.elapsed).map(([, record]) => record);
     if (found.at(-1)?.name === DRAFT) found.pop();
     if (MAIN.startsWith(prefix) && MAIN > after) found.push(mainRecordOf(records.get(NEWEST)));
@@ -213,12 +273,19 @@ export function withDeletedToken(
 }
 
 export function mainRecordOf(newest: DatabaseRecord | undefined): DatabaseRecord {
-  return newest?.readOnly ? { ...MAIN_RECORD, readOnly: true } : MAIN_RECORD;
+  if (newest === undefined) return MAIN_RECORD;
+  return {
+    ...MAIN_RECORD,
+    readOnly: newest.readOnly,
+    protected: newest.protected,
+    file: newest.file,
+  };
 }
 
-/** A move takes the limits and the read-only switch as they are when it pauses. */
-function changeable(records: Records, name: string): DatabaseRecord {
+/** A move takes the record as it is when it pauses. With `id`, a later database of the same name does not count. */
+function changeable(records: Records, name: string, id?: BoundValue): DatabaseRecord {
   const record = existing(records, name);
+  if (id !== undefined && id !== record.id) throw noSuchDatabase(name);
   if (record.incoming || (record.outgoing?.state ?? 'copying') !== 'copying')
     throw isMoving(record);
   return record;
@@ -234,18 +301,52 @@ function isMoving({ name, outgoing }: DatabaseRecord): QuorliteError {
 }
 
 function existing(records: Records, name: string): DatabaseRecord {
-  const record = name === MAIN ? MAIN_RECORD : records.get(name);
+  const record = name === MAIN ? mainRecordOf(records.get(NEWEST)) : records.get(name);
   if (record === undefined) throw noSuchDatabase(name);
   return record;
 }
 
 export function infoOf(
-  { name, id, createdAt, limits, readOnly, outgoing, incoming }: DatabaseRecord,
+  {
+    name,
+    id,
+    createdAt,
+    limits,
+    readOnly,
+    protected: isProtected,
+    file,
+    outgoing,
+    incoming,
+  }: DatabaseRecord,
   at: Pick<OperationContext, 'databaseBytes'>,
 ): DatabaseInfo {
   const leaving = outgoing && { state: outgoing.state, url: outgoing.url };
   const move = incoming ? ({ state: 'incoming' } as const) : leaving;
-  return { name, id, createdAt, bytes: at.databaseBytes!(id), limits, readOnly, move };
+  return {
+    name,
+    id,
+    createdAt,
+    bytes: at.databaseBytes!(id),
+    limits,
+    readOnly,
+    protected: isProtected,
+    file,
+    move,
+  };
+}
+
+/** Undefined for null. */
+export function fileIn(json: BoundValue = null): DatabaseFile | undefined {
+  if (json === null) return undefined;
+  const { path, root, prefix, mode, modifiedAt } = (jsonIn(json) ?? {}) as DatabaseFile;
+  const file = { path, root, prefix, mode, modifiedAt };
+  const isValid =
+    [path, root, prefix].every((text) => typeof text === 'string') &&
+    [mode, modifiedAt].every(Number.isFinite);
+  if (isValid && fitsCatalog(file)) return file;
+  throw badRequest(
+    `a file record has ${Object.keys(file).join(', ')}, in up to ${MAX_FILE_RECORD_BYTES} bytes`,
+  );
 }
 
 export function limitsIn(json: BoundValue | undefined, level: number): LimitChanges {
@@ -275,10 +376,20 @@ export function changed(limits: DatabaseLimits, changes: LimitChanges): Database
 export const databases: RecordModule<DatabaseRecord> = {
   section: 'databases',
   isSecret: true,
-  write(out, { readOnly, outgoing, incoming, arrived, ...rest }) {
+  write(out, { readOnly, outgoing, incoming, arrived, protected: isProtected, file, ...rest }) {
     out.u8(DATABASE_VERSION);
     // These fields come and go, so their order in the object depends on when the replica last restarted.
-    out.text(JSON.stringify({ ...rest, readOnly, outgoing, incoming, arrived }));
+    out.text(
+      JSON.stringify({
+        ...rest,
+        readOnly,
+        outgoing,
+        incoming,
+        arrived,
+        protected: isProtected,
+        file,
+      }),
+    );
   },
   read(input) {
     requireFormat(input.u8(), DATABASE_VERSION, 'a database');
@@ -297,6 +408,9 @@ export const databases: RecordModule<DatabaseRecord> = {
     [DELETE.name]: remove,
     [SET_LIMITS.name]: setLimits,
     [SET_READ_ONLY.name]: setReadOnly,
+    [PROTECT.name]: protect,
+    [UNPROTECT.name]: unprotect,
+    [SET_FILE.name]: setFile,
     [LIST.name]: list,
     [BEGIN_DRAFT.name]: beginDraft,
     [END_DRAFT.name]: endDraft,

@@ -105,7 +105,7 @@ function describe(host: Host, state: DatabaseState | undefined): MoveFacts {
   const hasShortKeys = state !== undefined && cluster.shortKeys.isUsedBy(state.record);
   const facts = { engine, level, hasShortKeys, settings };
   if (state === undefined) return { ...facts, database: null };
-  const { id, limits, readOnly = false, outgoing, incoming, arrived } = state.record;
+  const { id, limits, readOnly = false, file, outgoing, incoming, arrived } = state.record;
   const stats = state.modules?.stats() ?? {};
   const used = Object.entries(USAGE).map(([setting, statistic]) => [
     setting,
@@ -113,7 +113,10 @@ function describe(host: Host, state: DatabaseState | undefined): MoveFacts {
   ]);
   const usage = { maxPageCount: state.pageCount, ...Object.fromEntries(used) };
   const hash = withPin(state, (pin) => pin.hash);
-  return { ...facts, database: { id, limits, readOnly, outgoing, incoming, arrived, hash, usage } };
+  return {
+    ...facts,
+    database: { id, limits, readOnly, file, outgoing, incoming, arrived, hash, usage },
+  };
 }
 
 function pagesIn(given: BoundValue | undefined, most: number): number[] {

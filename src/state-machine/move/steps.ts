@@ -1,8 +1,9 @@
 /** How the steps of a move (`wire/modules/moves.ts`) change the catalog's records. `receive.ts` stores the data. */
+
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import { crc32c } from '../../util/crc32c.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
-import { databaseDeleted, databaseNameIn, MAIN } from '../../wire/databases.ts';
+import { databaseDeleted, databaseNameIn, databaseProtected, MAIN } from '../../wire/databases.ts';
 import {
   ABORT,
   ACTIVATE,
@@ -20,10 +21,11 @@ import {
   WRITE_PAGES,
   WRITE_RECORDS,
 } from '../../wire/modules/moves.ts';
+import * as Since from '../../wire/since.ts';
 import type { BoundValue } from '../../wire/value.ts';
 import { integerIn, textIn } from '../modules/arguments.ts';
 import { jsonResult, type Operate, type OperationContext } from '../modules/contract.ts';
-import { add, changed, type DatabaseRecord, limitsIn } from '../modules/databases.ts';
+import { add, changed, type DatabaseRecord, fileIn, limitsIn } from '../modules/databases.ts';
 
 /** Has no user, password, query or fragment. Runtimes parse URLs differently, so replicas must not use `URL`. */
 const URL_FORM = /^https?:\/\/(?:[\w.-]+|\[[\da-f:.]+\])(?::\d{1,5})?\/[^\s?#]*$/i;
@@ -44,6 +46,10 @@ function onSource(
       if (record === undefined || record.id !== id) throw databaseDeleted();
       if (record.incoming !== undefined) throw conflict('the database is still being moved here');
       const outgoing = transition(record.outgoing, at);
+      // A paused database cannot become protected, so no later step needs this check.
+      const isStarting = outgoing !== undefined && outgoing.committedAt === undefined;
+      if (record.protected && isStarting && outgoing !== record.outgoing)
+        throw databaseProtected(name);
       if (outgoing !== record.outgoing) records.set(name, { ...record, outgoing });
       return jsonResult(outgoing ?? null);
     };
@@ -152,7 +158,8 @@ const writeRecords = filling(([number, time, given]) => {
   };
 });
 
-const verify = filling(([pageCount, hash, checksum, json, readOnly], level) => {
+const verify = filling(([pageCount, hash, checksum, json, readOnly, fileJson], level) => {
+  const file = level >= Since.fileRecords ? fileIn(fileJson) : undefined;
   const limits = changed({}, limitsIn(json, level));
   return (incoming, id, at) => {
     const found = `${at.databaseBytes!(id) / PAGE_SIZE} ${at.databaseHash!(id)} ${incoming.records?.checksum}`;
@@ -162,7 +169,12 @@ const verify = filling(([pageCount, hash, checksum, json, readOnly], level) => {
         hint: 'the database has not moved; run the move again',
       });
     const isVerified = true;
-    return { limits, readOnly: readOnly === 1 || undefined, incoming: { ...incoming, isVerified } };
+    return {
+      limits,
+      file,
+      readOnly: readOnly === 1 || undefined,
+      incoming: { ...incoming, isVerified },
+    };
   };
 });
 

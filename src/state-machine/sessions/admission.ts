@@ -119,6 +119,8 @@ export class Admission implements AdmittedEntry {
     refusal(code: number, isMaintenance: boolean): QuorliteError | undefined;
     readonly isFinal?: boolean;
   } | null = null;
+  /** The entry's database, if it is protected. */
+  protected: { protectionRefusal(operation: Uint8Array): QuorliteError | undefined } | undefined;
   /** The idempotency keys that the database has brought from another cluster. */
   movedKeys: Pick<ModuleRecords<unknown>, 'committed'> | undefined;
   /** The entry's database, if it was moved or restored from another cluster. */
@@ -216,8 +218,13 @@ export class Admission implements AdmittedEntry {
     { session: id, sequence, acknowledged, order, key, scope, extras }: Readonly<CommandReader>,
   ): void {
     const op = this.input.bytes[this.starts[ordinal]!]!;
+    const forbidden = this.protected?.protectionRefusal(
+      this.input.bytes.subarray(this.starts[ordinal], this.ends[ordinal]),
+    );
     const paused =
-      this.pause?.refusal(op, extras?.maxSteps === MAINTENANCE_STEPS) ?? this.#misplaced(op);
+      forbidden ??
+      this.pause?.refusal(op, extras?.maxSteps === MAINTENANCE_STEPS) ??
+      this.#misplaced(op);
     const resolution = extras?.resolution;
     const { database } = this;
     // The deletion of a database resolves its deferred writes.
@@ -265,7 +272,7 @@ export class Admission implements AdmittedEntry {
         ? resolution.error
         : (paused ?? this.#ambiguousGuard(ordinal));
     if (error) {
-      const isDenied = paused?.code === 'READ_ONLY';
+      const isDenied = paused?.code === 'READ_ONLY' || forbidden !== undefined;
       if (isDenied) this.skips++;
       this.verdicts[ordinal] = isDenied ? Verdict.denied : Verdict.answered;
       this.outcomes[ordinal] = { ok: false, index: this.#index, error };

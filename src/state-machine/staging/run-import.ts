@@ -45,6 +45,12 @@ export function endsImport(input: ByteReader, outcome: CommandOutcome): boolean 
   return !hasRows && requestOf({ input, finish() {} }).type === 'sweep';
 }
 
+/** Whether a request drops existing tables or other objects. `input` is positioned after its flags. */
+export function replacesObjects(input: ByteReader): boolean {
+  const request = requestOf({ input, finish() {} });
+  return request.type === 'publish' && request.replaced.length > 0;
+}
+
 function requestOf(context: Pick<CommandContext, 'input' | 'finish'>): ImportRequest {
   const { params } = context.input.uint() === 1 ? readStatement(context.input) : {};
   context.finish();

@@ -52,6 +52,30 @@ export const SET_READ_ONLY: ModuleOperation = {
   since: Since.moves,
   role: 'admin',
 };
+/**
+ * Name, and the id that a node adds for a caller without the `admin` right. With an id, it cannot undo an `UNPROTECT`.
+ * Returns the `DatabaseInfo`.
+ */
+export const PROTECT: ModuleOperation = {
+  code: 124,
+  name: 'databases.protect',
+  since: Since.protection,
+  role: 'admin',
+};
+/** Name. Returns the `DatabaseInfo`. */
+export const UNPROTECT: ModuleOperation = {
+  code: 125,
+  name: 'databases.unprotect',
+  since: Since.protection,
+  role: 'admin',
+};
+/** Name, id, a `DatabaseFile` or null to keep it, and 1 to protect the database unless it was unprotected. Returns the `DatabaseInfo`. */
+export const SET_FILE: ModuleOperation = {
+  code: 126,
+  name: 'databases.setFile',
+  since: Since.fileRecords,
+  role: 'admin',
+};
 
 export const DATABASE_OPERATIONS: readonly ModuleOperation[] = [
   CREATE,
@@ -62,10 +86,19 @@ export const DATABASE_OPERATIONS: readonly ModuleOperation[] = [
   BEGIN_DRAFT,
   END_DRAFT,
   SET_READ_ONLY,
+  PROTECT,
+  UNPROTECT,
+  SET_FILE,
   ...MOVE_OPERATIONS,
 ];
 
 export function changesCatalog(code: number): boolean {
   if (code === SET_READ_ONLY.code || isMoveStep(code)) return true;
+  if (code >= PROTECT.code && code <= SET_FILE.code) return true;
   return code >= CREATE.code && code <= END_DRAFT.code && code !== LIST.code;
+}
+
+/** Whether the `pages` right on the named database is enough for this change of the catalog. */
+export function changesOwnRecord(code: number | undefined): boolean {
+  return code === PROTECT.code || code === SET_FILE.code;
 }

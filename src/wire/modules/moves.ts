@@ -2,7 +2,7 @@
  * The steps that move a database to another cluster (decision 0064). They are commands of `main`, and change the catalog.
  * The source numbers each run of a move by the log index of its `BEGIN`. Both clusters refuse the steps of an older run.
  */
-import type { DatabaseId, DatabaseLimits } from '../databases.ts';
+import type { DatabaseFile, DatabaseId, DatabaseLimits } from '../databases.ts';
 import type { LogIndex } from '../entry.ts';
 import type { ModuleOperation } from '../module-operation.ts';
 import * as Since from '../since.ts';
@@ -32,7 +32,10 @@ export const RECEIVE: ModuleOperation = step(114, 'receive');
 export const WRITE_PAGES: ModuleOperation = step(115, 'writePages');
 /** Number of the part, the source's replicated time, a part of `READ_RECORDS`. Part 0 removes all earlier records. */
 export const WRITE_RECORDS: ModuleOperation = step(116, 'writeRecords');
-/** Page count, page hash, checksum of the records, limits, and 1 if it is read-only. Nothing can be written after it. */
+/**
+ * Page count, page hash, checksum of the records, limits, 1 if it is read-only, and optionally the file record, which levels
+ * below 6 ignore. Nothing can be written after it.
+ */
 export const VERIFY: ModuleOperation = step(117, 'verify');
 /** Index of the source's `COMMIT`. Makes the database available. Returns false if it already was. */
 export const ACTIVATE: ModuleOperation = step(118, 'activate');
@@ -122,6 +125,7 @@ export interface MoveFacts {
     readonly id: DatabaseId;
     readonly limits: DatabaseLimits;
     readonly readOnly: boolean;
+    readonly file?: DatabaseFile | undefined;
     readonly outgoing?: Outgoing | undefined;
     readonly incoming?: Incoming | undefined;
     readonly arrived?: Arriving | undefined;

@@ -18,10 +18,15 @@ export function DatabaseList(): JSX.Element {
         version={0}
         none="Your token can open no database."
         keyOf={({ name }) => name}
-        columns={{ Name, Size: (database) => bytes(database.bytes) }}
+        columns={{ Name, Size: (database) => bytes(database.bytes), State: stateOf }}
       />
     </div>
   );
+}
+
+function stateOf(database: DatabaseInfo): string {
+  const states = [database.protected && 'protected', database.readOnly && 'read-only'];
+  return states.filter(Boolean).join(', ');
 }
 
 function Name({ name }: DatabaseInfo): JSX.Element {

@@ -1,6 +1,7 @@
 /** The databases that a caller can open. To the caller, every other database except `main` does not exist. */
 
 import type { LogEntry, LogPage, NodeService } from '../../../node/contract.ts';
+import { operationBytes } from '../../../node/writes/encode-command.ts';
 import type { StateMachine } from '../../../state-machine/contract.ts';
 import { listIn } from '../../../state-machine/modules/arguments.ts';
 import { DRAFT, databases, MAIN_RECORD } from '../../../state-machine/modules/databases.ts';
@@ -12,11 +13,15 @@ import {
   type DatabaseId,
   type DatabaseInfo,
   databaseDeleted,
+  databaseNameIn,
   MAIN,
   MAIN_ID,
+  noSuchDatabase,
 } from '../../../wire/databases.ts';
+import { writeOperation } from '../../../wire/operation.ts';
 import type { BoundValue } from '../../../wire/value.ts';
 import type { Holder } from '../contract.ts';
+import { callsIn } from './rights.ts';
 
 export class DatabaseAccess {
   readonly opensAll: boolean;
@@ -58,9 +63,29 @@ export class DatabaseAccess {
     });
   }
 
+  /**
+   * Checks a change of one database's record, and binds it to that database's id. This node may lag, so the state machine
+   * checks that the name has that id. Throws `NOT_FOUND`.
+   */
+  bindChange(operation: Uint8Array): Uint8Array {
+    if (this.opensAll) return operation;
+    const args = callsIn(operation)[0]![1];
+    const [named, givenId, ...rest] = Array.isArray(args) ? args : [];
+    const name = databaseNameIn(named);
+    const id = givenId ?? this.#main.databases.recordOf(name)?.id;
+    if (id === undefined || !this.#opensRecord({ name, id })) throw noSuchDatabase(name);
+    const params = [name, id, ...rest];
+    return operationBytes((out) =>
+      writeOperation(out, { op: 'call', code: operation[0]!, params }),
+    );
+  }
+
   /** The caller's result of `databases.list`. Filtering the operation's own result page would end the listing early. */
   list(args: readonly BoundValue[]): DatabaseInfo[] {
     const main = this.#main;
+    const [prefix, after, limit] = listIn(args);
+    const exact = limit === 1 && prefix > after && main.databases.recordOf(prefix);
+    if (exact && this.#opensRecord(exact)) return [main.databases.infoOf(exact)];
     const records = main.modules?.recordsIfAny(databases)?.all() ?? [];
     const found = firstKeys([[MAIN, MAIN_RECORD] as const, ...records], listIn(args), (record) =>
       this.#opensRecord(record) ? main.databases.recordOf(record.id) : undefined,

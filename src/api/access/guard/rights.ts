@@ -15,7 +15,7 @@ import {
   type ScopeName,
 } from '../../../wire/access/grant.ts';
 import { tableScopeOf } from '../../../wire/access/scope.ts';
-import { LIST as LIST_DATABASES } from '../../../wire/modules/databases.ts';
+import { changesOwnRecord, LIST as LIST_DATABASES } from '../../../wire/modules/databases.ts';
 import { moduleOperation } from '../../../wire/modules/operations.ts';
 import {
   decodeOperation,
@@ -118,6 +118,7 @@ function rightForCall(called: number | string): Right {
   const operation = moduleOperation(called);
   // The list is filtered by token only when it is sent as a read.
   if (operation === undefined || operation === LIST_DATABASES) return 'admin';
+  if (changesOwnRecord(operation.code)) return 'pages';
   return operation.role === 'admin' ? 'admin' : 'write';
 }
 

@@ -19,6 +19,7 @@ import {
   STATEMENT_OVERHEAD_BYTES,
 } from '../../../wire/metered-reader.ts';
 import { VOLATILE_CODES } from '../../../wire/modules/cache.ts';
+import { changesOwnRecord, PROTECT } from '../../../wire/modules/databases.ts';
 import {
   FIRST_MODULE_CODE,
   FLAG_SLOW,
@@ -116,8 +117,8 @@ export function guardedWrite(guard: Guard): NodeService['write'] {
       paidAttempts = share?.paid?.take(request.session, bytes) ?? 0;
       if (isStep(bytes[0]!)) bytes = admitStep(guard, bytes);
       else admitWrite(guard, bytes, paidAttempts > 0);
-      // Sessions belong to the cluster.
-      if (database || !isAboutSession(bytes)) guard.databases.check(database);
+      if (changesOwnRecord(bytes[0])) bytes = guard.databases.bindChange(bytes);
+      if (database || !isOfCluster(bytes)) guard.databases.check(database);
       if (share && bytes[0] === Op.upload) bytes = withinRate(bytes, share);
       // The frame's buffer is reused.
       if (bytes === operation) bytes = new Uint8Array(bytes);
@@ -133,7 +134,7 @@ export function guardedWrite(guard: Guard): NodeService['write'] {
     }
     // A transaction must not queue after writes that wait for its lock.
     const queue = isStep(bytes[0]!) ? undefined : share?.writes;
-    const queuedAs = isAboutSession(bytes) ? CLUSTER_SHARE : (database ?? MAIN_ID);
+    const queuedAs = isOfCluster(bytes) ? CLUSTER_SHARE : (database ?? MAIN_ID);
     const cancel = runQueued<CommandOutcome>(
       queue,
       {
@@ -155,6 +156,11 @@ export function guardedWrite(guard: Guard): NodeService['write'] {
       if (!cancel()) finish(new QuorliteError('ABORTED', 'the caller cancelled the request'), null);
     };
   };
+}
+
+/** Whether a caller without access to `main` may send this command of `main`. */
+function isOfCluster(operation: Uint8Array): boolean {
+  return isAboutSession(operation) || changesOwnRecord(operation[0]);
 }
 
 /**
@@ -224,6 +230,8 @@ function admitWrite(guard: Guard, operation: Uint8Array, isPaid: boolean = false
  */
 function admitStep(guard: Guard, step: Uint8Array): Uint8Array {
   const { action, flags, statement, operation } = decodeStep(step);
+  // It would escape the check of its database.
+  if (changesOwnRecord(operation?.[0])) guard.needs('admin');
   if (operation) admitWrite(guard, operation);
   // These two flags can stop all writes indefinitely, so a token that may write only some gets an ordinary lock.
   const mayExclude = (): boolean => hasRight(guard.grant, 'write') && !tableScopeOf(guard.grant);
@@ -325,6 +333,7 @@ function auditWrite(
 
 function levelOf(operation: Uint8Array): AuditLevel | null {
   if (isAboutSession(operation)) return null;
+  if (operation[0] === PROTECT.code) return 'admin';
   return !isStep(operation[0]!) && rightFor(operation) === 'admin' ? 'admin' : 'writes';
 }
 
