@@ -54,6 +54,8 @@ export interface FileRecord {
   readonly content?: MirrorContent | undefined;
   /** The log index of an encrypted copy. Its hash is not recorded, because that depends on the data. */
   readonly copyIndex?: LogIndex | undefined;
+  /** Set if the file was found ahead of the cluster, which has then lost writes. */
+  readonly wasAhead?: true;
   /** The name and the `stateOf` the file that was displaced last. */
   readonly kept?: readonly [name: string, state: string] | undefined;
 }

@@ -1,38 +1,28 @@
-/** Opens and reads the application's files: it decides what may happen to the file at a path, and shares the mirrors. */
+/** Opens and reads the application's files, and shares their mirrors. */
 import { mkdirSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, relative, sep } from 'node:path';
-import { fingerprintOf, importedMark, renamedMark } from '../../../../import/sqlite/file-marks.ts';
 import { codeOf } from '../../../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../../../util/error.ts';
 import { isSameOrigin } from '../../../../wire/position.ts';
 import { DeclaredFiles } from '../../../declared-files.ts';
-import { hasOtherReaders } from '../../../foreign-locks.ts';
-import { type CopyKeys, hashOfCopy } from '../../../mirror/encrypted-copy.ts';
+import type { CopyKeys } from '../../../mirror/encrypted-copy.ts';
 import { hasSourceName } from '../../../mirror/file-names.ts';
-import { withCopy } from '../../../mirror/in-place.ts';
-import { withMirrorLock } from '../../../mirror/lock.ts';
-import { createMarker, placeMarker, restamp } from '../../../mirror/placement.ts';
-import { expectWritable, isRecordOf, stateOf } from '../../../mirror/sidecar.ts';
-import { glance, hasData, hasEncryptedCopy, inspect, isBareMarker } from '../../../mirror/stamp.ts';
+import { createMarker } from '../../../mirror/placement.ts';
+import { stateOf } from '../../../mirror/sidecar.ts';
+import { glance, hasEncryptedCopy, inspect, isBareMarker } from '../../../mirror/stamp.ts';
 import { DatabaseNames } from '../../../names.ts';
 import type { OpenRequest, PathResults, Settings } from '../../protocol.ts';
 import type { Host } from '../host.ts';
 import type { Hosts } from '../hosts.ts';
-import { openLocalFile } from '../local-file.ts';
 import { notice } from '../log.ts';
 import { Provisioner } from '../provision.ts';
 import { hasCode } from '../retry.ts';
+import { adopt } from './adoption.ts';
+import { decide, isRefusal, type Refusal } from './decision.ts';
+import { fileKindOf, ownerOf } from './facts.ts';
 import { InUse } from './in-use.ts';
 import { type Location, Locator, mirroredFileOf, recordedName } from './locator.ts';
-import {
-  changedOutside,
-  command,
-  databaseMissing,
-  disagreement,
-  encryptedImport,
-  namedLikeSource,
-  removedOutside,
-} from './messages.ts';
+import { namedLikeSource, refusal } from './messages.ts';
 import { Mirror, type MirrorDeps } from './mirror.ts';
 import { Outage } from './outage.ts';
 import { reportPlainCopies, reportUnopenedFiles } from './plain-files.ts';
@@ -167,22 +157,27 @@ export class ApplicationFiles {
     const { host, locator, provisioner } = await this.access();
     let location = await locator.locate(path);
     let imported: string | undefined;
-    if (location.relation === 'orphan' && location.id === null) throw orphaned(location);
-    if (location.relation === 'other') {
+    const action = decide({
+      occasion: 'open',
+      file: fileKindOf(location.found),
+      owner: ownerOf(location),
+      hasDatabase: location.id !== null,
+      isReadOnly,
+      hasHardLink: hasHardLink(path),
+    });
+    if (isRefusal(action)) throw refusedOpen(action, location);
+    if (action !== 'leave') {
       const { name, found } = location;
       const state = stateOf(path);
-      const mayImport = hasData(found);
-      if (found.kind === 'marker' && !mayImport && location.id === null) throw orphaned(location);
-      if (location.id === null && !isReadOnly) expectOneName(path);
       // An empty file is an empty database, which needs no permission to be created.
       const provision = { name, path, create: create || found.kind !== 'missing', isOwnFile };
-      if (await provisioner.provide(provision, mayImport)) imported = state;
+      if (await provisioner.provide(provision, action === 'import')) imported = state;
       location = await locator.locate(path);
     }
     const { name } = location;
     if (location.id === null) throw new QuorliteError('NOT_FOUND', `${path} was deleted`);
     if (!(await locator.isMirrored(location))) {
-      if (location.relation === 'orphan') throw orphaned(location);
+      if (location.relation === 'orphan') throw refusedOpen('refuse-orphan', location);
       const report = { host, wasImported: imported !== undefined, isReadOnly };
       for (const text of reportUntouched(location, report)) this.noticeOnce(text);
       return { name, mirror: null };
@@ -266,15 +261,21 @@ export class ApplicationFiles {
     location: Location,
     mirror: Mirror,
     imported?: string,
-    isOwnFile?: boolean,
+    isOwnFile: boolean = false,
   ): Promise<void> {
-    const { path, found } = location;
-    if (location.relation === 'own') await this.#expectUnchanged(location, mirror);
-    else if (location.relation === 'orphan' && found.stamp?.cluster === location.cluster)
-      await mirror.displace(found.stamp);
-    else if (location.relation === 'orphan' && hasData(found))
-      await this.#adoptEqual(location, mirror);
-    else await this.#displace(location, imported, isOwnFile);
+    const { path } = location;
+    const { locator } = await this.access();
+    await adopt({
+      location,
+      mirror,
+      locator,
+      imported,
+      isOwnFile,
+      wasAdopted: this.#seen.get(path) === location.id,
+      keys: this.keys,
+      isDurable: this.#hosts.isDurable,
+      stamps: this.#stamps,
+    });
     this.#seen.set(path, location.id!);
     mirror.isAdopted = true;
     const record = location.sidecar.readRecord();
@@ -283,84 +284,6 @@ export class ApplicationFiles {
       ? hasEncryptedCopy(inspect(path)) && record?.copyIndex !== undefined
       : inspect(path).kind === 'mirror' && record?.content !== undefined;
     if (!isComplete || record!.state !== stateOf(path)) await mirror.refresh(false);
-  }
-
-  async #expectUnchanged(location: Location, mirror: Mirror): Promise<void> {
-    const { path, name, found, record } = location;
-    if (found.stamp === undefined || !hasData(found)) return;
-    const recorded = record?.content?.index ?? record?.copyIndex ?? 0;
-    if (isRecordOf(record, found.stamp) && recorded > found.stamp.index)
-      throw changedOutside(path, name);
-    mirror.expectNotOlder();
-    const { index, hash } = await mirror.catchUp();
-    if (found.stamp.index > index) await this.#adoptEqual(location, mirror, { index, hash });
-    else if (location.sidecar.isCopy && this.#hashOfFile(location) !== hash)
-      await mirror.displaceCopy();
-  }
-
-  #hashOfFile({ path, found, record }: Location): string | null | undefined {
-    return found.kind === 'marker' ? hashOfCopy(path, this.keys) : record?.content?.hash;
-  }
-
-  /** A mirror of another history, as after a restore of the whole cluster, can continue only if it has the same content. */
-  async #adoptEqual(
-    location: Location,
-    mirror: Mirror,
-    known?: { readonly index: number; readonly hash: string },
-  ): Promise<void> {
-    const { path, name, record, sidecar, relation, found } = location;
-    const { index, hash } = known ?? (await mirror.catchUp());
-    if (this.#hashOfFile(location) !== hash || record?.state !== stateOf(path)) {
-      if (relation === 'orphan' && (await mirror.cameFrom(found.stamp!)))
-        return mirror.displace(found.stamp!);
-      const what = relation === 'own' ? 'is ahead of the cluster' : 'belongs to another cluster';
-      throw disagreement(path, name, what);
-    }
-    await withMirrorLock(sidecar, this.settings.timeoutMs, (lock) =>
-      restamp(sidecar, lock, mirror.file, index),
-    );
-    this.#stamps.delete(path);
-  }
-
-  /** Puts the marker in the place of a missing or empty file, or of one whose data the database has had. */
-  async #displace(location: Location, imported?: string, isOwnFile?: boolean): Promise<void> {
-    const { path, name, sidecar, record, found } = location;
-    const { host, locator } = await this.access();
-    const hadData = hasData(found);
-    const state = stateOf(path);
-    if (!hadData && this.#seen.get(path) === location.id) throw removedOutside(path, name);
-    const label =
-      hadData && state !== imported ? await importedAs(location, locator, this.keys) : undefined;
-    if (found.kind !== 'missing') expectWritable(path);
-    const kept = await withMirrorLock(sidecar, this.settings.timeoutMs, async () => {
-      // Another process on this machine may have been faster.
-      if (isSameOrigin(inspect(path).stamp, mirroredFileOf(location))) return null;
-      const changed = (): Error =>
-        record?.content || record?.copyIndex ? changedOutside(path, name) : unknownFile(location);
-      // An imported file that returns while this process runs is meant to reset the database.
-      if (label === null || (hadData && this.#seen.get(path) === location.id)) throw changed();
-      // What the application has just written itself is no original.
-      const keeps = hadData && !isOwnFile;
-      if (hadData && (await hasOtherReaders(path)))
-        notice(`another program has ${path} open. Stop it: its writes cannot reach the cluster`);
-      else if (hadData && location.isEncrypted && this.#hosts.isDurable) {
-        // The database has had this data, and no unencrypted copy of it may stay.
-        if (stateOf(path) !== state) throw changed();
-        if (keeps) notice(encryptedImport(path, name));
-        return placeMarker(sidecar, mirroredFileOf(location), 'nothing', label, !sidecar.isHeld);
-      }
-      return withCopy(sidecar, keeps, (isInPlace) => {
-        if (stateOf(path) !== state) throw changed();
-        return placeMarker(sidecar, mirroredFileOf(location), keeps, label, isInPlace);
-      });
-    });
-    if (!hadData && record?.content !== undefined && !location.isEncrypted)
-      notice(`${path} was missing or empty, so it is downloaded again from the database ${name}`);
-    if (!hadData || kept === null || location.isEncrypted) return;
-    const how = imported === undefined ? 'had been imported' : 'was imported';
-    notice(
-      `${path} ${how} into the database ${name}, and is now a mirror that other programs can only read. The original is kept as ${kept}, with any -wal file. To make the mirror an ordinary file again, run: ${command('file', 'release', path)}. To copy the data, run: ${command('export', `${path}.export.db`, ...host.exportArguments, '--database', name)}`,
-    );
   }
 
   /**
@@ -436,46 +359,14 @@ export class ApplicationFiles {
   }
 }
 
-/** A label for a file that the database has imported before, or null for any other. */
-async function importedAs(
-  { path, name, cluster, found: { stamp } }: Location,
-  locator: Locator,
-  keys: CopyKeys,
-): Promise<string | null> {
-  if (stamp?.cluster === cluster) {
-    const renamed = renamedMark(locator.database(name), stamp.database);
-    if ((await locator.read((options) => renamed.get(options))) === 1) return `${stamp.database}`;
-  }
-  const state = stateOf(path);
-  const local = await openLocalFile(path, keys).catch(() => null);
-  if (local === null) return null;
-  const fingerprint = await fingerprintOf(local.file, local.wal)
-    .catch((error) => {
-      // Another process on this machine may have overwritten it with the marker.
-      if (stateOf(path) === state) throw error;
-      return null;
-    })
-    .finally(() => local.close());
-  if (fingerprint === null) return null;
-  const mark = importedMark(locator.database(name), fingerprint);
-  return (await locator.read((options) => mark.get(options))) === 1 ? fingerprint : null;
-}
-
-/** The other names would miss every write. Package managers link the files of packages, but do not expect that to be shared. */
-function expectOneName(path: string): void {
+/** Package managers link the files of packages, but do not expect writes to be shared. */
+function hasHardLink(path: string): boolean {
   const names = statSync(path, { throwIfNoEntry: false })?.nlink ?? 0;
-  if (names <= 1 || path.includes('node_modules')) return;
-  throw new QuorliteError('CONFIG_INVALID', `${path} has a hard link, so it was not imported`, {
-    hint: 'remove the other link, replace the file with a copy, or name it in QUORLITE_LOCAL_FILES',
-  });
+  return names > 1 && !path.includes('node_modules');
 }
 
-function unknownFile({ path, name }: Location): QuorliteError {
-  return disagreement(path, name, 'is not the file that was imported');
-}
-
-function orphaned(location: Location): QuorliteError {
-  return databaseMissing(location.path, recordedName(location), hasData(location.found));
+function refusedOpen(action: Refusal, location: Location): QuorliteError {
+  return refusal(action, { path: location.path, name: recordedName(location) });
 }
 
 /** Whether it is a failure of this machine's files, and not of the cluster or a disagreement. */

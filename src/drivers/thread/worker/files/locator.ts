@@ -6,18 +6,13 @@ import { amendError } from '../../../../util/error.ts';
 import { type DatabaseId, MAIN, MAIN_ID } from '../../../../wire/databases.ts';
 import type { MirroredFile } from '../../../mirror/placement.ts';
 import { type FileRecord, Sidecar } from '../../../mirror/sidecar.ts';
-import {
-  type Found,
-  glance,
-  hasData,
-  inspect,
-  placeOf,
-  shortClusterId,
-} from '../../../mirror/stamp.ts';
+import { type Found, glance, inspect, placeOf, shortClusterId } from '../../../mirror/stamp.ts';
 import type { DatabaseNames } from '../../../names.ts';
 import type { Encryption } from '../environment.ts';
 import type { Host } from '../host.ts';
 import { hasCode, withRetries } from '../retry.ts';
+import { decide } from './decision.ts';
+import { factsOf } from './facts.ts';
 import { databaseHidden, keyMissing } from './messages.ts';
 
 /** How long the cluster remembers that the application has deleted a database. */
@@ -95,8 +90,8 @@ export class Locator {
     if (stamp === undefined || !isHere) return { ...base, relation: 'other' };
     if (stamp.cluster !== cluster || !(await this.wasDeleted(stamp.database)))
       return { ...base, relation: 'orphan' };
-    // Without its record, a mirror is a backup that was put back.
-    if (hasData(found) && record?.id !== stamp.database) return { ...base, relation: 'other' };
+    const action = decide({ occasion: 'lookup', ...factsOf(base), isCopy: sidecar.isCopy });
+    if (action !== 'remove') return { ...base, relation: 'other' };
     if (inspect(path).stamp?.database === stamp.database) sidecar.removeWithFile();
     return this.locate(path);
   }

@@ -1,5 +1,14 @@
 /** What the operator is told when a file and its database disagree. */
 import { QuorliteError } from '../../../../util/error.ts';
+import { journalBeside } from '../../../mirror/sidecar.ts';
+import { hasData, inspect } from '../../../mirror/stamp.ts';
+import type { Refusal } from './decision.ts';
+
+interface NamedFile {
+  readonly path: string;
+  /** The name of its database. */
+  readonly name: string;
+}
 
 export function command(...words: readonly string[]): string {
   return `npx quorlite ${words.map(quoted).join(' ')}`;
@@ -10,8 +19,36 @@ function quoted(word: string): string {
   return process.platform === 'win32' ? `"${word}"` : `'${word.replaceAll("'", "'\\''")}'`;
 }
 
+export function refusal(action: Refusal, { path, name }: NamedFile): QuorliteError {
+  switch (action) {
+    case 'refuse-ahead':
+      return disagreement(path, name, 'is ahead of the cluster');
+    case 'refuse-changed':
+      return changedOutside(path, name);
+    case 'refuse-foreign':
+      return disagreement(path, name, 'belongs to another cluster');
+    case 'refuse-journal':
+      return disagreement(path, name, `has a foreign journal, ${journalBeside(path)}`);
+    case 'refuse-linked':
+      return hardLinked(path);
+    case 'refuse-orphan':
+      return databaseMissing(path, name);
+    case 'refuse-removed':
+      return removedOutside(path, name);
+    case 'refuse-unknown':
+      return disagreement(path, name, 'is not the file that was imported');
+  }
+}
+
+/** The other names would miss every write. */
+function hardLinked(path: string): QuorliteError {
+  return new QuorliteError('CONFIG_INVALID', `${path} has a hard link, so it was not imported`, {
+    hint: 'remove the other link, replace the file with a copy, or name it in QUORLITE_LOCAL_FILES',
+  });
+}
+
 /** The file and the database may both have data that the other lacks. `what` follows the path. */
-export function disagreement(path: string, name: string, what: string): QuorliteError {
+function disagreement(path: string, name: string, what: string): QuorliteError {
   return new QuorliteError(
     'CONFIG_INVALID',
     `${path} ${what}, so neither it nor the database ${name} was changed`,
@@ -29,7 +66,23 @@ export function copyDisplaced(path: string, name: string, kept: string): string 
   return `${path} was copied here with older data than the database ${name} has. The database was not changed, and is downloaded again. The file is kept as ${kept}. To restore it, copy it to ${path} and run: ${command('file', 'import', path)}`;
 }
 
-export function removedOutside(path: string, name: string): QuorliteError {
+export function lostWrites(path: string, name: string, kept: string): string {
+  return `${path} may have writes that the database ${name} has lost, as after a rollback of a server's disk. The database was not changed, and is downloaded again. The file is kept as ${kept}. To restore it, copy it to ${path} and run: ${command('file', 'import', path)}`;
+}
+
+/** `isNew` if this process has imported it. */
+export function originalKept(
+  { path, name }: NamedFile,
+  kept: string,
+  isNew: boolean,
+  exportArguments: readonly string[],
+): string {
+  const how = isNew ? 'was imported' : 'had been imported';
+  const copy = command('export', `${path}.export.db`, ...exportArguments, '--database', name);
+  return `${path} ${how} into the database ${name}, and is now a mirror that other programs can only read. The original is kept as ${kept}, with any -wal file. To make the mirror an ordinary file again, run: ${command('file', 'release', path)}. To copy the data, run: ${copy}`;
+}
+
+function removedOutside(path: string, name: string): QuorliteError {
   return new QuorliteError(
     'CONFIG_INVALID',
     `${path} was removed outside the application, but its database ${name} still exists`,
@@ -39,8 +92,8 @@ export function removedOutside(path: string, name: string): QuorliteError {
   );
 }
 
-export function databaseMissing(path: string, recorded: string, hasData: boolean): QuorliteError {
-  const fallback = hasData
+function databaseMissing(path: string, recorded: string): QuorliteError {
+  const fallback = hasData(inspect(path))
     ? `to create the database from the file, run: ${command('file', 'import', path)}; to use the file without Quorlite, run: ${command('file', 'release', path)}`
     : 'to begin with an empty database, remove the file';
   return new QuorliteError(

@@ -13,14 +13,7 @@ import { Journal } from '../../../mirror/journal.ts';
 import { type MirrorLock, withMirrorLock } from '../../../mirror/lock.ts';
 import { keepTimes, type MirroredFile, markerOf, placeMarker } from '../../../mirror/placement.ts';
 import { removeWorkingCopies } from '../../../mirror/plain-copies.ts';
-import {
-  copyPermissions,
-  isRecordOf,
-  journalBeside,
-  type MirrorContent,
-  Sidecar,
-  stateOf,
-} from '../../../mirror/sidecar.ts';
+import { copyPermissions, isRecordOf, Sidecar, stateOf } from '../../../mirror/sidecar.ts';
 import {
   hasData,
   hasEncryptedCopy,
@@ -34,13 +27,13 @@ import type { PathResults } from '../../protocol.ts';
 import type { Host, LocalReplica } from '../host.ts';
 import { notice } from '../log.ts';
 import { hasCode, withRetries } from '../retry.ts';
+import { type Content, decide, isRefusal, type UpdateFacts } from './decision.ts';
+import { factsOf, type Observed, writtenHash } from './facts.ts';
 import {
   changedOutside,
-  copyDisplaced,
-  disagreement,
   fileDeleted,
   keyReplaced,
-  removedOutside,
+  refusal,
   rewritesWholeFile,
 } from './messages.ts';
 
@@ -63,6 +56,13 @@ export interface MirrorDeps {
   currentHost(): Promise<Host>;
   /** Whether the application has deleted that database. */
   wasDeleted(id: number): Promise<boolean>;
+}
+
+export interface ReplicaState {
+  readonly index: number;
+  /** The index of the database's last change. */
+  readonly changedAt: number;
+  readonly hash: string;
 }
 
 export class Mirror {
@@ -127,35 +127,29 @@ export class Mirror {
   }
 
   /** Moves the mirror of a database aside that an operator has replaced by another of the same name. */
-  displace(old: Origin): Promise<void> {
+  async displace(old: Origin): Promise<void> {
     const { path, name } = this.file;
+    const kept = await this.setAside((stamp) => isSameOrigin(stamp, old));
+    if (kept !== null)
+      notice(`the database ${name} was replaced. The earlier ${path} is kept as ${kept}`);
+  }
+
+  /** Returns where the file's data is kept. `isMeant` tells whether another process has replaced the file meanwhile. */
+  setAside(isMeant: (stamp: Stamp) => boolean): Promise<string | null> {
     return this.#withLock(async (lock) => {
+      const found = inspect(this.file.path);
+      if (found.stamp === undefined || !isMeant(found.stamp)) return null;
       await new Journal(this.#sidecar, lock).recover();
-      const found = inspect(path);
-      if (!isSameOrigin(found.stamp, old)) return;
-      const kept = placeMarker(this.#sidecar, this.file, hasData(found));
-      if (kept !== null)
-        notice(`the database ${name} was replaced. The earlier ${path} is kept as ${kept}`);
+      return placeMarker(this.#sidecar, this.file, hasData(found));
     });
   }
 
-  /** Moves a copy of the mirror aside, because it may be a backup that an update would overwrite. */
-  displaceCopy(): Promise<void> {
-    const { path, name } = this.file;
-    return this.#withLock(async (lock) => {
-      if (!this.#sidecar.isCopy) return;
-      await new Journal(this.#sidecar, lock).recover();
-      notice(copyDisplaced(path, name, placeMarker(this.#sidecar, this.file, true)!));
-    });
-  }
-
-  /** Throws if another program has put an older copy back while this process ran. That may have replaced the record too. */
-  expectNotOlder(): void {
-    const { path, name } = this.file;
-    const known = this.#deps.stamps.get(path);
-    const found = inspect(path);
-    if (known === undefined || !hasData(found) || !isSameOrigin(found.stamp, known)) return;
-    if (found.stamp!.index < known.index) throw changedOutside(path, name);
+  /** Whether another program has put an older copy back while this process ran. That may have replaced the record too. */
+  get isReverted(): boolean {
+    const known = this.#deps.stamps.get(this.file.path);
+    if (known === undefined) return false;
+    const found = inspect(this.file.path);
+    return hasData(found) && isSameOrigin(found.stamp, known) && found.stamp!.index < known.index;
   }
 
   /** Whether the database was moved here from that origin, and so has all its writes. */
@@ -191,12 +185,12 @@ export class Mirror {
   }
 
   /** Waits until the local replica has every acknowledged write. Returns its state then. */
-  catchUp(): Promise<{ readonly index: number; readonly hash: string }> {
+  catchUp(): Promise<ReplicaState> {
     return this.#enqueue(async () => {
       const machine = await this.#freshMachine();
       const pin = machine.pinPages();
       pin.release();
-      return { index: machine.applied.index, hash: pin.hash };
+      return { index: machine.applied.index, changedAt: machine.lastChangedAt(), hash: pin.hash };
     });
   }
 
@@ -288,7 +282,6 @@ export class Mirror {
     const machine = await this.#machineOf(await this.#currentReplica());
     if (machine !== this.#machine) this.#watch(machine);
     this.#reportKeptFile();
-    this.expectNotOlder();
     const startedAt = performance.now();
     const changedAt = machine.lastChangedAt();
     const { index } = machine.applied;
@@ -298,12 +291,9 @@ export class Mirror {
     let isDone = false;
     try {
       const update = { machine, pin, index, written };
-      const { path, isEncrypted } = this.file;
+      const { path } = this.file;
       isDone =
-        (isEncrypted ? this.#hasCopy(pin) : this.#has(pin)) ||
-        (await this.#withLock((lock) =>
-          isEncrypted ? this.#writeCopy(lock, update) : this.#write(lock, update, mayWait),
-        ));
+        this.#has(pin) || (await this.#withLock((lock) => this.#write(lock, update, mayWait)));
       if (isDone) this.#deps.stamps.set(path, inspect(path).stamp);
       return pin.pageCount;
     } finally {
@@ -325,63 +315,78 @@ export class Mirror {
     });
   }
 
-  /** Whether the file is as its record says, and has that snapshot. */
+  #observe(): Observed {
+    const { path } = this.file;
+    return { path, record: this.#sidecar.readRecord(), found: inspect(path) };
+  }
+
+  /** Whether the file is as its record says, and has that snapshot. An encrypted copy must have the current key. */
   #has(pin: Pin): boolean {
-    const { path } = this.file;
-    const record = this.#sidecar.readRecord();
-    const found = inspect(path);
+    const observed = this.#observe();
+    const { path, record, found } = observed;
+    const isComplete = this.file.isEncrypted
+      ? hasEncryptedCopy(found) && record?.copyIndex === found.stamp!.index
+      : found.kind === 'mirror' && !found.isTorn;
     return (
-      found.kind === 'mirror' &&
-      !found.isTorn &&
+      isComplete &&
       isSameOrigin(found.stamp, this.file) &&
-      record?.content?.hash === pin.hash &&
-      record.content.index === found.stamp.index &&
-      record.path === path &&
-      record.state === stateOf(path)
-    );
-  }
-
-  /** Like `#has`, for an encrypted copy. It must have the current key. */
-  #hasCopy(pin: Pin): boolean {
-    const { path } = this.file;
-    const record = this.#sidecar.readRecord();
-    const { stamp } = inspect(path);
-    return (
-      isSameOrigin(stamp, this.file) &&
-      record?.copyIndex === stamp!.index &&
-      record.path === path &&
+      record?.path === path &&
       record.state === stateOf(path) &&
-      hashOfCopy(path, this.#deps.keys.slice(0, 1)) === pin.hash
+      writtenHash(observed, this.#deps.keys.slice(0, 1)) === pin.hash &&
+      !this.isReverted
     );
   }
 
-  /** Updates the encrypted copy, or replaces a mirror with one. */
-  async #writeCopy(lock: MirrorLock, { pin, index, written }: Update): Promise<true> {
-    const { path, name, cluster, database } = this.file;
+  #factsOf(observed: Observed, { pin, index }: Update): UpdateFacts {
+    const { found } = observed;
+    const isAhead = (found.stamp?.index ?? 0) > index;
+    let content: Content = isAhead || !hasData(found) ? 'other' : 'older';
+    if (writtenHash(observed, this.#deps.keys) === pin.hash) content = 'equal';
+    // An import writes an encrypted marker only once the cluster has the data.
+    if (found.kind === 'marker' && found.isEncrypted && !hasData(found)) content = 'imported';
+    return {
+      occasion: 'update',
+      ...factsOf(observed),
+      ...(this.isReverted && { record: 'reverted' }),
+      owner: isSameOrigin(found.stamp, this.file) ? 'own' : 'none',
+      content,
+      isAhead,
+      hasKey: this.file.isEncrypted,
+      isDurable: this.#deps.isDurable,
+    };
+  }
+
+  /** Returns false if it has postponed the update. */
+  async #write(lock: MirrorLock, update: Update, mayWait: boolean): Promise<boolean> {
     const sidecar = this.#sidecar;
     await new Journal(sidecar, lock).recover();
-    const found = inspect(path);
-    const { kind, stamp: base } = found;
-    if (kind === 'missing' || kind === 'empty') throw removedOutside(path, name);
-    if (base === undefined || !isSameOrigin(base, this.file)) throw changedOutside(path, name);
-    const record = sidecar.readRecord();
+    const observed = this.#observe();
+    const facts = this.#factsOf(observed, update);
+    const action = decide(facts);
+    if (isRefusal(action)) throw refusal(action, this.file);
+    if (action === 'leave' || this.#has(update.pin)) return true;
+    if (facts.hasKey) removeWorkingCopies(sidecar);
+    if (action === 'set-aside') placeMarker(sidecar, this.file, true);
+    if (action === 'replace') {
+      const isInPlace = facts.content === 'imported' && !sidecar.isHeld;
+      placeMarker(sidecar, this.file, 'nothing', undefined, isInPlace);
+    }
+    if (facts.hasKey) return this.#writeCopy(lock, update, observed);
+    return this.#writeMirror(lock, update, observed, mayWait);
+  }
+
+  async #writeCopy(
+    lock: MirrorLock,
+    { pin, index, written }: Update,
+    { record, found }: Observed,
+  ): Promise<true> {
+    const { path, name, cluster, database } = this.file;
+    const sidecar = this.#sidecar;
+    const base = found.stamp!;
     const isUntouched = record?.state === stateOf(path);
-    removeWorkingCopies(sidecar);
     if (hasEncryptedCopy(found)) {
-      if (isRecordOf(record, base) && (record!.copyIndex ?? 0) > base.index)
-        throw changedOutside(path, name);
-      // Another process on this machine may have been faster.
-      if (base.index > index || this.#hasCopy(pin)) return true;
       if (hashOfCopy(path, this.#deps.keys) === null) this.#notice(keyReplaced(path));
       if (sidecar.isHeld) await this.#unshare();
-    } else if (kind === 'mirror') {
-      // A mirror that another program has changed may have data that the database lacks.
-      placeMarker(sidecar, this.file, !isUntouched);
-    } else {
-      // An import writes an encrypted marker only once the cluster has the data.
-      const isImported = found.kind === 'marker' && found.isEncrypted && this.#deps.isDurable;
-      const isInPlace = isImported && !sidecar.isHeld;
-      placeMarker(sidecar, this.file, isImported && 'nothing', undefined, isInPlace);
     }
     // After `utimes`, the update only verifies the file.
     const isSame =
@@ -406,45 +411,31 @@ export class Mirror {
     this.#sidecar.replaceFile(temporary, null);
   }
 
-  /** Returns false if it has postponed the update. */
-  async #write(
+  async #writeMirror(
     lock: MirrorLock,
     { machine, pin, index, written }: Update,
+    { record, found }: Observed,
     mayWait: boolean,
   ): Promise<boolean> {
     const { path, name, cluster, database } = this.file;
     const sidecar = this.#sidecar;
-    await new Journal(sidecar, lock).recover();
-    const { kind, stamp: base } = inspect(path);
-    if (kind === 'missing' || kind === 'empty') throw removedOutside(path, name);
-    if (base === undefined || !isSameOrigin(base, this.file)) throw changedOutside(path, name);
-    const journal = journalBeside(path);
-    if (journal !== undefined) throw disagreement(path, name, `has a foreign journal, ${journal}`);
-    const known = kind === 'mirror' ? this.#recordedContent(base.index) : undefined;
-    // Another process on this machine may have been faster.
-    if (kind === 'mirror' && (base.index > index || this.#has(pin))) return true;
+    const { kind } = found;
+    const base = found.stamp!;
+    const isKnown = isRecordOf(record, base) && record!.content?.index === base.index;
+    const known = isKnown ? record!.content : undefined;
     const stamp = { cluster, database, index, place: placeOf(path) };
     const source = { database: name, stamp, pin, hashPage: machine.engine.pageHash! };
     const writer = new MirrorWriter(sidecar, lock, source);
     const { isHeld } = sidecar;
     this.#heldSince = isHeld ? (this.#heldSince ?? performance.now()) : null;
     if (isHeld && mayWait && performance.now() - this.#heldSince! < POSTPONE_MS) return false;
-    const isUntouched = known === undefined || sidecar.readRecord()?.state === stateOf(path);
+    const isUntouched = known === undefined || record!.state === stateOf(path);
     if (pin.pageCount >= LARGE_PAGES && !seesAllLocks()) this.#notice(rewritesWholeFile(path));
     if (kind === 'marker' && !isHeld) await writer.fill();
     else if (kind === 'marker' || (isHeld && isUntouched)) await writer.create();
     else if (!(await writer.update(base, known, isUntouched ? written : null)))
       throw changedOutside(path, name);
     return true;
-  }
-
-  /** Throws if the file is older than the record, as after a restore by another program. */
-  #recordedContent(index: number): MirrorContent | undefined {
-    const record = this.#sidecar.readRecord();
-    const content = isRecordOf(record, this.file) ? record!.content : undefined;
-    if (content !== undefined && content.index > index)
-      throw changedOutside(this.file.path, this.file.name);
-    return content?.index === index ? content : undefined;
   }
 
   /** A connection in WAL mode that was open during the import continues to write to the file that was moved aside. */
