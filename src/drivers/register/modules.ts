@@ -1,6 +1,5 @@
 /** Makes `import` and `require` of a SQLite driver load Quorlite's, whether or not the original is installed. */
 import Module, { createRequire } from 'node:module';
-import { dirname, sep } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { isLoadingOriginal } from './originals.ts';
 import { reportAddons, reportBypass, warnOnce } from './warnings.ts';
@@ -37,13 +36,9 @@ const UNREPLACED =
 /** The path of each replacement, by the name of the original. */
 type Paths = ReadonlyMap<string, string>;
 
-interface ResolveContext {
-  readonly conditions?: readonly string[];
-}
-
 type Resolve = (
   specifier: string,
-  context: ResolveContext,
+  context: object,
   next?: Resolve,
 ) => { url: string; format?: string; shortCircuit?: boolean };
 
@@ -87,7 +82,7 @@ export function replaceModules(): void {
   } else {
     reportEarlierLoads(loader, paths);
     if (!('Deno' in globalThis)) patchRequire(loader, paths);
-    if (loader.registerHooks !== undefined) addHook(loader, paths, load);
+    if (loader.registerHooks !== undefined) addHook(loader, paths);
     else patchOlderNode(loader, paths);
   }
   reportAddons(reportBypass);
@@ -139,21 +134,9 @@ function patchRequire(loader: Loader, paths: Paths): void {
 }
 
 /** Node.js 22.15 and later, and Deno. */
-function addHook(loader: Loader, paths: Paths, load: (path: string) => unknown): void {
-  const own = dirname(paths.values().next().value!) + sep;
-  // While a hook is registered, Deno cannot `require` an ES module that has imports.
-  const loadWithoutHook = (path: string, { conditions }: ResolveContext): void => {
-    if (!('Deno' in globalThis) || !conditions?.includes('require')) return;
-    registration.deregister();
-    try {
-      load(path);
-    } finally {
-      registration = loader.registerHooks!(hooks);
-    }
-  };
+function addHook(loader: Loader, paths: Paths): void {
   const hooks: Hooks = {
     resolve(specifier, context, next) {
-      if (specifier.startsWith(own)) loadWithoutHook(specifier, context);
       let path = pathFor(paths, specifier);
       if (path === undefined) {
         // A link or an import map can give a driver any name.
@@ -162,20 +145,49 @@ function addHook(loader: Loader, paths: Paths, load: (path: string) => unknown):
         if ('Deno' in globalThis) reportUnreplaced(resolved.url);
         if (path === undefined) return resolved;
       }
-      loadWithoutHook(path, context);
       return { url: pathToFileURL(path).href, format: 'module', shortCircuit: true };
     },
   };
-  let registration = loader.registerHooks!(hooks);
+  if ('Deno' in globalThis) {
+    hookOnlyImports(loader, hooks);
+    patchResolution(loader, paths);
+  } else loader.registerHooks!(hooks);
 }
 
-/** Here, hooks run in another thread and do not apply to `require`. */
-function patchOlderNode(loader: Loader, paths: Paths): void {
+/**
+ * If a hook has resolved a `require` of an ES module, Deno does not load that module's imports. The hook is therefore absent
+ * while `require` resolves a name. It is back before the module loads, which may import a driver.
+ */
+function hookOnlyImports(loader: Loader, hooks: Hooks): void {
+  const { _resolveFilename: original } = loader;
+  let registration: { deregister(): void } | null = loader.registerHooks!(hooks);
+  loader._resolveFilename = function (...args) {
+    // Another hook resolves a name by calling this function again.
+    if (registration === null) return original.apply(this, args);
+    registration.deregister();
+    registration = null;
+    try {
+      const path = original.apply(this, args);
+      reportUnreplaced(path);
+      return path;
+    } finally {
+      registration = loader.registerHooks!(hooks);
+    }
+  };
+}
+
+/** Redirects `require` where no hook does. */
+function patchResolution(loader: Loader, paths: Paths): void {
   const { _resolveFilename: original } = loader;
   loader._resolveFilename = function (specifier, ...rest) {
     const resolved = original.call(this, pathFor(paths, specifier) ?? specifier, ...rest);
     return pathFor(paths, resolved) ?? resolved;
   };
+}
+
+/** Here, hooks run in another thread and do not apply to `require`. */
+function patchOlderNode(loader: Loader, paths: Paths): void {
+  patchResolution(loader, paths);
   const urls = [...paths].map(([name, path]) => [name, pathToFileURL(path).href]);
   const hooks = `const urls = new Map(${JSON.stringify(urls)});
     const urlFor = (specifier) => urls.get(${SPECIFIER}.exec(specifier)?.slice(1).join(''));

@@ -95,6 +95,20 @@ describe.each(SERVER_RUNTIMES)('$name $missing', (runtime) => {
     expect(lines).toEqual(['ours', 'false']);
   });
 
+  test('lets require load an ES package, and replaces its driver', options, async () => {
+    const directory = project({
+      'node_modules/store/package.json':
+        '{ "name": "store", "type": "module", "exports": "./index.js" }',
+      'node_modules/store/word.js': "export default 'loaded';",
+      'node_modules/store/index.js': `import Database from 'better-sqlite3';
+        import word from './word.js';
+        export const text = word + (Database.isOriginal ? ' original' : ' ours');`,
+      'main.cjs': "console.log(require('store').text);",
+    });
+    const { lines } = await run(runtime, directory, [...preload(runtime), 'main.cjs']);
+    expect(lines).toEqual(['loaded ours']);
+  });
+
   test('reports a driver that is not replaced, once', options, async () => {
     const directory = project({
       'node_modules/node-sqlite3-wasm/index.js': ORIGINAL,
