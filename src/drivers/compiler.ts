@@ -81,6 +81,9 @@ export interface Compiled {
   readonly names: readonly (string | undefined)[] | null;
 }
 
+/** Called for SQL that has an encryption key. Returns its refusal, or null if SQLite may ignore the key. */
+export type KeyCheck = (syntax: string) => SqliteFailure | null;
+
 type Parsed = ReturnType<LocalDatabase['compile']>;
 
 const DENY = 1;
@@ -112,9 +115,11 @@ export class Compiler {
   running: Facts | null = null;
   readonly #local: LocalDatabase;
   readonly #isMemory: boolean;
+  readonly #checkKey: KeyCheck | undefined;
   #facts: Facts | null = null;
 
-  constructor(local: LocalDatabase, isMemory: boolean) {
+  constructor(local: LocalDatabase, isMemory: boolean, checkKey: KeyCheck | undefined) {
+    this.#checkKey = checkKey;
     this.#isMemory = isMemory;
     this.#local = local;
     local.authorizer = this.#authorize;
@@ -127,9 +132,10 @@ export class Compiler {
     if (statement === null) return { compiled: null, length };
     const sql = text.slice(0, length).toWellFormed();
     const [verb = '', second] = firstTokens(sql.replace(/^[\s;]+/, ''), 0, 2);
-    if (verb === 'ATTACH' && attachesWithKey(sql)) {
+    const refusal = verb === 'ATTACH' && attachesWithKey(sql) && this.#checkKey?.('ATTACH … KEY');
+    if (refusal) {
       statement.finalize();
-      throw encryptionRefusal('ATTACH … KEY');
+      throw refusal;
     }
     const writes = targetOf(facts, sql, verb);
     let kind = kindOf(statement, facts, sql, verb);
@@ -302,8 +308,10 @@ export class Compiler {
         // Virtual tables run these two for themselves.
         if (second === null && /^(?:data_version|page_size)$/.test(pragma.name)) break;
         // The main database in memory stores nothing that a key would protect.
-        if (setsKey(pragma) && !(this.#isMemory && foldCase(database ?? 'main') === 'main')) {
-          this.#local.fail(encryptionRefusal('PRAGMA key'));
+        const isStored = !(this.#isMemory && foldCase(database ?? 'main') === 'main');
+        const refusal = isStored && setsKey(pragma) && this.#checkKey?.('PRAGMA key');
+        if (refusal) {
+          this.#local.fail(refusal);
           return DENY;
         }
         if (isSequencePragma(pragma.name) && !this.#isMemory) {
@@ -345,10 +353,5 @@ function targetOf({ written, pragma }: Facts, sql: string, verb: string): Compil
 
 function sequenceRefusal(pragma: string): SqliteFailure {
   const message = `a drop-in driver does not use sequences, so PRAGMA ${pragma} was not applied: run it with Quorlite's client, or use quorlite sequences`;
-  return new SqliteFailure('SQLITE_AUTH', message, { outcome: 'not-applied' });
-}
-
-function encryptionRefusal(syntax: string): SqliteFailure {
-  const message = `Quorlite does not encrypt a database with ${syntax}, so nothing was applied: remove the key (or Sequelize's password, which sends it), and set QUORLITE_ENCRYPTION_KEY, which encrypts all but the files of QUORLITE_LOCAL_FILES`;
   return new SqliteFailure('SQLITE_AUTH', message, { outcome: 'not-applied' });
 }

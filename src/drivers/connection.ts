@@ -16,7 +16,7 @@ import { quotedName } from '../sql/names.ts';
 import { endOfStatement } from '../sql/statements.ts';
 import type { BoundValue } from '../wire/value.ts';
 import type { ClusterFile, Snapshot } from './cluster-file.ts';
-import { type Compiled, Compiler } from './compiler.ts';
+import { type Compiled, Compiler, type KeyCheck } from './compiler.ts';
 import { ConnectedFile } from './connected-file.ts';
 import type { Connection, OpenOptions, Prepared, Statement } from './contract.ts';
 import { retryWhileBusy } from './disk/busy.ts';
@@ -35,6 +35,7 @@ type Serialized = ReturnType<Connection['serialize']>;
 export interface ConnectionHost extends LocalHost {
   /** Whether every transaction takes the write lock. */
   locksReads(): boolean;
+  readonly checkSqlKey?: KeyCheck;
   /** Opens the database of a file name, for ATTACH. */
   openFile(path: string, flags: OpenFlags): Task<ClusterFile>;
   /** Whether a real path stays out of the cluster. Default: none does. */
@@ -92,7 +93,7 @@ export class DriverConnection implements Connection, StatementOwner {
     local.config(CONFIG.trustedSchema, true);
     local.x['sqlite3_busy_timeout']!(local.db, options.busyTimeoutMs);
     if (readOnly && opened === null) local.rows('PRAGMA query_only = ON');
-    this.compiler = new Compiler(local, this.isMemory);
+    this.compiler = new Compiler(local, this.isMemory, host.checkSqlKey);
     if (main === null) return;
     local.rows('PRAGMA secure_delete = ON');
     this.#replicate(readOnly || main.cluster.commitsPages).files.push(main);

@@ -46,6 +46,11 @@ export function encryptTemporaryFiles(): void {
   isEncrypted = true;
 }
 
+/** Whether this thread has opened a database with an encryption key. */
+export function hasOpenedEncrypted(): boolean {
+  return isEncrypted;
+}
+
 function openTemporary(): LocalFile | null {
   try {
     const path = join(temporaryDirectory(), `quorlite-${randomUUID()}.tmp`);

@@ -25,6 +25,7 @@ import { inspect } from './mirror/stamp.ts';
 import { realPath } from './names.ts';
 import { driversBuild, officialBuild } from './package-files.ts';
 import { currentProgram, inheritedSettings } from './program.ts';
+import { checkSqlKey } from './sql-keys.ts';
 import { runAsync, runBlocking, type Task } from './task.ts';
 import { isLocalFile, joinCluster, openClusterFile } from './thread/files.ts';
 
@@ -52,6 +53,7 @@ const HOST: ConnectionHost = {
     journals: JOURNALS,
     open: openBackup,
   },
+  checkSqlKey,
   locksReads: readsTransactionMode,
   openFile,
   isLocalFile,

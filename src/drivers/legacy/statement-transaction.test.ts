@@ -97,14 +97,6 @@ describe('what replicas could not repeat', () => {
     await db.exec('UPDATE t SET id = 7');
   });
 
-  test.each(["key = 'secret'", "main.rekey('secret')", "hexkey = '00'"])(
-    'is refused: PRAGMA %s',
-    async (pragma) => {
-      await expect(db.exec(`PRAGMA ${pragma}`)).rejects.toThrow('does not encrypt');
-      await db.exec("PRAGMA key = ''");
-    },
-  );
-
   test('is refused: a stored column of a TEMP table after its LIKE has changed', async () => {
     await db.exec(`
       CREATE TEMP TABLE names (name, matches AS (name LIKE 'A') STORED); INSERT INTO names VALUES ('a');

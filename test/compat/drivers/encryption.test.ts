@@ -86,11 +86,6 @@ describe.skipIf(NODE_24.missing)(`a driver with a key ${NODE_24.missing}`, () =>
     await app.run(`fs.renameSync('b.db', 'local/b.db'); fs.rmSync('c.db')`);
     expect(withSqlite(join(cwd, 'local/b.db'))).toEqual([SECRET, 1]);
     expect(await app.run(`return fs.readdirSync('.')`)).toEqual(['local', 'tmp']);
-    for (const sql of ["PRAGMA key = 'k'", "ATTACH 'local/c' AS key KEY 'k'"]) {
-      const code = `new DatabaseSync('local/b.db').exec(${JSON.stringify(sql)})`;
-      expect((await app.failure(code)).message).toContain('QUORLITE_ENCRYPTION_KEY');
-    }
-    await app.run(`new DatabaseSync('local/b.db').exec("ATTACH 'local/c' AS key KEY ''")`);
   });
 
   test('replaces mirrors, reports the other copies, and decrypts only on request', async () => {

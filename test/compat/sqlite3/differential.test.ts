@@ -559,7 +559,7 @@ describe.skipIf(NO_ADDON)(`the sqlite3 package ${NO_ADDON}`, () => {
     expect(await logOf(built, name, 'cluster')).toEqual(expected.get(name));
   });
 
-  test("Sequelize's PRAGMA for a password is ignored over a client, and refused for a file name", async () => {
+  test("Sequelize's PRAGMA for a password is ignored", async () => {
     const errorOf = async (sqlite3: Any, directory = '.'): Promise<unknown> => {
       const db = new sqlite3.Database(join(folder, directory, 'password'));
       const error = await new Promise((done) => db.run("PRAGMA KEY='a password'", done));
@@ -568,6 +568,6 @@ describe.skipIf(NO_ADDON)(`the sqlite3 package ${NO_ADDON}`, () => {
     };
     expect(await errorOf(real)).toBeNull();
     expect(await errorOf(createDriver(clients['remote']!))).toBeNull();
-    expect(String(await errorOf(built, 'cluster'))).toContain("Sequelize's password");
+    expect(await errorOf(built, 'cluster')).toBeNull();
   });
 });
