@@ -12,12 +12,12 @@ import {
   type LockedFile,
   type OpenFlags,
 } from '../../../wasm/local/files.ts';
-import { codeOf, syncDirectory } from '../../runtime/servers/directory-entries.ts';
+import { codeOf, removeEntry, syncDirectory } from '../../runtime/servers/directory-entries.ts';
+import { existsSync, openSync, statSync } from '../../runtime/servers/unhooked-fs.ts';
 import { hasForeignLock } from '../foreign-locks.ts';
 import { DiskFile } from './file.ts';
 import { JOURNALS, openJournal } from './journals.ts';
 import { FileLock } from './lock.ts';
-import { existsSync, openSync, removeEntry, statSync } from './system.ts';
 import { LeftoverWal } from './wal.ts';
 
 const HEADER = { bytes: 100, pageSize: 16, versions: [18, 19], changeCounter: 24 } as const;

@@ -3,9 +3,9 @@
 import { constants } from 'node:fs';
 import { dirname } from 'node:path';
 import type { Journals, OpenFlags } from '../../../wasm/local/files.ts';
-import { syncDirectory } from '../../runtime/servers/directory-entries.ts';
+import { removeEntry, syncDirectory } from '../../runtime/servers/directory-entries.ts';
+import { openSync, statSync } from '../../runtime/servers/unhooked-fs.ts';
 import { DiskFile } from './file.ts';
-import { openSync, removeEntry, statSync } from './system.ts';
 
 export const JOURNALS: Journals = {
   open: (path, flags) => openJournal(path, flags, 0o644),

@@ -11,17 +11,16 @@ import { closeSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { SqliteFailure } from '../../../wasm/local/errors.ts';
 import { LOCK } from '../../../wasm/local/files.ts';
-import { codeOf } from '../../runtime/servers/directory-entries.ts';
+import { codeOf, removeEntry } from '../../runtime/servers/directory-entries.ts';
 import type { FolderLock } from '../../runtime/servers/lock.ts';
+import { lockFolder } from '../../runtime/servers/lock.ts';
 import {
   existsSync,
-  lockFolder,
   openSync,
   readdirSync,
-  removeEntry,
   rmdirSync,
   unlinkSync,
-} from './system.ts';
+} from '../../runtime/servers/unhooked-fs.ts';
 
 const MARKER = /^([\da-f-]{36})\.(\d)$/;
 /**

@@ -95,6 +95,7 @@ export class ThreadFiles {
     if (other === null) this.#files.set(path, file);
     else file.close();
     this.#timer ??= setInterval(() => this.#releaseOldPages(), RELEASE_MS).unref();
+    link.ownNode.observe();
     const state = hookState();
     state?.names.add(basename(path));
     state?.flushes.add(this.#flush);
@@ -121,7 +122,11 @@ export class ThreadFiles {
   /** With `fixesSettings`, later calls keep the root and the environment of this one, as after opening a database. */
   request<R extends PathRequest>(request: R, fixesSettings?: boolean): Task<PathResults[R['op']]> {
     if (fixesSettings) threadFiles();
-    return waitFor(this.#connect().call(request, (result: PathResults[R['op']]) => result));
+    const link = this.#connect();
+    // The local file may be all that the call gets.
+    if (request.op === 'read' && link.ownNode.observe() === 'running') this.#flush();
+    const sent = link.call(request, (result: PathResults[R['op']]) => result);
+    return waitFor(link.ownNode.guard(request, sent, this.declared.isExplicit));
   }
 
   readonly #flush = (): void => {

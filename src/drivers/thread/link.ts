@@ -14,6 +14,7 @@ import { amendError, QuorliteError } from '../../util/error.ts';
 import { driversBuild } from '../package-files.ts';
 import { settingsIn } from '../program.ts';
 import type { Pending } from '../task.ts';
+import { OwnNode } from './own-node.ts';
 import {
   type Envelope,
   HEARTBEAT_MS,
@@ -45,6 +46,7 @@ interface Call {
 export class Link {
   /** Set when the worker has stopped. Every later call fails with it. */
   failure: QuorliteError | null = null;
+  readonly ownNode: OwnNode;
   readonly #worker: Worker;
   readonly #port: MessagePort;
   readonly #words: Int32Array;
@@ -70,6 +72,7 @@ export class Link {
   constructor(settings: Settings) {
     const { port1, port2 } = new MessageChannel();
     const shared = new SharedArrayBuffer(LINK.bytes);
+    this.ownNode = new OwnNode(settings.env['QUORLITE_URL']);
     this.#port = port1;
     this.#words = new Int32Array(shared);
     this.#maxSilenceMs = Math.max(settings.timeoutMs, MIN_SILENCE_MS);
@@ -80,6 +83,11 @@ export class Link {
     this.#worker.unref();
     process.on('exit', this.#shutDown);
     process.on('newListener', this.#onListener);
+  }
+
+  /** Whether an asynchronous call is waiting for a node on this thread. A blocking call must not queue after it. */
+  get waitsForThisThread(): boolean {
+    return this.#promises > 0 && this.ownNode.observe() === 'running';
   }
 
   /** An id for a file or a lock. */

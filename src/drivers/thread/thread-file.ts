@@ -137,7 +137,7 @@ export class ThreadFile implements ClusterFile, PageSource {
   /** Blocks until the mirror has this thread's commits. The worker reports a failure. */
   flush(): void {
     try {
-      if (this.isAhead) this.#sync(false).block();
+      if (this.isAhead && !this.#link.waitsForThisThread) this.#sync(false).block();
     } catch {
       // The worker has stopped, which the next call reports.
     }

@@ -6,13 +6,14 @@
 import { randomBytes } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import type { Dirent } from 'node:fs';
-import { link, mkdir, open, readdir, rm, rmdir } from 'node:fs/promises';
+import { mkdir } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import type { BackupStore, Bytes } from '../../backup/stores/contract.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { plainBytes } from '../buffers.ts';
 import { DIRECTORY_SYNC_MODE, isDiskFailure, renameEntryAsync } from './directory-entries.ts';
 import { inTurn } from './directory-queue.ts';
+import { link, open, readdir, rmdir, unlink } from './unhooked-fs.ts';
 
 /** The directory is created with the first object. */
 export class FolderStore implements BackupStore {
@@ -60,7 +61,7 @@ export class FolderStore implements BackupStore {
         await syncFolders(dirname(path), dirname(made ?? path));
         return result;
       } finally {
-        await rm(temporary, { force: true });
+        await removeFile(temporary);
       }
     });
   }
@@ -93,7 +94,7 @@ export class FolderStore implements BackupStore {
 
   delete(key: string): Promise<void> {
     return this.#at(key, 'deleting', async (path) => {
-      await rm(path, { force: true });
+      await removeFile(path);
       try {
         for (let at = dirname(path); at !== this.label; at = dirname(at)) await rmdir(at);
       } catch {
@@ -146,4 +147,13 @@ async function syncFolders(folder: string, top: string): Promise<void> {
 function unlessMissing(error: NodeJS.ErrnoException): null {
   if (error.code === 'ENOENT') return null;
   throw error;
+}
+
+/** `rm` would make further calls of `node:fs`, which the drop-in drivers intercept. */
+async function removeFile(path: string): Promise<void> {
+  try {
+    await unlink(path);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+  }
 }

@@ -3,7 +3,6 @@
  * cache size, and the data directory.
  */
 import { isUtf8 } from 'node:buffer';
-import { existsSync, readFileSync } from 'node:fs';
 import { DEFAULT_LISTEN } from '../../config/address.ts';
 import { resolveBackup } from '../../config/backup.ts';
 import { configError, type Origins } from '../../config/config-error.ts';
@@ -19,6 +18,7 @@ import { defaultPageCacheBytes } from './page-cache-size.ts';
 import type { StartOptions } from './running-node.ts';
 import { hostName, processMemory, variable } from './system.ts';
 import { whyUnreadable } from './text-file.ts';
+import { existsSync, readFileSync } from './unhooked-fs.ts';
 
 /**
  * The sources of the values, and whether the caller is a server process, which listens by default.

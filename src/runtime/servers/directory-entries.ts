@@ -1,18 +1,17 @@
 /** Renames, removes and syncs directory entries, with the precautions that Windows needs. */
-import {
-  closeSync,
-  fsyncSync,
-  lstatSync,
-  openSync,
-  readdirSync,
-  renameSync,
-  rmdirSync,
-  unlinkSync,
-} from 'node:fs';
-import { rename } from 'node:fs/promises';
+import { closeSync, fsyncSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { blockingCall } from './blocking-calls.ts';
+import {
+  lstatSync,
+  openSync,
+  readdirSync,
+  rename,
+  renameSync,
+  rmdirSync,
+  unlinkSync,
+} from './unhooked-fs.ts';
 
 /** Pauses between attempts, about two seconds in total. */
 const RETRY_MS = [1, 5, 20, 50, 100, 200, 400, 600, 600];

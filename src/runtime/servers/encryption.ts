@@ -1,6 +1,5 @@
 /** Encryption at rest on the server runtimes. A node without a key does not load it. */
 import { randomBytes } from 'node:crypto';
-import { existsSync } from 'node:fs';
 import { type EncryptionKeys, keysIn } from '../../config/encryption.ts';
 import type { FileFolder } from '../../platform/files.ts';
 import { isEncrypted, refuseEncrypted } from '../../storage/encryption/detect.ts';
@@ -9,6 +8,7 @@ import { readKeyFile } from '../../storage/encryption/key-file.ts';
 import { createSystemEntropy } from '../entropy.ts';
 import { nodeCipher } from './cipher.ts';
 import { openNodeFolder } from './files.ts';
+import { existsSync } from './unhooked-fs.ts';
 
 const CIPHER = { cipher: nodeCipher, entropy: createSystemEntropy() };
 

@@ -1,5 +1,4 @@
 /** What `startNode` takes from the environment: the encryption keys, and warnings about the other security settings. */
-import { existsSync, readdirSync } from 'node:fs';
 import { resolveEncryptionKeys } from '../../config/encryption.ts';
 import { environmentName, KEY_SYNTAX } from '../../config/key-syntax.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
@@ -12,6 +11,7 @@ import { readSecret, resolveNodeConfig } from './config.ts';
 import { ProcessLog } from './process-log.ts';
 import type { StartOptions } from './running-node.ts';
 import { variable } from './system.ts';
+import { existsSync, readdirSync } from './unhooked-fs.ts';
 
 const KEYS = ['encryptionKey', 'previousEncryptionKeys'] as const;
 const KEY_VARIABLE = 'QUORLITE_ENCRYPTION_KEY';

@@ -2,16 +2,11 @@
 import {
   close,
   closeSync,
-  existsSync,
   fdatasyncSync,
   fstatSync,
   ftruncateSync,
-  lstatSync,
   mkdirSync,
-  openSync,
-  readdirSync,
   readSync,
-  unlinkSync,
   writeSync,
 } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -35,6 +30,7 @@ import {
 import { type FolderLock, LOCK_FILE, lockFolder } from './lock.ts';
 import { type SyncThreads, syncThreadsOf } from './sync-threads.ts';
 import { diskSpace } from './system.ts';
+import { existsSync, lstatSync, openSync, readdirSync, unlinkSync } from './unhooked-fs.ts';
 
 /**
  * Opens the directory at `path`, creating it if necessary. `label` is its absolute path. Lock it

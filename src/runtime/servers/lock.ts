@@ -16,22 +16,14 @@
  *   systems without `flock(1)`.
  */
 import { spawnSync } from 'node:child_process';
-import {
-  accessSync,
-  closeSync,
-  constants,
-  ftruncateSync,
-  openSync,
-  readFileSync,
-  statSync,
-  writeSync,
-} from 'node:fs';
+import { closeSync, constants, ftruncateSync, writeSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { FileError } from '../../platform/files.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { isPermitted } from '../../util/permissions.ts';
 import { type Kernel, loadKernel, openExclusive } from './lock-bun-windows.ts';
+import { accessSync, openSync, readFileSync, statSync } from './unhooked-fs.ts';
 
 /** The file is never removed. Its existence does not mean that the lock is held. */
 export const LOCK_FILE = 'LOCK';

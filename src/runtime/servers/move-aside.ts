@@ -5,21 +5,21 @@
  * crash interrupted, so that old and new data never mix. The key files of an encrypted directory
  * move with its data, so the functions that move or link take the folder below the encryption.
  */
-import {
-  copyFileSync,
-  existsSync,
-  linkSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { FileFolder } from '../../platform/files.ts';
 import { replaceFile } from '../../storage/file-io.ts';
 import { removeEntry, renameEntry } from './directory-entries.ts';
 import { isScratchFile } from './thread-scratch.ts';
+import {
+  copyFileSync,
+  existsSync,
+  linkSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  writeFileSync,
+} from './unhooked-fs.ts';
 
 /** Prefix of the directories that hold corrupt data. */
 const DAMAGED = 'damaged-';

@@ -1,5 +1,4 @@
 /** Opens a stopped node's data directory for `cluster recover`, after the loss of a quorum. */
-import { existsSync } from 'node:fs';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import {
   type ClusterRecovery,
@@ -15,6 +14,7 @@ import { rawFolder } from './files.ts';
 import { linkAside } from './move-aside.ts';
 import { createNodePlatform } from './platform.ts';
 import { openStorageForTool } from './storage.ts';
+import { existsSync } from './unhooked-fs.ts';
 
 /**
  * Locks and reads the directory. Rejects with `CONFIG_INVALID` if it is in use or has no data to

@@ -1,10 +1,11 @@
 /** Reads and validates the migration files of a directory. */
-import { readdir, readFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { decodeText } from '../../util/decode-text.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import type { Migration } from '../../wire/operation.ts';
 import { whyUnreadable } from './text-file.ts';
+import { readdir } from './unhooked-fs.ts';
 
 /** `0001_create_users.sql`: number and name. */
 const FILE_NAME = /^(\d{1,15})[_-](.+)\.sql$/i;

@@ -47,6 +47,7 @@ import { environmentOf } from './request-connection.ts';
 import { reuseNode, type StartedNode } from './reuse.ts';
 import type { RunningNode, StartOptions } from './running-node.ts';
 import { type OpenStorage, openStorage } from './storage.ts';
+import { addThreadAddress, removeThreadAddresses } from './thread-addresses.ts';
 import type { UpgradeOptions } from './upgrade-rules.ts';
 
 export async function runNode(options: StartOptions, driver: ServerDriver): Promise<RunningNode> {
@@ -86,6 +87,7 @@ async function startUp(
   try {
     return await compose({ ...common, ...engines, timers, driver, storage, servers, backups });
   } catch (error) {
+    removeThreadAddresses(servers);
     await Promise.all(servers.map((server) => server.close()));
     storage.close();
     await leaveNothingPending(timers);
@@ -136,6 +138,7 @@ async function compose(parts: Parts): Promise<StartedNode> {
   // With port 0, the URL is known only after binding.
   const bound = servers[0]?.url ?? '';
   const url = resolved.listen?.port === 0 ? bound : resolved.advertise || bound;
+  for (const address of [bound, url]) addThreadAddress(servers, address);
   // A listening node loads its API eagerly, so that the first request does not wait.
   if (servers.length > 0) await driver.loadApiServers();
   const { core, transport, observing, offline } = await openCore(parts, url);
@@ -170,6 +173,7 @@ async function compose(parts: Parts): Promise<StartedNode> {
       closing = Promise.all(servers.map((server) => server.close()));
     },
     async release() {
+      removeThreadAddresses(servers);
       mount.terminate();
       await closing;
       await filesClosed(storage.folder);

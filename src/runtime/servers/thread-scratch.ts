@@ -2,11 +2,11 @@
  * Scratch files of worker threads, in the node's data directory. A thread can be terminated at any
  * point, so its owner chooses the file names and removes what the thread leaves.
  */
-import { readdirSync, truncateSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { ScratchDirectory } from '../../platform/reader-threads.ts';
 import { SCRATCH_FILE } from '../../storage/limits.ts';
 import { removeEntry } from './directory-entries.ts';
+import { readdirSync, truncateSync } from './unhooked-fs.ts';
 
 const THREAD_FILE = /^thread-\d+-\d+\.scratch$/;
 

@@ -32,6 +32,7 @@ const WRITERS: { readonly [path: string]: string } = {
   'src/runtime/servers/restore-folder.ts': 'builds a restore through the encrypting layer',
   'src/runtime/servers/reuse.ts': 'only creates the directory',
   'src/runtime/servers/storage.ts': 'puts the encrypting layer on the data directory',
+  'src/runtime/servers/unhooked-fs.ts': 'counts as node:fs for the files that import it',
 };
 
 /** The exports of `node:fs` that cannot put bytes into a file. */
@@ -41,10 +42,12 @@ const HARMLESS =
 function canWrite(source: Source): boolean {
   const { code, text } = source;
   const uses = importsOf(source).filter(
-    ({ specifier, typeOnly }) => !typeOnly && /^(node:)?fs\b/.test(specifier),
+    ({ specifier, typeOnly }) => !typeOnly && /^(node:)?fs\b|\/unhooked-fs\.ts$/.test(specifier),
   );
-  const harmless = [...text.matchAll(/^import \{([^}]*)\} from 'node:fs[^']*'/gm)].filter(
-    ([, names]) => names!.split(',').every((name) => !name.trim() || HARMLESS.test(name.trim())),
+  const harmless = [
+    ...text.matchAll(/^import \{([^}]*)\} from '(?:node:fs|.*\/unhooked-fs)[^']*'/gm),
+  ].filter(([, names]) =>
+    names!.split(',').every((name) => !name.trim() || HARMLESS.test(name.trim())),
   );
   return (
     uses.length > harmless.length ||
@@ -63,6 +66,7 @@ test('only the listed files write to files without the encrypting layer', () => 
 test.each([
   ["import { existsSync, writeFileSync } from 'node:fs';", true],
   ["import { open } from 'node:fs/promises';", true],
+  ["import { openSync } from './unhooked-fs.ts';", true],
   ["import * as fs from 'node:fs';", true],
   ["const fs = await import('node:fs');", true],
   ["const fs = process.getBuiltinModule('fs');", true],
