@@ -63,6 +63,8 @@ export function threadPoolOver(threads: ReaderThreads | undefined): OpenThreads 
 export class ThreadPool {
   /** Number of threads that crashed or were terminated. */
   crashes = 0;
+  /** Number of reads that have started in a thread. */
+  started = 0;
   readonly overflow: Overflow;
   readonly #threads: ReaderThreads;
   readonly #options: ThreadPoolOptions;
@@ -202,6 +204,7 @@ export class ThreadPool {
       const detached = job.read.detach();
       const bounds = { deadlineMs, maxRows, maxBytes, memoryBytes };
       this.#running.add(job);
+      this.started++;
       job.running = member.thread.start(detached, bounds, {
         rows: (rows) => events.rows(rows),
         compiled: (found, tables) => events.compiled?.(columnsOf(found), tables),

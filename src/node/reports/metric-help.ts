@@ -34,6 +34,7 @@ const HELP: { readonly [name: string]: string } = {
   reads_running: 'Long reads in progress (reads that exceeded their first time slice)',
   reads_queued: 'Long reads waiting for a slot',
   reads_in_threads: 'Reads running in reader threads',
+  reader_thread_reads_total: 'Reads started in reader threads',
   reader_threads: 'Number of reader threads',
   reader_thread_crashes_total: 'Reader threads that exited unexpectedly or were terminated',
   streams_open: 'Open row streams',

@@ -97,6 +97,7 @@ function queueNumbers(node: MetricsNode): Numbers {
     reads_running: slots.running,
     reads_queued: slots.waiting,
     reads_in_threads: threads?.running ?? 0,
+    reader_thread_reads_total: threads?.started ?? 0,
     reader_threads: threads?.size ?? 0,
     reader_thread_crashes_total: threads?.crashes ?? 0,
     streams_open: streams.size,

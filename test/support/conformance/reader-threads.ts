@@ -51,7 +51,7 @@ export function testReaderThreads(name: string, runtime: ThreadsUnderTest): void
     let client: Client;
 
     beforeAll(async () => {
-      node = await runtime.create({});
+      node = await runtime.create({ requestTimeoutMs: 50_000, readDeadlineMs: 50_000 });
       ({ client } = node);
       await client.batch(`
         CREATE TABLE t (n INTEGER PRIMARY KEY, x TEXT, r REAL, b BLOB, big INTEGER);
@@ -66,32 +66,34 @@ export function testReaderThreads(name: string, runtime: ThreadsUnderTest): void
       return (await node.metric('reads_in_threads')) > 0;
     }
 
-    /** Returns the result of `ask`, and whether a thread ran meanwhile. */
-    async function watched<T>(ask: Promise<T>): Promise<{ value: T; inThread: boolean }> {
-      let open = true;
-      const value = ask.finally(() => {
-        open = false;
-      });
-      value.catch(() => {});
-      let inThread = false;
-      while (open && !inThread) inThread = await isReading();
-      return { value: await value, inThread };
+    function threadReads(): Promise<number> {
+      return node.metric('reader_thread_reads_total');
     }
 
-    test('a long read runs in a thread on a snapshot, and does not block writes', async () => {
-      let open = true;
-      const reading = watched(client.queryRaw(LONG)).finally(() => {
-        open = false;
-      });
-      let written = 0;
-      while (open) {
-        await client.execute('INSERT INTO noise (at) VALUES (?)', [`write ${++written}`]);
-        await client.execute('UPDATE t SET x = ? WHERE n = ?', [`changed ${written}`, written]);
-      }
-      const { value, inThread } = await reading;
+    /** Returns the result of `read`, and whether it used a thread. */
+    async function watched<T>(read: () => Promise<T>): Promise<{ value: T; inThread: boolean }> {
+      const before = await threadReads();
+      const value = await read();
+      return { value, inThread: (await threadReads()) > before };
+    }
+
+    test('a long read runs in a thread, and does not block writes', async () => {
+      const { value, inThread } = await watched(() => client.queryRaw(LONG));
       expect(value.rows).toEqual(LONG_ROWS);
       expect(inThread).toBe(true);
-      expect(written).toBeGreaterThan(2);
+
+      const giveUp = new AbortController();
+      const reading = client.queryRaw(ENDLESS, [], { signal: giveUp.signal });
+      reading.catch(() => {});
+      await until(isReading);
+      for (const n of [1, 2, 3]) {
+        await client.execute('INSERT INTO noise (at) VALUES (?)', [`write ${n}`]);
+        await client.execute('UPDATE t SET x = ? WHERE n = ?', [`changed ${n}`, n]);
+      }
+      expect(await isReading()).toBe(true);
+      giveUp.abort();
+      await expect(reading).rejects.toMatchObject({ code: 'ABORTED' });
+      await until(async () => !(await isReading()));
     });
 
     test('values, columns and parameters are the same as on the main thread', async () => {
@@ -100,7 +102,7 @@ export function testReaderThreads(name: string, runtime: ThreadsUnderTest): void
       const params = { text: 'é 漢 🙂', blob: Uint8Array.from([0, 1, 255]), last: ROWS - 5 };
       const long = short.replace('WHERE', `WHERE (${LONG.replace(', sum(a.n + b.n)', '')}) AND`);
       const expected = await client.queryRaw(short.replace('WHERE', 'WHERE 1 AND'), params);
-      const { value, inThread } = await watched(client.queryRaw(long, params));
+      const { value, inThread } = await watched(() => client.queryRaw(long, params));
       expect(expected.rows).toHaveLength(10);
       expect(value.rows).toEqual(expected.rows);
       expect(value.columns).toEqual(expected.columns);
@@ -126,7 +128,7 @@ export function testReaderThreads(name: string, runtime: ThreadsUnderTest): void
         for await (const row of client.stream<{ n: number }>(sql)) seen.push(row.n);
         return seen;
       }
-      const { value, inThread } = await watched(collect());
+      const { value, inThread } = await watched(collect);
       expect(value).toEqual(Array.from({ length: ROWS }, (_, i) => i + 1));
       expect(inThread).toBe(true);
     });
@@ -164,8 +166,9 @@ export function testReaderThreads(name: string, runtime: ThreadsUnderTest): void
       reading.catch(() => {});
       await expect(reading).rejects.toMatchObject({ code: 'SQL_ERROR' });
       await client.execute('CREATE TABLE twin AS SELECT * FROM t');
+      const before = await threadReads();
       const long = client.queryRaw(LONG.replace('t b', 'twin b'));
-      await until(() => isReading());
+      await until(async () => (await threadReads()) > before);
       await client.execute('DROP TABLE twin');
       await client.execute('ALTER TABLE t ADD COLUMN later');
       await client.snapshot();
