@@ -19,8 +19,10 @@ export interface Records {
 export interface Application {
   /** The directory of its package.json. */
   readonly name: string;
-  /** Its SQLite files, relative to its working directory. */
-  readonly databases: RegExp;
+  /** Its SQLite files, as the value of `QUORLITE_REPLICATED_FILES`. */
+  readonly databases: string;
+  /** Set if its own code tests for, copies or deletes those files. It then also runs without that setting. */
+  readonly handlesFiles?: boolean;
   /** A module that runs after `quorlite file release`, if the manual names a further step for leaving. */
   readonly leave?: string;
   /** Installs what npm cannot, or builds the application. */

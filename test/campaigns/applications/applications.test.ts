@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { cpSync, existsSync, lstatSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, matchesGlob } from 'node:path';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { SIDECAR_SUFFIX } from '../../../src/drivers/mirror/file-names.ts';
 import { ensureBuilt } from '../../support/build.ts';
@@ -55,6 +55,14 @@ const APPLICATIONS = [
   next,
   openclaw,
 ];
+const RUNS = APPLICATIONS.flatMap((application) => {
+  const { name, databases, handlesFiles } = application;
+  const declared: Environment = { QUORLITE_REPLICATED_FILES: databases };
+  const runs = [{ title: `${name} with declared files`, application, settings: declared }];
+  if (handlesFiles)
+    runs.push({ title: `${name} without declared files`, application, settings: {} });
+  return runs;
+});
 const OLD_TITLES = ['old 1', 'old 2'];
 
 /** Reads the file with the real SQLite, and then tries to write to it. */
@@ -88,7 +96,7 @@ async function expectTitles(records: Records, titles: readonly string[]): Promis
 function databasesOf({ databases }: Application, { directory }: Instance): string[] {
   return readdirSync(directory)
     .flatMap((name) => [name, ...filesIn(join(directory, name)).map((file) => `${name}/${file}`)])
-    .filter((name) => databases.test(name) && !name.includes(SIDECAR_SUFFIX))
+    .filter((name) => databases.split(',').some((pattern) => matchesGlob(name, pattern)))
     .map((name) => join(directory, name));
 }
 
@@ -170,7 +178,7 @@ async function withExistingFiles(application: Application): Promise<Instance> {
   return instance;
 }
 
-describe.skipIf(missing).each(APPLICATIONS)(`$name ${missing}`, (application) => {
+describe.skipIf(missing).each(RUNS)(`$title ${missing}`, ({ application, settings }) => {
   beforeAll(() => {
     ensureBuilt();
     realSqlite3();
@@ -181,7 +189,7 @@ describe.skipIf(missing).each(APPLICATIONS)(`$name ${missing}`, (application) =>
     timeout,
   }, async () => {
     const cluster = await startCluster();
-    const env = { QUORLITE_URL: cluster.urls.join(',') };
+    const env = { ...settings, QUORLITE_URL: cluster.urls.join(',') };
     const instance = new Instance(application);
     await instance.firstStart(DRIVERS.quorlite, env);
     const records = await instance.logIn();
@@ -207,7 +215,7 @@ describe.skipIf(missing).each(APPLICATIONS)(`$name ${missing}`, (application) =>
     const files = databasesOf(application, instance);
     const hashes = files.map(hashOf);
     const cluster = await startCluster();
-    const env = { QUORLITE_URL: cluster.urls.join(',') };
+    const env = { ...settings, QUORLITE_URL: cluster.urls.join(',') };
     await instance.start(DRIVERS.quorlite, env);
     const records = await instance.logIn();
     await records.create('new 1');
@@ -234,7 +242,7 @@ describe.skipIf(missing).each(APPLICATIONS)(`$name ${missing}`, (application) =>
       cpSync(directory, instance.directory, { recursive: true, filter });
     await Promise.all(
       instances.map((one, at) =>
-        one.start(DRIVERS.quorlite, { ...members[at]!.env, ...application.sharing }),
+        one.start(DRIVERS.quorlite, { ...settings, ...members[at]!.env, ...application.sharing }),
       ),
     );
     const leader = instances[await leaderAmong(members)]!;

@@ -31,7 +31,7 @@ const USER = { name: 'Admin', email: EMAIL, password: PASSWORD };
 
 export const betterAuth: Application = {
   name: 'better-auth',
-  databases: /^auth\.sqlite$/,
+  databases: 'auth.sqlite',
   files: { 'server.mjs': SERVER, 'package.json': '{ "dependencies": { "better-auth": "*" } }' },
   start: [join(import.meta.dirname, 'launch.mjs'), 'deno', 'server.mjs'],
   readyPath: '/api/auth/ok',

@@ -11,7 +11,7 @@ serve({ hostname: '127.0.0.1', port: Number(process.env.PORT), connection: { url
 
 export const bknd: Application = {
   name: 'bknd',
-  databases: /^data\.db$/,
+  databases: 'data.db',
   files: { 'server.mjs': SERVER },
   start: [join(import.meta.dirname, 'launch.mjs'), 'bun', 'server.mjs'],
   readyPath: '/api/system/ping',

@@ -28,7 +28,7 @@ interface Note {
 
 export const cap: Application = {
   name: 'cap',
-  databases: /^db\.sqlite$/,
+  databases: 'db.sqlite',
   files: {
     'package.json': JSON.stringify({ ...manifest, cds: { requires: REQUIRES, log: LOG } }),
     'srv/notes.cds': MODEL,

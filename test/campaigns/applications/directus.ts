@@ -12,7 +12,7 @@ async function authorization(url: string): Promise<{ authorization: string }> {
 
 export const directus: Application = {
   name: 'directus',
-  databases: /^data\.db$/,
+  databases: 'data.db',
   files: { 'uploads/.keep': '', 'extensions/.keep': '', 'package.json': '{}' },
   install: [CLI, 'bootstrap'],
   start: [CLI, 'start'],

@@ -21,7 +21,7 @@ async function allTitles(url: string): Promise<string[]> {
 
 export const joplin: Application = {
   name: 'joplin',
-  databases: /^\.config\/joplin\/database\.sqlite$/,
+  databases: '.config/joplin/database.sqlite',
   settings: ([port]) => ({
     '.config/joplin/settings.json': JSON.stringify({
       'api.port': port,

@@ -42,7 +42,7 @@ function vectorOf(title: string): number[] {
 
 export const mastra: Application = {
   name: 'mastra',
-  databases: /^(?:mastra|vectors)\.db$/,
+  databases: 'mastra.db,vectors.db',
   files: { 'server.mjs': SERVER },
   start: ['server.mjs'],
   leave: REBUILD_INDEXES,

@@ -12,7 +12,7 @@ const TRIGGER = {
 
 export const n8n: Application = {
   name: 'n8n',
-  databases: /^\.n8n\/database\.sqlite$/,
+  databases: '.n8n/database.sqlite',
   start: ['node_modules/n8n/bin/n8n', 'start'],
   readyPath: '/healthz/readiness',
   environment: (directory, [port, brokerPort]) => ({

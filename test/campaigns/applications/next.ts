@@ -22,7 +22,7 @@ const project = new NextProject('next');
 
 export const next: Application = {
   name: 'next',
-  databases: /^notes\.db$/,
+  databases: 'notes.db',
   download: () =>
     project.build({
       'next.config.js': `export default ${project.config};`,

@@ -39,7 +39,7 @@ const FILES = {
 
 export const payload: Application = {
   name: 'payload',
-  databases: /^payload\.db$/,
+  databases: 'payload.db',
   download: () => project.build(FILES, CONFIG, [CLI, 'migrate:create', 'first']),
   install: [CLI, 'migrate'],
   start: project.start,

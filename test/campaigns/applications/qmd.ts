@@ -56,7 +56,7 @@ createServer(async (request, response) => {
 
 export const qmd: Application = {
   name: 'qmd',
-  databases: /^index\.sqlite$/,
+  databases: 'index.sqlite',
   files: { 'server.mjs': SERVER },
   start: ['server.mjs'],
   readyPath: '/health',

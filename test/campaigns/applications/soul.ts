@@ -3,7 +3,7 @@ import { type Application, dataOf, request } from './application.ts';
 
 export const soul: Application = {
   name: 'soul',
-  databases: /^soul\.db$/,
+  databases: 'soul.db',
   start: [
     '--import',
     new URL('./loopback-listen.mjs', import.meta.url).href,

@@ -20,7 +20,7 @@ const ADMIN = {
 
 export const strapi: Application = {
   name: 'strapi',
-  databases: /^\.tmp\/data\.db$/,
+  databases: '.tmp/data.db',
   files: {
     'package.json': JSON.stringify({ ...manifest, strapi: { telemetryDisabled: true } }),
     'config/admin.json': JSON.stringify(ADMIN),
