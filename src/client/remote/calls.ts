@@ -64,6 +64,8 @@ export abstract class Call implements RetryState {
   id = 0;
   /** Monotonic milliseconds. */
   deadline = 0;
+  /** When it began, or `Infinity` if it has no signal. */
+  signalSince: number = Infinity;
   /** The timeout that restarts while a long write runs or a transfer progresses, or 0. */
   restartMs = 0;
   /** Without `restartMs`: a timeout that restarts only while a transfer progresses, or 0. */

@@ -186,6 +186,7 @@ export class Dispatcher implements Dispatching {
     this.#bytes.charge(call.share, call.bytes);
     call.deadline = this.runtime.monotonicMs() + timeoutMs;
     if (signal) {
+      call.signalSince = this.runtime.monotonicMs();
       call.stopListening = onAbort(signal, () => this.#cancel(call, aborted(signal, call.outcome)));
     }
     this.#deadlines.watch(call.deadline);
@@ -425,10 +426,11 @@ export class Dispatcher implements Dispatching {
     const calls = [...held];
     held.clear();
     const isStalled = stall !== null && calls.some((call) => call.id < stall.nextId);
-    const isLate = ({ deadline, restartMs }: Call): boolean => {
+    const isLate = ({ deadline, restartMs, signalSince }: Call): boolean => {
       if (!isStalled) return false;
       const since = restartMs > 0 ? Math.max(stall.since, this.#longWriteAt) : stall.since;
-      return !hasTimeToRetry(nodeTimeoutMs(deadline - now), now - since);
+      const leftMs = Math.min(deadline, signalSince + stall.signalMs) - now;
+      return !hasTimeToRetry(nodeTimeoutMs(leftMs), now - since);
     };
     const again = calls.filter((call) => !isLate(call));
     for (const call of again) call.releasedAt = now;
@@ -588,10 +590,17 @@ export class Dispatcher implements Dispatching {
 
   #fail(call: Call, error: QuorliteError): void {
     if (call.settled) return;
-    if (error.code === 'TIMEOUT' && isKeyed(call) && call.chain && call.releasedAt !== null)
-      call.chain.stall = { since: call.releasedAt, nextId: this.#nextId };
+    if (isKeyed(call)) this.#recordStall(call, error);
     this.#settle(call);
     call.fail(withSqliteDetails(error));
+  }
+
+  #recordStall({ chain, releasedAt, signalSince }: WriteCall, error: QuorliteError): void {
+    if (chain === null || releasedAt === null) return;
+    const bySignal = error.code === 'ABORTED' && (error.cause as Error)?.name === 'TimeoutError';
+    if (!bySignal && error.code !== 'TIMEOUT') return;
+    const signalMs = bySignal ? this.runtime.monotonicMs() - signalSince : Infinity;
+    chain.stall = { since: releasedAt, nextId: this.#nextId, signalMs };
   }
 
   #settle(call: Call): void {

@@ -21,13 +21,22 @@ interface Linked<Write extends Linked<Write>> {
   next: Write | null;
 }
 
+/** A released write has timed out. */
+interface Stall {
+  /** Its `releasedAt`. */
+  readonly since: number;
+  /** The id of the client's next call. */
+  readonly nextId: number;
+  /** How long its signal lasted, or `Infinity`. Signals hide their deadlines, so this is the estimate for the others. */
+  readonly signalMs: number;
+}
+
 export class WriteChain<Write extends Linked<Write>> {
   /** The number of writes that await a response. */
   sent = 0;
   /** After a write has arrived out of order, the later ones would too. They wait here until `sent` is 0. */
   readonly held: Set<Write> = new Set();
-  /** Set when a released write times out: its `releasedAt`, and the id of the client's next call. */
-  stall: { readonly since: number; readonly nextId: number } | null = null;
+  stall: Stall | null = null;
   #last: Write | null = null;
 
   add(call: Write): void {

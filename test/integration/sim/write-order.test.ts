@@ -130,29 +130,35 @@ test('a rate limit bounds the attempts of a write that stays out of order', asyn
   expect(write).toHaveBeenCalledTimes(4);
 });
 
-test.each([300, 1000])(
-  'a backlog that times out recovers between locks of %i ms',
-  async (lockMs) => {
-    const { cluster, db, pass } = await start('backlog');
-    const other = cluster.embedded(1);
-    cluster.world.network.setAllPaths({ latencyMs: [20, 20] });
-    const writes: Promise<string>[] = [];
-    for (let ms = 3000; writes.length < 120; ms = lockMs) {
-      const lock = await other.begin({ mode: 'immediate' });
-      await lock.execute('DELETE FROM t WHERE 0');
-      for (let left = ms; left > 0; left -= 100) {
-        writes.push(codeOf(db.execute(INSERT, [writes.length], { timeoutMs: 2000 })));
-        await pass(100);
-      }
-      await lock.commit();
+test.each([
+  ['timeoutMs', 300],
+  ['timeoutMs', 1000],
+  ['a signal', 300],
+  ['a signal', 1000],
+])('a backlog that times out by %s recovers between locks of %i ms', async (by, lockMs) => {
+  const { cluster, db, pass } = await start('backlog');
+  function limit() {
+    if (by === 'timeoutMs') return { timeoutMs: 2000 };
+    const controller = new AbortController();
+    void pass(2000).then(() => controller.abort(new DOMException('timed out', 'TimeoutError')));
+    return { signal: controller.signal };
+  }
+  const other = cluster.embedded(1);
+  cluster.world.network.setAllPaths({ latencyMs: [20, 20] });
+  const writes: Promise<string>[] = [];
+  for (let ms = 3000; writes.length < 120; ms = lockMs) {
+    const lock = await other.begin({ mode: 'immediate' });
+    await lock.execute('DELETE FROM t WHERE 0');
+    for (let left = ms; left > 0; left -= 100) {
+      writes.push(codeOf(db.execute(INSERT, [writes.length], limit())));
+      await pass(100);
     }
-    const codes = await Promise.all(writes);
-    expect(new Set(codes.slice(70))).toEqual(new Set(['OK']));
-    expect(await db.queryColumn(STORED)).toEqual(
-      [...codes.keys()].filter((i) => codes[i] === 'OK'),
-    );
-  },
-);
+    await lock.commit();
+  }
+  const codes = await Promise.all(writes);
+  expect(new Set(codes.slice(70))).toEqual(new Set(['OK']));
+  expect(await db.queryColumn(STORED)).toEqual([...codes.keys()].filter((i) => codes[i] === 'OK'));
+});
 
 test.each(seeds(1))(
   'restarts, lost connections and elections keep the order, seed %s',
