@@ -6,8 +6,11 @@
 
 const VERSION = 1;
 const MARKER = 'incarnation';
-/** The storage process may still be starting. */
-const REOPEN_PAUSES_MS = [100, 500, 2000];
+/**
+ * The pause before each attempt. Safari's storage process may still be starting, and Chromium can crash if a database is
+ * opened while it clears the site's data.
+ */
+const REOPEN_PAUSES_MS = [300, 500, 2000];
 
 export class IdbConnection {
   /** Called when the browser closes the connection. */
@@ -60,14 +63,17 @@ export class IdbConnection {
   }
 
   async #reopenPatiently(): Promise<boolean> {
+    let failure: unknown;
     for (const ms of REOPEN_PAUSES_MS) {
+      if (this.#isClosed) return false;
+      await new Promise((resolve) => setTimeout(resolve, ms));
       try {
         return await this.#reopenOnce();
-      } catch {
-        await new Promise((resolve) => setTimeout(resolve, ms));
+      } catch (error) {
+        failure = error;
       }
     }
-    return this.#reopenOnce();
+    throw failure;
   }
 
   async #reopenOnce(): Promise<boolean> {
