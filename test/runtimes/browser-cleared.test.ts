@@ -18,7 +18,6 @@ import {
   NO_CHROMIUM,
   serveFiles,
 } from '../support/chromium.ts';
-import { eventually } from '../support/process-cluster.ts';
 
 describe.skipIf(NO_CHROMIUM !== null)(`cleared data in Chromium ${NO_CHROMIUM ?? ''}`, () => {
   let files: FileServer;
@@ -86,7 +85,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`cleared data in Chromium ${NO_CHROMIUM ??
   /** The tabs notice by themselves. */
   async function expectEmptied(tabs: readonly BrowserPage[]): Promise<void> {
     for (const tab of tabs) {
-      await eventually(async () => (await problemOfOld(tab)).includes('no such table'));
+      await expect.poll(() => problemOfOld(tab), { timeout: 45_000 }).toContain('no such table');
     }
   }
 
@@ -119,6 +118,25 @@ describe.skipIf(NO_CHROMIUM !== null)(`cleared data in Chromium ${NO_CHROMIUM ??
       }, 60_000);
     }
   }
+
+  test('a tab that notices first does not reconnect to the old node', async () => {
+    const config = "{ storage: Q.indexedDb('a'), log: 'warn' }";
+    const tabs = await openTabs([config, config]);
+    await run(tabs[0]!, 'CREATE TABLE old (x)');
+    const [runs, waits] = (await tabs[0]!.evaluate('node.runsHere')) ? tabs : tabs.toReversed();
+    await runs!.workers()[0]!.evaluate(`{
+      const open = indexedDB.open.bind(indexedDB);
+      let failures = 2;
+      indexedDB.open = (...args) => {
+        if (failures-- > 0) throw new Error('still clearing');
+        return open(...args);
+      };
+      null;
+    }`);
+    await clearSiteData(profile, tabs[0]!, files.url);
+    await expectEmptied([waits!, runs!]);
+    await expectShared(tabs);
+  }, 90_000);
 
   test('a node that runs in its page reports why it stopped', async () => {
     const config = "{ storage: Q.indexedDb('a'), inWorker: false, log: 'warn' }";

@@ -49,6 +49,7 @@ export interface BrowserPage {
   reload(): Promise<unknown>;
   close(): Promise<void>;
   evaluate<R>(script: string): Promise<R>;
+  workers(): Pick<BrowserPage, 'evaluate'>[];
   waitForFunction(
     script: string,
     argument?: unknown,

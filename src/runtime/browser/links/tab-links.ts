@@ -39,9 +39,12 @@ export class TabLinks implements Dialer {
     return this.#exchange(url).dial(++this.#numbers, events);
   }
 
-  /** Accepts links at `url`. The returned function stops listening and leaves existing links open. */
-  listen(url: string, accept: AcceptLink): () => void {
-    return this.#exchange(url).listen(accept);
+  /**
+   * Accepts links at `url`. A dial for which `isObsolete` resolves with true waits for the next listener. The returned
+   * function stops listening and leaves existing links open.
+   */
+  listen(url: string, accept: AcceptLink, isObsolete?: () => Promise<boolean>): () => void {
+    return this.#exchange(url).listen(accept, isObsolete);
   }
 
   close(): void {
@@ -67,6 +70,7 @@ class Exchange {
     new Map();
   readonly #ended: () => void;
   #accept: AcceptLink | null = null;
+  #isObsolete: (() => Promise<boolean>) | undefined;
   #dials: { readonly number: number; readonly link: MessageLink } | null = null;
   #closed = false;
 
@@ -78,7 +82,8 @@ class Exchange {
     this.#channel.onmessage = ({ data }: MessageEvent<TabMessage>) => this.#receive(data);
   }
 
-  listen(accept: AcceptLink): () => void {
+  listen(accept: AcceptLink, isObsolete?: () => Promise<boolean>): () => void {
+    this.#isObsolete = isObsolete;
     let over = false;
     void this.#ready.then(() => {
       if (over) return;
@@ -128,7 +133,7 @@ class Exchange {
   #receive({ from, to, link: number, dialler, body }: TabMessage): void {
     if (this.#closed || (to !== '' && to !== this.#name)) return;
     if (body.kind === 'dial') {
-      if (this.#accept !== null) this.#accepted(from, number, this.#accept);
+      void this.#dialled(from, number);
       return;
     }
     const dials = this.#dials;
@@ -143,6 +148,11 @@ class Exchange {
       if (!this.#links.has(key(from, number))) this.#onAccepted(from);
     }
     this.#links.get(key(from, number))?.link.receive(body);
+  }
+
+  async #dialled(from: string, number: number): Promise<void> {
+    if (this.#isObsolete && (await this.#isObsolete())) return;
+    if (this.#accept !== null && !this.#closed) this.#accepted(from, number, this.#accept);
   }
 
   #accepted(from: string, number: number, accept: AcceptLink): void {

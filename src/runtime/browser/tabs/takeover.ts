@@ -142,7 +142,7 @@ export class Contender {
     if (await data.isCleared()) throw new DataCleared();
     while (!this.#lifetime.signal.aborted) {
       try {
-        if (!probe.runsElsewhere) return await this.#run(engines, probe);
+        if (!probe.runsElsewhere) return await this.#run(engines, probe, data);
       } catch (error) {
         if (!isLocked(error)) throw error;
       }
@@ -152,13 +152,18 @@ export class Contender {
     }
   }
 
-  async #run(engines: HeldEngines, probe?: OwnerProbe): Promise<void> {
+  async #run(engines: HeldEngines, probe?: OwnerProbe, data?: SiteData): Promise<void> {
     if (this.#lifetime.signal.aborted) return;
     const node = await runNode(this.#config, engines);
     this.node = node;
     probe?.runs();
     const tabs = new TabLinks();
-    tabs.listen(nodeAddress(this.#config.storage), (link, remote) => node.accept(link, remote));
+    tabs.listen(
+      nodeAddress(this.#config.storage),
+      (link, remote) => node.accept(link, remote),
+      // Another tab may notice a clearing first. Its new client would stay bound to this cluster.
+      data && (() => data.isCleared()),
+    );
     if (this.#lifetime.signal.aborted) void node.shutdown();
     else this.#events.running();
     const error = await node.stopped;
