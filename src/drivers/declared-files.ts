@@ -1,9 +1,9 @@
 /** Classifies paths by `QUORLITE_REPLICATED_FILES`, `QUORLITE_REPLACEABLE_FILES` and `QUORLITE_LOCAL_FILES`. */
-import { resolve, sep } from 'node:path';
+import { basename, dirname, join, resolve, sep } from 'node:path';
 import { QuorliteError } from '../util/error.ts';
 import { SIDECAR_SUFFIX } from './mirror/file-names.ts';
 import type { Environment } from './names.ts';
-import { realPath } from './real-path.ts';
+import { isWithin, realPath } from './real-path.ts';
 
 /** The first two are replicated. Without `QUORLITE_REPLICATED_FILES`, a path is `replaceable` or `local`. */
 export type PathClass = 'protected' | 'replaceable' | 'local' | 'undeclared';
@@ -16,6 +16,7 @@ interface Pattern {
   readonly above: RegExp;
   /** The length of the part before the first wildcard. */
   readonly fixedLength: number;
+  readonly links: readonly string[];
 }
 
 const JOURNAL_OR_SIDECAR = new RegExp(`-(?:wal|shm|journal)/$|${SIDECAR_SUFFIX}/`);
@@ -24,6 +25,8 @@ const JOURNAL_OR_SIDECAR = new RegExp(`-(?:wal|shm|journal)/$|${SIDECAR_SUFFIX}/
 export class DeclaredFiles {
   /** Whether `QUORLITE_REPLICATED_FILES` is set. */
   readonly isExplicit: boolean;
+  /** The symbolic links below the root through which its entries lead. */
+  readonly links: readonly string[];
   readonly #replicated: readonly Pattern[];
   readonly #replaceable: readonly Pattern[];
   readonly #local: readonly Pattern[];
@@ -34,6 +37,7 @@ export class DeclaredFiles {
     this.#replaceable = readPatterns(env, 'QUORLITE_REPLACEABLE_FILES', root);
     this.#local = readPatterns(env, 'QUORLITE_LOCAL_FILES', root);
     this.isExplicit = this.#replicated.length > 0;
+    this.links = this.#replicated.flatMap(({ links }) => links);
   }
 
   classOf(path: string): PathClass {
@@ -62,6 +66,17 @@ export class DeclaredFiles {
   }
 }
 
+/** The start of the message becomes the code of the application's error. */
+export function fileProtected(path: string): QuorliteError {
+  return new QuorliteError(
+    'FORBIDDEN',
+    `EPERM: ${path} is protected by QUORLITE_REPLICATED_FILES`,
+    {
+      hint: 'to let the application delete, rename or overwrite it, add it to QUORLITE_REPLACEABLE_FILES',
+    },
+  );
+}
+
 function matches(patterns: readonly Pattern[], path: string): boolean {
   return patterns.some(({ below }) => below.test(terminated(path)));
 }
@@ -83,7 +98,8 @@ function compile(variable: string, entry: string, root: string): Pattern {
   const names = entry.replaceAll(sep, '/').split('/');
   const wildcardAt = names.findIndex((name) => name.includes('*'));
   const globs = wildcardAt < 0 ? [] : names.splice(wildcardAt);
-  const start = terminated(realPath(resolve(root, names.map((name) => `${name}/`).join(''))));
+  const fixed = resolve(root, names.map((name) => `${name}/`).join(''));
+  const start = terminated(realPath(fixed));
   const rest = globs
     .filter((name) => name !== '' && name !== '.')
     .map((name) => {
@@ -99,7 +115,15 @@ function compile(variable: string, entry: string, root: string): Pattern {
     below: new RegExp(`^${parts.join('')}`, flags),
     above: new RegExp(`^${ancestors}$`, flags),
     fixedLength: start.length,
+    links: linksIn(root, fixed),
   };
+}
+
+function linksIn(root: string, path: string): string[] {
+  if (path === root || !isWithin(root, path)) return [];
+  const entry = join(realPath(dirname(path)), basename(path));
+  const above = linksIn(root, dirname(path));
+  return realPath(entry) === entry ? above : [...above, entry];
 }
 
 function terminated(path: string): string {

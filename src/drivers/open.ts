@@ -59,7 +59,7 @@ const HOST: ConnectionHost = {
   isLocalFile,
 };
 
-const hooks = installHooks(() => FILE_CALLS);
+const hooks = installHooks(() => FILE_CALLS, allVariables);
 hooks.isDriverLoaded = true;
 // Without `quorlite/register`, the program may run a node of its own with the same environment.
 if (currentProgram() !== undefined) {

@@ -20,6 +20,8 @@ export interface Inheritance extends Pick<Program, 'projects' | 'variables'> {
   readonly directory: string;
   /** Whether the parent is a running member, whose data directory its children must use. */
   readonly isMember: boolean;
+  /** The parent's `QUORLITE_REPLICATED_FILES`. */
+  readonly replicatedFiles?: string | undefined;
 }
 
 /** Undefined without the preload. */

@@ -1,5 +1,5 @@
 /** Resolves symbolic links. `quorlite/register` loads this, so it does not import `node:fs`. */
-import { basename, dirname, join, resolve } from 'node:path';
+import { basename, dirname, join, resolve, sep } from 'node:path';
 
 const { readlinkSync, realpathSync } = process.getBuiltinModule('node:fs');
 const MAX_LINKS = 40;
@@ -23,4 +23,9 @@ function linkTarget(path: string): string | null {
   } catch {
     return null;
   }
+}
+
+/** Whether `path` is `directory`, or below it. */
+export function isWithin(directory: string, path: string): boolean {
+  return (path + sep).startsWith(directory.endsWith(sep) ? directory : directory + sep);
 }

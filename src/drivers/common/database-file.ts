@@ -1,15 +1,7 @@
 /** Copies a connection's database to a buffer or to a local SQLite file. */
 
 import { randomUUID } from 'node:crypto';
-import {
-  closeSync,
-  fsyncSync,
-  openSync,
-  readSync,
-  type Stats,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { closeSync, fsyncSync, openSync, type Stats, statSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { SqliteFailure } from '../../../wasm/local/errors.ts';
 import {
@@ -22,8 +14,9 @@ import { FileLock } from '../disk/lock.ts';
 import { asFailure, isClusterError } from '../errors.ts';
 import { moveDatabases } from '../file-calls/entries.ts';
 import { ownFiles } from '../file-calls/own-files.ts';
+import { expectOverwritable } from '../file-calls/protection.ts';
 import { withoutHooks } from '../file-calls/state.ts';
-import { glance } from '../mirror/stamp.ts';
+import { glance, isSqliteFile } from '../mirror/stamp.ts';
 import { realPath } from '../names.ts';
 import { runBlocking } from '../task.ts';
 import type { BackupProgress } from './types.ts';
@@ -39,7 +32,6 @@ export function serialize(connection: Connection, schema: string): Uint8Array<Ar
   return file;
 }
 
-const MAGIC = 'SQLite format 3\0';
 const PAGE_SIZE_OFFSET = 16;
 
 /** Writes one snapshot to a temporary file in steps. The last step renames it to the destination. */
@@ -55,21 +47,27 @@ export class FileBackup {
   #written = 0;
 
   constructor(connection: Connection, schema: string, path: string) {
-    this.#path = path;
-    this.#temporary = `${path}.${randomUUID()}.tmp`;
+    // SQLite writes through a symbolic link.
+    this.#path = realPath(path);
+    this.#temporary = `${this.#path}.${randomUUID()}.tmp`;
     ({ bytes: this.#bytes, chunks: this.#chunks } = connection.serialize(schema));
     const header = (this.#pending = this.#nextChunk());
     // Big-endian, with 1 for 65,536.
     this.#pageSize = (header[PAGE_SIZE_OFFSET]! << 8) | (header[PAGE_SIZE_OFFSET + 1]! << 16) || 1;
     try {
-      const existing = statSync(path, { throwIfNoEntry: false });
-      if (existing !== undefined) expectDatabase(path, existing);
-      this.#descriptor = openSync(this.#temporary, 'wx', existing?.mode ?? 0o644);
+      withoutHooks(() => this.#createTemporary());
     } catch (cause) {
       this.#chunks.return(undefined);
-      if (cause instanceof SqliteFailure) throw cause;
+      if (cause instanceof SqliteFailure || isClusterError(cause)) throw asFailure(cause);
       throw new SqliteFailure('SQLITE_CANTOPEN', 'unable to open database file', { cause });
     }
+  }
+
+  #createTemporary(): void {
+    expectOverwritable(this.#path);
+    const existing = statSync(this.#path, { throwIfNoEntry: false });
+    if (existing !== undefined) expectDatabase(this.#path, existing);
+    this.#descriptor = openSync(this.#temporary, 'wx', existing?.mode ?? 0o644);
   }
 
   /** Copies up to `pages` pages. */
@@ -83,7 +81,7 @@ export class FileBackup {
       this.#written += part.length;
     }
     // Its connections would keep reading the replaced file.
-    if (end === this.#bytes && FileLock.isOpen(realPath(this.#path)))
+    if (end === this.#bytes && FileLock.isOpen(this.#path))
       throw new SqliteFailure(
         'SQLITE_BUSY',
         `${this.#path} was not replaced, because it is open: close its connections before the backup`,
@@ -98,7 +96,7 @@ export class FileBackup {
   /** Releases the snapshot, and removes an unfinished copy. */
   close(): void {
     this.#closeFile();
-    removeEntry(this.#temporary);
+    withoutHooks(() => removeEntry(this.#temporary));
     this.#chunks.return(undefined);
   }
 
@@ -110,7 +108,7 @@ export class FileBackup {
   #publish(): void {
     fsyncSync(this.#descriptor!);
     this.#closeFile();
-    ownFiles.add(realPath(this.#temporary), true);
+    ownFiles.add(this.#temporary, true);
     if (withoutHooks(() => runBlocking(moveDatabases(this.#temporary, this.#path)))) return;
     // SQLite would apply the replaced file's journal to the new one.
     for (const suffix of ['-journal', '-wal', '-shm']) removeEntry(this.#path + suffix);
@@ -143,13 +141,5 @@ export class FileBackup {
 function expectDatabase(path: string, stats: Stats): void {
   if (!stats.isFile()) throw new Error(`${path} is not a regular file`);
   if (stats.size === 0 || glance(path).kind === 'marker') return;
-  const start = Buffer.alloc(MAGIC.length);
-  const descriptor = openSync(path, 'r');
-  try {
-    readSync(descriptor, start);
-  } finally {
-    closeSync(descriptor);
-  }
-  if (start.toString() !== MAGIC)
-    throw new SqliteFailure('SQLITE_NOTADB', 'file is not a database');
+  if (!isSqliteFile(path)) throw new SqliteFailure('SQLITE_NOTADB', 'file is not a database');
 }

@@ -2,11 +2,13 @@
 import { constants, existsSync, truncateSync } from 'node:fs';
 import { removeEntry } from '../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../util/error.ts';
+import { hasDatabaseExtension } from '../mirror/file-names.ts';
 import { clearStamp, editHeader, glance, inspect, isMirrorHeader } from '../mirror/stamp.ts';
 import type { Task } from '../task.ts';
 import type { PathResults } from '../thread/protocol.ts';
 import { MirrorDescriptor, READ_METHODS, redirect, SYNC_METHODS } from './descriptors.ts';
-import { databasesIn } from './directories.ts';
+import { asksForDirectories, databasesIn } from './directories.ts';
+import { asLookup } from './failed-lookups.ts';
 import { kindOf, type Suspect, suspectIn, targetPath } from './lookups.ts';
 import { expectReadable, markerDescriptor, withDatabaseSize } from './markers.ts';
 import { Overwrite } from './overwrites.ts';
@@ -36,14 +38,16 @@ function* update(file: Suspect | null, holds: boolean): Task<PathResults['read']
 }
 
 /** Creates a missing directory if the cluster has a database below it. */
-function* locateDirectory(given: unknown): Task<void> {
-  const path = hookState()!.asksForDirectories ? targetPath(given) : null;
+function* locateDirectory(given: unknown, file: Suspect | null): Task<void> {
+  if (file !== null && hasDatabaseExtension(file.path)) return;
+  const path = asksForDirectories() ? targetPath(given) : null;
   if (path !== null && kindOf(path) === 'missing') yield* databasesIn(path, 'itself');
 }
 
 export function* exists(call: FileCall): Task<unknown> {
   const file = suspectIn(call.args[0]);
-  yield* file === null ? locateDirectory(call.args[0]) : locate(file);
+  yield* locate(file);
+  yield* locateDirectory(call.args[0], file);
   return yield* run(call);
 }
 
@@ -51,18 +55,23 @@ export function* stat(call: FileCall): Task<unknown> {
   const file = suspectIn(call.args[0]);
   const temporary = file && Overwrite.temporaryOf(file.path);
   if (temporary) return yield* run(call, withPath(call, temporary));
-  if (file === null) yield* locateDirectory(call.args[0]);
+  yield* locateDirectory(call.args[0], file);
   const mirror = yield* update(file, false);
   // The others return a blob, a stream or a handle, whose reads are not intercepted.
   if (!/^l?stat/.test(call.name)) expectReadable(file, mirror);
   return withDatabaseSize(yield* run(call), mirror);
 }
 
+function* updateToRead(file: Suspect | null, holds: boolean): Task<PathResults['read']> {
+  const mirror = yield* update(file, holds);
+  expectReadable(file, mirror);
+  return mirror;
+}
+
 /** Runs `work` while the mirror is current and does not change. It learns whether the database is empty. */
 function* reading<T>(file: Suspect | null, work: (isEmpty: boolean) => Task<T>): Task<T> {
   if (file !== null) yield* Overwrite.finishOpen(file.path);
-  const mirror = yield* update(file, true);
-  expectReadable(file, mirror);
+  const mirror = yield* asLookup(file?.path, updateToRead(file, true));
   try {
     return yield* work(mirror?.pageCount === 0);
   } finally {
@@ -82,7 +91,7 @@ export function read(call: FileCall): Task<unknown> {
 
 type Access = 'read' | 'create' | 'replace' | 'edit';
 
-function accessOf(flags: unknown): Access {
+export function accessOf(flags: unknown): Access {
   if (typeof flags !== 'number') {
     if (typeof flags !== 'string' || /^(?:r|rs|sr)$/.test(flags)) return 'read';
     return flags.includes('x') ? 'create' : flags.includes('w') ? 'replace' : 'edit';
@@ -90,6 +99,11 @@ function accessOf(flags: unknown): Access {
   if (flags & constants.O_EXCL) return 'create';
   if (flags & constants.O_TRUNC) return 'replace';
   return flags & (constants.O_WRONLY | constants.O_RDWR | constants.O_CREAT) ? 'edit' : 'read';
+}
+
+export function writeAccessOf({ kind, args }: FileCall): Access {
+  const { flag, append, createNew } = (args[2] ?? {}) as { [option: string]: unknown };
+  return accessOf(flag ?? (createNew ? 'wx' : append || kind === 'append' ? 'a' : 'w'));
 }
 
 export function* open(call: FileCall): Task<unknown> {
@@ -108,9 +122,9 @@ export function* open(call: FileCall): Task<unknown> {
   if (file === null) return yield* run(call);
   if (access === 'create') return yield* create(file, call);
   yield* Overwrite.finishOpen(file.path);
-  const mirror = yield* update(file, false);
+  const updating = access === 'read' ? updateToRead(file, false) : update(file, false);
+  const mirror = yield* asLookup(file.path, updating);
   if (mirror === null) return yield* access === 'edit' ? create(file, call) : run(call);
-  if (access === 'read') expectReadable(file, mirror);
   // Programs open a file for writing only to create or sync it. An actual write fails.
   const opened = yield* run<number | { fd: number }>(call, [call.args[0], 'r']);
   if (mirror.isMarker) return track(opened, markerDescriptor(file));
@@ -166,10 +180,7 @@ function cannotEdit(path: string, how: string): QuorliteError {
 
 export function* write(call: FileCall): Task<unknown> {
   const file = suspectIn(call.args[0]);
-  const { flag, append, createNew } = (call.args[2] ?? {}) as { [option: string]: unknown };
-  const access = accessOf(
-    flag ?? (createNew ? 'wx' : append || call.kind === 'append' ? 'a' : 'w'),
-  );
+  const access = writeAccessOf(call);
   if (access === 'replace') {
     const overwrite = yield* Overwrite.begin(call.args[0]);
     if (overwrite === null) return yield* run(call);

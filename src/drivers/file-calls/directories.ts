@@ -6,25 +6,41 @@ import { glance } from '../mirror/stamp.ts';
 import { type Task, waitFor } from '../task.ts';
 import { filesForCalls } from '../thread/files.ts';
 import type { Listing } from '../thread/protocol.ts';
+import { declaredForCalls } from './prefilter.ts';
 import { fs, hasSidecar, hookState, withoutHooks } from './state.ts';
+
+interface SearchOptions extends Pick<Listing, 'seeksDatabases'> {
+  readonly walksTree?: boolean;
+}
+
+/** Whether a directory is looked up in the cluster although nothing here shows that it has a database. */
+export function asksForDirectories(): boolean {
+  return hookState()!.asksForDirectories || declaredForCalls() !== null;
+}
 
 /** Creates the files and directories that only the cluster has, up to `depth`. Returns the database files there. */
 export function* databasesIn(
   directory: string,
   depth: Listing['depth'],
-  walksTree: boolean = depth === 'all',
+  { walksTree = depth === 'all', seeksDatabases = false }: SearchOptions = {},
 ): Task<readonly string[]> {
-  const found: string[] = [];
-  if (depth !== 'itself') yield* collect(directory, walksTree, found);
-  const asks = hookState()!.asksForDirectories;
+  const files = filesForCalls();
+  if (!files?.declared.mayContain(directory) || files.isInDataDirectory(directory)) return [];
+  const found = depth === 'itself' ? [] : yield* filesIn(directory, walksTree);
+  const asks = asksForDirectories();
   const local = asks ? found : found.filter((path) => glance(path).stamp !== undefined);
-  const files = asks || local.length > 0 ? filesForCalls() : null;
-  if (files === null || !files.declared.mayContain(directory) || files.isInDataDirectory(directory))
-    return [];
-  return yield* files.request({ op: 'list', path: directory, depth, files: local });
+  if (!asks && local.length === 0) return [];
+  return yield* files.request({ op: 'list', path: directory, depth, files: local, seeksDatabases });
 }
 
-function* collect(directory: string, isRecursive: boolean, found: string[]): Task<void> {
+/** The files on this machine that may be databases. */
+export function* filesIn(
+  directory: string,
+  isRecursive: boolean,
+  found: string[] = [],
+): Task<string[]> {
+  const declared = declaredForCalls();
+  if (declared?.mayContain(directory) === false) return found;
   const options = { withFileTypes: true } as const;
   let entries: { name: string; isFile(): boolean; isDirectory(): boolean }[];
   try {
@@ -34,7 +50,7 @@ function* collect(directory: string, isRecursive: boolean, found: string[]): Tas
     });
   } catch {
     // The original function has its own error for that.
-    return;
+    return found;
   }
   const names = new Set(entries.map(({ name }) => name));
   for (const entry of entries) {
@@ -42,10 +58,11 @@ function* collect(directory: string, isRecursive: boolean, found: string[]): Tas
     const whole = join(directory, name);
     if (entry.isFile()) {
       const isKnown = names.has(name + SIDECAR_SUFFIX) && hasSidecar(whole);
-      if (isKnown || hasDatabaseExtension(name)) found.push(whole);
+      if (declared?.declares(whole) ?? (isKnown || hasDatabaseExtension(name))) found.push(whole);
     } else if (isRecursive && entry.isDirectory() && name !== 'node_modules' && !isSidecar(whole))
-      yield* collect(whole, true, found);
+      yield* filesIn(whole, true, found);
   }
+  return found;
 }
 
 export function isSidecar(path: string): boolean {

@@ -1,9 +1,11 @@
 /** The calls that list, copy, rename or remove files and whole directories. */
 import { randomUUID } from 'node:crypto';
-import { constants, copyFileSync, existsSync, mkdirSync } from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
+import { constants, copyFileSync, existsSync, mkdirSync, statSync, utimesSync } from 'node:fs';
+import { dirname, join, relative, resolve } from 'node:path';
 import { hasDatabaseExtension, SIDECAR_SUFFIX } from '../mirror/file-names.ts';
 import { Sidecar } from '../mirror/sidecar.ts';
+import { isSqliteFile } from '../mirror/stamp.ts';
+import { realPath } from '../real-path.ts';
 import { type Task, waitFor } from '../task.ts';
 import { filesForCalls } from '../thread/files.ts';
 import { copyFile, locate, run } from './contents.ts';
@@ -21,16 +23,25 @@ import {
 } from './lookups.ts';
 import { expectEmptyJournal, Overwrite } from './overwrites.ts';
 import { ownFiles } from './own-files.ts';
-import { type FileCall, fs, hasSidecar, isPackage, pathIn, withoutHooks } from './state.ts';
+import { declaredForCalls, mayBeDatabase } from './prefilter.ts';
+import { expectOverwritable } from './protection.ts';
+import {
+  type FileCall,
+  fs,
+  hookState,
+  isPackage,
+  isRecursive,
+  pathIn,
+  withoutHooks,
+} from './state.ts';
 
 interface TreeOptions {
   readonly force?: boolean;
   readonly errorOnExist?: boolean;
+  readonly dereference?: boolean;
+  readonly preserveTimestamps?: boolean;
+  readonly mode?: number;
   filter?(from: string, to: string): boolean | Promise<boolean>;
-}
-
-function isRecursive({ args }: FileCall): boolean {
-  return (args[1] as { recursive?: boolean } | undefined)?.recursive === true;
 }
 
 function mayBeDirectory(path: string): boolean {
@@ -40,18 +51,27 @@ function mayBeDirectory(path: string): boolean {
 /** The original copies everything else. */
 export function* copyTree(call: FileCall): Task<void> {
   const [source, target, given] = call.args;
-  const { filter, force = true, errorOnExist = false } = (given ?? {}) as TreeOptions;
+  const options = (given ?? {}) as TreeOptions;
+  const { filter, force = true, errorOnExist = false } = options;
   const path = targetPath(source);
   if (path === null) return yield* run(call);
   yield* locate(suspectIn(source));
   if (mayBeDirectory(path)) yield* databasesIn(path, 'all');
+  const destination = force && filter === undefined ? targetPath(target) : null;
+  if (destination !== null)
+    yield* expectNoProtectedDatabase(destination, (file) =>
+      existsSync(join(path, relative(destination, file))),
+    );
   const pairs: [from: string, to: string][] = [];
-  const mayBe = (file: string): boolean =>
-    (hasDatabaseExtension(file) || hasSidecar(file)) && suspectIn(file) !== null;
+  const isDatabase = (file: string): boolean =>
+    mayBeDatabase(hookState()!, file) && suspectIn(file) !== null;
   const divert = (from: string, to: string): boolean => {
     if (isSidecar(from)) return false;
+    if (!force && existsSync(to)) return true;
+    expectOverwritable(to);
     if (isJournalOfMirror(resolve(to))) expectEmptyJournal(from, to);
-    if (!(mayBe(from) || mayBe(to)) || kindOf(from) !== 'file') return true;
+    if (!isDatabase(from) && !isDatabase(to)) return true;
+    if (kindOf(options.dereference ? realPath(from) : from) !== 'file') return true;
     pairs.push([from, to]);
     return false;
   };
@@ -65,26 +85,43 @@ export function* copyTree(call: FileCall): Task<void> {
     mkdirSync(dirname(to), { recursive: true });
     if (!force) yield* locate(suspectIn(to));
     if (!force && !errorOnExist && existsSync(to)) continue;
-    const mode = force ? 0 : constants.COPYFILE_EXCL;
-    yield* copyFile([from, to], !force, (path) =>
+    const mode = (options.mode ?? 0) | (force ? 0 : constants.COPYFILE_EXCL);
+    yield* copyFile([from, to], (mode & constants.COPYFILE_EXCL) !== 0, (path) =>
       waitFor({
         block: () => copyFileSync(from, path as string, mode),
         promise: () => withoutHooks(() => fs.promises.copyFile(from, path as string, mode)),
       }),
     );
+    if (!options.preserveTimestamps) continue;
+    const { atime, mtime } = statSync(from);
+    utimesSync(to, atime, mtime);
   }
+}
+
+/** Lets the worker refuse for the protected databases below a directory, before anything is downloaded or copied. */
+function* expectNoProtectedDatabase(
+  directory: string,
+  isAffected: (path: string) => boolean = () => true,
+): Task<void> {
+  const declared = declaredForCalls();
+  if (declared === null) return;
+  for (const path of yield* databasesIn(directory, 'names'))
+    if (declared.classOf(path) === 'protected' && !existsSync(path) && isAffected(path))
+      yield* filesForCalls()!.request({ op: 'isMirrored', path });
 }
 
 /** Renames a file or a directory, if that concerns a database. Otherwise it returns false. */
 export function* moveDatabases(source: unknown, target: unknown): Task<boolean> {
   const [from, to] = [entryPath(source), entryPath(target)];
   if (from === null || to === null || from === to) return false;
-  const files =
-    mayBeDirectory(from) && suspect(from) === null ? yield* databasesIn(from, 'all') : [];
+  const isTree = mayBeDirectory(from) && !(hasDatabaseExtension(from) && suspect(from) !== null);
+  if (isTree) yield* expectNoProtectedDatabase(from);
+  const files = isTree ? yield* databasesIn(from, 'all') : [];
   if (kindOf(from) === 'directory') {
+    const mayHaveDatabases = files.length > 0 || declaredForCalls()?.mayContain(to) === true;
     // A target with databases is not empty.
-    if (files.length > 0 || kindOf(to) === 'directory') yield* databasesIn(to, 'obstacle');
-    return files.length > 0 && (yield* filesForCalls()!.request({ op: 'move', from, to, files }));
+    if (mayHaveDatabases || kindOf(to) === 'directory') yield* databasesIn(to, 'obstacle');
+    return mayHaveDatabases && (yield* filesForCalls()!.request({ op: 'move', from, to, files }));
   }
   if (endsAsDirectory(source) || endsAsDirectory(target)) return false;
   if (isJournalOfMirror(to)) expectEmptyJournal(from, to);
@@ -137,8 +174,10 @@ function* removeEntry(call: FileCall, path: string): Task<void> {
   const isLast = isExiting() && filesForCalls()?.hasDataDirectoryIn(path);
   if (mayBeDirectory(path) && !isLast) {
     if (isRecursive(call)) {
-      const paths = yield* databasesIn(path, 'names', true);
+      const paths = yield* databasesIn(path, 'names', { walksTree: true });
       if (paths.length > 0) yield* filesForCalls()!.request({ op: 'remove', paths });
+      // The original lists and unlinks through the hooks, which could download the database of a copy and then delete it.
+      if (paths.some(isSqliteFile)) return fs.rmSync(path, { recursive: true, force: true });
     } else if (isOnlyDirectory) yield* databasesIn(path, 'obstacle');
   }
   yield* run(call);
@@ -161,7 +200,10 @@ export function* glob(call: FileCall): Task<unknown> {
     const [, fixed = '', rest = ''] = /^([^*?[{(!]*\/)?(.*)$/s.exec(pattern)!;
     const directory = targetPath(resolve(pathIn(cwd) ?? '.', fixed));
     if (directory !== null && !isPackage(directory))
-      yield* databasesIn(directory, /\/|\*\*/.test(rest) ? 'all' : 'entries', false);
+      yield* databasesIn(directory, /\/|\*\*/.test(rest) ? 'all' : 'entries', {
+        walksTree: false,
+        seeksDatabases: hasDatabaseExtension(pattern),
+      });
   }
   const found = yield* run(call);
   if (!call.name.startsWith('scan')) return found;

@@ -6,7 +6,11 @@ import { runAsync, runBlocking, type Task } from '../task.ts';
 import { filesForCalls } from '../thread/files.ts';
 import * as contents from './contents.ts';
 import * as entries from './entries.ts';
+import { asLookup } from './failed-lookups.ts';
+import { kindOf, targetPath } from './lookups.ts';
 import { isEncrypted } from './markers.ts';
+import { declaredForCalls } from './prefilter.ts';
+import { withProtection } from './protection.ts';
 import {
   type FileCall,
   type FileCalls,
@@ -45,12 +49,35 @@ const SYSTEM_CODES: { readonly [code: string]: string } = {
   NOT_SUPPORTED: 'EPERM',
 };
 
+const TESTS = /^(?:exists|access|l?stat)/;
+
+function* dispatch(given: FileCall): Task<unknown> {
+  if (given.kind === 'close') return yield* HANDLERS.close(given);
+  const call = yield* withProtection(given);
+  // Without a cluster or a data directory, this process is like any other program, except for the protection.
+  const checksEachFile = call.kind === 'copyTree' && declaredForCalls() !== null;
+  if (filesForCalls() === null && !checksEachFile) return yield call.run();
+  const descriptor = hookState()!.descriptors.get(call.args[0] as number);
+  if (descriptor?.use !== undefined) return yield* descriptor.use(call);
+  const isLookup = call.kind === 'exists' || call.kind === 'stat' || call.kind === 'list';
+  const path = isLookup ? targetPath(call.args[0]) : null;
+  try {
+    return yield* asLookup(path, HANDLERS[call.kind](call));
+  } catch (error) {
+    // Programs take any failure of a test for a missing file, so a present one must pass.
+    const isPresent = path !== null && kindOf(path) === 'file';
+    if (!isPresent || !TESTS.test(call.name) || !isClusterError(error)) throw error;
+    warnOnce(
+      `a test of ${path} used the local file, which may be outdated: ${error.message}`,
+      path,
+    );
+    return yield call.run();
+  }
+}
+
 /** Each step of an asynchronous call runs outside the hooks too. */
 function* handle(call: FileCall): Task<unknown> {
-  // Without a cluster or a data directory, this process is like any other program.
-  if (call.kind !== 'close' && withoutHooks(filesForCalls) === null) return yield call.run();
-  const descriptor = hookState()!.descriptors.get(call.args[0] as number);
-  const task = (call.kind !== 'close' && descriptor?.use?.(call)) || HANDLERS[call.kind](call);
+  const task = dispatch(call);
   try {
     for (let step = withoutHooks(() => task.next()); ; ) {
       if (step.done) return step.value;
@@ -68,7 +95,7 @@ function* handle(call: FileCall): Task<unknown> {
     const failure = systemError(error, call);
     // Many programs ignore the failure of a delete, and `glob` that of a listing.
     if (!error.message.startsWith('ENOENT')) warnOnce(failure.message);
-    throw /^(?:exists|access|l?stat)/.test(call.name) ? asFailure(error) : failure;
+    throw TESTS.test(call.name) ? asFailure(error) : failure;
   }
 }
 

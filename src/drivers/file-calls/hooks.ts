@@ -1,24 +1,17 @@
 /**
- * Intercepts the application's calls of `node:fs`, and of the file functions of Bun and Deno. This file only decides by the
- * name whether a call may concern a database. `handle.ts` does the rest.
+ * Intercepts the application's calls of `node:fs`, and of the file functions of Bun and Deno. `prefilter.ts` selects the
+ * calls that may concern a database, and `handle.ts` does the rest.
  */
 import { syncBuiltinESMExports } from 'node:module';
 import { resolve } from 'node:path';
-import { isPermitted } from '../../util/permissions.ts';
-import {
-  hasDatabaseExtension,
-  hasSourceName,
-  JOURNAL_SUFFIX,
-  SIDECAR_SUFFIX,
-} from '../mirror/file-names.ts';
+import type { Environment } from '../names.ts';
+import { mayBeDatabase, mayConcernDatabase } from './prefilter.ts';
 import {
   type FileCall,
   type FileCalls,
   fs,
   type HookState,
-  hasSidecar,
   hookState,
-  isPackage,
   type Kind,
   newHookState,
   pathIn,
@@ -81,13 +74,11 @@ const DENO_FUNCTIONS: { readonly [name: string]: Kind } = {
   create: 'openToWrite',
 };
 
-const { existsSync } = fs;
-
 /** Installs the hooks once. A later call replaces `load`. */
-export function installHooks(load: () => FileCalls): HookState {
+export function installHooks(load: () => FileCalls, variables: () => Environment): HookState {
   const known = hookState();
-  if (known !== undefined) return Object.assign(known, { load });
-  const state = newHookState(load);
+  if (known !== undefined) return Object.assign(known, { load, variables });
+  const state = { ...newHookState(load), variables };
   setHookState(state);
   wrap(fs, 'existsSync', 'exists', 'blocking');
   for (const [name, kind] of Object.entries(NODE_FUNCTIONS)) {
@@ -167,65 +158,6 @@ function wrap(owner: object, name: string, usual: Kind, style: Style, adapt?: Ad
     );
     return undefined;
   });
-}
-
-/** It runs for every call, including those that load modules. */
-function mayConcernDatabase(state: HookState, kind: Kind, args: Args): boolean {
-  if (kind === 'glob') return state.isDriverLoaded && isPermitted('read', pathIn(args[1]) ?? '.');
-  if (kind === 'close') return state.descriptors.has(args[0] as number);
-  if (kind === 'sync') return !!state.descriptors.get(args[0] as number)?.synced;
-  if (typeof args[0] === 'number')
-    return (kind === 'read' || kind === 'stat') && !!state.descriptors.get(args[0])?.use;
-  const path = pathIn(args[0]);
-  // Looking at the path must not ask for a permission that the call itself does not need.
-  if (path === null || !isPermitted('read', path + SIDECAR_SUFFIX)) return false;
-  switch (kind) {
-    case 'exists':
-    case 'stat':
-      if (mayConcernDatabase(state, 'read', args)) return true;
-      // It may be a directory that only the cluster has.
-      return (
-        state.asksForDirectories && !isPackage(path) && !hasSourceName(path) && !existsSync(path)
-      );
-    case 'read':
-      return (state.isDriverLoaded || state.asksForFiles) && hasDatabaseName(state, path);
-    case 'open':
-      return args[1] === 'r' || args[1] === undefined || typeof args[1] === 'function'
-        ? mayConcernDatabase(state, 'read', args)
-        : mayBeDatabase(state, path);
-    case 'removeDirectory':
-      return !isPackage(path);
-    case 'list':
-      return state.isDriverLoaded && !isPackage(path);
-    case 'copy':
-    case 'link':
-      return mayBeDatabase(state, path) || mayBeDatabase(state, pathIn(args[1]));
-    case 'copyTree':
-    case 'rename':
-      return mayBeTree(state, path) || mayConcernDatabase(state, 'copy', args);
-    case 'remove': {
-      const isRecursive = (args[1] as { recursive?: boolean } | undefined)?.recursive;
-      return (isRecursive === true && !isPackage(path)) || mayBeDatabase(state, path);
-    }
-    default:
-      return mayBeDatabase(state, path);
-  }
-}
-
-function hasDatabaseName({ names }: HookState, path: string): boolean {
-  if (hasDatabaseExtension(path)) return true;
-  const start = Math.max(path.lastIndexOf('/'), path.lastIndexOf('\\')) + 1;
-  return names.size > 0 && names.has(path.slice(start));
-}
-
-function mayBeDatabase(state: HookState, path: string | null): boolean {
-  const file = path?.replace(JOURNAL_SUFFIX, '');
-  return file !== undefined && (hasDatabaseName(state, file) || hasSidecar(file));
-}
-
-function mayBeTree(state: HookState, path: string): boolean {
-  if (isPackage(path)) return false;
-  return existsSync(`${path}/.`) || (state.asksForDirectories && !existsSync(path));
 }
 
 /** The promise form returns an iterator. */

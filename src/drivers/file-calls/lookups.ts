@@ -1,11 +1,13 @@
 /** Resolves the path of a call as the system does, and decides whether it is worth a question to the cluster. */
 import { realpathSync } from 'node:fs';
 import { basename, dirname, join, resolve, sep } from 'node:path';
+import type { DeclaredFiles } from '../declared-files.ts';
 import { hasDatabaseExtension, JOURNAL_SUFFIX } from '../mirror/file-names.ts';
-import { glance } from '../mirror/stamp.ts';
+import { glance, isSqliteFile } from '../mirror/stamp.ts';
 import { realPath } from '../names.ts';
 import { filesForCalls, type ThreadFiles } from '../thread/files.ts';
 import { isSidecar } from './directories.ts';
+import { declaredForCalls } from './prefilter.ts';
 import { fs, hasSidecar, hookState, pathIn, withoutHooks } from './state.ts';
 
 /** A path that may be a database's, and the way to its cluster. */
@@ -63,12 +65,25 @@ export function kindOf(path: string): 'missing' | 'file' | 'directory' | 'other'
 export function suspect(path: string | null): Suspect | null {
   if (path === null || !/^(?:file|missing)$/.test(kindOf(path)) || isSidecar(dirname(path)))
     return null;
-  const state = hookState();
-  const hasName = hasDatabaseExtension(path) || state?.names.has(basename(path));
-  const isKnown = hasSidecar(path) || (hasName && glance(path).stamp !== undefined);
-  if (!isKnown && !(hasName && state?.asksForFiles)) return null;
+  const declared = declaredForCalls();
+  if (!(declared === null ? looksLikeDatabase(path) : isDeclaredDatabase(declared, path)))
+    return null;
   const files = filesForCalls();
   return files?.declared.isReplicated(path) ? { path, files } : null;
+}
+
+function looksLikeDatabase(path: string): boolean {
+  if (hasSidecar(path)) return true;
+  const state = hookState();
+  if (!hasDatabaseExtension(path) && !state?.names.has(basename(path))) return false;
+  return state?.asksForFiles || glance(path).stamp !== undefined;
+}
+
+/** A declared directory can have other files too. */
+function isDeclaredDatabase(declared: DeclaredFiles, path: string): boolean {
+  if (!declared.declares(path)) return false;
+  if (hasDatabaseExtension(path) || hasSidecar(path)) return true;
+  return glance(path).kind !== 'ordinary' || isSqliteFile(path);
 }
 
 /** Like `suspect`, for an argument whose symbolic links are followed. */

@@ -17,6 +17,10 @@ class OwnFiles {
     if (this.take(from)) this.add(to, isBackup);
   }
 
+  has(path: string): boolean {
+    return this.#files.has(path);
+  }
+
   isBackup(path: string): boolean {
     return this.#files.get(path) === true;
   }

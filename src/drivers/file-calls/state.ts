@@ -1,5 +1,7 @@
 /** What the hooks of one thread share. It is kept on `node:fs`, which outlives a reloaded module and a test's sandbox. */
+import type { DeclaredFiles } from '../declared-files.ts';
 import { SIDECAR_SUFFIX, SIDECAR_TAG } from '../mirror/file-names.ts';
+import type { Environment } from '../names.ts';
 import type { Pending, Task } from '../task.ts';
 
 /** Bun and Deno fix the named exports of `node:fs` at its first import, so nothing that `register` imports may import it. */
@@ -58,6 +60,10 @@ export interface Descriptor {
 export interface HookState {
   /** Loads the code that talks to the worker. */
   load(): FileCalls;
+  /** Reads the environment. The preload and the drivers have their own ways to do so. */
+  variables?(): Environment;
+  /** Set once the thread's settings are fixed. */
+  declared?: DeclaredFiles;
   isDriverLoaded: boolean;
   /** Whether a file or directory may be looked up in the cluster although nothing here shows that it is a database. */
   asksForFiles: boolean;
@@ -106,6 +112,10 @@ export function pathIn(given: unknown): string | null {
   const isUrl = given instanceof URL && given.protocol === 'file:' && given.host === '';
   if (!isUrl || /%2f/i.test(given.pathname)) return null;
   return process.getBuiltinModule('node:url').fileURLToPath(given);
+}
+
+export function isRecursive({ args }: Pick<FileCall, 'args'>): boolean {
+  return (args[1] as { recursive?: boolean } | undefined)?.recursive === true;
 }
 
 export function hasSidecar(path: string): boolean {

@@ -99,6 +99,17 @@ export function inspect(path: string, opensDatabases: boolean = true): Found {
   return { kind: 'mirror', stamp: readStamp(head.subarray(STAMP.cluster)), isTorn };
 }
 
+/** Whether a regular file starts as a SQLite database does. One that cannot be read may be a database. */
+export function isSqliteFile(path: string): boolean {
+  const start = Buffer.alloc(SQLITE_MAGIC.length);
+  try {
+    withFile(path, 'r', (descriptor) => readSync(descriptor, start, 0, start.length, 0));
+  } catch {
+    return existsSync(path);
+  }
+  return start.toString() === SQLITE_MAGIC;
+}
+
 export function isMirrorHeader(bytes: Uint8Array): boolean {
   const start = String.fromCharCode(...bytes.subarray(0, SQLITE_MAGIC.length));
   return start === SQLITE_MAGIC && bytes[HEADER.writeVersion] === UNKNOWN_VERSION;

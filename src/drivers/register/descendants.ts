@@ -47,6 +47,10 @@ function mainDirectory(): string {
   return process.cwd();
 }
 
+export function ownVariables(): Environment {
+  return process.env;
+}
+
 function inheritance(): Inheritance {
   const { projects, directory } = currentProgram()!;
   const env = withInherited(process.env);
@@ -54,6 +58,7 @@ function inheritance(): Inheritance {
     projects,
     variables: env && settingsIn(env),
     directory: directory ?? process.cwd(),
+    replicatedFiles: env?.['QUORLITE_REPLICATED_FILES'] || undefined,
     isMember: directory !== null && configuresMember(env ?? {}),
   };
 }

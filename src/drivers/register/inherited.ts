@@ -25,7 +25,10 @@ function inherit(): void {
   // A process that names the preload itself has always had its own root. Another root would select other databases.
   const flags = `${process.execArgv.join(' ')} ${process.env['NODE_OPTIONS']}`;
   const isPreloaded = /(?:quorlite|dist[\\/]+node)[\\/]+register\b/.test(flags);
-  install(parent, isPreloaded && !parent.isMember ? null : parent.directory);
+  // Inherited patterns must keep matching the same files.
+  const patterns = process.env['QUORLITE_REPLICATED_FILES'] ?? parent.replicatedFiles;
+  const inheritsPatterns = patterns !== undefined && patterns === parent.replicatedFiles;
+  install(parent, isPreloaded && !parent.isMember && !inheritsPatterns ? null : parent.directory);
 }
 
 function install(parent: Inheritance, directory: string | null): void {

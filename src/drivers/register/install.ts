@@ -3,7 +3,7 @@ import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { installHooks } from '../file-calls/hooks.ts';
 import { currentProgram, type Inheritance, setProgram } from '../program.ts';
-import { passToChildren, passToWorkers, projectDirectories } from './descendants.ts';
+import { ownVariables, passToChildren, passToWorkers, projectDirectories } from './descendants.ts';
 import { replaceModules } from './modules.ts';
 
 /** `directory` is null if this thread uses its own working directory. */
@@ -21,7 +21,7 @@ export function install(parent: Inheritance | null, directory: string | null): v
   installHooks(() => {
     const url = new URL('../file-calls/handle.ts', import.meta.url);
     return createRequire(url)(fileURLToPath(url)).FILE_CALLS;
-  });
+  }, ownVariables);
   replaceModules();
   passToWorkers();
   passToChildren();

@@ -6,11 +6,13 @@ import { allVariables, processMemory } from '../../runtime/servers/system.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { ClusterFile } from '../cluster-file.ts';
 import { DeclaredFiles } from '../declared-files.ts';
+import { lastLookups, lookupSucceeded } from '../file-calls/failed-lookups.ts';
 import { ownFiles } from '../file-calls/own-files.ts';
-import { hookState, withoutHooks } from '../file-calls/state.ts';
+import { hasSidecar, hookState, withoutHooks } from '../file-calls/state.ts';
 import { DatabaseNames, type Environment, realPath } from '../names.ts';
 import { configuresMember, currentProgram, settingsIn, withInherited } from '../program.ts';
 import { type Task, waitFor } from '../task.ts';
+import { FirstStart } from './first-start.ts';
 import { Link } from './link.ts';
 import { PageCache } from './page-cache.ts';
 import type { PathRequest, PathResults, Settings } from './protocol.ts';
@@ -21,6 +23,8 @@ import { ThreadFile } from './thread-file.ts';
 const CACHE = { share: 1 / 16, least: 32 * 1024 * 1024, most: 512 * 1024 * 1024 } as const;
 /** How often idle files give up their old snapshots. */
 const RELEASE_MS = 1000;
+/** The requests that a failed lookup can block. */
+const CHANGES = /^(?:isMirrored|remove|move)$/;
 
 export interface OpenFileOptions {
   /** Whether a missing database is created. */
@@ -39,6 +43,8 @@ export class ThreadFiles {
   );
   /** By real path. */
   readonly #files = new Map<string, ThreadFile>();
+  /** Null with declared files, and for a command. */
+  readonly #firstStart: FirstStart | null;
   #link: Link | null = null;
   /** Runs only while files are open, so that the cache of a reloaded module can be collected. */
   #timer: NodeJS.Timeout | undefined;
@@ -49,6 +55,7 @@ export class ThreadFiles {
     const { QUORLITE_URL: url, QUORLITE_DATA_DIR: dataDir } = env;
     this.root = root;
     this.declared = new DeclaredFiles(env, root);
+    this.#firstStart = this.declared.isExplicit || isCommand ? null : new FirstStart(root);
     this.#settings = { ...readSettings(env, root, directory), isCommand };
     const own = dataDir ? resolve(directory, dataDir) : join(root, DEFAULT_DATA_DIRECTORY);
     this.#dataDirectory = url ? null : realPath(own);
@@ -88,8 +95,10 @@ export class ThreadFiles {
     const link = this.#connect();
     const known = this.#share(path);
     if (known !== null) return known;
+    const isNew = this.#firstStart !== null && !hasSidecar(path);
     const file = new ThreadFile(link, this.#cache);
     yield* file.open({ path, create, isReadOnly, isOwnFile: ownFiles.take(path) });
+    if (!isReadOnly) this.#firstStart?.opened(path, isNew);
     // Another call may have opened it meanwhile.
     const other = this.#share(path);
     if (other === null) this.#files.set(path, file);
@@ -125,7 +134,8 @@ export class ThreadFiles {
     const link = this.#connect();
     // The local file may be all that the call gets.
     if (request.op === 'read' && link.ownNode.observe() === 'running') this.#flush();
-    const sent = link.call(request, (result: PathResults[R['op']]) => result);
+    const message = CHANGES.test(request.op) ? { ...request, lookups: lastLookups() } : request;
+    const sent = link.call(message, (result: PathResults[R['op']]) => result);
     return waitFor(link.ownNode.guard(request, sent, this.declared.isExplicit));
   }
 
@@ -183,6 +193,8 @@ function provisionalFiles(): ThreadFiles {
 function threadFiles(): ThreadFiles {
   if (files !== undefined) return files;
   files = filesWith(allVariables());
+  const state = hookState();
+  if (state !== undefined) state.declared = files.declared;
   const program = currentProgram();
   if (program !== undefined) program.directory ??= process.cwd();
   return files;
@@ -220,7 +232,9 @@ export function* openClusterFile(path: string, options: OpenFileOptions): Task<C
   if (!statOf(dirname(real))?.isDirectory())
     throw new QuorliteError('NOT_FOUND', `the directory of ${path} does not exist`);
   const create = options.create && !options.readOnly;
-  return yield* threadFiles().open(real, create, options.readOnly);
+  const file = yield* threadFiles().open(real, create, options.readOnly);
+  lookupSucceeded(real);
+  return file;
 }
 
 /** Whether `QUORLITE_LOCAL_FILES` matches a real path. It starts no worker. Throws `CONFIG_INVALID`. */

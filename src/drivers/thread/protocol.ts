@@ -3,6 +3,7 @@ import type { MessagePort } from 'node:worker_threads';
 import type { ErrorCode, ErrorDetails } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { LockOptions } from '../cluster-file.ts';
+import type { Lookups } from '../file-calls/failed-lookups.ts';
 import type { Environment } from '../names.ts';
 
 export interface Settings {
@@ -69,7 +70,7 @@ export type Request =
       readonly file: number;
       readonly shared: SharedArrayBuffer;
     } & OpenRequest)
-  | PathRequest
+  | (PathRequest & { readonly lookups?: Lookups })
   /** With `isFresh`, it includes the writes of other processes, and throws if it fails. */
   | { readonly op: 'sync'; readonly file: number; readonly isFresh: boolean }
   | { readonly op: 'join' | 'shutdown' }
@@ -111,6 +112,8 @@ export interface Listing {
   readonly depth: 'itself' | 'entries' | 'all' | 'obstacle' | 'names';
   /** The files there that may be databases. */
   readonly files: readonly string[];
+  /** Set for a pattern such as `*.db`, which always fails in an outage. */
+  readonly seeksDatabases?: boolean;
 }
 
 export interface PathResults {

@@ -83,6 +83,8 @@ const CALLS: { readonly [name: string]: string | readonly [string, string] } = {
     for (const start of [d + '.link', 'missing']) try { fs.unlinkSync(start + '/../' + a) } catch { add(b, 3) }`,
   'rename to a directory': `try { fs.renameSync(a, c + '/') } catch { add(b, 3) }`,
   'remove twice': `await Promise.all([a, a].map((path) => fs.promises.rm(path, { force: true }).catch((error) => add(b, error.code))))`,
+  'copy with times': `fs.writeFileSync(d + '.db', 'no database'); fs.utimesSync(d + '.db', 1000, 1000);
+    fs.cpSync(d + '.db', d + '2.db', { preserveTimestamps: true }); add(b, fs.statSync(d + '2.db').mtimeMs)`,
   'set the time': `fs.utimesSync(a, 1000, 1000); fs.statSync(a); fs.renameSync(a, c); add(b, fs.statSync(c).mtimeMs)`,
   'a directory that is named like a sidecar': `const [own, other] = [d + '.own', d + '.own-quorlite']; fs.mkdirSync(other); fs.writeFileSync(other + '/a', '');
     fs.writeFileSync(own, ''); add(a, fs.readdirSync('.').filter((name) => name.startsWith(own)).length);
@@ -375,8 +377,12 @@ describe.skipIf(NODE_24.missing)(`calls on database files ${NODE_24.missing}`, (
     await one.run(`fs.rmSync('later/b.db'); fs.mkdirSync('idle'); fs.readdirSync('idle')`);
     await two.run(`add('later/a.db', 3)`);
     await node.shutdown();
+    // No database was ever seen in these.
+    expect(await one.run(`return [fs.readdirSync('idle'), fs.existsSync('public/a')]`)).toEqual([
+      [],
+      false,
+    ]);
     for (const call of [
-      `fs.readdirSync('idle')`,
       `fs.globSync('idle/*.db')`,
       `await Array.fromAsync(fs.promises.glob('*/*.db'))`,
       `await new Promise((done, fail) => fs.glob('*.db', { cwd: 'idle' }, (error) => (error ? fail(error) : done())))`,

@@ -47,7 +47,10 @@ describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
   test('is current and read-only for other programs, and can be released without the cluster', async () => {
     const cwd = scratchDirectory();
     const path = join(cwd, 'a.db');
-    const app = startApplication(cwd);
+    const app = startApplication(cwd, {
+      QUORLITE_REPLICATED_FILES: 'a.db',
+      QUORLITE_REPLACEABLE_FILES: 'a.db',
+    });
     await app.run(`self.db = new DatabaseSync('a.db')`);
     expect(withSqlite(path, CREATE)).toBe(READ_ONLY);
     expect(await app.run(`return fs.statSync('a.db').size`)).toBe(0);

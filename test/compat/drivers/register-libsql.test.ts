@@ -118,7 +118,11 @@ describe.each(SERVER_RUNTIMES)('$name $missing', (runtime) => {
       );
     }
     const prefix = runtime.name.replace(' ', '');
-    const env = { QUORLITE_DATABASE_PREFIX: prefix, WAYS: JSON.stringify(ways) };
+    const env = {
+      QUORLITE_DATABASE_PREFIX: prefix,
+      QUORLITE_REPLICATED_FILES: 'app.db',
+      WAYS: JSON.stringify(ways),
+    };
     const { stdout, stderr } = await run(runtime, project(WRITES, true), env);
     expect(stderr).not.toContain('quorlite:');
     expect(stdout).toContain('no such column: missing');

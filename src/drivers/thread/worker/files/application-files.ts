@@ -21,6 +21,7 @@ import { adopt } from './adoption.ts';
 import { decide, isRefusal, type Refusal } from './decision.ts';
 import { fileKindOf, ownerOf } from './facts.ts';
 import { InUse } from './in-use.ts';
+import { KnownDirectories } from './known-directories.ts';
 import { type Location, Locator, mirroredFileOf, recordedName } from './locator.ts';
 import { namedLikeSource, refusal } from './messages.ts';
 import { Mirror, type MirrorDeps } from './mirror.ts';
@@ -57,6 +58,8 @@ export class ApplicationFiles {
   readonly declared: DeclaredFiles;
   readonly inUse: InUse = new InUse();
   readonly outage: Outage;
+  /** Null with declared files, and for a command. */
+  readonly knownDirectories: KnownDirectories | null = null;
   /** Whether a connection of this thread has the write lock of that file. */
   readonly holdsLock: (path: string) => boolean;
   /** The paths whose databases the application has just deleted or renamed. A file that it puts there is imported immediately. */
@@ -83,6 +86,11 @@ export class ApplicationFiles {
     this.outage = new Outage(settings.timeoutMs, async () => {
       const { host, locator } = await this.access();
       return locator.read((options) => host.client.databases.list({ ...options, limit: 1 }));
+    });
+    if (this.declared.isExplicit || settings.isCommand) return;
+    this.knownDirectories = new KnownDirectories(this.names, async () => {
+      const { host, locator } = await this.access();
+      return host.client.databases.list({ ...locator.limits, prefix: this.names.prefix });
     });
   }
 
@@ -131,6 +139,7 @@ export class ApplicationFiles {
     this.#opening.set(path, (this.#opening.get(path) ?? 0) + 1);
     try {
       const opened = await this.#open(request);
+      void this.knownDirectories?.update([path]);
       if (this.#hosts.encryption === 'on') this.#reportPlainFiles(path);
       return opened;
     } finally {

@@ -10,11 +10,13 @@ import type { ImportFile } from '../../../../client/import-contract.ts';
 import { mirroredMark, renamedMark } from '../../../../import/sqlite/file-marks.ts';
 import { removeEntry, renameEntry } from '../../../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../../../util/error.ts';
+import { fileProtected } from '../../../declared-files.ts';
+import { hasFailedLookup, type Lookups } from '../../../file-calls/failed-lookups.ts';
 import { withMirrorLock } from '../../../mirror/lock.ts';
 import { placeMarker, restamp } from '../../../mirror/placement.ts';
 import { releaseMirror } from '../../../mirror/release.ts';
 import { expectWritable, Sidecar } from '../../../mirror/sidecar.ts';
-import { glance, inspect } from '../../../mirror/stamp.ts';
+import { glance, hasData, inspect, isBareMarker, placeOf } from '../../../mirror/stamp.ts';
 import { openLocalFile } from '../local-file.ts';
 import { hasCode, withRetries } from '../retry.ts';
 import type { Access, ApplicationFiles } from './application-files.ts';
@@ -25,10 +27,12 @@ import { withoutEffect } from './untouched.ts';
 export class FileChanges {
   readonly #files: ApplicationFiles;
   readonly #access: Access;
+  readonly #lookups: Lookups;
 
-  constructor(files: ApplicationFiles, access: Access) {
+  constructor(files: ApplicationFiles, access: Access, lookups: Lookups = new Map()) {
     this.#files = files;
     this.#access = access;
+    this.#lookups = lookups;
   }
 
   /** Null unless a change of the file concerns a database. */
@@ -45,30 +49,51 @@ export class FileChanges {
     return null;
   }
 
+  #expectChangeable({ path }: Location): void {
+    if (this.#files.declared.classOf(path) === 'protected') throw fileProtected(path);
+    if (!hasFailedLookup(this.#lookups, path)) return;
+    throw new QuorliteError(
+      'LOCK_HELD',
+      `the last test or read of ${path} did not reach its database, which exists`,
+      {
+        hint: 'test for the file or open it again first',
+      },
+    );
+  }
+
   /**
    * For an overwrite. A program that writes a file which is not there may only mean to create it, as its first-run code does
-   * on a new machine. The file then appears instead.
+   * on a new machine. Nothing is downloaded, so that a restart is refused too.
    */
   async locateTarget(path: string): Promise<Location | null> {
     const location = await this.#locateMirrored(path);
-    if (location?.found.kind !== 'missing') return location;
-    await this.#files.exists(path);
+    if (location === null) return null;
+    this.#expectChangeable(location);
+    if (location.found.kind !== 'missing' && !isBareMarker(location.found)) return location;
     throw new QuorliteError(
       'LOCK_HELD',
-      `${path} was missing on this machine, but its database ${location.name} exists`,
+      `${path} is missing on this machine, but its database ${location.name} exists`,
       {
         hint: 'to replace the database, delete the file first',
       },
     );
   }
 
-  async #locateAll(paths: readonly string[]): Promise<Location[]> {
+  /** Whether the file has data, but is not the mirror that was written at this path. */
+  #isCopyOrForeign({ path, found, relation }: Location): boolean {
+    if (!hasData(found)) return false;
+    if (relation !== 'own') return true;
+    return found.stamp!.place !== placeOf(path) && !this.#files.isInUse(path);
+  }
+
+  async #locateAll(paths: readonly string[], isDelete: boolean): Promise<Location[]> {
     const found: Location[] = [];
     for (const path of paths) {
       const location = await this.#locateMirrored(path);
-      if (location === null) continue;
+      if (location === null || (isDelete && this.#isCopyOrForeign(location))) continue;
       // The database must stay if the file would.
       if (existsSync(dirname(path))) expectWritable(dirname(path));
+      this.#expectChangeable(location);
       found.push(location);
     }
     return found;
@@ -81,7 +106,7 @@ export class FileChanges {
 
   /** Returns the paths that it has removed. */
   async remove(paths: readonly string[]): Promise<string[]> {
-    const locations = await this.#locateAll(paths);
+    const locations = await this.#locateAll(paths, true);
     await this.#expectUnused(locations);
     for (const location of locations) {
       await this.#withoutWriters([location], async () => {
@@ -133,7 +158,7 @@ export class FileChanges {
         hint: 'delete that file first',
       });
     }
-    const sources = await this.#locateAll(files ?? [from]);
+    const sources = await this.#locateAll(files ?? [from], false);
     const target = files === null ? await this.locateTarget(to) : null;
     const vacated = [...this.#files.vacated].filter(
       (path) => path === to || path.startsWith(to + sep),
@@ -157,6 +182,9 @@ export class FileChanges {
       await this.replaceByFile(target, source, false);
       return new Sidecar(source).removeWithFile();
     }
+    // This fails for a foreign file, whose data would be lost.
+    if (source.relation !== 'own' && hasData(source.found))
+      await this.#files.read(source.path, false);
     await this.#expectUnused([source, target]);
     await this.#withoutWriters([source], async () => {
       await this.replaceByDatabase(target, source.name);

@@ -5,6 +5,10 @@ import { QuorliteError } from '../../../../util/error.ts';
 /** How long lookups wait for a new probe, so that the first one after the cluster's recovery succeeds. */
 const PROBE_WAIT_MS = 500;
 
+export function isOutage(error: unknown): error is QuorliteError {
+  return error instanceof QuorliteError && error.retryable && error.code !== 'LOCK_HELD';
+}
+
 export class Outage {
   readonly #timeoutMs: number;
   readonly #probe: () => Promise<unknown>;
@@ -43,8 +47,7 @@ export class Outage {
       this.#failure = null;
       return result;
     } catch (error) {
-      const isOutage = error instanceof QuorliteError && error.retryable;
-      this.#failure = isOutage ? { error, at: performance.now() } : null;
+      this.#failure = isOutage(error) ? { error, at: performance.now() } : null;
       throw error;
     }
   }

@@ -1,9 +1,12 @@
 /** Dispatches the requests that name a path instead of an open file. */
 import { codeOf } from '../../../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../../../util/error.ts';
-import type { PathRequest, Request } from '../../protocol.ts';
+import type { Lookups } from '../../../file-calls/failed-lookups.ts';
+import { hasSidecar } from '../../../file-calls/state.ts';
+import type { Listing, PathRequest, PathResults, Request } from '../../protocol.ts';
 import type { ApplicationFiles } from './application-files.ts';
 import { listDirectory } from './listing.ts';
+import { isOutage } from './outage.ts';
 
 const OPERATIONS = /^(?:exists|isMirrored|read|list|remove|move|status|fetch|import|undo)$/;
 /** A delete, rename or overwrite begins when the previous one has ended, as it would in the file system. */
@@ -26,20 +29,40 @@ export async function runPathRequest(
   }
 }
 
-async function run(files: ApplicationFiles, request: PathRequest): Promise<unknown> {
+async function list(
+  files: ApplicationFiles,
+  path: string,
+  listing: Listing,
+): Promise<PathResults['list']> {
+  const known = files.knownDirectories;
+  try {
+    const found = await files.outage.guard(() => listDirectory(files, path, listing));
+    void known?.update(found);
+    return found;
+  } catch (error) {
+    if (known === null || !isOutage(error) || listing.seeksDatabases) throw error;
+    if (known.mayHaveDatabases(path) || listing.files.some(hasSidecar)) throw error;
+    return [];
+  }
+}
+
+async function run(
+  files: ApplicationFiles,
+  request: PathRequest & { readonly lookups?: Lookups },
+): Promise<unknown> {
   switch (request.op) {
     case 'exists':
       return files.outage.guard(() => files.exists(request.path));
     case 'read':
       return files.read(request.path, request.holds, request.decrypts);
     case 'list':
-      return files.outage.guard(() => listDirectory(files, request.path, request));
+      return list(files, request.path, request);
     case 'isMirrored':
     case 'remove':
     case 'move': {
       const changing = lastChange.then(async () => {
         const { FileChanges } = await import('./changes.ts');
-        const changes = new FileChanges(files, await files.access());
+        const changes = new FileChanges(files, await files.access(), request.lookups);
         if (request.op === 'remove') return changes.remove(request.paths);
         if (request.op === 'move') return changes.move(request.from, request.to, request.files);
         return (
