@@ -4,6 +4,7 @@
  * that readers need not list all pieces.
  */
 
+import { QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { Base } from '../format/base.ts';
 import { type Chain, readChain } from '../format/catalog.ts';
@@ -28,6 +29,7 @@ const MAX_STARTS = 1024;
 
 export const LOG_NOT_KEPT =
   'no member kept the log that waited for upload (see backup.spoolDiskBytes)';
+export const NOT_MOUNTED = 'the backup directory was not mounted';
 export const OTHER_WRITER = 'another writer has continued it, such as a clone of this cluster';
 
 export interface ChainWriterDeps {
@@ -76,23 +78,31 @@ export class ChainWriter {
 
   /** Ships the log up to `index` at least, unless the chain breaks. */
   async shipTo(index: LogIndex): Promise<void> {
+    await this.shipIfMounted(index);
+    if (this.end.index >= index || this.broken !== '') return;
+    await this.check();
+    this.broken ||= NOT_MOUNTED;
+  }
+
+  /** Like `shipTo`, but the log waits while the chain is not in its directory. The next `check` ends that wait. */
+  async shipIfMounted(index: LogIndex): Promise<void> {
+    const { store, clusterSpool } = this.#deps;
     while (this.end.index < index && this.broken === '') {
+      if (store.canBeUnmounted && (await this.#seemsUnmounted())) return;
       const maxBytes = Math.min(this.#pieceBytes, PIECE_BYTES);
-      const piece = await this.#deps.clusterSpool.pieceAfter(this.end, maxBytes);
-      if (piece === null) await this.#adoptTail(LOG_NOT_KEPT);
-      else if (await this.#write(piece)) {
+      const piece = await clusterSpool.pieceAfter(this.end, maxBytes);
+      if (piece === null) {
+        await this.#adoptTail(LOG_NOT_KEPT);
+        continue;
+      }
+      const isNew = await this.#write(piece);
+      if (store.canBeUnmounted && !(await this.#isOnVolume(piece.header))) continue;
+      if (isNew) {
         this.#contested ??= piece.header;
         this.logBytes += piece.bytes.length;
         await this.#advanceTo(piece.header);
       } else await this.#adoptExisting(piece.header.first);
     }
-  }
-
-  /** Like `shipTo`, but the log waits while the chain is not in its directory. The next `check` ends that wait. */
-  async shipIfMounted(index: LogIndex): Promise<void> {
-    const mustLook = this.#deps.store.canBeUnmounted && this.end.index < index;
-    if (mustLook && (await this.#seemsUnmounted())) return;
-    await this.shipTo(index);
   }
 
   /** After a failure, the next piece is small. Readers skip the overlap if the larger one still arrives. */
@@ -156,11 +166,21 @@ export class ChainWriter {
 
   /** Whether a piece might land beneath a mount point, which would leave a hole once the volume returns. */
   async #seemsUnmounted(): Promise<boolean> {
-    const { store } = this.#deps;
-    if (this.base === null) return false;
-    for (const key of [headKey(this.name), baseKey(this.name, this.base.name)])
-      if ((await store.get(key, 1)) !== null) return false;
-    return true;
+    if (this.base !== null) {
+      if (await this.#has(baseKey(this.name, this.base.name))) return false;
+      if (!(await this.#has(headKey(this.name)))) return true;
+    }
+    // A head alone proves nothing, because it may have been written beneath the mount point.
+    return this.#tail !== null && !(await this.#has(pieceKey(this.name, this.#tail.first)));
+  }
+
+  /** The volume may have left during the upload, and may have returned since. So the piece is looked up last. */
+  async #isOnVolume({ first }: PieceHeader): Promise<boolean> {
+    return !(await this.#seemsUnmounted()) && this.#has(pieceKey(this.name, first));
+  }
+
+  async #has(key: string): Promise<boolean> {
+    return (await this.#deps.store.get(key, 1)) !== null;
   }
 
   /** Checks that the objects that the chain depends on are still in the store. */
@@ -179,6 +199,10 @@ export class ChainWriter {
 
   /** Updates the pointers to a completed base. */
   async addBase(base: Base): Promise<void> {
+    if (this.#deps.store.canBeUnmounted && (await this.#seemsUnmounted())) {
+      this.broken ||= NOT_MOUNTED;
+      throw new QuorliteError('STORAGE_FAILED', `the full backup failed, because ${NOT_MOUNTED}`);
+    }
     await this.#writeHead(base);
     await putObject(this.#deps.store, NEWEST, { chain: this.name });
     this.base = base;

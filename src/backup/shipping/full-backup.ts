@@ -13,9 +13,9 @@ import { must } from '../../util/assert.ts';
 import { amendError, QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { pause } from '../async-helpers.ts';
-import { type Base, type BaseSource, PART_BYTES, writeBase } from '../format/base.ts';
+import { type Base, type BaseSource, PART_BYTES, partKeys, writeBase } from '../format/base.ts';
 import type { Codec } from '../format/codec.ts';
-import { newBaseName } from '../format/object-keys.ts';
+import { baseKey, newBaseName } from '../format/object-keys.ts';
 import type { BackupStore } from '../stores/contract.ts';
 import { nextObjectBytes, SMALL_OBJECT_BYTES } from './object-size.ts';
 import { deleteBase } from './retention.ts';
@@ -124,19 +124,35 @@ export async function writeFullBackup(
   };
   const name = newBaseName(source.snapshot.meta.index, entropy);
   try {
-    return await writeBase(
+    const base = await writeBase(
       { put, sha256: store.sha256 },
       codec,
       chain,
       { ...source, partBytes: () => Math.min(limit, partBytes), rest: throttle(node, signal) },
       name,
     );
+    if (store.canBeUnmounted) await requireWhole(store, base);
+    return base;
   } catch (error) {
     // On a full disk, the log needs the space. Retention removes any leftovers.
     await deleteBase(store, chain, name).catch(() => {});
     // The next leader backs up its own checkpoint (rule S12).
     if ((error as QuorliteError).code === 'CORRUPT') node.peering?.sender.handOver();
     throw error;
+  }
+}
+
+/** An unmount during the upload leaves some objects on the volume, and others beneath its mount point. */
+async function requireWhole(store: BackupStore, base: Base): Promise<void> {
+  for (const key of [...partKeys(base), baseKey(base.chain, base.name)]) {
+    if ((await store.get(key, 1)) !== null) continue;
+    throw new QuorliteError(
+      'STORAGE_FAILED',
+      `${store.label}: the full backup failed, because ${key} disappeared after its upload`,
+      {
+        hint: 'check that the backup directory is mounted',
+      },
+    );
   }
 }
 

@@ -16,7 +16,13 @@ import { semaphore } from '../async-helpers.ts';
 import { type Chain, chainNames, readChain, readChains } from '../format/catalog.ts';
 import { recordGap } from '../format/gap-records.ts';
 import { newChainName, parseChainName } from '../format/object-keys.ts';
-import { ChainWriter, type ChainWriterDeps, LOG_NOT_KEPT, OTHER_WRITER } from './chain-writer.ts';
+import {
+  ChainWriter,
+  type ChainWriterDeps,
+  LOG_NOT_KEPT,
+  NOT_MOUNTED,
+  OTHER_WRITER,
+} from './chain-writer.ts';
 import { isDue } from './due-time.ts';
 import {
   type Cut,
@@ -293,8 +299,7 @@ export class Shipper {
     if ((await readChain(store, name)) !== null) return;
     const returned = this.#vanished === undefined ? null : await readChain(store, this.#vanished);
     if (returned !== null) {
-      const broken = 'the backup directory was not mounted';
-      await this.#recordGap({ ...returned, broken, replacedFrom: undefined }, next);
+      await this.#recordGap({ ...returned, broken: NOT_MOUNTED, replacedFrom: undefined }, next);
     }
     this.#vanished = name;
   }

@@ -1,4 +1,5 @@
 /** The spool and the gap records on a real disk, and through the command line. */
+
 import {
   mkdirSync,
   readdirSync,
@@ -12,6 +13,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, type TestContext, test, vi } from 'vitest';
 import { startNode } from '../../../src/exports/index.ts';
+import { FolderStore } from '../../../src/runtime/servers/backup-folder.ts';
 import { openServerStore } from '../../../src/runtime/servers/backup-store.ts';
 import { CREATE, INSERT, nodeWith, replayed, scratch } from '../../support/backups.ts';
 import { runHere } from '../../support/cli.ts';
@@ -137,6 +139,59 @@ test('a volume that is briefly unmounted gets no hole in its log', async (t) => 
   await db.execute(INSERT, [4]);
   await db.backups.flush();
   expect(await replayed(openServerStore(to))).toEqual([1, 2, 3, 4]);
+});
+
+/** Wraps the next upload whose key contains `folder`. Resolves after it. */
+function aroundUpload(
+  t: TestContext,
+  method: 'create' | 'put',
+  folder: string,
+  before: () => void,
+  after: () => void,
+): Promise<void> {
+  const original = FolderStore.prototype[method];
+  const spy = vi.spyOn(FolderStore.prototype, method as 'create');
+  t.onTestFinished(() => spy.mockRestore());
+  return new Promise((resolve) => {
+    spy.mockImplementation(async function (this: FolderStore, key, bytes) {
+      const upload = () => Reflect.apply(original, this, [key, bytes]);
+      if (!key.includes(folder)) return upload();
+      spy.mockRestore();
+      before();
+      const result = await upload();
+      after();
+      resolve();
+      return result;
+    });
+  });
+}
+
+test.for(['immediately', 'later'])(
+  'an unmount during an upload of log leaves no hole if the volume returns %s',
+  async (when, t) => {
+    const { db, to, mount, unmount } = await onVolume(t);
+    const uploaded = aroundUpload(
+      t,
+      'create',
+      '/log/',
+      unmount,
+      when === 'later' ? () => {} : mount,
+    );
+    await db.execute(INSERT, [3]);
+    await uploaded;
+    await db.execute(INSERT, [4]);
+    mount();
+    await db.backups.flush();
+    expect(await replayed(openServerStore(to))).toEqual([1, 2, 3, 4]);
+  },
+);
+
+test('a full backup fails if one of its parts was written beneath the mount point', async (t) => {
+  const { db, mount, unmount } = await onVolume(t);
+  void aroundUpload(t, 'put', '/parts/', unmount, mount);
+  await expect(db.backups.create()).rejects.toMatchObject({ code: 'STORAGE_FAILED' });
+  await db.backups.create();
+  await db.backups.verify();
 });
 
 test('what was backed up beneath a mount point is a gap once the volume returns', async (t) => {
