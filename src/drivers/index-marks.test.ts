@@ -215,24 +215,44 @@ test.each<[string, () => Promise<unknown>]>([
   await expect(node.client.execute(INSERT)).rejects.toMatchObject(REFUSED);
 });
 
-test('a restore of tables names those whose indexes the application must rebuild', async () => {
-  await stop();
-  node = await new Site().start('data', {});
-  app = connect();
-  replace('lower');
-  await app.exec(`${TABLES}; ${INDEX}; ${INSERT}`);
-  const { backups } = node.client;
-  const { index } = await backups.flush();
-  const { warnings } = await backups.restoreTables({
-    index,
-    tables: ['T', 'other'],
-    as: ['a', 'b'],
+describe('a restore of tables', () => {
+  const DEPENDS = { code: 'NOT_SUPPORTED', outcome: 'not-applied', message: REFUSED.message };
+
+  async function backUp(sql: string) {
+    await stop();
+    node = await new Site().start('data', {});
+    app = connect();
+    replace('lower');
+    await app.exec(sql);
+    const { backups } = node.client;
+    const { index } = await backups.flush();
+    return (options: { tables: string[]; as?: string[] }) =>
+      backups.restoreTables({ index, replace: true, ...options });
+  }
+
+  test('fails for a marked index, or omits it under another name', async () => {
+    const restore = await backUp(`${TABLES}; ${INDEX}; ${INSERT}`);
+    await app.exec('DROP TABLE t');
+    await expect(restore({ tables: ['T'] })).rejects.toMatchObject(DEPENDS);
+    await restore({ tables: ['other'] });
+    const { warnings } = await restore({ tables: ['T'], as: ['a'] });
+    expect(warnings).toContainEqual(expect.stringContaining('index i is not restored'));
+    expect(await app.all("SELECT v FROM a WHERE lower(v) = 'ä'")).toEqual([['Ä']]);
+    await expectIntact();
   });
-  expect(warnings.filter((text) => text.includes('REINDEX'))).toEqual([
-    expect.stringContaining('run REINDEX "a"'),
-  ]);
-  await app.exec('REINDEX "a"');
-  await expectIntact();
+
+  test('fails for an index that was marked after the backup', async () => {
+    const restore = await backUp(`${TABLES}; ${INDEX}; ${INSERT}; DROP TABLE ${MARKS_TABLE}`);
+    await app.exec(INSERT);
+    await expect(restore({ tables: ['t'] })).rejects.toMatchObject(DEPENDS);
+  });
+
+  test('fails under another name if the table itself has the computed values', async () => {
+    const restore = await backUp(`CREATE TABLE u (v, g AS (lower(v)) UNIQUE);
+      CREATE TABLE s (v, g AS (lower(v)) STORED); CREATE INDEX i ON s (g)`);
+    for (const table of ['u', 's'])
+      await expect(restore({ tables: [table], as: ['a'] })).rejects.toMatchObject(DEPENDS);
+  });
 });
 
 test('a function that no index depends on leaves no trace', async () => {

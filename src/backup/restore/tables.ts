@@ -3,6 +3,7 @@
  * and imports that file. The import stages the rows while other writes continue, checks foreign
  * keys, and publishes all tables in one log entry.
  */
+import type { Client } from '../../client/contract.ts';
 import { createEmbeddedClient } from '../../client/embedded.ts';
 import type { ImportFile, ImportPlan } from '../../client/import-contract.ts';
 import { readSchema, type SchemaObject } from '../../dump/schema.ts';
@@ -30,7 +31,7 @@ const RESERVED = /^(sqlite|quorlite)_/i;
 const HAS_SEQUENCES = `SELECT 1 FROM sqlite_schema WHERE name = '${SEQUENCES_TABLE}'`;
 const SEQUENCES = `SELECT name, CAST(next AS INTEGER) FROM ${SEQUENCES_TABLE} WHERE typeof(name) = 'text'`;
 const HAS_MARKS = `SELECT 1 FROM sqlite_schema WHERE name = '${MARKS_TABLE}'`;
-const MARKED_TABLES = `SELECT tbl_name FROM sqlite_schema JOIN ${MARKS_TABLE} USING (name) WHERE type = 'index'`;
+const MARKS = `SELECT name FROM ${MARKS_TABLE}`;
 
 export interface ImportingNode extends RestoringNode {
   readonly service: NodeService;
@@ -67,22 +68,32 @@ export async function restoreTables(
   const replayed = await replay(options, request, node.cluster);
   let { report } = replayed;
   const warnings = [...report.warnings];
+  const { id } = node.database;
+  const client = createEmbeddedClient(
+    id === MAIN_ID ? node.service : inDatabase(node.service, id),
+    { platform: options.platform },
+  );
   let handle: FileHandle | undefined;
   try {
     try {
       const source = await restoreSource(replayed, node.database, node.cluster);
       report = source.report;
       handle = options.folder.open(`${options.prefix}.tables`, { create: true });
-      await exportTables(options, source, request, handle, warnings);
+      await exportTables(options, source, request, await currentMarks(client), handle, warnings);
     } catch (error) {
       throw asQuorliteError(error, 'not-applied');
     } finally {
       replayed.machine.close();
     }
     const file = fileOf(handle, `the backup at index ${report.index}`);
-    return { ...report, ...(await importTables(options, node, request, file, warnings)), warnings };
+    return {
+      ...report,
+      ...(await importTables(options, node, client, request, file, warnings)),
+      warnings,
+    };
   } finally {
     handle?.close();
+    await client.close();
     await discardReplay(options);
   }
 }
@@ -91,6 +102,7 @@ async function exportTables(
   options: ReplayOptions,
   { machine, report }: ReplayedDatabase,
   request: TableRestoreRequest,
+  marks: readonly string[],
   file: FileHandle,
   warnings: string[],
 ): Promise<void> {
@@ -101,9 +113,9 @@ async function exportTables(
     snapshot = new Snapshot(pages.readers.take());
     snapshot.begin();
     const found = objectsOf(snapshot, request.tables, report.index);
-    const { objects, renames } = renamed(found, request, warnings);
+    const kept = withoutMarked(found, [...marks, ...marksIn(snapshot)], request, warnings);
+    const { objects, renames } = renamed(kept, request, warnings);
     const sequences = sequenceStatements(snapshot, request);
-    warnings.push(...indexWarnings(snapshot, request));
     let size = 0;
     for (const chunk of fileChunks(pages, snapshot, objects, renames, sequences)) {
       await pace();
@@ -190,16 +202,47 @@ function sequenceStatements(
   return inserts.length === 0 ? [] : [`CREATE TABLE ${SEQUENCES_TABLE} (name, next)`, ...inserts];
 }
 
-/** The nodes fill the restored indexes, and they lack the functions of a drop-in driver's application. */
-function indexWarnings(snapshot: Snapshot, { tables, as = tables }: TableRestoreRequest): string[] {
-  if (snapshot.all(HAS_MARKS).length === 0) return [];
-  const marked = new Set(snapshot.all<[string]>(MARKED_TABLES).map(([table]) => foldCase(table)));
-  return as
-    .filter((_, i) => marked.has(foldCase(tables[i]!)))
-    .map(
-      (name) =>
-        `an index of ${name} depends on an application, whose queries can miss restored rows: run REINDEX ${quotedName(name)} in that application`,
-    );
+/** The marked indexes of the running database. A backup can be older than the mark of an index. */
+async function currentMarks(client: Client): Promise<string[]> {
+  const fresh = { consistency: 'linearizable' } as const;
+  const hasMarks = (await client.query(HAS_MARKS, [], fresh)).length > 0;
+  return hasMarks ? client.queryColumn<string>(MARKS, [], fresh) : [];
+}
+
+function marksIn(snapshot: Snapshot): string[] {
+  return snapshot.all(HAS_MARKS).length > 0 ? snapshot.all<[string]>(MARKS).flat() : [];
+}
+
+/**
+ * The nodes would fill a marked index without the functions of its application, whose queries would then miss rows. Only a
+ * table with a new name can do without the index. Throws `NOT_SUPPORTED`.
+ */
+function withoutMarked(
+  objects: readonly SchemaObject[],
+  marks: readonly string[],
+  { as }: TableRestoreRequest,
+  warnings: string[],
+): SchemaObject[] {
+  const marked = objects.filter(({ kind, name }) => kind === 'index' && marks.includes(name));
+  for (const { name, owner, sql } of marked) {
+    const table = objects.find((one) => one.kind === 'table' && one.name === owner);
+    // A constraint is part of its table, and the nodes would also compute a stored column.
+    const canBeOmitted = sql !== null && !new Tokens(table?.sql ?? '').pass('STORED');
+    if (as === undefined || !canBeOmitted) {
+      const remedy = canBeOmitted
+        ? 'restore under another name with `as`'
+        : 'run quorlite databases fork --at TIME';
+      throw new QuorliteError(
+        'NOT_SUPPORTED',
+        `${owner} cannot be restored alone, because its index ${name} depends on an application`,
+        {
+          hint: `nothing was changed: ${remedy}, and copy the rows in that application; or restore the whole database`,
+        },
+      );
+    }
+    warnings.push(`index ${name} is not restored, because it depends on an application`);
+  }
+  return objects.filter((object) => !marked.includes(object));
 }
 
 function fileOf(handle: FileHandle, name: string): ImportFile {
@@ -216,19 +259,15 @@ function fileOf(handle: FileHandle, name: string): ImportFile {
 async function importTables(
   options: ReplayOptions,
   node: ImportingNode,
+  client: Client,
   { tables, as = tables, replace, allowDangling, dryRun }: TableRestoreRequest,
   file: ImportFile,
   warnings: string[],
 ): Promise<Pick<TableRestoreResult, 'tables' | 'appliedIndex' | 'undo'>> {
-  const { platform, signal, logger } = options;
+  const { signal, logger } = options;
   // The undo point if there is no continuous backup, or if the import outruns it.
   const securedIndex = replace && !dryRun ? await node.secure(0) : 0;
   let undoIndex = securedIndex;
-  const { id } = node.database;
-  const client = createEmbeddedClient(
-    id === MAIN_ID ? node.service : inDatabase(node.service, id),
-    { platform },
-  );
   try {
     const result = await client.import(file, {
       ...{ [KEEPS_COUNTERS]: true },
@@ -278,8 +317,6 @@ async function importTables(
   } catch (thrown) {
     const error = asQuorliteError(thrown);
     throw amendError(error, { hint: hintFor(error) });
-  } finally {
-    await client.close();
   }
 }
 
