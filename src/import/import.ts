@@ -11,6 +11,7 @@ import type {
 } from '../client/import-contract.ts';
 import type { ImportDeps } from '../client/importer.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../util/error.ts';
+import { isDatabaseProtected } from '../wire/databases.ts';
 import { ClusterClient, type UnfinishedImport } from './cluster-client.ts';
 import { Inputs } from './input.ts';
 import { Job } from './job.ts';
@@ -144,7 +145,7 @@ async function afterFailure(
       hint: 'either everything or nothing was imported; run the same import again to find out, which is safe',
     });
   }
-  const isFinal = FINAL.test(error.code);
+  const isFinal = FINAL.test(error.code) || isDatabaseProtected(error);
   // If this fails, the next import deletes or reports the leftovers.
   if (isFinal) await cluster.sweep(id).catch(() => {});
   const next =

@@ -69,6 +69,7 @@ describe.skipIf(!INSTALLED)(
           Array.from({ length: 120 }, (_, i) => db.databases.create(`tenant-${100 + i}`)),
         );
         await db.database('tenant-219').execute('CREATE TABLE of_tenant (n)');
+        await db.databases.protect('tenant-210');
         await served.caughtUp();
       });
 
@@ -82,6 +83,7 @@ describe.skipIf(!INSTALLED)(
         await texts('dialog tbody tr').toHaveLength(100);
         await page.keyboard.type('tenant-21');
         await texts('dialog tbody tr').toHaveLength(10);
+        await texts('dialog td[data-heading=State]').toContain('protected');
         await looksGood(page, 'database switcher');
         await follow('tenant-219');
         await shows('of_tenant');

@@ -3,12 +3,13 @@
  * append to a list in each of them and in `main`, with every kind of write, and store records that expire.
  * Oracle: a database has its own acknowledged writes once, and no others. A fork starts as its source was at one point
  * during the call, and a restore returns to what was read at its index; the counters follow. Ids are never reused.
+ * A protected database cannot be deleted.
  */
 import type { Client } from '../../client/contract.ts';
 import { ref } from '../../client/ref.ts';
 import type { Consistency } from '../../node/contract.ts';
 import type { ErrorCode, QuorliteError } from '../../util/error.ts';
-import { MAIN } from '../../wire/databases.ts';
+import { isDatabaseProtected, MAIN } from '../../wire/databases.ts';
 import * as Since from '../../wire/since.ts';
 import {
   type Append,
@@ -309,7 +310,22 @@ class DatabasesRun implements WorkloadRun {
       const isListed = listed.some((one) => one.name === name);
       demandEqual(`whether ${name} is listed`, isListed, current !== null);
       if (isListed) await this.#checkContent(name, db.database(name));
+      if (isListed) await this.#checkProtection(name, db);
     }
+  }
+
+  async #checkProtection(name: string, db: Client): Promise<void> {
+    const context = this.#context;
+    const { features } = await eventually(context, 'the status', () => db.status());
+    if ((features?.level ?? 0) < Since.protection) return;
+    await eventually(context, 'a protection', () => db.databases.protect(name));
+    const result = await eventually(context, 'a refusal', () =>
+      db.databases.delete(name).catch((error) => {
+        if (isDatabaseProtected(error)) return 'refused';
+        throw error;
+      }),
+    );
+    demand(result === 'refused', `${name} was deleted although it is protected`);
   }
 
   async #checkContent(name: string, db: Client): Promise<void> {

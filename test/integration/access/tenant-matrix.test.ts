@@ -114,6 +114,18 @@ describe.skipIf(MISSING_WORKERD)(`tenants ${MISSING_WORKERD}`, { timeout: 120_00
     });
   });
 
+  test('a protected database cannot be deleted, even by the request that starts it', async () => {
+    const { name, url, issued } = await create();
+    const statusOf = async (token: string, route: string) => (await ask(url, token, route)).status;
+    expect(await statusOf(SECRET, 'PUT /v1/databases/main/protection')).toBe(200);
+    await worker.kill();
+    await worker.start();
+    expect((await ask(worker.url, null, `POST /drop/${name}`)).ok).toBe(false);
+    expect(await statusOf(issued, '/v1/whoami')).toBe(200);
+    expect(await statusOf(SECRET, 'DELETE /v1/databases/main/protection')).toBe(200);
+    await callWorker(worker.url, 'drop', name);
+  });
+
   test('tokens and tickets stay valid when their database restarts', async () => {
     const { url, issued } = await create();
     const ticket = await ticketOf(url, issued);

@@ -1,12 +1,15 @@
 /** Backups, restores and forks of a past time in a cluster with several databases. */
+
 import { readdirSync, rmSync, statSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { abortMove, moveDatabase } from '../../../src/cli/move/move.ts';
 import type { Client } from '../../../src/client/contract.ts';
+import { type InternalDatabases, UPDATE_FILE } from '../../../src/client/modules/databases.ts';
 import type { BackupConfig } from '../../../src/config/backup-config.ts';
 import { operationBytes } from '../../../src/node/writes/encode-command.ts';
 import { silentLogger } from '../../../src/platform/logger.ts';
 import type { RunningNode } from '../../../src/runtime/servers/running-node.ts';
+import { isDatabaseProtected } from '../../../src/wire/databases.ts';
 import { BEGIN_DRAFT } from '../../../src/wire/modules/databases.ts';
 import { PAUSE } from '../../../src/wire/modules/restore.ts';
 import { writeOperation } from '../../../src/wire/operation.ts';
@@ -417,4 +420,31 @@ test('a database that had moved away can be forked and restored as it was at its
     expect(await numbers(db.database(name)), name).toEqual([1, 2]);
     expect(await db.database(name).counter('n').get(), name).toBe(8);
   }
+});
+
+test('protection stops restores, and a new cluster keeps it with the file records', async () => {
+  const { site, db, a, index } = await tenants();
+  const file = { path: 'a.db', root: '/srv', prefix: '', mode: 0o600, modifiedAt: 1 };
+  const databases = db.databases as InternalDatabases;
+  await databases[UPDATE_FILE]({ name: 'a', id: 1 }, { file, protects: true }, {});
+  await databases.protect('main');
+  const tables = { index, tables: ['t'] };
+  await expect(a.backups.restore({ index })).rejects.toSatisfy(isDatabaseProtected);
+  await expect(a.backups.restoreTables({ ...tables, replace: true })).rejects.toSatisfy(
+    isDatabaseProtected,
+  );
+  await a.backups.restoreTables({ ...tables, as: ['earlier'] });
+  expect(await numbers(a)).toEqual([1, 2]);
+  await db.backups.create();
+  await databases.unprotect('a');
+  await a.backups.restore({ index });
+  await databases.protect('a');
+  await site.restored('new', '--index', (await db.backups.flush()).index);
+  const { client } = await site.start('new');
+  expect(await client.databases.list()).toMatchObject([
+    { protected: true, file },
+    { name: 'b' },
+    { protected: true },
+  ]);
+  await expect(client.databases.delete('a')).rejects.toSatisfy(isDatabaseProtected);
 });

@@ -66,7 +66,7 @@ async function fileOf(db: Client): Promise<Uint8Array> {
 test('every way of deleting or replacing fails, and observers agree', async () => {
   const { db, alice, bobby, deviceOf, expectEqual } = await withTenants();
   const device = await deviceOf('alice');
-  const { index } = await bobby.execute(ADD, ['seed']);
+  await bobby.execute(ADD, ['seed']);
   await alice.execute(ADD, ['kept']);
   const info = await db.databases.protect('alice');
   const seed = await fileOf(bobby);
@@ -75,7 +75,7 @@ test('every way of deleting or replacing fails, and observers agree', async () =
   await expectRefusal(alice.import(seed, { pages: true, existing: 'replace' }));
   await expectRefusal(alice.import(seed, { existing: 'replace' }));
   await expectRefusal(site.step(PAUSE));
-  await expectRefusal(site.step(SWITCH, index, 0, 'hash', 0));
+  await expectRefusal(site.step(SWITCH, 0, 'hash', 0));
   expect(await (db.databases as InternalDatabases)[DELETE_AGED](info, 0, WAIT)).toBe(false);
   expect(await alice.queryColumn(NOTES)).toEqual(['kept']);
   expect(await alice.queryColumn('SELECT name FROM sqlite_schema')).toEqual(['notes']);
@@ -183,4 +183,12 @@ test('protection stops a move until its pause, and the file record moves along',
   const [moved] = await to.db.databases.list({ prefix: 'shop' });
   expect(moved!.file).toEqual(FILE);
   expect(await declare(to.db, moved!)).toMatchObject({ protected: true });
+});
+
+test('protection and file records need feature level 6', async () => {
+  const { db } = await realSite(SECRET, { featureLevel: 5 });
+  const shop = await db.databases.create('shop');
+  expect(await codeOf(db.databases.protect('shop'))).toBe('NOT_SUPPORTED');
+  expect(await codeOf(declare(db, shop))).toBe('NOT_SUPPORTED');
+  expect(await db.databases.delete('shop')).toBe(true);
 });

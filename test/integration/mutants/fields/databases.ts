@@ -62,6 +62,13 @@ export const DATABASES: readonly Mutant[] = [
     runs: CALM,
   },
   {
+    name: 'a protected database is deleted',
+    file: 'src/state-machine/modules/databases.ts',
+    find: 'throw databaseProtected(name);',
+    put: '',
+    runs: CALM,
+  },
+  {
     name: 'a write loses its database',
     file: 'src/api/stream/requests.ts',
     find: 'write.database = id;',
