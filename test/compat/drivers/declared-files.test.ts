@@ -181,6 +181,6 @@ describe.skipIf(NODE_24.missing)(`without declared files ${NODE_24.missing}`, ()
       values('moved/a.db'); fs.rmSync('moved/a.db')`);
     expect(readdirSync(cwd)).not.toContain('d');
     const names = (await node.client.databases.list()).map(({ name }) => name);
-    expect(names.filter((name) => name.endsWith('a.db'))).toEqual(['copy@a.db', 'd@a.db']);
+    expect(names.filter((name) => /^\w+@a\.db$/.test(name))).toEqual(['copy@a.db', 'd@a.db']);
   });
 });
