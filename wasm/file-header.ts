@@ -21,6 +21,9 @@ export const HEADER = {
   bytes: 100,
 } as const;
 
+/** The write and read version of a file in WAL mode. */
+export const WAL_VERSION = 2;
+
 /** The format's name, 4,096-byte pages, and a rollback journal. */
 const SIGNATURE = 'SQLite format 3\0\x10\x00\x01\x01';
 /** The fixed payload fractions, after the reserved bytes. */

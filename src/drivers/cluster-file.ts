@@ -50,6 +50,8 @@ export interface ClusterFile {
   readonly name: string;
   /** Whether the cluster and the token allowed commits of pages when it was opened. */
   readonly commitsPages: boolean;
+  /** What `PRAGMA journal_mode` reports to the connections of this thread. */
+  isWal?: boolean;
   /** The newest snapshot that this thread has. It may be stale. */
   readonly latest: Snapshot;
   /** Whether `latest` includes every acknowledged write, as a read lease shows without a message. */
@@ -69,6 +71,8 @@ export interface ClusterFile {
   maintain(sql: string): Task<Snapshot>;
   /** Makes the local file include every acknowledged write. */
   checkpoint?(): Task<void>;
+  /** Keeps `isWal` for later processes. */
+  storeWal?(): Task<void>;
   /** Called once for each time that the file was opened. */
   close(): void;
 }

@@ -24,8 +24,6 @@ const FIXED_FOR_STATEMENTS =
   /^(?:auto_vacuum|default_cache_size|automatic_index|analysis_limit|count_changes)$/;
 /** Without the name of a database, these are set for all. */
 const FOR_ALL = /^(?:journal_mode|locking_mode|secure_delete)$/;
-/** WAL mode is a property of the file. */
-const walFiles = new WeakSet<object>();
 
 /** Whether the PRAGMA asks SQLCipher or a similar extension to encrypt the file. SQLite itself would ignore it. */
 export function setsKey({ name, value }: Pragma): boolean {
@@ -49,10 +47,10 @@ export function setsForAll({ name, value, database }: Pragma): boolean {
 
 /** The emulation for one file of a connection. */
 export class FilePragmas {
-  readonly #file: Pick<ClusterFile, 'commitsPages'>;
+  readonly #file: Pick<ClusterFile, 'commitsPages' | 'isWal'>;
   readonly #modes = new Map<string, string>();
 
-  constructor(file: Pick<ClusterFile, 'commitsPages'>) {
+  constructor(file: Pick<ClusterFile, 'commitsPages' | 'isWal'>) {
     this.#file = file;
   }
 
@@ -67,7 +65,7 @@ export class FilePragmas {
   /** Undefined unless the PRAGMA is one of `MODES`. */
   mode(name: string): string | undefined {
     if (!Object.hasOwn(MODES, name)) return undefined;
-    if (name === 'journal_mode' && walFiles.has(this.#file)) return 'wal';
+    if (name === 'journal_mode' && this.#file.isWal) return 'wal';
     return this.#modes.get(name) ?? MODES[name]![0];
   }
 
@@ -78,7 +76,7 @@ export class FilePragmas {
 
   /** Applies an emulated PRAGMA. Returns a query for its result, or null if it has none. */
   substitute({ name, value }: Pragma, isDefensive: boolean): string | null {
-    const isWal = walFiles.has(this.#file);
+    const { isWal } = this.#file;
     if (name === 'wal_checkpoint')
       return `SELECT 0 AS busy, ${isWal ? 0 : -1} AS log, ${isWal ? 0 : -1} AS checkpointed`;
     if (name === 'analysis_limit') return `SELECT 0 AS ${name}`;
@@ -87,7 +85,7 @@ export class FilePragmas {
     const given = foldCase(value ?? '');
     if (MODES[name]!.includes(given) && !(isDefensive && given === 'off')) {
       if (given !== 'wal') this.#modes.set(name, given);
-      if (name === 'journal_mode') walFiles[given === 'wal' ? 'add' : 'delete'](this.#file);
+      if (name === 'journal_mode') this.#file.isWal = given === 'wal';
     }
     return `SELECT '${this.mode(name)}' AS ${name}`;
   }

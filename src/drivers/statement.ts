@@ -101,7 +101,7 @@ export class DriverStatement implements Statement, Cursor {
     this.reset();
     this.#values = values;
     if (kind === 'read') {
-      if (replicator !== null && (this.#isCheckpoint || !replicator.tryRead())) return false;
+      if (replicator !== null && (this.#concernsFile || !replicator.tryRead())) return false;
       this.#open(values);
       return true;
     }
@@ -114,6 +114,22 @@ export class DriverStatement implements Statement, Cursor {
     return this.#compiled.facts.pragma?.name === 'wal_checkpoint';
   }
 
+  get #setsJournalMode(): boolean {
+    const { pragma } = this.#compiled.facts;
+    return pragma?.name === 'journal_mode' && pragma.value !== null;
+  }
+
+  get #concernsFile(): boolean {
+    return this.#isCheckpoint || this.#setsJournalMode;
+  }
+
+  *#storeJournalModes(): Task<void> {
+    // The PRAGMA takes effect when it is compiled.
+    this.#current();
+    for (const { cluster, pages } of this.#owner.replicator!.files)
+      if (!pages.isReadOnly) yield* cluster.storeWal?.() ?? [];
+  }
+
   *#start(values: readonly BoundValue[]): Task<void> {
     const { replicator } = this.#owner;
     const { kind } = this.#compiled;
@@ -123,6 +139,7 @@ export class DriverStatement implements Statement, Cursor {
     else {
       if (this.#isCheckpoint)
         for (const { cluster } of replicator!.files) yield* cluster.checkpoint?.() ?? [];
+      if (this.#setsJournalMode) yield* this.#storeJournalModes();
       yield* replicator!.read();
       this.#open(values);
     }

@@ -1,15 +1,18 @@
 /** Turns a mirror, or a copy of one, into an ordinary SQLite file. It needs no cluster. */
+
 import { randomUUID } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
+import { HEADER, WAL_VERSION } from '../../../wasm/file-header.ts';
 import { removeEntry } from '../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { type CopyKeys, type OpenCopy, openCopy } from './encrypted-copy.ts';
 import { JOURNAL_FILE, Journal } from './journal.ts';
 import { withMirrorLock } from './lock.ts';
+import { keepTimes } from './placement.ts';
 import { copyPermissions, Sidecar } from './sidecar.ts';
-import { clearStamp, editHeader, hasEncryptedCopy, inspect } from './stamp.ts';
+import { clearStamp, editHeader, inspect, isBareMarker } from './stamp.ts';
 
 const CHUNK_BYTES = 1024 * 1024;
 
@@ -40,6 +43,7 @@ export async function releaseMirror(
     const cleared = await clear(path, keys);
     if (cleared === null) return null;
     sidecar.removeRecord();
+    sidecar.markWal(false);
     sidecar.removeHolds();
     removeEntry(sidecar.pathOf(JOURNAL_FILE));
     return cleared;
@@ -51,19 +55,23 @@ export async function releaseMirror(
 async function clear(path: string, keys: CopyKeys): Promise<LogIndex | null> {
   const found = inspect(path);
   if (found.kind === 'missing') throw new QuorliteError('NOT_FOUND', `there is no file ${path}`);
-  if (hasEncryptedCopy(found)) {
-    await decrypt(path, keys);
-    return found.stamp!.index;
-  }
-  if (found.kind === 'marker') {
+  if (isBareMarker(found)) {
     throw new QuorliteError('NOT_READY', `the data of ${path} has not been downloaded`, {
       retryable: false,
       hint: 'nothing was changed; run quorlite file fetch first, which needs the cluster',
     });
   }
-  if (found.kind !== 'mirror') return null;
-  if (found.isTorn) throw tornCopy(path);
-  editHeader(path, clearStamp);
+  if (found.stamp === undefined) return null;
+  if (found.kind === 'mirror' && found.isTorn) throw tornCopy(path);
+  const { atime, mtime } = statSync(path);
+  const { isWal } = new Sidecar(path);
+  if (found.kind === 'marker') await decrypt(path, keys);
+  else editHeader(path, clearStamp);
+  if (isWal && statSync(path).size > 0)
+    editHeader(path, (header) =>
+      header.fill(WAL_VERSION, HEADER.writeVersion, HEADER.readVersion + 1),
+    );
+  keepTimes(path, atime, mtime);
   return found.stamp.index;
 }
 

@@ -34,6 +34,8 @@ const RECORD_VERSION = 1;
 const IGNORE_FILE = '.gitignore';
 /** An empty file has the record's log index in its name. A backup that is copied over the directory leaves it there. */
 const INDEX_PREFIX = 'index-';
+/** An empty file, which exists if the database is in WAL mode. */
+const WAL_FILE = 'wal-mode';
 const HOLD_PREFIX = 'hold-';
 const OVERWRITE_PREFIX = 'overwrite-';
 /** An older hold or overwrite is that of a process that has crashed, or of a descriptor that is no longer copying. */
@@ -84,7 +86,12 @@ export function stateOf(path: string): string {
     );
     return stats?.size ? `${stats.size}@${stats.mtimeNs}` : '';
   });
-  return states.join(' ').trimEnd();
+  return inMilliseconds(states.join(' ').trimEnd());
+}
+
+/** Deno reports no finer times. Records of release 0.5 have them. */
+function inMilliseconds(state: string): string {
+  return state.replace(/\d{6}(?= |$)/g, '000000');
 }
 
 function createdAt(path: string): number {
@@ -136,7 +143,10 @@ export class Sidecar {
     try {
       const { version, ...record } = JSON.parse(readFileSync(this.pathOf(RECORD_FILE), 'utf8'));
       const isValid = typeof record.path === 'string' && typeof record.database === 'string';
-      return version === RECORD_VERSION && isValid ? record : null;
+      if (version !== RECORD_VERSION || !isValid) return null;
+      record.state = inMilliseconds(record.state);
+      if (record.kept) record.kept[1] = inMilliseconds(record.kept[1]);
+      return record;
     } catch {
       return null;
     }
@@ -173,6 +183,21 @@ export class Sidecar {
     if (isSameFile && this.#markedIndexes().every((marked) => marked <= index)) return false;
     // After a crash, the file may be newer than its record.
     return inspect(this.file).stamp?.index === index;
+  }
+
+  /** A mirror cannot be in WAL mode, and its release must know the mode without the cluster. */
+  get isWal(): boolean {
+    return existsSync(this.pathOf(WAL_FILE));
+  }
+
+  markWal(isWal: boolean): void {
+    if (isWal === this.isWal) return;
+    try {
+      if (isWal) writeFileSync(this.pathOf(WAL_FILE), '');
+      else removeEntry(this.pathOf(WAL_FILE));
+    } catch {
+      // A current mirror on a read-only disk can still be read. Each update tries again.
+    }
   }
 
   removeRecord(): void {

@@ -74,6 +74,7 @@ export type Request =
   /** With `isFresh`, it includes the writes of other processes, and throws if it fails. */
   | { readonly op: 'sync'; readonly file: number; readonly isFresh: boolean }
   | { readonly op: 'join' | 'shutdown' }
+  | { readonly op: 'wal'; readonly file: number; readonly isWal: boolean }
   | { readonly op: 'unlock'; readonly lock: number }
   | { readonly op: 'renew' | 'close'; readonly file: number }
   | ({ readonly op: 'pages'; readonly file: number; readonly version: number } & PageRange)
@@ -204,6 +205,7 @@ export interface SnapshotUpdate {
   readonly name?: string;
   readonly isMirrored?: boolean;
   readonly isEncrypted?: boolean;
+  readonly isWal?: boolean;
   readonly commitsPages?: boolean;
   readonly pageCacheBytes?: number;
   /** The pages that differ from the version of the previous update. Null if any may. */

@@ -27,6 +27,7 @@ export class ThreadFile implements ClusterFile, PageSource {
   readonly cached: CachedPages = new Map();
   commitsPages = false;
   isMirrored = false;
+  isWal = false;
   /** Whether it has commits that the mirror may lack. */
   isAhead = false;
   version = 0;
@@ -46,6 +47,7 @@ export class ThreadFile implements ClusterFile, PageSource {
   #untilMonotonicMs = 0;
   #untilWallMs = 0;
   #isUpdating = false;
+  #isWalInCluster = false;
 
   constructor(link: Link, cache: PageCache) {
     this.#id = link.newHandle();
@@ -134,6 +136,18 @@ export class ThreadFile implements ClusterFile, PageSource {
     if (this.isMirrored) yield* waitFor(this.#sync(true));
   }
 
+  *storeWal(): Task<void> {
+    const { isWal } = this;
+    if (isWal === this.#isWalInCluster || !this.isMirrored || !this.commitsPages) return;
+    try {
+      yield* waitFor(this.#link.call({ op: 'wal', file: this.#id, isWal }, () => {}));
+      this.#isWalInCluster = isWal;
+    } catch (error) {
+      this.isWal = this.#isWalInCluster;
+      throw error;
+    }
+  }
+
   /** Blocks until the mirror has this thread's commits. The worker reports a failure. */
   flush(): void {
     try {
@@ -184,6 +198,7 @@ export class ThreadFile implements ClusterFile, PageSource {
     this.#latest.feedBytes = update.feedBytes;
     this.name = update.name ?? this.name;
     this.isMirrored = update.isMirrored ?? this.isMirrored;
+    if (update.isWal !== undefined) this.isWal = this.#isWalInCluster = update.isWal;
     if (update.isEncrypted) encryptTemporaryFiles();
     this.commitsPages = update.commitsPages ?? this.commitsPages;
     if (update.pageCacheBytes) this.cache.limit(update.pageCacheBytes);

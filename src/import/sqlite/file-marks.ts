@@ -1,4 +1,5 @@
 /** The counters that tell the drop-in drivers about the file of a database (decision 0060). A fork copies them. */
+import { HEADER, WAL_VERSION } from '../../../wasm/file-header.ts';
 import type { CallOptions, Client } from '../../client/contract.ts';
 import type { ImportFile } from '../../client/import-contract.ts';
 import type { Counter } from '../../client/modules/counters.ts';
@@ -10,6 +11,9 @@ const CHUNK_BYTES = 1024 * 1024;
 export function mirroredMark(database: Client): Counter {
   return database.counter('_file.mirrored');
 }
+
+/** It is 1 if the file is in WAL mode. The database's own header never says so. */
+export const WAL_MARK = '_file.wal';
 
 /** It is 1 if that file was imported. Another machine with the same file then has nothing new. */
 export function importedMark(database: Client, fingerprint: string): Counter {
@@ -35,7 +39,17 @@ export async function fingerprintOf(
   return `${file.size + (wal?.size ?? 0)}-${checksum.toString(16)}`;
 }
 
-/** Sets both marks, and returns the second. */
+/** Any other file leaves the mode as it is, because the copy of a mirror does not have it. */
+export async function markIfWal(
+  database: Client,
+  file: ImportFile,
+  options: CallOptions,
+): Promise<void> {
+  const [version] = await file.read(HEADER.readVersion, 1);
+  if (version === WAL_VERSION) await database.counter(WAL_MARK).set(1, options);
+}
+
+/** Sets the marks of an import, and returns its `importedMark`. */
 export async function markImported(
   database: Client,
   file: ImportFile,
@@ -43,6 +57,10 @@ export async function markImported(
   options: CallOptions,
 ): Promise<Counter> {
   const mark = importedMark(database, await fingerprintOf(file, wal));
-  await Promise.all([mirroredMark(database).set(1, options), mark.set(1, options)]);
+  await Promise.all([
+    mirroredMark(database).set(1, options),
+    mark.set(1, options),
+    markIfWal(database, file, options),
+  ]);
   return mark;
 }

@@ -1,4 +1,5 @@
 /** Serves the requests of the calling thread. */
+
 import { commitConnection, type HeldLock, lockWrites } from '../../../client/connection-commits.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../../../util/error.ts';
 import type { LogIndex } from '../../../wire/entry.ts';
@@ -14,6 +15,7 @@ import type {
 } from '../protocol.ts';
 import { ApplicationFiles } from './files/application-files.ts';
 import { isPathRequest, runPathRequest } from './files/path-requests.ts';
+import { isWalIn, storeWal } from './files/wal-mode.ts';
 import type { LocalReplica } from './host.ts';
 import { Hosts } from './hosts.ts';
 import { hasCode, withRetries } from './retry.ts';
@@ -108,6 +110,14 @@ export class Requests {
       case 'sync':
         await (request.isFresh ? file.mirror?.refresh(false) : file.mirror?.flush());
         return;
+      case 'wal':
+        await storeWal(
+          await file.replicaOn(await this.#hosts.current()),
+          request.isWal,
+          this.#timeoutMs,
+        );
+        await file.mirror?.refresh(false).catch((error) => file.mirror?.report(error));
+        return;
       case 'release':
         return;
       default:
@@ -124,6 +134,7 @@ export class Requests {
       const { host, locator, provisioner } = await this.#paths.access();
       const replica = await file.replicaOn(host);
       const { level } = replica.machine();
+      const isWal = isWalIn(replica.machine());
       const commitsPages = await provisioner.commitsPages(
         replica.client,
         level,
@@ -138,6 +149,7 @@ export class Requests {
         name,
         isMirrored: mirror !== null,
         isEncrypted,
+        isWal,
         commitsPages,
         pageCacheBytes,
       });

@@ -1,4 +1,5 @@
 /** Keeps one file current: in the background while it is open, and on demand. With a key, it keeps an encrypted copy there. */
+
 import { statSync } from 'node:fs';
 import { copyFile } from 'node:fs/promises';
 import type { Pin } from '../../../../../wasm/page-store.ts';
@@ -36,6 +37,7 @@ import {
   refusal,
   rewritesWholeFile,
 } from './messages.ts';
+import { isWalIn } from './wal-mode.ts';
 
 /** After an update, the next one in the background waits for `factor` times its duration, within these bounds. */
 const PAUSE = { factor: 30, leastMs: 500, mostMs: 30_000 } as const;
@@ -285,6 +287,7 @@ export class Mirror {
     const startedAt = performance.now();
     const changedAt = machine.lastChangedAt();
     const { index } = machine.applied;
+    const isWal = isWalIn(machine);
     const pin = machine.pinPages();
     const written = this.#written;
     this.#written = new Set();
@@ -295,6 +298,7 @@ export class Mirror {
       isDone =
         this.#has(pin) || (await this.#withLock((lock) => this.#write(lock, update, mayWait)));
       if (isDone) this.#deps.stamps.set(path, inspect(path).stamp);
+      if (isDone) this.#sidecar.markWal(isWal);
       return pin.pageCount;
     } finally {
       pin.release();
