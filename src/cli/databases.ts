@@ -3,6 +3,7 @@
 import type { CallOptions, Client } from '../client/contract.ts';
 import type { DatabaseLimitChanges } from '../client/modules/databases.ts';
 import { formatBytes, parseAmount, unitsHint } from '../config/units.ts';
+import { TOMBSTONES } from '../import/sqlite/file-marks.ts';
 import { deadlineOf } from '../util/deadline.ts';
 import { didYouMean } from '../util/did-you-mean.ts';
 import { amendError } from '../util/error.ts';
@@ -238,9 +239,17 @@ async function changeProtection(
 ): Promise<void> {
   const { positionals, output } = invocation;
   const name = nameIn(positionals[0], 'NAME');
-  const info = await ask(invocation, positionals.slice(1), (db, calls) =>
-    db.databases[action](name, calls),
-  );
+  const info = await ask(invocation, positionals.slice(1), async (db, calls) => {
+    const changed = await db.databases[action](name, calls);
+    // A driver of release 0.5 leaves its tombstone after a refused delete. A later delete would then remove the mirrors.
+    if (action === 'unprotect')
+      await db
+        .database('main')
+        .cache(TOMBSTONES)
+        .delete(`${changed.id}`, calls)
+        .catch(() => {});
+    return changed;
+  });
   const state = info.protected
     ? 'protected'
     : `unprotected until you run: quorlite databases protect ${name}`;

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { isDatabaseName } from '../wire/databases.ts';
-import { DatabaseNames, realPath, stagingPrefix, undoPrefix } from './names.ts';
+import { DatabaseNames, realDirectories, realPath, stagingPrefix, undoPrefix } from './names.ts';
 
 const namesIn = (env: object = {}) =>
   new DatabaseNames({ QUORLITE_ROOT: '/no/app', ...env }, '/no/home');
@@ -105,4 +105,29 @@ test('a name leads back to its file, and to no other', () => {
   for (const name of others) expect(names.pathOf(name), name).toBeNull();
   for (const prefix of [stagingPrefix('a.db'), undoPrefix('a.db')])
     expect(namesIn().pathOf(`${prefix}a.db`)).toBeNull();
+});
+
+test('a record leads back from a shortened name, under any root', () => {
+  const end = `${'я'.repeat(14)}/заказы.gpkg`;
+  const file = { path: `/no/app/${end}`, prefix: '' };
+  const name = namesIn().nameOf(file.path);
+  const names = namesIn({ QUORLITE_ROOT: '/no/next' });
+  expect(names.pathOf(name)).toBeNull();
+  expect(names.recordedPath(name, file, realDirectories())).toBe(`/no/next/${end}`);
+  expect(name.startsWith(names.prefixOf(dirname(`/no/next/${end}`)))).toBe(true);
+  expect(names.recordedPath('assigned', file, realDirectories())).toBeNull();
+});
+
+test.each([
+  ['a.db', '/no/app/a.db', '/no/app', true],
+  ['_home@a.db', '/no/app/a.db', '/no/home', true],
+  ['_abs@no@home@a.db', '/no/home/a.db', '/no/home', true],
+  ['a.db', '/no/app/a.db', '/no/home', false],
+  ['a.db', '/no/other/a.db', '/no/app', false],
+  ['assigned', '/no/app/a.db', '/no/app', false],
+])('%s, recorded as %s, is another spelling with the home %s: %s', (name, path, home, isOther) => {
+  const names = new DatabaseNames({ QUORLITE_ROOT: '/no/app' }, home);
+  expect(names.respelledPath(name, { path, prefix: '' }, realDirectories())).toBe(
+    isOther ? path : null,
+  );
 });

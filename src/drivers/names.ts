@@ -4,11 +4,13 @@
  * The real path is taken relative to the root or the home directory, whichever is closer, and otherwise as it is. `@`
  * replaces the separator, and `@@XX` a byte that a database name cannot have. A leading `_` is always the rule's own.
  */
+
 import { createHash } from 'node:crypto';
-import { dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
+import { basename, dirname, isAbsolute, join, relative, resolve, sep } from 'node:path';
 import { homeDirectory } from '../runtime/servers/system.ts';
 import { QuorliteError } from '../util/error.ts';
-import { isDatabaseName, MAIN } from '../wire/databases.ts';
+import { isPermitted } from '../util/permissions.ts';
+import { type DatabaseFile, isDatabaseName, MAIN } from '../wire/databases.ts';
 import { realPath } from './real-path.ts';
 
 export { realPath };
@@ -18,8 +20,12 @@ const MAX_PREFIX_LENGTH = 48;
 const HASH_DIGITS = 32;
 /** Precedes the hash in a shortened name. No other name has four in a row. */
 const SHORTENED = '@@@@';
+const KEPT_LENGTH = MAX_LENGTH - SHORTENED.length - HASH_DIGITS;
 
 export type Environment = { readonly [name: string]: string | undefined };
+
+type Recorded = Pick<DatabaseFile, 'path' | 'prefix'>;
+type ResolveLinks = (path: string) => string;
 
 export class DatabaseNames {
   /** `QUORLITE_ROOT`, or the working directory. */
@@ -81,28 +87,74 @@ export class DatabaseNames {
     return !this.#assigned.has(path) && name.startsWith(this.prefix);
   }
 
-  /** Starts the names of all files below a directory, except those that are assigned or shortened. */
+  /** Starts the names of all files below a directory, except those that are assigned. */
   prefixOf(directory: string): string {
-    return (this.prefix + this.#spell(join(directory, 'x')).slice(0, -1)).slice(0, MAX_LENGTH);
+    return (this.prefix + this.#spell(join(directory, 'x')).slice(0, -1)).slice(0, KEPT_LENGTH);
   }
 
-  /** The files that `QUORLITE_FILES` assigns. */
-  get assignedPaths(): string[] {
-    return [...this.#assigned.keys()];
+  /** The databases that `QUORLITE_FILES` assigns, by path. */
+  get assigned(): ReadonlyMap<string, string> {
+    return this.#assigned;
   }
 
   /** The file that has this name. Null if there can be none, or the name was shortened. */
-  pathOf(name: string): string | null {
-    const [, base, rest] = /^(_home@|_abs@|_@|)(.*)$/.exec(name.slice(this.prefix.length))!;
-    const directory = base === '_home@' ? this.#home : base === '_abs@' ? sep : this.root;
+  pathOf(name: string, resolveLinks: ResolveLinks = realPath): string | null {
+    const { directory, rest } = this.#split(name);
+    const parts = unescaped(rest);
+    if (directory === null || parts === null) return null;
+    const path = resolveLinks(join(directory, ...parts));
+    return this.#hasName(path, name) ? path : null;
+  }
+
+  /** Like `pathOf`, also for a shortened name. Null if the name does not come from the recorded file. */
+  recordedPath(name: string, file: Recorded, resolveLinks: ResolveLinks): string | null {
+    const spelled = this.#spelledPath(name, file);
+    const path = spelled && resolveLinks(spelled);
+    return path !== null && this.#hasName(path, name) ? path : null;
+  }
+
+  /** The path of a recorded file that would now get another name, because the home directory or a link has changed. */
+  respelledPath(name: string, file: Recorded, resolveLinks: ResolveLinks): string | null {
+    const spelled = file.prefix === this.prefix ? this.#spelledPath(name, file) : null;
+    if (spelled === null) return null;
+    const { base } = this.#split(name);
+    const path = resolveLinks(base === '_home@' ? file.path : spelled);
+    // Another application can have the same relative path.
+    const isSame = base === '_home@' || path === file.path || path !== spelled;
+    return isSame && this.mayKeep(path, name) && !this.#hasName(path, name) ? path : null;
+  }
+
+  /** Whether the name of a recorded file only happens to start with this prefix, as `shop.eu.a.db` does with `shop.`. */
+  isOfOtherPrefix(file: Recorded | undefined): boolean {
+    return file !== undefined && file.prefix.length > this.prefix.length;
+  }
+
+  #hasName(path: string, name: string): boolean {
     try {
-      // A separator can precede an escaped byte.
-      const parts = rest!.replace(/@@(?=[0-9A-F]{2})/g, '%').split('@');
-      const path = realPath(join(directory!, ...parts.map(decodeURIComponent)));
-      return this.nameOf(path) === name ? path : null;
+      return this.nameOf(path) === name;
     } catch {
-      return null;
+      return false;
     }
+  }
+
+  #split(name: string): { base: string; directory: string | null; rest: string } {
+    const [, base = '', rest = ''] = /^(_home@|_abs@|_@|)(.*)$/.exec(
+      name.slice(this.prefix.length),
+    )!;
+    const directory = base === '_home@' ? this.#home : base === '_abs@' ? sep : this.root;
+    return { base, directory, rest };
+  }
+
+  /** Finds the end of the recorded path that gives the name, so a record cannot lead to an unrelated file. */
+  #spelledPath(name: string, file: Recorded): string | null {
+    const { base, directory } = this.#split(name);
+    const parts = file.path.split(file.path.startsWith('/') ? '/' : '\\');
+    if (directory === null || parts.includes('..')) return null;
+    for (let count = 1; count <= parts.length; count++) {
+      const end = parts.slice(-count).join(sep);
+      if (shortened(this.prefix + base + escaped(end)) === name) return resolve(directory, end);
+    }
+    return null;
   }
 
   #spell(path: string): string {
@@ -129,6 +181,17 @@ export function undoPrefix(name?: string): string {
   return name === undefined ? '_undo@' : `_undo@${hashOf(name).slice(0, HASH_DIGITS / 2)}@`;
 }
 
+/** Returns a function that resolves the links in the directory of a path, once for each directory. */
+export function realDirectories(): ResolveLinks {
+  const known = new Map<string, string>();
+  return (path) => {
+    const directory = dirname(path);
+    if (!known.has(directory))
+      known.set(directory, isPermitted('read', directory) ? realPath(directory) : directory);
+    return join(known.get(directory)!, basename(path));
+  };
+}
+
 /** Null if `path` is outside `directory`, or if that is the root of the file system. */
 function within(directory: string | null, path: string): string | null {
   if (directory === null || dirname(directory) === directory) return null;
@@ -146,9 +209,21 @@ function escaped(path: string): string {
     .join('@');
 }
 
+function unescaped(text: string): string[] | null {
+  try {
+    // A separator can precede an escaped byte.
+    return text
+      .replace(/@@(?=[0-9A-F]{2})/g, '%')
+      .split('@')
+      .map(decodeURIComponent);
+  } catch {
+    return null;
+  }
+}
+
 function shortened(name: string): string {
   if (name.length <= MAX_LENGTH) return name;
-  return name.slice(0, MAX_LENGTH - SHORTENED.length - HASH_DIGITS) + SHORTENED + hashOf(name);
+  return name.slice(0, KEPT_LENGTH) + SHORTENED + hashOf(name);
 }
 
 function hashOf(text: string): string {

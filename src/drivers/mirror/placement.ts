@@ -1,5 +1,5 @@
 /** Makes the file at a path that of a database, without reading the database. */
-import { mkdirSync, statSync, utimesSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { HEADER, headerField } from '../../../wasm/file-header.ts';
 import { codeOf } from '../../runtime/servers/directory-entries.ts';
@@ -8,7 +8,7 @@ import type { Origin } from '../../wire/position.ts';
 import { paddedMarker } from './encrypted-copy.ts';
 import { overwriteFile } from './in-place.ts';
 import { Journal } from './journal.ts';
-import type { MirrorLock } from './lock.ts';
+import { type MirrorLock, withMirrorLock } from './lock.ts';
 import { copyPermissions, journalBeside, type Sidecar, stateOf } from './sidecar.ts';
 import {
   editHeader,
@@ -26,6 +26,8 @@ export interface MirroredFile extends Origin {
   readonly name: string;
   /** With encryption at rest, the file is a marker and an encrypted copy. */
   readonly isEncrypted: boolean;
+  /** The recorded permission bits, which a new file gets. */
+  readonly mode?: number | undefined;
 }
 
 /** `index` is that of the encrypted copy that follows it. */
@@ -36,11 +38,22 @@ export function markerOf(
   return markerText({ cluster, database, index, place: placeOf(path) }, name, isEncrypted);
 }
 
+function writeMarker(path: string, file: MirroredFile, flag: 'w' | 'wx'): void {
+  // The mirror must stay writable.
+  const mode = ((file.mode ?? 0o644) & 0o777) | 0o600;
+  writeFileSync(path, markerOf(file), { flag, mode });
+  try {
+    if (file.mode !== undefined) chmodSync(path, mode);
+  } catch {
+    // Some file systems have no modes. The umask can only have removed permissions.
+  }
+}
+
 /** Creates the marker and its directory, unless there is a file. */
 export function createMarker(file: MirroredFile): void {
   mkdirSync(dirname(file.path), { recursive: true });
   try {
-    writeFileSync(file.path, markerOf(file), { flag: 'wx', mode: 0o644 });
+    writeMarker(file.path, file, 'wx');
   } catch (error) {
     if (codeOf(error) !== 'EEXIST') throw error;
   }
@@ -65,7 +78,7 @@ export function placeMarker(
   else {
     const marker = sidecar.pathOf('marker');
     const replaced = statSync(path, { throwIfNoEntry: false });
-    writeFileSync(marker, markerOf(file), { mode: 0o644 });
+    writeMarker(marker, file, 'w');
     if (replaced !== undefined) copyPermissions(replaced, marker);
     sidecar.replaceFile(marker, keptName);
   }
@@ -125,4 +138,18 @@ export function keepTimes(path: string, atime: Date, mtime: Date): void {
   } catch {
     // Only the owner can set them.
   }
+}
+
+/** Gives a mirror that has just been downloaded the time of its data. */
+export function restoreTime(
+  sidecar: Sidecar,
+  modifiedAt: number,
+  timeoutMs: number,
+): Promise<void> {
+  return withMirrorLock(sidecar, timeoutMs, () => {
+    const record = sidecar.readRecord();
+    if (record?.state !== stateOf(sidecar.file)) return;
+    keepTimes(sidecar.file, new Date(), new Date(modifiedAt));
+    sidecar.writeRecord(record);
+  });
 }

@@ -111,6 +111,8 @@ export interface Listing {
    * directory.
    */
   readonly depth: 'itself' | 'entries' | 'all' | 'obstacle' | 'names';
+  /** For `entries` and `all`: it downloads nothing, and returns only the files that the cluster has. */
+  readonly isLazy?: boolean;
   /** The files there that may be databases. */
   readonly files: readonly string[];
   /** Set for a pattern such as `*.db`, which always fails in an outage. */

@@ -25,6 +25,9 @@ export function renamedMark(database: Client, id: number): Counter {
   return database.counter(`_file.renamed.${id}`);
 }
 
+/** The cache of `main` that has the ids of the databases whose files an application has deleted. */
+export const TOMBSTONES = '_file.deleted';
+
 export async function fingerprintOf(
   file: ImportFile,
   wal: ImportFile | undefined,

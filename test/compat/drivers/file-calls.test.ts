@@ -368,8 +368,10 @@ describe.skipIf(NODE_24.missing)(`calls on database files ${NODE_24.missing}`, (
 
     const look = `return [fs.readdirSync('later'), fs.existsSync('.hidden'), fs.existsSync('example.com')]`;
     expect(await one.run(look)).toEqual([[], false, false]);
-    for (const name of ['later@b.db', '_@.hidden@a.db', 'example.com@a.db'])
+    for (const name of ['later@b.db', '_@.hidden@a.db', 'example.com@a.db']) {
       await node.client.databases.create(name);
+      await node.client.database(name).execute('CREATE TABLE t (value)');
+    }
     expect(await one.run(look)).toEqual([['b.db'], true, true]);
     await two.run(`fs.mkdirSync('three.js'); add('three.js/a.db', 1)`);
     await eventually(() => two.stderr.includes('three.js has a database, but is named like'));

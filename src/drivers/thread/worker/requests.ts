@@ -215,6 +215,7 @@ export class Requests {
         return this.#lock(file, replica, request, timeoutMs);
       default: {
         const index = await this.#write(replica, request, timeoutMs).catch(explainWrite);
+        if (file.mirror !== null) this.#paths.records.written(file.mirror.file);
         await this.#whenFresh(replica, index).catch(afterWrite);
         return () => attempt(() => ({ ...file.update(replica), committedAt: index }), afterWrite);
       }

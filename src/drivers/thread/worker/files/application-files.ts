@@ -1,4 +1,5 @@
 /** Opens and reads the application's files, and shares their mirrors. */
+
 import { mkdirSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, relative, sep } from 'node:path';
 import { codeOf } from '../../../../runtime/servers/directory-entries.ts';
@@ -7,7 +8,7 @@ import { isSameOrigin } from '../../../../wire/position.ts';
 import { DeclaredFiles } from '../../../declared-files.ts';
 import type { CopyKeys } from '../../../mirror/encrypted-copy.ts';
 import { hasSourceName } from '../../../mirror/file-names.ts';
-import { createMarker } from '../../../mirror/placement.ts';
+import { createMarker, restoreTime } from '../../../mirror/placement.ts';
 import { stateOf } from '../../../mirror/sidecar.ts';
 import { glance, hasEncryptedCopy, inspect, isBareMarker } from '../../../mirror/stamp.ts';
 import { DatabaseNames } from '../../../names.ts';
@@ -27,6 +28,7 @@ import { namedLikeSource, refusal } from './messages.ts';
 import { Mirror, type MirrorDeps } from './mirror.ts';
 import { Outage } from './outage.ts';
 import { reportPlainCopies, reportUnopenedFiles } from './plain-files.ts';
+import { attributesOf, FileRecords } from './records.ts';
 import { UndoPoints } from './undo-points.ts';
 import { notCurrent, reportUntouched } from './untouched.ts';
 
@@ -60,6 +62,7 @@ export class ApplicationFiles {
   readonly outage: Outage;
   /** Null with declared files, and for a command. */
   readonly knownDirectories: KnownDirectories | null = null;
+  readonly records: FileRecords = new FileRecords(this);
   /** Whether a connection of this thread has the write lock of that file. */
   readonly holdsLock: (path: string) => boolean;
   /** The paths whose databases the application has just deleted or renamed. A file that it puts there is imported immediately. */
@@ -124,13 +127,15 @@ export class ApplicationFiles {
       this.inUse.respond(mirror, this.#latest.locator);
     }
     this.#latest.undoPoints.tick();
+    this.records.tick(this.#latest.locator);
   }
 
   /** Updates all mirrors before the host closes. Nothing runs in the background until the next request. */
   async flush(): Promise<void> {
+    const recording = this.#latest && this.records.flush(this.#latest.locator);
     this.#latest = null;
     const flushing = [...this.#mirrors.values()].map(({ mirror }) => mirror.flush());
-    await Promise.all([...flushing, ...this.#closing]);
+    await Promise.all([recording, ...flushing, ...this.#closing]);
   }
 
   /** Makes sure that the database exists, and that the file is its mirror. The caller passes that to `close`. */
@@ -189,6 +194,7 @@ export class ApplicationFiles {
       if (location.relation === 'orphan') throw refusedOpen('refuse-orphan', location);
       const report = { host, wasImported: imported !== undefined, isReadOnly };
       for (const text of reportUntouched(location, report)) this.noticeOnce(text);
+      await this.records.add(locator, location, false);
       return { name, mirror: null };
     }
     const hidden = relative(this.names.root, dirname(path)).split(sep).find(hasSourceName);
@@ -207,6 +213,9 @@ export class ApplicationFiles {
         throw error;
       }
     }
+    await this.records.add(locator, location);
+    // An instance without the file may have recorded it first.
+    if (imported !== undefined && location.info?.file) this.records.changed(path, 'mode');
     return { name, mirror: shared.mirror };
   }
 
@@ -229,7 +238,7 @@ export class ApplicationFiles {
         isDurable: this.#hosts.isDurable,
         stamps: this.#stamps,
         currentHost: () => this.#hosts.current(),
-        wasDeleted: async (id: number) => (await this.access()).locator.wasDeleted(id),
+        wasDeleted: async (id: number) => (await this.access()).locator.wasDeleted(id, file.name),
       };
       shared = { mirror: new Mirror(file, deps), users: 0, connections: 0, hasWriter: false };
       this.#mirrors.set(file.path, shared);
@@ -274,6 +283,7 @@ export class ApplicationFiles {
   ): Promise<void> {
     const { path } = location;
     const { locator } = await this.access();
+    const known = imported === undefined ? location.info?.file : attributesOf(path);
     await adopt({
       location,
       mirror,
@@ -292,7 +302,11 @@ export class ApplicationFiles {
     const isComplete = location.isEncrypted
       ? hasEncryptedCopy(inspect(path)) && record?.copyIndex !== undefined
       : inspect(path).kind === 'mirror' && record?.content !== undefined;
-    if (!isComplete || record!.state !== stateOf(path)) await mirror.refresh(false);
+    if (isComplete && record!.state === stateOf(path)) return;
+    const isDownload = isBareMarker(inspect(path));
+    await mirror.refresh(false);
+    if (isDownload && known)
+      await restoreTime(location.sidecar, known.modifiedAt, this.settings.timeoutMs);
   }
 
   /**

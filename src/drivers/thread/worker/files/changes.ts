@@ -7,7 +7,7 @@ import { dirname, join, relative, sep } from 'node:path';
 import { PAGE_SIZE, readPages } from '../../../../../wasm/page-store.ts';
 import { lockWrites } from '../../../../client/connection-commits.ts';
 import type { ImportFile } from '../../../../client/import-contract.ts';
-import { mirroredMark, renamedMark } from '../../../../import/sqlite/file-marks.ts';
+import { markIfWal, mirroredMark, renamedMark } from '../../../../import/sqlite/file-marks.ts';
 import { removeEntry, renameEntry } from '../../../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../../../util/error.ts';
 import { fileProtected } from '../../../declared-files.ts';
@@ -41,6 +41,9 @@ export class FileChanges {
     const { locator } = this.#access;
     const location = await locator.locate(path, glance);
     await locator.expectVisible(location);
+    const { names } = this.#files;
+    if (names.isOfOtherPrefix(location.info?.file) && names.pathOf(location.name) === path)
+      return null;
     // The directory of an earlier release can have a second mirror of a database that lives on under the current root.
     const usual = this.#files.names.pathOf(location.name) ?? path;
     if (usual !== path && glance(usual).stamp?.database === location.id) return null;
@@ -168,6 +171,7 @@ export class FileChanges {
       await this.#moveOnto(sources[0] ?? from, target);
       // The mirror must stay writable.
       if (existsSync(to)) chmodSync(to, mode | 0o600);
+      this.#files.records.changed(to, 'mode');
     } else if (sources.length > 0) await this.#rename(sources, from, to, files === null);
     else if (vacated.length > 0) renameEntry(from, to);
     else return false;
@@ -253,6 +257,7 @@ export class FileChanges {
           await withMirrorLock(sidecar, settings.timeoutMs, (lock) => restamp(sidecar, lock, file));
         }
         if (name === source.name) continue;
+        if (name !== null) await this.#files.records.add(locator, await locator.locate(path));
         await this.#delete(source);
         if (name !== null)
           await renamedMark(locator.database(name), source.id!).delete(locator.limits);
@@ -333,6 +338,8 @@ export class FileChanges {
         },
       );
     await mirroredMark(database).set(1, locator.limits);
+    await markIfWal(database, file, locator.limits);
+    this.#files.records.written(mirroredFileOf(target));
     // The database has been replaced, whatever happens to its mirror.
     await this.#files.withMirror(target, async (mirror) => {
       try {

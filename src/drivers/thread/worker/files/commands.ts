@@ -1,4 +1,5 @@
 /** The operator's commands on a file (`quorlite file`). They also opt a database of release 0.4 in. */
+
 import { existsSync, mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { mirroredMark } from '../../../../import/sqlite/file-marks.ts';
@@ -7,7 +8,7 @@ import { noSuchDatabase } from '../../../../wire/databases.ts';
 import * as Since from '../../../../wire/since.ts';
 import { Journal } from '../../../mirror/journal.ts';
 import { withMirrorLock } from '../../../mirror/lock.ts';
-import { placeMarker, restamp } from '../../../mirror/placement.ts';
+import { placeMarker, restamp, restoreTime } from '../../../mirror/placement.ts';
 import { plainCopiesOf } from '../../../mirror/plain-copies.ts';
 import { hasData, inspect } from '../../../mirror/stamp.ts';
 import type { FileStatus } from '../../protocol.ts';
@@ -15,6 +16,7 @@ import type { Access, ApplicationFiles } from './application-files.ts';
 import { FileChanges } from './changes.ts';
 import { type Location, mirroredFileOf } from './locator.ts';
 import type { Mirror } from './mirror.ts';
+import { type Attributes, attributesOf } from './records.ts';
 
 export class FileCommands {
   readonly #files: ApplicationFiles;
@@ -42,7 +44,7 @@ export class FileCommands {
   }
 
   /** Replaces the file with the database's mirror. The file is kept in the sidecar. */
-  async fetch(path: string): Promise<void> {
+  async fetch(path: string, imported?: Attributes): Promise<void> {
     const location = await this.#locate(path);
     const { sidecar, name } = location;
     if (location.id === null) throw noSuchDatabase(name);
@@ -54,12 +56,15 @@ export class FileCommands {
       } catch (error) {
         if (!(error instanceof QuorliteError) || error.code !== 'CONFIG_INVALID') throw error;
       }
+      const known = location.info?.file ?? imported;
       const keeps = hasData(inspect(path));
       await withMirrorLock(sidecar, this.#files.settings.timeoutMs, () =>
         placeMarker(sidecar, mirroredFileOf(location), keeps),
       );
       await mirror.refresh(false);
+      if (known) await restoreTime(sidecar, known.modifiedAt, this.#files.settings.timeoutMs);
     });
+    await this.#files.records.add(this.#access.locator, location);
   }
 
   /** An older copy can have the database's content. It gets the current index, because a running application rejects the old one. */
@@ -88,7 +93,7 @@ export class FileCommands {
       await this.#expectSupported(location);
       await new FileChanges(this.#files, this.#access).replaceByFile(location, path, true);
     }
-    await this.fetch(path);
+    await this.fetch(path, attributesOf(path));
   }
 
   /** Returns the database to its newest undo point. Its current state becomes a new one. */

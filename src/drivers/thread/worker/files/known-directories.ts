@@ -46,12 +46,12 @@ export class KnownDirectories {
   }
 
   mayHaveDatabases(path: string): boolean {
-    const { root, assignedPaths } = this.#names;
+    const { root, assigned } = this.#names;
     if (!this.#hasList || this.#prefixes.size === MAX_DIRECTORIES) return true;
     if (hasDatabaseExtension(path) || isWithin(path, root)) return true;
     // A sibling of a directory with databases may be a new tenant's. That does not hold for the entries of the root.
     const directory = dirname(path) === root ? path : dirname(path);
-    if (assignedPaths.some((file) => isWithin(directory, file))) return true;
+    if ([...assigned.keys()].some((file) => isWithin(directory, file))) return true;
     const start = this.#names.prefixOf(directory).slice(0, COMPARED_LENGTH);
     for (const prefix of this.#prefixes) if (prefix.startsWith(start)) return true;
     return false;

@@ -1,23 +1,44 @@
 /** Makes a directory show the files whose databases the cluster has, before the application lists, copies or removes it. */
-import { existsSync, mkdirSync, statSync } from 'node:fs';
+import { existsSync, lstatSync, mkdirSync, statSync } from 'node:fs';
 import { dirname, join, relative, sep } from 'node:path';
 import type { DatabaseInfo } from '../../../../wire/databases.ts';
 import { hasDatabaseExtension } from '../../../mirror/file-names.ts';
 import { glance, isBareMarker } from '../../../mirror/stamp.ts';
+import { realDirectories } from '../../../names.ts';
 import type { Listing, PathResults } from '../../protocol.ts';
-import { hasCode } from '../retry.ts';
 import type { ApplicationFiles } from './application-files.ts';
 
 const CONCURRENT_DOWNLOADS = 8;
 
-async function databasesOf(files: ApplicationFiles, prefix: string): Promise<DatabaseInfo[]> {
-  const { host, locator } = await files.access();
-  try {
-    return await locator.read((options) => host.client.databases.list({ ...options, prefix }));
-  } catch (error) {
-    // A cluster below feature level 4 has no catalog.
-    if (hasCode(error, 'NOT_SUPPORTED')) return [];
-    throw error;
+export interface ListedFile {
+  readonly path: string;
+  readonly info: DatabaseInfo;
+}
+
+/** The replicated files at any depth that the cluster has. It changes nothing on this machine. */
+export async function* databasesBelow(
+  files: ApplicationFiles,
+  directory: string,
+): AsyncIterable<ListedFile> {
+  const { names, declared } = files;
+  const { locator } = await files.access();
+  const start = join(directory, sep);
+  const seen = new Set<string>();
+  const isWanted = (path: string): boolean =>
+    path.startsWith(start) && !seen.has(path) && declared.isReplicated(path);
+  const resolveLinks = realDirectories();
+  for await (const info of locator.databases(names.prefixOf(directory))) {
+    const recorded = info.file && names.recordedPath(info.name, info.file, resolveLinks);
+    const path = recorded ?? names.pathOf(info.name, resolveLinks);
+    if (path === null || !isWanted(path) || names.isOfOtherPrefix(info.file)) continue;
+    const isFile = recorded || hasDatabaseExtension(path) || declared.declares(path);
+    if (!isFile || !(await locator.isListed(info))) continue;
+    seen.add(path);
+    yield { path, info };
+  }
+  for (const [path, name] of [...names.assigned, ...(await locator.otherSpellings())]) {
+    const info = isWanted(path) ? await locator.infoOf(name) : null;
+    if (info !== null && (await locator.isListed(info))) yield { path, info };
   }
 }
 
@@ -26,37 +47,42 @@ export async function listDirectory(
   directory: string,
   listing: Listing,
 ): Promise<PathResults['list']> {
-  const { names, declared } = files;
-  const ids = new Map<string, number | null>(names.assignedPaths.map((path) => [path, null]));
-  for (const { name, id } of await databasesOf(files, names.prefixOf(directory))) {
-    const path = hasDatabaseExtension(name) ? names.pathOf(name) : null;
-    if (path !== null) ids.set(path, id);
+  const { depth, isLazy } = listing;
+  const ids = new Map<string, number>();
+  for await (const { path, info } of databasesBelow(files, directory)) {
+    if (isBelowFile(path) || lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink()) continue;
+    ids.set(path, info.id);
+    if (depth === 'itself') break;
   }
-  const found = new Set(listing.files);
+  const found = new Set<string>();
   for (const path of listing.files) {
     const { stamp } = glance(path);
     // Another instance may have deleted it.
-    if (stamp !== undefined && stamp.database !== ids.get(path) && declared.isReplicated(path))
+    if (
+      stamp !== undefined &&
+      stamp.database !== ids.get(path) &&
+      files.declared.isReplicated(path)
+    )
       await files.exists(path);
+    if (!isLazy) found.add(path);
   }
+  const directories = new Set<string>();
   const missing: string[] = [];
   for (const path of ids.keys()) {
-    if (!path.startsWith(join(directory, sep)) || !declared.isReplicated(path)) continue;
-    if (isBelowFile(path)) continue;
-    if (listing.depth === 'obstacle') {
+    if (depth === 'obstacle') {
       const { locator } = await files.access();
       if (await locator.isMirrored(await locator.locate(path, glance))) await files.exists(path);
       if (existsSync(path)) break;
-    } else if (listing.depth === 'names') {
+    } else if (depth === 'names' || depth === 'itself') {
+      if (depth === 'names') found.add(path);
+      directories.add(directory);
+    } else if (depth === 'all' || dirname(path) === directory) {
       found.add(path);
-      mkdirSync(directory, { recursive: true });
-    } else if (listing.depth === 'itself') mkdirSync(directory, { recursive: true });
-    else if (listing.depth === 'all' || dirname(path) === directory) {
-      found.add(path);
-      if (!existsSync(path) || isBareMarker(glance(path))) missing.push(path);
-    } else
-      mkdirSync(join(directory, relative(directory, path).split(sep)[0]!), { recursive: true });
+      if (isLazy) directories.add(dirname(path));
+      else if (!existsSync(path) || isBareMarker(glance(path))) missing.push(path);
+    } else directories.add(join(directory, relative(directory, path).split(sep)[0]!));
   }
+  for (const path of directories) mkdirSync(path, { recursive: true });
   while (missing.length > 0)
     await Promise.all(missing.splice(0, CONCURRENT_DOWNLOADS).map((path) => files.exists(path)));
   return [...found];

@@ -1,13 +1,16 @@
 /** Finds the database of a path, and how the file at that path relates to it. */
+
+import { PAGE_SIZE } from '../../../../../wasm/page-store.ts';
 import type { Client } from '../../../../client/contract.ts';
 import { DRIVER, type Driver } from '../../../../client/driver.ts';
-import { mirroredMark } from '../../../../import/sqlite/file-marks.ts';
+import type { ListDatabasesOptions } from '../../../../client/modules/databases.ts';
+import { mirroredMark, TOMBSTONES } from '../../../../import/sqlite/file-marks.ts';
 import { amendError } from '../../../../util/error.ts';
-import { type DatabaseId, MAIN, MAIN_ID } from '../../../../wire/databases.ts';
+import { type DatabaseId, type DatabaseInfo, MAIN, MAIN_ID } from '../../../../wire/databases.ts';
 import type { MirroredFile } from '../../../mirror/placement.ts';
 import { type FileRecord, Sidecar } from '../../../mirror/sidecar.ts';
 import { type Found, glance, inspect, placeOf, shortClusterId } from '../../../mirror/stamp.ts';
-import type { DatabaseNames } from '../../../names.ts';
+import { type DatabaseNames, realDirectories } from '../../../names.ts';
 import type { Encryption } from '../environment.ts';
 import type { Host } from '../host.ts';
 import { hasCode, withRetries } from '../retry.ts';
@@ -17,6 +20,17 @@ import { databaseHidden, keyMissing } from './messages.ts';
 
 /** How long the cluster remembers that the application has deleted a database. */
 const TOMBSTONE_MS = 365 * 86_400_000;
+const LIST_LIMIT = 1000;
+/** Finding other spellings reads the whole catalog, so the result is reused for a time that grows with that. */
+const SPELLINGS_MS = { least: 1000, perDatabase: 20 } as const;
+/** A cluster below feature level 4 has no catalog. Its only database counts as used. */
+const UNLISTED_MAIN: DatabaseInfo = {
+  name: MAIN,
+  id: MAIN_ID,
+  createdAt: null,
+  bytes: PAGE_SIZE,
+  limits: {},
+};
 
 export interface Location {
   readonly path: string;
@@ -24,6 +38,8 @@ export interface Location {
   readonly cluster: string;
   /** Null if the database does not exist. */
   readonly id: DatabaseId | null;
+  readonly info: DatabaseInfo | null;
+  readonly isProtected: boolean;
   readonly isEncrypted: boolean;
   readonly sidecar: Sidecar;
   readonly record: FileRecord | null;
@@ -35,12 +51,19 @@ export interface Location {
   readonly relation: 'own' | 'orphan' | 'other';
 }
 
-export function mirroredFileOf({ path, name, cluster, id, isEncrypted }: Location): MirroredFile {
-  return { path, name, cluster, database: id!, isEncrypted };
+export function mirroredFileOf({
+  path,
+  name,
+  cluster,
+  id,
+  info,
+  isEncrypted,
+}: Location): MirroredFile {
+  return { path, name, cluster, database: id!, isEncrypted, mode: info?.file?.mode };
 }
 
 /** The name of the database that the file had last. */
-export function recordedName({ name, found, record }: Location): string {
+export function recordedName({ name, found, record }: Omit<Location, 'relation'>): string {
   return found.kind === 'marker' ? found.database : (record?.database ?? name);
 }
 
@@ -50,6 +73,8 @@ export class Locator {
   readonly encryption: Encryption;
   readonly #names: DatabaseNames;
   #cluster: string | undefined;
+  #spellings!: Promise<ReadonlyMap<string, string>>;
+  #spellingsExpireAt = 0;
 
   constructor(host: Host, names: DatabaseNames, timeoutMs: number, encryption: Encryption) {
     this.host = host;
@@ -66,9 +91,9 @@ export class Locator {
     const found = look(path);
     if (found.kind === 'marker' && found.isEncrypted && this.encryption === 'unset')
       throw keyMissing(path);
-    let name = this.#names.nameOf(path);
-    let id = await this.#idOf(name);
-    if (look === glance && id !== null) return this.locate(path);
+    const usual = this.#names.nameOf(path);
+    let info = (await this.infoOf(usual)) ?? (await this.#underOtherSpelling(path));
+    if (look === glance && info !== null) return this.locate(path);
     this.#cluster ??= await this.#clusterId();
     const cluster = this.#cluster;
     const { stamp } = found;
@@ -76,19 +101,35 @@ export class Locator {
     const earlier =
       found.kind === 'marker' && isHere
         ? { cluster: stamp.cluster, id: stamp.database, database: found.database }
-        : record?.path === path && record;
-    // The program may have started in another directory.
-    if (earlier && earlier.cluster === cluster && earlier.database !== name) {
+        : record !== null &&
+          (record.path === path || realDirectories()(record.path) === path) &&
+          record;
+    // The program may have started in another directory, or the file's directory has moved behind a link.
+    if (earlier && earlier.cluster === cluster && earlier.database !== (info?.name ?? usual)) {
       if (this.#names.mayKeep(path, earlier.database)) {
-        const earlierId = await this.#idOf(earlier.database);
-        if (earlierId === earlier.id) [name, id] = [earlier.database, earlierId];
+        const kept = await this.infoOf(earlier.database);
+        if (kept?.id === earlier.id) info = kept;
       }
     }
+    const name = info?.name ?? usual;
+    const id = info?.id ?? null;
+    const isProtected = info?.protected === true;
     const isEncrypted = this.encryption === 'on';
-    const base = { path, name, cluster, id, isEncrypted, sidecar, record, found };
+    const base = {
+      path,
+      name,
+      cluster,
+      id,
+      info,
+      isProtected,
+      isEncrypted,
+      sidecar,
+      record,
+      found,
+    };
     if (stamp?.cluster === cluster && stamp.database === id) return { ...base, relation: 'own' };
     if (stamp === undefined || !isHere) return { ...base, relation: 'other' };
-    if (stamp.cluster !== cluster || !(await this.wasDeleted(stamp.database)))
+    if (stamp.cluster !== cluster || !(await this.wasDeleted(stamp.database, recordedName(base))))
       return { ...base, relation: 'orphan' };
     const action = decide({ occasion: 'lookup', ...factsOf(base), isCopy: sidecar.isCopy });
     if (action !== 'remove') return { ...base, relation: 'other' };
@@ -97,8 +138,17 @@ export class Locator {
   }
 
   /** Whether the application's calls on the file concern its database. They do not for one of release 0.4. */
-  async isMirrored({ relation, id, name }: Location): Promise<boolean> {
-    if (id === null || relation === 'own') return id !== null;
+  async isMirrored({ relation, info }: Location): Promise<boolean> {
+    if (info === null) return false;
+    return relation === 'own' || info.file !== undefined || this.#hasMirroredMark(info);
+  }
+
+  /** False for an empty database that no driver has opened, such as one that was created for a token. */
+  async isListed(info: DatabaseInfo): Promise<boolean> {
+    return info.file !== undefined || info.bytes > 0 || this.#hasMirroredMark(info);
+  }
+
+  async #hasMirroredMark({ name }: DatabaseInfo): Promise<boolean> {
     return (await this.read((options) => mirroredMark(this.database(name)).get(options))) === 1;
   }
 
@@ -131,18 +181,64 @@ export class Locator {
     });
   }
 
-  async #idOf(name: string): Promise<DatabaseId | null> {
-    if (name === MAIN) {
-      // A cluster below feature level 4 has no catalog. The read waits until the cluster has its id.
-      if (this.#cluster === undefined)
-        await this.read((options) => mirroredMark(this.database(MAIN)).get(options));
-      return MAIN_ID;
+  async infoOf(name: string): Promise<DatabaseInfo | null> {
+    // The read waits until the cluster has its id.
+    if (name === MAIN && this.#cluster === undefined) await this.#hasMirroredMark(UNLISTED_MAIN);
+    const [first] = await this.#list({ prefix: name, limit: 1 });
+    if (first?.name === name) return first;
+    return name === MAIN ? UNLISTED_MAIN : null;
+  }
+
+  async *databases(prefix: string): AsyncIterable<DatabaseInfo> {
+    for (let after: string | undefined; ; ) {
+      const page = await this.#list({ prefix, after, limit: LIST_LIMIT });
+      yield* page;
+      if (page.length < LIST_LIMIT) return;
+      after = page.at(-1)!.name;
     }
-    const { databases } = this.host.client;
-    const [first] = await this.read((options) =>
-      databases.list({ ...options, prefix: name, limit: 1 }),
-    );
-    return first?.name === name ? first.id : null;
+  }
+
+  async #list(filter: ListDatabasesOptions): Promise<DatabaseInfo[]> {
+    try {
+      return await this.read((options) =>
+        this.host.client.databases.list({ ...options, ...filter }),
+      );
+    } catch (error) {
+      if (hasCode(error, 'NOT_SUPPORTED')) return [];
+      throw error;
+    }
+  }
+
+  /** The databases that have another name than their recorded file would get now, by path. */
+  otherSpellings(): Promise<ReadonlyMap<string, string>> {
+    if (performance.now() >= this.#spellingsExpireAt) {
+      this.#spellingsExpireAt = Infinity;
+      this.#spellings = this.#findSpellings();
+      this.#spellings.catch(() => (this.#spellingsExpireAt = 0));
+    }
+    return this.#spellings;
+  }
+
+  async #findSpellings(): Promise<ReadonlyMap<string, string>> {
+    const found = new Map<string, string>();
+    const resolveLinks = realDirectories();
+    let keepMs: number = SPELLINGS_MS.least;
+    for await (const { name, file } of this.databases(this.#names.prefix)) {
+      const path = file && this.#names.respelledPath(name, file, resolveLinks);
+      if (path) found.set(path, name);
+      keepMs += SPELLINGS_MS.perDatabase;
+    }
+    this.#spellingsExpireAt = performance.now() + keepMs;
+    return found;
+  }
+
+  async #underOtherSpelling(path: string): Promise<DatabaseInfo | null> {
+    const name = (await this.otherSpellings()).get(path);
+    const info = name === undefined ? null : await this.infoOf(name);
+    // The name or a link may have changed since the search.
+    const current =
+      info?.file && this.#names.respelledPath(info.name, info.file, realDirectories());
+    return current === path ? info : null;
   }
 
   async #clusterId(): Promise<string> {
@@ -153,7 +249,7 @@ export class Locator {
   }
 
   #tombstones(): ReturnType<Client['cache']> {
-    return this.host.client.cache('_file.deleted');
+    return this.host.client.cache(TOMBSTONES);
   }
 
   /** Tells the other machines that they may remove their mirrors once the database is gone. */
@@ -161,7 +257,9 @@ export class Locator {
     await this.#tombstones().set(`${id}`, 1, { ...this.limits, ttlMs: TOMBSTONE_MS });
   }
 
-  async wasDeleted(id: DatabaseId): Promise<boolean> {
+  /** A tombstone precedes its delete, which protection or a crash can prevent. */
+  async wasDeleted(id: DatabaseId, name: string): Promise<boolean> {
+    if ((await this.infoOf(name))?.id === id) return false;
     try {
       return (await this.read((options) => this.#tombstones().get(`${id}`, options))) !== undefined;
     } catch (error) {

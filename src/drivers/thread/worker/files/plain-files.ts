@@ -8,7 +8,6 @@ import type { DatabaseNames } from '../../../names.ts';
 import type { Locator } from './locator.ts';
 import { command } from './messages.ts';
 
-const PAGE_SIZE = 1000;
 const MAX_REPORTS = 10;
 
 /** What the reports need from `ApplicationFiles`. */
@@ -43,22 +42,14 @@ export function reportPlainCopies(files: Files, path: string, isQuiet: boolean =
 /** Covers the files that the application has not opened since encryption was turned on. */
 export async function reportUnopenedFiles(files: Files): Promise<void> {
   const { locator } = await files.access();
-  const filter = { prefix: files.names.prefix, limit: PAGE_SIZE };
   let reports = 0;
-  for (let after: string | undefined; ; ) {
-    const found = await locator.read((options) =>
-      locator.host.client.databases.list({ ...options, ...filter, after }),
-    );
-    for (const { name } of found) {
-      const path = hasDatabaseExtension(name) ? files.names.pathOf(name) : null;
-      if (path === null || files.isInUse(path) || !files.declared.isReplicated(path)) continue;
-      // This finishes an import. It leaves a file alone unless the database has imported that very content.
-      if (glance(path).kind === 'ordinary' || hasRemains(path))
-        await files.read(path, false).catch(() => {});
-      if (reportPlainCopies(files, path, reports >= MAX_REPORTS) && ++reports === MAX_REPORTS)
-        files.noticeOnce('further database files may not be encrypted either');
-    }
-    if (found.length < PAGE_SIZE) return;
-    after = found.at(-1)!.name;
+  for await (const { name } of locator.databases(files.names.prefix)) {
+    const path = hasDatabaseExtension(name) ? files.names.pathOf(name) : null;
+    if (path === null || files.isInUse(path) || !files.declared.isReplicated(path)) continue;
+    // This finishes an import. It leaves a file alone unless the database has imported that very content.
+    if (glance(path).kind === 'ordinary' || hasRemains(path))
+      await files.read(path, false).catch(() => {});
+    if (reportPlainCopies(files, path, reports >= MAX_REPORTS) && ++reports === MAX_REPORTS)
+      files.noticeOnce('further database files may not be encrypted either');
   }
 }

@@ -1,0 +1,167 @@
+/** What the cluster remembers about an application's files, and what another machine makes of it. */
+import { execFile } from 'node:child_process';
+import {
+  chmodSync,
+  existsSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  utimesSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { describe, expect, test, vi } from 'vitest';
+import type { Client } from '../../../src/client/contract.ts';
+import { TOMBSTONES } from '../../../src/import/sqlite/file-marks.ts';
+import type { DatabaseInfo } from '../../../src/wire/databases.ts';
+import { ensureBuilt } from '../../support/build.ts';
+import { DriverProcess, scratchDirectory } from '../../support/driver-process.ts';
+import {
+  fileCommand,
+  NODE_24,
+  runOnce,
+  startApplication,
+  startCluster,
+  withSqlite,
+} from '../../support/file-application.ts';
+import { MAIN } from '../../support/process-cluster.ts';
+import { releasedBuild } from '../../support/released.ts';
+import { ROOT } from '../../support/source.ts';
+
+ensureBuilt();
+vi.setConfig({ testTimeout: 120_000 });
+
+const RELEASE_0_5 = '4ece1772';
+const DECLARED = { QUORLITE_REPLICATED_FILES: '*.db' };
+const JOURNAL_MODE = `(path) => withFile(path, (db) => db.prepare('PRAGMA journal_mode').get().journal_mode)`;
+
+async function infoOf(client: Client, prefix: string): Promise<DatabaseInfo> {
+  return (await client.databases.list({ prefix }))[0]!;
+}
+
+describe.skipIf(NODE_24.missing)(`the records of files ${NODE_24.missing}`, () => {
+  test('an open protects a declared database, if its token may', async () => {
+    const secret = { secretApi: 'a-secret-for-the-api', secretRaft: 'a-secret-for-raft-too' };
+    const { env, node } = await startCluster(secret);
+    const { client } = node;
+    const start = async (right: 'observe' | 'pages', more: object = {}) => {
+      const { token } = await client.tokens.create(right, {
+        rights: [right],
+        databases: ['a.db', 'b.db'],
+      });
+      return startApplication(scratchDirectory(), {
+        ...env,
+        ...DECLARED,
+        ...more,
+        QUORLITE_TOKEN: token,
+      });
+    };
+    for (const name of ['a.db', 'b.db']) await client.databases.create(name);
+    const writer = await start('pages', { QUORLITE_REPLACEABLE_FILES: 'b.db' });
+    await writer.run(`add('a.db', 1); add('b.db', 2)`);
+    expect(await infoOf(client, 'a.db')).toMatchObject({ protected: true, file: { prefix: '' } });
+
+    const reader = await start('observe');
+    expect(await reader.run(`return values('b.db')`)).toEqual([2]);
+    await reader.end();
+    expect(reader.stderr).toContain('lacks the pages right, so this process cannot protect');
+    expect((await infoOf(client, 'b.db')).protected).toBeUndefined();
+  });
+
+  test('below feature level 6, a message says that the cluster protects nothing', async () => {
+    const { env } = await startCluster({ featureLevel: 5 });
+    const app = startApplication(scratchDirectory(), { ...env, ...DECLARED });
+    await app.run(`add('a.db', 1); add('b.db', 2)`);
+    await app.end();
+    expect(app.stderr.match(/below feature level 6/g)).toHaveLength(1);
+  });
+
+  test.for([{}, { QUORLITE_ENCRYPTION_KEY: 'ab12'.repeat(16) }])(
+    'WAL mode, file modes and times survive a download and a release, with %j',
+    async (key) => {
+      const { env: cluster, node } = await startCluster();
+      const env = { ...cluster, ...key };
+      const [one, two] = [scratchDirectory(), scratchDirectory()];
+      withSqlite(
+        join(one, 'old.db'),
+        'PRAGMA journal_mode = WAL; CREATE TABLE t (value); INSERT INTO t VALUES (1)',
+      );
+      chmodSync(join(one, 'old.db'), 0o660);
+      utimesSync(join(one, 'old.db'), 1000, 1000);
+      const first = startApplication(one, env);
+      await first.run(`withFile('old.db', valuesOf); fs.renameSync('old.db', 'a.db');
+        withFile('b.db', (db) => db.exec('PRAGMA journal_mode = WAL'));
+        withFile('c.db', (db) => db.exec('PRAGMA journal_mode = WAL; PRAGMA journal_mode = DELETE'))`);
+      await first.end();
+
+      const look = `return [['a.db', 'b.db', 'c.db'].map(${JOURNAL_MODE}), fs.statSync('a.db').mtimeMs]`;
+      expect(await runOnce(two, env, look)).toEqual([['wal', 'wal', 'delete'], 1_000_000]);
+      expect((await infoOf(node.client, 'a.db')).file).toMatchObject({ root: one });
+      await fileCommand(two, key, 'release', 'a.db');
+      const path = join(two, 'a.db');
+      expect(statSync(path)).toMatchObject({ mode: 0o100660, mtimeMs: 1_000_000 });
+      expect([...readFileSync(path).subarray(18, 20)]).toEqual([2, 2]);
+      expect(withSqlite(path)).toEqual([1]);
+    },
+  );
+
+  test('a listing has files of any name, but no other prefix and no unused database', async () => {
+    const { env, node } = await startCluster();
+    const long = `${'я'.repeat(20)}.gpkg`;
+    await node.client.databases.create('unused.db');
+    const staging = { ...env, QUORLITE_DATABASE_PREFIX: 'staging.' };
+    await runOnce(scratchDirectory(), staging, `add('${long}', 1); add('a.db', 2)`);
+    const list = `return fs.readdirSync('.').sort()`;
+    expect(await runOnce(scratchDirectory(), staging, list)).toEqual(['a.db', 'tmp', long]);
+    expect(await runOnce(scratchDirectory(), env, list)).toEqual(['tmp']);
+  });
+
+  test('a file keeps its database when the home directory or a link changes', async () => {
+    const { env } = await startCluster();
+    const cwd = scratchDirectory();
+    const [data, volume] = [join(cwd, 'data'), join(scratchDirectory(), 'volume')];
+    await runOnce(cwd, env, `fs.mkdirSync('data'); add('data/a.db', 1); add('data/b.db', 2)`);
+    const look = `return fs.readdirSync('data').sort().flatMap((name) => withFile('data/' + name, valuesOf))`;
+    rmSync(data, { recursive: true });
+    expect(await runOnce(cwd, { ...env, HOME: cwd }, look)).toEqual([1, 2]);
+    renameSync(data, volume);
+    symlinkSync(volume, data);
+    for (const name of ['b.db', 'b.db-quorlite']) rmSync(join(volume, name), { recursive: true });
+    expect(await runOnce(cwd, env, look)).toEqual([1, 2]);
+  });
+
+  test('a driver of release 0.5 cannot destroy a protected database, or its mirrors', async () => {
+    const register = join(releasedBuild(RELEASE_0_5), 'dist/node/register.js');
+    const { env, node } = await startCluster();
+    const cwd = scratchDirectory();
+    const fill = `add('a.db', 1); fs.copyFileSync('a.db', 'seed'); add('a.db', 2)`;
+    await runOnce(cwd, { ...env, ...DECLARED }, fill);
+    // It cannot open a database at feature level 6, but its file calls need no replica.
+    const old = new DriverProcess({
+      cwd,
+      env,
+      program: join(ROOT, 'test/support/file-program.mjs'),
+      command: [...NODE_24.command, '--import', register],
+    });
+    const app = startApplication(cwd, env);
+    for (const call of [
+      `rmSync('a.db')`,
+      `copyFileSync('seed', 'a.db')`,
+      `renameSync('a.db', 'b.db')`,
+    ])
+      expect((await old.failure(`fs.${call}`)).message, call).toContain('is protected');
+    expect(await app.run(`return ['a.db', 'b.db'].flatMap(values)`)).toEqual([1, 2, 1, 2]);
+    await app.end();
+
+    // Under another prefix, the mirror is not that of its path's database, so its tombstone is looked up.
+    const { id } = await infoOf(node.client, 'a.db');
+    const tombstone = () => node.client.cache(TOMBSTONES).get(`${id}`);
+    expect(await tombstone()).toBe(1);
+    await runOnce(cwd, { ...env, QUORLITE_DATABASE_PREFIX: 'other.' }, `fs.existsSync('a.db')`);
+    expect(existsSync(join(cwd, 'a.db'))).toBe(true);
+    await promisify(execFile)(process.execPath, [MAIN, 'databases', 'unprotect', 'a.db', node.url]);
+    expect(await tombstone()).toBeUndefined();
+  });
+});
