@@ -101,6 +101,7 @@ describe.skipIf(NODE_24.missing)(`declared files ${NODE_24.missing}`, () => {
       QUORLITE_REPLACEABLE_FILES: 'd/demo.db',
     };
     const cwd = machine();
+    await node.client.databases.create('d@e@a.db');
     const code = `fs.copyFileSync('seed/e/store', 'd/new'); fs.renameSync('d/new', 'd/e/a.db'); add('d/e/a.db', 2);
       add('d/demo.db', 3); fs.rmSync('d/demo.db'); fs.rmSync('d/kept'); return [values('d/e/a.db'), fs.readdirSync('d')]`;
     expect(await runOnce(cwd, env, code)).toEqual([[1, 2], ['e']]);

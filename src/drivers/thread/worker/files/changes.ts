@@ -48,12 +48,17 @@ export class FileChanges {
     const usual = this.#files.names.pathOf(location.name) ?? path;
     if (usual !== path && glance(usual).stamp?.database === location.id) return null;
     if (await locator.isMirrored(location)) return location;
-    if (location.id !== null) this.#files.noticeOnce(withoutEffect(location));
+    if (await locator.isPresent(location)) this.#files.noticeOnce(withoutEffect(location));
     return null;
   }
 
-  #expectChangeable({ path }: Location): void {
+  #expectChangeable({ path, name, info }: Location): void {
     if (this.#files.declared.classOf(path) === 'protected') throw fileProtected(path);
+    if (info?.protected) {
+      throw new QuorliteError('FORBIDDEN', `EPERM: the database ${name} of ${path} is protected`, {
+        hint: `if this is intended, first run: ${command('databases', 'unprotect', name)}`,
+      });
+    }
     if (!hasFailedLookup(this.#lookups, path)) return;
     throw new QuorliteError(
       'LOCK_HELD',
