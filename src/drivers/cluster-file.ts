@@ -69,8 +69,8 @@ export interface ClusterFile {
   setWorking?(isWorking: boolean): void;
   /** Runs a statement that must be sent alone, such as VACUUM. */
   maintain(sql: string): Task<Snapshot>;
-  /** Makes the local file include every acknowledged write. */
-  checkpoint?(): Task<void>;
+  /** Makes the local file include every acknowledged write. Returns false if another program prevents that. */
+  checkpoint?(): Task<boolean>;
   /** Keeps `isWal` for later processes. */
   storeWal?(): Task<void>;
   /** Called once for each time that the file was opened. */

@@ -136,13 +136,20 @@ export class DriverStatement implements Statement, Cursor {
     if (kind === 'vacuumInto' || kind === 'attach')
       yield* this.#owner.runWithFiles(this.#compiled, values);
     else if (kind !== 'read') this.#buffer(yield* replicator!.run(this.#current, values));
+    else if (this.#isCheckpoint && !(yield* this.#checkpoint())) this.#buffer([[1n, -1n, -1n]]);
     else {
-      if (this.#isCheckpoint)
-        for (const { cluster } of replicator!.files) yield* cluster.checkpoint?.() ?? [];
       if (this.#setsJournalMode) yield* this.#storeJournalModes();
       yield* replicator!.read();
       this.#open(values);
     }
+  }
+
+  /** Returns false if a file is busy. */
+  *#checkpoint(): Task<boolean> {
+    let isDone = true;
+    for (const { cluster } of this.#owner.replicator!.files)
+      if (cluster.checkpoint && !(yield* cluster.checkpoint())) isDone = false;
+    return isDone;
   }
 
   #buffer(rows: SqlValue[][] | null): boolean {

@@ -76,12 +76,12 @@ describe.skipIf(!HAS_WINE)('Windows under Wine', { timeout: 1_800_000 }, () => {
       `${open} db.exec('BEGIN'); ${print} setInterval(() => {}, 1000)`,
     );
     await reader.prints(/sum 1/);
-    const stat = `try { fs.statSync('mirror.db') } catch (error) { console.log(error.message) }`;
-    const insert = `${open} db.exec('INSERT INTO t VALUES (2)'); ${stat}`;
+    const read = `try { fs.readFileSync('mirror.db') } catch (error) { console.log(error.message) }`;
+    const insert = `${open} db.exec('INSERT INTO t VALUES (2)'); ${read}`;
     expect(await run(...driver, insert)).toContain('another program is reading');
     reader.child.kill('SIGKILL');
     await reader.ended;
-    expect(await run(...driver, stat)).not.toContain('another program');
+    expect(await run(...driver, read)).not.toContain('another program');
     expect(await run('-e', open + print)).toContain('sum 3');
   });
 

@@ -6,7 +6,13 @@ import { hasDatabaseExtension } from '../mirror/file-names.ts';
 import { clearStamp, editHeader, glance, inspect, isMirrorHeader } from '../mirror/stamp.ts';
 import type { Task } from '../task.ts';
 import type { PathResults } from '../thread/protocol.ts';
-import { MirrorDescriptor, READ_METHODS, redirect, SYNC_METHODS } from './descriptors.ts';
+import {
+  MirrorDescriptor,
+  READ_METHODS,
+  readWhole,
+  redirect,
+  SYNC_METHODS,
+} from './descriptors.ts';
 import { asksForDirectories, databasesIn } from './directories.ts';
 import { asLookup } from './failed-lookups.ts';
 import { kindOf, type Suspect, suspectIn, targetPath } from './lookups.ts';
@@ -31,10 +37,14 @@ export function* locate(file: Suspect | null): Task<void> {
   yield* file.files.request({ op: 'exists', path: file.path }, kind === 'missing');
 }
 
-function* update(file: Suspect | null, holds: boolean): Task<PathResults['read']> {
+function* update(
+  file: Suspect | null,
+  holds: boolean,
+  isForSize: boolean = false,
+): Task<PathResults['read']> {
   if (file === null) return null;
   const isMissing = glance(file.path).kind === 'missing';
-  return yield* file.files.request({ op: 'read', path: file.path, holds }, isMissing);
+  return yield* file.files.request({ op: 'read', path: file.path, holds, isForSize }, isMissing);
 }
 
 /** Creates a missing directory if the cluster has a database below it. */
@@ -56,9 +66,10 @@ export function* stat(call: FileCall): Task<unknown> {
   const temporary = file && Overwrite.temporaryOf(file.path);
   if (temporary) return yield* run(call, withPath(call, temporary));
   yield* locateDirectory(call.args[0], file);
-  const mirror = yield* update(file, false);
   // The others return a blob, a stream or a handle, whose reads are not intercepted.
-  if (!/^l?stat/.test(call.name)) expectReadable(file, mirror);
+  const isForSize = /^l?stat/.test(call.name);
+  const mirror = yield* update(file, false, isForSize);
+  if (!isForSize) expectReadable(file, mirror);
   return withDatabaseSize(yield* run(call), mirror);
 }
 
@@ -80,13 +91,12 @@ function* reading<T>(file: Suspect | null, work: (isEmpty: boolean) => Task<T>):
 }
 
 export function read(call: FileCall): Task<unknown> {
-  return reading(suspectIn(call.args[0]), function* (isEmpty) {
-    const content = yield* run<string | Uint8Array | ArrayBuffer>(call);
-    if (isEmpty) return content.slice(0, 0);
-    const bytes = content instanceof ArrayBuffer ? new Uint8Array(content) : content;
-    if (typeof bytes !== 'string' && isMirrorHeader(bytes)) clearStamp(bytes);
-    return content;
-  });
+  return reading(suspectIn(call.args[0]), (isEmpty) =>
+    readWhole(call, call.args[0], (bytes) => {
+      if (isMirrorHeader(bytes)) clearStamp(bytes);
+      return isEmpty ? bytes.subarray(0, 0) : bytes;
+    }),
+  );
 }
 
 type Access = 'read' | 'create' | 'replace' | 'edit';

@@ -2,11 +2,12 @@
  * Reads through a descriptor of a mirror. A copy must not mix two states, and a program that keeps the descriptor must see
  * later commits. So reads that move forward share a snapshot, and a read that goes back takes a new one.
  */
-import { closeSync, fstatSync, openSync } from 'node:fs';
+import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { sep } from 'node:path';
+import { HEADER } from '../../../wasm/file-header.ts';
 import { removeEntry } from '../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../util/error.ts';
-import { glance } from '../mirror/stamp.ts';
+import { clearStamp, glance, isMirrorHeader } from '../mirror/stamp.ts';
 import { type Task, waitFor } from '../task.ts';
 import type { Suspect } from './lookups.ts';
 import { type Descriptor, type FileCall, fs, hookState } from './state.ts';
@@ -14,12 +15,16 @@ import { type Descriptor, type FileCall, fs, hookState } from './state.ts';
 /** The values of `#lastPosition` before the first call, and after an `fstat` that precedes the first read. */
 const UNUSED = Number.POSITIVE_INFINITY;
 const MEASURED = -1;
+/** The size of the buffer that `fs.read` allocates if it is given none. */
+const DEFAULT_READ_BYTES = 16_384;
 
 /** An update of a held mirror writes a new file, so the descriptor keeps its state. */
 class Snapshot {
   readonly descriptor: number;
   #hold: string | null;
   #users = 1;
+  /** The system's offset of the descriptor. */
+  #offset = 0;
 
   constructor(path: string, hold: string | null) {
     this.#hold = hold;
@@ -28,6 +33,35 @@ class Snapshot {
     } catch (error) {
       this.allowUpdates();
       throw error;
+    }
+  }
+
+  /** Runs a read. Its result has the header of an ordinary file, so that a copy is writable. */
+  *read(call: FileCall): Task<unknown> {
+    if (call.name.startsWith('readFile')) {
+      return yield* readWhole(call, this.descriptor, (bytes) => {
+        this.#patch([bytes], null, bytes.length);
+        return bytes;
+      });
+    }
+    const args = withBuffer(call);
+    const count = (yield call.run([this.descriptor, ...args])) as number;
+    this.#patch(targetsOf(args), positionOf(call), count);
+    return count;
+  }
+
+  #patch(targets: readonly Uint8Array[], position: number | null, count: number): void {
+    const start = position ?? this.#offset;
+    if (position === null) this.#offset += count;
+    if (start >= HEADER.bytes) return;
+    const header = new Uint8Array(HEADER.bytes);
+    readSync(this.descriptor, header, 0, header.length, 0);
+    if (!isMirrorHeader(header)) return;
+    clearStamp(header);
+    let rest = header.subarray(start, start + count);
+    for (const target of targets) {
+      target.set(rest.subarray(0, target.length));
+      rest = rest.subarray(target.length);
     }
   }
 
@@ -87,7 +121,8 @@ export class MirrorDescriptor implements Descriptor {
     }
     const snapshot = yield* call.kind === 'read' ? this.#forRead(call) : this.#forMetadata(call);
     try {
-      const result = yield call.run([snapshot.descriptor, ...call.args.slice(1)]);
+      if (call.kind !== 'read') return yield call.run([snapshot.descriptor, ...call.args.slice(1)]);
+      const result = yield* snapshot.read(call);
       if (result === 0 && this.#reportedSize > fstatSync(snapshot.descriptor).size)
         throw new QuorliteError('CONFLICT', 'ESTALE: the database grew while it was being read', {
           hint: 'read it again from the start',
@@ -206,6 +241,48 @@ function inodeOf(descriptor: number): string | null {
   } catch {
     return null;
   }
+}
+
+/** Runs a read of a whole file, and lets `edit` change the bytes before they are decoded. */
+export function* readWhole(
+  call: FileCall,
+  file: unknown,
+  edit: (bytes: Uint8Array) => Uint8Array,
+): Task<unknown> {
+  const given = call.args[1];
+  const options = (isObject(given) ? given : { encoding: given }) as { encoding?: string };
+  const { encoding = '' } = options;
+  if (Buffer.isEncoding(encoding)) {
+    const bytes = (yield call.run([file, { ...options, encoding: null }])) as Buffer;
+    return (edit(bytes) as Buffer).toString(encoding);
+  }
+  const content = (yield call.run([file, ...call.args.slice(1)])) as Uint8Array | ArrayBuffer;
+  if (ArrayBuffer.isView(content)) return edit(content);
+  const { length } = edit(new Uint8Array(content));
+  return length === content.byteLength ? content : content.slice(0, length);
+}
+
+/** The arguments of a read after its descriptor, with the buffer that `fs.read` would allocate. */
+function withBuffer({ name, args }: FileCall): readonly unknown[] {
+  const given = args[1] ?? {};
+  if (name !== 'read' || args.length > 2 || !isObject(given) || ArrayBuffer.isView(given))
+    return args.slice(1);
+  const { buffer = Buffer.alloc(DEFAULT_READ_BYTES) } = given as { buffer?: unknown };
+  return [{ ...given, buffer }];
+}
+
+/** The memory that a successful read with those arguments has filled, in order. */
+function targetsOf([first, second]: readonly unknown[]): Uint8Array[] {
+  if (Array.isArray(first)) return first.map(bytesOf);
+  const options = ArrayBuffer.isView(first)
+    ? { ...(isObject(second) ? second : { offset: second }), buffer: first }
+    : first;
+  const { buffer, offset } = options as { buffer: ArrayBufferView; offset?: number };
+  return [bytesOf(buffer).subarray(offset ?? 0)];
+}
+
+function bytesOf({ buffer, byteOffset, byteLength }: ArrayBufferView): Uint8Array {
+  return new Uint8Array(buffer, byteOffset, byteLength);
 }
 
 /** Null if the call reads at the descriptor's own offset. */

@@ -27,9 +27,11 @@ export function expectReadable(file: Suspect | null, updated: Updated): void {
   if (updated?.isMarker) throw cannotRead(file!.path);
 }
 
-/** The mirror of an empty database has a page, because another SQLite could write to an empty file. */
+/** The file has another size if it is encrypted, if the database is empty, or while a reader postpones its update. */
 export function withDatabaseSize(stats: Sizes, updated: Updated): Sizes {
-  if (!updated || !stats?.isFile || !(updated.isMarker || updated.pageCount === 0)) return stats;
+  if (!updated || !stats?.isFile) return stats;
+  // A symbolic link has its own size.
+  if (typeof stats.isFile === 'function' && !stats.isFile()) return stats;
   const size = updated.pageCount * PAGE_SIZE;
   stats.size = typeof stats.size === 'bigint' ? BigInt(size) : size;
   return stats;

@@ -8,15 +8,14 @@
  * The first entry is page 1. Numbers are big-endian.
  */
 import { closeSync, constants, fstatSync, ftruncateSync, openSync, statSync } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
-import { syncDirectory } from '../../runtime/servers/directory-entries.ts';
+import { codeOf, syncDirectory } from '../../runtime/servers/directory-entries.ts';
 import { crc32c } from '../../util/crc32c.ts';
-import { QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { hasOtherReaders } from '../foreign-locks.ts';
+import { closeMirror, openMirror } from './kept-descriptors.ts';
 import type { MirrorLock } from './lock.ts';
 import { inSlices, readAt, syncData, writeAt } from './page-io.ts';
+import { beingRead, replaceMirror, withoutReaders } from './readers.ts';
 import type { FileRecord, MirrorContent, Sidecar } from './sidecar.ts';
 import { isRecordOf } from './sidecar.ts';
 import { inspect, tornHeader } from './stamp.ts';
@@ -25,9 +24,6 @@ export const JOURNAL_FILE = 'journal';
 const ENTRY_BYTES = 4 + PAGE_SIZE;
 const TRAILER_BYTES = 8;
 const MAX_END_BYTES = 65_536;
-/** How long an update waits for another program's read. */
-const READER_WAIT_MS = 2000;
-const POLL_MS = 20;
 
 export interface JournalEnd {
   /** The index in the mirror's stamp before the update. */
@@ -118,44 +114,50 @@ export class Journal {
   }
 
   async #apply(journal: number, count: number, { record }: JournalEnd): Promise<void> {
-    const mirror = openSync(this.#sidecar.file, 'r+');
-    try {
-      const first = readAt(journal, PAGE_SIZE, 4);
-      await this.#excludeReaders(mirror, first);
+    const pageCount = Math.max(record.content.pageCount, 1);
+    const first = readAt(journal, PAGE_SIZE, 4);
+    const writeTo = async (target: number): Promise<void> => {
       await inSlices(count, this.#lock, (from, to) => {
         const entries = readAt(journal, (to - from) * ENTRY_BYTES, from * ENTRY_BYTES);
         for (let at = from === 0 ? ENTRY_BYTES : 0; at < entries.length; at += ENTRY_BYTES) {
           const offset = (entries.readUInt32BE(at) - 1) * PAGE_SIZE;
-          writeAt(mirror, entries.subarray(at + 4, at + ENTRY_BYTES), offset);
+          writeAt(target, entries.subarray(at + 4, at + ENTRY_BYTES), offset);
         }
       });
-      ftruncateSync(mirror, Math.max(record.content.pageCount, 1) * PAGE_SIZE);
-      writeAt(mirror, first, 0);
-      await syncData(mirror);
+      ftruncateSync(target, pageCount * PAGE_SIZE);
+      writeAt(target, first, 0);
+    };
+    const mirror = openMirror(this.#sidecar.file, 'r+');
+    try {
+      const torn = tornHeader(first);
+      if (await withoutReaders(this.#sidecar, this.#lock, mirror, torn, () => writeTo(mirror)))
+        await syncData(mirror);
+      else await this.#applyToCopy(mirror, pageCount, writeTo);
     } finally {
-      closeSync(mirror);
+      closeMirror(mirror);
     }
     this.#lock.expectHeld();
     this.#sidecar.writeRecord(record);
     ftruncateSync(journal, 0);
   }
 
-  /**
-   * Makes new reads of other programs fail, at a moment when none is running. A reader takes its lock before it reads the
-   * header, so it is either seen by the second check, or sees the torn header.
-   */
-  async #excludeReaders(mirror: number, first: Uint8Array): Promise<void> {
-    const { file } = this.#sidecar;
-    const before = readAt(mirror, PAGE_SIZE, 0);
-    for (const deadline = performance.now() + READER_WAIT_MS; ; await sleep(POLL_MS)) {
-      if (!(await hasOtherReaders(file))) {
-        this.#lock.expectHeld();
-        writeAt(mirror, tornHeader(first), 0);
-        if (!(await hasOtherReaders(file))) return;
-        writeAt(mirror, before, 0);
-      }
-      if (performance.now() >= deadline)
-        throw new QuorliteError('LOCK_HELD', `another program is reading ${file}`);
+  /** Leaves the old file to a long read. `copyFile` would release the lock of a reader in this process. */
+  async #applyToCopy(
+    mirror: number,
+    pageCount: number,
+    writeTo: (target: number) => Promise<void>,
+  ): Promise<void> {
+    try {
+      await replaceMirror(this.#sidecar, this.#lock, pageCount, async (copy) => {
+        await inSlices(pageCount, this.#lock, (from, to) => {
+          const offset = from * PAGE_SIZE;
+          writeAt(copy, readAt(mirror, (to - from) * PAGE_SIZE, offset), offset);
+        });
+        await writeTo(copy);
+      });
+    } catch (error) {
+      const isFull = /^(?:ENOSPC|EDQUOT|STORAGE_FAILED)$/.test(codeOf(error));
+      throw isFull ? beingRead(this.#sidecar.file) : error;
     }
   }
 }

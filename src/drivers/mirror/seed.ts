@@ -1,7 +1,8 @@
 /** Offers a mirror's pages to a new observer, which then downloads only those that differ. */
-import { closeSync, fstatSync, openSync } from 'node:fs';
+import { fstatSync } from 'node:fs';
 import { PAGE_SIZE, type PageHasher } from '../../../wasm/page-store.ts';
 import type { PageSeed } from '../../observer/staged-pages.ts';
+import { closeMirror, openMirror } from './kept-descriptors.ts';
 import { inSlices, readInto } from './page-io.ts';
 import { Sidecar } from './sidecar.ts';
 import { inspect } from './stamp.ts';
@@ -28,7 +29,7 @@ export async function openSeed(file: string, hashPage: PageHasher): Promise<Open
   const run = Buffer.alloc(READ_AHEAD_PAGES * PAGE_SIZE);
   let first = Infinity;
   function close(): void {
-    if (descriptor !== null) closeSync(descriptor);
+    if (descriptor !== null) closeMirror(descriptor);
     descriptor = null;
   }
   function read(page: number): Uint8Array {
@@ -41,7 +42,7 @@ export async function openSeed(file: string, hashPage: PageHasher): Promise<Open
     return new Uint8Array(run.buffer, run.byteOffset + at, PAGE_SIZE);
   }
   try {
-    descriptor = openSync(path, 'r');
+    descriptor = openMirror(path, 'r');
     const pageCount = Math.floor(fstatSync(descriptor).size / PAGE_SIZE);
     const hashes = new Int32Array(2 * pageCount);
     await inSlices(pageCount, null, (from, to) => {

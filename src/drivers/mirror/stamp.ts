@@ -7,11 +7,12 @@
  */
 
 import { createHash } from 'node:crypto';
-import { closeSync, existsSync, openSync, readSync, statSync, writeSync } from 'node:fs';
+import { existsSync, readSync, statSync, writeSync } from 'node:fs';
 import { HEADER, headerField, setHeaderField } from '../../../wasm/file-header.ts';
 import type { Position } from '../../wire/position.ts';
 import { withoutHooks } from '../file-calls/state.ts';
 import { SIDECAR_SUFFIX, SIDECAR_TAG } from './file-names.ts';
+import { closeMirror, MIRROR_VERSION, openMirror } from './kept-descriptors.ts';
 
 const SQLITE_MAGIC = 'SQLite format 3\0';
 const MARKER_MAGIC = 'Quorlite marker 1\n';
@@ -23,8 +24,8 @@ const ENCRYPTED = `Encrypted.
 This file belongs to a Quorlite database. It has no data if this text is all that it contains.
 To make it an ordinary SQLite file, set QUORLITE_ENCRYPTION_KEY and run: npx quorlite file release FILE
 `;
-/** SQLite knows versions 1 and 2. It does not write a file with a higher write version, or read one with a higher read version. */
-const UNKNOWN_VERSION = 3;
+/** SQLite does not read a file with a read version above 2. A retired file is whole, but another one has replaced it. */
+const READ_VERSION = { usual: 1, torn: 3, retired: 4 } as const;
 const STAMP = { cluster: 72, database: 78, index: 82, place: 88, end: 92 } as const;
 const HEAD_BYTES = 1024;
 /** The size of a marker is never a multiple of this. */
@@ -95,7 +96,7 @@ export function inspect(path: string, opensDatabases: boolean = true): Found {
     return { kind: code === 'ENOENT' || code === 'ENOTDIR' ? 'missing' : 'ordinary' };
   }
   if (!isMirrorHeader(head)) return readMarker(head.toString('latin1')) ?? { kind: 'ordinary' };
-  const isTorn = head[HEADER.readVersion] === UNKNOWN_VERSION;
+  const isTorn = head[HEADER.readVersion] === READ_VERSION.torn;
   return { kind: 'mirror', stamp: readStamp(head.subarray(STAMP.cluster)), isTorn };
 }
 
@@ -112,7 +113,7 @@ export function isSqliteFile(path: string): boolean {
 
 export function isMirrorHeader(bytes: Uint8Array): boolean {
   const start = String.fromCharCode(...bytes.subarray(0, SQLITE_MAGIC.length));
-  return start === SQLITE_MAGIC && bytes[HEADER.writeVersion] === UNKNOWN_VERSION;
+  return start === SQLITE_MAGIC && bytes[HEADER.writeVersion] === MIRROR_VERSION;
 }
 
 function readStamp(bytes: Buffer): Stamp {
@@ -136,7 +137,7 @@ function stampText({ cluster, database, index, place }: Stamp): string {
 
 /** Makes page 1 of a database that of its mirror. A new `counter` makes open readers drop their caches. */
 export function stampHeader(page: Uint8Array, stamp: Stamp, counter: number): void {
-  page[HEADER.writeVersion] = UNKNOWN_VERSION;
+  page[HEADER.writeVersion] = MIRROR_VERSION;
   page.set(Buffer.from(stampText(stamp), 'hex'), STAMP.cluster);
   setHeaderField(page, HEADER.changeCounter, counter);
   setHeaderField(page, HEADER.validFor, counter);
@@ -145,14 +146,25 @@ export function stampHeader(page: Uint8Array, stamp: Stamp, counter: number): vo
 /** The header with which SQLite refuses to read the file until it has `page`. A reader caches it, so its counter differs. */
 export function tornHeader(page: Uint8Array): Uint8Array {
   const header = new Uint8Array(page.subarray(0, HEADER.bytes));
-  header[HEADER.readVersion] = UNKNOWN_VERSION;
+  header[HEADER.readVersion] = READ_VERSION.torn;
   setHeaderField(header, HEADER.changeCounter, headerField(page, HEADER.changeCounter) - 1);
   return header;
+}
+
+/** Makes the next read of each connection fail. A copy that the application is making remains valid (`clearStamp`). */
+export function retireHeader(header: Uint8Array): void {
+  if (header[HEADER.readVersion] !== READ_VERSION.usual) return;
+  const counter = headerField(header, HEADER.changeCounter) + 1;
+  header[HEADER.readVersion] = READ_VERSION.retired;
+  setHeaderField(header, HEADER.changeCounter, counter);
+  setHeaderField(header, HEADER.validFor, counter);
 }
 
 /** Makes the header of a mirror that of an ordinary file. */
 export function clearStamp(header: Uint8Array): void {
   header[HEADER.writeVersion] = 1;
+  if (header[HEADER.readVersion] === READ_VERSION.retired)
+    header[HEADER.readVersion] = READ_VERSION.usual;
   header.fill(0, STAMP.cluster, STAMP.end);
 }
 
@@ -184,12 +196,12 @@ function readMarker(text: string): Found | null {
   return { kind: 'marker', stamp: readStamp(Buffer.from(stamp, 'hex')), database, isEncrypted };
 }
 
-function withFile(path: string, flags: string, use: (descriptor: number) => void): void {
-  const descriptor = withoutHooks(() => openSync(path, flags));
+function withFile(path: string, flags: 'r' | 'r+', use: (descriptor: number) => void): void {
+  const descriptor = openMirror(path, flags);
   try {
     use(descriptor);
   } finally {
-    closeSync(descriptor);
+    closeMirror(descriptor);
   }
 }
 

@@ -1,16 +1,19 @@
 /** Writes one snapshot of a database to its mirror, as a new file or as the pages that differ. The caller holds the lock. */
-import { closeSync, fstatSync, ftruncateSync, openSync, statSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { randomInt } from 'node:crypto';
+import { fstatSync, ftruncateSync } from 'node:fs';
 import { emptyFirstPage, HEADER, headerField, setHeaderField } from '../../../wasm/file-header.ts';
 import { hashText } from '../../../wasm/page-store/pin.ts';
 import { type HashHalves, PAGE_SIZE, type PageHasher, type Pin } from '../../../wasm/page-store.ts';
-import { removeEntry, syncDirectory } from '../../runtime/servers/directory-entries.ts';
+import { removeEntry } from '../../runtime/servers/directory-entries.ts';
 import { seesAllLocks } from '../foreign-locks.ts';
 import { JOURNAL_FILE, Journal, type JournalEnd } from './journal.ts';
+import { closeMirror, openMirror } from './kept-descriptors.ts';
 import type { MirrorLock } from './lock.ts';
 import { expectSpace, inSlices, readAt, syncData, writeAt } from './page-io.ts';
-import { copyPermissions, type MirrorContent, type Sidecar } from './sidecar.ts';
-import { type Stamp, stampHeader, tornHeader } from './stamp.ts';
+import { replaceMirror } from './readers.ts';
+import { nextCookie } from './schema-cookie.ts';
+import type { MirrorContent, Sidecar } from './sidecar.ts';
+import { type Stamp, stampHeader } from './stamp.ts';
 
 const ZERO: HashHalves = { lo: 0, hi: 0 };
 
@@ -34,6 +37,10 @@ export class MirrorWriter {
   /** An empty file would be writable, so the mirror of an empty database has a page. */
   readonly #pageCount: number;
   readonly #restHash: HashHalves;
+  /** A connection may have cached pages of the file that was imported, so a new mirror must not repeat its change counter. */
+  #counter = randomInt(2 ** 31);
+  /** Null for that of the database. */
+  #cookie: number | null = null;
 
   constructor(sidecar: Sidecar, lock: MirrorLock, source: MirrorSource) {
     const { pin } = source;
@@ -51,34 +58,18 @@ export class MirrorWriter {
   /** Replaces the marker or the mirror with a new file. */
   async create(): Promise<void> {
     const sidecar = this.#sidecar;
-    const temporary = sidecar.pathOf('new');
-    const replaced = statSync(sidecar.file, { throwIfNoEntry: false });
-    expectSpace(sidecar.directory, this.#pageCount);
-    try {
-      const descriptor = openSync(temporary, 'w', 0o644);
-      try {
-        if (replaced !== undefined) copyPermissions(replaced, temporary);
-        await this.#writeFrom(descriptor, 1);
-        await syncData(descriptor);
-      } finally {
-        closeSync(descriptor);
-      }
-      this.#lock.expectHeld();
+    await replaceMirror(sidecar, this.#lock, this.#pageCount, async (descriptor) => {
+      await this.#writeFrom(descriptor, 1);
       // An older journal must not be taken for that of the new file.
       removeEntry(sidecar.pathOf(JOURNAL_FILE));
-      sidecar.replaceFile(temporary, null);
-    } finally {
-      if (this.#lock.isHeld) removeEntry(temporary);
-    }
-    sidecar.removeHolds();
+    });
     sidecar.writeRecord(this.#record());
-    syncDirectory(dirname(sidecar.file));
   }
 
   /** Turns the marker into the mirror, which keeps its inode. It remains a marker until page 1 is written. */
   async fill(): Promise<void> {
     const sidecar = this.#sidecar;
-    const descriptor = openSync(sidecar.file, 'r+');
+    const descriptor = openMirror(sidecar.file, 'r+');
     try {
       expectSpace(sidecar.directory, this.#pageCount);
       ftruncateSync(descriptor, PAGE_SIZE);
@@ -86,11 +77,11 @@ export class MirrorWriter {
       this.#lock.expectHeld();
       removeEntry(sidecar.pathOf(JOURNAL_FILE));
       const first = new Uint8Array(PAGE_SIZE);
-      this.#read(1, first, 1);
+      this.#read(1, first);
       writeAt(descriptor, first, 0);
       await syncData(descriptor);
     } finally {
-      closeSync(descriptor);
+      closeMirror(descriptor);
     }
     this.#lock.expectHeld();
     sidecar.writeRecord(this.#record());
@@ -106,9 +97,9 @@ export class MirrorWriter {
     written: ReadonlySet<number> | null,
   ): Promise<boolean> {
     const sidecar = this.#sidecar;
-    const descriptor = openSync(sidecar.file, 'r+');
+    const descriptor = openMirror(sidecar.file, 'r+');
     try {
-      const header = readAt(descriptor, HEADER.bytes, 0);
+      const header = readAt(descriptor, PAGE_SIZE, 0);
       const oldCount = Math.max(known?.pageCount ?? headerField(header, HEADER.pageCount), 1);
       let found = known && written && (await this.#compare(descriptor, oldCount, written));
       if (!found || found.restHash !== known?.restHash)
@@ -121,23 +112,22 @@ export class MirrorWriter {
         sidecar.writeRecord({ ...this.#record(), content: known });
         return true;
       }
+      // The torn header has the value in between.
+      this.#counter = headerField(header, HEADER.changeCounter) + 2;
+      this.#cookie = await nextCookie(header, pin, found.pages);
       if (!seesAllLocks()) {
         await this.create();
-        // A running read finishes on the old file. The next one of that connection must not return the old state.
-        if (fstatSync(descriptor).nlink === 0) writeAt(descriptor, tornHeader(header), 0);
         return true;
       }
       const pages = [1, ...found.pages];
       expectSpace(sidecar.directory, pages.length + Math.max(0, this.#pageCount - oldCount));
       await this.#append(descriptor, oldCount);
-      // The torn header has the value in between.
-      const counter = headerField(header, HEADER.changeCounter) + 2;
       const end = { base: base.index, record: this.#record() };
-      const read = (page: number, out: Uint8Array): void => this.#read(page, out, counter);
+      const read = (page: number, out: Uint8Array): void => this.#read(page, out);
       await new Journal(sidecar, this.#lock).commit(pages, read, end);
       return true;
     } finally {
-      closeSync(descriptor);
+      closeMirror(descriptor);
     }
   }
 
@@ -190,18 +180,19 @@ export class MirrorWriter {
     return inSlices(this.#pageCount - first + 1, this.#lock, (from, to) => {
       const bytes = Buffer.allocUnsafeSlow((to - from) * PAGE_SIZE);
       for (let at = 0; at < to - from; at++)
-        this.#read(first + from + at, bytes.subarray(at * PAGE_SIZE, (at + 1) * PAGE_SIZE), 1);
+        this.#read(first + from + at, bytes.subarray(at * PAGE_SIZE, (at + 1) * PAGE_SIZE));
       writeAt(descriptor, bytes, (first + from - 1) * PAGE_SIZE);
     });
   }
 
-  #read(page: number, out: Uint8Array, counter: number): void {
+  #read(page: number, out: Uint8Array): void {
     const { pin, stamp } = this.#source;
     const bytes = pin.page(page) ?? (page === 1 ? emptyFirstPage() : null);
     if (bytes === null) out.fill(0);
     else out.set(bytes);
     if (page > 1) return;
-    stampHeader(out, stamp, counter);
+    stampHeader(out, stamp, this.#counter);
+    if (this.#cookie !== null) setHeaderField(out, HEADER.schemaCookie, this.#cookie);
     setHeaderField(out, HEADER.pageCount, this.#pageCount);
   }
 

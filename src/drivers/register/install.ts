@@ -3,6 +3,7 @@ import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { installHooks } from '../file-calls/hooks.ts';
 import { currentProgram, type Inheritance, setProgram } from '../program.ts';
+import { watchDenoSignals } from '../thread/signals.ts';
 import { ownVariables, passToChildren, passToWorkers, projectDirectories } from './descendants.ts';
 import { replaceModules } from './modules.ts';
 
@@ -25,4 +26,5 @@ export function install(parent: Inheritance | null, directory: string | null): v
   replaceModules();
   passToWorkers();
   passToChildren();
+  watchDenoSignals();
 }

@@ -23,6 +23,7 @@ import {
   type Response,
   type Settings,
 } from './protocol.ts';
+import { flushOnSignals } from './signals.ts';
 import { startWorker } from './start.ts';
 
 /** How long the exit of the process waits for a graceful shutdown. */
@@ -51,6 +52,7 @@ export class Link {
   readonly #port: MessagePort;
   readonly #words: Int32Array;
   readonly #maxSilenceMs: number;
+  readonly #handlesSignals: boolean;
   readonly #calls = new Map<number, Call>();
   #lastId = 0;
   #lastHandle = 0;
@@ -76,6 +78,8 @@ export class Link {
     this.#port = port1;
     this.#words = new Int32Array(shared);
     this.#maxSilenceMs = Math.max(settings.timeoutMs, MIN_SILENCE_MS);
+    this.#handlesSignals =
+      Boolean(settings.env['QUORLITE_REPLICATED_FILES']) && !settings.isCommand;
     this.#worker = startWorker({ settings, shared, port: port2 });
     this.#worker.on('message', () => this.#receive());
     this.#worker.on('error', (error: Error) => this.#stopped(error.message));
@@ -117,6 +121,7 @@ export class Link {
   #send(request: Request, isAsync: boolean, settle: Call['settle']): void {
     if (Atomics.load(this.#words, LINK.hasStopped) !== 0) this.#receive();
     if (this.failure !== null) throw this.failure;
+    if (this.#handlesSignals && request.op === 'commit') flushOnSignals(this.#flush);
     this.#post(++this.#lastId, isAsync, request);
     this.#calls.set(this.#lastId, { request, settle });
   }
@@ -200,6 +205,14 @@ export class Link {
       settle(CHANGES.test(request.op) ? unknown : this.failure, null);
     this.#calls.clear();
   }
+
+  readonly #flush = (maxMs: number): void => {
+    try {
+      this.#block({ op: 'flush' }, () => {}, maxMs);
+    } catch {
+      // The next start updates the mirrors.
+    }
+  };
 
   readonly #shutDown = (): void => {
     try {

@@ -73,7 +73,7 @@ export type Request =
   | (PathRequest & { readonly lookups?: Lookups })
   /** With `isFresh`, it includes the writes of other processes, and throws if it fails. */
   | { readonly op: 'sync'; readonly file: number; readonly isFresh: boolean }
-  | { readonly op: 'join' | 'shutdown' }
+  | { readonly op: 'join' | 'flush' | 'shutdown' }
   | { readonly op: 'wal'; readonly file: number; readonly isWal: boolean }
   | { readonly op: 'unlock'; readonly lock: number }
   | { readonly op: 'renew' | 'close'; readonly file: number }
@@ -93,6 +93,8 @@ export type PathRequest =
       readonly path: string;
       readonly holds: boolean;
       readonly decrypts?: boolean;
+      /** The file may stay outdated while another program reads it. */
+      readonly isForSize?: boolean;
     }
   | ({ readonly op: 'list'; readonly path: string } & Listing)
   | { readonly op: 'remove'; readonly paths: readonly string[] }

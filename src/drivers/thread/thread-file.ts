@@ -132,8 +132,15 @@ export class ThreadFile implements ClusterFile, PageSource {
     return this.#newest({ op: 'maintain', sql });
   }
 
-  *checkpoint(): Task<void> {
-    if (this.isMirrored) yield* waitFor(this.#sync(true));
+  *checkpoint(): Task<boolean> {
+    try {
+      if (this.isMirrored) yield* waitFor(this.#sync(true));
+      return true;
+    } catch (error) {
+      this.isAhead = true;
+      if ((error as { code?: string }).code === 'LOCK_HELD') return false;
+      throw error;
+    }
   }
 
   *storeWal(): Task<void> {

@@ -31,16 +31,18 @@ interface LocalCell extends Cell {
   readonly child: number;
 }
 
+type PageReader = Pick<Pages, 'name' | 'count' | 'usable' | 'read'>;
+
 /** Each tree may be traversed only once. */
 export class Btrees {
-  readonly #pages: Pages;
+  readonly #pages: PageReader;
   /** Bitmap of visited pages. */
   readonly #seen: Uint8Array;
   #table = '';
   #kind = 0;
   #lastRowid: number | bigint = -Infinity;
 
-  constructor(pages: Pages) {
+  constructor(pages: PageReader) {
     this.#pages = pages;
     this.#seen = new Uint8Array((pages.count >>> 3) + 1);
   }

@@ -22,6 +22,15 @@ export function diskSpace(path: string): { readonly free: number; readonly size:
   return stats && { free: stats.bavail * stats.bsize, size: stats.blocks * stats.bsize };
 }
 
+/** Linux's numbers for NFS, FUSE, 9P, CIFS and SMB2. */
+const NETWORK_TYPES = [0x6969, 0x65735546, 0x01021997, 0xff534d42, 0xfe534d42];
+
+/** Whether `path` is on a network file system; false if unknown. */
+export function isOnNetwork(path: string): boolean {
+  const stats = ifAvailable('statfs', () => statfsSync(path));
+  return stats !== null && NETWORK_TYPES.includes(stats.type);
+}
+
 /** Null if the user has none, or it is unknown. */
 export function homeDirectory(): string | null {
   return ifAvailable('homedir', homedir) || null;

@@ -377,19 +377,19 @@ describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
       await app.run(`self.db = new DatabaseSync('a.db');
         for (let i = 0; i < 20; i++) insert(self.db, 0); self.db.exec('PRAGMA wal_checkpoint')`);
       const { ino } = statSync(join(cwd, 'a.db'));
+      await app.run(
+        `self.db.exec('UPDATE t SET padding = randomblob(3000); PRAGMA wal_checkpoint')`,
+      );
+      expect(statSync(join(cwd, 'a.db')).ino === ino).toBe(how === 'with');
       const reader = startOriginal(cwd);
       await reader.run(`self.db = new DatabaseSync('a.db');
         self.rows = self.db.prepare('SELECT value FROM t').iterate(); self.rows.next()`);
       const update = `self.db.exec('UPDATE t SET value = 1; PRAGMA wal_checkpoint')`;
-      if (how === 'with') expect((await app.failure(update)).message).toContain('is reading');
-      else await app.run(update);
+      await app.run(update);
       const rest = await reader.run(`return [...self.rows].map(({ value }) => value)`);
       expect(rest).toEqual(Array(19).fill(0));
 
-      await app.run(update);
-      const next = await reader.run('return valuesOf(self.db)').catch(({ message }) => message);
-      expect(next).toEqual(how === 'with' ? Array(20).fill(1) : 'file is not a database');
-      expect(statSync(join(cwd, 'a.db')).ino === ino).toBe(how === 'with');
+      expect((await reader.failure('valuesOf(self.db)')).message).toBe('file is not a database');
       expect(withSqlite(join(cwd, 'a.db'))).toEqual(Array(20).fill(1));
     },
   );
@@ -403,7 +403,8 @@ describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
         `for (let i = 0; i < 300; i++) insert(self.db ??= new DatabaseSync('a.db'), 0)`,
       );
       await writers[0]!.run(`self.db.exec('PRAGMA wal_checkpoint')`);
-      const code = `const db = new (require('node:sqlite').DatabaseSync)('a.db');
+      const code = `const open = () => new (require('node:sqlite').DatabaseSync)('a.db', { timeout: 60000 });
+        let db = open();
         const seen = new Set();
         while (!seen.has(60)) {
           try {
@@ -412,6 +413,8 @@ describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
             seen.add(most);
           } catch (error) {
             if (error.message !== 'file is not a database') throw error;
+            db.close();
+            db = open();
           }
           Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3);
         }`;

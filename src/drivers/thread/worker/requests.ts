@@ -85,6 +85,9 @@ export class Requests {
       case 'join':
         await this.#hosts.current();
         return;
+      case 'flush':
+        await Promise.all([...this.#files.values()].map(({ mirror }) => mirror?.flush()));
+        return;
       case 'shutdown':
         for (const lock of this.#locks.keys()) this.#unlock(lock);
         await this.#paths.flush();

@@ -25,7 +25,7 @@ import { InUse } from './in-use.ts';
 import { KnownDirectories } from './known-directories.ts';
 import { type Location, Locator, mirroredFileOf, recordedName } from './locator.ts';
 import { namedLikeSource, refusal } from './messages.ts';
-import { Mirror, type MirrorDeps } from './mirror.ts';
+import { Mirror, type MirrorDeps, type Urgency } from './mirror.ts';
 import { Outage } from './outage.ts';
 import { reportPlainCopies, reportUnopenedFiles } from './plain-files.ts';
 import { attributesOf, FileRecords } from './records.ts';
@@ -344,7 +344,12 @@ export class ApplicationFiles {
   }
 
   /** Updates the mirror before the application reads it. */
-  async read(path: string, holds: boolean, decrypts = false): Promise<PathResults['read']> {
+  async read(
+    path: string,
+    holds: boolean,
+    decrypts = false,
+    urgency: Urgency = 'now',
+  ): Promise<PathResults['read']> {
     const open = this.#mirrors.get(path);
     try {
       if (
@@ -354,7 +359,7 @@ export class ApplicationFiles {
         !open.mirror.isGone &&
         inspect(path).kind === (open.mirror.file.isEncrypted ? 'marker' : 'mirror')
       )
-        return await open.mirror.refresh(holds);
+        return await open.mirror.refresh(holds, urgency);
     } catch (error) {
       if (!hasCode(error, 'NOT_FOUND')) throw error;
     }
@@ -371,7 +376,7 @@ export class ApplicationFiles {
       return await this.withMirror(location, async (mirror) => {
         await this.#adopt(location, mirror);
         if (decrypts) mirror.decrypt();
-        return mirror.refresh(holds);
+        return mirror.refresh(holds, urgency);
       });
     } catch (error) {
       // SQLite could not change a read-only file either, so its content is current.

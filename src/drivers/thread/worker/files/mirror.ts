@@ -8,7 +8,7 @@ import type { StateMachine } from '../../../../state-machine/contract.ts';
 import { arrival, arrivalIn } from '../../../../state-machine/move/arrival.ts';
 import { asQuorliteError, QuorliteError } from '../../../../util/error.ts';
 import { isSameOrigin, type Origin, parseOrigin } from '../../../../wire/position.ts';
-import { seesAllLocks } from '../../../foreign-locks.ts';
+import { hasOtherReaders, seesAllLocks } from '../../../foreign-locks.ts';
 import { type CopyKeys, hashOfCopy, updateCopy } from '../../../mirror/encrypted-copy.ts';
 import { Journal } from '../../../mirror/journal.ts';
 import { type MirrorLock, withMirrorLock } from '../../../mirror/lock.ts';
@@ -41,12 +41,15 @@ import { isWalIn } from './wal-mode.ts';
 
 /** After an update, the next one in the background waits for `factor` times its duration, within these bounds. */
 const PAUSE = { factor: 30, leastMs: 500, mostMs: 30_000 } as const;
-/** How long background updates wait for the application's reads of the file, and after a failure. */
+/** How long background updates wait for reads of the file, and after a failure. */
 const POSTPONE_MS = 5000;
 /** With more written pages, an update compares the whole file. */
 const MAX_WRITTEN = 65_536;
 /** From this size on, rewriting the whole file at each update is worth a message. */
 const LARGE_PAGES = 2560;
+
+/** The first two yield to readers of the file. `size` is for a `stat`, which takes the size from the replica. */
+export type Urgency = 'background' | 'size' | 'now';
 
 export interface MirrorDeps {
   readonly timeoutMs: number;
@@ -85,7 +88,7 @@ export class Mirror {
   /** The machine's last change that the file has. */
   #changedAt = -1;
   #dueAt = 0;
-  #heldSince: number | null = null;
+  #postponedSince: number | null = null;
   #reported = new Set<string>();
 
   constructor(file: MirroredFile, deps: MirrorDeps) {
@@ -177,13 +180,13 @@ export class Mirror {
   /** Starts an update in the background if one is due. */
   tick(): void {
     if (!this.#isOutdated || this.#pending > 0 || performance.now() < this.#dueAt) return;
-    void this.#enqueue(() => this.#update(true)).catch((error) => this.report(error));
+    void this.#enqueue(() => this.#update('background')).catch((error) => this.report(error));
   }
 
   /** Writes what the local replica has. A failure is only reported, because the commits are safe. */
   async flush(): Promise<void> {
     if (this.#isOutdated)
-      await this.#enqueue(() => this.#update(false)).catch((error) => this.report(error));
+      await this.#enqueue(() => this.#update('now')).catch((error) => this.report(error));
   }
 
   /** Waits until the local replica has every acknowledged write. Returns its state then. */
@@ -197,10 +200,10 @@ export class Mirror {
   }
 
   /** Makes the file include every acknowledged write. With `holds`, it also returns a hold (`Sidecar.addHold`). */
-  refresh(holds: boolean): Promise<NonNullable<PathResults['read']>> {
+  refresh(holds: boolean, urgency: Urgency = 'now'): Promise<NonNullable<PathResults['read']>> {
     return this.#enqueue(async () => {
       await this.#freshMachine();
-      const pageCount = await this.#update(false);
+      const pageCount = await this.#update(urgency);
       const isMarker = this.file.isEncrypted;
       const hold =
         holds && !isMarker
@@ -219,7 +222,9 @@ export class Mirror {
   report(thrown: unknown): void {
     const { code, hint } = asQuorliteError(thrown);
     const { message } = thrown as Error;
-    this.#dueAt = performance.now() + (code === 'LOCK_HELD' ? PAUSE.leastMs : POSTPONE_MS);
+    // An update that a reader has prevented was slow, and keeps its pause.
+    const dueAt = performance.now() + POSTPONE_MS;
+    this.#dueAt = code === 'LOCK_HELD' ? Math.max(this.#dueAt, dueAt) : dueAt;
     // The application's own calls report a cluster that is unavailable.
     if (/^(?:NOT_FOUND|NOT_READY|NO_QUORUM|SHUTTING_DOWN|SNAPSHOT_TOO_OLD)$/.test(code)) return;
     const start = code === 'CONFIG_INVALID' ? '' : `${this.file.path} cannot be updated: `;
@@ -280,7 +285,7 @@ export class Mirror {
   }
 
   /** Returns the database's page count. */
-  async #update(mayWait: boolean): Promise<number> {
+  async #update(urgency: Urgency): Promise<number> {
     const machine = await this.#machineOf(await this.#currentReplica());
     if (machine !== this.#machine) this.#watch(machine);
     this.#reportKeptFile();
@@ -295,10 +300,14 @@ export class Mirror {
     try {
       const update = { machine, pin, index, written };
       const { path } = this.file;
-      isDone =
-        this.#has(pin) || (await this.#withLock((lock) => this.#write(lock, update, mayWait)));
-      if (isDone) this.#deps.stamps.set(path, inspect(path).stamp);
-      if (isDone) this.#sidecar.markWal(isWal);
+      if (!this.#has(pin)) {
+        if (await this.#yieldsToReaders(urgency)) return pin.pageCount;
+        await this.#withLock((lock) => this.#write(lock, update));
+      }
+      isDone = true;
+      this.#postponedSince = null;
+      this.#deps.stamps.set(path, inspect(path).stamp);
+      this.#sidecar.markWal(isWal);
       return pin.pageCount;
     } finally {
       pin.release();
@@ -306,8 +315,21 @@ export class Mirror {
       else for (const page of written) this.#written.add(page);
       const now = performance.now();
       const pauseMs = Math.max(PAUSE.factor * (now - startedAt), PAUSE.leastMs);
-      this.#dueAt = now + Math.min(pauseMs, PAUSE.mostMs);
+      // Frequent calls of `stat` must not keep the update in the background from starting.
+      if (isDone || urgency !== 'size') this.#dueAt = now + Math.min(pauseMs, PAUSE.mostMs);
     }
+  }
+
+  /** An update during a read may have to write a new file, which ends other programs' connections. */
+  async #yieldsToReaders(urgency: Urgency): Promise<boolean> {
+    const { path, isEncrypted } = this.file;
+    if (urgency === 'now' || isEncrypted || inspect(path).kind !== 'mirror') return false;
+    if (urgency === 'background') {
+      this.#postponedSince ??= performance.now();
+      if (performance.now() - this.#postponedSince >= POSTPONE_MS) return false;
+      if (this.#sidecar.exists && this.#sidecar.isHeld) return true;
+    }
+    return hasOtherReaders(path);
   }
 
   #watch(machine: StateMachine): void {
@@ -360,15 +382,14 @@ export class Mirror {
     };
   }
 
-  /** Returns false if it has postponed the update. */
-  async #write(lock: MirrorLock, update: Update, mayWait: boolean): Promise<boolean> {
+  async #write(lock: MirrorLock, update: Update): Promise<void> {
     const sidecar = this.#sidecar;
     await new Journal(sidecar, lock).recover();
     const observed = this.#observe();
     const facts = this.#factsOf(observed, update);
     const action = decide(facts);
     if (isRefusal(action)) throw refusal(action, this.file);
-    if (action === 'leave' || this.#has(update.pin)) return true;
+    if (action === 'leave' || this.#has(update.pin)) return;
     if (facts.hasKey) removeWorkingCopies(sidecar);
     if (action === 'set-aside') placeMarker(sidecar, this.file, true);
     if (action === 'replace') {
@@ -376,14 +397,14 @@ export class Mirror {
       placeMarker(sidecar, this.file, 'nothing', undefined, isInPlace);
     }
     if (facts.hasKey) return this.#writeCopy(lock, update, observed);
-    return this.#writeMirror(lock, update, observed, mayWait);
+    return this.#writeMirror(lock, update, observed);
   }
 
   async #writeCopy(
     lock: MirrorLock,
     { pin, index, written }: Update,
     { record, found }: Observed,
-  ): Promise<true> {
+  ): Promise<void> {
     const { path, name, cluster, database } = this.file;
     const sidecar = this.#sidecar;
     const base = found.stamp!;
@@ -403,7 +424,6 @@ export class Mirror {
     if (isSame) keepTimes(path, atime, mtime);
     const kept = sidecar.readRecord()?.kept;
     sidecar.writeRecord({ cluster, id: database, database: name, copyIndex, kept });
-    return true;
   }
 
   /** Leaves the file's inode to its hard links. */
@@ -419,8 +439,7 @@ export class Mirror {
     lock: MirrorLock,
     { machine, pin, index, written }: Update,
     { record, found }: Observed,
-    mayWait: boolean,
-  ): Promise<boolean> {
+  ): Promise<void> {
     const { path, name, cluster, database } = this.file;
     const sidecar = this.#sidecar;
     const { kind } = found;
@@ -431,15 +450,12 @@ export class Mirror {
     const source = { database: name, stamp, pin, hashPage: machine.engine.pageHash! };
     const writer = new MirrorWriter(sidecar, lock, source);
     const { isHeld } = sidecar;
-    this.#heldSince = isHeld ? (this.#heldSince ?? performance.now()) : null;
-    if (isHeld && mayWait && performance.now() - this.#heldSince! < POSTPONE_MS) return false;
     const isUntouched = known === undefined || record!.state === stateOf(path);
     if (pin.pageCount >= LARGE_PAGES && !seesAllLocks()) this.#notice(rewritesWholeFile(path));
     if (kind === 'marker' && !isHeld) await writer.fill();
     else if (kind === 'marker' || (isHeld && isUntouched)) await writer.create();
     else if (!(await writer.update(base, known, isUntouched ? written : null)))
       throw changedOutside(path, name);
-    return true;
   }
 
   /** A connection in WAL mode that was open during the import continues to write to the file that was moved aside. */

@@ -54,7 +54,12 @@ async function run(
     case 'exists':
       return files.outage.guard(() => files.exists(request.path));
     case 'read':
-      return files.read(request.path, request.holds, request.decrypts);
+      return files.read(
+        request.path,
+        request.holds,
+        request.decrypts,
+        request.isForSize ? 'size' : 'now',
+      );
     case 'list':
       return list(files, request.path, request);
     case 'isMirrored':
