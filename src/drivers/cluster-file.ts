@@ -13,6 +13,8 @@ export interface Snapshot {
   /** The index of the last change of the schema or the planner's statistics. */
   readonly schemaIndex: LogIndex;
   readonly pageCount: number;
+  /** The size of a file that is read in place, whose last page may be incomplete. */
+  readonly bytes?: number;
   /** Of all pages. */
   readonly hash: string;
   /** As of `index`: the setting `entryBytes`, and `changeBytes` or 0 if the change feed is off. */

@@ -202,7 +202,7 @@ export class DriverConnection implements Connection, StatementOwner {
     } catch (error) {
       throw asFailure(error);
     }
-    if (snapshot) return { bytes: snapshot.pageCount * PAGE_SIZE, chunks: chunksOf(snapshot) };
+    if (snapshot) return { bytes: sizeOf(snapshot), chunks: chunksOf(snapshot) };
     const bytes = this.local.serialize(schema);
     return { bytes: bytes.length, chunks: once(bytes) };
   }
@@ -321,8 +321,12 @@ function mixedFiles(path: string): SqliteFailure {
   );
 }
 
+function sizeOf({ bytes, pageCount }: Snapshot): number {
+  return bytes ?? pageCount * PAGE_SIZE;
+}
+
 function* chunksOf(snapshot: Snapshot): Generator<Uint8Array> {
-  const bytes = snapshot.pageCount * PAGE_SIZE;
+  const bytes = sizeOf(snapshot);
   try {
     for (let at = 0; at < bytes; at += CHUNK_BYTES) {
       const chunk = new Uint8Array(Math.min(CHUNK_BYTES, bytes - at));

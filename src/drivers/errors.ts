@@ -31,6 +31,10 @@ export function isClusterError(error: unknown): error is QuorliteError {
   return (error as Error | null)?.name === 'QuorliteError';
 }
 
+export function isDamagedFile(error: unknown): error is QuorliteError {
+  return isClusterError(error) && /^SQLITE_(?:CORRUPT|NOTADB)/.test(error.sqliteCode ?? '');
+}
+
 /** Other errors are returned unchanged. */
 export function asFailure(error: unknown): unknown {
   if (!isClusterError(error)) return error;

@@ -9,25 +9,28 @@ import { type SharedMemory, sharedMemoryOf, splitUri } from '../../wasm/local/me
 import type { OpenFlags } from '../../wasm/local/vfs.ts';
 import { SQLITE } from '../../wasm/sqlite/codes.ts';
 import { allVariables, variable } from '../runtime/servers/system.ts';
+import { statSync } from '../runtime/servers/unhooked-fs.ts';
 import type { ClusterFile } from './cluster-file.ts';
 import { type ConnectionHost, DriverConnection } from './connection.ts';
 import type { Connection, OpenOptions } from './contract.ts';
 import { DiskDatabase } from './disk/database.ts';
 import { JOURNALS } from './disk/journals.ts';
-import { FileLock } from './disk/lock.ts';
-import { asFailure, isClusterError } from './errors.ts';
+import { asFailure, isClusterError, isDamagedFile } from './errors.ts';
 import { FILE_CALLS } from './file-calls/handle.ts';
 import { installHooks } from './file-calls/hooks.ts';
 import { Overwrite } from './file-calls/overwrites.ts';
 import { ownFiles } from './file-calls/own-files.ts';
+import { hasSidecar } from './file-calls/state.ts';
 import { NODE_HOST } from './host.ts';
-import { inspect } from './mirror/stamp.ts';
+import { InPlaceFile } from './in-place-file.ts';
+import { glance, inspect, placeOf } from './mirror/stamp.ts';
 import { realPath } from './names.ts';
 import { driversBuild, officialBuild } from './package-files.ts';
 import { currentProgram, inheritedSettings } from './program.ts';
 import { checkSqlKey } from './sql-keys.ts';
 import { runAsync, runBlocking, type Task } from './task.ts';
-import { isLocalFile, joinCluster, openClusterFile } from './thread/files.ts';
+import { isLocalFile, joinCluster, openClusterFile, threadFiles } from './thread/files.ts';
+import { noLongerDeclared } from './thread/worker/files/messages.ts';
 
 export interface DriverOptions extends OpenOptions {
   /** `SQLITE_OPEN_MEMORY`. */
@@ -56,7 +59,7 @@ const HOST: ConnectionHost = {
   checkSqlKey,
   locksReads: readsTransactionMode,
   openFile,
-  isLocalFile,
+  isLocalFile: staysLocal,
 };
 
 const hooks = installHooks(() => FILE_CALLS, allVariables);
@@ -102,29 +105,68 @@ function openBackup(path: string): LocalFile | null {
 /** Null if the file belongs to the cluster. */
 function openLocalFile(path: string, flags: OpenFlags): MainFile | null {
   try {
-    // A backup that the program only checks must not become a database.
-    const isChecked =
-      flags.readOnly && ownFiles.isBackup(path) && inspect(path).kind === 'ordinary';
-    if (!isChecked && !isLocalFile(path)) {
-      if (!ownFiles.isBackup(path) || !FileLock.isOpen(path)) return null;
-      throw new SqliteFailure(
-        'SQLITE_BUSY',
-        `${path} is open as a backup: close that connection first`,
-      );
-    }
-    return { path, file: DiskDatabase.open(path, flags) };
+    return staysLocal(path) ? { path, file: DiskDatabase.open(path, flags) } : null;
   } catch (error) {
     throw asFailure(error);
   }
 }
 
-function* openFile(path: string, { readOnly, create }: OpenFlags): Task<ClusterFile> {
+/** With `QUORLITE_LOCAL_FILES='/**'`, a typo in the declared files would otherwise serve a mirror that is never updated. */
+function staysLocal(path: string): boolean {
+  if (!isLocalFile(path)) return false;
+  if (threadFiles().declared.isExplicit && glance(path).stamp?.place === placeOf(path))
+    throw noLongerDeclared(path);
+  return true;
+}
+
+function* openFile(path: string, flags: OpenFlags): Task<ClusterFile> {
   try {
-    yield* Overwrite.finishOpen(realPath(path));
-    return yield* openClusterFile(path, { readOnly, create: create && !readOnly });
+    const real = realPath(path);
+    yield* Overwrite.finishOpen(real);
+    const inPlace = flags.readOnly ? yield* openInPlace(real) : null;
+    return inPlace ?? (yield* openOrImport(real, flags));
   } catch (cause) {
     if (!isClusterError(cause) || cause.code !== 'NOT_FOUND') throw asFailure(cause);
     throw new SqliteFailure(SQLITE.CANTOPEN, 'unable to open database file', { cause });
+  }
+}
+
+/** SQLite opens a damaged file, and programs expect the error from their first query. */
+function* openOrImport(path: string, flags: OpenFlags): Task<ClusterFile> {
+  try {
+    return yield* InPlaceFile.sparingReaders(path, openClusterFile(path, flags));
+  } catch (error) {
+    if (!isDamagedFile(error) || inspect(path).kind !== 'ordinary') throw error;
+    return new InPlaceFile(path, { damage: error });
+  }
+}
+
+/** Null if a read-only connection must use the cluster's database. */
+function* openInPlace(path: string): Task<InPlaceFile | null> {
+  const files = threadFiles();
+  // A backup that the program only checks must not become a database, even in a declared directory.
+  const isBackup = ownFiles.isBackup(path);
+  if (files.isOpen(path) || (files.declared.declares(path) && !isBackup)) return null;
+  if (!isPlainFile(path)) return null;
+  const source = isBackup ? 'file' : yield* files.request({ op: 'source', path, isOpen: false });
+  if (source === 'database') return null;
+  return new InPlaceFile(path, {
+    *openDatabase() {
+      if (source === 'file' && !hasSidecar(path) && !files.isOpen(path)) return null;
+      if ((yield* files.request({ op: 'source', path, isOpen: true })) !== 'database') return null;
+      return yield* openClusterFile(path, { readOnly: true, create: false });
+    },
+  });
+}
+
+/** Whether it is an ordinary file, or a copy of a mirror from another path. */
+function isPlainFile(path: string): boolean {
+  const { kind, stamp } = inspect(path);
+  if (stamp !== undefined) return kind === 'mirror' && stamp.place !== placeOf(path);
+  try {
+    return statSync(path).isFile();
+  } catch {
+    return false;
   }
 }
 

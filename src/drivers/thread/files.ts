@@ -190,7 +190,7 @@ function provisionalFiles(): ThreadFiles {
 }
 
 /** The first call fixes the settings. Throws `CONFIG_INVALID`. */
-function threadFiles(): ThreadFiles {
+export function threadFiles(): ThreadFiles {
   if (files !== undefined) return files;
   files = filesWith(allVariables());
   const state = hookState();

@@ -97,6 +97,8 @@ export type PathRequest =
       readonly isForSize?: boolean;
     }
   | ({ readonly op: 'list'; readonly path: string } & Listing)
+  /** With `isOpen`, the connection is already reading the file in place. */
+  | { readonly op: 'source'; readonly path: string; readonly isOpen: boolean }
   | { readonly op: 'remove'; readonly paths: readonly string[] }
   /** `files` are those below `from` if that is a directory, and otherwise null. */
   | {
@@ -132,6 +134,8 @@ export interface PathResults {
   } | null;
   /** The database files there. */
   list: readonly string[];
+  /** `file-for-now` if a writer could import it without creating a sidecar on this machine. */
+  source: 'database' | 'file' | 'file-for-now';
   /** The files that it has removed. */
   remove: readonly string[];
   /** False if no database is involved, and nothing was done. */

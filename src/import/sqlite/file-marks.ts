@@ -5,6 +5,7 @@ import type { ImportFile } from '../../client/import-contract.ts';
 import type { Counter } from '../../client/modules/counters.ts';
 import { crc32c } from '../../util/crc32c.ts';
 
+const IMPORTED = '_file.imported.';
 const CHUNK_BYTES = 1024 * 1024;
 
 /** It is 1 if the database's file is a mirror. Otherwise the file is left alone, as in release 0.4. */
@@ -17,7 +18,13 @@ export const WAL_MARK = '_file.wal';
 
 /** It is 1 if that file was imported. Another machine with the same file then has nothing new. */
 export function importedMark(database: Client, fingerprint: string): Counter {
-  return database.counter(`_file.imported.${fingerprint}`);
+  return database.counter(IMPORTED + fingerprint);
+}
+
+/** For a database without tables, whose marks are those of imports that did not finish. */
+export async function removeImportedMarks(database: Client, options: CallOptions): Promise<void> {
+  for (const { name } of await database.counters({ ...options, prefix: IMPORTED }))
+    await database.counter(name).delete(options);
 }
 
 /** It is 1 while the database takes over the mirror of the database `id`, so that a crash in a rename leaves no unknown file. */

@@ -155,7 +155,7 @@ describe.skipIf(NODE_24.missing)(`a driver with a key ${NODE_24.missing}`, () =>
     const cwd = scratchDirectory();
     const status = () => fileCommand<FileStatus>(cwd, { ...env, ...KEY }, 'status', 'a.db');
     withSqlite(join(cwd, 'a.db'), CREATE);
-    await runOnce(cwd, env, `values('a.db')`);
+    await runOnce(cwd, env, `withFile('a.db', valuesOf)`);
     const touch = `values('a.db'); fs.utimesSync('a.db', 1, 1); return fs.statSync('a.db').mtimeMs`;
     expect(await runOnce(cwd, { ...env, ...KEY }, touch)).toBe(1000);
     rmSync((await status()).kept!);
@@ -177,7 +177,7 @@ describe.skipIf(NODE_24.missing)(`a driver with a key ${NODE_24.missing}`, () =>
     const original = readFileSync(at('before.db'));
     for (const name of names) writeFileSync(at(name), original);
     const crashing = startApplication(cwd, env);
-    await crashing.run(`${JSON.stringify(names)}.forEach(values); add('a.db', 1);
+    await crashing.run(`${JSON.stringify(names)}.forEach((name) => withFile(name, valuesOf)); add('a.db', 1);
       fs.writeSync(fs.openSync('a.db', 'w'), '${SECRET}')`);
     await crashing.kill();
     // The states before and while an import replaces its file.

@@ -116,7 +116,7 @@ const CALLS: { readonly [name: string]: string | readonly [string, string] } = {
 
 const PATHS = (d: string) =>
   `const d = '${d}', [a, b, c] = ['a', 'b', 'c'].map((name) => d + '/' + name + '.db');`;
-const STATE = `return Object.fromEntries(fs.readdirSync(d).sort().map((name) => [name, values(d + '/' + name)]))`;
+const STATE = `return Object.fromEntries(fs.readdirSync(d).sort().map((name) => [name, withFile(d + '/' + name, valuesOf)]))`;
 
 describe.skipIf(NODE_24.missing)(`calls on database files ${NODE_24.missing}`, () => {
   for (const runtime of SERVER_RUNTIMES) {

@@ -26,11 +26,11 @@ const STEPS = { 1: ciOrCampaign(120, 300), 2: ciOrCampaign(50, 150) };
 type State = { readonly [file: string]: unknown[] | null };
 
 const DIRECTORY = `fs.mkdirSync('d', { recursive: true });`;
-const STATE = `return Object.fromEntries(${JSON.stringify(FILES)}.map((file) => [file, fs.existsSync(file) ? values(file) : null]))`;
+const STATE = `return Object.fromEntries(${JSON.stringify(FILES)}.map((file) => [file, fs.existsSync(file) ? withFile(file, valuesOf) : null]))`;
 /** A connection that stays open, until a step changes its file. With SQLite, it would continue on the unlinked one. */
 const CLOSE = `for (const db of Object.values(self.open ?? {})) db.close(); self.open = {};`;
 
-/** A new copy is a local file until the program opens it, so the steps that make one open it. */
+/** A new copy is a local file until the program opens it for writing, so the steps that make one open it. */
 function randomStep(random: Random, value: number): { code: string; changesFiles: boolean } {
   const [file, other] = [0, 1].map(() => JSON.stringify(FILES[random.below(FILES.length)]));
   const kept = `((self.open ??= {})[${file}] ??= new DatabaseSync(${file}))`;
@@ -47,10 +47,10 @@ function randomStep(random: Random, value: number): { code: string; changesFiles
   const files = [
     `fs.unlinkSync(${file})`,
     `await fs.promises.rename(${file}, ${other})`,
-    `fs.copyFileSync(${file}, ${other}); return values(${other})`,
-    `fs.writeFileSync(${other}, fs.readFileSync(${file})); return values(${other})`,
+    `fs.copyFileSync(${file}, ${other}); return withFile(${other}, valuesOf)`,
+    `fs.writeFileSync(${other}, fs.readFileSync(${file})); return withFile(${other}, valuesOf)`,
     `fs.rmSync('d', { recursive: true }); fs.mkdirSync('d')`,
-    `fs.truncateSync(${file}); return values(${file})`,
+    `fs.truncateSync(${file}); return withFile(${file}, valuesOf)`,
   ];
   const changesFiles = random.below(3) === 0;
   const choices = changesFiles ? files : sql;

@@ -121,7 +121,7 @@ describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
       const cwd = scratchDirectory();
       withSqlite(join(cwd, 'template'), CREATE);
       const app = startApplication(cwd, env);
-      await app.run(`children.execSync('mkdir d && cp template d/a.db'); values('d/a.db');
+      await app.run(`children.execSync('mkdir d && cp template d/a.db'); withFile('d/a.db', valuesOf);
         children.execSync('cp -a d saved')`);
       for (const restore of ['cp template d/a.db', 'cp -a saved/. d', 'rm -r d; cp -a saved d']) {
         await app.run(

@@ -1,5 +1,6 @@
 /** Reads a local SQLite file as SQLite would after recovery, without changing it or its journals. */
 import { statSync } from 'node:fs';
+import { HEADER } from '../../../../wasm/file-header.ts';
 import type { ImportFile } from '../../../client/import-contract.ts';
 import { watchForWriters } from '../../../runtime/servers/file-in-use.ts';
 import { type OpenFile, openFile } from '../../../runtime/servers/import-files.ts';
@@ -68,7 +69,7 @@ export async function openLocalFile(
     const journal = await open(`${path}-journal`);
     const file = journal ? await rolledBack(stored, journal) : stored;
     if (file.size === 0) return await close().then(() => null);
-    if (!FILE_MAGIC.equals(await file.read(0, FILE_MAGIC.length))) {
+    if (file.size < HEADER.bytes || !FILE_MAGIC.equals(await file.read(0, FILE_MAGIC.length))) {
       throw new QuorliteError('SQL_ERROR', 'file is not a database', {
         sqliteCode: 'SQLITE_NOTADB',
         sqliteErrno: SQLITE_NOTADB,

@@ -12,10 +12,15 @@ import type { Client } from '../../../client/contract.ts';
 import type { ImportPlan, ImportProgress } from '../../../client/import-contract.ts';
 import type { Counter } from '../../../client/modules/counters.ts';
 import type { Lock } from '../../../client/modules/locks/client.ts';
-import { markImported, mirroredMark } from '../../../import/sqlite/file-marks.ts';
+import {
+  markImported,
+  mirroredMark,
+  removeImportedMarks,
+} from '../../../import/sqlite/file-marks.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../../../util/error.ts';
 import { JOURNAL } from '../../../wire/import-steps.ts';
 import * as Since from '../../../wire/since.ts';
+import { isDamagedFile } from '../../errors.ts';
 import type { CopyKeys } from '../../mirror/encrypted-copy.ts';
 import { stagingPrefix } from '../../names.ts';
 import type { Host } from './host.ts';
@@ -27,6 +32,7 @@ import { hasCode, withRetries } from './retry.ts';
 const HEAD_START_MS = 1000;
 const LOCK_TTL_MS = 5000;
 const POLL_MS = 100;
+const CORRUPT = { sqliteCode: 'SQLITE_CORRUPT', sqliteErrno: 11 } as const;
 
 export interface Provision {
   readonly name: string;
@@ -43,6 +49,11 @@ type State = 'missing' | 'unused' | 'importing' | 'used';
 const OBJECTS = `SELECT count(*) FILTER (WHERE name = '${JOURNAL}'),
   count(*) FILTER (WHERE tbl_name NOT GLOB '${JOURNAL}*' AND tbl_name NOT GLOB 'sqlite_*') FROM sqlite_schema`;
 
+/** Counts the direct imports that have not finished. A failed one leaves no table, which must not look like an emptied database. */
+export function unfinishedImports(client: Client, name: string): Counter {
+  return client.database(name).counter(stagingPrefix(name));
+}
+
 export class Provisioner {
   readonly #host: Host;
   readonly #client: Client;
@@ -50,6 +61,8 @@ export class Provisioner {
   readonly #limits: { readonly timeoutMs: number; readonly waitForLongWrites: true };
   /** When the cluster first responded. */
   #startedAt: number | undefined;
+  /** The databases whose files this process has found damaged. The application may delete those, and start again. */
+  readonly #damaged = new Set<string>();
   #hasRight: boolean | undefined;
   #hasReportedStatements = false;
 
@@ -63,6 +76,11 @@ export class Provisioner {
   /** Whether an import into a new database of this name is unfinished. */
   async isImporting(name: string): Promise<boolean> {
     return (await this.#stagingOf(name)).length > 0;
+  }
+
+  /** Whether the database exists, and has ever had a table. */
+  async isUsed(name: string): Promise<boolean> {
+    return (await this.#stateOf(name)) === 'used';
   }
 
   /** With `mayImport`, the file is not ours. Returns whether it was imported. */
@@ -82,7 +100,17 @@ export class Provisioner {
     } catch (error) {
       // A file that is being written can look damaged.
       local?.expectUnchanged();
-      throw explained(asQuorliteError(error, 'not-applied'), request, state, local !== null);
+      const failure = explained(
+        asQuorliteError(error, 'not-applied'),
+        request,
+        state,
+        local !== null,
+      );
+      if (isDamagedFile(failure) && !this.#damaged.has(name)) {
+        this.#damaged.add(name);
+        notice(`${failure.message} (${failure.hint})`);
+      }
+      throw failure;
     } finally {
       await local?.close();
     }
@@ -130,7 +158,9 @@ export class Provisioner {
       const [journals, others] = await row(OBJECTS);
       if (others !== 0) return 'used';
       if (journals === 1) return 'importing';
-      return (await this.#attemptsOf(name).get(this.#limits)) === 0 ? 'used' : 'unused';
+      return (await unfinishedImports(this.#client, name).get(this.#limits)) === 0
+        ? 'used'
+        : 'unused';
     } catch (error) {
       if (hasCode(error, 'NOT_FOUND')) return 'missing';
       // The application may be able to load the schema, or to repair it.
@@ -140,11 +170,6 @@ export class Provisioner {
     } finally {
       this.#startedAt ??= performance.now();
     }
-  }
-
-  /** Counts the direct imports that have not finished. A failed one leaves no table, which must not look like an emptied database. */
-  #attemptsOf(name: string): Counter {
-    return this.#client.database(name).counter(stagingPrefix(name));
   }
 
   async #stagingOf(name: string): Promise<string[]> {
@@ -216,7 +241,7 @@ export class Provisioner {
   /** False if an import is unfinished. */
   async #createEmpty({ name, path, create, isOwnFile }: Provision): Promise<boolean> {
     // On a single machine, no other instance can have the file.
-    if (!this.#host.isShared) await this.#dropStaging(name);
+    if (!this.#host.isShared || this.#damaged.delete(name)) await this.#dropStaging(name);
     if (!create || (await this.#stagingOf(name)).length > 0) return false;
     const hadFile = sizeOf(path) !== null;
     await this.#client.databases.create(name, this.#limits);
@@ -236,13 +261,16 @@ export class Provisioner {
     if (target !== name) {
       await databases.create(target, this.#limits);
       await this.#dropStaging(name, target);
-    } else await this.#attemptsOf(name).add(1, this.#limits);
+    } else {
+      const { value } = await unfinishedImports(this.#client, name).add(1, this.#limits);
+      if (value > 1) await removeImportedMarks(this.#client.database(name), this.#limits);
+    }
     await this.#load(this.#client.database(target), state, local);
     if (target !== name) {
       local.expectUnchanged();
       await databases.fork(target, name, this.#limits);
       await this.#dropStaging(name).catch(() => {});
-    } else await this.#attemptsOf(name).delete(this.#limits);
+    } else await unfinishedImports(this.#client, name).delete(this.#limits);
     return true;
   }
 
@@ -297,5 +325,6 @@ function explained(
   if (!hasFile) return amendError(error, { outcome: 'not-applied' });
   const message = `${path} cannot be imported: ${error.message}`;
   const hint = 'the file is unchanged; correct it, or move it away to begin with an empty database';
-  return amendError(error, { message, hint: error.retryable ? error.hint : hint });
+  const codes = error.message.includes(`${path} is damaged: `) && CORRUPT;
+  return amendError(error, { ...codes, message, hint: error.retryable ? error.hint : hint });
 }

@@ -9,6 +9,8 @@ import { expectWritable, stateOf } from '../../../mirror/sidecar.ts';
 import { hasData, inspect } from '../../../mirror/stamp.ts';
 import { openLocalFile } from '../local-file.ts';
 import { notice } from '../log.ts';
+import { unfinishedImports } from '../provision.ts';
+import { hasCode } from '../retry.ts';
 import { type AdoptFacts, type Content, decide, isRefusal } from './decision.ts';
 import { factsOf, ownerOf, writtenHash } from './facts.ts';
 import { type Location, type Locator, mirroredFileOf } from './locator.ts';
@@ -29,6 +31,7 @@ export interface Adoption extends Pick<MirrorDeps, 'keys' | 'isDurable' | 'stamp
   /** The `stateOf` the file if this process has just imported it. */
   readonly imported: string | undefined;
   readonly isOwnFile: boolean;
+  readonly isDeclared: boolean;
   readonly wasAdopted: boolean;
 }
 
@@ -116,11 +119,29 @@ async function recordAhead(adoption: Adoption): Promise<void> {
 }
 
 async function adoptUnrelated(adoption: Adoption): Promise<void> {
-  const { location, imported } = adoption;
-  const { path, sidecar } = location;
-  const file = mirroredFileOf(location);
+  const { location, locator, imported, isDeclared } = adoption;
+  const { path, name } = location;
   const state = stateOf(path);
   const label = state === imported ? undefined : await importedAs(adoption);
+  // An import sets its mark before it commits.
+  const unfinished = unfinishedImports(locator.host.client, name);
+  const isCertain = !label || (await locator.read((options) => unfinished.get(options))) === 0;
+  try {
+    await displace({ ...adoption, isDurable: adoption.isDurable && isCertain }, state, label);
+  } catch (error) {
+    // The caller continues after an error of the disk, which would hide the conflict.
+    const isUnknown = label === null && inspect(path).kind === 'ordinary';
+    throw isDeclared && isUnknown && !hasCode(error, 'CONFIG_INVALID')
+      ? refusal('refuse-unknown', location)
+      : error;
+  }
+}
+
+/** `label` is null unless the database has imported the file as it was in `state`. */
+async function displace(adoption: Adoption, state: string, label?: string | null): Promise<void> {
+  const { location } = adoption;
+  const { path, sidecar } = location;
+  const file = mirroredFileOf(location);
   if (location.found.kind !== 'missing') expectWritable(path);
   await withLock(adoption, async () => {
     const lockedState = stateOf(path);

@@ -1,6 +1,5 @@
 /** Opens and reads the application's files, and shares their mirrors. */
-
-import { mkdirSync, statSync, writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, relative, sep } from 'node:path';
 import { codeOf } from '../../../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../../../util/error.ts';
@@ -19,13 +18,12 @@ import { notice } from '../log.ts';
 import { Provisioner } from '../provision.ts';
 import { hasCode } from '../retry.ts';
 import { adopt } from './adoption.ts';
-import { decide, isRefusal, type Refusal } from './decision.ts';
-import { fileKindOf, ownerOf } from './facts.ts';
 import { InUse } from './in-use.ts';
 import { KnownDirectories } from './known-directories.ts';
 import { type Location, Locator, mirroredFileOf, recordedName } from './locator.ts';
 import { namedLikeSource, refusal } from './messages.ts';
 import { Mirror, type MirrorDeps, type Urgency } from './mirror.ts';
+import { openingAction } from './opening.ts';
 import { Outage } from './outage.ts';
 import { reportPlainCopies, reportUnopenedFiles } from './plain-files.ts';
 import { attributesOf, FileRecords } from './records.ts';
@@ -171,15 +169,8 @@ export class ApplicationFiles {
     const { host, locator, provisioner } = await this.access();
     let location = await locator.locate(path);
     let imported: string | undefined;
-    const action = decide({
-      occasion: 'open',
-      file: fileKindOf(location.found),
-      owner: ownerOf(location),
-      hasDatabase: location.id !== null,
-      isReadOnly,
-      hasHardLink: hasHardLink(path),
-    });
-    if (isRefusal(action)) throw refusedOpen(action, location);
+    const access = isReadOnly ? 'read' : 'write';
+    const action = openingAction(location, this.declared, { access });
     if (action !== 'leave') {
       const { name, found } = location;
       const state = stateOf(path);
@@ -191,7 +182,8 @@ export class ApplicationFiles {
     const { name } = location;
     if (location.id === null) throw new QuorliteError('NOT_FOUND', `${path} was deleted`);
     if (!(await locator.isMirrored(location))) {
-      if (location.relation === 'orphan') throw refusedOpen('refuse-orphan', location);
+      if (location.relation === 'orphan')
+        throw refusal('refuse-orphan', { path, name: recordedName(location) });
       const report = { host, wasImported: imported !== undefined, isReadOnly };
       for (const text of reportUntouched(location, report)) this.noticeOnce(text);
       await this.records.add(locator, location, false);
@@ -290,6 +282,7 @@ export class ApplicationFiles {
       locator,
       imported,
       isOwnFile,
+      isDeclared: this.declared.isExplicit,
       wasAdopted: this.#seen.get(path) === location.id,
       keys: this.keys,
       isDurable: this.#hosts.isDurable,
@@ -385,16 +378,6 @@ export class ApplicationFiles {
       throw error;
     }
   }
-}
-
-/** Package managers link the files of packages, but do not expect writes to be shared. */
-function hasHardLink(path: string): boolean {
-  const names = statSync(path, { throwIfNoEntry: false })?.nlink ?? 0;
-  return names > 1 && !path.includes('node_modules');
-}
-
-function refusedOpen(action: Refusal, location: Location): QuorliteError {
-  return refusal(action, { path: location.path, name: recordedName(location) });
 }
 
 /** Whether it is a failure of this machine's files, and not of the cluster or a disagreement. */

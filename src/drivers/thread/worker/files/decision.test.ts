@@ -14,7 +14,15 @@ const LOCAL = { file, record, hasJournal: BOTH };
 const COMPARED = { ...LOCAL, owner, content, isAhead: BOTH, hasKey: BOTH, isDurable: BOTH };
 const DOMAINS: readonly Domains<Facts>[] = [
   { occasion: ['lookup'], ...LOCAL, isCopy: BOTH },
-  { occasion: ['open'], file, owner, hasDatabase: BOTH, isReadOnly: BOTH, hasHardLink: BOTH },
+  {
+    occasion: ['open'],
+    file,
+    owner,
+    hasDatabase: BOTH,
+    access: ['write', 'read', 'read-in-place'],
+    isUndeclared: BOTH,
+    hasHardLink: BOTH,
+  },
   { occasion: ['update'], ...COMPARED },
   {
     occasion: ['adopt'],
@@ -131,4 +139,13 @@ test('an imported file is kept, unless it would be an unencrypted copy', () => {
   const first = { wasAdopted: false, isOwnFile: false, isOpenElsewhere: false };
   expect(actionsFor(imported, first, { hasKey: false })).toEqual(['set-aside']);
   expect(actionsFor(imported, first, { hasKey: true })).toEqual(['replace']);
+});
+
+test('an undeclared file never reaches the cluster, and a read takes no file over', () => {
+  const undeclared = { isUndeclared: true };
+  expect(actionsFor(undeclared)).toEqual(['read-in-place', 'refuse-dropped', 'refuse-undeclared']);
+  expect(actionsFor(undeclared, { hasDatabase: true })).toEqual(['refuse-dropped']);
+  const read = { access: 'read-in-place', file: 'ordinary' } as const;
+  expect(actionsFor(read, { hasDatabase: false })).toEqual(['read-in-place']);
+  expect(actionsFor(read, { hasDatabase: true })).not.toContain('read-in-place');
 });

@@ -57,7 +57,10 @@ export interface OpenFacts {
   readonly file: FileKind;
   readonly owner: Owner;
   readonly hasDatabase: boolean;
-  readonly isReadOnly: boolean;
+  /** `read-in-place` is a read-only open of a file that is not declared, and needs no conversion. */
+  readonly access: 'write' | 'read' | 'read-in-place';
+  /** Whether the operator has declared files, and neither list matches this one. */
+  readonly isUndeclared: boolean;
   readonly hasHardLink: boolean;
 }
 
@@ -67,7 +70,7 @@ interface ComparedFacts extends FileFacts {
   /** Whether the log index in its stamp is beyond the replica's. */
   readonly isAhead: boolean;
   readonly hasKey: boolean;
-  /** False if the databases end with this process. */
+  /** False if the databases end with this process, or the file's import may not have finished. */
   readonly isDurable: boolean;
 }
 
@@ -93,16 +96,19 @@ export type Facts = LookupFacts | OpenFacts | AdoptFacts | UpdateFacts;
 export type Refusal =
   | 'refuse-ahead'
   | 'refuse-changed'
+  | 'refuse-dropped'
   | 'refuse-foreign'
   | 'refuse-journal'
   | 'refuse-linked'
   | 'refuse-orphan'
   | 'refuse-removed'
+  | 'refuse-undeclared'
   | 'refuse-unknown';
 
 export type Action =
   | Refusal
   | 'leave'
+  | 'read-in-place'
   /** Creates an empty database, unless there is one. */
   | 'create'
   /** Copies the file into the database, unless that has ever had a table. */
@@ -144,10 +150,16 @@ function atLookup({ file, record, isCopy }: LookupFacts): Action {
   return hasData(file) && isBackup ? 'leave' : 'remove';
 }
 
-function atOpen({ file, owner, hasDatabase, isReadOnly, hasHardLink }: OpenFacts): Action {
-  if (!hasDatabase && (owner !== 'none' || file === 'marker')) return 'refuse-orphan';
+function atOpen(facts: OpenFacts): Action {
+  const { file, owner, hasDatabase, access, isUndeclared } = facts;
+  const hadDatabase = owner !== 'none' || file === 'marker';
+  if (isUndeclared && (hasDatabase || hadDatabase)) return 'refuse-dropped';
+  if (hadDatabase && !hasDatabase) return 'refuse-orphan';
   if (owner !== 'none') return 'leave';
-  if (!hasDatabase && !isReadOnly && hasHardLink) return 'refuse-linked';
+  // If there is a database, the file may be the stale template of an image.
+  if (access === 'read-in-place' && !hasDatabase) return 'read-in-place';
+  if (isUndeclared) return 'refuse-undeclared';
+  if (access === 'write' && !hasDatabase && facts.hasHardLink) return 'refuse-linked';
   return hasData(file) ? 'import' : 'create';
 }
 

@@ -25,6 +25,8 @@ export function refusal(action: Refusal, { path, name }: NamedFile): QuorliteErr
       return disagreement(path, name, 'is ahead of the cluster');
     case 'refuse-changed':
       return changedOutside(path, name);
+    case 'refuse-dropped':
+      return noLongerDeclared(path);
     case 'refuse-foreign':
       return disagreement(path, name, 'belongs to another cluster');
     case 'refuse-journal':
@@ -35,9 +37,27 @@ export function refusal(action: Refusal, { path, name }: NamedFile): QuorliteErr
       return databaseMissing(path, name);
     case 'refuse-removed':
       return removedOutside(path, name);
+    case 'refuse-undeclared':
+      return undeclared(path);
     case 'refuse-unknown':
       return disagreement(path, name, 'is not the file that was imported');
   }
+}
+
+function undeclared(path: string): QuorliteError {
+  return new QuorliteError('CONFIG_INVALID', `${path} is not declared, so it was not opened`, {
+    hint: 'to replicate it, add it to QUORLITE_REPLICATED_FILES; to keep it only on this machine, add it to QUORLITE_LOCAL_FILES',
+  });
+}
+
+export function noLongerDeclared(path: string): QuorliteError {
+  return new QuorliteError(
+    'CONFIG_INVALID',
+    `${path} belongs to a database of the cluster, but is not declared, so it was not opened`,
+    {
+      hint: `add it to QUORLITE_REPLICATED_FILES; to stop replicating it, then run: ${command('file', 'release', path)}, and move it to QUORLITE_LOCAL_FILES`,
+    },
+  );
 }
 
 /** The other names would miss every write. */

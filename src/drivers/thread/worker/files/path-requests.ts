@@ -6,9 +6,10 @@ import { hasSidecar } from '../../../file-calls/state.ts';
 import type { Listing, PathRequest, PathResults, Request } from '../../protocol.ts';
 import type { ApplicationFiles } from './application-files.ts';
 import { listDirectory } from './listing.ts';
+import { sourceOf } from './opening.ts';
 import { isOutage } from './outage.ts';
 
-const OPERATIONS = /^(?:exists|isMirrored|read|list|remove|move|status|fetch|import|undo)$/;
+const OPERATIONS = /^(?:exists|isMirrored|read|source|list|remove|move|status|fetch|import|undo)$/;
 /** A delete, rename or overwrite begins when the previous one has ended, as it would in the file system. */
 let lastChange: Promise<unknown> = Promise.resolve();
 
@@ -60,6 +61,8 @@ async function run(
         request.decrypts,
         request.isForSize ? 'size' : 'now',
       );
+    case 'source':
+      return sourceOf(await files.access(), files.declared, request);
     case 'list':
       return list(files, request.path, request);
     case 'isMirrored':
