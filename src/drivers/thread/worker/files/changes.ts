@@ -48,7 +48,8 @@ export class FileChanges {
     const usual = this.#files.names.pathOf(location.name) ?? path;
     if (usual !== path && glance(usual).stamp?.database === location.id) return null;
     if (await locator.isMirrored(location)) return location;
-    if (await locator.isPresent(location)) this.#files.noticeOnce(withoutEffect(location));
+    if (location.id !== null && (await this.#access.provisioner.isUsed(location.name)))
+      this.#files.noticeOnce(withoutEffect(location));
     return null;
   }
 
