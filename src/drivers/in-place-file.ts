@@ -97,6 +97,10 @@ export class InPlaceFile implements ClusterFile {
     return true;
   }
 
+  *checkpoint(): Task<boolean> {
+    return this.#database?.checkpoint === undefined || (yield* this.#database.checkpoint());
+  }
+
   lock(): never {
     throw this.#options.damage;
   }

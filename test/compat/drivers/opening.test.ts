@@ -12,8 +12,9 @@ import {
 import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import { inspect } from '../../../src/drivers/mirror/stamp.ts';
+import { stagingPrefix } from '../../../src/drivers/names.ts';
 import { unfinishedImports } from '../../../src/drivers/thread/worker/provision.ts';
-import { markImported } from '../../../src/import/sqlite/file-marks.ts';
+import { markImported, mirroredMark } from '../../../src/import/sqlite/file-marks.ts';
 import { openFile } from '../../../src/runtime/servers/import-files.ts';
 import { ensureBuilt } from '../../support/build.ts';
 import { scratchDirectory } from '../../support/driver-process.ts';
@@ -240,4 +241,39 @@ describe.skipIf(NODE_24.missing)(`an open ${NODE_24.missing}`, () => {
     const count = `INSERT INTO t SELECT count(*), 0 FROM words JOIN keyed ON keyed.word = upper(words.word)`;
     expect(withSqlite(join(cwd, 'copy'), count)).toEqual([1, 2000]);
   });
+});
+
+describe.skipIf(NODE_24.missing)(`first-start code ${NODE_24.missing}`, () => {
+  test.for([{}, { QUORLITE_REPLICATED_FILES: '*.db' }])(
+    'runs for an empty database and after a killed import, but waits for a running one, with %j',
+    async (declared) => {
+      const { env, node } = await startCluster();
+      const { client } = node;
+      const cwd = scratchDirectory();
+      create(join(cwd, 'seed'), 1);
+      const staging = `${stagingPrefix('running.db')}0`;
+      for (const name of ['empty.db', 'direct.db', `${stagingPrefix('staged.db')}0`, staging])
+        await client.databases.create(name);
+      await unfinishedImports(client, 'direct.db').add(1);
+      for (const name of ['direct.db', staging]) await mirroredMark(client.database(name)).set(1);
+      await client.database(staging).execute('CREATE TABLE t AS SELECT 2 AS value');
+      const app = startApplication(cwd, { ...env, ...declared });
+      const start = (name: string) =>
+        app.run(
+          `if (!fs.existsSync('${name}')) fs.copyFileSync('seed', '${name}'); return withFile('${name}', valuesOf)`,
+        );
+
+      const lock = await client.lock(stagingPrefix('running.db'), { ttlMs: 600_000 });
+      const applied = async () => (await client.queryRaw('SELECT 1')).index;
+      const before = await applied();
+      const waiting = start('running.db');
+      // Each attempt to take the lock is a log entry.
+      await expect.poll(applied).toBeGreaterThan(before + 2);
+      await client.databases.fork(staging, 'running.db');
+      await lock.release();
+      expect(await waiting).toEqual([2]);
+      for (const name of ['empty.db', 'direct.db', 'staged.db'])
+        expect(await start(name), name).toEqual([1]);
+    },
+  );
 });

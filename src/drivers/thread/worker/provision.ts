@@ -73,9 +73,31 @@ export class Provisioner {
     this.#limits = { timeoutMs, waitForLongWrites: true };
   }
 
-  /** Whether an import into a new database of this name is unfinished. */
-  async isImporting(name: string): Promise<boolean> {
-    return (await this.#stagingOf(name)).length > 0;
+  /** Whether the database has nothing but the marks and staged data of a direct import. */
+  async isUnfinished(name: string): Promise<boolean> {
+    const count = await withRetries(this.#limits.timeoutMs, (timeoutMs) =>
+      unfinishedImports(this.#client, name).get({
+        ...this.#limits,
+        timeoutMs,
+        consistency: 'linearizable',
+      }),
+    );
+    return count !== 0 && !(await this.isUsed(name));
+  }
+
+  /** Waits until the first import has finished, or its instance has died. `exists` is whether the database does. */
+  async awaitImport(name: string, exists: boolean): Promise<void> {
+    while (exists ? await this.isUnfinished(name) : (await this.#stagingOf(name)).length > 0) {
+      try {
+        const lock = await this.#tryLock(name, exists ? 'unused' : 'missing');
+        if (lock !== null) return void (await lock.release());
+      } catch (error) {
+        // Such a token cannot run first-start code either.
+        if (hasCode(error, 'FORBIDDEN')) return;
+        throw error;
+      }
+      await sleep(POLL_MS);
+    }
   }
 
   /** Whether the database exists, and has ever had a table. */

@@ -99,8 +99,8 @@ export class ApplicationFiles {
     const host = await this.#hosts.current();
     if (!this.#accesses.has(host)) {
       const { timeoutMs, undoMs } = this.settings;
-      const locator = new Locator(host, this.names, timeoutMs, this.#hosts.encryption);
       const provisioner = new Provisioner(host, timeoutMs, this.keys);
+      const locator = new Locator(host, this.names, timeoutMs, this.#hosts.encryption, provisioner);
       const undoPoints = new UndoPoints(locator, undoMs);
       this.#accesses.set(host, { host, locator, provisioner, undoPoints });
     }
@@ -181,7 +181,7 @@ export class ApplicationFiles {
     }
     const { name } = location;
     if (location.id === null) throw new QuorliteError('NOT_FOUND', `${path} was deleted`);
-    if (!(await locator.isMirrored(location))) {
+    if (!(await locator.isMirrored(location, true))) {
       if (location.relation === 'orphan')
         throw refusal('refuse-orphan', { path, name: recordedName(location) });
       const report = { host, wasImported: imported !== undefined, isReadOnly };
@@ -323,15 +323,9 @@ export class ApplicationFiles {
 
   /** Like `exists`, but it leaves the download to its caller. */
   async #place(path: string): Promise<void> {
-    const { locator, provisioner } = await this.access();
-    let location = await locator.locate(path, glance);
-    if (location.found.kind !== 'missing') return;
-    if (location.id === null && !(await provisioner.isImporting(location.name))) {
-      // An import may have finished between the two reads.
-      location = await locator.locate(path, glance);
-      if (location.id === null) return;
-    }
-    if (this.#seen.get(path) === location.id) return;
+    const { locator } = await this.access();
+    const location = await locator.locateRemote(path);
+    if (location === null || this.#seen.get(path) === location.id) return;
     if (await locator.isMirrored(location)) createMarker(mirroredFileOf(location));
     else placeEmptyFile(path);
   }

@@ -13,6 +13,7 @@ import { type Found, glance, inspect, placeOf, shortClusterId } from '../../../m
 import { type DatabaseNames, realDirectories } from '../../../names.ts';
 import type { Encryption } from '../environment.ts';
 import type { Host } from '../host.ts';
+import type { Provisioner } from '../provision.ts';
 import { hasCode, withRetries } from '../retry.ts';
 import { decide } from './decision.ts';
 import { factsOf } from './facts.ts';
@@ -72,11 +73,19 @@ export class Locator {
   readonly limits: { readonly timeoutMs: number; readonly waitForLongWrites: true };
   readonly encryption: Encryption;
   readonly #names: DatabaseNames;
+  readonly #provisioner: Provisioner;
   #cluster: string | undefined;
   #spellings!: Promise<ReadonlyMap<string, string>>;
   #spellingsExpireAt = 0;
 
-  constructor(host: Host, names: DatabaseNames, timeoutMs: number, encryption: Encryption) {
+  constructor(
+    host: Host,
+    names: DatabaseNames,
+    timeoutMs: number,
+    encryption: Encryption,
+    provisioner: Provisioner,
+  ) {
+    this.#provisioner = provisioner;
     this.host = host;
     this.encryption = encryption;
     this.#names = names;
@@ -137,15 +146,40 @@ export class Locator {
     return this.locate(path);
   }
 
-  /** Whether the application's calls on the file concern its database. They do not for one of release 0.4. */
-  async isMirrored({ relation, info }: Location): Promise<boolean> {
+  /**
+   * Null unless the file is missing, and the cluster has its database. It waits for a running import, because the
+   * application's first-start code would otherwise run on that data.
+   */
+  async locateRemote(path: string): Promise<Location | null> {
+    for (let hasWaited = false; ; hasWaited = true) {
+      const location = await this.locate(path, glance);
+      const { found, info, name } = location;
+      if (found.kind !== 'missing') return null;
+      if (info !== null && (await this.#isPresent(info))) return location;
+      if (hasWaited) return null;
+      await this.#provisioner.awaitImport(name, info !== null);
+    }
+  }
+
+  /**
+   * Whether the application's calls on the file concern its database. They do not for one of release 0.4. An unfinished
+   * import has set the mark too, which counts only with `isOpening`.
+   */
+  async isMirrored({ relation, info }: Location, isOpening: boolean = false): Promise<boolean> {
     if (info === null) return false;
-    return relation === 'own' || info.file !== undefined || this.#hasMirroredMark(info);
+    if (relation === 'own' || info.file !== undefined) return true;
+    if (!(await this.#hasMirroredMark(info))) return false;
+    return isOpening || !(await this.#provisioner.isUnfinished(info.name));
   }
 
   /** False for an empty database that no driver has opened, such as one that was created for a token. */
   async isListed(info: DatabaseInfo): Promise<boolean> {
     return info.file !== undefined || info.bytes > 0 || this.#hasMirroredMark(info);
+  }
+
+  async #isPresent(info: DatabaseInfo): Promise<boolean> {
+    if (info.file !== undefined) return true;
+    return (await this.isListed(info)) && !(await this.#provisioner.isUnfinished(info.name));
   }
 
   async #hasMirroredMark({ name }: DatabaseInfo): Promise<boolean> {
