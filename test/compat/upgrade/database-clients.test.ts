@@ -109,3 +109,25 @@ test.each(WITHOUT_DATABASES.slice(1))(
   },
   600_000,
 );
+
+test.each(RELEASES.filter((commit) => RELEASED_LEVELS[commit]! >= Since.pageCommits))(
+  'the client of %s writes to a protected database, but cannot delete or replace it',
+  { timeout: 600_000 },
+  async (commit) => {
+    const { connect } = await releasedPackage(commit);
+    const node = await startNode(CONFIG);
+    onTestFinished(() => node.shutdown());
+    await node.client.execute('CREATE TABLE t (v)');
+    await node.client.databases.fork('main', 'acme');
+    await node.client.databases.protect('acme');
+    const old = connect(`${node.url}/databases/acme`);
+    onTestFinished(() => old.close());
+    const seed: Uint8Array[] = [];
+    for await (const chunk of old.export()) seed.push(new Uint8Array(chunk));
+    await old.execute(INSERT, [1]);
+    const replacing = old.import(Buffer.concat(seed), { pages: true, existing: 'replace' });
+    await expect(replacing).rejects.toMatchObject({ code: 'FORBIDDEN' });
+    await expect(old.databases.delete('acme')).rejects.toMatchObject({ code: 'FORBIDDEN' });
+    expect(await old.queryColumn(ALL)).toEqual([1]);
+  },
+);

@@ -64,12 +64,11 @@ async function fileOf(db: Client): Promise<Uint8Array> {
 }
 
 test('every way of deleting or replacing fails, and observers agree', async () => {
-  const { db, alice, bobby, deviceOf, expectEqual } = await withTenants();
+  const seed = await fileOf(await createNotes((await realSite(SECRET)).db, 'seed'));
+  const { db, alice, deviceOf, expectEqual } = await withTenants();
   const device = await deviceOf('alice');
-  await bobby.execute(ADD, ['seed']);
   await alice.execute(ADD, ['kept']);
   const info = await db.databases.protect('alice');
-  const seed = await fileOf(bobby);
   const site = new Site('source', alice, 'alice', WAIT);
   await expectRefusal(db.databases.delete('alice'));
   await expectRefusal(alice.import(seed, { pages: true, existing: 'replace' }));
