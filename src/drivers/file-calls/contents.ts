@@ -1,4 +1,5 @@
 /** The calls that read or write a single file. */
+import { findRemote, testRemote } from './remote-files.ts';
 import { constants, existsSync, truncateSync } from 'node:fs';
 import { removeEntry } from '../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../util/error.ts';
@@ -19,7 +20,7 @@ import { kindOf, type Suspect, suspectIn, targetPath } from './lookups.ts';
 import { expectReadable, markerDescriptor, withDatabaseSize } from './markers.ts';
 import { Overwrite } from './overwrites.ts';
 import { ownFiles } from './own-files.ts';
-import { type Descriptor, type FileCall, hookState, pathIn } from './state.ts';
+import { type Descriptor, type FileCall, hasSidecar, hookState, pathIn } from './state.ts';
 
 export function* run<T>(call: FileCall, args?: readonly unknown[]): Task<T> {
   return (yield call.run(args)) as T;
@@ -56,15 +57,22 @@ function* locateDirectory(given: unknown, file: Suspect | null): Task<void> {
 
 export function* exists(call: FileCall): Task<unknown> {
   const file = suspectIn(call.args[0]);
+  const remote = yield* findRemote(file, call);
+  if (remote !== null) return yield* testRemote(remote, call);
   yield* locate(file);
   yield* locateDirectory(call.args[0], file);
-  return yield* run(call);
+  const result = yield* run(call);
+  if (file !== null && /^(?:chmod|utimes)/.test(call.name) && hasSidecar(file.path))
+    file.files.changed(file.path, call.name.startsWith('chmod') ? 'mode' : 'modifiedAt');
+  return result;
 }
 
 export function* stat(call: FileCall): Task<unknown> {
   const file = suspectIn(call.args[0]);
   const temporary = file && Overwrite.temporaryOf(file.path);
   if (temporary) return yield* run(call, withPath(call, temporary));
+  const remote = yield* findRemote(file, call);
+  if (remote !== null) return yield* testRemote(remote, call);
   yield* locateDirectory(call.args[0], file);
   // The others return a blob, a stream or a handle, whose reads are not intercepted.
   const isForSize = /^l?stat/.test(call.name);

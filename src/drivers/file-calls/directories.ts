@@ -9,7 +9,7 @@ import type { Listing } from '../thread/protocol.ts';
 import { declaredForCalls } from './prefilter.ts';
 import { fs, hasSidecar, hookState, withoutHooks } from './state.ts';
 
-interface SearchOptions extends Pick<Listing, 'seeksDatabases'> {
+interface SearchOptions extends Pick<Listing, 'seeksDatabases' | 'isLazy'> {
   readonly walksTree?: boolean;
 }
 
@@ -22,7 +22,7 @@ export function asksForDirectories(): boolean {
 export function* databasesIn(
   directory: string,
   depth: Listing['depth'],
-  { walksTree = depth === 'all', seeksDatabases = false }: SearchOptions = {},
+  { walksTree = depth === 'all', ...options }: SearchOptions = {},
 ): Task<readonly string[]> {
   const files = filesForCalls();
   if (!files?.declared.mayContain(directory) || files.isInDataDirectory(directory)) return [];
@@ -30,7 +30,7 @@ export function* databasesIn(
   const asks = asksForDirectories();
   const local = asks ? found : found.filter((path) => glance(path).stamp !== undefined);
   if (!asks && local.length === 0) return [];
-  return yield* files.request({ op: 'list', path: directory, depth, files: local, seeksDatabases });
+  return yield* files.request({ op: 'list', path: directory, depth, files: local, ...options });
 }
 
 /** The files on this machine that may be databases. */

@@ -1,4 +1,5 @@
 /** The calls that list, copy, rename or remove files and whole directories. */
+import { remoteEntries } from './remote-files.ts';
 import { randomUUID } from 'node:crypto';
 import { constants, copyFileSync, existsSync, mkdirSync, statSync, utimesSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
@@ -226,7 +227,9 @@ function* filterLazily(
 export function* list(call: FileCall): Task<unknown> {
   const directory = targetPath(call.args[0]);
   if (directory === null) return yield* run(call);
-  yield* databasesIn(directory, isRecursive(call) ? 'all' : 'entries');
+  const isLazy = filesForCalls()?.declared.isExplicit === true;
+  const paths = yield* databasesIn(directory, isRecursive(call) ? 'all' : 'entries', { isLazy });
+  const added = isLazy ? (remoteEntries(call, directory, paths) as Entry[]) : [];
   const entries = yield* run(call);
   const given = pathIn(call.args[0])!;
   const pathOf = (entry: Entry): string =>
@@ -235,13 +238,26 @@ export function* list(call: FileCall): Task<unknown> {
       : join(`${entry.parentPath ?? given}`, `${entry.name}`);
   const isHidden = (path: string): boolean =>
     isSidecar(path) && existsSync(path.slice(0, -SIDECAR_SUFFIX.length));
+  const addedPaths = new Set(added.map(pathOf));
   const isShown = (entry: Entry): boolean => {
+    // It may have been downloaded meanwhile.
+    if (addedPaths.size > 0 && addedPaths.has(pathOf(entry))) return false;
     const path =
       `${(entry as { name?: string }).name ?? entry}`.includes(SIDECAR_SUFFIX) || isRecursive(call)
         ? pathOf(entry)
         : null;
     return path === null || !(isHidden(path) || (isRecursive(call) && isHidden(dirname(path))));
   };
-  if (Array.isArray(entries)) return entries.filter(isShown);
-  return filterEntries(entries as object, (entry: Entry) => withoutHooks(() => isShown(entry)));
+  if (!Array.isArray(entries))
+    return filterEntries(
+      entries as object,
+      (entry: Entry) => withoutHooks(() => isShown(entry)),
+      added,
+    );
+  if (added.length === 0) return entries.filter(isShown);
+  // Node.js sorts the entries.
+  const byPath = new Map(
+    [...entries.filter(isShown), ...added].map((entry) => [pathOf(entry), entry]),
+  );
+  return [...byPath.keys()].sort().map((path) => byPath.get(path));
 }

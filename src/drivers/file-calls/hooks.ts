@@ -215,7 +215,7 @@ function flushBeforeChildren(): void {
   for (const [owner, names] of starters) {
     for (const name of owner ? names : [])
       intercept(owner!, name, (original, receiver, args) => {
-        for (const flush of hookState()!.flushes) flush();
+        for (const flush of hookState()!.flushes) flush(args);
         return Reflect.apply(original, receiver, args);
       });
   }

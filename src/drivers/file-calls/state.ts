@@ -73,8 +73,8 @@ export interface HookState {
   /** The last parts of the paths that were opened as databases. */
   readonly names: Set<string>;
   readonly descriptors: Map<number, Descriptor>;
-  /** Each writes this thread's commits to their mirrors. */
-  readonly flushes: Set<() => void>;
+  /** Each prepares files for a child process, and gets the arguments of the call that starts it. */
+  readonly flushes: Set<(args: readonly unknown[]) => void>;
 }
 
 const STATE = Symbol.for('quorlite/file-hooks/1');

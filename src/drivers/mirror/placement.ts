@@ -38,9 +38,13 @@ export function markerOf(
   return markerText({ cluster, database, index, place: placeOf(path) }, name, isEncrypted);
 }
 
+/** The mirror must stay writable. */
+export function mirrorMode(recorded: number = 0o644): number {
+  return (recorded & 0o777) | 0o600;
+}
+
 function writeMarker(path: string, file: MirroredFile, flag: 'w' | 'wx'): void {
-  // The mirror must stay writable.
-  const mode = ((file.mode ?? 0o644) & 0o777) | 0o600;
+  const mode = mirrorMode(file.mode);
   writeFileSync(path, markerOf(file), { flag, mode });
   try {
     if (file.mode !== undefined) chmodSync(path, mode);

@@ -124,6 +124,11 @@ export class ThreadFiles {
     return file;
   }
 
+  /** The cluster records the mirror's new mode or time in the background. */
+  changed(path: string, attribute: 'mode' | 'modifiedAt'): void {
+    this.#connect().notify({ op: 'changed', path, attribute });
+  }
+
   join(): void {
     this.#connect().notify({ op: 'join' });
   }

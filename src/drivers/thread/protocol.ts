@@ -75,6 +75,7 @@ export type Request =
   | { readonly op: 'sync'; readonly file: number; readonly isFresh: boolean }
   | { readonly op: 'join' | 'flush' | 'shutdown' }
   | { readonly op: 'wal'; readonly file: number; readonly isWal: boolean }
+  | { readonly op: 'changed'; readonly path: string; readonly attribute: 'mode' | 'modifiedAt' }
   | { readonly op: 'unlock'; readonly lock: number }
   | { readonly op: 'renew' | 'close'; readonly file: number }
   | ({ readonly op: 'pages'; readonly file: number; readonly version: number } & PageRange)
@@ -83,8 +84,10 @@ export type Request =
 
 /** A call of the application or the operator on a real path. `PathResults` has the responses. */
 export type PathRequest =
+  /** With `isLazy`, it only describes a file that this machine lacks, and creates its directory. */
+  | { readonly op: 'exists'; readonly path: string; readonly isLazy?: boolean }
   | {
-      readonly op: 'exists' | 'isMirrored' | 'status' | 'fetch' | 'import' | 'undo';
+      readonly op: 'isMirrored' | 'status' | 'fetch' | 'import' | 'undo';
       readonly path: string;
     }
   /** With `decrypts`, the marker of an encrypted database becomes a mirror. */
@@ -123,8 +126,16 @@ export interface Listing {
   readonly seeksDatabases?: boolean;
 }
 
+export interface RemoteFile {
+  readonly path: string;
+  readonly id: number;
+  readonly size: number;
+  readonly mode: number;
+  readonly modifiedAt: number;
+}
+
 export interface PathResults {
-  exists: undefined;
+  exists: RemoteFile | undefined;
   isMirrored: boolean;
   /** Null if the file is not a mirror, or with `isMarker`, the marker of an encrypted database. */
   read: {

@@ -1,8 +1,11 @@
 /** What the cluster remembers about an application's files, and what another machine makes of it. */
+import { Sidecar, stateOf } from '../../../src/drivers/mirror/sidecar.ts';
+import { SERVER_RUNTIMES } from '../../support/runtimes.ts';
 import { execFile } from 'node:child_process';
 import {
   chmodSync,
   existsSync,
+  readdirSync,
   readFileSync,
   renameSync,
   rmSync,
@@ -104,6 +107,52 @@ describe.skipIf(NODE_24.missing)(`the records of files ${NODE_24.missing}`, () =
       expect(statSync(path)).toMatchObject({ mode: 0o100660, mtimeMs: 1_000_000 });
       expect([...readFileSync(path).subarray(18, 20)]).toEqual([2, 2]);
       expect(withSqlite(path)).toEqual([1]);
+    },
+  );
+
+  test.for(SERVER_RUNTIMES.filter(({ name, missing }) => !missing && name !== 'node'))(
+    'tests and listings of declared files download nothing, on $name',
+    async (runtime) => {
+      const { env: cluster, node } = await startCluster();
+      const env = { ...cluster, QUORLITE_REPLICATED_FILES: 'd/**/*.db' };
+      const first = startApplication(scratchDirectory(), env, runtime);
+      await first.run(`fs.mkdirSync('d/e', { recursive: true }); for (const name of ['a', 'b', 'e/c']) add('d/' + name + '.db', 1);
+        fs.chmodSync('d/a.db', 0o600); fs.utimesSync('d/a.db', 1000, 1000)`);
+      await expect
+        .poll(async () => (await infoOf(node.client, 'd@a.db')).file)
+        .toMatchObject({ mode: 0o600, modifiedAt: 1_000_000 });
+      const look = `const call = (value, entry) => (typeof value === 'function' ? value.call(entry) : value);
+        const show = (entries) => entries.map((entry) => [entry.parentPath, entry.name, call(entry.isFile, entry)].join()).sort();
+        const names = (entries) => entries.map(({ name }) => name).sort();
+        const drain = async (read) => { const all = []; for (let entry; (entry = await read()); ) all.push(entry); return names(all) };
+        const dirs = [fs.opendirSync('d'), fs.opendirSync('d')];
+        const stats = [fs.statSync('d/a.db'), await fs.promises.lstat('d/a.db', { bigint: true }), await (globalThis.Deno ?? fs.promises).stat('d/a.db')];
+        await fs.promises.access('d/e/c.db', fs.constants.W_OK);
+        const seen = [
+          ['d/b.db', 'd/x.db'].map(fs.existsSync),
+          stats.map((one) => [one.size, one.mode, +one.mtime, one.mtimeMs, call(one.isFile, one), call(one.isDirectory, one)].join()),
+          fs.readdirSync('d', { recursive: true }).sort(),
+          show(await fs.promises.readdir('d', { withFileTypes: true, recursive: true })),
+          show([...(globalThis.Deno?.readDirSync('d') ?? [])]),
+          names(await Array.fromAsync(await fs.promises.opendir('d'))),
+          await drain(() => dirs[0].readSync()),
+          await drain(() => dirs[1].read()),
+        ];
+        for (const dir of dirs) dir.closeSync();
+        return seen`;
+      const cwd = scratchDirectory();
+      const app = startApplication(cwd, env, runtime);
+      expect(await app.run(look)).toEqual(await first.run(look));
+      expect(readdirSync(join(cwd, 'd'), { recursive: true })).toEqual(['e']);
+
+      await app.run(`children.execSync('cp "a.db" ../copy', { cwd: 'd' })`);
+      expect(withSqlite(join(cwd, 'copy'))).toEqual([1]);
+      expect(existsSync(join(cwd, 'd/b.db'))).toBe(false);
+      expect(await app.run(`add('d/b.db', 2); return values('d/b.db')`)).toEqual([1, 2]);
+      await app.end();
+      // The CLI must not take another runtime's mirror for a changed one.
+      const path = join(cwd, 'd/b.db');
+      expect(new Sidecar(path).readRecord()!.state).toBe(stateOf(path));
     },
   );
 

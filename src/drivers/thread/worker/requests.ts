@@ -93,6 +93,9 @@ export class Requests {
         await this.#paths.flush();
         await this.#hosts.close();
         return;
+      case 'changed':
+        this.#paths.records.changed(request.path, request.attribute);
+        return;
       case 'unlock':
         this.#unlock(request.lock);
         return;

@@ -1,4 +1,5 @@
 /** Makes a directory show the files whose databases the cluster has, before the application lists, copies or removes it. */
+import { mirrorMode } from '../../../mirror/placement.ts';
 import { existsSync, lstatSync, mkdirSync, statSync } from 'node:fs';
 import { dirname, join, relative, sep } from 'node:path';
 import type { DatabaseInfo } from '../../../../wire/databases.ts';
@@ -86,6 +87,25 @@ export async function listDirectory(
   while (missing.length > 0)
     await Promise.all(missing.splice(0, CONCURRENT_DOWNLOADS).map((path) => files.exists(path)));
   return [...found];
+}
+
+/** Undefined unless the file is missing, and the cluster has its database. */
+export async function describeRemote(
+  files: ApplicationFiles,
+  path: string,
+): Promise<PathResults['exists']> {
+  const { locator } = await files.access();
+  const location = await locator.locate(path, glance);
+  if (location.found.kind !== 'missing' || !(await locator.isMirrored(location))) return undefined;
+  const { id, bytes, file } = location.info!;
+  mkdirSync(dirname(path), { recursive: true });
+  return {
+    path,
+    id,
+    size: bytes,
+    mode: mirrorMode(file?.mode),
+    modifiedAt: file?.modifiedAt ?? Date.now(),
+  };
 }
 
 /** This machine may have a file where another has a directory. */

@@ -5,7 +5,7 @@ import type { Lookups } from '../../../file-calls/failed-lookups.ts';
 import { hasSidecar } from '../../../file-calls/state.ts';
 import type { Listing, PathRequest, PathResults, Request } from '../../protocol.ts';
 import type { ApplicationFiles } from './application-files.ts';
-import { listDirectory } from './listing.ts';
+import { describeRemote, listDirectory } from './listing.ts';
 import { sourceOf } from './opening.ts';
 import { isOutage } from './outage.ts';
 
@@ -53,6 +53,7 @@ async function run(
 ): Promise<unknown> {
   switch (request.op) {
     case 'exists':
+      if (request.isLazy) return files.outage.guard(() => describeRemote(files, request.path));
       return files.outage.guard(() => files.exists(request.path));
     case 'read':
       return files.read(
