@@ -40,7 +40,6 @@ export interface Location {
   /** Null if the database does not exist. */
   readonly id: DatabaseId | null;
   readonly info: DatabaseInfo | null;
-  readonly isProtected: boolean;
   readonly isEncrypted: boolean;
   readonly sidecar: Sidecar;
   readonly record: FileRecord | null;
@@ -122,7 +121,6 @@ export class Locator {
     }
     const name = info?.name ?? usual;
     const id = info?.id ?? null;
-    const isProtected = info?.protected === true;
     const isEncrypted = this.encryption === 'on';
     const base = {
       path,
@@ -130,7 +128,6 @@ export class Locator {
       cluster,
       id,
       info,
-      isProtected,
       isEncrypted,
       sidecar,
       record,

@@ -26,7 +26,7 @@ test('only a first open and a batch of commits change the catalog', async () => 
     return { records, locator, location };
   }
   await open('/no/1');
-  expect((await open('/no/2')).location.isProtected).toBe(true);
+  expect((await open('/no/2')).location.info?.protected).toBe(true);
   await client.databases.unprotect('a.db');
   const { records, locator, location } = await open('/no/1');
   expect(update).toHaveBeenCalledTimes(1);
