@@ -1,6 +1,6 @@
 /**
  * A plain SQLite connection, without the limits and rules of a replica's connections. The drop-in drivers run an
- * application's statements on it. It has its own instance, unless it shares a memory database.
+ * application's statements on it. It has an instance to itself, unless it shares a memory database.
  */
 import type { SqlValue } from '../engine.ts';
 import { installExtensions } from '../functions/extensions.ts';
@@ -60,6 +60,8 @@ const TXN_WRITE = 2;
 const DENY = 1;
 const IGNORE = 2;
 const ROW_ACTIONS: readonly number[] = [ACTION.INSERT, ACTION.UPDATE, ACTION.DELETE];
+/** These PRAGMAs apply to the whole instance. */
+const GLOBAL_PRAGMAS = /_(?:heap_limit|store_directory)$/i;
 const RESTORED = ['lastInsertRowid', 'changes', 'totalChanges'] as const;
 
 /** The C interface of a closed connection, whose instance may still serve others. */
@@ -94,9 +96,15 @@ export class LocalDatabase {
   /** Run by `close` if the instance outlives the connection. */
   readonly cleanups: Set<() => void> = new Set();
   readonly #holder: LocalInstance;
+  /** Whether its main database belongs to the cluster. Only such connections use spare instances. */
+  readonly #recycles: boolean;
   readonly #pointers: number[] = [];
   readonly #counters: { readonly [name in Counter]: Pointer };
+  /** `close` can run the application's callbacks, which may call it again. */
+  #isClosing = false;
   #isClosed = false;
+  /** The number of `sqlite3_prepare` calls on the stack. */
+  #compiling = 0;
   #thrown: { readonly error: unknown } | null = null;
   #isInternal = false;
   readonly #internal = new Map<string, LocalStatement>();
@@ -105,7 +113,10 @@ export class LocalDatabase {
   /** Without `main`, it opens a memory database. */
   constructor(engine: LocalEngine, host: LocalHost, main: MainFile | null) {
     const shared = main ? null : engine.shared;
-    const holder = (shared && holderOf(shared.name)) || new LocalInstance(engine, host);
+    this.#recycles = main !== null && !('lock' in main.file);
+    const holder = this.#recycles
+      ? LocalInstance.take(engine, host)
+      : (shared && holderOf(shared.name)) || new LocalInstance(engine, host);
     if (shared) holder.hold(shared.name);
     holder.connections++;
     this.#holder = holder;
@@ -146,7 +157,8 @@ export class LocalDatabase {
   /** Registers Quorlite's functions, which the schema of a cluster's database may use. */
   useExtensions(): void {
     const { linked, db } = this;
-    linked.register({ db } as Authorized);
+    const id = linked.register({ db } as Authorized);
+    this.cleanups.add(() => linked.unregister(id));
     (linked.registerExtensions ??= installExtensions(linked))(db);
   }
 
@@ -168,8 +180,10 @@ export class LocalDatabase {
   }
 
   readonly #authorize = (_data: number, action: number, ...names: Pointer[]): number => {
-    if (this.#isInternal) return SQLITE.OK;
     const text = (at: number): string | null => this.instance.text(names[at]!);
+    if (action === ACTION.PRAGMA && GLOBAL_PRAGMAS.test(text(0)!))
+      this.#holder.hasGlobalState = true;
+    if (this.#isInternal) return SQLITE.OK;
     const args = [action, text(0), text(1), text(2), text(3)] as const;
     try {
       if (this.applicationAuthorizer !== null) this.interventions++;
@@ -226,6 +240,7 @@ export class LocalDatabase {
 
   /** Ends the instance after an exception has passed through it, such as a stack overflow. */
   crash(cause: unknown): SqliteFailure {
+    if (this.#isClosed) return closedFailure();
     const { message } = this.instance.crash(cause);
     return new SqliteFailure(SQLITE.IOERR, `${message}; open the database again`, { cause });
   }
@@ -248,10 +263,13 @@ export class LocalDatabase {
     const { pointer, bytes } = instance.allocateText(sql);
     const out = instance.allocate(8);
     let rc: number;
+    this.#compiling++;
     try {
       rc = x.sqlite3_prepare_v3(this.db, pointer, bytes + 1, 0, out, out + 4);
     } catch (error) {
       throw this.crash(error);
+    } finally {
+      this.#compiling--;
     }
     const compiled = instance.i32[out >> 2]!;
     const used = instance.i32[(out >> 2) + 1]! - pointer;
@@ -355,32 +373,35 @@ export class LocalDatabase {
 
   /** Restores the three counters, before statements run a second time. */
   setCounters(counters: { readonly [name in (typeof RESTORED)[number]]: number | bigint }): void {
+    if (this.#isClosed) throw closedFailure();
     const view = new DataView(this.instance.u8.buffer);
     for (const name of RESTORED)
       view.setBigInt64(this.#counters[name], BigInt(counters[name]), true);
   }
 
   #counter(name: Counter): number {
+    if (this.#isClosed) return 0;
     const words = this.instance.i32;
     const at = this.#counters[name] >> 2;
     return words[at + 1]! * 2 ** 32 + (words[at]! >>> 0);
   }
 
-  /** Rolls back an open transaction, and frees all statements. The last connection frees the instance. */
+  /** Rolls back an open transaction, and frees all statements. The last connection gives up the instance. */
   close(): void {
-    if (this.#isClosed) return;
+    if (this.#isClosing) return;
+    this.#isClosing = true;
     const isLast = --this.#holder.connections === 0;
+    const isIdle = this.depth === 0 && this.#compiling === 0 && this.isAutocommit;
+    const recycles = this.#recycles && isIdle && this.#holder.isReusable;
     // A transaction on disk does not end with the instance.
-    if (!this.instance.dead && (!isLast || this.vfs.hasLockedFiles)) {
+    if (!this.instance.dead && (!isLast || recycles || this.vfs.hasLockedFiles)) {
       this.programs.freeAll();
       for (const cleanup of this.cleanups) cleanup();
       this.x.sqlite3_close_v2(this.db);
       for (const pointer of this.#pointers) this.#holder.freePointer(pointer);
     }
-    if (isLast) {
-      this.instance.release();
-      this.vfs.closeAll();
-    }
+    if (recycles) this.#holder.recycle();
+    else if (isLast) this.#holder.release();
     this.#isClosed = true;
   }
 }

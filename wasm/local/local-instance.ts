@@ -1,9 +1,10 @@
 /**
  * The instance of a local connection. Connections to the same shared memory database need the same heap, so they have one
- * instance together.
+ * instance together. Starting an instance takes several milliseconds, so a few are kept for later connections.
  */
 import type { EngineHost } from '../engine.ts';
 import { PAGE_SIZE, type PageStore } from '../page-store.ts';
+import { WORD } from '../sqlite/control.ts';
 import type { EngineModules } from '../sqlite/instance.ts';
 import { LinkedInstance } from '../sqlite/linked-instance.ts';
 import { type Build, startBuild } from './builds.ts';
@@ -31,17 +32,57 @@ export function holderOf(name: string): LocalInstance | undefined {
   return holder?.linked.instance.dead === false ? holder : undefined;
 }
 
+const MAX_SPARES = 4;
+/** The memory of an instance never shrinks. */
+const MAX_SPARE_BYTES = 16 * 1024 * 1024;
+/** Bounds what connections leave outside SQLite's own heap, such as the methods of a virtual table. */
+const MAX_USES = 1000;
+
+/** The host of a spare, which must not retain its last connection. */
+const NO_HOST: EngineHost = { wallMs: () => 0, monotonicMs: () => 0, random() {} };
+
+/** Instances without a connection, oldest first. */
+const spares: LocalInstance[] = [];
+
 export class LocalInstance {
   readonly linked: LinkedInstance;
   readonly vfs: LocalVfs;
   readonly build: Build;
   /** The number of open connections. */
   connections = 0;
+  /** Set once a connection may have changed something that is global in SQLite. */
+  hasGlobalState = false;
+  #host: EngineHost;
+  readonly #files: FileSystem;
+  readonly #startHeapBytes: number;
+  #uses = 1;
   /** The function pointers of closed connections. */
   readonly #freePointers: number[] = [];
 
+  /** A spare instance, or else a new one. */
+  static take(modules: EngineModules, host: LocalHost): LocalInstance {
+    const at = spares.findLastIndex(
+      (spare) => spare.linked.modules.sqlite === modules.sqlite && spare.#files === host.files,
+    );
+    if (at < 0) return new LocalInstance(modules, host);
+    const spare = spares.splice(at, 1)[0]!;
+    spare.#host = host;
+    spare.#uses++;
+    spare.linked.command++;
+    spare.linked.position = 0;
+    spare.linked.instance.forgetRandomness();
+    return spare;
+  }
+
   constructor(modules: EngineModules, host: LocalHost) {
-    this.linked = new LinkedInstance(modules, NO_STORE, host, true);
+    this.#host = host;
+    this.#files = host.files;
+    const current: EngineHost = {
+      wallMs: () => this.#host.wallMs(),
+      monotonicMs: () => this.#host.monotonicMs(),
+      random: (out) => this.#host.random(out),
+    };
+    this.linked = new LinkedInstance(modules, NO_STORE, current, true);
     const { instance, files } = this.linked;
     this.vfs = new LocalVfs(instance, host.files);
     // `sqlite3_deserialize` needs it too.
@@ -52,12 +93,42 @@ export class LocalInstance {
       const shared = name.startsWith('file:') ? sharedMemoryOf(splitUri(name), 'private') : null;
       return shared === null || this.hold(shared.name);
     });
+    this.#startHeapBytes = instance.word(WORD.heapUsed);
+  }
+
+  /** The replicas repeat the statements of the official build, so each of its connections gets a new instance. */
+  get isReusable(): boolean {
+    return (
+      !this.hasGlobalState &&
+      !this.build.isOfficial &&
+      this.#uses < MAX_USES &&
+      this.linked.instance.memoryBytes <= MAX_SPARE_BYTES
+    );
+  }
+
+  /** After the last `sqlite3_close`: it becomes a spare if SQLite has freed every byte that its connections allocated. */
+  recycle(): void {
+    const { instance } = this.linked;
+    const isClean = !instance.dead && instance.word(WORD.heapUsed) === this.#startHeapBytes;
+    if (!isClean || this.vfs.failure !== null) {
+      this.release();
+      return;
+    }
+    this.#host = NO_HOST;
+    spares.push(this);
+    if (spares.length > MAX_SPARES) spares.shift()!.release();
+  }
+
+  release(): void {
+    this.linked.instance.release();
+    this.vfs.closeAll();
   }
 
   /** Makes this the holder of a shared memory database. Returns false if another instance is. */
   hold(name: string): boolean {
     const holder = holderOf(name);
     if (holder !== undefined) return holder === this;
+    this.hasGlobalState = true;
     holders.set(name, new WeakRef(this));
     garbage.register(this, name);
     return true;

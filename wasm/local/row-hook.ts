@@ -13,6 +13,8 @@ export function rowHookOf(local: LocalDatabase): LocalRowHook {
   return hooks.get(local)!;
 }
 
+function ignoreRow(): void {}
+
 export class LocalRowHook extends PreUpdate {
   /** Counts the periods without the hook, in which rows went unreported. */
   gaps = 0;
@@ -33,12 +35,18 @@ export class LocalRowHook extends PreUpdate {
         local.vfs.failure ??= error;
       }
     });
+    // The instance must not retain the connection.
+    const { functions } = local.linked;
+    const number = functions.length - 1;
+    local.cleanups.add(() => {
+      functions[number] = ignoreRow;
+    });
   }
 
   /** Returns false if a session has the hook. */
   install(): boolean {
     const local = this.#local;
-    if (this.#isInstalled || local.sessions > 0) return this.#isInstalled;
+    if (this.#isInstalled || local.sessions > 0 || !local.isOpen) return this.#isInstalled;
     this.setInstalled((this.#isInstalled = true));
     // A DELETE that was compiled without the hook empties its table without visiting the rows.
     local.expireStatements();
@@ -46,7 +54,7 @@ export class LocalRowHook extends PreUpdate {
   }
 
   uninstall(): void {
-    if (!this.#isInstalled) return;
+    if (!this.#isInstalled || !this.#local.isOpen) return;
     this.setInstalled((this.#isInstalled = false));
     this.gaps++;
   }

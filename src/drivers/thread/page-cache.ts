@@ -6,6 +6,9 @@ const SLAB_PAGES = 64;
 /** Enough for several read-aheads. */
 const MIN_BYTES = 4 * 1024 * 1024;
 
+/** The pages of this many closed files are kept, if a file has at most that many. */
+const CLOSED = { files: 16, pages: 1024 } as const;
+
 export interface Frame {
   readonly bytes: Uint8Array;
   owner: CachedPages | null;
@@ -22,6 +25,8 @@ export class PageCache {
   #capacity: number;
   readonly #frames: Frame[] = [];
   readonly #free: Frame[] = [];
+  /** Oldest first. */
+  readonly #closed = new Map<string, CachedPages>();
   #hand = 0;
 
   constructor(bytes: number) {
@@ -59,6 +64,25 @@ export class PageCache {
       frame.owner = null;
       this.#free.push(frame);
     }
+  }
+
+  /** Takes over the pages of a closed file. `content` identifies the database and its state. */
+  keep(content: string, owner: CachedPages): void {
+    if (owner.size === 0 || owner.size > CLOSED.pages || this.#closed.has(content)) {
+      this.drop(owner);
+      return;
+    }
+    for (const frame of owner.values()) frame.since = 0;
+    this.#closed.set(content, owner);
+    if (this.#closed.size > CLOSED.files)
+      this.drop(this.reclaim(this.#closed.keys().next().value!));
+  }
+
+  /** The pages that are kept of that content, for the first version of a new file. */
+  reclaim(content: string): CachedPages {
+    const owner = this.#closed.get(content) ?? new Map();
+    this.#closed.delete(content);
+    return owner;
   }
 
   #take(): Frame {

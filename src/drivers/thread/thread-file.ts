@@ -24,7 +24,7 @@ const wallMs = Date.now;
 export class ThreadFile implements ClusterFile, PageSource {
   name = '';
   readonly cache: PageCache;
-  readonly cached: CachedPages = new Map();
+  cached: CachedPages = new Map();
   commitsPages = false;
   isMirrored = false;
   isWal = false;
@@ -193,8 +193,9 @@ export class ThreadFile implements ClusterFile, PageSource {
   }
 
   readonly #adopt = (update: SnapshotUpdate): SnapshotUpdate => {
+    const isFirst = this.version === 0;
     if (update.version !== this.version) {
-      if (this.version !== 0) this.#older.add(this.#latest);
+      if (!isFirst) this.#older.add(this.#latest);
       this.version = update.version;
       this.#latest = new ThreadSnapshot(this, update);
       this.#replacePages(update);
@@ -204,6 +205,7 @@ export class ThreadFile implements ClusterFile, PageSource {
     this.#latest.entryBytes = update.entryBytes;
     this.#latest.feedBytes = update.feedBytes;
     this.name = update.name ?? this.name;
+    if (isFirst) this.cached = this.cache.reclaim(this.#content);
     this.isMirrored = update.isMirrored ?? this.isMirrored;
     if (update.isWal !== undefined) this.isWal = this.#isWalInCluster = update.isWal;
     if (update.isEncrypted) encryptTemporaryFiles();
@@ -213,6 +215,10 @@ export class ThreadFile implements ClusterFile, PageSource {
     this.#readExpiry(monotonicMs());
     return update;
   };
+
+  get #content(): string {
+    return `${this.#latest.hash} ${this.#latest.pageCount} ${this.name}`;
+  }
 
   #replacePages({ changed, bytes, version }: SnapshotUpdate): void {
     this.cache.drop(this.cached, changed ?? undefined);
@@ -246,7 +252,8 @@ export class ThreadFile implements ClusterFile, PageSource {
   close(): void {
     this.flush();
     if (--this.users > 0) return;
-    this.cache.drop(this.cached);
+    this.cache.keep(this.#content, this.cached);
+    this.cached = new Map();
     this.#link.notify({ op: 'close', file: this.#id });
   }
 }
