@@ -118,6 +118,8 @@ export interface ObserverInside extends Pick<NodeService, 'whenFresh'> {
   readonly machine: StateMachine;
   /** Whether `machine` has caught up with `cluster`, in this run or an earlier one. */
   readonly hasData: boolean;
+  /** Whether a source node has sent the pages or confirmed their hash in this run. */
+  readonly isVerified: boolean;
   /** The cluster and database of the data (`originOf`). */
   readonly cluster: string;
   /** The last applied log index that may have changed the data. */

@@ -85,6 +85,8 @@ export class Observer implements FeedersEvents, ApplierDeps {
   #database: DatabaseId | null;
   /** The last applied index that was not in a gap. */
   changedIndex: LogIndex;
+  /** See `ObserverInside.isVerified`. */
+  isVerified = false;
   #hasSeenGap = false;
   readonly applier: Applier;
   /** Bytes of feed received but not yet returned as credit. */
@@ -363,6 +365,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
     if (expected === null || expected.index > index) return true;
     this.#expected = null;
     const hash = this.machine.databaseHash();
+    this.isVerified ||= expected.index === index && expected.hash === hash;
     if (expected.index !== index || expected.hash === hash) return true;
     this.counters.repairs++;
     this.logger.error('the local database differs from the cluster: repairing it from a snapshot', {
@@ -472,6 +475,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
     this.#database = database;
     this.store.setCluster(this.#cluster, database);
     if (!this.#replaceMachine()) return;
+    this.isVerified = true;
     this.#schedule.restart();
     this.stored.advance(this.store.index);
     // Installing the snapshot has reset the lag.

@@ -171,6 +171,9 @@ class Service implements ObserverService, ObserverDeps {
       get hasData() {
         return observer.catchUp.isUsable;
       },
+      get isVerified() {
+        return observer.isVerified;
+      },
       get cluster() {
         return observer.origin();
       },

@@ -19,3 +19,6 @@ export function hasSourceName(path: string): boolean {
 export const SIDECAR_TAG = 'quorlite-sidecar';
 
 export const JOURNAL_SUFFIX: RegExp = /-(?:wal|journal)$/;
+
+/** The directories of a sidecar that have a `SavedReplica`. */
+export const SAVED_REPLICAS = { plain: 'replica', encrypted: 'replica-encrypted' } as const;

@@ -1,6 +1,7 @@
 /** The unencrypted copies of a database that can be at and beside its path although the driver has a key. */
 import { readdirSync, statSync } from 'node:fs';
 import { removeEntry } from '../../runtime/servers/directory-entries.ts';
+import { SAVED_REPLICAS } from './file-names.ts';
 import { journalBeside, Sidecar } from './sidecar.ts';
 import { glance, hasData, hasEncryptedCopy, inspect } from './stamp.ts';
 
@@ -14,6 +15,7 @@ const MAX_MARKER_BYTES = 512;
 /** The caller holds the lock. */
 export function removeWorkingCopies(sidecar: Sidecar): void {
   for (const name of WORKING_FILES) removeEntry(sidecar.pathOf(name));
+  removeEntry(sidecar.pathOf(SAVED_REPLICAS.plain));
 }
 
 /** Whether a crash has left pages or a journal of the imported file with the marker that replaced it. */
@@ -31,6 +33,7 @@ export function plainCopiesOf(path: string): string[] {
     .filter((name) => KEPT.test(name) || WORKING_FILES.includes(name))
     .map((name) => sidecar.pathOf(name))
     .filter((copy) => !hasEncryptedCopy(inspect(copy)));
+  if (names.includes(SAVED_REPLICAS.plain)) copies.push(sidecar.pathOf(SAVED_REPLICAS.plain));
   if (/^(?:mirror|ordinary)$/.test(glance(path).kind) || hasRemains(path)) copies.unshift(path);
   return copies.filter((copy) => statSync(copy, { throwIfNoEntry: false })?.size);
 }

@@ -26,7 +26,7 @@ import type { DatabaseId } from '../../wire/databases.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { Origin } from '../../wire/position.ts';
 import { withoutHooks } from '../file-calls/state.ts';
-import { SIDECAR_SUFFIX, SIDECAR_TAG } from './file-names.ts';
+import { SAVED_REPLICAS, SIDECAR_SUFFIX, SIDECAR_TAG } from './file-names.ts';
 import { inspect } from './stamp.ts';
 
 const RECORD_FILE = 'record.json';
@@ -203,6 +203,7 @@ export class Sidecar {
   removeRecord(): void {
     removeEntry(this.pathOf(RECORD_FILE));
     this.#markIndex(undefined);
+    for (const name of Object.values(SAVED_REPLICAS)) removeEntry(this.pathOf(name));
   }
 
   /**

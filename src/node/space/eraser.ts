@@ -18,7 +18,7 @@ import type { NodeStorage } from '../recovery/recover.ts';
 import { KeyChange } from './key-change.ts';
 import { loadRun, type RunFile, saveRun } from './last-run.ts';
 
-const FILE: RunFile<Erasure> = {
+export const ERASURE_FILE: RunFile<Erasure> = {
   name: 'erased',
   /** `QERS`. */
   magic: 0x53524551,
@@ -41,7 +41,7 @@ const PAUSE_MAX_MS = 60_000;
 const RETRY_MS = 600_000;
 
 /** The last complete run: the applied index and the wall-clock time at its start. */
-interface Erasure {
+export interface Erasure {
   readonly index: LogIndex;
   readonly wallMs: number;
 }
@@ -90,7 +90,8 @@ export class Eraser {
     if (this.isRunning || platform.clock.monotonicMs() < this.#notBefore) return;
     const { applied, databases } = this.#replica.machine();
     const wallMs = platform.clock.wallMs();
-    const last = this.#running ?? (this.#last ??= loadRun(storage, FILE, { index: 0, wallMs }));
+    const last =
+      this.#running ?? (this.#last ??= loadRun(storage, ERASURE_FILE, { index: 0, wallMs }));
     const isOld = limits.eraseMs > 0 && Math.abs(wallMs - last.wallMs) >= limits.eraseMs;
     const isRequested =
       databases.erasureIndex > last.index && databases.erasureIndex <= applied.index;
@@ -152,7 +153,7 @@ export class Eraser {
       if (!steps.next().done) later(0, () => wipe(steps));
       else {
         // Its sync of the folder also makes the removal of the old files durable.
-        saveRun(replica.options.storage, FILE, run);
+        saveRun(replica.options.storage, ERASURE_FILE, run);
         this.#end(run, null);
       }
     };

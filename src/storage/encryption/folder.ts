@@ -125,7 +125,7 @@ function isOurs(name: string): boolean {
   return SMALL.test(name) || isTemporary(name) || LARGE.test(name) || SPOOL_FILE.test(name);
 }
 
-class SealingFolder implements FileFolder {
+export class SealingFolder implements FileFolder {
   readonly label: string;
   readonly raw: FileFolder;
   readonly keyring: DataKeys;

@@ -1,19 +1,22 @@
 /** A host that is a client of the cluster, with an observer of each open database. The observers share one page cache. */
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { createFrames } from '../../../../wasm/page-store/cached/frames.ts';
 import type { Client } from '../../../client/contract.ts';
 import { resolveLimits } from '../../../config/limits.ts';
 import type { NodeConfig } from '../../../config/node-config.ts';
 import { resolveTls } from '../../../config/tls.ts';
 import { applyThreadOver } from '../../../node/replica/apply-thread.ts';
-import type { ObserverOptions, ObserverService } from '../../../observer/contract.ts';
+import type {
+  ObserverOptions,
+  ObserverService,
+  ObserverStorage,
+} from '../../../observer/contract.ts';
 import { observerRuntime } from '../../../observer/runtime.ts';
 import { openObserver } from '../../../observer/service.ts';
 import type { Logger } from '../../../platform/logger.ts';
-import { nodeCipher } from '../../../runtime/servers/cipher.ts';
 import { connect } from '../../../runtime/servers/connect.ts';
 import { loadEngine } from '../../../runtime/servers/engine.ts';
-import { openNodeFolder } from '../../../runtime/servers/files.ts';
 import { findWebSocket } from '../../../runtime/servers/find-websocket.ts';
 import { defaultPageCacheBytes } from '../../../runtime/servers/page-cache-size.ts';
 import { createNodePlatform } from '../../../runtime/servers/platform.ts';
@@ -21,28 +24,41 @@ import { openNodeThreads, withScratch } from '../../../runtime/servers/reader-th
 import { speedUpBytes } from '../../../runtime/servers/storage.ts';
 import { processMemory } from '../../../runtime/servers/system.ts';
 import { createSnapshotStore } from '../../../storage/checkpoint/snapshot-store.ts';
-import { ephemeralFolder } from '../../../storage/encryption/folder.ts';
-import { createIdentityStore } from '../../../storage/identity.ts';
-import { createMemoryFolder } from '../../../storage/memory-folder.ts';
+import type { CheckpointMeta } from '../../../storage/contract.ts';
+import type { DataKeys } from '../../../storage/encryption/keyring.ts';
+import { createMemoryIdentityStore } from '../../../storage/identity.ts';
 import { openFileBacking } from '../../../storage/page-backing/file.ts';
 import { amendError, QuorliteError } from '../../../util/error.ts';
 import { MAIN } from '../../../wire/databases.ts';
 import type { LogIndex } from '../../../wire/entry.ts';
 import { type Origin, parseOrigin } from '../../../wire/position.ts';
+import { copyKeys } from '../../mirror/encrypted-copy.ts';
+import {
+  hasSavedReplica,
+  MIN_SAVED_PAGES,
+  openReplicaFolder,
+  type ReplicaFolder,
+  type Restored,
+  SavedReplica,
+} from '../../mirror/saved-replica.ts';
 import { openSeed } from '../../mirror/seed.ts';
 import { shortClusterId } from '../../mirror/stamp.ts';
 import { type Credentials, keysOf } from './environment.ts';
 import type { Host, LocalReplica } from './host.ts';
 import { ReplicaDirectory, removeQuietly } from './replica-directory.ts';
+import { withRetries } from './retry.ts';
 
 /** An observer runs for this long after its last connection has closed, unless more than `MAX_IDLE` are waiting. */
 const IDLE_MS = 30_000;
 const MAX_IDLE = 16;
 /** An application may run many processes, so the default page cache is smaller than a node's. */
 const MAX_CACHE_BYTES = 256 * 1024 * 1024;
-/** Nothing reads the checkpoints after a restart. They only shorten a resynchronization. */
+/** Checkpoints only shorten a resynchronization, or the start after a crash. */
 const CHECKPOINT = { bytes: 64 * 1024 * 1024, ms: 600_000 };
 const POLL_MS = 20;
+/** How often new checkpoints are saved beside their mirrors. */
+const SAVE_MS = 1000;
+const LOCAL_FAILURES = /^(?:STORAGE_FAILED|CORRUPT|CONFIG_INVALID|ENGINE_MISMATCH|INTERNAL)$/;
 
 export interface ObserversOptions extends Credentials, Pick<Host, 'isShared' | 'exportArguments'> {
   readonly urls: readonly string[];
@@ -54,9 +70,16 @@ export interface ObserversOptions extends Credentials, Pick<Host, 'isShared' | '
 /** What all observers of a host have in common. */
 type Common = Omit<ObserverOptions, 'urls' | 'storage' | 'logger'> & {
   readonly directory: ReplicaDirectory;
-  readonly isEncrypted: boolean;
+  readonly key: DataKeys | null;
   readonly pageCache: ReturnType<typeof createFrames>;
 };
+
+/** The files of one observer. */
+interface ObservedFiles extends ReplicaFolder {
+  /** Null if the database has no mirror. */
+  readonly saved: SavedReplica | null;
+  readonly restored: Restored | null;
+}
 
 export class Observers implements Host {
   readonly client: Client;
@@ -66,6 +89,14 @@ export class Observers implements Host {
   readonly #all = new Map<string, Observed>();
   /** Oldest first. */
   readonly #idle = new Map<Observed, NodeJS.Timeout>();
+  /** By the name of the database. */
+  readonly #starting = new Map<string, Promise<Observed>>();
+  /** All that have not finished closing. */
+  readonly #unclosed = new Set<Observed>();
+  readonly #saving = setInterval(() => {
+    for (const observed of this.#all.values()) observed.save();
+  }, SAVE_MS);
+  #isClosed = false;
   #common: Promise<Common> | null = null;
   #opened = 0;
 
@@ -78,27 +109,13 @@ export class Observers implements Host {
   }
 
   async openReplica(name: string, mirror?: string): Promise<LocalReplica> {
-    this.#common ??= prepare(this.#options).catch((error) => {
-      this.#common = null;
-      throw error;
-    });
-    const common = await this.#common;
-    const hashPage = common.engine.pageHash;
-    const needsSeed = !this.#all.get(name)?.isRunning && mirror !== undefined && hashPage;
-    const seed = needsSeed ? await openSeed(mirror, hashPage) : undefined;
     let observed = this.#all.get(name);
-    if (observed === undefined || !observed.isRunning) {
-      const path = join(common.directory.path, `${++this.#opened}`);
-      const onRelease = (): void => this.#release(observed!);
-      observed = new Observed(
-        name,
-        this.client.database(name),
-        onRelease,
-        path,
-        { ...common, seed },
-        this.#options,
-      );
-      this.#all.set(name, observed);
+    if (!observed?.isRunning) {
+      const starting =
+        this.#starting.get(name) ??
+        this.#start(name, mirror).finally(() => this.#starting.delete(name));
+      this.#starting.set(name, starting);
+      observed = await starting;
     }
     observed.users++;
     clearTimeout(this.#idle.get(observed));
@@ -108,14 +125,82 @@ export class Observers implements Host {
     } catch (error) {
       if (--observed.users === 0) void this.#stop(observed);
       throw error;
+    }
+    return observed;
+  }
+
+  /** Starts from the saved replica, or else from the pages of the mirror. */
+  async #start(name: string, mirror: string | undefined): Promise<Observed> {
+    this.#common ??= prepare(this.#options).catch((error) => {
+      this.#common = null;
+      throw error;
+    });
+    const common = await this.#common;
+    for (const earlier of this.#unclosed) if (earlier.name === name) await earlier.finishSaving();
+    const hashPage = common.engine.pageHash;
+    const resumed = mirror && hashPage && (await this.#resume(name, mirror, common));
+    if (resumed) return resumed;
+    const seed = mirror && hashPage ? await openSeed(mirror, hashPage) : undefined;
+    try {
+      return await this.#run(name, this.#openFiles(mirror, common), { ...common, seed });
     } finally {
       seed?.close();
     }
+  }
+
+  /** Null if no usable replica is saved. An outage throws, and leaves it in place. */
+  async #resume(name: string, mirror: string, common: Common): Promise<Observed | null> {
+    if (!hasSavedReplica(mirror, common.key)) return null;
+    const files = this.#openFiles(mirror, common);
+    try {
+      const restored = files.saved!.restore();
+      const index = await withRetries(this.#options.timeoutMs, (leftMs) =>
+        readIndex(this.client.database(name), leftMs),
+      );
+      // After a rollback of the nodes' disks, the observer would take itself to be current.
+      if (index < restored.index) throw new Error('it is ahead of the cluster');
+      return await this.#run(name, { ...files, restored }, common);
+    } catch (error) {
+      removeFiles(files);
+      if (error instanceof QuorliteError && !LOCAL_FAILURES.test(error.code)) throw error;
+      const reason = (error as Error).message;
+      this.#options.logger.info('discarding a saved replica', { database: name, reason });
+      files.saved!.discard();
+      return null;
+    }
+  }
+
+  #openFiles(mirror: string | undefined, { directory, key }: Common): ObservedFiles {
+    this.#expectOpen();
+    const own = openReplicaFolder(join(directory.path, `${++this.#opened}`), key);
+    return { ...own, saved: mirror ? new SavedReplica(mirror, own) : null, restored: null };
+  }
+
+  #expectOpen(): void {
+    if (this.#isClosed) throw new QuorliteError('SHUTTING_DOWN', 'this client is shutting down');
+  }
+
+  async #run(name: string, files: ObservedFiles, common: Common): Promise<Observed> {
+    this.#expectOpen();
+    const onRelease = (): void => this.#release(observed);
+    const client = this.client.database(name);
+    const observed = new Observed(name, client, onRelease, files, common, this.#options);
+    this.#unclosed.add(observed);
+    try {
+      await observed.ready(this.#options.timeoutMs);
+      await observed.verify(this.#options.timeoutMs);
+    } catch (error) {
+      await this.#stop(observed);
+      this.#expectOpen();
+      throw error;
+    }
+    this.#all.set(name, observed);
     return observed;
   }
 
   #release(observed: Observed): void {
     if (--observed.users > 0) return;
+    observed.save();
     this.#idle.set(
       observed,
       setTimeout(() => this.#stop(observed), IDLE_MS),
@@ -127,11 +212,13 @@ export class Observers implements Host {
     clearTimeout(this.#idle.get(observed));
     this.#idle.delete(observed);
     if (this.#all.get(observed.name) === observed) this.#all.delete(observed.name);
-    return observed.close();
+    return observed.close().finally(() => this.#unclosed.delete(observed));
   }
 
   async close(): Promise<void> {
-    const stopping = [...this.#all.values()].map((observed) => this.#stop(observed));
+    this.#isClosed = true;
+    clearInterval(this.#saving);
+    const stopping = [...this.#unclosed].map((observed) => this.#stop(observed));
     await Promise.all([this.client.close(), ...stopping]);
     (await this.#common)?.directory.remove();
   }
@@ -154,7 +241,7 @@ async function prepare({ config, token, tls }: ObserversOptions): Promise<Common
   const directory = new ReplicaDirectory();
   return {
     directory,
-    isEncrypted: keys.encryptionKey !== null,
+    key: keys.encryptionKey === null ? null : copyKeys(keys)[0]!,
     pageCache: createFrames(pageCacheBytes),
     token: token ?? null,
     platform,
@@ -171,6 +258,17 @@ async function prepare({ config, token, tls }: ObserversOptions): Promise<Common
   };
 }
 
+function removeFiles({ raw }: ReplicaFolder): void {
+  raw.close();
+  removeQuietly(raw.label);
+}
+
+/** An index that includes every acknowledged write. */
+async function readIndex(client: Client, timeoutMs: number): Promise<LogIndex> {
+  const options = { timeoutMs, waitForLongWrites: true, consistency: 'linearizable' } as const;
+  return (await client.queryRaw('SELECT 1', [], options)).index;
+}
+
 class Observed implements LocalReplica {
   readonly name: string;
   readonly client: Client;
@@ -178,9 +276,19 @@ class Observed implements LocalReplica {
   readonly lease = null;
   readonly pageCacheBytes: number;
   users = 0;
-  readonly #path: string;
+  readonly #files: ObservedFiles;
+  readonly #storage: ObserverStorage;
+  readonly #logger: Logger;
   readonly #service: ObserverService;
   readonly #inside: ObserverService['internals'];
+  /** Null once its checkpoints must not be saved. */
+  #saved: SavedReplica | null;
+  #lastSaved: CheckpointMeta | null;
+  #saving: Promise<void> | null = null;
+  /** False until the cluster has confirmed restored data. */
+  #isTrusted: boolean;
+  /** Set once it has taken a checkpoint because the database became worth saving. */
+  #hasGrown = false;
   #closing: Promise<void> | null = null;
   #isClosed = false;
 
@@ -188,7 +296,7 @@ class Observed implements LocalReplica {
     name: string,
     client: Client,
     release: () => void,
-    path: string,
+    files: ObservedFiles,
     common: Common,
     { urls, logger }: ObserversOptions,
   ) {
@@ -196,11 +304,20 @@ class Observed implements LocalReplica {
     this.client = client;
     this.release = release;
     this.pageCacheBytes = common.limits.pageCacheBytes;
-    this.#path = path;
-    const raw = openNodeFolder(path, { isScratch: true });
-    // Nothing reads it after a restart, so its key need not be stored.
-    const options = { cipher: nodeCipher, entropy: common.platform.entropy };
-    const folder = common.isEncrypted ? ephemeralFolder(raw, options) : raw;
+    const { folder, restored } = files;
+    this.#files = files;
+    this.#saved = files.saved;
+    this.#isTrusted = restored === null;
+    this.#logger = logger;
+    const checksOnRead = restored !== null && this.pageCacheBytes > 0;
+    this.#storage = {
+      folder,
+      identity: createMemoryIdentityStore(),
+      snapshots: createSnapshotStore({ folder, checksOnRead }),
+      openPages: () => openFileBacking(folder),
+      pageCache: common.pageCache,
+    };
+    if (restored !== null) this.#storage.identity.save(restored.identity);
     const logAt =
       (level: keyof Logger): Logger['info'] =>
       (message, fields) =>
@@ -213,30 +330,28 @@ class Observed implements LocalReplica {
         debug: logAt('debug'),
         info: logAt('info'),
         warn: logAt('info'),
-        // A file that is deleted and created again has a new database.
-        error: (message, fields) =>
-          logAt(message.includes('belongs to another database') ? 'info' : 'error')(
-            message,
-            fields,
-          ),
+        error: (message, fields) => {
+          // A file that is deleted and created again has a new database.
+          const isExpected = !this.#isTrusted || message.includes('belongs to another database');
+          logAt(isExpected ? 'info' : 'error')(message, fields);
+        },
       },
-      storage: {
-        folder,
-        identity: createIdentityStore(createMemoryFolder({ crashable: false })),
-        snapshots: createSnapshotStore({ folder }),
-        openPages: () => openFileBacking(folder),
-        pageCache: common.pageCache,
-      },
+      storage: this.#storage,
     });
     this.#inside = this.#service.internals;
+    this.#lastSaved = this.#storage.snapshots.newest;
   }
 
   get isRunning(): boolean {
-    return this.#service.live().ok;
+    return !this.#isClosed && this.#service.live().ok && !this.#isDamaged;
+  }
+
+  get #isDamaged(): boolean {
+    return Boolean(this.#inside.machine.failure ?? this.#storage.snapshots.failure);
   }
 
   get store(): object | null {
-    return this.#isClosed ? null : this.#inside.machine;
+    return this.#isClosed || this.#isDamaged ? null : this.#inside.machine;
   }
 
   machine(): ReturnType<LocalReplica['machine']> {
@@ -271,12 +386,22 @@ class Observed implements LocalReplica {
     }).finally(() => clearInterval(timer));
   }
 
+  /** Restored data may be of another history with the same log indexes, so its hash must equal the cluster's. */
+  async verify(timeoutMs: number): Promise<void> {
+    const deadline = performance.now() + timeoutMs;
+    while (!this.#isTrusted && !this.#inside.isVerified) {
+      const differs = this.#service.observing().counters.repairs > 0;
+      if (differs || !this.isRunning || performance.now() > deadline)
+        throw new Error('the cluster has not confirmed its hash');
+      await sleep(POLL_MS);
+    }
+    if (this.#isDamaged) throw new Error('it is damaged');
+    this.#isTrusted = true;
+  }
+
   async whenFresh(index: LogIndex | null, timeoutMs: number): Promise<void> {
     const limits = { timeoutMs, waitForLongWrites: true };
-    const minIndex =
-      index ??
-      (await this.client.queryRaw('SELECT 1', [], { ...limits, consistency: 'linearizable' }))
-        .index;
+    const minIndex = index ?? (await readIndex(this.client, timeoutMs));
     if (this.#inside.hasData && this.#inside.machine.applied.index >= minIndex) return;
     await new Promise<void>((resolve, reject) => {
       this.#service.whenFresh({ ...limits, consistency: 'session', minIndex }, (error) =>
@@ -285,13 +410,72 @@ class Observed implements LocalReplica {
     });
   }
 
+  /** Whether it is worth saving, and has changed since its last checkpoint. */
+  get #hasUnsavedPages(): boolean {
+    const { machine, changedIndex, storedIndex } = this.#inside;
+    if (!this.#saved || !this.#isTrusted || !this.isRunning || changedIndex <= storedIndex)
+      return false;
+    const pin = machine.pinPages();
+    pin.release();
+    return Math.max(pin.pageCount, this.#lastSaved?.pageCount ?? 0) >= MIN_SAVED_PAGES;
+  }
+
+  /** Saves a new checkpoint in the background. */
+  save(): void {
+    if (this.#isClosed) return;
+    const isFirst = (this.#storage.snapshots.newest?.pageCount ?? 0) < MIN_SAVED_PAGES;
+    if (isFirst && !this.#hasGrown && this.#hasUnsavedPages) {
+      // A signal may end the process before a checkpoint is due.
+      this.#hasGrown = true;
+      this.#inside.store(this.#inside.changedIndex, () => {});
+    }
+    this.#discardIfFailed();
+    this.#saving ??= this.#saveNewest().finally(() => {
+      this.#saving = null;
+    });
+  }
+
+  async #saveNewest(): Promise<void> {
+    const { snapshots, identity } = this.#storage;
+    if (!this.#saved || !this.#isTrusted || snapshots.newest === this.#lastSaved) return;
+    this.#lastSaved = snapshots.newest;
+    const checkpoint = snapshots.read()!;
+    try {
+      await this.#saved.save(checkpoint, identity.load()!);
+    } catch (error) {
+      const reason = (error as Error).message;
+      this.#logger.info('a replica was not saved', { database: this.name, reason });
+    } finally {
+      checkpoint.close();
+    }
+  }
+
+  /** Its successor would fail on the same files. */
+  #discardIfFailed(): void {
+    if (this.#isClosed || this.isRunning) return;
+    this.#saved?.discard();
+    this.#saved = null;
+  }
+
+  /** For an observer that has failed or is closing. Afterwards, it leaves the saved replica alone. */
+  async finishSaving(): Promise<void> {
+    this.#discardIfFailed();
+    await (this.#closing ?? this.#saving);
+  }
+
   close(): Promise<void> {
-    this.#closing ??= new Promise<void>((resolve) => {
-      this.#isClosed = true;
-      // An observer that has failed takes no last checkpoint.
-      this.#inside.fail(new Error('its database was closed'));
-      this.#service.shutdown(() => resolve());
-    }).then(() => removeQuietly(this.#path));
-    return this.#closing;
+    return (this.#closing ??= this.#close());
+  }
+
+  async #close(): Promise<void> {
+    this.#discardIfFailed();
+    const needsCheckpoint = this.#hasUnsavedPages;
+    this.#isClosed = true;
+    // An observer that has failed takes no last checkpoint.
+    if (!needsCheckpoint) this.#inside.fail(new Error('its database was closed'));
+    await new Promise((done) => this.#service.shutdown(done));
+    await this.#saving;
+    await this.#saveNewest();
+    removeFiles(this.#files);
   }
 }
