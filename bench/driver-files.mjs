@@ -32,7 +32,7 @@ const { values: flags, positionals } = parseArgs({
 });
 const rounds = Number(flags.rounds);
 
-/** Each program has these, and returns CPU microseconds. */
+/** Each program has these, and returns CPU microseconds. A loop stops early after two seconds of them. */
 const PRELUDE = `const Database = require('better-sqlite3');
   const fs = require('node:fs');
   function cpu() {
@@ -41,8 +41,9 @@ const PRELUDE = `const Database = require('better-sqlite3');
   }
   function cpuOf(count, run) {
     const start = cpu();
-    for (let n = 0; n < count; n++) run(n);
-    return (cpu() - start) / count;
+    let n = 0;
+    while (n < count && (n % 100 > 0 || cpu() - start < 2e6)) run(n++);
+    return (cpu() - start) / n;
   }
   function warmCpuOf(count, run) {
     cpuOf(count, run);
@@ -83,9 +84,10 @@ function project(variables) {
 
 function compare(side, what, max, measurePair) {
   const pairs = Array.from({ length: rounds }, measurePair);
-  const [ours, base] = [0, 1].map((at) => median(pairs.map((pair) => pair[at])).toFixed(1));
+  const [ours, base] = [0, 1].map((at) => median(pairs.map((pair) => pair[at])));
   const ratio = median(pairs.map(([one, other]) => one / other));
-  report(side, what, ratio, { max, detail: `${ours} against ${base} µs` });
+  const detail = `${ours.toFixed(1)} against ${base.toFixed(1)} µs`;
+  report(side, what, ratio, { max, detail, figures: { ours, base } });
 }
 
 const original = project();
@@ -95,7 +97,7 @@ const sides = Object.entries({ 'one node': project({}), client });
 const SECTIONS = {
   exists() {
     const what = 'existsSync of a missing path / original';
-    const measure = `return warmCpuOf(100_000, (n) => fs.existsSync('public/page-' + (n % 1000)))`;
+    const measure = `return warmCpuOf(30_000, (n) => fs.existsSync('public/page-' + (n % 1000)))`;
     const body = `read('small'); ${measure}`;
     for (const [side, { run }] of sides)
       compare(side, what, 2, () => [run(body), original.run(body)]);
@@ -115,13 +117,12 @@ const SECTIONS = {
   reopen() {
     client.create('large', Number(flags.megabytes) * ROWS_PER_MB);
     client.create('empty', 0);
-    const what = `${flags.megabytes} MB / empty`;
-    compare('client', `reopen after a restart, ${what}`, 2, () =>
+    compare('client', 'reopen after a restart, large / empty', 2, () =>
       ['large', 'empty'].map((name) => client.run(`read('${name}'); await pause(); return cpu()`)),
     );
-    // A client keeps 16 idle observers. The pauses let it finish its work in the background.
+    // A client keeps at most 24 observers without a connection. The pauses let it finish its work in the background.
     const pairs = client.run(`async function reopen(name) {
-        for (let n = 0; n < 17; n++) new Database('tenants/other-' + n + '.db').close();
+        for (let n = 0; n < 25; n++) new Database('tenants/other-' + n + '.db').close();
         await pause();
         const start = cpu();
         read(name);
@@ -129,9 +130,10 @@ const SECTIONS = {
         return cpu() - start;
       }
       const pairs = [];
+      // The first round creates the other databases.
       for (let n = 0; n <= ${rounds}; n++) pairs.push([await reopen('large'), await reopen('empty')]);
       return pairs;`);
-    compare('client', `reopen after an eviction, ${what}`, 2, () => pairs.pop());
+    compare('client', 'reopen after an eviction, large / empty', 2, () => pairs.pop());
   },
 };
 for (const name of positionals.length > 0 ? positionals : Object.keys(SECTIONS)) {

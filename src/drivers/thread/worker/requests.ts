@@ -132,10 +132,10 @@ export class Requests {
   }
 
   async #open(request: Extract<Request, { op: 'open' }>): Promise<Finish> {
-    const { name, mirror } = await this.#paths.open(request);
+    const { name, mirror, isFresh } = await this.#paths.open(request);
     const file = new ServedFile(name, mirror, request.shared, this.#offset);
     try {
-      const finish = await this.#advance(file, { op: 'refresh' });
+      const finish = await this.#advance(file, { op: isFresh ? 'latest' : 'refresh' });
       const first = finish() as SnapshotUpdate;
       const { host, locator, provisioner } = await this.#paths.access();
       const replica = await file.replicaOn(host);

@@ -26,6 +26,7 @@ import { Mirror, type MirrorDeps, type Urgency } from './mirror.ts';
 import { openingAction } from './opening.ts';
 import { Outage } from './outage.ts';
 import { reportPlainCopies, reportUnopenedFiles } from './plain-files.ts';
+import { conditionsOf, RecentOpens } from './recent-opens.ts';
 import { attributesOf, FileRecords } from './records.ts';
 import { UndoPoints } from './undo-points.ts';
 import { notCurrent, reportUntouched } from './untouched.ts';
@@ -41,6 +42,8 @@ export interface Access {
 interface Opened {
   readonly name: string;
   readonly mirror: Mirror | null;
+  /** Whether the replica is known to have every write that was acknowledged before the request. */
+  readonly isFresh?: boolean;
 }
 
 interface SharedMirror {
@@ -69,6 +72,7 @@ export class ApplicationFiles {
   readonly #accesses = new WeakMap<Host, Access>();
   #latest: Access | null = null;
   readonly #mirrors = new Map<string, SharedMirror>();
+  readonly #recent = new RecentOpens();
   readonly #closing = new Set<Promise<void>>();
   /** The id of the database that each path has had a file of in this process. */
   readonly #seen = new Map<string, number>();
@@ -118,6 +122,7 @@ export class ApplicationFiles {
   }
 
   tick(): void {
+    this.#recent.tick();
     if (this.#latest === null) return;
     for (const { mirror, connections } of this.#mirrors.values()) {
       if (connections === 0) continue;
@@ -141,8 +146,12 @@ export class ApplicationFiles {
     const { path } = request;
     this.#opening.set(path, (this.#opening.get(path) ?? 0) + 1);
     try {
+      const conditions = conditionsOf(request);
+      const reopened = await this.#reopen(request, conditions);
+      if (reopened !== null) return reopened;
       const opened = await this.#open(request);
       void this.knownDirectories?.update([path]);
+      if (opened.mirror !== null) this.#recent.opened(request, conditions, opened.mirror);
       if (this.#hosts.encryption === 'on') this.#reportPlainFiles(path);
       return opened;
     } finally {
@@ -150,6 +159,18 @@ export class ApplicationFiles {
       if (others === 0) this.#opening.delete(path);
       else this.#opening.set(path, others);
     }
+  }
+
+  async #reopen({ path, isReadOnly }: OpenRequest, conditions: string | null): Promise<Opened | null> {
+    const mirror = await this.#recent.take(path, conditions);
+    if (mirror === null) return null;
+    // Another call may be using, deleting or renaming the file.
+    if (this.#mirrors.has(path) || this.#seen.get(path) !== mirror.file.database) {
+      void mirror.close();
+      return null;
+    }
+    this.#mirrors.set(path, { mirror, users: 1, connections: 1, hasWriter: !isReadOnly });
+    return { name: mirror.file.name, mirror, isFresh: true };
   }
 
   isInUse(path: string): boolean {
@@ -243,7 +264,8 @@ export class ApplicationFiles {
     const { mirror } = shared;
     if (--shared.users > 0 || this.#mirrors.get(mirror.file.path) !== shared) return;
     this.#mirrors.delete(mirror.file.path);
-    const closing = mirror.flush().then(() => mirror.close());
+    const flushing = mirror.flush();
+    const closing = this.#recent.keep(mirror) ? flushing : flushing.then(() => mirror.close());
     this.#closing.add(closing);
     void closing.then(() => this.#closing.delete(closing));
   }
@@ -252,6 +274,7 @@ export class ApplicationFiles {
   async forget(path: string): Promise<void> {
     const shared = this.#mirrors.get(path);
     this.#mirrors.delete(path);
+    this.#recent.drop(path);
     this.#seen.delete(path);
     this.#stamps.delete(path);
     await Promise.all([shared?.mirror.close(), ...this.#closing]);
