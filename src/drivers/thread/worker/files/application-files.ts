@@ -161,7 +161,10 @@ export class ApplicationFiles {
     }
   }
 
-  async #reopen({ path, isReadOnly }: OpenRequest, conditions: string | null): Promise<Opened | null> {
+  async #reopen(
+    { path, isReadOnly }: OpenRequest,
+    conditions: string | null,
+  ): Promise<Opened | null> {
     const mirror = await this.#recent.take(path, conditions);
     if (mirror === null) return null;
     // Another call may be using, deleting or renaming the file.

@@ -4,8 +4,8 @@
  */
 import { statSync } from 'node:fs';
 import { QuorliteError } from '../../../../util/error.ts';
-import type { MirroredFile } from '../../../mirror/placement.ts';
 import { SIDECAR_SUFFIX } from '../../../mirror/file-names.ts';
+import type { MirroredFile } from '../../../mirror/placement.ts';
 import type { OpenRequest } from '../../protocol.ts';
 import type { Mirror } from './mirror.ts';
 
