@@ -1,21 +1,20 @@
 /**
- * Measures what the mirror at the application's path costs, and what a client gains from it. It needs Node.js 22 or later.
+ * Measures what the mirror at the application's path costs. It needs Node.js 22 or later.
  *
  *     npm run build && npm ci --ignore-scripts --prefix test/compat/drivers
- *     node bench/driver-mirror.mjs [writes|readers|restart]… [--seconds 3] [--rounds 5] [--megabytes 1000]
+ *     node bench/driver-mirror.mjs [writes|readers]… [--seconds 3] [--rounds 5]
  *
  * - `writes`: a single node's write rate with a mirror, and with a database that has none.
  * - `readers`: the share of another program's reads that fail because an update is running.
- * - `restart`: a client's start with an unchanged large file, beside one with an empty database.
  */
-import { execFile, execFileSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs, promisify } from 'node:util';
 import { connect } from '../dist/node/client.js';
-import { createTable, fillTable, ROWS_PER_MB } from './drivers/table.mjs';
-import { report, scratch, serve, timed, urlOf } from './network/kit.mjs';
+import { createTable } from './drivers/table.mjs';
+import { report, scratch, urlOf } from './network/kit.mjs';
 import { median } from './support/closed-loop.mjs';
 import { freePort } from './support/free-port.mjs';
 
@@ -28,7 +27,6 @@ const { values: flags, positionals } = parseArgs({
   options: {
     seconds: { type: 'string', default: '3' },
     rounds: { type: 'string', default: '5' },
-    megabytes: { type: 'string', default: '1000' },
   },
 });
 const ms = 1000 * Number(flags.seconds);
@@ -96,37 +94,6 @@ const SECTIONS = {
     report('one node', 'failed reads of another program, %', (100 * failures) / reads, {
       detail: `${failures} of ${reads}`,
     });
-  },
-  async restart() {
-    const port = await freePort();
-    serve(['--listen', `127.0.0.1:${port}`]);
-    const options = {
-      cwd: scratch(),
-      env: { ...process.env, QUORLITE_URL: urlOf(port) },
-      stdio: 'pipe',
-    };
-    const program = 'new (require(process.argv[1]))(process.argv[2]).exec(process.argv[3]).close()';
-    const run = (driver, file, sql) =>
-      timed(() => execFileSync(process.execPath, ['-e', program, driver, file, sql], options));
-    const read = (file) => run(OURS, file, 'SELECT * FROM t WHERE id = 1');
-    await run(
-      NATIVE,
-      'large.db',
-      `${createTable('t')}; ${fillTable(Number(flags.megabytes) * ROWS_PER_MB)}`,
-    );
-    await run(NATIVE, 'empty.db', createTable('t'));
-    const pairs = [];
-    // The first round imports.
-    for (let round = 0; round <= rounds; round++)
-      pairs.push([await read('large.db'), await read('empty.db')]);
-    const middle = (of) => median(pairs.slice(1).map(of));
-    const detail = `${Math.round(middle(([large]) => large))} against ${Math.round(middle(([, empty]) => empty))} ms`;
-    report(
-      'client',
-      `restart with ${flags.megabytes} MB / empty`,
-      middle(([large, empty]) => large / empty),
-      { max: 2, detail },
-    );
   },
 };
 for (const name of positionals.length > 0 ? positionals : Object.keys(SECTIONS)) {

@@ -19,6 +19,15 @@ const ENCRYPTED = {
   'Cold scan, MiB/s': 'cold scan, MiB/s',
   'Restart, ms': 'restart, ms',
 };
+const TENANT_FILES = {
+  '`existsSync`, one node': 'one node: existsSync of a missing path / original',
+  '`existsSync`, client': 'client: existsSync of a missing path / original',
+  '`existsSync`, client in an outage': 'outage: existsSync of a missing path / original',
+  'Open, point read and close, one node': 'one node: open, point read and close / original',
+  'Open, point read and close, client': 'client: open, point read and close / original',
+  'Reopening in a new process, client': 'client: reopen after a restart, large / empty',
+  'Reopening after an eviction, client': 'client: reopen after an eviction, large / empty',
+};
 const RESTORES = {
   'Into a new data directory': 'restore into a folder',
   'Into a running node that lacks 1,000 rows': 'running node, 1,000 rows deleted',
@@ -47,6 +56,16 @@ export const FEATURES = {
         },
         ({ ms, mib }) => [duration(ms), number(Math.round(mib))],
       ),
+    ),
+  ],
+  'driver-files': (from) => [
+    table(
+      ['Operation', 'CPU time', 'Baseline', 'Ratio'],
+      rowsOf(from('driver-files'), TENANT_FILES, ({ ours, base, value }) => [
+        duration(ours / 1000),
+        duration(base / 1000),
+        ratio(value),
+      ]),
     ),
   ],
   contention: (from) => [

@@ -40,6 +40,11 @@ export const SECTIONS = {
     command: `drivers.mjs read single batch --nodes 1 ${DRIVER_ROUNDS}`,
   },
   'driver-start': { seconds: 15, newNode: true, command: 'driver-start.mjs --rounds {7|1}' },
+  'driver-files': {
+    seconds: 110,
+    newNode: true,
+    command: 'driver-files.mjs --megabytes {1000|2} --rounds {3|1}',
+  },
   contention: {
     seconds: 50,
     command: 'contention.mjs --clients 32 --rounds {3|1} --ms {1000|50} --warm {6000|50}',
