@@ -56,7 +56,7 @@ export const quorliteCommand: Command = {
       name: 'file',
       summary:
         "Inspect, restore or release an application's database file under the drop-in drivers",
-      load: async () => (await import('./file.ts')).fileCommand,
+      load: async () => (await import('./file/file.ts')).fileCommand,
     },
     {
       name: 'cluster',

@@ -16,7 +16,8 @@ export async function runCommandLine(
   io: ProcessIo,
 ): Promise<number> {
   // Read these first, so that flag errors are also printed in the requested format.
-  const modes = { json: args.includes('--json'), debug: args.includes('--debug') };
+  const own = args.includes('--') ? args.slice(0, args.indexOf('--')) : args;
+  const modes = { json: own.includes('--json'), debug: own.includes('--debug') };
   const output = outputTo(io, modes);
   let path = root.name;
   let command = root;

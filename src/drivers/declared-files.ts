@@ -14,9 +14,9 @@ interface Pattern {
   readonly below: RegExp;
   /** Matches the directories on the way to those. */
   readonly above: RegExp;
-  /** The length of the part before the first wildcard. */
-  readonly fixedLength: number;
   readonly links: readonly string[];
+  /** The part before the first wildcard. */
+  readonly start: string;
 }
 
 const JOURNAL_OR_SIDECAR = new RegExp(`-(?:wal|shm|journal)/$|${SIDECAR_SUFFIX}/`);
@@ -40,6 +40,11 @@ export class DeclaredFiles {
     this.links = this.#replicated.flatMap(({ links }) => links);
   }
 
+  /** Every declared file is at or below one of these paths. */
+  get starts(): string[] {
+    return this.#replicated.map(({ start }) => resolve(start));
+  }
+
   classOf(path: string): PathClass {
     if (this.declares(path)) return matches(this.#replaceable, path) ? 'replaceable' : 'protected';
     if (matches(this.#local, path)) return 'local';
@@ -54,8 +59,7 @@ export class DeclaredFiles {
   declares(path: string): boolean {
     const text = terminated(path);
     return this.#replicated.some(
-      ({ below, fixedLength }) =>
-        below.test(text) && !JOURNAL_OR_SIDECAR.test(text.slice(fixedLength)),
+      ({ below, start }) => below.test(text) && !JOURNAL_OR_SIDECAR.test(text.slice(start.length)),
     );
   }
 
@@ -114,8 +118,8 @@ function compile(variable: string, entry: string, root: string): Pattern {
   return {
     below: new RegExp(`^${parts.join('')}`, flags),
     above: new RegExp(`^${ancestors}$`, flags),
-    fixedLength: start.length,
     links: linksIn(root, fixed),
+    start,
   };
 }
 

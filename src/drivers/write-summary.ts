@@ -166,13 +166,12 @@ export class WriteSummary {
     this.#capture = null;
     const blocks = capture && blocksOf(capture);
     if (blocks !== null && sizeOf(blocks) <= entryBytes / 2) return blocks;
-    const { ordinary, others } = this.#tables;
-    const resets = new Items(feedBytes);
-    for (const name of [...written, ...(isUnknown ? ordinary.values() : [])]) {
-      const folded = foldCase(name);
-      if (!others.has(folded) && !/^(?:sqlite|quorlite)_/.test(folded)) resets.reset(name);
-    }
-    return blocksOf(resets);
+    const tables = this.#tables;
+    return resetsOf(
+      [...written, ...(isUnknown ? tables.ordinary.values() : [])],
+      tables,
+      feedBytes,
+    );
   }
 
   get #tables(): Tables {
@@ -189,9 +188,28 @@ export class WriteSummary {
   }
 }
 
-function classify(
-  rows: readonly (readonly [name: string, isView: number, rootPage: number])[],
-): Pick<Tables, 'ordinary' | 'others'> {
+type SchemaRow = readonly [name: string, isView: number, rootPage: number];
+
+/** The feed of a commit that may have changed any row of these tables. */
+export function resetsOfSchema(rows: readonly SchemaRow[], feedBytes: number): FeedBlock[] {
+  const tables = classify(rows);
+  return resetsOf(tables.ordinary.values(), tables, feedBytes);
+}
+
+function resetsOf(
+  names: Iterable<string>,
+  { others }: Pick<Tables, 'others'>,
+  feedBytes: number,
+): FeedBlock[] {
+  const resets = new Items(feedBytes);
+  for (const name of names) {
+    const folded = foldCase(name);
+    if (!others.has(folded) && !/^(?:sqlite|quorlite)_/.test(folded)) resets.reset(name);
+  }
+  return blocksOf(resets);
+}
+
+function classify(rows: readonly SchemaRow[]): Pick<Tables, 'ordinary' | 'others'> {
   const ordinary = new Map<string, string>();
   const others = new Map<string, string[]>();
   const virtual = new Set<string>();

@@ -4,10 +4,11 @@ import { randomUUID } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { HEADER, WAL_VERSION } from '../../../wasm/file-header.ts';
+import type { ImportFile } from '../../client/import-contract.ts';
 import { removeEntry } from '../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { type CopyKeys, type OpenCopy, openCopy } from './encrypted-copy.ts';
+import { type CopyKeys, openCopy } from './encrypted-copy.ts';
 import { JOURNAL_FILE, Journal } from './journal.ts';
 import { withMirrorLock } from './lock.ts';
 import { keepTimes } from './placement.ts';
@@ -87,8 +88,8 @@ async function decrypt(path: string, keys: CopyKeys): Promise<void> {
   }
 }
 
-async function* chunksOf(copy: OpenCopy): AsyncIterable<Uint8Array> {
-  for (let at = 0; at < copy.size; at += CHUNK_BYTES) yield copy.read(at, CHUNK_BYTES);
+export async function* chunksOf(file: ImportFile): AsyncIterable<Uint8Array> {
+  for (let at = 0; at < file.size; at += CHUNK_BYTES) yield file.read(at, CHUNK_BYTES);
 }
 
 export function tornCopy(path: string): QuorliteError {

@@ -35,7 +35,7 @@ const MIN_SILENCE_MS = 10_000;
 export const monotonicMs: () => number = performance.now.bind(performance);
 
 /** The requests that may have changed a database when the worker stops. */
-const CHANGES = /^(?:commit|maintain|remove|move|import|undo)$/;
+const CHANGES = /^(?:commit|maintain|remove|move|import|importNew|undo|endEdit)$/;
 
 const LINKS = Symbol.for(`quorlite/links/${VERSION}`);
 

@@ -84,12 +84,10 @@ export type Request =
 
 /** A call of the application or the operator on a real path. `PathResults` has the responses. */
 export type PathRequest =
+  | CommandRequest
   /** With `isLazy`, it only describes a file that this machine lacks, and creates its directory. */
   | { readonly op: 'exists'; readonly path: string; readonly isLazy?: boolean }
-  | {
-      readonly op: 'isMirrored' | 'status' | 'fetch' | 'import' | 'undo';
-      readonly path: string;
-    }
+  | { readonly op: 'isMirrored'; readonly path: string }
   /** With `decrypts`, the marker of an encrypted database becomes a mirror. */
   | {
       readonly op: 'read';
@@ -110,6 +108,16 @@ export type PathRequest =
       readonly to: string;
       readonly files: readonly string[] | null;
     };
+
+/** A step of `quorlite file`. `reach` waits for the cluster, and `importNew` never replaces a database. */
+export type CommandRequest =
+  | { readonly op: 'reach' }
+  | {
+      readonly op: 'status' | 'fetch' | 'import' | 'importNew' | 'beginEdit';
+      readonly path: string;
+    }
+  | { readonly op: 'undo'; readonly path: string; readonly to: number | undefined }
+  | { readonly op: 'endEdit'; readonly path: string; readonly commits: boolean };
 
 export interface Listing {
   /**
@@ -155,6 +163,11 @@ export interface PathResults {
   fetch: FileStatus;
   import: FileStatus;
   undo: FileStatus;
+  reach: undefined;
+  importNew: { readonly path: string; readonly database: string; readonly imported: boolean };
+  beginEdit: undefined;
+  /** Null if nothing was committed. */
+  endEdit: LogIndex | null;
 }
 
 export interface FileStatus {
@@ -169,6 +182,7 @@ export interface FileStatus {
     | 'missing'
     | 'untouched'
     | 'ordinary'
+    | 'lent'
     | 'foreign';
   /** The file that was moved aside last. */
   readonly kept: string | null;
@@ -176,6 +190,7 @@ export interface FileStatus {
   readonly plainCopies: readonly string[] | null;
   /** Newest first. Times are in Unix milliseconds. */
   readonly undoPoints: readonly {
+    readonly id: number;
     readonly database: string;
     readonly createdAt: number;
     readonly expiresAt: number;

@@ -160,7 +160,7 @@ async function openPages(
 }
 
 /** The free pages, each with the number of bytes that it uses. The rest may be deleted data. */
-async function freePagesOf(pages: Pages): Promise<Map<number, number>> {
+export async function freePagesOf(pages: Pages): Promise<Map<number, number>> {
   const free = new Map<number, number>();
   const add = (page: number, used: number): void => {
     if (page < 2 || page > pages.count || free.has(page) || used > PAGE_SIZE)

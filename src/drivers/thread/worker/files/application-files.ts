@@ -8,6 +8,7 @@ import { DeclaredFiles } from '../../../declared-files.ts';
 import type { CopyKeys } from '../../../mirror/encrypted-copy.ts';
 import { hasSourceName } from '../../../mirror/file-names.ts';
 import { createMarker, restoreTime } from '../../../mirror/placement.ts';
+import { isLent } from '../../../mirror/lending.ts';
 import { stateOf } from '../../../mirror/sidecar.ts';
 import { glance, hasEncryptedCopy, inspect, isBareMarker } from '../../../mirror/stamp.ts';
 import { DatabaseNames } from '../../../names.ts';
@@ -29,6 +30,7 @@ import { reportPlainCopies, reportUnopenedFiles } from './plain-files.ts';
 import { conditionsOf, RecentOpens } from './recent-opens.ts';
 import { attributesOf, FileRecords } from './records.ts';
 import { UndoPoints } from './undo-points.ts';
+import { UnreplicatedFiles } from './unreplicated.ts';
 import { notCurrent, reportUntouched } from './untouched.ts';
 
 /** What belongs to one host. */
@@ -80,6 +82,7 @@ export class ApplicationFiles {
   readonly #reported = new Set<string>();
   /** How many calls of `open` are running for each path. */
   readonly #opening = new Map<string, number>();
+  readonly #unreplicated: UnreplicatedFiles = new UnreplicatedFiles(this);
   #hasLookedForPlainFiles = false;
 
   constructor(settings: Settings, hosts: Hosts, holdsLock: (path: string) => boolean) {
@@ -131,14 +134,17 @@ export class ApplicationFiles {
     }
     this.#latest.undoPoints.tick();
     this.records.tick(this.#latest.locator);
+    void this.#unreplicated.report(this.#latest, this.#seen.keys(), false);
   }
 
   /** Updates all mirrors before the host closes. Nothing runs in the background until the next request. */
   async flush(): Promise<void> {
+    const reporting =
+      this.#latest && this.#unreplicated.report(this.#latest, this.#seen.keys(), true);
     const recording = this.#latest && this.records.flush(this.#latest.locator);
     this.#latest = null;
     const flushing = [...this.#mirrors.values()].map(({ mirror }) => mirror.flush());
-    await Promise.all([recording, ...flushing, ...this.#closing]);
+    await Promise.all([recording, reporting, ...flushing, ...this.#closing]);
   }
 
   /** Makes sure that the database exists, and that the file is its mirror. The caller passes that to `close`. */
@@ -302,6 +308,11 @@ export class ApplicationFiles {
     const { path } = location;
     const { locator } = await this.access();
     const known = imported === undefined ? location.info?.file : attributesOf(path);
+    // The edit has adopted the file.
+    if (location.isLent || isLent(location.sidecar)) {
+      mirror.isAdopted = true;
+      return;
+    }
     await adopt({
       location,
       mirror,

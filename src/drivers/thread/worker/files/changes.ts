@@ -118,13 +118,14 @@ export class FileChanges {
     const locations = await this.#locateAll(paths, true);
     await this.#expectUnused(locations);
     for (const location of locations) {
-      await this.#withoutWriters([location], async () => {
-        await this.#access.undoPoints.add(location.name);
-        await this.#delete(location);
-      });
+      await this.#withoutWriters([location], () => this.#deleteWithUndo(location));
       await this.#removeFile(location);
     }
     return locations.map(({ path }) => path);
+  }
+
+  #deleteWithUndo(location: Location): Promise<void> {
+    return this.#access.undoPoints.around(location, 'deleted', () => this.#delete(location));
   }
 
   async #delete({ path, name, id }: Location): Promise<void> {
@@ -226,6 +227,7 @@ export class FileChanges {
       };
     });
     await this.#expectUnused(sources);
+    const reports: (() => void)[] = [];
     await this.#withoutWriters(sources, async () => {
       const forks: string[] = [];
       try {
@@ -234,7 +236,7 @@ export class FileChanges {
           // It must be the database's own file that moves, and a local one must be complete.
           if (source.relation !== 'own' || name === null)
             await this.#files.read(source.path, false, name === null);
-          if (name === null) await this.#access.undoPoints.add(source.name);
+          if (name === null) reports.push(await this.#access.undoPoints.take(source, 'deleted'));
           else if (name !== source.name) {
             move.id = await this.#fork(source.name, name, move.path);
             forks.push(name);
@@ -269,6 +271,7 @@ export class FileChanges {
           await renamedMark(locator.database(name), source.id!).delete(locator.limits);
       }
     });
+    for (const report of reports) report();
   }
 
   async #fork(source: string, name: string, path: string): Promise<number> {
@@ -318,10 +321,7 @@ export class FileChanges {
 
   /** An empty file is a database that does not exist yet. */
   async #empty(target: Location): Promise<void> {
-    await this.#withoutWriters([target], async () => {
-      await this.#access.undoPoints.add(target.name);
-      await this.#delete(target);
-    });
+    await this.#withoutWriters([target], () => this.#deleteWithUndo(target));
     await this.#removeFile(target);
     writeFileSync(target.path, '');
   }
@@ -334,8 +334,8 @@ export class FileChanges {
       throw new QuorliteError('LOCK_HELD', `a transaction of this program is writing to ${path}`);
     const { copyPages } = await import('../import-pages.ts');
     const options = { format: 'sqlite', wal, existing: 'replace', raiseLimits: true } as const;
-    await undoPoints.add(name);
-    if (!(await copyPages(database, file, options)))
+    await undoPoints.around(target, 'overwritten', async () => {
+      if (await copyPages(database, file, options)) return;
       throw new QuorliteError(
         'NOT_SUPPORTED',
         `a UTF-16 file, or a libSQL file or an export with vector indexes, cannot replace ${path}`,
@@ -343,6 +343,7 @@ export class FileChanges {
           hint: 'delete that file first',
         },
       );
+    });
     await mirroredMark(database).set(1, locator.limits);
     await markIfWal(database, file, locator.limits);
     this.#files.records.written(mirroredFileOf(target));

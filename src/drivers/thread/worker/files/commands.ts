@@ -1,22 +1,30 @@
 /** The operator's commands on a file (`quorlite file`). They also opt a database of release 0.4 in. */
 
-import { existsSync, mkdirSync } from 'node:fs';
+import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { mirroredMark } from '../../../../import/sqlite/file-marks.ts';
 import { badRequest, QuorliteError } from '../../../../util/error.ts';
-import { noSuchDatabase } from '../../../../wire/databases.ts';
+import { databaseProtected, noSuchDatabase } from '../../../../wire/databases.ts';
 import * as Since from '../../../../wire/since.ts';
 import { Journal } from '../../../mirror/journal.ts';
+import { isLent } from '../../../mirror/lending.ts';
 import { withMirrorLock } from '../../../mirror/lock.ts';
-import { placeMarker, restamp, restoreTime } from '../../../mirror/placement.ts';
+import { createMarker, placeMarker, restamp, restoreTime } from '../../../mirror/placement.ts';
 import { plainCopiesOf } from '../../../mirror/plain-copies.ts';
+import { Sidecar } from '../../../mirror/sidecar.ts';
 import { hasData, inspect } from '../../../mirror/stamp.ts';
-import type { FileStatus } from '../../protocol.ts';
+import type { CommandRequest, FileStatus, PathResults } from '../../protocol.ts';
+import { notice } from '../log.ts';
 import type { Access, ApplicationFiles } from './application-files.ts';
 import { FileChanges } from './changes.ts';
+import { Edit } from './edit.ts';
 import { type Location, mirroredFileOf } from './locator.ts';
+import { command, disagreement } from './messages.ts';
 import type { Mirror } from './mirror.ts';
 import { type Attributes, attributesOf } from './records.ts';
+
+/** The running edits of this thread, by path. */
+const edits = new Map<string, Edit>();
 
 export class FileCommands {
   readonly #files: ApplicationFiles;
@@ -25,6 +33,31 @@ export class FileCommands {
   constructor(files: ApplicationFiles, access: Access) {
     this.#files = files;
     this.#access = access;
+  }
+
+  async run(request: CommandRequest): Promise<unknown> {
+    switch (request.op) {
+      case 'reach':
+        return this.#reach();
+      case 'importNew':
+        return this.#importNew(request.path);
+      case 'beginEdit':
+        return this.#beginEdit(request.path);
+      case 'endEdit':
+        return this.#endEdit(request.path, request.commits);
+      case 'undo':
+        await this.undo(request.path, request.to);
+        break;
+      case 'fetch':
+      case 'import':
+        await this[request.op](request.path);
+    }
+    return this.status(request.path);
+  }
+
+  async #reach(): Promise<void> {
+    const { host, locator } = this.#access;
+    await locator.read((options) => host.client.databases.list({ ...options, limit: 1 }));
   }
 
   async status(path: string): Promise<FileStatus> {
@@ -47,6 +80,7 @@ export class FileCommands {
   async fetch(path: string, imported?: Attributes): Promise<void> {
     const location = await this.#locate(path);
     const { sidecar, name } = location;
+    if (location.isLent) throw new QuorliteError('LOCK_HELD', `${path} is being edited`);
     if (location.id === null) throw noSuchDatabase(name);
     await this.#optIn(location);
     mkdirSync(dirname(path), { recursive: true });
@@ -81,8 +115,14 @@ export class FileCommands {
   /** Replaces the database with the file, or creates it. */
   async import(path: string): Promise<void> {
     const { provisioner } = this.#access;
-    const location = await this.#locate(path);
+    const wasLent = isLent(new Sidecar(path));
+    const location = await this.#locateReplicated(path);
     const { name, found, sidecar } = location;
+    if (wasLent)
+      throw badRequest(
+        `${path} had an unfinished edit, and was not imported`,
+        'when no edit is running, put the file there again',
+      );
     if (!hasData(found)) throw badRequest(`${path} has no data`, 'nothing was changed');
     if (found.kind === 'mirror')
       await withMirrorLock(sidecar, this.#files.settings.timeoutMs, (lock) =>
@@ -91,26 +131,119 @@ export class FileCommands {
     if (location.id === null) await provisioner.provide({ name, path, create: true }, true);
     else {
       await this.#expectSupported(location);
+      expectUnprotected(location);
       await new FileChanges(this.#files, this.#access).replaceByFile(location, path, true);
     }
     await this.fetch(path, attributesOf(path));
   }
 
-  /** Returns the database to its newest undo point. Its current state becomes a new one. */
-  async undo(path: string): Promise<void> {
+  /** Imports the file as the application's first open would, which never replaces a database. */
+  async #importNew(path: string): Promise<PathResults['importNew']> {
+    const { locator } = this.#access;
+    const location = await this.#locateReplicated(path);
+    const { name, info, relation } = location;
+    const imported = relation !== 'own' && !info?.bytes;
+    // Opening a mirror would copy its database.
+    if (relation === 'own') await this.#files.records.add(locator, location);
+    else await this.#openOnce(path);
+    return { path, database: name, imported };
+  }
+
+  async #openOnce(path: string): Promise<void> {
+    const request = { path, create: true, isReadOnly: false, isOwnFile: false };
+    const { name, mirror } = await this.#files.open(request);
+    if (mirror === null) throw disagreement(path, name, 'is not a mirror');
+    try {
+      // An open only reports a file that cannot be written.
+      await this.#files.read(path, false);
+    } finally {
+      this.#files.close(mirror);
+    }
+  }
+
+  /** Restores the undo point `to`, or else that of the last change which has not been undone. */
+  async undo(path: string, to: number | undefined): Promise<void> {
     const { host, locator, undoPoints } = this.#access;
     const location = await this.#locate(path);
-    const [point] = await undoPoints.of(location.name);
+    const { name } = location;
+    const points = await undoPoints.of(name);
+    const point =
+      to === undefined ? await undoPoints.next(points) : points.find(({ id }) => id === to);
     if (point === undefined) {
-      throw new QuorliteError('NOT_FOUND', `the database ${location.name} has no undo point`, {
-        hint: 'for an earlier state, run: quorlite databases fork --at TIME',
-      });
+      const hint =
+        points.length === 0
+          ? 'for an earlier state, run: quorlite databases fork --at TIME'
+          : `choose one with --to; to list them, run: ${command('file', 'status', path)}`;
+      const message = `the database ${name} has no undo point ${to ?? 'left'}`;
+      throw new QuorliteError('NOT_FOUND', message, { hint });
     }
+    expectUnprotected(location);
     if (location.id === null)
-      await host.client.databases.fork(point.database, location.name, locator.limits);
+      await host.client.databases.fork(point.database, name, locator.limits);
     else
       await new FileChanges(this.#files, this.#access).replaceByDatabase(location, point.database);
-    await this.fetch(path);
+    for (const later of await undoPoints.of(name))
+      if (later.id >= point.id) await undoPoints.pass(later);
+    // An empty undo point leaves an empty file without a database.
+    if ((await locator.locate(path)).id !== null) await this.fetch(path);
+  }
+
+  async #beginEdit(path: string): Promise<void> {
+    const { locator, provisioner } = this.#access;
+    const location = await this.#locateReplicated(path);
+    const { name, found } = location;
+    mkdirSync(dirname(path), { recursive: true });
+    // A new database gets its record only after the commit, so that it is absent again after a failure.
+    const isNew = found.kind === 'missing' && isUnused(location);
+    if (isNew) await provisioner.provide({ name, path, create: true }, false);
+    else await this.#openOnce(path);
+    const current = await locator.locate(path);
+    await this.#expectSupported(current);
+    if (isNew) createMarker(mirroredFileOf(current));
+    const edit = new Edit(this.#files, current);
+    edits.set(path, edit);
+    try {
+      await edit.begin();
+    } catch (error) {
+      await this.#endEdit(path, false);
+      throw error;
+    }
+  }
+
+  async #endEdit(path: string, commits: boolean): Promise<PathResults['endEdit']> {
+    const edit = edits.get(path);
+    if (edit === undefined) throw new QuorliteError('LOCK_LOST', 'the worker thread has stopped');
+    edits.delete(path);
+    try {
+      return commits ? await edit.commit() : null;
+    } finally {
+      // The outcome of the commit must not be hidden.
+      await this.#closeEdit(path, edit, commits).catch(({ message }) =>
+        notice(`${path} cannot be updated: ${message}. Run: ${command('file', 'fetch', path)}`),
+      );
+    }
+  }
+
+  async #closeEdit(path: string, edit: Edit, hasSucceeded: boolean): Promise<void> {
+    const { locator } = this.#access;
+    edit.close();
+    const location = await locator.locate(path);
+    if (location.id === null || location.isLent) return;
+    if (hasSucceeded || !isUnused(location)) return this.#openOnce(path);
+    await mirroredMark(locator.database(location.name)).delete(locator.limits);
+    await this.#files.forget(path);
+    rmSync(path);
+    location.sidecar.removeRecord();
+    location.sidecar.removeIfUnused();
+  }
+
+  #locateReplicated(path: string): Promise<Location> {
+    if (this.#files.declared.classOf(path) === 'undeclared')
+      throw badRequest(
+        `QUORLITE_REPLICATED_FILES does not match ${path}`,
+        'nothing was changed; add the file to it',
+      );
+    return this.#locate(path);
   }
 
   #locate(path: string): Promise<Location> {
@@ -137,7 +270,21 @@ export class FileCommands {
   }
 }
 
-function kindOf({ found, relation, id }: Location, isMirrored: boolean): FileStatus['file'] {
+/** The cluster would refuse too, but only after an undo point was taken. */
+function expectUnprotected({ name, info }: Location): void {
+  if (info?.protected && info.bytes > 0) throw databaseProtected(name);
+}
+
+/** Whether its database is missing, or has neither data nor a record. */
+function isUnused({ info }: Location): boolean {
+  return info === null || (info.file === undefined && info.bytes === 0);
+}
+
+function kindOf(
+  { found, relation, id, isLent }: Location,
+  isMirrored: boolean,
+): FileStatus['file'] {
+  if (isLent) return 'lent';
   if (relation === 'own' && found.kind !== 'marker') return 'mirror';
   if (relation === 'own') return hasData(found) ? 'encrypted' : 'marker';
   if (relation === 'other' && id !== null && !isMirrored) return 'untouched';

@@ -6,7 +6,9 @@ import { DRIVER, type Driver } from '../../../../client/driver.ts';
 import type { ListDatabasesOptions } from '../../../../client/modules/databases.ts';
 import { mirroredMark, TOMBSTONES } from '../../../../import/sqlite/file-marks.ts';
 import { amendError } from '../../../../util/error.ts';
-import { type DatabaseId, type DatabaseInfo, MAIN, MAIN_ID } from '../../../../wire/databases.ts';
+import { MAIN, MAIN_ID, type DatabaseId, type DatabaseInfo } from '../../../../wire/databases.ts';
+import { inspectParked, isLent } from '../../../mirror/lending.ts';
+import { isBeingEdited } from '../../../mirror/lock.ts';
 import type { MirroredFile } from '../../../mirror/placement.ts';
 import { type FileRecord, Sidecar } from '../../../mirror/sidecar.ts';
 import { type Found, glance, inspect, placeOf, shortClusterId } from '../../../mirror/stamp.ts';
@@ -44,6 +46,8 @@ export interface Location {
   readonly sidecar: Sidecar;
   readonly record: FileRecord | null;
   readonly found: Found;
+  /** Whether `quorlite file edit` is running. `found` is then the parked mirror. */
+  readonly isLent: boolean;
   /**
    * `own`: the file is the database's mirror or marker. `orphan`: it is that of a database which this cluster lacks, or
    * no longer has under this name, and may be the last copy. `other`: anything else, including a copy of a mirror.
@@ -94,9 +98,11 @@ export class Locator {
   /** It first removes the file if the application has deleted its database, as on another machine. */
   async locate(path: string, look: typeof glance = inspect): Promise<Location> {
     const sidecar = new Sidecar(path);
+    const wasLent = isLent(sidecar) && (await isBeingEdited(sidecar));
     // Read before the catalog, so that the file is not newer than that.
     const record = sidecar.readRecord();
-    const found = look(path);
+    const found = wasLent ? inspectParked(sidecar) : look(path);
+    if (isLent(sidecar) !== wasLent) return this.locate(path, look);
     if (found.kind === 'marker' && found.isEncrypted && this.encryption === 'unset')
       throw keyMissing(path);
     const usual = this.#names.nameOf(path);
@@ -132,6 +138,7 @@ export class Locator {
       sidecar,
       record,
       found,
+      isLent: wasLent,
     };
     if (stamp?.cluster === cluster && stamp.database === id) return { ...base, relation: 'own' };
     if (stamp === undefined || !isHere) return { ...base, relation: 'other' };

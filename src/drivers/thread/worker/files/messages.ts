@@ -68,7 +68,7 @@ function hardLinked(path: string): QuorliteError {
 }
 
 /** The file and the database may both have data that the other lacks. `what` follows the path. */
-function disagreement(path: string, name: string, what: string): QuorliteError {
+export function disagreement(path: string, name: string, what: string): QuorliteError {
   return new QuorliteError(
     'CONFIG_INVALID',
     `${path} ${what}, so neither it nor the database ${name} was changed`,

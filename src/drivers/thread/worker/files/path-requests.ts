@@ -9,7 +9,8 @@ import { describeRemote, listDirectory } from './listing.ts';
 import { sourceOf } from './opening.ts';
 import { isOutage } from './outage.ts';
 
-const OPERATIONS = /^(?:exists|isMirrored|read|source|list|remove|move|status|fetch|import|undo)$/;
+const OPERATIONS =
+  /^(?:exists|isMirrored|read|source|list|remove|move|status|fetch|import|importNew|undo|reach|beginEdit|endEdit)$/;
 /** A delete, rename or overwrite begins when the previous one has ended, as it would in the file system. */
 let lastChange: Promise<unknown> = Promise.resolve();
 
@@ -83,9 +84,7 @@ async function run(
     }
     default: {
       const { FileCommands } = await import('./commands.ts');
-      const commands = new FileCommands(files, await files.access());
-      if (request.op !== 'status') await commands[request.op](request.path);
-      return commands.status(request.path);
+      return new FileCommands(files, await files.access()).run(request);
     }
   }
 }

@@ -1,6 +1,7 @@
 /** With a key, removes the unencrypted copies that a crash has left, and tells the operator about the others. */
 import type { DeclaredFiles } from '../../../declared-files.ts';
 import { hasDatabaseExtension } from '../../../mirror/file-names.ts';
+import { isLent } from '../../../mirror/lending.ts';
 import { hasRemains, plainCopiesOf } from '../../../mirror/plain-copies.ts';
 import { Sidecar } from '../../../mirror/sidecar.ts';
 import { glance } from '../../../mirror/stamp.ts';
@@ -23,6 +24,7 @@ interface Files {
 /** Returns whether there are any. */
 export function reportPlainCopies(files: Files, path: string, isQuiet: boolean = false): boolean {
   const sidecar = new Sidecar(path);
+  if (isLent(sidecar)) return false;
   try {
     if (sidecar.exists) sidecar.removeOverwrites(process.uptime() * 1000);
   } catch {

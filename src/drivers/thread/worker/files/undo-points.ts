@@ -1,17 +1,23 @@
 /** The forks that keep a database's state from before the application deleted or overwrote its file. */
 
 import { randomBytes } from 'node:crypto';
+import type { Counter } from '../../../../client/modules/counters.ts';
 import { DELETE_AGED, type InternalDatabases } from '../../../../client/modules/databases.ts';
+import { QuorliteError } from '../../../../util/error.ts';
 import type { DatabaseInfo } from '../../../../wire/databases.ts';
 import * as Since from '../../../../wire/since.ts';
 import { undoPrefix } from '../../../names.ts';
 import type { FileStatus } from '../../protocol.ts';
-import type { Locator } from './locator.ts';
+import { notice } from '../log.ts';
+import type { Location, Locator } from './locator.ts';
+import { command } from './messages.ts';
 
 const MAX_NAME_LENGTH = 128;
 /** An undo point that is further in the future was created under a wrong date. */
 const SKEW_MS = 60_000;
 const SWEEP_MS = { first: 10_000, later: 600_000, afterExpiry: 1000 } as const;
+
+export type UndoPoint = FileStatus['undoPoints'][number];
 
 export class UndoPoints {
   readonly #locator: Locator;
@@ -23,29 +29,66 @@ export class UndoPoints {
     this.#keepMs = keepMs;
   }
 
+  /** Takes an undo point, runs `change`, and prints how to undo it. `what` follows "was". */
+  async around<T>(location: Location, what: string, change: () => Promise<T>): Promise<T> {
+    const point = await this.#add(location.name);
+    try {
+      const result = await change();
+      report(location, `was ${what}`, point);
+      return result;
+    } catch (error) {
+      if (!(error instanceof QuorliteError) || error.outcome !== 'not-applied')
+        report(location, `may have been ${what}`, point);
+      else if (point && !error.retryable) await this.pass(point).catch(() => {});
+      throw error;
+    }
+  }
+
+  /** For a change of several steps, after which the caller calls the result. */
+  async take(location: Location, what: string): Promise<() => void> {
+    const point = await this.#add(location.name);
+    return () => report(location, `was ${what}`, point);
+  }
+
+  /** The first of `points` whose change has not been undone. */
+  async next(points: readonly UndoPoint[]): Promise<UndoPoint | undefined> {
+    for (const point of points) {
+      const mark = await this.#locator.read((options) => this.#passedMark(point).get(options));
+      if (mark !== point.id) return point;
+    }
+    return undefined;
+  }
+
+  /** Makes `next` skip it. */
+  async pass(point: UndoPoint): Promise<void> {
+    await this.#passedMark(point).set(point.id, this.#locator.limits);
+  }
+
+  /** It has the point's own id, because a fork copies counters. */
+  #passedMark({ database }: UndoPoint): Counter {
+    return this.#locator.database(database).counter('_file.undone');
+  }
+
   /** Its name has the prefix, how long it is kept, a random part, and as much of `name` as fits. */
-  async add(name: string): Promise<void> {
+  async #add(name: string): Promise<UndoPoint | null> {
     const { host, limits } = this.#locator;
     // A short program never reaches its first sweep.
     await this.#deleteExpired(undoPrefix(name));
-    if (this.#keepMs === 0) return;
+    if (this.#keepMs === 0) return null;
     const fork = `${undoPrefix(name)}${this.#keepMs}@${randomBytes(4).toString('hex')}@${name}`;
-    await host.client.databases.fork(name, fork.slice(0, MAX_NAME_LENGTH), limits);
+    const info = await host.client.databases.fork(name, fork.slice(0, MAX_NAME_LENGTH), limits);
     this.#sweepAt = Math.min(
       this.#sweepAt,
       performance.now() + this.#keepMs + SWEEP_MS.afterExpiry,
     );
+    return pointOf(info);
   }
 
   async of(name: string): Promise<FileStatus['undoPoints']> {
     const newestFirst = (await this.#list(undoPrefix(name))).sort(
       (one, other) => other.id - one.id,
     );
-    return newestFirst.map((info) => ({
-      database: info.name,
-      createdAt: info.createdAt!,
-      expiresAt: expiryOf(info),
-    }));
+    return newestFirst.map(pointOf);
   }
 
   /** Every instance with the `admin` right deletes the expired ones. */
@@ -75,6 +118,22 @@ export class UndoPoints {
     const { databases } = this.#locator.host.client;
     return this.#locator.read((options) => databases.list({ ...options, prefix }));
   }
+}
+
+function report({ path }: Location, event: string, point: UndoPoint | null): void {
+  const advice = point
+    ? `To undo that, run: ${command('file', 'undo', path, '--to', `${point.id}`)}`
+    : 'That cannot be undone, because QUORLITE_UNDO_MS is 0';
+  notice(`the database of ${path} ${event}. ${advice}`);
+}
+
+function pointOf(info: DatabaseInfo): UndoPoint {
+  return {
+    id: info.id,
+    database: info.name,
+    createdAt: info.createdAt!,
+    expiresAt: expiryOf(info),
+  };
 }
 
 function expiryOf(info: DatabaseInfo): number {

@@ -1,0 +1,139 @@
+/** One `quorlite file edit`: it holds the database's write lock and the mirror's lock while an ordinary file is lent. */
+import { statSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
+import {
+  commitConnection,
+  type HeldLock,
+  isAdmin,
+  lockWrites,
+} from '../../../../client/connection-commits.ts';
+import { QuorliteError } from '../../../../util/error.ts';
+import type { LogIndex } from '../../../../wire/entry.ts';
+import { isSameOrigin } from '../../../../wire/position.ts';
+import { Journal } from '../../../mirror/journal.ts';
+import { endAbandonedEdit, lend, takeBack } from '../../../mirror/lending.ts';
+import { MirrorLock } from '../../../mirror/lock.ts';
+import { expectSpace } from '../../../mirror/page-io.ts';
+import { chunksOf } from '../../../mirror/release.ts';
+import { copyPermissions } from '../../../mirror/sidecar.ts';
+import { type LocalFile, openLocalFile } from '../local-file.ts';
+import { hasCode, withRetries } from '../retry.ts';
+import type { ApplicationFiles } from './application-files.ts';
+import { type Base, EditedPages, fileOf } from './edited-pages.ts';
+import { type Location, mirroredFileOf } from './locator.ts';
+import { fileDeleted } from './messages.ts';
+
+const FOLLOW_MS = 250;
+
+export class Edit {
+  readonly #files: ApplicationFiles;
+  readonly #location: Location;
+  #writeLock: HeldLock | null = null;
+  #mirrorLock: MirrorLock | null = null;
+  #timer: NodeJS.Timeout | undefined;
+  /** The database's hash when the file was lent. */
+  #hash = '';
+
+  constructor(files: ApplicationFiles, location: Location) {
+    this.#files = files;
+    this.#location = location;
+  }
+
+  /** The caller calls `close`, also if this throws. */
+  async begin(): Promise<void> {
+    const { path, sidecar } = this.#location;
+    await this.#lockWrites();
+    this.#timer = setInterval(() => this.#followHost().catch(() => {}), FOLLOW_MS);
+    await this.#files.read(path, false);
+    const lock = await MirrorLock.acquire(sidecar, this.#files.settings.timeoutMs);
+    this.#mirrorLock = lock;
+    endAbandonedEdit(sidecar);
+    await new Journal(sidecar, lock).recover();
+    const ordinary = sidecar.pathOf('new');
+    await this.#withBase(async ({ pin }) => {
+      this.#hash = pin.hash;
+      expectSpace(sidecar.directory, pin.pageCount);
+      await writeFile(ordinary, chunksOf(fileOf(path, pin)), { mode: 0o600 });
+    });
+    copyPermissions(statSync(path), ordinary);
+    lock.expectHeld();
+    lend(sidecar, ordinary);
+  }
+
+  async #lockWrites(): Promise<void> {
+    const { locator } = await this.#files.access();
+    const options = { ...locator.limits, isExclusive: true };
+    this.#writeLock?.release();
+    this.#writeLock = await lockWrites(locator.database(this.#location.name), options);
+  }
+
+  /** This process takes the data directory over if the application stops. */
+  async #followHost(): Promise<void> {
+    const { locator } = await this.#files.access();
+    this.#writeLock?.moveTo(locator.database(this.#location.name));
+  }
+
+  async #withBase<T>(work: (base: Base) => Promise<T>): Promise<T> {
+    const { path, name } = this.#location;
+    const { host, locator } = await this.#files.access();
+    const replica = await host.openReplica(name, path);
+    try {
+      await withRetries(locator.limits.timeoutMs, (leftMs) => replica.whenFresh(null, leftMs));
+      if (!isSameOrigin(replica.origin(), mirroredFileOf(this.#location))) throw fileDeleted(path);
+      const machine = replica.machine();
+      const pin = machine.pinPages();
+      const base = { pin, index: machine.applied.index, settings: machine.settings() };
+      return await work(base).finally(() => pin.release());
+    } finally {
+      replica.release();
+    }
+  }
+
+  /** Returns the index of the commit, or null if the file is unchanged. */
+  async commit(): Promise<LogIndex | null> {
+    const { path } = this.#location;
+    const local = await openLocalFile(path, []);
+    try {
+      // Otherwise another process has put the mirror back, which would look like an unchanged file.
+      this.#mirrorLock!.expectHeld();
+      if (local === null)
+        throw new QuorliteError('NOT_SUPPORTED', `the command has deleted or emptied ${path}`);
+      const index = await this.#withBase((base) => this.#commit(local, base));
+      if (index !== null) this.#files.records.written(mirroredFileOf(this.#location));
+      return index;
+    } finally {
+      await local?.close();
+    }
+  }
+
+  async #commit(local: LocalFile, base: Base): Promise<LogIndex | null> {
+    const { locator, undoPoints } = await this.#files.access();
+    const database = locator.database(this.#location.name);
+    if (base.pin.hash !== this.#hash)
+      throw new QuorliteError('LOCK_LOST', 'the write lock was lost, and the database has changed');
+    const edited = await EditedPages.compare(local, base);
+    if (!edited.isChanged) return null;
+    const options = { ...locator.limits, keepsLock: true };
+    const send = async (part: Uint8Array): Promise<LogIndex> =>
+      (await commitConnection(database, part, this.#writeLock, options)).index;
+    const commit = (): Promise<LogIndex> =>
+      edited.commit(send).catch(async (error) => {
+        if (!hasCode(error, 'LOCK_LOST') || error.outcome !== 'not-applied') throw error;
+        // The cluster still refuses the commit if there was another write.
+        await this.#lockWrites();
+        return edited.commit(send);
+      });
+    const canUndo = base.pin.pageCount > 0 && (await isAdmin(database, options.timeoutMs));
+    return canUndo ? undoPoints.around(this.#location, 'edited', commit) : commit();
+  }
+
+  close(): void {
+    clearInterval(this.#timer);
+    try {
+      if (this.#mirrorLock?.isHeld) takeBack(this.#location.sidecar);
+    } finally {
+      this.#writeLock?.release();
+      this.#mirrorLock?.release();
+    }
+  }
+}
