@@ -63,9 +63,11 @@ test.for([
   ['projects/demo/data.db', 'replaceable', true],
   ['projects/demo/other.db', 'undeclared', false],
   ['my-quorlite/a/store', 'protected', true],
-  ['my-quorlite/store-wal', 'undeclared', false],
-  ['my-quorlite/store-shm', 'undeclared', false],
-  ['my-quorlite/store-journal', 'undeclared', false],
+  ['my-quorlite/store-wal', 'undeclared', true],
+  ['my-quorlite/store-shm', 'undeclared', true],
+  ['my-quorlite/store-journal', 'undeclared', true],
+  ['my-quorlite/travel-journal/store', 'protected', true],
+  ['projects/a.db-quorlite', 'undeclared', false],
   ['my-quorlite/store-quorlite/original-1.db', 'undeclared', false],
 ] as const)('%s is %s, and may contain a replicated file: %s', ([path, expected, mayContain]) => {
   const env = {

@@ -19,7 +19,8 @@ interface Pattern {
   readonly start: string;
 }
 
-const JOURNAL_OR_SIDECAR = new RegExp(`-(?:wal|shm|journal)/$|${SIDECAR_SUFFIX}/`);
+const JOURNAL = /-(?:wal|shm|journal)$/;
+const SIDECAR = `${SIDECAR_SUFFIX}/`;
 
 /** Every path is a result of `realPath`. */
 export class DeclaredFiles {
@@ -57,16 +58,20 @@ export class DeclaredFiles {
 
   /** Whether `QUORLITE_REPLICATED_FILES` matches the path, or a directory above it. */
   declares(path: string): boolean {
-    const text = terminated(path);
-    return this.#replicated.some(
-      ({ below, start }) => below.test(text) && !JOURNAL_OR_SIDECAR.test(text.slice(start.length)),
-    );
+    return this.#matches(terminated(path), 'below') && !JOURNAL.test(path);
   }
 
   /** Whether a replicated file can be at or below the path. */
   mayContain(path: string): boolean {
+    if (!this.isExplicit) return this.isReplicated(path);
     const text = terminated(path);
-    return this.isReplicated(path) || this.#replicated.some(({ above }) => above.test(text));
+    return this.#matches(text, 'below') || this.#matches(text, 'above');
+  }
+
+  #matches(text: string, side: 'below' | 'above'): boolean {
+    return this.#replicated.some(
+      (pattern) => pattern[side].test(text) && !text.includes(SIDECAR, pattern.start.length),
+    );
   }
 }
 

@@ -6,6 +6,7 @@ import { dirname } from 'node:path';
 import { hasDatabaseExtension } from '../../../mirror/file-names.ts';
 import type { DatabaseNames } from '../../../names.ts';
 import { isWithin } from '../../../real-path.ts';
+import { isOutage } from './outage.ts';
 
 const REFRESH_MS = 60_000;
 /** A shortened name keeps at least this many characters. */
@@ -36,8 +37,9 @@ export class KnownDirectories {
       for (const { name } of await this.#list())
         this.#add(name.slice(0, name.lastIndexOf('@') + 1));
       this.#hasList = true;
-    } catch {
+    } catch (error) {
       // The previous list stays.
+      if (isOutage(error)) this.#refreshedAt = -Infinity;
     }
   }
 

@@ -57,12 +57,8 @@ async function run(
       if (request.isLazy) return files.outage.guard(() => describeRemote(files, request.path));
       return files.outage.guard(() => files.exists(request.path));
     case 'read':
-      return files.read(
-        request.path,
-        request.holds,
-        request.decrypts,
-        request.isForSize ? 'size' : 'now',
-      );
+      if (!request.isForSize) return files.read(request.path, request.holds, request.decrypts);
+      return files.outage.guard(() => files.read(request.path, false, false, 'size'));
     case 'source':
       return sourceOf(await files.access(), files.declared, request);
     case 'list':
