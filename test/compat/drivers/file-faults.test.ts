@@ -26,7 +26,7 @@ describe.skipIf(NODE_24.missing)(`database files ${NODE_24.missing}`, () => {
       const disk = await mountSmallDisk(join(cwd, 'd'), 1);
       onTestFinished(() => disk.close());
       const command = [...disk.through, `--wdns=${cwd}`, ...NODE_24.command];
-      const app = startApplication(cwd, env, { ...NODE_24, command });
+      let app = startApplication(cwd, env, { ...NODE_24, command });
       const copy = `fs.copyFileSync('d/a.db', 'copy'); return fs.statSync('copy').size`;
       await app.run(`add('d/a.db', 1); add('d/a.db', 'x'.repeat(2e6))`);
       expect(await app.failure(copy)).toMatchObject({ code: expect.stringMatching(/EIO|ENOSPC/) });
@@ -35,7 +35,10 @@ describe.skipIf(NODE_24.missing)(`database files ${NODE_24.missing}`, () => {
       disk.resize(8);
       expect(await app.run(copy)).toBeGreaterThan(2e6);
 
+      // The descriptors that the driver keeps open would prevent the remount.
+      await app.end();
       disk.setReadOnly(true);
+      app = startApplication(cwd, env, { ...NODE_24, command });
       await node.client.database('d@a.db').execute('DELETE FROM t WHERE value <> 1');
       for (const call of [copy, `fs.rmSync('d/a.db')`, `fs.renameSync('d/a.db', 'd/b.db')`])
         expect(await app.failure(call), call).toMatchObject({ code: 'EROFS' });
