@@ -1,6 +1,7 @@
 /**
  * Random sequences of SQL, file operations, restarts and crashes, on one and on two instances. One program on real SQLite
  * runs them too. Each step has the same result or fails, and no acknowledged row is lost.
+ * `files-generated-faults.test.ts` adds outages, full disks and new machines.
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,7 +10,11 @@ import { describe, expect, test } from 'vitest';
 import { createRandom, type Random } from '../../../src/runtime/virtual/random.ts';
 import { ensureBuilt } from '../../support/build.ts';
 import { ciOrCampaign, seeds } from '../../support/campaign.ts';
-import { type DriverProcess, scratchDirectory } from '../../support/driver-process.ts';
+import {
+  type DriverProcess,
+  scratchDirectory,
+  type Variables,
+} from '../../support/driver-process.ts';
 import {
   NODE_24,
   startApplication,
@@ -22,6 +27,7 @@ ensureBuilt();
 
 const FILES = ['a.db', 'b.db', 'd/a.db', 'd/c.db'];
 const STEPS = { 1: ciOrCampaign(120, 300), 2: ciOrCampaign(50, 150) };
+const REPLACEABLE = { QUORLITE_REPLICATED_FILES: '*.db,d/*.db', QUORLITE_REPLACEABLE_FILES: '/**' };
 
 type State = { readonly [file: string]: unknown[] | null };
 
@@ -64,9 +70,9 @@ function outcomeOf(program: DriverProcess, code: string): Promise<unknown> {
   );
 }
 
-async function runSequence(seed: number, count: 1 | 2): Promise<void> {
+async function runSequence(seed: number, count: 1 | 2, settings: Variables): Promise<void> {
   const random = createRandom(`${seed} ${count}`);
-  const env = count === 1 ? {} : (await startCluster()).env;
+  const env = count === 1 ? settings : { ...settings, ...(await startCluster()).env };
   const directories = Array.from({ length: count }, scratchDirectory);
   const original = startOriginal(scratchDirectory());
   const apps = directories.map((cwd) => startApplication(cwd, env));
@@ -148,7 +154,8 @@ describe.skipIf(NODE_24.missing).for([1, 2] as const)(
   `%i instances ${NODE_24.missing}`,
   (count) => {
     test.for(seeds(1))('match one program on SQLite: seed %i', { timeout: 300_000 }, (seed) =>
-      runSequence(seed, count),
+      // Every second seed declares the files.
+      runSequence(seed, count, seed % 2 === 0 ? REPLACEABLE : {}),
     );
   },
 );

@@ -75,6 +75,20 @@ test('synchronous calls use the local files, and asynchronous ones reach the nod
   expect(stderr.match(/used only the local file/g)).toHaveLength(1);
 });
 
+test('with declared files, a synchronous call that needs the node fails immediately', async () => {
+  const { result } = await run(
+    `const outcome = (call) => { try { return call(); } catch (error) { return /EDEADLK/.test(error.message) ? 'refused' : error.message; } };
+    result.push(...[
+      () => fs.existsSync('uploads'),
+      () => fs.statSync('data/app.db').isFile(),
+      () => fs.existsSync('data/other.db'),
+      () => fs.rmSync('data/app.db'),
+    ].map(outcome), await names())`,
+    { QUORLITE_REPLICATED_FILES: 'data/*.db', QUORLITE_REPLACEABLE_FILES: 'data/*.db' },
+  );
+  expect(result).toEqual([false, true, 'refused', 'refused', ['data@app.db']]);
+});
+
 test("no file call of a node's storage reaches the hooks", async () => {
   const { result } = await run(
     `const hooks = fs[Symbol.for('quorlite/file-hooks/1')];
