@@ -93,6 +93,7 @@ const TIERS = {
       simulator: ['dist/node/quorlite.js', 'sim', '--minutes', campaignMinutes()],
       'more seeds': ['scripts/more-seeds.mjs'],
       'newest packages': ['scripts/newest-packages.mjs'],
+      'released driver tests': ['test/campaigns/released-drivers/run.mjs'],
       mutants: ['scripts/proof.mjs'],
       fuzzing: ['scripts/fuzz.mjs', '--minutes', campaignMinutes()],
       soak: ['scripts/soak.mjs', '--minutes', campaignMinutes()],
