@@ -1,5 +1,5 @@
 /** The calls that read or write a single file. */
-import { findRemote, testRemote } from './remote-files.ts';
+
 import { constants, existsSync, truncateSync } from 'node:fs';
 import { removeEntry } from '../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../util/error.ts';
@@ -20,6 +20,7 @@ import { kindOf, type Suspect, suspectIn, targetPath } from './lookups.ts';
 import { expectReadable, markerDescriptor, withDatabaseSize } from './markers.ts';
 import { Overwrite } from './overwrites.ts';
 import { ownFiles } from './own-files.ts';
+import { findRemote, testRemote } from './remote-files.ts';
 import { type Descriptor, type FileCall, hasSidecar, hookState, pathIn } from './state.ts';
 
 export function* run<T>(call: FileCall, args?: readonly unknown[]): Task<T> {

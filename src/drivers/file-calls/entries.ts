@@ -1,5 +1,5 @@
 /** The calls that list, copy, rename or remove files and whole directories. */
-import { remoteEntries } from './remote-files.ts';
+
 import { randomUUID } from 'node:crypto';
 import { constants, copyFileSync, existsSync, mkdirSync, statSync, utimesSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
@@ -26,6 +26,7 @@ import { expectEmptyJournal, Overwrite } from './overwrites.ts';
 import { ownFiles } from './own-files.ts';
 import { declaredForCalls, mayBeDatabase } from './prefilter.ts';
 import { expectOverwritable } from './protection.ts';
+import { remoteEntries } from './remote-files.ts';
 import {
   type FileCall,
   fs,

@@ -1,6 +1,5 @@
 /** What the cluster remembers about an application's files, and what another machine makes of it. */
-import { Sidecar, stateOf } from '../../../src/drivers/mirror/sidecar.ts';
-import { SERVER_RUNTIMES } from '../../support/runtimes.ts';
+
 import { execFile } from 'node:child_process';
 import {
   chmodSync,
@@ -17,6 +16,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, test, vi } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
+import { Sidecar, stateOf } from '../../../src/drivers/mirror/sidecar.ts';
 import { TOMBSTONES } from '../../../src/import/sqlite/file-marks.ts';
 import type { DatabaseInfo } from '../../../src/wire/databases.ts';
 import { ensureBuilt } from '../../support/build.ts';
@@ -31,6 +31,7 @@ import {
 } from '../../support/file-application.ts';
 import { MAIN } from '../../support/process-cluster.ts';
 import { releasedBuild } from '../../support/released.ts';
+import { SERVER_RUNTIMES } from '../../support/runtimes.ts';
 import { ROOT } from '../../support/source.ts';
 
 ensureBuilt();

@@ -1,9 +1,10 @@
 /** Makes a directory show the files whose databases the cluster has, before the application lists, copies or removes it. */
-import { mirrorMode } from '../../../mirror/placement.ts';
+
 import { existsSync, lstatSync, mkdirSync, statSync } from 'node:fs';
 import { dirname, join, relative, sep } from 'node:path';
 import type { DatabaseInfo } from '../../../../wire/databases.ts';
 import { hasDatabaseExtension } from '../../../mirror/file-names.ts';
+import { mirrorMode } from '../../../mirror/placement.ts';
 import { glance, isBareMarker } from '../../../mirror/stamp.ts';
 import { realDirectories } from '../../../names.ts';
 import type { Listing, PathResults } from '../../protocol.ts';
