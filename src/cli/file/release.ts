@@ -3,7 +3,7 @@ import { accessSync, constants } from 'node:fs';
 import { withoutHooks } from '../../drivers/file-calls/state.ts';
 import { copyKeys } from '../../drivers/mirror/encrypted-copy.ts';
 import { isBeingEdited } from '../../drivers/mirror/lock.ts';
-import { releaseMirror } from '../../drivers/mirror/release.ts';
+import { notMirrored, releaseMirror } from '../../drivers/mirror/release.ts';
 import { Sidecar } from '../../drivers/mirror/sidecar.ts';
 import { isSqliteFile, inspect, placeOf } from '../../drivers/mirror/stamp.ts';
 import { runAsync } from '../../drivers/task.ts';
@@ -93,6 +93,11 @@ export class Release {
     }
   }
 
+  async #expectMirrored(path: string): Promise<void> {
+    const { file, database } = await runAsync(this.#files.request({ op: 'status', path }));
+    if (file === 'untouched') throw notMirrored(path, database);
+  }
+
   async #release(path: string): Promise<Released> {
     const { output, env } = this.#invocation;
     const sidecar = new Sidecar(path);
@@ -103,8 +108,11 @@ export class Release {
     const isMarker = found.kind === 'marker';
     // A copy elsewhere is a backup, which must keep its data.
     const isOwn = found.stamp?.place === placeOf(path) && (isMarker || sidecar.exists);
-    const isLive = isOwn || found.kind === 'missing' || found.kind === 'empty';
+    // An ordinary file may be an image's template, which the database has replaced.
+    const isUnstamped = found.stamp === undefined && this.#files.declared.isReplicated(path);
+    const isLive = isOwn || isUnstamped;
     const problem = isLive ? await this.#catchUp(path) : null;
+    if (isUnstamped && this.#absence === null) await this.#expectMirrored(path);
     const keys = isMarker && found.isEncrypted ? copyKeys(keysOf(readConfig(env))) : [];
     const index = await releaseMirror(path, LOCK_WAIT_MS, keys);
     if (index !== null && problem !== null)

@@ -33,13 +33,7 @@ export async function releaseMirror(
       record.content === undefined &&
       /^(?:ordinary|empty)$/.test(inspect(path).kind)
     ) {
-      throw new QuorliteError(
-        'NOT_SUPPORTED',
-        `${path} lacks the data of the database ${record.database}, because it is not a mirror`,
-        {
-          hint: 'nothing was changed; run quorlite file fetch first, or quorlite export',
-        },
-      );
+      throw notMirrored(path, record.database);
     }
     const cleared = await clear(path, keys);
     if (cleared === null) return null;
@@ -90,6 +84,14 @@ async function decrypt(path: string, keys: CopyKeys): Promise<void> {
 
 export async function* chunksOf(file: ImportFile): AsyncIterable<Uint8Array> {
   for (let at = 0; at < file.size; at += CHUNK_BYTES) yield file.read(at, CHUNK_BYTES);
+}
+
+export function notMirrored(path: string, database: string): QuorliteError {
+  return new QuorliteError(
+    'NOT_SUPPORTED',
+    `${path} lacks the data of the database ${database}, because it is not a mirror`,
+    { hint: 'nothing was changed; run quorlite file fetch first, or quorlite export' },
+  );
 }
 
 export function tornCopy(path: string): QuorliteError {

@@ -55,7 +55,8 @@ describe.skipIf(NODE_24.missing)(`quorlite file ${NODE_24.missing}`, () => {
         files: [{ imported: false }, { imported: true }, { imported: true }],
       });
 
-      const other = scratchDirectory();
+      // The other machine has only the first state of one file.
+      const other = machineWith(['t/a.db'], 1);
       await fileCommand(other, env, 'release', 't/');
       expect(TENANTS.map((name) => withSqlite(join(other, name), WRITE))).toEqual([
         [1, 2, 'new'],
