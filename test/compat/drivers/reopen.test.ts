@@ -11,6 +11,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { diskSpace } from '../../../src/runtime/servers/system.ts';
 import { ensureBuilt } from '../../support/build.ts';
 import { scratchDirectory, type Variables } from '../../support/driver-process.ts';
 import {
@@ -51,7 +52,7 @@ async function importLarge(cwd: string, env: Variables, name?: string): Promise<
 }
 
 function onAnotherFileSystem(): Variables {
-  if (!existsSync('/dev/shm')) return {};
+  if ((diskSpace('/dev/shm')?.free ?? 0) < 2 ** 30) return {};
   const TMPDIR = mkdtempSync('/dev/shm/quorlite-test-');
   onTestFinished(() => rmSync(TMPDIR, { recursive: true, force: true }));
   return { TMPDIR };
@@ -63,9 +64,10 @@ describe.skipIf(NODE_24.missing)(`a saved replica ${NODE_24.missing}`, () => {
     const cwd = scratchDirectory();
     const base = await importLarge(cwd, env);
     const app = startApplication(cwd, env);
-    await app.run(`add('a.db', 1); for (let n = 0; n < 17; n++) add(n + '.db', n)`);
-    // A running observer has a link to it.
-    await expect.poll(() => statSync(base).nlink).toBe(1);
+    await app.run(`add('a.db', 1)`);
+    // Its observer has a link to it until other files evict that.
+    for (let n = 0; statSync(base).nlink > 1; n++)
+      await app.run(`for (const _ of [1, 2]) new DatabaseSync('${n}.db').close()`);
     await node.client.database('a.db').execute('INSERT INTO t VALUES (2, 0)');
     const read = `return valuesOf((self.db = new DatabaseSync('a.db')))`;
     expect(await app.run(read)).toEqual([SECRET, 1, 2]);
@@ -147,7 +149,8 @@ test.skipIf(NODE_24.missing)('a connection for each request sees every change', 
   await node.client.database('a.db').execute('UPDATE t SET value = 2');
   expect(await app.run(READ)).toEqual([2]);
 
-  await app.run(readOften('a.db'));
+  // The `stat` waits for the update of the mirror.
+  await app.run(`fs.statSync('a.db'); ${readOften('a.db')}`);
   writeFileSync(join(cwd, 'a.db'), '');
   expect((await app.failure(READ)).message).toContain('a.db');
 
