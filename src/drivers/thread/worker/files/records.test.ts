@@ -5,6 +5,7 @@ import { startNode } from '../../../../runtime/node/start-node.ts';
 import { DeclaredFiles } from '../../../declared-files.ts';
 import { DatabaseNames } from '../../../names.ts';
 import type { Host } from '../host.ts';
+import { Provisioner } from '../provision.ts';
 import { Locator, mirroredFileOf } from './locator.ts';
 import { FileRecords } from './records.ts';
 
@@ -20,7 +21,8 @@ test('only a first open and a batch of commits change the catalog', async () => 
     const names = new DatabaseNames({ QUORLITE_ROOT: root });
     const declared = new DeclaredFiles({ QUORLITE_REPLICATED_FILES: 'a.db' }, root);
     const records = new FileRecords({ names, declared, noticeOnce: expect.fail });
-    const locator = new Locator({ client } as Host, names, 30_000, 'unset');
+    const host = { client } as Host;
+    const locator = new Locator(host, names, 30_000, 'unset', new Provisioner(host, 30_000, []));
     const location = await locator.locate(`${root}/a.db`);
     await records.add(locator, location);
     return { records, locator, location };
