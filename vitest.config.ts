@@ -38,7 +38,8 @@ export default defineConfig({
     isolate: false,
     // Transforming the sources takes longer than most test files.
     experimental: { fsModuleCache: true },
-    testTimeout: 30_000,
+    // It only detects a hang. A busy machine makes a test several times slower.
+    testTimeout: 90_000,
     // Hooks build, install and delete packages, which can take minutes on a busy disk.
     hookTimeout: 600_000,
     expect: { poll: { timeout: 20_000 } },

@@ -383,7 +383,7 @@ describe.skipIf(MISSING_WORKERD)(
 
       // One tenant's failure is logged and reported, and its data can be repaired.
       expect(await levelOf('duplicates')).toBe(2);
-      expect(worker.output).toContain('SQL_CONSTRAINT');
+      await expect.poll(() => worker.output).toContain('SQL_CONSTRAINT');
       const failures = await (await worker.get('/migrate/asleep,duplicates')).json();
       expect(failures).toMatchObject([{ name: 'duplicates', code: 'SQL_CONSTRAINT' }]);
       await client('duplicates').execute('DELETE FROM notes WHERE rowid = 2');

@@ -98,7 +98,7 @@ describe.skipIf(NODE_24.missing)(`a driver with a key ${NODE_24.missing}`, () =>
     const app = startApplication(cwd, withKey);
     await app.run(`add('a.db', 2)`);
     await expect.poll(() => app.stderr).toMatch(/idle\.db is not encrypted.*file fetch/);
-    expect(app.stderr).toContain(`${original} is not encrypted`);
+    await expect.poll(() => app.stderr).toContain(`${original} is not encrypted`);
     await app.end();
     await fileCommand(cwd, withKey, 'fetch', 'idle.db');
     expect(leaks(cwd)).toEqual([original]);

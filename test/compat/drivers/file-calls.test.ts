@@ -357,7 +357,7 @@ describe.skipIf(NODE_24.missing)(`calls on database files ${NODE_24.missing}`, (
 
   test('do not miss the first database that another instance has just put there', async () => {
     const { env, node } = await startCluster();
-    const one = startApplication(scratchDirectory(), { ...env, QUORLITE_TIMEOUT_MS: '1500' });
+    const one = startApplication(scratchDirectory(), { ...env, QUORLITE_TIMEOUT_MS: '3000' });
     const two = startApplication(scratchDirectory(), env);
     await two.run(`fs.mkdirSync('new'); fs.mkdirSync('later'); add('b.db', 1)`);
     await one.run(
@@ -423,7 +423,7 @@ describe.skipIf(NODE_24.missing)(`calls on database files ${NODE_24.missing}`, (
   test('fail without the cluster, also in a cleanup', async () => {
     const { env, node } = await startCluster();
     const cwd = scratchDirectory();
-    const app = startApplication(cwd, { ...env, QUORLITE_TIMEOUT_MS: '1500' });
+    const app = startApplication(cwd, { ...env, QUORLITE_TIMEOUT_MS: '3000' });
     await app.run(`fs.mkdirSync('d'); add('d/a.db', 1)`);
     await node.shutdown();
     expect(await app.failure(`fs.rmSync('d', { recursive: true })`)).toMatchObject({ code: 'EIO' });

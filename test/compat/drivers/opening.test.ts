@@ -127,7 +127,7 @@ describe.skipIf(NODE_24.missing)(`an open ${NODE_24.missing}`, () => {
     expect(results[loser]).toContain('is not the file that was imported');
     // Its sidecar cannot be locked, as on a read-only disk.
     const lost = join(directories[loser]!, 'a.db');
-    rmSync(`${lost}-quorlite`, { recursive: true });
+    rmSync(`${lost}-quorlite`, { recursive: true, force: true });
     writeFileSync(`${lost}-quorlite`, '');
     expect((await apps[loser]!.failure(`values('a.db')`)).message).toBe(results[loser]);
     expect(withSqlite(lost)).toEqual([loser]);

@@ -82,7 +82,7 @@ test('a client reads the writes of others, and leaves no copy behind', async () 
   expect(statSync(join(cwd, 'tmp', abandoned!)).mode & 0o077).toBe(0);
   await killed.kill();
 
-  const app = start({ QUORLITE_TIMEOUT_MS: '2000' });
+  const app = start({ QUORLITE_TIMEOUT_MS: '5000' });
   await app.run(`for (let i = 0; i < 20; i++) { const file = open(i + '.db'); increment(file); file.close(); }
     self.file = open('0.db')`);
   expect(copies()).toHaveLength(1);

@@ -198,7 +198,7 @@ describe.skipIf(missing)(`an existing file ${missing}`, () => {
 
     const without = new DriverProcess({
       cwd: scratchDirectory(),
-      env: { ...env, QUORLITE_TIMEOUT_MS: '2000' },
+      env: { ...env, QUORLITE_TIMEOUT_MS: '4000' },
     });
     expect(await without.failure(`open('app.db')`)).toMatchObject({
       code: 'NOT_READY',

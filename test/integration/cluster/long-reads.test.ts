@@ -7,7 +7,9 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { LOAD_PAUSE_MS } from '../../support/campaign.ts';
 import { eventually, ProcessCluster, patientClient } from '../../support/process-cluster.ts';
 
-const DEADLINE_MS = 3000;
+/** Longer than the stalls of a busy machine. */
+const ELECTION_MS = 2500;
+const DEADLINE_MS = 3 * ELECTION_MS;
 const ENDLESS =
   'WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c) SELECT count(*) FROM c';
 
@@ -18,7 +20,7 @@ beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), 'quorlite-long-reads-'));
   const file = join(folder, 'quorlite.toml');
   writeFileSync(file, `[limits]\nreadDeadlineMs = ${DEADLINE_MS}\n`);
-  cluster = await ProcessCluster.create(3, ['--config', file]);
+  cluster = await ProcessCluster.create(3, ['--config', file, '--election-ms', `${ELECTION_MS}`]);
   await cluster.start();
 });
 afterAll(async () => {
@@ -27,11 +29,12 @@ afterAll(async () => {
 });
 
 test('a long read causes no election and does not block writes', { timeout: 60_000 }, async () => {
-  const leader = await eventually(() => cluster.leader());
   const client = patientClient(cluster.urls);
+  // The leader may still change while the nodes start.
+  await client.execute('CREATE TABLE t (n INTEGER PRIMARY KEY, x TEXT)');
+  const leader = await eventually(() => cluster.leader());
   const reader = patientClient([leader.url]);
   try {
-    await client.execute('CREATE TABLE t (n INTEGER PRIMARY KEY, x TEXT)');
     const { term } = await client.cluster.status();
     let open = true;
     const reading = reader.queryRaw(ENDLESS, [], { consistency: 'stale' }).finally(() => {

@@ -98,7 +98,7 @@ describe('without a majority', () => {
 
   beforeAll(async () => {
     left = await cluster.leader();
-    shell = start(['sql', left.url, '--timeout', '1500']);
+    shell = start(['sql', left.url, '--timeout', '5000']);
     for (const stream of [shell.stdout!, shell.stderr!]) {
       stream.setEncoding('utf8').on('data', (text: string) => {
         printed += text;

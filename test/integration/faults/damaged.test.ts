@@ -138,7 +138,7 @@ test('auto-heal repairs a corrupt checkpoint, a corrupt, truncated or missing lo
     await client.execute('INSERT INTO t VALUES (?)', [`without node ${node!.id}`]);
     rows++;
     await node!.start(timing());
-    expect(node!.output).toContain('damaged data moved aside');
+    await expect.poll(() => node!.output).toContain('damaged data moved aside');
     expect((await node!.status())!.replica).not.toBe(before);
     await untilVoter(node!);
     expect(await rowsAt(node!)).toBe(rows);

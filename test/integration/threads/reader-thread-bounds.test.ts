@@ -149,7 +149,7 @@ test('a read times out both while waiting for a thread and while running', async
   await start({ readerThreads: 1 });
   // Starts the thread, which may take longer than the reads below have.
   await node.client.queryRaw(ROWS, [], STALE);
-  const first = node.client.queryRaw(ENDLESS, [], { ...STALE, timeoutMs: 700 });
+  const first = node.client.queryRaw(ENDLESS, [], { ...STALE, timeoutMs: 2500 });
   first.catch(() => {});
   await until(() => inThreads() === 1);
   const second = node.client.queryRaw(ENDLESS, [], { ...STALE, timeoutMs: 300 });

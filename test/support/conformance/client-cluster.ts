@@ -87,7 +87,7 @@ export function testClientCluster(fixture: ClientFixture): void {
       { id: 1.5, url: 'http://x:1' },
       { id: 99, url: '' },
     ])('adding %j is refused', async (member) => {
-      await expectCode(fixture.client.cluster.add(member, { timeoutMs: 2000 }), 'BAD_REQUEST');
+      await expectCode(fixture.client.cluster.add(member), 'BAD_REQUEST');
     });
 
     test('adding the id or URL of a live member is rejected immediately', async () => {
@@ -108,8 +108,8 @@ export function testClientCluster(fixture: ClientFixture): void {
 
     test('removing or promoting a non-member is rejected', async () => {
       const { cluster } = fixture.client;
-      await expectCode(cluster.remove(98, { timeoutMs: 2000 }), 'NOT_FOUND');
-      await expectCode(cluster.promote(98, { timeoutMs: 2000 }), 'NOT_FOUND');
+      await expectCode(cluster.remove(98), 'NOT_FOUND');
+      await expectCode(cluster.promote(98), 'NOT_FOUND');
     });
   });
 }

@@ -58,12 +58,14 @@ export function testClientLocks(fixture: ClientFixture): void {
 
     test('a lock is renewed automatically, and released at the end of its using block', async () => {
       {
-        await using lock = await fixture.client.lock('renewed', { ttlMs: 600 });
-        await sleep(1500);
+        // A renewal must survive a slow sync.
+        const ttlMs = 3000;
+        await using lock = await fixture.client.lock('renewed', { ttlMs });
+        const held = async () => (await fixture.second.locks({ prefix: 'renewed' }))[0];
+        // Only a second renewal lets it last this long.
+        await expect.poll(async () => (await held())?.heldMs).toBeGreaterThan(1.5 * ttlMs);
         expect(lock.signal.aborted).toBe(false);
-        const [entry] = await fixture.second.locks({ prefix: 'renewed' });
-        expect(entry).toMatchObject({ token: lock.token });
-        expect(entry!.heldMs).toBeGreaterThan(600);
+        expect(await held()).toMatchObject({ token: lock.token });
       }
       await (await fixture.second.lock('renewed', { waitMs: 0 })).release();
     });
