@@ -72,7 +72,7 @@ export const fileCommand: Definition = {
           help: 'Restore this undo point; file status lists them',
         },
       },
-      details: `Each run goes one change further back. The current state becomes a new undo point. A protected database must be\nunprotected first.\n${ENVIRONMENT}`,
+      details: `Without --to, it restores the newest undo point. The current state becomes a new undo point. A protected database must be\nunprotected first.\n${ENVIRONMENT}`,
       examples: ['quorlite file undo data/app.db', 'quorlite file undo data/app.db --to 12'],
       run: undo,
     },

@@ -71,7 +71,7 @@ describe.skipIf(NODE_24.missing)(`quorlite file ${NODE_24.missing}`, () => {
     await fileCommand(machineWith(['t/a.db'], 1), env, 'import', 't');
     const cwd = machineWith(['t/a.db', 't/b.db'], 2);
     writeFileSync(join(cwd, 't/damaged.db'), 'x'.repeat(4096));
-    const failure = await fileCommand(cwd, env, 'import', 't').catch((error) => error);
+    const failure = await fileCommand<never>(cwd, env, 'import', 't').catch((error) => error);
     expect(failure.code).toBe(1);
     expect(JSON.parse(failure.stdout)).toMatchObject({
       files: [{ database: 't@b.db', imported: true }],
@@ -101,7 +101,7 @@ describe.skipIf(NODE_24.missing)(`quorlite file ${NODE_24.missing}`, () => {
     expect(stderr).toMatch(/was not released.*ENOSPC.*may lack the latest writes/s);
   });
 
-  test('undoes changes one after another, or returns to the point that one has printed', async () => {
+  test('returns to the point that each change has printed, or to the newest', async () => {
     const { env } = await startCluster();
     const cwd = machineWith(['seed'], 2);
     const app = startApplication(cwd, env);
@@ -113,11 +113,13 @@ describe.skipIf(NODE_24.missing)(`quorlite file ${NODE_24.missing}`, () => {
       .poll(() => printed().map(([, what]) => what))
       .toEqual(['overwritten', 'deleted', 'deleted']);
     for (const value of [3, 2, 1]) {
-      await fileCommand(cwd, env, 'undo', 'a.db');
+      await fileCommand(cwd, env, ...printed()[value - 1]![2]!.split(' '));
       expect(withSqlite(join(cwd, 'a.db'))).toEqual([value]);
     }
-    await expect(fileCommand(cwd, env, 'undo', 'a.db')).rejects.toThrow('--to');
-    await fileCommand(cwd, env, ...printed()[1]![2]!.split(' '));
+    await expect(fileCommand(cwd, env, 'undo', 'a.db', '--to', '999')).rejects.toThrow(
+      'no undo point',
+    );
+    await fileCommand(cwd, env, 'undo', 'a.db');
     expect(withSqlite(join(cwd, 'a.db'))).toEqual([2]);
   });
 

@@ -1,8 +1,9 @@
 /** The operator's commands on a file (`quorlite file`). They also opt a database of release 0.4 in. */
 
-import { existsSync, mkdirSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { mirroredMark } from '../../../../import/sqlite/file-marks.ts';
+import { removeEntry } from '../../../../runtime/servers/directory-entries.ts';
 import { badRequest, QuorliteError } from '../../../../util/error.ts';
 import { databaseProtected, noSuchDatabase } from '../../../../wire/databases.ts';
 import * as Since from '../../../../wire/since.ts';
@@ -161,20 +162,19 @@ export class FileCommands {
     }
   }
 
-  /** Restores the undo point `to`, or else that of the last change which has not been undone. */
+  /** Restores the undo point `to`, or else the newest. */
   async undo(path: string, to: number | undefined): Promise<void> {
     const { host, locator, undoPoints } = this.#access;
     const location = await this.#locate(path);
     const { name } = location;
     const points = await undoPoints.of(name);
-    const point =
-      to === undefined ? await undoPoints.next(points) : points.find(({ id }) => id === to);
+    const point = to === undefined ? points[0] : points.find(({ id }) => id === to);
     if (point === undefined) {
       const hint =
         points.length === 0
           ? 'for an earlier state, run: quorlite databases fork --at TIME'
           : `choose one with --to; to list them, run: ${command('file', 'status', path)}`;
-      const message = `the database ${name} has no undo point ${to ?? 'left'}`;
+      const message = `the database ${name} has no undo point ${to ?? 'to restore'}`;
       throw new QuorliteError('NOT_FOUND', message, { hint });
     }
     expectUnprotected(location);
@@ -182,8 +182,6 @@ export class FileCommands {
       await host.client.databases.fork(point.database, name, locator.limits);
     else
       await new FileChanges(this.#files, this.#access).replaceByDatabase(location, point.database);
-    for (const later of await undoPoints.of(name))
-      if (later.id >= point.id) await undoPoints.pass(later);
     // An empty undo point leaves an empty file without a database.
     if ((await locator.locate(path)).id !== null) await this.fetch(path);
   }
@@ -232,7 +230,7 @@ export class FileCommands {
     if (hasSucceeded || !isUnused(location)) return this.#openOnce(path);
     await mirroredMark(locator.database(location.name)).delete(locator.limits);
     await this.#files.forget(path);
-    rmSync(path);
+    removeEntry(path);
     location.sidecar.removeRecord();
     location.sidecar.removeIfUnused();
   }

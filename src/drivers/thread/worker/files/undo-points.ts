@@ -1,7 +1,6 @@
 /** The forks that keep a database's state from before the application deleted or overwrote its file. */
 
 import { randomBytes } from 'node:crypto';
-import type { Counter } from '../../../../client/modules/counters.ts';
 import { DELETE_AGED, type InternalDatabases } from '../../../../client/modules/databases.ts';
 import { QuorliteError } from '../../../../util/error.ts';
 import type { DatabaseInfo } from '../../../../wire/databases.ts';
@@ -39,7 +38,6 @@ export class UndoPoints {
     } catch (error) {
       if (!(error instanceof QuorliteError) || error.outcome !== 'not-applied')
         report(location, `may have been ${what}`, point);
-      else if (point && !error.retryable) await this.pass(point).catch(() => {});
       throw error;
     }
   }
@@ -48,25 +46,6 @@ export class UndoPoints {
   async take(location: Location, what: string): Promise<() => void> {
     const point = await this.#add(location.name);
     return () => report(location, `was ${what}`, point);
-  }
-
-  /** The first of `points` whose change has not been undone. */
-  async next(points: readonly UndoPoint[]): Promise<UndoPoint | undefined> {
-    for (const point of points) {
-      const mark = await this.#locator.read((options) => this.#passedMark(point).get(options));
-      if (mark !== point.id) return point;
-    }
-    return undefined;
-  }
-
-  /** Makes `next` skip it. */
-  async pass(point: UndoPoint): Promise<void> {
-    await this.#passedMark(point).set(point.id, this.#locator.limits);
-  }
-
-  /** It has the point's own id, because a fork copies counters. */
-  #passedMark({ database }: UndoPoint): Counter {
-    return this.#locator.database(database).counter('_file.undone');
   }
 
   /** Its name has the prefix, how long it is kept, a random part, and as much of `name` as fits. */
