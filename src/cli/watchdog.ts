@@ -15,14 +15,15 @@ const MARGIN_MS = 500;
 const POLL_MS = 5;
 
 /**
- * It counts ticks and does not read a clock, because a paused process is not a hung disk. It does not wait for its
+ * It counts ticks and does not read a clock, because a paused process is not a hung disk. It waits only a second for its
  * message, because standard error may be on the same disk.
  */
 const SCRIPT = `
 const { call, stallMs } = workerData;
 function kill(reason) {
-  setTimeout(() => process.kill(process.pid, 'SIGKILL'), 200);
-  fs.write(2, 'quorlite: ' + reason + '; killing the process. Check its disks\\n', () => {});
+  const end = () => process.kill(process.pid, 'SIGKILL');
+  setTimeout(end, 1000);
+  fs.write(2, 'quorlite: ' + reason + '; killing the process. Check its disks\\n', end);
 }
 let seen = 0;
 let blockedMs = 0;
