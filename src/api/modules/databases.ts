@@ -90,10 +90,7 @@ const INFO = {
 const STATE = {
   readOnly: field('boolean', 'True if the database refuses writes; otherwise absent'),
   protected: field('boolean', 'True if protected, false if unprotected; otherwise absent'),
-  file: field(
-    'object',
-    'The file of a drop-in driver: path, root, prefix, mode, modifiedAt',
-  ),
+  file: field('object', 'The file of a drop-in driver: path, root, prefix, mode, modifiedAt'),
   move: field('object', 'The state of a move between clusters, and on its source the new url'),
   exceeded: {
     type: 'array',

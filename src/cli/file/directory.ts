@@ -3,7 +3,7 @@ import { type Stats, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { withoutHooks } from '../../drivers/file-calls/state.ts';
 import { hasDatabaseExtension } from '../../drivers/mirror/file-names.ts';
-import { isSqliteFile, inspect } from '../../drivers/mirror/stamp.ts';
+import { inspect, isSqliteFile } from '../../drivers/mirror/stamp.ts';
 import { walk } from '../../drivers/mirror/walk.ts';
 import { realPath } from '../../drivers/names.ts';
 import { runAsync } from '../../drivers/task.ts';

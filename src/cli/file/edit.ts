@@ -5,6 +5,7 @@ import { parse } from 'node:path';
 import { runAsync } from '../../drivers/task.ts';
 import { filesWith } from '../../drivers/thread/files.ts';
 import { amendError, asQuorliteError, badRequest } from '../../util/error.ts';
+import { requirePermission } from '../../util/permissions.ts';
 import type { Invocation } from '../command.ts';
 import { reasonOf } from '../errors.ts';
 import { interruptibly } from '../stop-request.ts';
@@ -16,6 +17,7 @@ const STDERR = 2;
 export function edit(path: string, invocation: Invocation): Promise<number | void> {
   const { output, positionals, env } = invocation;
   if (positionals.length < 2) throw new UsageError('COMMAND is missing');
+  requirePermission('run', positionals[1]);
   const files = filesWith(env, true);
   return interruptibly(output, async (signal) => {
     await runAsync(files.request({ op: 'beginEdit', path }));

@@ -1,11 +1,11 @@
 /** `quorlite file release`: updates mirrors if the cluster responds, and makes them ordinary files. */
-import { accessSync, constants } from 'node:fs';
+import { closeSync, openSync } from 'node:fs';
 import { withoutHooks } from '../../drivers/file-calls/state.ts';
 import { copyKeys } from '../../drivers/mirror/encrypted-copy.ts';
 import { isBeingEdited } from '../../drivers/mirror/lock.ts';
 import { notMirrored, releaseMirror } from '../../drivers/mirror/release.ts';
 import { Sidecar } from '../../drivers/mirror/sidecar.ts';
-import { isSqliteFile, inspect, placeOf } from '../../drivers/mirror/stamp.ts';
+import { inspect, isSqliteFile, placeOf } from '../../drivers/mirror/stamp.ts';
 import { runAsync } from '../../drivers/task.ts';
 import { filesWith, type ThreadFiles } from '../../drivers/thread/files.ts';
 import { keysOf, readConfig } from '../../drivers/thread/worker/environment.ts';
@@ -126,7 +126,7 @@ export class Release {
 
 function expectDatabase(path: string): void {
   // A mirror that cannot be read looks ordinary.
-  withoutHooks(() => accessSync(path, constants.R_OK));
+  withoutHooks(() => closeSync(openSync(path, 'r')));
   if (!isSqliteFile(path)) throw badRequest(`${path} is not a SQLite file`, 'nothing was changed');
 }
 

@@ -3,6 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import { constants, copyFileSync, existsSync, mkdirSync, statSync, utimesSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
+import { removeEntry } from '../../runtime/servers/directory-entries.ts';
 import { hasDatabaseExtension, SIDECAR_SUFFIX } from '../mirror/file-names.ts';
 import { Sidecar } from '../mirror/sidecar.ts';
 import { isSqliteFile } from '../mirror/stamp.ts';
@@ -153,7 +154,7 @@ export function* remove(call: FileCall): Task<void> {
   const path = entryPath(call.args[0]);
   if (path === null) return yield* run(call);
   if (call.args[1] !== undefined) yield* checkOptions(call, path);
-  yield* withDescriptors(path, null, removeEntry(call, path));
+  yield* withDescriptors(path, null, removePath(call, path));
 }
 
 /** The original must reject invalid options before a database is deleted, so it first gets a path that does not exist. */
@@ -165,7 +166,7 @@ function* checkOptions(call: FileCall, path: string): Task<void> {
   }
 }
 
-function* removeEntry(call: FileCall, path: string): Task<void> {
+function* removePath(call: FileCall, path: string): Task<void> {
   const isOnlyDirectory = call.kind === 'removeDirectory' || endsAsDirectory(call.args[0]);
   const file = isOnlyDirectory ? null : suspect(path);
   if (file !== null) {
@@ -179,7 +180,7 @@ function* removeEntry(call: FileCall, path: string): Task<void> {
       const paths = yield* databasesIn(path, 'names', { walksTree: true });
       if (paths.length > 0) yield* filesForCalls()!.request({ op: 'remove', paths });
       // The original lists and unlinks through the hooks, which could download the database of a copy and then delete it.
-      if (paths.some(isSqliteFile)) return fs.rmSync(path, { recursive: true, force: true });
+      if (paths.some(isSqliteFile)) return removeEntry(path);
     } else if (isOnlyDirectory) yield* databasesIn(path, 'obstacle');
   }
   yield* run(call);

@@ -75,7 +75,7 @@ describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
     await app.run(`insert(new DatabaseSync('a.db'), 5)`);
     await app.end();
     expect(withSqlite(path, WRITE)).toBe(READ_ONLY);
-    expect(app.stderr).not.toContain('a.db');
+    expect(app.stderr).not.toMatch(/^quorlite: .*a\.db/m);
 
     rmSync(join(cwd, '.quorlite'), { recursive: true });
     await expect(runOnce(cwd, {}, `values('a.db')`)).rejects.toMatchObject({

@@ -184,9 +184,9 @@ describe('nothing makes Deno prompt for a permission', () => {
 
 test('files are renamed and removed through the functions that work on Windows', () => {
   const bans = [{ what: 'rmSync or renameSync', pattern: /\b(?:rm|rename)Sync\b/g }];
-  // The hooks call `rmSync` on behalf of the application.
+  // The hooks call `rmSync` on behalf of the application, and `unhooked-fs.ts` only exports `renameSync`.
   const all = sources(['src']).filter(
-    ({ path }) => !/\/(?:directory-entries|file-calls\/hooks)\.ts$/.test(path),
+    ({ path }) => !/\/(?:directory-entries|unhooked-fs|file-calls\/hooks)\.ts$/.test(path),
   );
   expect(all.flatMap((source) => violations(source, bans))).toEqual([]);
 });

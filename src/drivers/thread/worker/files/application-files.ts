@@ -7,8 +7,8 @@ import { isSameOrigin } from '../../../../wire/position.ts';
 import { DeclaredFiles } from '../../../declared-files.ts';
 import type { CopyKeys } from '../../../mirror/encrypted-copy.ts';
 import { hasSourceName } from '../../../mirror/file-names.ts';
-import { createMarker, restoreTime } from '../../../mirror/placement.ts';
 import { isLent } from '../../../mirror/lending.ts';
+import { createMarker, restoreTime } from '../../../mirror/placement.ts';
 import { stateOf } from '../../../mirror/sidecar.ts';
 import { glance, hasEncryptedCopy, inspect, isBareMarker } from '../../../mirror/stamp.ts';
 import { DatabaseNames } from '../../../names.ts';
@@ -134,13 +134,13 @@ export class ApplicationFiles {
     }
     this.#latest.undoPoints.tick();
     this.records.tick(this.#latest.locator);
-    void this.#unreplicated.report(this.#latest, this.#seen.keys(), false);
+    void this.#unreplicated.report(this.#latest.host, this.#seen.keys(), false);
   }
 
   /** Updates all mirrors before the host closes. Nothing runs in the background until the next request. */
   async flush(): Promise<void> {
     const reporting =
-      this.#latest && this.#unreplicated.report(this.#latest, this.#seen.keys(), true);
+      this.#latest && this.#unreplicated.report(this.#latest.host, this.#seen.keys(), true);
     const recording = this.#latest && this.records.flush(this.#latest.locator);
     this.#latest = null;
     const flushing = [...this.#mirrors.values()].map(({ mirror }) => mirror.flush());

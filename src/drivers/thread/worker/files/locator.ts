@@ -6,7 +6,7 @@ import { DRIVER, type Driver } from '../../../../client/driver.ts';
 import type { ListDatabasesOptions } from '../../../../client/modules/databases.ts';
 import { mirroredMark, TOMBSTONES } from '../../../../import/sqlite/file-marks.ts';
 import { amendError } from '../../../../util/error.ts';
-import { MAIN, MAIN_ID, type DatabaseId, type DatabaseInfo } from '../../../../wire/databases.ts';
+import { type DatabaseId, type DatabaseInfo, MAIN, MAIN_ID } from '../../../../wire/databases.ts';
 import { inspectParked, isLent } from '../../../mirror/lending.ts';
 import { isBeingEdited } from '../../../mirror/lock.ts';
 import type { MirroredFile } from '../../../mirror/placement.ts';

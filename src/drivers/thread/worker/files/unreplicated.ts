@@ -2,11 +2,14 @@
 import { statSync } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { DeclaredFiles } from '../../../declared-files.ts';
 import { hasDatabaseExtension, SIDECAR_SUFFIX } from '../../../mirror/file-names.ts';
 import { Sidecar } from '../../../mirror/sidecar.ts';
 import { walk } from '../../../mirror/walk.ts';
+import type { DatabaseNames } from '../../../names.ts';
+import type { Settings } from '../../protocol.ts';
+import type { Host } from '../host.ts';
 import { notice } from '../log.ts';
-import type { Access, ApplicationFiles } from './application-files.ts';
 import { command } from './messages.ts';
 
 /** By then, the application has opened the files that it always uses. */
@@ -17,27 +20,34 @@ const LIST_MS = 3000;
 const NAMED_FILES = 3;
 const LEAST_PAGE_BYTES = 512;
 
+interface Application {
+  readonly settings: Settings;
+  readonly names: DatabaseNames;
+  readonly declared: DeclaredFiles;
+  isInUse(path: string): boolean;
+}
+
 export class UnreplicatedFiles {
-  readonly #files: ApplicationFiles;
+  readonly #files: Application;
   readonly #dueAt = performance.now() + DELAY_MS;
   #maxDirectories: number = MAX_DIRECTORIES.running;
   #reporting: Promise<void> | undefined;
 
-  constructor(files: ApplicationFiles) {
+  constructor(files: Application) {
     this.#files = files;
   }
 
   /** `used` are the files that the application has opened. */
-  async report(access: Access, used: Iterable<string>, isExiting: boolean): Promise<void> {
+  async report(host: Host, used: Iterable<string>, isExiting: boolean): Promise<void> {
     if (this.#files.settings.isCommand) return;
     if (isExiting) this.#maxDirectories = MAX_DIRECTORIES.exiting;
     else if (performance.now() < this.#dueAt) return;
     // The application's own calls report an outage.
-    this.#reporting ??= this.#report(access, [...used]).catch(() => {});
+    this.#reporting ??= this.#report(host, [...used]).catch(() => {});
     await this.#reporting;
   }
 
-  async #report({ host }: Access, used: readonly string[]): Promise<void> {
+  async #report(host: Host, used: readonly string[]): Promise<void> {
     const { declared, names } = this.#files;
     const starts = declared.isExplicit ? declared.starts : used.map((path) => dirname(path));
     const found = await this.#find(starts);
