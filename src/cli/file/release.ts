@@ -1,5 +1,5 @@
 /** `quorlite file release`: updates mirrors if the cluster responds, and makes them ordinary files. */
-import { closeSync, openSync } from 'node:fs';
+import { accessSync, constants } from 'node:fs';
 import { withoutHooks } from '../../drivers/file-calls/state.ts';
 import { copyKeys } from '../../drivers/mirror/encrypted-copy.ts';
 import { isBeingEdited } from '../../drivers/mirror/lock.ts';
@@ -11,6 +11,7 @@ import { filesWith, type ThreadFiles } from '../../drivers/thread/files.ts';
 import { keysOf, readConfig } from '../../drivers/thread/worker/environment.ts';
 import { hasCode } from '../../drivers/thread/worker/retry.ts';
 import { amendError, asQuorliteError, badRequest, QuorliteError } from '../../util/error.ts';
+import { requirePermission } from '../../util/permissions.ts';
 import type { Invocation } from '../command.ts';
 import { reasonOf } from '../errors.ts';
 import { filesInCluster, filesOnDisk, runOnAll } from './directory.ts';
@@ -125,8 +126,9 @@ export class Release {
 }
 
 function expectDatabase(path: string): void {
+  requirePermission('read', path);
   // A mirror that cannot be read looks ordinary.
-  withoutHooks(() => closeSync(openSync(path, 'r')));
+  withoutHooks(() => accessSync(path, constants.R_OK));
   if (!isSqliteFile(path)) throw badRequest(`${path} is not a SQLite file`, 'nothing was changed');
 }
 
