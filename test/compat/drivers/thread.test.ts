@@ -133,11 +133,11 @@ test('a blocked caller gets the reason why its node cannot start', async () => {
 test('the worker loads no preloaded module, and its crash fails the blocked call', async () => {
   const cwd = scratchDirectory();
   writeFileSync(join(cwd, 'preload.cjs'), `require('fs').appendFileSync('loads', 'x')`);
-  // Only this name is kept, as Yarn's resolver.
+  // Only this name is kept, as Yarn's resolver. It also runs in the sync threads, which have no workerData.
   writeFileSync(
     join(cwd, '.pnp.cjs'),
-    `const { parentPort } = require('worker_threads');
-    if (parentPort) setInterval(() => {
+    `const { parentPort, workerData } = require('worker_threads');
+    if (workerData) setInterval(() => {
       if (require('fs').existsSync('crash')) parentPort.removeAllListeners('message').on('message', () => {
         throw new Error('a bug');
       }), require('fs').rmSync('crash');
