@@ -94,9 +94,11 @@ export class Release {
     }
   }
 
-  async #expectMirrored(path: string): Promise<void> {
-    const { file, database } = await runAsync(this.#files.request({ op: 'status', path }));
+  /** Throws if that database is not mirrored. */
+  async #hasDatabase(path: string): Promise<boolean> {
+    const { file, database, exists } = await runAsync(this.#files.request({ op: 'status', path }));
     if (file === 'untouched') throw notMirrored(path, database);
+    return exists;
   }
 
   async #release(path: string): Promise<Released> {
@@ -113,10 +115,10 @@ export class Release {
     const isUnstamped = found.stamp === undefined && this.#files.declared.isReplicated(path);
     const isLive = isOwn || isUnstamped;
     const problem = isLive ? await this.#catchUp(path) : null;
-    if (isUnstamped && this.#absence === null) await this.#expectMirrored(path);
+    const hasDatabase = isUnstamped && this.#absence === null && (await this.#hasDatabase(path));
     const keys = isMarker && found.isEncrypted ? copyKeys(keysOf(readConfig(env))) : [];
     const index = await releaseMirror(path, LOCK_WAIT_MS, keys);
-    if (index !== null && problem !== null)
+    if ((index !== null || hasDatabase) && problem !== null)
       output.note(
         `${path} may lack the latest writes, because it could not be updated: ${problem}`,
         'warn',

@@ -84,6 +84,24 @@ describe.skipIf(NODE_24.missing)(`quorlite file ${NODE_24.missing}`, () => {
     await expect(fileCommand(scratchDirectory(), {}, 'release', '.')).rejects.toThrow('NOT_FOUND');
   });
 
+  test('reports a restored backup at an import, and an unrelated file at a release', async () => {
+    const env = { ...(await startCluster()).env, QUORLITE_TIMEOUT_MS: '30000' };
+    const cwd = machineWith(['t/a.db'], 1);
+    await fileCommand(cwd, env, 'import', 't');
+    copyFileSync(join(cwd, 't/a.db'), join(cwd, 'backup'));
+    await runOnce(cwd, env, `add('t/a.db', 2)`);
+    copyFileSync(join(cwd, 'backup'), join(cwd, 't/a.db'));
+    const failure = await fileCommand<never>(cwd, env, 'import', 't').catch((error) => error);
+    expect(failure).toMatchObject({ code: 1, stdout: expect.stringContaining('replaced outside') });
+
+    const { stderr } = await promisify(execFile)(
+      NODE_24.command[0]!,
+      [MAIN, 'file', 'release', 't'],
+      { cwd: machineWith(['t/a.db', 't/b.db'], 3), env: { ...process.env, ...env } },
+    );
+    expect(stderr.match(/\w\.db(?= may lack the latest writes)/g)).toEqual(['a.db']);
+  });
+
   test.runIf(canMount)('does not release a file that a full disk keeps outdated', async () => {
     const { env, node } = await startCluster();
     const cwd = machineWith(['t/a.db'], 1);

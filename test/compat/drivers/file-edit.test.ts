@@ -139,6 +139,16 @@ describe.skipIf(NODE_24.missing || NO_PYTHON)('quorlite file edit', () => {
     expect(withSqlite(join(cwd, 'a.db'))).toEqual(['old']);
   });
 
+  test('reports a program that outlasts the command', async () => {
+    const cwd = scratchDirectory();
+    const { finish } = await pausedEdit(cwd, (await startCluster()).env, `${WAL}; ${CREATE}`);
+    const args = python(INSERT, 'print(flush=True); sys.stdin.read()').slice(1);
+    const other = spawn('python3', args, { cwd });
+    onTestFinished(() => void other.stdin.end());
+    await once(other.stdout, 'data');
+    expect(await finish()).toMatch(/^0: .*its later writes are lost/s);
+  });
+
   test('commits nothing if the command is killed or interrupted', async () => {
     const { env } = await startCluster();
     const cwd = scratchDirectory();

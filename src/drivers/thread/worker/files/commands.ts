@@ -140,13 +140,10 @@ export class FileCommands {
 
   /** Imports the file as the application's first open would, which never replaces a database. */
   async #importNew(path: string): Promise<PathResults['importNew']> {
-    const { locator } = this.#access;
-    const location = await this.#locateReplicated(path);
-    const { name, info, relation } = location;
+    const { name, info, relation } = await this.#locateReplicated(path);
     const imported = relation !== 'own' && !info?.bytes;
-    // Opening a mirror would copy its database.
-    if (relation === 'own') await this.#files.records.add(locator, location);
-    else await this.#openOnce(path);
+    // Even a file with the database's stamp may be a restored backup, or the marker of an interrupted import.
+    await this.#openOnce(path);
     return { path, database: name, imported };
   }
 

@@ -10,6 +10,7 @@ import {
 import { QuorliteError } from '../../../../util/error.ts';
 import type { LogIndex } from '../../../../wire/entry.ts';
 import { isSameOrigin } from '../../../../wire/position.ts';
+import { hasOtherReaders } from '../../../foreign-locks.ts';
 import { Journal } from '../../../mirror/journal.ts';
 import { endAbandonedEdit, lend, takeBack } from '../../../mirror/lending.ts';
 import { MirrorLock } from '../../../mirror/lock.ts';
@@ -17,6 +18,7 @@ import { expectSpace } from '../../../mirror/page-io.ts';
 import { chunksOf } from '../../../mirror/release.ts';
 import { copyPermissions } from '../../../mirror/sidecar.ts';
 import { type LocalFile, openLocalFile } from '../local-file.ts';
+import { notice } from '../log.ts';
 import { hasCode, withRetries } from '../retry.ts';
 import type { ApplicationFiles } from './application-files.ts';
 import { type Base, EditedPages, fileOf } from './edited-pages.ts';
@@ -92,6 +94,8 @@ export class Edit {
   /** Returns the index of the commit, or null if the file is unchanged. */
   async commit(): Promise<LogIndex | null> {
     const { path } = this.#location;
+    if (await hasOtherReaders(path))
+      notice(`a program still has ${path} open. Stop it: its later writes are lost`);
     const local = await openLocalFile(path, []);
     try {
       // Otherwise another process has put the mirror back, which would look like an unchanged file.
