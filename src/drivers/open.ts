@@ -84,7 +84,7 @@ function* open(fileName: string, given: DriverOptions): Task<Connection> {
   const { path, shared, dialect, memory, ...options } = target;
   if (memory || path === '' || path === ':memory:')
     return new DriverConnection({ ...driversBuild(), shared, dialect }, HOST, null, options);
-  const main = openLocalFile(realPath(path), options);
+  const main = openLocalFile(path, options);
   if (main !== null)
     return new DriverConnection({ ...driversBuild(), dialect }, HOST, main, options);
   // An invalid setting must not leave the file open.
@@ -103,19 +103,22 @@ function openBackup(path: string): LocalFile | null {
 }
 
 /** Null if the file belongs to the cluster. */
-function openLocalFile(path: string, flags: OpenFlags): MainFile | null {
+function openLocalFile(given: string, flags: OpenFlags): MainFile | null {
+  const path = realPath(given);
   try {
-    return staysLocal(path) ? { path, file: DiskDatabase.open(path, flags) } : null;
+    return staysLocal(path, given) ? { path, file: DiskDatabase.open(path, flags) } : null;
   } catch (error) {
     throw asFailure(error);
   }
 }
 
 /** With `QUORLITE_LOCAL_FILES='/**'`, a typo in the declared files would otherwise serve a mirror that is never updated. */
-function staysLocal(path: string): boolean {
+function staysLocal(path: string, given: string = path): boolean {
   if (!isLocalFile(path)) return false;
-  if (threadFiles().declared.isExplicit && glance(path).stamp?.place === placeOf(path))
-    throw noLongerDeclared(path);
+  const files = threadFiles();
+  if (!files.declared.isExplicit) return true;
+  files.expectUndeclared(given);
+  if (glance(path).stamp?.place === placeOf(path)) throw noLongerDeclared(path);
   return true;
 }
 

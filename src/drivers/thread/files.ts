@@ -1,9 +1,10 @@
 /** Opens the databases of the cluster by file name. The first call reads the environment and starts the thread's worker. */
 import { existsSync, type Stats, statSync } from 'node:fs';
-import { basename, dirname, join, resolve, sep } from 'node:path';
+import { basename, dirname, join, relative, resolve, sep } from 'node:path';
 import { clearInterval, setInterval } from 'node:timers';
 import { allVariables, processMemory } from '../../runtime/servers/system.ts';
 import { QuorliteError } from '../../util/error.ts';
+import { isPermitted } from '../../util/permissions.ts';
 import type { ClusterFile } from '../cluster-file.ts';
 import { DeclaredFiles } from '../declared-files.ts';
 import { lastLookups, lookupSucceeded } from '../file-calls/failed-lookups.ts';
@@ -35,6 +36,7 @@ export interface OpenFileOptions {
 export class ThreadFiles {
   readonly root: string;
   readonly declared: DeclaredFiles;
+  readonly #env: Environment;
   readonly #settings: Settings;
   /** Null for a client. */
   readonly #dataDirectory: string | null;
@@ -53,12 +55,34 @@ export class ThreadFiles {
   constructor(env: Environment, directory: string, isCommand: boolean) {
     const { root } = new DatabaseNames(env);
     const { QUORLITE_URL: url, QUORLITE_DATA_DIR: dataDir } = env;
+    this.#env = env;
     this.root = root;
     this.declared = new DeclaredFiles(env, root);
     this.#firstStart = this.declared.isExplicit || isCommand ? null : new FirstStart(root);
     this.#settings = { ...readSettings(env, root, directory), isCommand };
     const own = dataDir ? resolve(directory, dataDir) : join(root, DEFAULT_DATA_DIRECTORY);
     this.#dataDirectory = url ? null : realPath(own);
+  }
+
+  /** Throws `CONFIG_INVALID` if only a symbolic link keeps the local file at `given` from being declared. */
+  expectUndeclared(given: string): void {
+    const path = resolve(given);
+    const real = realPath(given);
+    const refusal = (hint: string): QuorliteError =>
+      new QuorliteError(
+        'CONFIG_INVALID',
+        `${path} is declared, but was not opened, because a symbolic link leads to the local file ${real}`,
+        { hint },
+      );
+    const current = new DeclaredFiles(this.#env, new DatabaseNames(this.#env).root);
+    if (current.declares(real)) throw refusal('the link has changed, so restart the application');
+    if (path === real) return;
+    for (let entry = path; entry !== dirname(entry); entry = dirname(entry)) {
+      const above = dirname(entry);
+      if (!isPermitted('read', above)) return;
+      if (current.declares(join(realPath(above), relative(above, path))))
+        throw refusal('add that file to QUORLITE_REPLICATED_FILES, or open it by its real path');
+    }
   }
 
   /** False for a single node that has never run. */

@@ -1,5 +1,13 @@
 /** Start-up and clean-up code cannot destroy a database, with `QUORLITE_REPLICATED_FILES` and without it. */
-import { cpSync, existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  renameSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import { ensureBuilt } from '../../support/build.ts';
@@ -91,6 +99,30 @@ describe.skipIf(NODE_24.missing)(`declared files ${NODE_24.missing}`, () => {
       `fs.renameSync('data', 'old')`,
     ])
       expect(await app.failure(call), call).toMatchObject({ code: 'EPERM' });
+  });
+
+  test('do not become local through a link, and report a name that depends on one', async () => {
+    const cwd = scratchDirectory();
+    for (const name of ['1/tenants', '2', 'volume', 'shared'])
+      mkdirSync(join(cwd, name), { recursive: true });
+    symlinkSync('1', join(cwd, 'current'));
+    symlinkSync('2', join(cwd, 'next'));
+    symlinkSync('../shared', join(cwd, '1/data'));
+    symlinkSync('../../volume', join(cwd, '1/tenants/large'));
+    const app = startApplication(cwd, {
+      QUORLITE_ROOT: join(cwd, 'current'),
+      QUORLITE_DATA_DIR: join(cwd, 'node'),
+      QUORLITE_REPLICATED_FILES: 'a.db,data/a.db,tenants/*/a.db',
+      QUORLITE_LOCAL_FILES: '/**',
+    });
+    const refusal = (path: string): Promise<string> =>
+      app.run(`try { add('${path}', 1); return 'opened' } catch (error) { return error.message }`);
+    await app.run(`add('current/data/a.db', 1); add('current/tenants/large/cache.db', 1)`);
+    expect.soft(await refusal('current/tenants/large/a.db')).toContain('symbolic link');
+    renameSync(join(cwd, 'next'), join(cwd, 'current'));
+    expect.soft(await refusal('current/a.db')).toContain('restart the application');
+    await app.end();
+    expect(app.stderr).toContain('is named after the target of the symbolic link');
   });
 
   test('can be seeded, replaced if so declared, and found by a child without a driver', async () => {

@@ -15,6 +15,7 @@ import type { DeclaredFiles } from '../../../declared-files.ts';
 import type { MirroredFile } from '../../../mirror/placement.ts';
 import { Sidecar } from '../../../mirror/sidecar.ts';
 import type { DatabaseNames } from '../../../names.ts';
+import { isWithin, realPath } from '../../../real-path.ts';
 import type { Location, Locator } from './locator.ts';
 
 /** How long the time of a write may stay unrecorded. Recording each one would double the log entries. */
@@ -67,6 +68,7 @@ export class FileRecords {
           this.#reportUnprotected(`the cluster is below feature level ${Since.protection}`);
         return;
       }
+      if (file !== undefined) this.#reportLink(path);
       if (!this.#isForbidden) await update(locator, info!, { file, protects });
     } catch (thrown) {
       const { code, message } = asQuorliteError(thrown);
@@ -96,6 +98,15 @@ export class FileRecords {
     const { features } = await locator.database(name).status(locator.limits);
     this.#isSupported = (features?.level ?? 0) >= Since.fileRecords;
     return this.#isSupported;
+  }
+
+  #reportLink(path: string): void {
+    const { declared, names } = this.#files;
+    const link = declared.links.find((entry) => isWithin(realPath(entry), path));
+    if (link === undefined || names.assigned.has(path)) return;
+    this.#files.noticeOnce(
+      `a database is named after the target of the symbolic link ${link}. A machine without that link, or with another target, gets a separate database. Use the same link everywhere, or assign the name in QUORLITE_FILES`,
+    );
   }
 
   #reportUnprotected(reason: string): void {
