@@ -1,4 +1,4 @@
-/** Tells the operator once about database files that only this machine has, because the application has not opened them. */
+/** Reports database files that only this machine has, because the application has not opened them. */
 import { statSync } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -9,11 +9,12 @@ import { walk } from '../../../mirror/walk.ts';
 import type { DatabaseNames } from '../../../names.ts';
 import type { Settings } from '../../protocol.ts';
 import type { Host } from '../host.ts';
-import { notice } from '../log.ts';
 import { command } from './messages.ts';
 
 /** By then, the application has opened the files that it always uses. */
 const DELAY_MS = 10_000;
+/** The application may copy a template to a declared path at any time. */
+const REPEAT_MS = 3_600_000;
 /** The search must not delay an exit, or read a whole disk. */
 const MAX_DIRECTORIES = { running: 100_000, exiting: 200 } as const;
 const LIST_MS = 3000;
@@ -25,11 +26,12 @@ interface Application {
   readonly names: DatabaseNames;
   readonly declared: DeclaredFiles;
   isInUse(path: string): boolean;
+  noticeOnce(text: string): void;
 }
 
 export class UnreplicatedFiles {
   readonly #files: Application;
-  readonly #dueAt = performance.now() + DELAY_MS;
+  #dueAt = performance.now() + DELAY_MS;
   #maxDirectories: number = MAX_DIRECTORIES.running;
   #reporting: Promise<void> | undefined;
 
@@ -40,11 +42,13 @@ export class UnreplicatedFiles {
   /** `used` are the files that the application has opened. */
   async report(host: Host, used: Iterable<string>, isExiting: boolean): Promise<void> {
     if (this.#files.settings.isCommand) return;
-    if (isExiting) this.#maxDirectories = MAX_DIRECTORIES.exiting;
-    else if (performance.now() < this.#dueAt) return;
+    if (!isExiting && performance.now() < this.#dueAt) return;
+    this.#maxDirectories = isExiting ? MAX_DIRECTORIES.exiting : MAX_DIRECTORIES.running;
+    this.#dueAt = performance.now() + REPEAT_MS;
     // The application's own calls report an outage.
     this.#reporting ??= this.#report(host, [...used]).catch(() => {});
     await this.#reporting;
+    if (this.#files.declared.isExplicit) this.#reporting = undefined;
   }
 
   async #report(host: Host, used: readonly string[]): Promise<void> {
@@ -61,7 +65,7 @@ export class UnreplicatedFiles {
     const otherwise = declared.isExplicit
       ? ''
       : '. To keep a file out of the cluster, list it in QUORLITE_LOCAL_FILES';
-    notice(
+    this.#files.noticeOnce(
       `these files are not replicated yet, because the application has not opened them for writing: ${paths.slice(0, NAMED_FILES).join(', ')}${more}. To import them, run: ${command('file', 'import', directory)}${otherwise}`,
     );
   }
