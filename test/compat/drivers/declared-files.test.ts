@@ -103,11 +103,11 @@ describe.skipIf(NODE_24.missing)(`declared files ${NODE_24.missing}`, () => {
 
   test('do not become local through a link, and report a name that depends on one', async () => {
     const cwd = scratchDirectory();
-    for (const name of ['1/tenants', '2', 'volume', 'shared'])
+    for (const name of ['1/tenants', '2', 'volume', 'common'])
       mkdirSync(join(cwd, name), { recursive: true });
     symlinkSync('1', join(cwd, 'current'));
     symlinkSync('2', join(cwd, 'next'));
-    symlinkSync('../shared', join(cwd, '1/data'));
+    symlinkSync('../common', join(cwd, '1/data'));
     symlinkSync('../../volume', join(cwd, '1/tenants/large'));
     const app = startApplication(cwd, {
       QUORLITE_ROOT: join(cwd, 'current'),
