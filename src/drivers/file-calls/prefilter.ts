@@ -27,8 +27,9 @@ const CACHE = { ms: 100, entries: 1000 } as const;
 const { existsSync } = fs;
 /** Bound now, because a test framework may replace the clock later. */
 const { now } = Date;
-const realDirectories = new Map<string, string>();
-let cached = { at: 0, cwd: '' };
+/** Null for a directory that leads to no declared file. */
+const realDirectories = new Map<string, string | null>();
+let cached: { at: number; cwd: string; declared?: DeclaredFiles } = { at: 0, cwd: '' };
 let provisional: { readonly key: string; readonly declared: DeclaredFiles } | undefined;
 
 /** Null without `QUORLITE_REPLICATED_FILES`. */
@@ -129,7 +130,8 @@ function mayTestDatabase(state: HookState, path: string): boolean {
     return declared !== null || state.isDriverLoaded || state.asksForFiles;
   // It may be a directory that only the cluster has.
   if (declared === null) return state.asksForDirectories && !isCode(path) && !existsSync(path);
-  const entry = inRealDirectory(path);
+  const entry = inRealDirectory(declared, path);
+  if (entry === null) return false;
   const real = declared.links.includes(entry) ? realPath(entry) : entry;
   if (!declared.mayContain(real) || isCode(path)) return false;
   return declared.declares(real) || !existsSync(path);
@@ -151,25 +153,29 @@ function isCode(path: string): boolean {
 }
 
 function nameStart(path: string): number {
-  return Math.max(path.lastIndexOf('/'), path.lastIndexOf(sep)) + 1;
+  const slash = path.lastIndexOf('/');
+  return (sep === '/' ? slash : Math.max(slash, path.lastIndexOf(sep))) + 1;
 }
 
-/** Resolves all names but the last, usually without a system call. */
-function inRealDirectory(path: string): string {
+/** Resolves all names but the last, usually without a system call. Null if the directory leads to no declared file. */
+function inRealDirectory(declared: DeclaredFiles, path: string): string | null {
   const start = nameStart(path);
   const name = path.slice(start);
   if (name === '' || name === '.' || name === '..') return realPath(path);
   const cwd = path.startsWith('/') ? cached.cwd : process.cwd();
   const isOld = Math.abs(now() - cached.at) > CACHE.ms;
-  if (isOld || cwd !== cached.cwd || realDirectories.size >= CACHE.entries) {
+  const hasChanged = cwd !== cached.cwd || declared !== cached.declared;
+  if (isOld || hasChanged || realDirectories.size >= CACHE.entries) {
     realDirectories.clear();
-    cached = { at: now(), cwd };
+    cached = { at: now(), cwd, declared };
   }
   const directory = path.slice(0, start);
   let real = realDirectories.get(directory);
   if (real === undefined) {
-    real = join(realPath(directory || '.'), sep);
+    const resolved = join(realPath(directory || '.'), sep);
+    const hasLink = declared.links.some((link) => link.startsWith(resolved));
+    real = hasLink || declared.mayContain(resolved) ? resolved : null;
     realDirectories.set(directory, real);
   }
-  return real + name;
+  return real === null ? null : real + name;
 }
