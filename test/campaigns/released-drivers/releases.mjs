@@ -40,6 +40,12 @@ export const RELEASES = {
         reason: 'An import of pages accepts FTS4 tables, and rows that violate a CHECK.',
       },
       {
+        test: /^register: .* a file exists on a second machine/,
+        failure: /expected \[ 1, \[ false \], \[ false \] \]/,
+        reason:
+          'The program removes its own file. From 0.5 on, that deletes the database, unless 0.4 has created it.',
+      },
+      {
         test: /^thread: a file is opened where SQLite would open it/,
         failure: /databaseExists is not a function/,
         reason:
