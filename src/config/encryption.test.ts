@@ -1,10 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { resolveEncryptionKeys } from './encryption.ts';
-import { environmentLayer, flagLayer, mergeLayers, tomlLayer } from './layers.ts';
+import { environmentLayer, flagLayer, mergeLayers } from './layers.ts';
 import type { NodeConfig } from './node-config.ts';
 import { applyReload } from './reload.ts';
 import { resolveConfig } from './resolve.ts';
 import { showConfig } from './show.ts';
+import { tomlLayer } from './toml-layer.ts';
 
 const A = 'a1'.repeat(32);
 const B = 'b2'.repeat(32);

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { resolveBackup } from './backup.ts';
-import { environmentLayer, flagLayer, mergeLayers, tomlLayer } from './layers.ts';
+import { environmentLayer, flagLayer, mergeLayers } from './layers.ts';
+import { tomlLayer } from './toml-layer.ts';
 
 describe('TOML', () => {
   test('parses tables and amounts with units, and records the line of every key', () => {

@@ -2,13 +2,11 @@
  * Reads and merges the sources of configuration. Precedence: flags, environment, TOML file,
  * defaults. Unknown keys and variables are rejected.
  */
-import { parse, TomlError } from 'smol-toml';
 import { didYouMean } from '../util/did-you-mean.ts';
 import { QuorliteError } from '../util/error.ts';
-import { lookalikeIn } from '../util/lookalikes.ts';
 import { configError, type Origins } from './config-error.ts';
 import { environmentName, flagName, KEY_SYNTAX } from './key-syntax.ts';
-import { CONFIG_KEY_NAMES, type ConfigKey, isConfigKey, KEY_CHECKS } from './keys.ts';
+import { CONFIG_KEY_NAMES, type ConfigKey, KEY_CHECKS } from './keys.ts';
 import type { NodeConfig } from './node-config.ts';
 import { isRecord } from './validators.ts';
 
@@ -46,48 +44,6 @@ export const OTHER_VARIABLES: readonly string[] = [
 /** Matches the variables that Kubernetes injects for a service named quorlite. */
 const SERVICE_LINK =
   /_(SERVICE_(HOST|PORT(_.+)?)|PORT(_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?)$/;
-
-/** Throws `CONFIG_INVALID` for a syntax error or an unknown key. */
-export function tomlLayer(text: string, file: string): ConfigLayer {
-  const values = parseToml(text, file);
-  const lines = keyLines(text);
-  const origins: { [key: string]: string } = {};
-  for (const key of Object.keys(values)) {
-    const line = lines.get(key);
-    const origin = line === undefined ? file : `${file}:${line}`;
-    if (!isConfigKey(key)) {
-      throw new QuorliteError(
-        'CONFIG_INVALID',
-        `unknown key "${key}" in ${origin}${didYouMean(key, CONFIG_KEY_NAMES)}`,
-        { hint: 'quorlite config init --stdout lists all keys' },
-      );
-    }
-    origins[key] = origin;
-    checkPlacement(key, values[key], lines, file);
-  }
-  const members: { [name: string]: string } = {};
-  for (const [name, line] of lines) if (name.includes('.')) members[name] = `${file}:${line}`;
-  return { values: normalize(values, origins, members), origins, members };
-}
-
-/** In TOML, a key that is appended to the file belongs to the last table. No table has such a member. */
-function checkPlacement(
-  table: string,
-  value: unknown,
-  lines: ReadonlyMap<string, number>,
-  file: string,
-): void {
-  const key = isRecord(value) ? Object.keys(value).find(isConfigKey) : undefined;
-  const line = lines.get(`${table}.${key}`);
-  if (line === undefined) return;
-  throw new QuorliteError(
-    'CONFIG_INVALID',
-    `${key} in ${file}:${line} is inside the table [${table}]`,
-    {
-      hint: 'move that line above the first [table] of the file',
-    },
-  );
-}
 
 /**
  * Reads `QUORLITE_*` variables. Empty ones count as unset, except that an empty encryption key is
@@ -164,7 +120,7 @@ export function isTable(key: string): key is 'limits' | 'checkpoint' | 'backup' 
 }
 
 /** Parses strings and validates the values, while their origins are still known. */
-function normalize(
+export function normalize(
   values: { readonly [key: string]: unknown },
   origins: { [key: string]: string },
   members: Origins = {},
@@ -200,46 +156,4 @@ function readDeep(read: (text: string) => unknown, given: unknown): unknown {
     return [name, isRecord(parsed) ? parsed[name] : value] as const;
   });
   return Object.fromEntries(entries);
-}
-
-/** Throws `CONFIG_INVALID` with the line number. */
-function parseToml(text: string, file: string): { readonly [key: string]: unknown } {
-  try {
-    return parse(text);
-  } catch (error) {
-    if (!(error instanceof TomlError)) throw error;
-    const reason = error.message.split('\n')[0]!.replace(/^Invalid TOML document: /, '');
-    // Strings and comments may legitimately contain lookalike characters.
-    const code = text.split('\n')[error.line - 1]?.replace(/"[^"]*"|'[^']*'|#.*/g, '') ?? '';
-    throw new QuorliteError('CONFIG_INVALID', `${file}:${error.line}: ${reason}`, {
-      hint: lookalikeIn(code),
-      cause: error,
-    });
-  }
-}
-
-/**
- * The first line that mentions each key and table member (`limits.maxNesting`). It is approximate,
- * and only used in messages.
- */
-function keyLines(text: string): ReadonlyMap<string, number> {
-  const lines = new Map<string, number>();
-  let table = '';
-  function mention(name: string, line: number): void {
-    if (!lines.has(name)) lines.set(name, line);
-  }
-  for (const [i, line] of text.split('\n').entries()) {
-    const opened = /^\s*\[+\s*"?([\w-]+)/.exec(line)?.[1];
-    if (opened !== undefined) {
-      table = opened;
-      mention(opened, i + 1);
-      continue;
-    }
-    const [, first, second] = /^\s*"?([\w-]+)"?\s*(?:\.\s*"?([\w-]+)"?\s*)?[.=]/.exec(line) ?? [];
-    if (first === undefined) continue;
-    if (table !== '') mention(`${table}.${first}`, i + 1);
-    else mention(first, i + 1);
-    if (table === '' && second !== undefined) mention(`${first}.${second}`, i + 1);
-  }
-  return lines;
 }

@@ -1,11 +1,12 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { resolveNodeConfig } from '../runtime/servers/config.ts';
-import { environmentLayer, flagLayer, mergeLayers, tomlLayer } from './layers.ts';
+import { environmentLayer, flagLayer, mergeLayers } from './layers.ts';
 import type { NodeConfig } from './node-config.ts';
 import { resolveConfig } from './resolve.ts';
 import { showConfig } from './show.ts';
 import { resolveTls } from './tls.ts';
+import { tomlLayer } from './toml-layer.ts';
 
 const secretRaft = 's'.repeat(32);
 const PIN = `sha256:${'a'.repeat(64)}`;

@@ -1,10 +1,11 @@
 /** Reads the node's configuration from the environment, as `quorlite serve` does. */
 
 import { type EncryptionKeys, resolveEncryptionKeys } from '../../../config/encryption.ts';
-import { environmentLayer, mergeLayers, tomlLayer } from '../../../config/layers.ts';
+import { environmentLayer, mergeLayers } from '../../../config/layers.ts';
 import type { NodeConfig } from '../../../config/node-config.ts';
 import { securityKeysIn } from '../../../config/protections.ts';
 import type { TlsConfig } from '../../../config/tls-config.ts';
+import { tomlLayer } from '../../../config/toml-layer.ts';
 import { readSecret, resolveNodeConfig } from '../../../runtime/servers/config.ts';
 import { readTextFile } from '../../../runtime/servers/text-file.ts';
 import { QuorliteError } from '../../../util/error.ts';

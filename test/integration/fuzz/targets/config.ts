@@ -18,10 +18,10 @@ import {
   environmentLayer,
   flagLayer,
   mergeLayers,
-  tomlLayer,
 } from '../../../../src/config/layers.ts';
 import { resolveConfig } from '../../../../src/config/resolve.ts';
 import { withTls } from '../../../../src/config/tls.ts';
+import { tomlLayer } from '../../../../src/config/toml-layer.ts';
 import type { Random } from '../../../../src/runtime/virtual/random.ts';
 import { QuorliteError } from '../../../../src/util/error.ts';
 import type { Target } from '../harness/target.ts';
