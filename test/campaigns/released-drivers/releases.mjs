@@ -1,3 +1,9 @@
+/** A test's preload must crash the driver's worker, and not a sync thread. */
+const ONLY_THE_WORKER = [
+  'if (parentPort) setInterval',
+  "if (require('worker_threads').workerData) setInterval",
+];
+
 /**
  * The releases that have drop-in drivers. A difference is a test that fails on purpose with the current build. `test` matches
  * `FILE: NAME`, and `failure` matches its error, so that another failure of the same test is still reported.
@@ -15,6 +21,7 @@ export const RELEASES = {
       ['test/kit/driver-program.mjs', ', lock);', ', lock); return file.latest;'],
       ['test/kit/driver-program.mjs', 'lock(0)', 'lock({ waitMs: 0 })'],
       ['test/drivers/thread.test.ts', 'lock(0)', 'lock({ waitMs: 0 })'],
+      ['test/drivers/thread.test.ts', ...ONLY_THE_WORKER],
       ['test/drivers/thread-cluster.test.ts', 'lock(0)', 'lock({ waitMs: 0 })'],
     ],
     differences: [
@@ -56,8 +63,9 @@ export const RELEASES = {
   0.5: {
     commit: '4ece1772',
     tests: 'test/compat',
-    // These import a file by reading it. A read-only open now leaves an undeclared file in place.
     edits: [
+      ['test/compat/drivers/thread.test.ts', ...ONLY_THE_WORKER],
+      // These import a file by reading it. A read-only open now leaves an undeclared file in place.
       [
         'test/compat/drivers/encryption.test.ts',
         "await runOnce(cwd, env, `values('a.db')`)",
