@@ -65,6 +65,12 @@ export const RELEASES = {
     tests: 'test/compat',
     edits: [
       ['test/compat/drivers/thread.test.ts', ...ONLY_THE_WORKER],
+      // Without a busy timeout, a read during an update can fail with SQLITE_BUSY, as beside any writer.
+      [
+        'test/compat/drivers/mirror.test.ts',
+        ".DatabaseSync)('a.db');",
+        ".DatabaseSync)('a.db', { timeout: 60000 });",
+      ],
       // These import a file by reading it. A read-only open now leaves an undeclared file in place.
       [
         'test/compat/drivers/encryption.test.ts',
@@ -124,6 +130,11 @@ export const RELEASES = {
         failure: /AssertionError|ENOENT/,
         reason:
           'A database with neither a record nor a table is absent, and a directory without databases can be listed in an outage.',
+      },
+      {
+        test: /^file-faults: .* on a full or read-only disk/,
+        failure: /mount point is busy/,
+        reason: "The driver keeps a mirror's descriptor open, which prevents the test's remount.",
       },
       {
         test: /^mirror: .* reader outside its container, with Perl/,
