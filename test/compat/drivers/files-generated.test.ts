@@ -7,6 +7,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
+import { hasData, inspect } from '../../../src/drivers/mirror/stamp.ts';
 import { createRandom, type Random } from '../../../src/runtime/virtual/random.ts';
 import { ensureBuilt } from '../../support/build.ts';
 import { ciOrCampaign, seeds } from '../../support/campaign.ts';
@@ -63,11 +64,20 @@ function randomStep(random: Random, value: number): { code: string; changesFiles
   return { code: choices[random.below(choices.length)]!, changesFiles };
 }
 
-function outcomeOf(program: DriverProcess, code: string): Promise<unknown> {
-  return program.run(code).then(
+function outcomeOf(running: Promise<unknown>): Promise<unknown> {
+  return running.then(
     (value) => ({ value }),
     (error) => ({ failure: error.code }),
   );
+}
+
+/** Overwriting a file that only the cluster has is refused, until the program has read it. */
+function runWithDownload(app: DriverProcess, code: string): Promise<unknown> {
+  return app.run(code).catch((error) => {
+    const path = /^EBUSY: .* failed: (.+) is missing on this machine/.exec(error.message)?.[1];
+    if (path === undefined || hasData(inspect(path))) throw error;
+    return app.run(`fs.readFileSync(${JSON.stringify(path)}); ${code}`);
+  });
 }
 
 async function runSequence(seed: number, count: 1 | 2, settings: Variables): Promise<void> {
@@ -93,9 +103,9 @@ async function runSequence(seed: number, count: 1 | 2, settings: Variables): Pro
   /** The step may have been applied to some of its files. The original continues from that state. */
   async function crashDuring(at: number, code: string): Promise<void> {
     const before = await original.run<State>(STATE);
-    await outcomeOf(original, code);
+    await outcomeOf(original.run(code));
     const after = await original.run<State>(STATE);
-    const running = outcomeOf(apps[at]!, code);
+    const running = outcomeOf(apps[at]!.run(code));
     await Promise.race([running, sleep(random.below(count === 1 ? 40 : 700))]);
     await apps[at]!.kill();
     await running;
@@ -132,8 +142,9 @@ async function runSequence(seed: number, count: 1 | 2, settings: Variables): Pro
       for (const program of [original, ...apps]) await program.run(CLOSE);
     if (event === 0) await crashDuring(at, code);
     else {
-      const expected = await outcomeOf(original, code);
-      expect(await outcomeOf(apps[at]!, code), history.join('\n')).toEqual(expected);
+      const expected = await outcomeOf(original.run(code));
+      const actual = await outcomeOf(runWithDownload(apps[at]!, code));
+      expect(actual, history.join('\n')).toEqual(expected);
     }
     if (event !== 1 && event !== 2) continue;
     history.push(`${at}: ${event === 1 ? 'exits' : 'is killed'}`);
