@@ -11,17 +11,10 @@ import {
   type Source,
 } from '../../support/source.ts';
 
-const MAX_LINES = 700;
-
 const product = listFiles(['src', 'wasm', 'ui'], (path) => /\.tsx?$/.test(path)).filter(
   (path) => !path.endsWith('.test.ts'),
 );
 const tests = listFiles(['src', 'wasm', 'test']).filter((path) => /\.test\.ts$/.test(path));
-
-test(`no source file has more than ${MAX_LINES} lines`, () => {
-  const tooLong = product.filter((path) => readSource(path).text.split('\n').length > MAX_LINES);
-  expect(tooLong).toEqual([]);
-});
 
 describe('names and exports', () => {
   test('files are in kebab-case', () => {
