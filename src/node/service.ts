@@ -6,8 +6,8 @@
 import { PAGE_SIZE } from '../../wasm/page-store.ts';
 import { randomId } from '../platform/contract.ts';
 import type { SchemaSource, StateMachine } from '../state-machine/contract.ts';
+import { withHistory } from '../state-machine/history/guards.ts';
 import type { DurableCaches } from '../state-machine/modules/cache/state.ts';
-import { withHistory } from '../state-machine/move/guards.ts';
 import { deadlineOf, startCountdown } from '../util/deadline.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../util/error.ts';
 import { KEY_HASH_BYTES } from '../wire/command.ts';

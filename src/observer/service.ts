@@ -35,7 +35,7 @@ import type { StatementList, StatementsRequest } from '../node/statements-contra
 import { Watchers } from '../node/watchers.ts';
 import { codeOf } from '../node/writes/encode-command.ts';
 import type { TimerHandle } from '../platform/contract.ts';
-import { withHistory } from '../state-machine/move/guards.ts';
+import { withHistory } from '../state-machine/history/guards.ts';
 import { deadlineOf, hardLimitMs } from '../util/deadline.ts';
 import { QuorliteError } from '../util/error.ts';
 import { type DatabaseId, MAIN, MAIN_ID } from '../wire/databases.ts';

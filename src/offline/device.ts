@@ -16,7 +16,7 @@ import { Watchers } from '../node/watchers.ts';
 import type { ObserverFollower, ObserverInside, ObserverOptions } from '../observer/contract.ts';
 import type { FileFolder } from '../platform/files.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
-import { arrival } from '../state-machine/move/arrival.ts';
+import { arrival } from '../state-machine/history/arrival.ts';
 import { type Deadline, deadlineOf } from '../util/deadline.ts';
 import { asQuorliteError, QuorliteError } from '../util/error.ts';
 import { hexOf } from '../util/hex.ts';

@@ -211,7 +211,7 @@ export interface Databases {
   readonly storedBytes: number;
   /** The size of the page versions that only snapshots and open transactions need. */
   readonly oldPageBytes: number;
-  /** The index of the last erasure in any database (`modules/erasures.ts`), or 0. */
+  /** The index of the last erasure in any database (`steps/erasure/state.ts`), or 0. */
   readonly erasureIndex: LogIndex;
   /** Whether there has ever been a database besides `main`. The pages of a checkpoint are then not a SQLite file. */
   readonly hasPageTables: boolean;

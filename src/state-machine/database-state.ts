@@ -84,7 +84,7 @@ export class DatabaseState implements OpenDatabase, ModulesHost, CommitTarget {
   /** The entries with SQL that it has run since it was opened. */
   sqlEntries = 0;
   capture: Capture | undefined;
-  /** What this node has sent to the current run of a move (`move/reads.ts`). It is not replicated. */
+  /** What this node has sent to the current run of a move (`steps/move/reads.ts`). It is not replicated. */
   sending: { readonly run: LogIndex } | null = null;
   readonly #host: DatabaseHost;
   /** Null while the database is closed. */

@@ -43,12 +43,12 @@ import { rowsResult } from './modules/contract.ts';
 import { type DatabaseRecord, DRAFT, infoOf } from './modules/databases.ts';
 import type { Modules } from './modules/dispatch.ts';
 import { andThen } from './modules/key-paging.ts';
-import { RECORDS_COLUMNS, readForMove } from './move/reads.ts';
 import { stagedCommit } from './pages/staged.ts';
 import { type DatabaseExport, exportDatabase } from './reads/export.ts';
 import type { ReadResult } from './reads/reads.ts';
 import type { Admission } from './sessions/admission.ts';
 import type { StateModule } from './state-module.ts';
+import { RECORDS_COLUMNS, readForMove } from './steps/move/reads.ts';
 import { validateOperation } from './validation/validate.ts';
 
 /** The part of the state machine that concerns the whole cluster (`state-machine.ts`). */

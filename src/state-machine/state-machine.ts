@@ -37,12 +37,12 @@ import { engineOf, findEngine, missingEngine, needsEngine } from './database/eng
 import { TrialThreads } from './database/trial-threads.ts';
 import { type DatabaseState, openPageStore } from './database-state.ts';
 import { DatabaseViews, type MachineCore } from './database-view.ts';
-import { erasures } from './modules/erasures.ts';
-import { arrival, movedKeys } from './move/arrival.ts';
-import { receive } from './move/receive.ts';
+import { arrival, movedKeys } from './history/arrival.ts';
 import { Admission, Verdict } from './sessions/admission.ts';
 import { SkippedCommandLog } from './sessions/skipped-commands.ts';
 import type { StateModule } from './state-module.ts';
+import { erasures } from './steps/erasure/state.ts';
+import { receive } from './steps/move/receive.ts';
 import { runToCompletion, type Sliced, TimeSlicer } from './time-slicing.ts';
 
 const NO_SEED = new Uint8Array(0);

@@ -1,7 +1,7 @@
 /** `POST /v1/execute`, `/v1/query`, `/v1/txn` and `/v1/batch`. */
 
 import { refuseLongStatement } from '../../state-machine/database/sql-text.ts';
-import { requireHistory } from '../../state-machine/move/guards.ts';
+import { requireHistory } from '../../state-machine/history/guards.ts';
 import type { Outcome } from '../../util/error.ts';
 import type { Expectation } from '../../wire/expectation.ts';
 import {

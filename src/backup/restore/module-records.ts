@@ -7,14 +7,7 @@ import { recordsIn } from '../../node/recovery/fast-forward.ts';
 import { entriesOf } from '../../node/recovery/renew-numbers.ts';
 import { cachesOf } from '../../state-machine/catalog/floors.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
-import { cache } from '../../state-machine/modules/cache/state.ts';
-import type { WrittenEntry } from '../../state-machine/modules/cache/store/frozen.ts';
-import { changes } from '../../state-machine/modules/changes/state.ts';
-import { counters } from '../../state-machine/modules/counters.ts';
-import { isGroup, type TopicRecord } from '../../state-machine/modules/topics/records.ts';
-import { renumbered } from '../../state-machine/modules/topics/renumber.ts';
-import { topics } from '../../state-machine/modules/topics/state.ts';
-import { type Arrival, arrival } from '../../state-machine/move/arrival.ts';
+import { type Arrival, arrival } from '../../state-machine/history/arrival.ts';
 import {
   afterRenumbering,
   earlierIndexes,
@@ -22,7 +15,14 @@ import {
   positionAt,
   UNMOVED,
   withLost,
-} from '../../state-machine/move/numbering.ts';
+} from '../../state-machine/history/numbering.ts';
+import { cache } from '../../state-machine/modules/cache/state.ts';
+import type { WrittenEntry } from '../../state-machine/modules/cache/store/frozen.ts';
+import { changes } from '../../state-machine/modules/changes/state.ts';
+import { counters } from '../../state-machine/modules/counters.ts';
+import { isGroup, type TopicRecord } from '../../state-machine/modules/topics/records.ts';
+import { renumbered } from '../../state-machine/modules/topics/renumber.ts';
+import { topics } from '../../state-machine/modules/topics/state.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { ByteWriter } from '../../wire/bytes.ts';
 import type { LogIndex } from '../../wire/entry.ts';

@@ -30,7 +30,7 @@ import type {
 } from '../../node/restore-contract.ts';
 import type { NodeSession } from '../../node/writes/node-session.ts';
 import { reword } from '../../state-machine/legacy/rewording.ts';
-import { anotherRestore } from '../../state-machine/modules/restore/state.ts';
+import { anotherRestore } from '../../state-machine/steps/restore/state.ts';
 import type { Identity } from '../../storage/contract.ts';
 import { must } from '../../util/assert.ts';
 import { asQuorliteError, badRequest, QuorliteError } from '../../util/error.ts';

@@ -14,11 +14,12 @@ import type { TimerHandle } from '../../platform/contract.ts';
 import { lastToken } from '../../state-machine/catalog/floors.ts';
 import type { FrozenState, StateMachine } from '../../state-machine/contract.ts';
 import { requireSchema } from '../../state-machine/database/engines.ts';
+import { arrival, arrivalIn } from '../../state-machine/history/arrival.ts';
 import { reword } from '../../state-machine/legacy/rewording.ts';
 import { type DatabaseRecord, DRAFT } from '../../state-machine/modules/databases.ts';
-import { MAX_FLOOR, PAUSE_MS } from '../../state-machine/modules/restore/state.ts';
-import { arrival, arrivalIn } from '../../state-machine/move/arrival.ts';
+import { MAX_FLOOR } from '../../state-machine/modules/fences.ts';
 import { DEFAULT_SETTINGS } from '../../state-machine/settings/settings.ts';
+import { PAUSE_MS } from '../../state-machine/steps/restore/state.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import {

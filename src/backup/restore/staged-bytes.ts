@@ -1,6 +1,6 @@
 /**
  * Encodes the data that a restore stages in a running cluster: changed pages and module records.
- * `state-machine/modules/restore/staging.ts` decodes it.
+ * `state-machine/steps/restore/staging.ts` decodes it.
  */
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { FrozenState } from '../../state-machine/contract.ts';

@@ -5,8 +5,8 @@
 
 import type { TimerHandle } from '../../platform/contract.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
+import { isUnknownPosition } from '../../state-machine/history/numbering.ts';
 import type { PendingRead } from '../../state-machine/modules/pending-read.ts';
-import { isUnknownPosition } from '../../state-machine/move/numbering.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { type DatabaseId, MAIN_ID } from '../../wire/databases.ts';
 import { moduleOperation } from '../../wire/modules/operations.ts';

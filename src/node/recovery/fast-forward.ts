@@ -4,7 +4,7 @@ import type { StateMachine } from '../../state-machine/contract.ts';
 import type { RecordModule } from '../../state-machine/modules/contract.ts';
 import { DRAFT, databases } from '../../state-machine/modules/databases.ts';
 import type { ModuleRecords } from '../../state-machine/modules/records.ts';
-import { restore } from '../../state-machine/modules/restore/state.ts';
+import { restore } from '../../state-machine/steps/restore/state.ts';
 import { BatchBuilder, SEED_BYTES } from '../../wire/command.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
 import { EntryKind, stampEntry } from '../../wire/entry.ts';

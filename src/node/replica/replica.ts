@@ -11,7 +11,7 @@ import { measuredClock } from '../../platform/contract.ts';
 import type { Effects, Raft, RaftStart, SoftState, StorageWrite } from '../../raft/contract.ts';
 import { createRaft } from '../../raft/raft.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
-import { checkHistory } from '../../state-machine/move/guards.ts';
+import { checkHistory } from '../../state-machine/history/guards.ts';
 import { needsOwnEntry } from '../../state-machine/validation/own-entry.ts';
 import type { NodeTracing } from '../../tracing/contract.ts';
 import { assert } from '../../util/assert.ts';

@@ -7,7 +7,7 @@ import type { Client } from '../../client/contract.ts';
 import type { Random } from '../../runtime/virtual/random.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import { DRAFT } from '../../state-machine/modules/databases.ts';
-import { restore } from '../../state-machine/modules/restore/state.ts';
+import { restore } from '../../state-machine/steps/restore/state.ts';
 import { type Outcome, QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { Cluster } from '../cluster/cluster.ts';

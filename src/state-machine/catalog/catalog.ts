@@ -17,6 +17,7 @@ import type { LogIndex } from '../../wire/entry.ts';
 import * as Since from '../../wire/since.ts';
 import { restoreModules } from '../checkpoint.ts';
 import { type DatabaseHost, DatabaseState } from '../database-state.ts';
+import { movedKeys } from '../history/arrival.ts';
 import { counters } from '../modules/counters.ts';
 import {
   type DatabaseRecord,
@@ -28,10 +29,8 @@ import {
   NEWEST,
   withDeletedToken,
 } from '../modules/databases.ts';
+import { MAX_FLOOR, raiseVolatileVersions, VERSIONS_PER_MS } from '../modules/fences.ts';
 import type { ModuleRecords } from '../modules/records.ts';
-import { raiseVolatileVersions, VERSIONS_PER_MS } from '../modules/restore/fences.ts';
-import { MAX_FLOOR } from '../modules/restore/state.ts';
-import { movedKeys } from '../move/arrival.ts';
 import type { StateModule } from '../state-module.ts';
 import { runToCompletion, type Sliced } from '../time-slicing.ts';
 import { isHidden } from './availability.ts';

@@ -6,9 +6,9 @@ import type { LogIndex } from '../../wire/entry.ts';
 import { cache, type DurableCaches } from '../modules/cache/state.ts';
 import type { Store } from '../modules/cache/store/store.ts';
 import type { Modules } from '../modules/dispatch.ts';
+import type { RecordsOf } from '../modules/fences.ts';
 import { LAST_TOKEN, locks } from '../modules/locks.ts';
 import type { ModuleRecords } from '../modules/records.ts';
-import type { RecordsOf } from '../modules/restore/fences.ts';
 import type { StateModule } from '../state-module.ts';
 
 /** Only the log of a successor has such indexes. These two constants decide results, so they must not change. */

@@ -21,8 +21,8 @@ import {
 import type { OperationResult, StatementResult } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
 import { type Ref, readParams, type SqlValue } from '../../wire/value.ts';
+import { isHistory } from '../history/guards.ts';
 import { runTranscript } from '../interactive/replay.ts';
-import { isHistory } from '../move/guards.ts';
 import { isFinalized } from '../scope/strict-run.ts';
 import { runImport } from '../staging/run-import.ts';
 import { runToCompletion, type Sliced } from '../time-slicing.ts';

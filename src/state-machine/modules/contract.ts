@@ -6,7 +6,7 @@ import type { Steps } from '../../wire/long-result.ts';
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import type { BoundValue } from '../../wire/value.ts';
-import type { Numbering } from '../move/numbering.ts';
+import type { Numbering } from '../history/numbering.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
 import type { ModuleState } from '../state-module.ts';
 import type { ModuleRecords, RecordShape } from './records.ts';

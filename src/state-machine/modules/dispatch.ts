@@ -20,12 +20,14 @@ import { type BoundValue, readParams } from '../../wire/value.ts';
 import type { Capture } from '../capture/capture.ts';
 import type { ClusterState } from '../cluster-state.ts';
 import { publicError } from '../database/errors.ts';
-import { arrival, arrivalIn } from '../move/arrival.ts';
-import type { Numbering } from '../move/numbering.ts';
+import { arrival, arrivalIn } from '../history/arrival.ts';
+import type { Numbering } from '../history/numbering.ts';
 import { type StagedCommit, stagedCommit } from '../pages/staged.ts';
 import type { AdmittedEntry } from '../sessions/admission.ts';
 import { type ImportAllowance, importAllowance } from '../staging/allowance.ts';
 import type { ModuleState, StateModule } from '../state-module.ts';
+import { isRestored, Staging, type StagingDeps } from '../steps/restore/staging.ts';
+import { type Pause, restore, writesPause } from '../steps/restore/state.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { callsOf } from '../validation/well-formed.ts';
 import { cache } from './cache/state.ts';
@@ -41,12 +43,10 @@ import type {
   StoreModule,
 } from './contract.ts';
 import { databases } from './databases.ts';
+import { restartFeed } from './fences.ts';
 import { andThen, KEYS_PER_STEP } from './key-paging.ts';
 import { type PendingRead, waiting } from './pending-read.ts';
 import { ModuleRecords } from './records.ts';
-import { restartFeed } from './restore/fences.ts';
-import { isRestored, Staging, type StagingDeps } from './restore/staging.ts';
-import { type Pause, restore, writesPause } from './restore/state.ts';
 import { MODULES } from './states.ts';
 import { admitScope, tokens } from './tokens.ts';
 

@@ -1,17 +1,17 @@
 /** Registry of the modules that the state machine runs. */
 
-import { arrival, movedKeys } from '../move/arrival.ts';
-import { MOVE_STEPS } from '../move/steps.ts';
+import { arrival, movedKeys } from '../history/arrival.ts';
 import { stagedCommit } from '../pages/staged.ts';
 import { importAllowance } from '../staging/allowance.ts';
+import { erasures } from '../steps/erasure/state.ts';
+import { MOVE_OPERATIONS } from '../steps/move/operations.ts';
+import { restore } from '../steps/restore/state.ts';
 import { cache } from './cache/state.ts';
 import { changes } from './changes/state.ts';
 import type { AnyModule } from './contract.ts';
 import { counters } from './counters.ts';
 import { databases } from './databases.ts';
-import { erasures } from './erasures.ts';
 import { locks } from './locks.ts';
-import { restore } from './restore/state.ts';
 import { tokens } from './tokens.ts';
 import { topics } from './topics/state.ts';
 import { epochs } from './volatile.ts';
@@ -29,7 +29,7 @@ export const MODULES: readonly AnyModule[] = [
   webhooks,
   tokens,
   restore,
-  { ...databases, operations: { ...databases.operations, ...MOVE_STEPS } },
+  { ...databases, operations: { ...databases.operations, ...MOVE_OPERATIONS } },
   writeLocks,
   erasures,
   stagedCommit,

@@ -6,7 +6,7 @@ import { readJsonText } from '../../wire/json-text.ts';
 import { DELETE, LIST, SET, TRIED, UPDATE } from '../../wire/modules/webhooks.ts';
 import * as Since from '../../wire/since.ts';
 import type { BoundValue } from '../../wire/value.ts';
-import { positionAt, resolvePosition } from '../move/numbering.ts';
+import { positionAt, resolvePosition } from '../history/numbering.ts';
 import { requireFormat } from '../state-module.ts';
 import { integerIn, textIn } from './arguments.ts';
 import { feedIsOff, tablesIn } from './changes/state.ts';

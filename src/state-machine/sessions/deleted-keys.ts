@@ -10,8 +10,8 @@ import { QuorliteError } from '../../util/error.ts';
 import { ByteReader, type ByteWriter, readCounted } from '../../wire/bytes.ts';
 import type { IdempotencyKey } from '../../wire/command.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
+import { keyUsedBeforeMove, movedKeyOf } from '../history/arrival.ts';
 import type { ModuleRecords } from '../modules/records.ts';
-import { keyUsedBeforeMove, movedKeyOf } from '../move/arrival.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
 import {
   type FrozenModule,

@@ -11,7 +11,7 @@ import { ByteReader, type ByteWriter } from '../../wire/bytes.ts';
 import { type IdempotencyKey, KEY_HASH_BYTES } from '../../wire/command.ts';
 import { type DatabaseId, type DatabaseInfo, MAIN_ID } from '../../wire/databases.ts';
 import { type CommandOutcome, readOutcome, writeOutcome } from '../../wire/result.ts';
-import { movedKeyOf } from '../move/arrival.ts';
+import { movedKeyOf } from '../history/arrival.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
 import { MapSection, requireFormat, type SectionPair, type StateModule } from '../state-module.ts';
 import { isUnresolved } from './deferral.ts';

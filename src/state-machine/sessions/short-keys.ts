@@ -19,7 +19,7 @@ import type { IdempotencyKey } from '../../wire/command.ts';
 import type { DatabaseId, DatabaseInfo } from '../../wire/databases.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { dateOfShortKey, SHORT_KEY_RETRY_MS } from '../../wire/short-key.ts';
-import { movedKeyOf } from '../move/arrival.ts';
+import { movedKeyOf } from '../history/arrival.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
 import {
   type FrozenModule,

@@ -155,7 +155,7 @@ test('places that refuse a request for lack of capacity', () => {
     'is a helper': 'node/overloaded:1',
     'applies to each database, or to a client of one request': 'client/remote/held-calls:1',
     'applies to each database': `state-machine/modules/topics/groups:1 state-machine/modules/locks:3
-      state-machine/modules/counters:1 state-machine/modules/restore/state:1 state-machine/sessions/deferral:1
+      state-machine/modules/counters:1 state-machine/steps/restore/state:1 state-machine/sessions/deferral:1
       api/hrana/socket/streams:1 offline/sync-client:1 offline/device:1`,
     'enforces a limit or setting that is classified above': `state-machine/sessions/sessions:3 node/space/disk-guard:1
       state-machine/sessions/idempotency-keys:3 api/stream/server:1`,

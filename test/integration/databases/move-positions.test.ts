@@ -10,7 +10,7 @@ import {
   resolvePosition,
   seriesValues,
   UNMOVED,
-} from '../../../src/state-machine/move/numbering.ts';
+} from '../../../src/state-machine/history/numbering.ts';
 import { logIndexOf, SERIES_STEP } from '../../../src/wire/modules/positions.ts';
 import { nextEvents, sentEvents } from '../../support/feed-reader.ts';
 import { startReceiver } from '../../support/receiver.ts';

@@ -8,7 +8,7 @@ import { requireFit } from '../../../src/cli/move/requirements.ts';
 import { Site } from '../../../src/cli/move/site.ts';
 import { startNode } from '../../../src/exports/index.ts';
 import { MODULES } from '../../../src/state-machine/modules/states.ts';
-import { MOVED } from '../../../src/state-machine/move/records.ts';
+import { MOVED } from '../../../src/state-machine/steps/move/records.ts';
 import type { QuorliteError } from '../../../src/util/error.ts';
 import { BEGIN, READ_PAGES } from '../../../src/wire/modules/moves.ts';
 import { shortKey } from '../../../src/wire/short-key.ts';

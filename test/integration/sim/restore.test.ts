@@ -4,7 +4,7 @@
  */
 import { expect, onTestFinished, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
-import { PAUSE_MS } from '../../../src/state-machine/modules/restore/state.ts';
+import { PAUSE_MS } from '../../../src/state-machine/steps/restore/state.ts';
 import type { QuorliteError } from '../../../src/util/error.ts';
 import { PAUSE, STAGE, SWITCH } from '../../../src/wire/modules/restore.ts';
 import type { SqlInput } from '../../../src/wire/value.ts';

@@ -4,7 +4,7 @@ import { foldCase } from '../../../sql/names.ts';
 import { badRequest, QuorliteError } from '../../../util/error.ts';
 import { type BlockRow, CHANGES } from '../../../wire/modules/changes/operations.ts';
 import type { BoundValue, SqlValue } from '../../../wire/value.ts';
-import { positionAt, resolvePosition, seriesValues } from '../../move/numbering.ts';
+import { positionAt, resolvePosition, seriesValues } from '../../history/numbering.ts';
 import type { ClusterSettings } from '../../settings/settings.ts';
 import { waitIn } from '../arguments.ts';
 import {

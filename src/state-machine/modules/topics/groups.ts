@@ -16,7 +16,7 @@ import {
 import { ACK } from '../../../wire/modules/topics/operations.ts';
 import * as Since from '../../../wire/since.ts';
 import type { BoundValue, SqlValue } from '../../../wire/value.ts';
-import { positionAt, resolvePosition, withSeries } from '../../move/numbering.ts';
+import { positionAt, resolvePosition, withSeries } from '../../history/numbering.ts';
 import { integerIn, listIn, MAX_LEASE_MS, textIn, waitIn } from '../arguments.ts';
 import type { ModuleResult, Operate, RecordModule } from '../contract.ts';
 import {

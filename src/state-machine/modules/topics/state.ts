@@ -8,7 +8,7 @@ import type { ByteReader } from '../../../wire/bytes.ts';
 import { logIndexOf } from '../../../wire/modules/positions.ts';
 import { EVENTS, LIST, PUBLISH } from '../../../wire/modules/topics/operations.ts';
 import { readValue, type SqlValue, writeValue } from '../../../wire/value.ts';
-import { positionAt, resolvePosition, seriesValues, withSeries } from '../../move/numbering.ts';
+import { positionAt, resolvePosition, seriesValues, withSeries } from '../../history/numbering.ts';
 import { requireFormat } from '../../state-module.ts';
 import { listIn, refuseLarge, waitIn } from '../arguments.ts';
 import { type ModuleResult, type Operate, type RecordModule, rowsResult } from '../contract.ts';

@@ -5,7 +5,7 @@ import { copyFile } from 'node:fs/promises';
 import type { Pin } from '../../../../../wasm/page-store.ts';
 import { codeOf } from '../../../../runtime/servers/directory-entries.ts';
 import type { StateMachine } from '../../../../state-machine/contract.ts';
-import { arrival, arrivalIn } from '../../../../state-machine/move/arrival.ts';
+import { arrival, arrivalIn } from '../../../../state-machine/history/arrival.ts';
 import { asQuorliteError, QuorliteError } from '../../../../util/error.ts';
 import { isSameOrigin, type Origin, parseOrigin } from '../../../../wire/position.ts';
 import { hasOtherReaders, seesAllLocks } from '../../../foreign-locks.ts';

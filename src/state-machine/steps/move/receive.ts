@@ -3,23 +3,23 @@
  * incomplete, until the last step. So nothing opens it, and nothing in it expires.
  */
 
-import { PAGE_SIZE } from '../../../wasm/page-store.ts';
-import { crc32c } from '../../util/crc32c.ts';
-import { QuorliteError } from '../../util/error.ts';
-import { ByteReader, malformed } from '../../wire/bytes.ts';
-import type { LogIndex } from '../../wire/entry.ts';
-import { ABORT, ACTIVATE, WRITE_PAGES, WRITE_RECORDS } from '../../wire/modules/moves.ts';
-import * as Since from '../../wire/since.ts';
-import { readParams } from '../../wire/value.ts';
-import type { Catalog } from '../catalog/catalog.ts';
-import { isSuccessorIndex } from '../catalog/floors.ts';
-import type { DatabaseHost, DatabaseState } from '../database-state.ts';
-import { databases } from '../modules/databases.ts';
-import type { ModuleRecords } from '../modules/records.ts';
-import { type AdmittedEntry, Verdict } from '../sessions/admission.ts';
-import type { Sliced } from '../time-slicing.ts';
-import { type Arrival, arrival, arrivalIn } from './arrival.ts';
-import { afterForcedAbort, afterMove, type Numbering, staggered } from './numbering.ts';
+import { PAGE_SIZE } from '../../../../wasm/page-store.ts';
+import { crc32c } from '../../../util/crc32c.ts';
+import { QuorliteError } from '../../../util/error.ts';
+import { ByteReader, malformed } from '../../../wire/bytes.ts';
+import type { LogIndex } from '../../../wire/entry.ts';
+import { ABORT, ACTIVATE, WRITE_PAGES, WRITE_RECORDS } from '../../../wire/modules/moves.ts';
+import * as Since from '../../../wire/since.ts';
+import { readParams } from '../../../wire/value.ts';
+import type { Catalog } from '../../catalog/catalog.ts';
+import { isSuccessorIndex } from '../../catalog/floors.ts';
+import type { DatabaseHost, DatabaseState } from '../../database-state.ts';
+import { type Arrival, arrival, arrivalIn } from '../../history/arrival.ts';
+import { afterForcedAbort, afterMove, type Numbering, staggered } from '../../history/numbering.ts';
+import { databases } from '../../modules/databases.ts';
+import type { ModuleRecords } from '../../modules/records.ts';
+import { type AdmittedEntry, Verdict } from '../../sessions/admission.ts';
+import type { Sliced } from '../../time-slicing.ts';
 import { clearRecords, putRecords } from './records.ts';
 
 /** A device that was offline during more moves than this has its outbox held. */

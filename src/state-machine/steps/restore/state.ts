@@ -7,17 +7,16 @@ import { badRequest, QuorliteError } from '../../../util/error.ts';
 import type { LogIndex } from '../../../wire/entry.ts';
 import { CANCEL, PAUSE, STAGE, SWITCH } from '../../../wire/modules/restore.ts';
 import type { BoundValue } from '../../../wire/value.ts';
+import { integerIn, textIn } from '../../modules/arguments.ts';
+import type { ModuleResult, Operate, RecordModule } from '../../modules/contract.ts';
+import { MAX_FLOOR } from '../../modules/fences.ts';
 import { requireFormat } from '../../state-module.ts';
-import { integerIn, textIn } from '../arguments.ts';
-import type { ModuleResult, Operate, RecordModule } from '../contract.ts';
 
 const PAUSE_VERSION = 1;
 /** A pause expires unless it is renewed within this time. */
 export const PAUSE_MS = 30_000;
 /** The `endsAt` of a pause that finishes with the entry being applied. */
 export const OVER: number = Number.POSITIVE_INFINITY;
-/** Maximum floor for fencing tokens and versions. */
-export const MAX_FLOOR: number = 2 ** 52;
 const MAX_PAGE = 2 ** 30;
 const DONE: ModuleResult = { rowsAffected: 0, lastInsertRowid: 0 };
 

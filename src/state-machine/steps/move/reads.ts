@@ -1,13 +1,13 @@
 /** The reads of a move (`wire/modules/moves.ts`). Unlike all others, they also see a hidden database. */
 
-import { PAGE_SIZE, type Pin } from '../../../wasm/page-store.ts';
-import { crc32c } from '../../util/crc32c.ts';
-import { badRequest, QuorliteError } from '../../util/error.ts';
-import { ByteReader, ByteWriter, malformed, repeated } from '../../wire/bytes.ts';
-import { noSuchDatabase } from '../../wire/databases.ts';
-import type { LogIndex } from '../../wire/entry.ts';
-import { releaseOf } from '../../wire/feature-level.ts';
-import type { Steps } from '../../wire/long-result.ts';
+import { PAGE_SIZE, type Pin } from '../../../../wasm/page-store.ts';
+import { crc32c } from '../../../util/crc32c.ts';
+import { badRequest, QuorliteError } from '../../../util/error.ts';
+import { ByteReader, ByteWriter, malformed, repeated } from '../../../wire/bytes.ts';
+import { noSuchDatabase } from '../../../wire/databases.ts';
+import type { LogIndex } from '../../../wire/entry.ts';
+import { releaseOf } from '../../../wire/feature-level.ts';
+import type { Steps } from '../../../wire/long-result.ts';
 import {
   DESCRIBE,
   MAX_HASHED_PAGES,
@@ -17,16 +17,16 @@ import {
   READ_HASHES,
   READ_PAGES,
   READ_RECORDS,
-} from '../../wire/modules/moves.ts';
-import { LAST_SERIES } from '../../wire/modules/positions.ts';
-import * as Since from '../../wire/since.ts';
-import type { BoundValue, SqlValue } from '../../wire/value.ts';
-import type { Catalog } from '../catalog/catalog.ts';
-import type { DatabaseHost, DatabaseState } from '../database-state.ts';
-import { integerIn, textIn } from '../modules/arguments.ts';
-import { movedKeyOf, movedKeys } from './arrival.ts';
+} from '../../../wire/modules/moves.ts';
+import { LAST_SERIES } from '../../../wire/modules/positions.ts';
+import * as Since from '../../../wire/since.ts';
+import type { BoundValue, SqlValue } from '../../../wire/value.ts';
+import type { Catalog } from '../../catalog/catalog.ts';
+import type { DatabaseHost, DatabaseState } from '../../database-state.ts';
+import { movedKeyOf, movedKeys } from '../../history/arrival.ts';
+import { integerIn, textIn } from '../../modules/arguments.ts';
+import { movableNameIn, superseded } from './operations.ts';
 import { RecordSender, type RecordSource } from './record-sender.ts';
-import { movableNameIn, superseded } from './steps.ts';
 
 const MAX_PART_BYTES = 1024 * 1024;
 /** The length of the row of `readRecords`. */

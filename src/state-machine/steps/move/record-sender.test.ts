@@ -1,10 +1,10 @@
 /** A pass of `RecordSender` runs in small steps over a snapshot. */
 import { expect, test } from 'vitest';
-import { ByteReader } from '../../wire/bytes.ts';
-import type { Modules } from '../modules/dispatch.ts';
-import { ModuleRecords } from '../modules/records.ts';
-import { runToCompletion } from '../time-slicing.ts';
-import { movedKeys } from './arrival.ts';
+import { ByteReader } from '../../../wire/bytes.ts';
+import { movedKeys } from '../../history/arrival.ts';
+import type { Modules } from '../../modules/dispatch.ts';
+import { ModuleRecords } from '../../modules/records.ts';
+import { runToCompletion } from '../../time-slicing.ts';
 import { RecordSender } from './record-sender.ts';
 import { Tag } from './records.ts';
 

@@ -16,16 +16,16 @@ import { ByteReader, malformed } from '../../../wire/bytes.ts';
 import type { LogIndex } from '../../../wire/entry.ts';
 import { STAGE, SWITCH } from '../../../wire/modules/restore.ts';
 import { readParams } from '../../../wire/value.ts';
-import { type Arrival, arrival } from '../../move/arrival.ts';
+import { type Arrival, arrival } from '../../history/arrival.ts';
+import { EncodedContent } from '../../modules/cache/encoded.ts';
+import { cache, type DurableCaches } from '../../modules/cache/state.ts';
+import type { RecordModule } from '../../modules/contract.ts';
+import { counters } from '../../modules/counters.ts';
+import { raiseFencingTokens, raiseVolatileVersions, restartFeed } from '../../modules/fences.ts';
+import { ModuleRecords } from '../../modules/records.ts';
+import { topics } from '../../modules/topics/state.ts';
 import { type AdmittedEntry, Verdict } from '../../sessions/admission.ts';
 import type { Sliced, TimeSlicer } from '../../time-slicing.ts';
-import { EncodedContent } from '../cache/encoded.ts';
-import { cache, type DurableCaches } from '../cache/state.ts';
-import type { RecordModule } from '../contract.ts';
-import { counters } from '../counters.ts';
-import { ModuleRecords } from '../records.ts';
-import { topics } from '../topics/state.ts';
-import { raiseFencingTokens, raiseVolatileVersions, restartFeed } from './fences.ts';
 import { OVER, type Pause, restore } from './state.ts';
 
 /**

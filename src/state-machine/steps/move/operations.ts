@@ -1,9 +1,14 @@
 /** How the steps of a move (`wire/modules/moves.ts`) change the catalog's records. `receive.ts` stores the data. */
 
-import { PAGE_SIZE } from '../../../wasm/page-store.ts';
-import { crc32c } from '../../util/crc32c.ts';
-import { badRequest, QuorliteError } from '../../util/error.ts';
-import { databaseDeleted, databaseNameIn, databaseProtected, MAIN } from '../../wire/databases.ts';
+import { PAGE_SIZE } from '../../../../wasm/page-store.ts';
+import { crc32c } from '../../../util/crc32c.ts';
+import { badRequest, QuorliteError } from '../../../util/error.ts';
+import {
+  databaseDeleted,
+  databaseNameIn,
+  databaseProtected,
+  MAIN,
+} from '../../../wire/databases.ts';
 import {
   ABORT,
   ACTIVATE,
@@ -20,12 +25,12 @@ import {
   VERIFY,
   WRITE_PAGES,
   WRITE_RECORDS,
-} from '../../wire/modules/moves.ts';
-import * as Since from '../../wire/since.ts';
-import type { BoundValue } from '../../wire/value.ts';
-import { integerIn, textIn } from '../modules/arguments.ts';
-import { jsonResult, type Operate, type OperationContext } from '../modules/contract.ts';
-import { add, changed, type DatabaseRecord, fileIn, limitsIn } from '../modules/databases.ts';
+} from '../../../wire/modules/moves.ts';
+import * as Since from '../../../wire/since.ts';
+import type { BoundValue } from '../../../wire/value.ts';
+import { integerIn, textIn } from '../../modules/arguments.ts';
+import { jsonResult, type Operate, type OperationContext } from '../../modules/contract.ts';
+import { add, changed, type DatabaseRecord, fileIn, limitsIn } from '../../modules/databases.ts';
 
 /** Has no user, password, query or fragment. Runtimes parse URLs differently, so replicas must not use `URL`. */
 const URL_FORM = /^https?:\/\/(?:[\w.-]+|\[[\da-f:.]+\])(?::\d{1,5})?\/[^\s?#]*$/i;
@@ -229,7 +234,7 @@ function conflict(message: string, hint?: string): QuorliteError {
   return new QuorliteError('CONFLICT', message, { retryable: false, hint });
 }
 
-export const MOVE_STEPS: { readonly [name: string]: Step } = {
+export const MOVE_OPERATIONS: { readonly [name: string]: Step } = {
   [BEGIN.name]: begin,
   [PAUSE.name]: advance('copying', 'paused'),
   [COMMIT.name]: advance('paused', 'committed'),

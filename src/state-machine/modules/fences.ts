@@ -1,20 +1,22 @@
 /**
- * After a restore, preserves the numbers that must never decrease (fencing tokens, versions of
- * volatile caches), and restarts the change feed.
+ * Preserves the numbers that must never decrease (fencing tokens, versions of volatile caches), and restarts the change
+ * feed, when a database's data is replaced.
  */
 
-import type { LogIndex } from '../../../wire/entry.ts';
-import { arrival, arrivalIn } from '../../move/arrival.ts';
-import { positionAt } from '../../move/numbering.ts';
-import { emptySegment, HEAD } from '../changes/segments.ts';
-import { changes } from '../changes/state.ts';
-import type { RecordModule } from '../contract.ts';
-import { locks } from '../locks.ts';
-import type { ModuleRecords } from '../records.ts';
-import { epochs, NO_EPOCH } from '../volatile.ts';
+import type { LogIndex } from '../../wire/entry.ts';
+import { arrival, arrivalIn } from '../history/arrival.ts';
+import { positionAt } from '../history/numbering.ts';
+import { emptySegment, HEAD } from './changes/segments.ts';
+import { changes } from './changes/state.ts';
+import type { RecordModule } from './contract.ts';
+import { locks } from './locks.ts';
+import type { ModuleRecords } from './records.ts';
+import { epochs, NO_EPOCH } from './volatile.ts';
 
 /** More fencing tokens or versions than a cluster issues per millisecond. */
 export const VERSIONS_PER_MS = 1000;
+/** Maximum floor for fencing tokens and versions. */
+export const MAX_FLOOR: number = 2 ** 52;
 
 export type RecordsOf = <V>(module: RecordModule<V>) => Pick<ModuleRecords<V>, 'get' | 'set'>;
 

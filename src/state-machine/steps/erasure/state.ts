@@ -3,9 +3,9 @@
  * a snapshot, rewrites its files (`node/space/eraser.ts`).
  */
 
-import { ERASE } from '../../wire/modules/erasures.ts';
-import { requireFormat } from '../state-module.ts';
-import { jsonResult, type RecordModule } from './contract.ts';
+import { ERASE } from '../../../wire/modules/erasures.ts';
+import { jsonResult, type RecordModule } from '../../modules/contract.ts';
+import { requireFormat } from '../../state-module.ts';
 
 const ERASURE_VERSION = 1;
 

@@ -3,19 +3,19 @@
  * each later one only what has changed. Records are immutable, so comparing them costs one lookup each. Only the node
  * that began with the first pass can continue.
  */
-import { ShardedMap } from '../../storage/sharded-map.ts';
-import { ByteWriter } from '../../wire/bytes.ts';
-import type { Steps } from '../../wire/long-result.ts';
-import { cache, type DurableCaches } from '../modules/cache/state.ts';
-import type { FrozenEntries } from '../modules/cache/store/frozen.ts';
-import type { Segment as CacheSegment } from '../modules/cache/store/segment.ts';
-import { HEAD, type Segment } from '../modules/changes/segments.ts';
-import { changes } from '../modules/changes/state.ts';
-import type { Modules } from '../modules/dispatch.ts';
-import { locks } from '../modules/locks.ts';
-import { isGroup, type TopicRecord } from '../modules/topics/records.ts';
-import { topics } from '../modules/topics/state.ts';
-import { movedKeys } from './arrival.ts';
+import { ShardedMap } from '../../../storage/sharded-map.ts';
+import { ByteWriter } from '../../../wire/bytes.ts';
+import type { Steps } from '../../../wire/long-result.ts';
+import { movedKeys } from '../../history/arrival.ts';
+import { cache, type DurableCaches } from '../../modules/cache/state.ts';
+import type { FrozenEntries } from '../../modules/cache/store/frozen.ts';
+import type { Segment as CacheSegment } from '../../modules/cache/store/segment.ts';
+import { HEAD, type Segment } from '../../modules/changes/segments.ts';
+import { changes } from '../../modules/changes/state.ts';
+import type { Modules } from '../../modules/dispatch.ts';
+import { locks } from '../../modules/locks.ts';
+import { isGroup, type TopicRecord } from '../../modules/topics/records.ts';
+import { topics } from '../../modules/topics/state.ts';
 import { inRemovalOrder, MOVED, Tag } from './records.ts';
 
 const STEP_RECORDS = 256;

@@ -7,21 +7,21 @@
  *     Tag.cacheEntries              uint last version, entries
  *     Tag.cacheRemoved              text cache, text key
  */
-import { ByteReader, malformed } from '../../wire/bytes.ts';
-import type { DatabaseState } from '../database-state.ts';
-import { cache, type DurableCaches } from '../modules/cache/state.ts';
-import { readEntries } from '../modules/cache/store/frozen.ts';
-import type { Store } from '../modules/cache/store/store.ts';
-import { changes } from '../modules/changes/state.ts';
-import type { RecordModule } from '../modules/contract.ts';
-import { counters } from '../modules/counters.ts';
-import { locks } from '../modules/locks.ts';
-import type { ModuleRecords } from '../modules/records.ts';
-import { isGroup } from '../modules/topics/records.ts';
-import { topics } from '../modules/topics/state.ts';
-import { webhooks } from '../modules/webhooks.ts';
-import type { Sliced, TimeSlicer } from '../time-slicing.ts';
-import { arrival, movedKeys } from './arrival.ts';
+import { ByteReader, malformed } from '../../../wire/bytes.ts';
+import type { DatabaseState } from '../../database-state.ts';
+import { arrival, movedKeys } from '../../history/arrival.ts';
+import { cache, type DurableCaches } from '../../modules/cache/state.ts';
+import { readEntries } from '../../modules/cache/store/frozen.ts';
+import type { Store } from '../../modules/cache/store/store.ts';
+import { changes } from '../../modules/changes/state.ts';
+import type { RecordModule } from '../../modules/contract.ts';
+import { counters } from '../../modules/counters.ts';
+import { locks } from '../../modules/locks.ts';
+import type { ModuleRecords } from '../../modules/records.ts';
+import { isGroup } from '../../modules/topics/records.ts';
+import { topics } from '../../modules/topics/state.ts';
+import { webhooks } from '../../modules/webhooks.ts';
+import type { Sliced, TimeSlicer } from '../../time-slicing.ts';
 
 export const Tag = { cacheEntries: 126, cacheRemoved: 127, removed: 128 } as const;
 
