@@ -11,16 +11,13 @@
  * - Remote change: from another client's write until the device shows it. With pending writes, that includes one rebase,
  *   which is the difference. The writes stay pending because the device's token may not write.
  */
-import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, relative } from 'node:path';
-import { serve } from '@hono/node-server';
-import { serveStatic } from '@hono/node-server/serve-static';
-import { Hono } from 'hono';
+import { join } from 'node:path';
 import { startNode } from '../dist/node/index.js';
 import { loadChromium } from './support/chromium.mjs';
+import { installPglite, serveRepository } from './support/pages.mjs';
 
 const PLACES = [
   ['Quorlite', 'opfs'],
@@ -37,26 +34,6 @@ const SEED = `CREATE TABLE todos (id TEXT PRIMARY KEY, title TEXT NOT NULL, posi
   INSERT INTO todos VALUES ${Array.from({ length: 1000 }, (_, at) => `('${randomUUID()}', 'Buy milk', ${at + 1})`)}`;
 
 const median = (values) => values.toSorted((a, b) => a - b)[values.length >> 1];
-
-function serveRepository() {
-  const app = new Hono();
-  app.use(async (context, next) => {
-    await next();
-    context.header('cache-control', 'max-age=3600');
-    // An isolated page has a precise clock.
-    context.header('cross-origin-opener-policy', 'same-origin');
-    context.header('cross-origin-embedder-policy', 'require-corp');
-  });
-  app.get('/', (context) => context.html('<!doctype html><title>Benchmark</title>'));
-  const root = relative(process.cwd(), join(import.meta.dirname, '..')) || '.';
-  for (const path of ['/dist/browser/*', '/bench/offline-browser/*'])
-    app.use(path, serveStatic({ root }));
-  return new Promise((resolve) => {
-    const server = serve({ fetch: app.fetch, hostname: '127.0.0.1', port: 0 }, ({ port }) =>
-      resolve({ server, origin: `http://127.0.0.1:${port}` }),
-    );
-  });
-}
 
 /** Calls a function of `page.mjs`. */
 function call(page, name, argument) {
@@ -125,14 +102,10 @@ const wanted = process.argv.slice(2);
 const storages = PLACES.map(([, storage]) => storage);
 if (wanted.some((name) => !storages.includes(name)))
   throw new Error(`the storages are ${storages.join(', ')}`);
-const peers = join(import.meta.dirname, 'offline-browser');
-if (!existsSync(join(peers, 'node_modules'))) {
-  const install = ['install', '--ignore-scripts', '--no-package-lock'];
-  execFileSync('npm', install, { cwd: peers, stdio: ['ignore', 2, 2] });
-}
+installPglite();
 
 const folder = mkdtempSync(join(tmpdir(), 'quorlite-offline-browser-'));
-const { server: files, origin } = await serveRepository();
+const { server: files, origin } = await serveRepository({ isIsolated: true });
 const browser = await (await loadChromium())(join(folder, 'profile'));
 const print = (cells) => process.stdout.write(`| ${cells.join(' | ')} |\n`);
 try {

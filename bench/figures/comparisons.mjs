@@ -13,6 +13,10 @@ const POSTGRES_LOADS = [
   ['TPC-C-like mix', 'orders through Drizzle', 'sequences'],
   ['TPC-C-like mix, 1 ms round trip', 'orders through Drizzle, 1 ms apart', 'sequences'],
 ];
+const ONE_CALL_LOADS = {
+  'TPC-C-like mix': 'orders in one call',
+  'TPC-C-like mix, 1 ms round trip': 'orders in one call, 1 ms apart',
+};
 const LIGHT_LOADS = { INSERT: 'INSERT', 'Point read': 'point read', Transaction: 'transaction' };
 const QUERIES = {
   'Point read': 'point read',
@@ -141,23 +145,35 @@ export const CHARTS = {
     ),
 };
 
+function throughputTable(rows) {
+  return table(
+    [
+      'Load',
+      '1 client',
+      '16',
+      '64',
+      'Quorlite at 64, per second',
+      'p99 at 64, ms: Quorlite / PostgreSQL',
+    ],
+    rows.map(({ label, cells }) => {
+      const { rate, p99, PostgreSQL } = cells.at(-1);
+      const ratios = cells.map((cell) => ratio(cell.PostgreSQL.ratio));
+      return [label, ...ratios, number(rate), `${number(p99, 2)} / ${number(PostgreSQL.p99, 2)}`];
+    }),
+  );
+}
+
 export const COMPARISONS = {
   postgres: (from) => [
     `Throughput as a multiple of PostgreSQL ${from('postgres').get('PostgreSQL').version}'s:`,
-    table(
-      [
-        'Load',
-        '1 client',
-        '16',
-        '64',
-        'Quorlite at 64, per second',
-        'p99 at 64, ms: Quorlite / PostgreSQL',
-      ],
-      postgresRows(from).map(({ label, cells }) => {
-        const { rate, p99, PostgreSQL } = cells.at(-1);
-        const ratios = cells.map((cell) => ratio(cell.PostgreSQL.ratio));
-        return [label, ...ratios, number(rate), `${number(p99, 2)} / ${number(PostgreSQL.p99, 2)}`];
-      }),
+    throughputTable(postgresRows(from)),
+  ],
+  'one-call': (from) => [
+    throughputTable(
+      Object.entries(ONE_CALL_LOADS).map(([label, name]) => ({
+        label,
+        cells: CLIENTS.map((clients) => from('postgres-one-call').get(`${name} ${clients}`)),
+      })),
     ),
   ],
   light: (from) => [

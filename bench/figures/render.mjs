@@ -10,10 +10,12 @@ import { chart } from './chart.mjs';
 import { CHARTS, COMPARISONS, headlines } from './comparisons.mjs';
 import { EDGE } from './edge.mjs';
 import { FEATURES } from './features.mjs';
+import { SINGLE_NODE } from './single-node.mjs';
 
 export const ROOT = join(import.meta.dirname, '../..');
 export const RESULTS = 'bench/figures/results.json';
 const PAGE = 'docs/benchmarks.md';
+const RENDERERS = { ...SINGLE_NODE, ...COMPARISONS, ...FEATURES, ...EDGE };
 const NOT_MEASURED = 'Not measured yet.';
 const QUICK_WARNING = '**Some figures are from a `--quick` run, and mean nothing.**';
 
@@ -82,7 +84,7 @@ function fill(path, regions) {
 export function render(results) {
   const warning = Object.values(results).some(({ quick }) => quick) ? [QUICK_WARNING] : [];
   const regions = { setup: [...warning, ...setups(results)] };
-  for (const [name, paragraphsOf] of Object.entries({ ...COMPARISONS, ...FEATURES, ...EDGE })) {
+  for (const [name, paragraphsOf] of Object.entries(RENDERERS)) {
     const commands = new Set();
     const paragraphs = ifMeasured(() => paragraphsOf(reader(results, commands)));
     const lines = [...commands].map((command) => `node bench/${command}`);

@@ -4,6 +4,7 @@
  * `prepare` runs before the section's time limit starts.
  */
 import { hiqliteProgram } from '../peers/competitors.mjs';
+import { installPglite } from '../support/pages.mjs';
 
 const ROUNDS = '--rounds {3|1} --ms {500|50}';
 const DRIVER_ROUNDS = '--rounds {3|1} --seconds {0.7|0.1} --warm-seconds {2.5|0.1}';
@@ -18,11 +19,25 @@ export const SECTIONS = {
     seconds: 30,
     command: `peers/run.mjs postgres --read-lease-ms 1000 --only linearizable ${ROUNDS} --warm-ms {5000|50}`,
   },
+  'postgres-one-call': {
+    seconds: 70,
+    command: `peers/run.mjs one-call ${ROUNDS} --warm-ms {5000|50}`,
+  },
   'postgres-light': { seconds: 30, command: `peers/run.mjs light ${ROUNDS}` },
   hiqlite: {
     seconds: 110,
     prepare: hiqliteProgram,
     command: `peers/run.mjs inserts transactions cache --only ' (1|16|64)$|rows' ${ROUNDS} --warm-ms {6000|50}`,
+  },
+  'single-node': { seconds: 70, command: 'single-node.mjs --rounds {5|1}' },
+  'single-page': {
+    seconds: 100,
+    prepare: installPglite,
+    command: 'single-page.mjs --megabytes {40|8} --rounds {3|1}',
+  },
+  'single-page-large': {
+    seconds: 150,
+    command: 'single-page.mjs --peers sqlite --megabytes {400|10} --rounds {3|1}',
   },
   reads: {
     seconds: 20,

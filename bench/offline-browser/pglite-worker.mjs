@@ -2,8 +2,8 @@
  * Runs PGlite and its live query in one worker, as Quorlite runs. This takes fewer messages than `PGliteWorker`, and
  * does not share the database between tabs.
  */
-import { PGlite } from './node_modules/@electric-sql/pglite/dist/index.js';
-import { live } from './node_modules/@electric-sql/pglite/dist/live/index.js';
+import { PGlite } from '../pglite/node_modules/@electric-sql/pglite/dist/index.js';
+import { live } from '../pglite/node_modules/@electric-sql/pglite/dist/live/index.js';
 
 let db;
 

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { serveLoads } from './client-protocol.mjs';
 import { ordersMix, ordersSchema } from './orders.mjs';
+import { STORED_FUNCTIONS, storedFunctionMix, txnMix } from './orders-one-call.mjs';
 
 const { root, port, delayedPort, token, mode, readLeaseMs, sequences, config } = JSON.parse(
   process.argv[2],
@@ -33,7 +34,7 @@ function schema(serial, autoincrement) {
 /** With a `config`, the application embeds that node. */
 async function quorlite(port, config) {
   const load = (name) => import(pathToFileURL(join(root, `dist/node/${name}.js`)));
-  const [{ connect }, { drizzle }] = await Promise.all([load('client'), load('drizzle')]);
+  const [{ connect, ref }, { drizzle }] = await Promise.all([load('client'), load('drizzle')]);
   const { sqliteTable: table, integer } = await import('drizzle-orm/sqlite-core');
   const db = config
     ? (await (await load('index')).startNode(config)).client
@@ -59,6 +60,7 @@ async function quorlite(port, config) {
         { mode },
       ),
     orders: ordersMix(drizzle(db, { transactionMode: mode }), builders),
+    ordersInOneCall: txnMix(db, ref),
   };
 }
 
@@ -67,11 +69,17 @@ async function postgres(port) {
   const { Pool } = await import('pg');
   const { drizzle } = await import('drizzle-orm/node-postgres');
   const { pgTable: table, integer, serial } = await import('drizzle-orm/pg-core');
-  const pool = new Pool({ host: '127.0.0.1', port, user: 'bench', database: 'postgres', max: 64 });
+  const address = { host: '127.0.0.1', port, user: 'bench', database: 'postgres', max: 64 };
+  const pool = new Pool(address);
+  // Stored functions keep their plans. One that was made for a nearly empty table would scan it for the whole run.
+  const indexedPool = new Pool({ ...address, options: '-c enable_seqscan=off' });
   const prepared = (on, text, values) => on.query({ name: text.slice(-63), text, values });
   const builders = { table, integer, generatedId: () => serial().primaryKey() };
   return {
-    create: () => pool.query(schema('serial PRIMARY KEY', 'serial PRIMARY KEY')),
+    async create() {
+      await pool.query(schema('serial PRIMARY KEY', 'serial PRIMARY KEY'));
+      await pool.query(STORED_FUNCTIONS);
+    },
     insert: () => prepared(pool, NOTE, [anyAccount(), 1]),
     read: () => prepared(pool, READ, [anyAccount()]),
     async transfer(id, returnsId) {
@@ -84,6 +92,7 @@ async function postgres(port) {
       client.release();
     },
     orders: ordersMix(drizzle(pool), builders),
+    ordersInOneCall: storedFunctionMix((sql, params) => prepared(indexedPool, sql, params)),
   };
 }
 
@@ -101,5 +110,7 @@ await serveLoads({
   hotRowDelayed: () => delayed.transfer(1),
   orders: direct.orders,
   ordersDelayed: delayed.orders,
+  ordersInOneCall: direct.ordersInOneCall,
+  ordersInOneCallDelayed: delayed.ordersInOneCall,
 });
 process.exit(0);

@@ -7,9 +7,32 @@ import { and, count, desc, eq, gte, inArray, isNull, lt, sql } from 'drizzle-orm
 const WAREHOUSES = 16;
 const DISTRICTS = 10 * WAREHOUSES;
 const CUSTOMERS_PER_DISTRICT = 100;
-const ITEMS = 5000;
+export const ITEMS = 5000;
+const PERCENTAGES = { newOrder: 45, pay: 43, orderStatus: 4, deliver: 4, stockLevel: 4 };
 
 const below = (limit) => Math.floor(Math.random() * limit);
+
+export function anyAmount() {
+  return 1 + below(500);
+}
+
+/** Distinct and in order, so that PostgreSQL does not deadlock. */
+export function anyItems() {
+  const items = Array.from({ length: 5 + below(11) }, () => below(ITEMS));
+  return [...new Set(items)].sort((a, b) => a - b);
+}
+
+/** Returns a function that runs one of the five `bodies`, for a random customer with its district and warehouse. */
+export function mixOf(bodies, run = (body, keys) => body(keys)) {
+  const deck = Object.entries(PERCENTAGES).flatMap(([name, share]) =>
+    Array(share).fill(bodies[name]),
+  );
+  return () => {
+    const c = below(DISTRICTS * CUSTOMERS_PER_DISTRICT);
+    const d = Math.floor(c / CUSTOMERS_PER_DISTRICT);
+    return run(deck[below(deck.length)], { w: Math.floor(d / 10), d, c });
+  };
+}
 
 /** `serial` is the type of a generated primary key. */
 export function ordersSchema(serial) {
@@ -67,7 +90,7 @@ export function ordersMix(db, { table, integer, generatedId }) {
       .insert(orders)
       .values({ district: d, number, customer: c })
       .returning({ id: orders.id });
-    const wanted = Array.from({ length: 5 + below(11) }, () => below(ITEMS));
+    const wanted = anyItems();
     // In order, so that PostgreSQL does not deadlock.
     const items = await tx.select().from(item).where(inArray(item.id, wanted)).orderBy(item.id);
     const lines = [];
@@ -84,7 +107,7 @@ export function ordersMix(db, { table, integer, generatedId }) {
   }
 
   async function pay(tx, { w, d, c }) {
-    const amount = 1 + below(500);
+    const amount = anyAmount();
     await add(tx, warehouse, w, 'ytd', amount);
     await add(tx, district, d, 'ytd', amount);
     await add(tx, customer, c, 'balance', -amount).returning();
@@ -132,18 +155,6 @@ export function ordersMix(db, { table, integer, generatedId }) {
       .where(and(eq(orders.district, d), gte(orders.number, next - 20), lt(stock.quantity, 15)));
   }
 
-  const shares = [
-    [newOrder, 45],
-    [pay, 43],
-    [orderStatus, 4],
-    [deliver, 4],
-    [stockLevel, 4],
-  ];
-  const deck = shares.flatMap(([body, share]) => Array(share).fill(body));
-  return () => {
-    const c = below(DISTRICTS * CUSTOMERS_PER_DISTRICT);
-    const d = Math.floor(c / CUSTOMERS_PER_DISTRICT);
-    const body = deck[below(deck.length)];
-    return db.transaction((tx) => body(tx, { w: Math.floor(d / 10), d, c }));
-  };
+  const bodies = { newOrder, pay, orderStatus, deliver, stockLevel };
+  return mixOf(bodies, (body, keys) => db.transaction((tx) => body(tx, keys)));
 }

@@ -5,7 +5,7 @@
  *     npm run build && node bench/peers/run.mjs [SECTION…] [--rounds 3] [--ms 500]
  *       [--warm-ms 6000] [--only PATTERN] [--against OTHER]… [--read-lease-ms 0] [--sequences] [--profile]
  *
- * - Sections: postgres, light, in-leader, in-follower, modes, inserts, transactions, cache, http, rqlite, websocket, follower, cores.
+ * - Sections: postgres, one-call, light, in-leader, in-follower, modes, inserts, transactions, cache, http, rqlite, websocket, follower, cores.
  * - `--ms`: the duration of one side's run in a round. Slow loads run for a multiple of it.
  * - `--only`: selects lines by their name and concurrency, such as 'INSERT.* 64'.
  * - `--against`: adds another built checkout as a side.

@@ -37,6 +37,14 @@ export const SECTIONS = {
       ...lines('orders through Drizzle, 1 ms apart', 'ordersDelayed', CLIENTS, { length: 3 }),
     ],
   },
+  'one-call': {
+    ours: concurrent,
+    others: { PostgreSQL: postgres },
+    lines: [
+      ...lines('orders in one call', 'ordersInOneCall', CLIENTS, { length: 2 }),
+      ...lines('orders in one call, 1 ms apart', 'ordersInOneCallDelayed', CLIENTS, { length: 2 }),
+    ],
+  },
   light: {
     ours: concurrent,
     others: { PostgreSQL: postgres },
