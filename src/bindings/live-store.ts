@@ -6,11 +6,11 @@ import { compileOrmQuery, identityOf, isOrmQuery } from '../client/live/orm-quer
 import { asClientError } from '../client/local-error.ts';
 import { DEADLINE_OPTIONS } from '../util/deadline.ts';
 import type { QuorliteError } from '../util/error.ts';
+import { backoff } from '../util/retry.ts';
 import type { LiveQueryOptions, LiveState, QuorliteState } from './contract.ts';
 import { Store } from './store.ts';
 
-const MIN_BACKOFF_MS = 500;
-const MAX_BACKOFF_MS = 8000;
+const BACKOFF_MS = [500, 8000] as const;
 const NO_ROWS: readonly never[] = Object.freeze([]);
 const DISABLED = 'disabled';
 /** The identity of a query whose function needs the client. */
@@ -135,8 +135,8 @@ export function watch<T>(
     } catch (thrown) {
       if (isStopped) return;
       const error = asClientError(thrown);
-      const pause = Math.min(MIN_BACKOFF_MS * 2 ** failures++, MAX_BACKOFF_MS);
-      if (isTemporary(error)) timer = setTimeout(run, (pause * (1 + Math.random())) / 2);
+      failures++;
+      if (isTemporary(error)) timer = setTimeout(run, backoff(BACKOFF_MS, failures, Math.random()));
       update({ loading: false, error, stale: null });
     }
   }

@@ -7,6 +7,7 @@ import { checkNodes } from '../config/validators.ts';
 import type { ClusterStatus, MemberStatus } from '../node/contract.ts';
 import { deadlineOf } from '../util/deadline.ts';
 import { QuorliteError } from '../util/error.ts';
+import { type Failure, retry } from '../util/retry.ts';
 import { healthLine } from './backup/report.ts';
 import {
   type Command,
@@ -246,17 +247,12 @@ function changeCluster(
   change: (client: Client) => Promise<ClusterStatus>,
 ): Promise<ClusterStatus> {
   const deadline = performance.now() + target.timeoutMs;
-  return withClient(target, async (client) => {
-    for (;;) {
-      try {
-        return await change(client);
-      } catch (error) {
-        const busy = error instanceof QuorliteError && error.code === 'MEMBERSHIP_BUSY';
-        if (!busy || performance.now() + BUSY_PAUSE_MS > deadline) throw error;
-        await setTimeout(BUSY_PAUSE_MS);
-      }
-    }
-  });
+  function waitIfBusy({ error }: Failure): Promise<void> {
+    const busy = error instanceof QuorliteError && error.code === 'MEMBERSHIP_BUSY';
+    if (!busy || performance.now() + BUSY_PAUSE_MS > deadline) throw error;
+    return setTimeout(BUSY_PAUSE_MS);
+  }
+  return withClient(target, (client) => retry(() => change(client), waitIfBusy));
 }
 
 function memberNumber(word: string | undefined): number | null {

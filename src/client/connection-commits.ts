@@ -1,6 +1,7 @@
 /** The write lock and the commit of a drop-in driver. They are not part of the public client. */
 import { must } from '../util/assert.ts';
 import { amendError, type ErrorCode, QuorliteError } from '../util/error.ts';
+import { backoff, retry } from '../util/retry.ts';
 import type { LogIndex } from '../wire/entry.ts';
 import { COMMIT_CODE, Op, STEP_CODE } from '../wire/operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
@@ -25,7 +26,7 @@ import { statementsOf } from './results.ts';
 const RELEASE: CallLimits = { signal: undefined, timeoutMs: 1000 };
 /** Keep-alives per idle limit. */
 const KEEP_ALIVES = 4;
-const RETRY_MS = { first: 10, most: 500 } as const;
+const RETRY_MS = [10, 500] as const;
 /** Refusals that pass. The programs that use a drop-in driver have no retry loop of their own. */
 const PASSING: readonly ErrorCode[] = [
   'TRANSACTION_ENDED',
@@ -112,23 +113,25 @@ function driverOf(client: Client): Driver {
 }
 
 /** Repeats an attempt only if it has had no effect and never will. */
-async function withRetries<T>(
+function withRetries<T>(
   driver: Driver,
   { timeoutMs, waitForLongWrites, signal }: CommitOptions,
   attempt: (limits: CallLimits) => Promise<T>,
 ): Promise<T> {
   const deadline = driver.monotonicMs() + timeoutMs;
-  for (let pauseMs: number = RETRY_MS.first; ; pauseMs = Math.min(2 * pauseMs, RETRY_MS.most)) {
-    try {
+  return retry(
+    () => {
       const leftMs = Math.max(1, Math.ceil(deadline - driver.monotonicMs()));
-      return await attempt({ timeoutMs: leftMs, waitForLongWrites, signal });
-    } catch (error) {
+      return attempt({ timeoutMs: leftMs, waitForLongWrites, signal });
+    },
+    ({ error, attempts }) => {
       const { code, outcome } = error as QuorliteError;
+      const pauseMs = backoff(RETRY_MS, attempts);
       const hasTime = driver.monotonicMs() + pauseMs < deadline;
       if (!PASSING.includes(code) || outcome !== 'not-applied' || !hasTime) throw error;
-    }
-    await driver.pause(pauseMs, signal);
-  }
+      return driver.pause(pauseMs, signal);
+    },
+  );
 }
 
 /** An immediate transaction without statements. */

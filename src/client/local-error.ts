@@ -30,7 +30,12 @@ export function asClientError(thrown: unknown, outcome?: Outcome): QuorliteError
 }
 
 /** Programming errors, and missing permissions on Deno. */
-const LOCAL_NAMES = /^(ReferenceError|RangeError|SyntaxError|NotCapable)$/;
+const LOCAL_NAMES: readonly string[] = [
+  'ReferenceError',
+  'RangeError',
+  'SyntaxError',
+  'NotCapable',
+];
 /** Programming errors, and calls that Workers and Next.js do not allow. */
 const LOCAL_MESSAGES =
   /is not a function|Cannot read propert|Illegal invocation|Disallowed operation|on behalf of a different request|Too many subrequests|not supported in the Edge Runtime|Dynamic server usage/;
@@ -57,7 +62,7 @@ export async function callFetch(
     // Cloudflare sets `retryable` when it resets a Durable Object.
     if (error instanceof QuorliteError || retryable === true || init.signal?.aborted) throw error;
     const isLocal =
-      response === undefined || LOCAL_NAMES.test(name) || LOCAL_MESSAGES.test(message);
+      response === undefined || LOCAL_NAMES.includes(name) || LOCAL_MESSAGES.test(message);
     throw isLocal ? new LocalError(error, outcome) : error;
   }
 }

@@ -9,6 +9,7 @@
 import { Tokens } from '../sql/tokenizer.ts';
 import { hardLimitMs, startCountdown } from '../util/deadline.ts';
 import { badRequest, QuorliteError } from '../util/error.ts';
+import { backoff } from '../util/retry.ts';
 import type { Statement } from '../wire/operation.ts';
 import type { Params } from '../wire/value.ts';
 import { aborted } from './abort.ts';
@@ -68,7 +69,7 @@ export function createTransactions(
         if (done.ok) return done.value;
         throw done.error;
       }
-      const pause = Math.min(FIRST_PAUSE_MS * 2 ** (attempt - 1), MAX_PAUSE_MS);
+      const pause = backoff([FIRST_PAUSE_MS, MAX_PAUSE_MS], attempt);
       if (attempt === MAX_ATTEMPTS || driver.monotonicMs() + pause >= deadline) throw conflict;
       await driver.pause(pause * (0.5 + driver.random()), signal);
     }

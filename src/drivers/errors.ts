@@ -1,6 +1,7 @@
 /** Converts the cluster's errors to SQLite's, and words the refusals of what cannot be replicated. */
 import { SqliteFailure } from '../../wasm/local/errors.ts';
 import { type ErrorCode, QuorliteError } from '../util/error.ts';
+import { isSqliteCode } from '../util/sqlite-codes.ts';
 
 type CodeName = `SQLITE_${string}`;
 
@@ -32,7 +33,9 @@ export function isClusterError(error: unknown): error is QuorliteError {
 }
 
 export function isDamagedFile(error: unknown): error is QuorliteError {
-  return isClusterError(error) && /^SQLITE_(?:CORRUPT|NOTADB)/.test(error.sqliteCode ?? '');
+  return (
+    isClusterError(error) && isSqliteCode(error.sqliteCode, ['SQLITE_CORRUPT', 'SQLITE_NOTADB'])
+  );
 }
 
 /** Other errors are returned unchanged. */

@@ -2,6 +2,7 @@
 import type { LocalDatabase } from '../../wasm/local/database.ts';
 import { SqliteFailure } from '../../wasm/local/errors.ts';
 import { CommandEntropy } from '../state-machine/database/entropy.ts';
+import { isSqliteCode } from '../util/sqlite-codes.ts';
 import { SEED_BYTES } from '../wire/command.ts';
 import type { ConnectionCounters } from '../wire/connection-log.ts';
 import { Digest } from '../wire/digest.ts';
@@ -255,7 +256,10 @@ export function narrowRow(row: readonly SqlValue[]): SqlValue[] {
 /** Whether `OR FAIL` or `RAISE(FAIL)` can have caused the error. */
 export function mayBeFail(error: unknown): boolean {
   if (!(error instanceof SqliteFailure) || (error.code & 0xff) !== CONSTRAINT) return false;
-  return !/_(?:FOREIGNKEY|DATATYPE)$/.test(error.codeName);
+  return !isSqliteCode(error.codeName, [
+    'SQLITE_CONSTRAINT_FOREIGNKEY',
+    'SQLITE_CONSTRAINT_DATATYPE',
+  ]);
 }
 
 export function countersOf({

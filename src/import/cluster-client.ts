@@ -6,7 +6,8 @@ import type { ImportOptions } from '../client/import-contract.ts';
 import { statementsOf } from '../client/results.ts';
 import { toArrays, toObjects } from '../client/rows.ts';
 import { resolveDeadline } from '../util/deadline.ts';
-import { amendError, QuorliteError } from '../util/error.ts';
+import { amendError, type ErrorCode, QuorliteError } from '../util/error.ts';
+import { retry } from '../util/retry.ts';
 import { releaseOf } from '../wire/feature-level.ts';
 import {
   encodeImportRequest,
@@ -22,6 +23,9 @@ import type { SqlValue } from '../wire/value.ts';
 import type { LiveSchema } from './plan/survey.ts';
 import type { Target, TargetColumn } from './source.ts';
 import { classifyStatement } from './sql/statements.ts';
+
+/** These errors are not `retryable`, but an idempotent request may succeed after them. */
+const ALSO_RETRIED: readonly ErrorCode[] = ['SESSION_EXPIRED', 'RESULT_NOT_KEPT', 'STORAGE_FAILED'];
 
 const TIMEOUT_MS = 60_000;
 /** Publishing gets a longer timeout, because it may run a whole script. */
@@ -186,34 +190,23 @@ export class ClusterClient implements Target {
     });
   }
 
-  async #withRetries<T>(attempt: () => Promise<T>): Promise<T> {
+  #withRetries<T>(attempt: () => Promise<T>): Promise<T> {
     const { signal, timeoutMs } = this.#limits;
-    let isInDoubt = false;
+    const until = this.#driver.monotonicMs() + timeoutMs;
     let reason: QuorliteError | undefined;
-    for (
-      const until = this.#driver.monotonicMs() + timeoutMs;
-      ;
-      await this.#driver.pause(RETRY_MS, signal)
-    ) {
-      try {
-        return await attempt();
-      } catch (error) {
-        if (!isTransient(error)) throw error;
-        isInDoubt ||= error.outcome !== 'not-applied';
-        // The next leader may have disk space. If none has, this error is the most useful one.
-        if (reason?.code !== 'STORAGE_FAILED') reason = error;
-        if (this.#driver.monotonicMs() >= until)
-          throw isInDoubt ? amendError(reason, { outcome: 'unknown' }) : reason;
-      }
-    }
+    return retry(attempt, ({ error, wasInDoubt }) => {
+      if (!isTransient(error)) throw error;
+      // The next leader may have disk space. If none has, this error is the most useful one.
+      if (reason?.code !== 'STORAGE_FAILED') reason = error;
+      if (this.#driver.monotonicMs() < until) return this.#driver.pause(RETRY_MS, signal);
+      const isInDoubt = wasInDoubt || error.outcome !== 'not-applied';
+      throw isInDoubt ? amendError(reason, { outcome: 'unknown' }) : reason;
+    });
   }
 }
 
 function isTransient(error: unknown): error is QuorliteError {
-  return (
-    error instanceof QuorliteError &&
-    (error.retryable || /^(SESSION_EXPIRED|RESULT_NOT_KEPT|STORAGE_FAILED)$/.test(error.code))
-  );
+  return error instanceof QuorliteError && (error.retryable || ALSO_RETRIED.includes(error.code));
 }
 
 /** Nodes of release 0.1 reject the page count PRAGMAs, and parse an import request as SQL. */

@@ -10,7 +10,7 @@ import type {
   ImportResult,
 } from '../client/import-contract.ts';
 import type { ImportDeps } from '../client/importer.ts';
-import { amendError, asQuorliteError, QuorliteError } from '../util/error.ts';
+import { amendError, asQuorliteError, type ErrorCode, QuorliteError } from '../util/error.ts';
 import { isDatabaseProtected } from '../wire/databases.ts';
 import { ClusterClient, type UnfinishedImport } from './cluster-client.ts';
 import { Inputs } from './input.ts';
@@ -20,7 +20,12 @@ import { checkOptions } from './options.ts';
 import { copyPages } from './sqlite/copy-pages.ts';
 
 /** The same input would fail again with these errors, so its staged data is deleted. */
-const FINAL = /^(BAD_REQUEST|SQL_ERROR|SQL_CONSTRAINT|SQL_NOT_ALLOWED)$/;
+const FINAL: readonly ErrorCode[] = [
+  'BAD_REQUEST',
+  'SQL_ERROR',
+  'SQL_CONSTRAINT',
+  'SQL_NOT_ALLOWED',
+];
 
 /** Implements `Client.import`. */
 export async function runImport(
@@ -145,7 +150,7 @@ async function afterFailure(
       hint: 'either everything or nothing was imported; run the same import again to find out, which is safe',
     });
   }
-  const isFinal = FINAL.test(error.code) || isDatabaseProtected(error);
+  const isFinal = FINAL.includes(error.code) || isDatabaseProtected(error);
   // If this fails, the next import deletes or reports the leftovers.
   if (isFinal) await cluster.sweep(id).catch(() => {});
   const next =

@@ -8,7 +8,7 @@ import {
   type ConnectionEvents,
   type ConnectionOptions,
 } from '../client/remote/connection.ts';
-import { backoff, type RemoteLimits } from '../client/remote/limits.ts';
+import type { RemoteLimits } from '../client/remote/limits.ts';
 import { isTokenTrouble } from '../client/remote/retry-policy.ts';
 import { type ClientRuntime, randomFraction } from '../client/remote/runtime.ts';
 import { TokenSource } from '../client/remote/token-source.ts';
@@ -16,6 +16,7 @@ import { type LinkStatus, plainLinkStatus } from '../flow/contract.ts';
 import { PartialMessages } from '../flow/partial-messages.ts';
 import type { TimerHandle } from '../platform/contract.ts';
 import { QuorliteError } from '../util/error.ts';
+import { backoff } from '../util/retry.ts';
 import { type ByteReader, malformed } from '../wire/bytes.ts';
 import { isDatabaseGone } from '../wire/databases.ts';
 import { readError } from '../wire/result.ts';

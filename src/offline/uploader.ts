@@ -2,12 +2,12 @@
  * Sends the outbox to the cluster. One upload is in flight at a time, which keeps the order. Sending a write again is
  * always safe, so any failure of a whole upload is retried, and only the cluster's outcome for a write settles it.
  */
-import { backoff } from '../client/remote/limits.ts';
 import type { ObserverInside } from '../observer/contract.ts';
 import type { TimerHandle, Timers } from '../platform/contract.ts';
 import { restarting } from '../util/deadline.ts';
 import { amendError, type ErrorCode, type QuorliteError } from '../util/error.ts';
 import { REPORT_AFTER_MS, wholePercent } from '../util/progress.ts';
+import { backoff } from '../util/retry.ts';
 import { ByteWriter } from '../wire/bytes.ts';
 import { writeOperation } from '../wire/operation.ts';
 import { type CommandOutcome, encodeOutcome } from '../wire/result.ts';

@@ -7,6 +7,7 @@
  */
 import { FileError, type FileFolder, type FileHandle } from '../platform/files.ts';
 import { assert } from '../util/assert.ts';
+import type { SqliteCode } from '../util/sqlite-codes.ts';
 import { ROW_CHUNK_BYTES } from './limits.ts';
 import { blobOf, type FoundRow, numberOf, type RowParam, type RowStorage } from './row-storage.ts';
 
@@ -310,7 +311,9 @@ class Rows {
       return [...this.#storage.exec(sql, ...params)];
     } catch (error) {
       const message = error instanceof Error ? error.message : String(error);
-      const kind = /\bfull\b|SQLITE_FULL/i.test(message) ? 'no-space' : 'io';
+      const isFull =
+        /\bfull\b/i.test(message) || message.includes('SQLITE_FULL' satisfies SqliteCode);
+      const kind = isFull ? 'no-space' : 'io';
       throw new FileError(kind, `${this.#label}: ${message}`, error);
     }
   }

@@ -64,8 +64,15 @@ export function createLinkTransport(options: LinkTransportOptions): Transport {
  * machine, a server that is not a node, and TLS on one side only. They are reported like refusals, but keep the short
  * backoff, since a host name may appear at any moment.
  */
-const MISCONFIGURED =
-  /ENOTFOUND|EAI_|EACCES|EPERM|ENETUNREACH|EPROTO|Invalid URL|Parse Error|server response: [234]|Expected 101|certificate/i;
+const MISCONFIGURED = {
+  codes: ['ENOTFOUND', 'EAI_', 'EACCES', 'EPERM', 'ENETUNREACH', 'EPROTO'],
+  messages: /Invalid URL|Parse Error|server response: [234]|Expected 101|certificate/i,
+};
+
+function isMisconfigured(reason: string): boolean {
+  const { codes, messages } = MISCONFIGURED;
+  return codes.some((code) => reason.includes(code)) || messages.test(reason);
+}
 
 const FROM_COPY: Refusal = { duplicate: false, reason: 'the node is a copy of a running member' };
 
@@ -258,7 +265,7 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
     const refused = refusal !== null && !refusal.duplicate;
     target?.failed(refused);
     if (refused) this.#report(pending.label, reason);
-    else if (target && MISCONFIGURED.test(reason))
+    else if (target && isMisconfigured(reason))
       this.#report(target.url, `cannot connect to ${target.url}: ${reason}`);
   }
 

@@ -1,5 +1,6 @@
 /** Redials a peer with exponential backoff and jitter. */
 import type { Platform, TimerHandle } from '../platform/contract.ts';
+import { backoff } from '../util/retry.ts';
 import type { TransportLimits } from './limits.ts';
 
 export interface RedialOwner {
@@ -75,7 +76,7 @@ export class RedialTarget {
     const bits = new Uint8Array(2);
     platform.entropy.fill(bits);
     const jitter = (bits[0]! * 256 + bits[1]!) / 65536;
-    const ms = redialPause(this.#attempts, limits) * (0.5 + jitter / 2);
+    const ms = redialPause(this.#attempts, limits, jitter);
     this.#timer = platform.timers.after(ms, () => {
       this.#timer = null;
       this.dial();
@@ -89,9 +90,7 @@ export class RedialTarget {
   }
 }
 
-/** The backoff in milliseconds, before jitter. */
-export function redialPause(attempts: number, limits: TransportLimits): number {
-  let pause = limits.redialMinMs;
-  for (let i = 1; i < attempts && pause < limits.redialMaxMs; i++) pause *= 2;
-  return Math.min(pause, limits.redialMaxMs);
+/** A connection that closes cleanly waits as long as after one failed attempt. */
+export function redialPause(attempts: number, limits: TransportLimits, jitter?: number): number {
+  return backoff([limits.redialMinMs, limits.redialMaxMs], Math.max(1, attempts), jitter);
 }

@@ -3,19 +3,15 @@
  * so the leader proposes nothing long after the caller has left.
  */
 import { amendError, QuorliteError } from './error.ts';
+import { retry } from './retry.ts';
 
 /** Ends the message of a leader's `TIMEOUT`. It is part of the protocol: nodes forward no other details of an error. */
 export const CATCHING_UP = ' (the node is still receiving data)';
 
-export async function repeatWhileCatchingUp<T>(change: () => Promise<T>): Promise<T> {
-  for (let isInDoubt = false; ; ) {
-    try {
-      return await change();
-    } catch (error) {
-      if (!(error instanceof QuorliteError)) throw error;
-      if (error.code !== 'TIMEOUT' || !error.message.endsWith(CATCHING_UP))
-        throw isInDoubt ? amendError(error, { outcome: 'unknown' }) : error;
-      isInDoubt ||= error.outcome === 'unknown';
-    }
-  }
+export function repeatWhileCatchingUp<T>(change: () => Promise<T>): Promise<T> {
+  return retry(change, ({ error, wasInDoubt }) => {
+    if (!(error instanceof QuorliteError)) throw error;
+    const isCatchingUp = error.code === 'TIMEOUT' && error.message.endsWith(CATCHING_UP);
+    if (!isCatchingUp) throw wasInDoubt ? amendError(error, { outcome: 'unknown' }) : error;
+  });
 }

@@ -3,6 +3,7 @@
  * message is ambiguous: `t.a, t.b` may be two columns or one with an odd name. Ambiguous fields are
  * omitted, for code with access to the schema to fill in.
  */
+import type { SqliteCode } from './sqlite-codes.ts';
 
 export const CONSTRAINT_KINDS = [
   'unique',
@@ -27,17 +28,16 @@ export interface Constraint {
   readonly name?: string | undefined;
 }
 
-const KINDS: { readonly [sqliteCode: string]: ConstraintKind } = {
-  UNIQUE: 'unique',
-  NOTNULL: 'notNull',
-  CHECK: 'check',
-  FOREIGNKEY: 'foreignKey',
-  PRIMARYKEY: 'primaryKey',
-  ROWID: 'primaryKey',
-  DATATYPE: 'datatype',
+const KINDS: { readonly [code in SqliteCode]?: ConstraintKind } = {
+  SQLITE_CONSTRAINT_UNIQUE: 'unique',
+  SQLITE_CONSTRAINT_NOTNULL: 'notNull',
+  SQLITE_CONSTRAINT_CHECK: 'check',
+  SQLITE_CONSTRAINT_FOREIGNKEY: 'foreignKey',
+  SQLITE_CONSTRAINT_PRIMARYKEY: 'primaryKey',
+  SQLITE_CONSTRAINT_ROWID: 'primaryKey',
+  SQLITE_CONSTRAINT_DATATYPE: 'datatype',
 };
 
-const CODE = /^SQLITE_CONSTRAINT(?:_(\w+))?$/;
 /** Matches the prefix before the names, including the one that a failed migration adds. */
 const NAMES =
   /^(?:migration \d+ "[^"]*" failed: )?(?:(?:UNIQUE|NOT NULL|CHECK) constraint failed: |cannot store \w+ value in \w+ column )(.*)$/s;
@@ -60,13 +60,12 @@ export function violatedIndex(names: string): string | null {
 
 /** Returns the unambiguous fields, or undefined if the error is not a violation of a known kind. */
 export function constraintOf(sqliteCode: string, message: string): Constraint | undefined {
-  const code = CODE.exec(sqliteCode);
-  if (code === null) return undefined;
+  const code = sqliteCode as SqliteCode;
   const names = violatedNames(message);
   // R-Tree reports uniqueness without an extended code. A trigger's RAISE always has one, so it
   // cannot be confused.
-  const isUnique = code[1] === undefined && names !== null && message.startsWith('UNIQUE');
-  const kind = isUnique ? 'unique' : KINDS[code[1] ?? ''];
+  const isUnique = code === 'SQLITE_CONSTRAINT' && names !== null && message.startsWith('UNIQUE');
+  const kind = isUnique ? 'unique' : KINDS[code];
   if (kind === undefined) return undefined;
   if (names === null) return { kind };
   if (kind === 'check') return { kind, name: names };

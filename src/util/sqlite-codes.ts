@@ -3,13 +3,21 @@
 const ROW = 100;
 const DONE = 101;
 
-const PRIMARY = [
+const PRIMARY_NAMES = [
   'OK ERROR INTERNAL PERM ABORT BUSY LOCKED NOMEM READONLY INTERRUPT IOERR CORRUPT NOTFOUND FULL',
   'CANTOPEN PROTOCOL EMPTY SCHEMA TOOBIG CONSTRAINT MISMATCH MISUSE NOLFS AUTH FORMAT RANGE NOTADB',
   'NOTICE WARNING',
-]
-  .join(' ')
-  .split(' ');
+] as const;
+const PRIMARY = PRIMARY_NAMES.join(' ').split(' ');
+const CONSTRAINT_NAMES =
+  'CHECK COMMITHOOK FOREIGNKEY FUNCTION NOTNULL PRIMARYKEY TRIGGER UNIQUE VTAB ROWID PINNED DATATYPE';
+
+type Words<Text> = Text extends `${infer First} ${infer Rest}` ? First | Words<Rest> : Text;
+
+/** The names of the primary codes and of the constraint violations. */
+export type SqliteCode =
+  | `SQLITE_${Words<(typeof PRIMARY_NAMES)[number]>}`
+  | `SQLITE_CONSTRAINT_${Words<typeof CONSTRAINT_NAMES>}`;
 
 /** Names of extended codes: primary code → names for 1, 2, 3 … in the second byte. */
 const EXTENDED: Readonly<Record<number, string>> = {
@@ -24,9 +32,7 @@ const EXTENDED: Readonly<Record<number, string>> = {
     'GETTEMPPATH CONVPATH VNODE AUTH BEGIN_ATOMIC COMMIT_ATOMIC ROLLBACK_ATOMIC DATA CORRUPTFS IN_PAGE',
   11: 'VTAB SEQUENCE INDEX',
   14: 'NOTEMPDIR ISDIR FULLPATH CONVPATH DIRTYWAL SYMLINK',
-  19:
-    'CHECK COMMITHOOK FOREIGNKEY FUNCTION NOTNULL PRIMARYKEY TRIGGER UNIQUE VTAB ROWID PINNED ' +
-    'DATATYPE',
+  19: CONSTRAINT_NAMES,
   23: 'USER',
 };
 
@@ -41,6 +47,16 @@ export function codeName(code: number): string {
   if (sub === 0) return `SQLITE_${base}`;
   const name = EXTENDED[primary]?.split(' ')[sub - 1];
   return name === undefined ? `SQLITE_${base}` : `SQLITE_${base}_${name}`;
+}
+
+/** `SQLITE_IOERR` for `SQLITE_IOERR_SHORT_READ`. A name that is not SQLite's stays as it is. */
+export function primaryName(name: string): string {
+  return name.startsWith('SQLITE_') ? name.split('_', 2).join('_') : name;
+}
+
+/** Whether `name` is one of `codes`, or an extended code of one. */
+export function isSqliteCode(name: string | undefined, codes: readonly SqliteCode[]): boolean {
+  return name !== undefined && codes.some((code) => code === name || code === primaryName(name));
 }
 
 let numbers: Map<string, number> | null = null;

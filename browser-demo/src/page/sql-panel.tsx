@@ -1,6 +1,7 @@
 /** The SQL panel: runs statements on any node at any consistency level. */
 import { computed, type ReadonlySignal } from '@preact/signals';
 import type { JSX } from 'preact';
+import type { ErrorCode } from '../../../src/util/error.ts';
 import type { EditorControl } from '../../../ui/kit/editor/contract.ts';
 import { SqlEditor } from '../../../ui/kit/editor/sql-editor.tsx';
 import { type NodeView, type ReadLevel, type ResultView, ROWS_SHOWN } from '../sim/protocol.ts';
@@ -29,7 +30,7 @@ const LEVELS: readonly { readonly level: ReadLevel; readonly means: string }[] =
 ];
 
 /** Errors of a node that cannot reach a leader with a majority. */
-const NO_MAJORITY = /^(?:NO_QUORUM|NOT_LEADER|LEADER_CHANGED|TIMEOUT)\b/;
+const NO_MAJORITY: readonly ErrorCode[] = ['NO_QUORUM', 'NOT_LEADER', 'LEADER_CHANGED', 'TIMEOUT'];
 
 const EXAMPLES: readonly { readonly name: string; readonly sql: string }[] = [
   { name: 'read the notes', sql: 'SELECT * FROM notes ORDER BY id DESC' },
@@ -204,7 +205,7 @@ function AnswerText({ answer }: { readonly answer: ResultView }): JSX.Element {
       {error !== '' ? (
         <>
           <p class="answer-error">{error}</p>
-          {NO_MAJORITY.test(error) && (
+          {NO_MAJORITY.some((code) => error.startsWith(`${code}:`)) && (
             <p class="soft">
               This request needs a majority. Use a node on the majority side, use a stale read, or
               repair the cluster.

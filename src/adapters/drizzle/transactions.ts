@@ -2,6 +2,7 @@
 import { checkOptions } from '../../client/call-options.ts';
 import { ATTEMPTS } from '../../client/interactive/retries.ts';
 import { badRequest } from '../../util/error.ts';
+import { retry } from '../../util/retry.ts';
 import type { TransactionMode } from '../../wire/transaction-steps.ts';
 import type { Connection, OpenTransaction } from '../connection.ts';
 import { SqliteError, throwAsSqlite } from '../sqlite-error.ts';
@@ -44,18 +45,18 @@ export async function runTransaction<T>(
     }
   }
 
-  for (let left = retries; ; left--) {
-    try {
-      return await attempt(retries - left >= ATTEMPTS.withoutLock);
-    } catch (error) {
+  return retry(
+    (number) => attempt(number > ATTEMPTS.withoutLock),
+    ({ error, attempts }) => {
       const failure = [error, (error as Error | null)?.cause].find(
         (one) => one instanceof SqliteError,
       );
-      if (left === 0 || !failure?.retryable || failure.outcome !== 'not-applied') throw error;
+      if (attempts > retries || !failure?.retryable || failure.outcome !== 'not-applied')
+        throw error;
       // The transaction is now known to write. With the write lock it cannot conflict again.
       if (failure.cause.code === 'CONFLICT' && mode === 'deferred') mode = 'immediate';
-    }
-  }
+    },
+  );
 }
 
 /** A transaction, or a savepoint in it. */

@@ -1,5 +1,6 @@
 /** Maps errors to the codes and messages of libSQL's server, where an equivalent exists. */
 import { type ErrorCode, QuorliteError } from '../../util/error.ts';
+import { primaryName } from '../../util/sqlite-codes.ts';
 import { withHint } from '../problem.ts';
 
 const CODES: { readonly [code in ErrorCode]?: string } = {
@@ -15,7 +16,7 @@ export function hranaError(code: string, message: string, hint?: string): Quorli
 /** `code` is SQLite's primary result code, as `@libsql/client` also reports it for local files. */
 export function errorJson(error: QuorliteError): string {
   const { sqliteCode } = error;
-  const primary = sqliteCode?.replace(/^(SQLITE_[A-Z]+)_.*/, '$1');
+  const primary = sqliteCode && primaryName(sqliteCode);
   return JSON.stringify({
     message: messageOf(error),
     code: error.code === 'FORBIDDEN' ? error.code : (CODES[error.code] ?? primary ?? error.code),

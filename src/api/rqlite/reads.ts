@@ -4,6 +4,7 @@ import type { Consistency } from '../../node/contract.ts';
 import { refuseLongStatement } from '../../state-machine/database/sql-text.ts';
 import { tableBytes } from '../../state-machine/sessions/result-sizes.ts';
 import { QuorliteError } from '../../util/error.ts';
+import { retry } from '../../util/retry.ts';
 import type { Call } from '../context.ts';
 import { readOnce } from '../read.ts';
 import { TimeSlice } from '../time-slice.ts';
@@ -99,17 +100,16 @@ async function readEach(call: Call, parts: readonly Part[], read: Read): Promise
 async function readRequoting(call: Call, part: Part, read: Read): Promise<Result> {
   refuseLongStatement(part.sql, 0, call.api.service.settings()['sqlBytes']!);
   let slice: TimeSlice | undefined;
-  for (let requotes = 0; ; requotes++) {
-    try {
-      return await read(part);
-    } catch (error) {
+  return retry(
+    () => read(part),
+    ({ error, attempts }) => {
       const requoted = error instanceof QuorliteError ? requoteRefused(part.sql, error) : null;
-      if (requoted === null || requotes === MAX_REQUOTES) throw error;
+      if (requoted === null || attempts > MAX_REQUOTES) throw error;
       part.sql = requoted;
-    }
-    slice ??= new TimeSlice(call.api);
-    if (slice.isOver) await slice.next();
-  }
+      slice ??= new TimeSlice(call.api);
+      return slice.isOver ? slice.next() : undefined;
+    },
+  );
 }
 
 /**

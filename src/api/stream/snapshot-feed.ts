@@ -2,6 +2,13 @@
  * Sends an observer a snapshot from a pinned state. Only pages that differ from the observer's are
  * sent.
  */
+
+import {
+  differingPages,
+  type PageHashes,
+  pageRange,
+  unpackHashes,
+} from '../../../wasm/page-store/hashes.ts';
 import type { FrozenState } from '../../state-machine/contract.ts';
 import type { ByteWriter } from '../../wire/bytes.ts';
 import { FeedPart, sectionBit } from '../../wire/stream/observe.ts';
@@ -9,7 +16,6 @@ import { writeFeedPage, writeFeedSnapshot } from '../../wire/stream/observe-serv
 import type { PinnedSnapshot } from './pinned-snapshots.ts';
 
 const PAGES_PER_TICK = 32_768;
-const HASH_BYTES = 8;
 
 /** Call `prepare` until it returns true, and then `write` until `isOver`. */
 export class SnapshotFeed {
@@ -17,7 +23,7 @@ export class SnapshotFeed {
   readonly #state: FrozenState;
   readonly #origin: string;
   /** Hashes of the observer's pages. */
-  readonly #hashes: DataView;
+  readonly #hashes: PageHashes;
   readonly #sections: FrozenState['sections'];
   readonly #pages: number[] = [];
   #compared = 0;
@@ -30,7 +36,7 @@ export class SnapshotFeed {
     this.pin = pin;
     this.#state = pin.state;
     this.#origin = origin;
-    this.#hashes = new DataView(hashes.buffer, hashes.byteOffset, hashes.byteLength);
+    this.#hashes = unpackHashes(hashes);
     this.#sections = pin.state.sections.filter(
       ({ section }) => !(heldSections & sectionBit(section)),
     );
@@ -50,19 +56,11 @@ export class SnapshotFeed {
     this.pin.check();
     const { pageCount } = this.#state.meta;
     const end = Math.min(pageCount, this.#compared + PAGES_PER_TICK);
-    for (let page = this.#compared + 1; page <= end; page++) {
-      if (this.#isLacking(page)) this.#pages.push(page);
-    }
+    const batch = pageRange(this.#compared + 1, end);
+    const lacking = differingPages(batch, (page) => this.#state.pageHash(page), this.#hashes);
+    for (const page of lacking) this.#pages.push(page);
     this.#compared = end;
     return end === pageCount;
-  }
-
-  #isLacking(page: number): boolean {
-    const { lo, hi } = this.#state.pageHash(page);
-    const at = (page - 1) * HASH_BYTES;
-    // Pages beyond the end of the observer's database count as all zero.
-    if (at >= this.#hashes.byteLength) return lo !== 0 || hi !== 0;
-    return this.#hashes.getInt32(at, true) !== lo || this.#hashes.getInt32(at + 4, true) !== hi;
   }
 
   write(out: ByteWriter, bytes: number): void {

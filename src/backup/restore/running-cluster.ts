@@ -44,7 +44,7 @@ import {
 import { stagedModules } from './module-records.ts';
 import { validTokens } from './new-cluster.ts';
 import { discardReplay, pacer, type ReplayOptions, replay } from './replay.ts';
-import { differingPages, stagedPages } from './staged-bytes.ts';
+import { changedPages, stagedPages } from './staged-bytes.ts';
 
 /** Maximum bytes staged per log entry. */
 const STAGE_BYTES = 1024 * 1024;
@@ -278,7 +278,7 @@ class Replacement {
 
   async #stageAll(): Promise<void> {
     const current = await this.#freezeCurrent();
-    const differing = await differingPages(this.#restored, current, pacer(this.#options)).finally(
+    const differing = await changedPages(this.#restored, current, pacer(this.#options)).finally(
       () => current.release(),
     );
     const limit = Math.min(

@@ -2,6 +2,8 @@
  * Encodes the data that a restore stages in a running cluster: changed pages and module records.
  * `state-machine/steps/restore/staging.ts` decodes it.
  */
+
+import { differingPages, type PageHashes, pageRange } from '../../../wasm/page-store/hashes.ts';
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import type { FrozenState } from '../../state-machine/contract.ts';
 import type { RecordModule } from '../../state-machine/modules/contract.ts';
@@ -10,19 +12,24 @@ import { ByteWriter } from '../../wire/bytes.ts';
 /** Limits of a frame, which is applied without yielding. Its last record may exceed them. */
 const FRAME_PAGES = 512;
 const FRAME_BYTES = 64 * 1024;
+/** Hashes that are compared without yielding. */
+const COMPARED_PAGES = 4096;
 const ZERO_PAGE = new Uint8Array(PAGE_SIZE);
 
 /** Returns the pages that exist in both states and differ. */
-export async function differingPages(
+export async function changedPages(
   restored: FrozenState,
   current: FrozenState,
   pace: () => Promise<void>,
 ): Promise<number[]> {
   const pages: number[] = [];
-  for (let page = 1; page <= Math.min(restored.meta.pageCount, current.meta.pageCount); page++) {
-    if (page % 4096 === 0) await pace();
-    const [a, b] = [restored.pageHash(page), current.pageHash(page)];
-    if (a.lo !== b.lo || a.hi !== b.hi) pages.push(page);
+  const shared = Math.min(restored.meta.pageCount, current.meta.pageCount);
+  const wanted: PageHashes = (page) => restored.pageHash(page);
+  const present: PageHashes = (page) => current.pageHash(page);
+  for (let first = 1; first <= shared; first += COMPARED_PAGES) {
+    const last = Math.min(first + COMPARED_PAGES - 1, shared);
+    pages.push(...differingPages(pageRange(first, last), wanted, present));
+    if (last % COMPARED_PAGES === 0) await pace();
   }
   return pages;
 }

@@ -11,6 +11,7 @@ import type { Reclaimer } from '../../node/space/reclaimer.ts';
 import type { Watchers } from '../../node/watchers.ts';
 import { must } from '../../util/assert.ts';
 import { amendError, QuorliteError } from '../../util/error.ts';
+import { retry } from '../../util/retry.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { pause } from '../async-helpers.ts';
 import { type Base, type BaseSource, PART_BYTES, partKeys, writeBase } from '../format/base.ts';
@@ -104,23 +105,23 @@ export async function writeFullBackup(
   const { timers, entropy } = node.options.platform;
   // A part cannot shrink after a failure: its first upload may still arrive, and replace the smaller one.
   let limit = store.detectsStalls ? SMALL_OBJECT_BYTES : partBytes;
-  const put: BackupStore['put'] = async (key, bytes) => {
+  const put: BackupStore['put'] = (key, bytes) => {
     const startedAt = node.now();
-    for (let attempt = 1; ; attempt++) {
-      try {
+    return retry(
+      async (attempt) => {
         await store.put(key, bytes);
         if (store.detectsStalls)
           limit = nextObjectBytes(limit, bytes.length, node.now() - startedAt);
         if (attempt > 1) stalled(null);
-        return;
-      } catch (error) {
-        if (!(error instanceof QuorliteError && error.retryable) || attempt === ATTEMPTS)
+      },
+      ({ error, attempts }) => {
+        if (!(error instanceof QuorliteError && error.retryable) || attempts === ATTEMPTS)
           throw error;
         const message = `${error.message}; the full backup is being retried`;
         stalled(amendError(error, { message, outcome: 'unknown' }));
-        await pause(RETRY_MS, signal, timers);
-      }
-    }
+        return pause(RETRY_MS, signal, timers);
+      },
+    );
   };
   const name = newBaseName(source.snapshot.meta.index, entropy);
   try {

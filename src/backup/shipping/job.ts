@@ -1,6 +1,7 @@
 /** A recurring backup task. Runs never overlap, and failures back off exponentially. */
 import type { Clock } from '../../platform/contract.ts';
 import { asQuorliteError, type QuorliteError } from '../../util/error.ts';
+import { backoff } from '../../util/retry.ts';
 
 const FIRST_PAUSE_MS = 250;
 
@@ -75,7 +76,8 @@ export class Job {
       this.#notBefore = 0;
       return;
     }
-    const pauseMs = Math.min(FIRST_PAUSE_MS * 2 ** this.#failures++, this.#lastPauseMs);
+    this.#failures++;
+    const pauseMs = backoff([FIRST_PAUSE_MS, this.#lastPauseMs], this.#failures);
     this.#notBefore = this.#clock.monotonicMs() + pauseMs;
     this.report(error);
   }

@@ -5,14 +5,31 @@ import type { S3Credentials } from '../../config/backup-config.ts';
 const BODY_BYTES = 16_384;
 const MESSAGE_LENGTH = 400;
 
-const TRANSIENT =
-  /^(SlowDown|RequestTimeout|RequestTimeTooSkewed|IncompleteBody|BadDigest|XAmzContentSHA256Mismatch|ConditionalRequestConflict|OperationAborted|KMS\.ThrottlingException|ThrottlingException)$/;
-const STALE_CREDENTIALS = /^(ExpiredToken|InvalidToken|TokenRefreshRequired|InvalidAccessKeyId)$/;
-const UNSUPPORTED = /^(NotImplemented|NotSupported|Unsupported\w*)$/;
-/** These codes have many causes, so the response must name the header. */
-const INVALID = /^Invalid(Argument|Request)$/;
+const TRANSIENT: readonly string[] = [
+  'SlowDown',
+  'RequestTimeout',
+  'RequestTimeTooSkewed',
+  'IncompleteBody',
+  'BadDigest',
+  'XAmzContentSHA256Mismatch',
+  'ConditionalRequestConflict',
+  'OperationAborted',
+  'KMS.ThrottlingException',
+  'ThrottlingException',
+];
+const STALE_CREDENTIALS: readonly string[] = [
+  'ExpiredToken',
+  'InvalidToken',
+  'TokenRefreshRequired',
+  'InvalidAccessKeyId',
+];
 /** Google's retention policies, R2's bucket locks, and Object Lock as S3 and MinIO word it. */
-const LOCKED = /RetentionPolicyNotMet|ObjectLocked|WORM protected|protected by object lock/;
+const LOCKED = [
+  'RetentionPolicyNotMet',
+  'ObjectLocked',
+  'WORM protected',
+  'protected by object lock',
+];
 
 const ADVICE: { readonly [code: string]: string } = {
   NoSuchBucket: 'create the bucket',
@@ -46,24 +63,29 @@ export function codeOf(response: S3Response): string {
 export function isTransient(response: S3Response): boolean {
   const { status } = response;
   const isBusy = (status >= 500 && status !== 501) || status === 429 || status === 408;
-  return isBusy || TRANSIENT.test(codeOf(response));
+  return isBusy || TRANSIENT.includes(codeOf(response));
 }
 
 /** Whether the bucket or a KMS key is at fault. A 404 then does not mean that the object is missing. */
 export function isSetupError(response: S3Response): boolean {
-  return /^(NoSuchBucket$|KMS[.:])/i.test(codeOf(response));
+  const code = codeOf(response).toLowerCase();
+  return code === 'nosuchbucket' || code.startsWith('kms.') || code.startsWith('kms:');
 }
 
 /** Whether new credentials may help. */
 export function rejectsCredentials(response: S3Response): boolean {
-  return STALE_CREDENTIALS.test(codeOf(response));
+  return STALE_CREDENTIALS.includes(codeOf(response));
 }
 
 /** Whether the response to a conditional write means that the service has no conditional writes. */
 export function rejectsConditions(response: S3Response): boolean {
   if (response.status !== 400) return response.status === 501;
   const code = codeOf(response);
-  return UNSUPPORTED.test(code) || (INVALID.test(code) && /if-none-match/i.test(textOf(response)));
+  if (code === 'NotImplemented' || code === 'NotSupported' || code.startsWith('Unsupported'))
+    return true;
+  // These codes have many causes, so the response must name the header.
+  const isInvalid = code === 'InvalidArgument' || code === 'InvalidRequest';
+  return isInvalid && /if-none-match/i.test(textOf(response));
 }
 
 /** Status, code and message. The rest of the response is omitted: it may echo the signed request. */
@@ -83,7 +105,7 @@ export function adviceFor(response: S3Response, signed: string): string {
   const region = response.headers.get('x-amz-bucket-region') ?? wordIn(response, 'Region');
   if (/^[\w-]+$/.test(region) && region !== signed) return `add region=${region} to the backup URL`;
   if (code === 'SignatureDoesNotMatch') return `the secret key or the region ${signed} is wrong`;
-  if (LOCKED.test(text)) {
+  if (LOCKED.some((part) => text.includes(part))) {
     return 'a retention policy forbids replacing and deleting objects, which backups need: use a versioned bucket with Object Lock instead';
   }
   if (code.startsWith('KMS.') || /\bkms:[A-Z]/.test(text)) {

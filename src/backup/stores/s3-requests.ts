@@ -8,6 +8,7 @@ import type { S3Credentials, S3CredentialsProvider } from '../../config/backup-c
 import { encodeBase64 } from '../../util/base64.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { requireNetPermission } from '../../util/permissions.ts';
+import { backoff, retry } from '../../util/retry.ts';
 import { SLOWEST_BYTES_PER_MS, UPLOAD_BYTES } from '../../util/slow-transfer.ts';
 import { pause, whenAborted } from '../async-helpers.ts';
 import { drain, join, sha256 } from '../bytes.ts';
@@ -33,8 +34,7 @@ const IDLE_MS = 20_000;
 /** `fetch` does not report the progress of an upload, so it gets extra time for its body at this rate. */
 const USUAL_BYTES_PER_MS = 32;
 /** Bounds of the exponential backoff, before jitter. */
-const FIRST_PAUSE_MS = 100;
-const LAST_PAUSE_MS = 5000;
+const PAUSE_MS = [100, 5000] as const;
 /** A rejection whose `Date` differs this much from the local clock is attributed to clock skew. */
 const SKEW_MS = 240_000;
 /** There is one signing key per day and secret. */
@@ -97,7 +97,8 @@ export class S3Requests {
     let deadline: number | undefined;
     let mostBytes = 0;
     let mayRenew = typeof this.#options.credentials === 'function';
-    for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, LAST_PAUSE_MS)) {
+    let failures = 0;
+    const attempt = async (): Promise<S3Response> => {
       const [skewMs, startedAt] = [this.#skewMs, performance.now()];
       let failure: QuorliteError;
       try {
@@ -107,7 +108,8 @@ export class S3Requests {
         if (mayRenew && rejectsCredentials(response)) {
           mayRenew = false;
           this.#credentials.reject(credentials);
-          continue;
+          failures++;
+          return attempt();
         }
         failure = this.#errorFor(request, response, credentials, skewMs);
       } catch (error) {
@@ -120,15 +122,21 @@ export class S3Requests {
             : cause?.message || message;
         failure = error instanceof QuorliteError ? error : this.failure(request, reason, true);
       }
+      throw failure;
+    };
+    return retry(attempt, ({ error }) => {
+      if (error === signal?.reason) throw error;
+      failures++;
       if (bytesOf(download) > mostBytes) {
         mostBytes = bytesOf(download);
         deadline = undefined;
-        pauseMs = FIRST_PAUSE_MS;
+        failures = 1;
       }
       deadline ??= performance.now() + patienceMs;
-      if (!failure.retryable || performance.now() + pauseMs > deadline) throw failure;
-      await pause(pauseMs * (0.5 + Math.random() / 2), signal);
-    }
+      const hasTime = performance.now() + backoff(PAUSE_MS, failures) <= deadline;
+      if (!(error as QuorliteError).retryable || !hasTime) throw error;
+      return pause(backoff(PAUSE_MS, failures, Math.random()), signal);
+    });
   }
 
   /**

@@ -10,7 +10,13 @@ import { runAsync } from '../../drivers/task.ts';
 import { filesWith, type ThreadFiles } from '../../drivers/thread/files.ts';
 import { keysOf, readConfig } from '../../drivers/thread/worker/environment.ts';
 import { hasCode } from '../../drivers/thread/worker/retry.ts';
-import { amendError, asQuorliteError, badRequest, QuorliteError } from '../../util/error.ts';
+import {
+  amendError,
+  asQuorliteError,
+  badRequest,
+  type ErrorCode,
+  QuorliteError,
+} from '../../util/error.ts';
 import { requirePermission } from '../../util/permissions.ts';
 import type { Invocation } from '../command.ts';
 import { reasonOf } from '../errors.ts';
@@ -19,7 +25,14 @@ import { filesInCluster, filesOnDisk, runOnAll } from './directory.ts';
 const CLUSTER_WAIT_MS = 5000;
 const LOCK_WAIT_MS = 30_000;
 /** With any other error, the cluster may be there and have newer writes. */
-const UNREACHABLE = /^(?:NO_QUORUM|NOT_READY|NOT_LEADER|LEADER_CHANGED|SHUTTING_DOWN|TIMEOUT)$/;
+const UNREACHABLE: readonly ErrorCode[] = [
+  'NO_QUORUM',
+  'NOT_READY',
+  'NOT_LEADER',
+  'LEADER_CHANGED',
+  'SHUTTING_DOWN',
+  'TIMEOUT',
+];
 
 interface Released {
   readonly path: string;
@@ -73,7 +86,7 @@ export class Release {
       await runAsync(this.#files.request({ op: 'reach' }));
       this.#absence = null;
     } catch (error) {
-      if (!UNREACHABLE.test(asQuorliteError(error).code)) throw notUpdated(error);
+      if (!UNREACHABLE.includes(asQuorliteError(error).code)) throw notUpdated(error);
       this.#absence = reasonOf(error);
     }
     return this.#absence;

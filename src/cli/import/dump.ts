@@ -17,7 +17,7 @@ import { type OpenFile, openFile, spool } from '../../runtime/servers/import-fil
 import { skipBlank } from '../../sql/tokenizer.ts';
 import { definitionIn } from '../../sql/vector-index.ts';
 import { TextDecoding } from '../../util/decode-text.ts';
-import { QuorliteError } from '../../util/error.ts';
+import { type ErrorCode, QuorliteError } from '../../util/error.ts';
 import { objectKey } from '../../wire/import-steps.ts';
 import { ExitCode } from '../command.ts';
 import { runDotCommand } from '../shell/dot-commands.ts';
@@ -25,6 +25,8 @@ import type { Shell } from '../shell/runner.ts';
 import { runFile } from '../shell/script.ts';
 import { nameOfInput } from '../shell/script-file.ts';
 import { importFile } from './run.ts';
+
+const REFUSALS: readonly ErrorCode[] = ['FORBIDDEN', 'NOT_SUPPORTED', 'CONFLICT'];
 
 /** A smaller dump runs as one batch, which needs only write permission. */
 const LARGE_BYTES = 1024 * 1024;
@@ -66,11 +68,7 @@ async function tryImport(shell: Shell, file: ImportFile): Promise<boolean> {
     await importFile(shell, file, { format: 'sql' });
     return true;
   } catch (error) {
-    if (
-      !(error instanceof QuorliteError) ||
-      !/^(FORBIDDEN|NOT_SUPPORTED|CONFLICT)$/.test(error.code)
-    )
-      throw error;
+    if (!(error instanceof QuorliteError) || !REFUSALS.includes(error.code)) throw error;
     if (!shell.output.json)
       shell.output.note(
         `${file.name} runs as a script because it cannot be imported: ${error.message}`,

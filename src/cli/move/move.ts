@@ -8,6 +8,7 @@ import type { Client } from '../../client/contract.ts';
 import { areRelated } from '../../node/recovery/successor-cluster.ts';
 import { type Deadline, deadlineOf } from '../../util/deadline.ts';
 import { amendError, asQuorliteError, badRequest, type QuorliteError } from '../../util/error.ts';
+import { retry } from '../../util/retry.ts';
 import { noSuchDatabase } from '../../wire/databases.ts';
 import {
   ABORT,
@@ -259,26 +260,25 @@ class Run {
   }
 
   /** Sends the records that have changed since the last call, or all if the node that knew them is lost. */
-  async #copyRecords(partBytes: number): Promise<void> {
+  #copyRecords(partBytes: number): Promise<void> {
     const read = (part: number) => this.#source.read(READ_RECORDS, this.#move.run, part, partBytes);
-    for (let attempt = 1; ; attempt++) {
-      try {
-        for (let part = this.#records.parts, row = await read(part); ; part++) {
-          const [bytes, checksum, elapsed, isLast] = row as [Uint8Array, ...number[]];
-          const writing = this.#onTarget(WRITE_RECORDS, part, elapsed!, bytes);
-          // A new attempt must not overtake this part.
-          if (!isLast) [row] = await Promise.all([read(part + 1), writing]).finally(() => writing);
-          await writing;
-          this.#sent(bytes);
-          this.#records = { parts: part + 1, checksum: checksum! };
-          if (isLast) return;
-        }
-      } catch (error) {
-        const isLost = asQuorliteError(error).code === 'SNAPSHOT_TOO_OLD';
-        if (!isLost || attempt === RECORD_ATTEMPTS) throw error;
-        this.#records = { parts: 0, checksum: 0 };
+    const copy = async (): Promise<void> => {
+      for (let part = this.#records.parts, row = await read(part); ; part++) {
+        const [bytes, checksum, elapsed, isLast] = row as [Uint8Array, ...number[]];
+        const writing = this.#onTarget(WRITE_RECORDS, part, elapsed!, bytes);
+        // A new attempt must not overtake this part.
+        if (!isLast) [row] = await Promise.all([read(part + 1), writing]).finally(() => writing);
+        await writing;
+        this.#sent(bytes);
+        this.#records = { parts: part + 1, checksum: checksum! };
+        if (isLast) return;
       }
-    }
+    };
+    return retry(copy, ({ error, attempts }) => {
+      const isLost = asQuorliteError(error).code === 'SNAPSHOT_TOO_OLD';
+      if (!isLost || attempts === RECORD_ATTEMPTS) throw error;
+      this.#records = { parts: 0, checksum: 0 };
+    });
   }
 
   #sent({ length }: Uint8Array): void {

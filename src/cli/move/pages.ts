@@ -2,14 +2,14 @@
  * One round of the copy: sends the pages whose hashes differ between the clusters. It needs no snapshot and keeps no
  * state. A page that changes meanwhile differs again in the next round.
  */
-import { equalBytes } from '../../util/equal-bytes.ts';
+
+import { differingPages, pageRange, unpackHashes } from '../../../wasm/page-store/hashes.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import { MAX_HASHED_PAGES, READ_HASHES, READ_PAGES } from '../../wire/modules/moves.ts';
 import type { Site } from './site.ts';
 
 /** Pages are first compared in groups of this size. */
 const GROUP_PAGES = 32;
-const HASH_BYTES = 8;
 const PARTS_IN_FLIGHT = 3;
 
 export interface Round {
@@ -55,11 +55,12 @@ async function differing(round: Round, width: number, firsts: number[]): Promise
   const [one, other] = await Promise.all(
     [round.source, round.target].map(async (site) => {
       const [hashes] = await site.read(READ_HASHES, width, encoded(firsts));
-      return (at: number) =>
-        (hashes as Uint8Array).subarray(at * HASH_BYTES, (at + 1) * HASH_BYTES);
+      return unpackHashes(hashes as Uint8Array);
     }),
   );
-  return firsts.filter((_, at) => !equalBytes(one!(at), other!(at)));
+  // Each response has one hash for each of `firsts`.
+  const positions = differingPages(pageRange(1, firsts.length), one!, other!);
+  return positions.map((position) => firsts[position - 1]!);
 }
 
 function range(first: number, end: number, step: number): number[] {

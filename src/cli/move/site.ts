@@ -4,6 +4,7 @@ import type { CallOptions, Client } from '../../client/contract.ts';
 import { DRIVER, type Driver } from '../../client/driver.ts';
 import { createModuleCalls, type ModuleCalls } from '../../client/module-calls.ts';
 import { amendError, asQuorliteError } from '../../util/error.ts';
+import { retry } from '../../util/retry.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 import { DESCRIBE, type MoveFacts } from '../../wire/modules/moves.ts';
@@ -82,17 +83,15 @@ export class Site {
   }
 
   /** Waits while the cluster is overloaded, and names the cluster in any error. */
-  async #retrying<T>(call: () => Promise<T>): Promise<T> {
+  #retrying<T>(call: () => Promise<T>): Promise<T> {
     const { timeoutMs, signal } = this.#options;
-    for (const end = this.now() + timeoutMs; ; await this.#driver.pause(RETRY_MS, signal)) {
-      try {
-        return await call();
-      } catch (thrown) {
-        const error = asQuorliteError(thrown);
-        const isBusy = /^(OVERLOADED|RATE_LIMITED)$/.test(error.code);
-        if (isBusy && error.outcome === 'not-applied' && this.now() < end) continue;
-        throw amendError(error, { message: `${this.#role} cluster: ${error.message}` });
-      }
-    }
+    const end = this.now() + timeoutMs;
+    return retry(call, (failure) => {
+      const error = asQuorliteError(failure.error);
+      const isBusy = error.code === 'OVERLOADED' || error.code === 'RATE_LIMITED';
+      const mayRetry = isBusy && error.outcome === 'not-applied' && this.now() < end;
+      if (mayRetry) return this.#driver.pause(RETRY_MS, signal);
+      throw amendError(error, { message: `${this.#role} cluster: ${error.message}` });
+    });
   }
 }

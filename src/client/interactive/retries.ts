@@ -1,4 +1,5 @@
 /** When the callback of a concurrent transaction runs again, and when it asks for the write lock. */
+import { retry } from '../../util/retry.ts';
 
 /** The first attempts of a callback do not ask for the lock. A later one fails only if the transaction is lost. */
 export const ATTEMPTS = { withoutLock: 2, total: 4 } as const;
@@ -19,15 +20,14 @@ export interface Returned {
 }
 
 /** Calls `attempt` again while it fails with an error that `mayRetry` accepts. `locks` asks it to take the write lock. */
-export async function withRetries<T>(
+export function withRetries<T>(
   attempt: (locks: boolean) => Promise<T>,
   mayRetry: (error: unknown) => boolean,
 ): Promise<T> {
-  for (let number = 1; ; number++) {
-    try {
-      return await attempt(number > ATTEMPTS.withoutLock);
-    } catch (error) {
-      if (number === ATTEMPTS.total || !mayRetry(error)) throw error;
-    }
-  }
+  return retry(
+    (number) => attempt(number > ATTEMPTS.withoutLock),
+    ({ error, attempts }) => {
+      if (attempts === ATTEMPTS.total || !mayRetry(error)) throw error;
+    },
+  );
 }

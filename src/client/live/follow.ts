@@ -5,6 +5,7 @@
  */
 
 import { badRequest, QuorliteError } from '../../util/error.ts';
+import { backoff, retry } from '../../util/retry.ts';
 import { fitsShare } from '../../util/shares.ts';
 import { MAIN } from '../../wire/databases.ts';
 import { LIVE } from '../../wire/live.ts';
@@ -97,7 +98,7 @@ export async function* follow<T>(
 }
 
 /** Waits for the next result from any node. It is never older than `minIndex`. */
-async function nextResult(
+function nextResult(
   driver: Driver,
   followed: LiveRequest,
   staleness: Staleness,
@@ -108,25 +109,27 @@ async function nextResult(
   const consistency = pollingConsistency(query.consistency);
   const isSession = consistency === 'session';
   let freshness: Freshness = { consistency, minIndex: isSession ? undefined : minIndex };
-  for (let failures = 0; ; failures++) {
-    const sentAt = driver.monotonicMs();
-    try {
-      return await poll(driver, followed, version, freshness, failures ? 0 : staleness.waitMs);
-    } catch (thrown) {
-      const error = thrown as QuorliteError;
+  let sentAt = 0;
+  return retry(
+    (attempt) => {
+      sentAt = driver.monotonicMs();
+      return poll(driver, followed, version, freshness, attempt > 1 ? 0 : staleness.waitMs);
+    },
+    (failure) => {
+      const error = failure.error as QuorliteError;
       // An embedded client fails immediately when its node stops. A remote client fails only after
       // it has tried the other nodes.
       const isOver =
         error.code === 'SHUTTING_DOWN' && driver.monotonicMs() - sentAt < MIN_BACKOFF_MS;
       if (!error.retryable || isOver) throw error;
       staleness.report(error);
-    }
-    // A linearizable read is at least as fresh, and needs no index, which a restarted observer may
-    // never reach.
-    if (!isSession) freshness = { consistency: 'linearizable', minIndex: undefined };
-    const pause = Math.min(MIN_BACKOFF_MS * 2 ** failures, MAX_BACKOFF_MS);
-    await driver.pause((pause * (1 + driver.random())) / 2, stop.signal);
-  }
+      // A linearizable read is at least as fresh, and needs no index, which a restarted observer may
+      // never reach.
+      if (!isSession) freshness = { consistency: 'linearizable', minIndex: undefined };
+      const pauseMs = backoff([MIN_BACKOFF_MS, MAX_BACKOFF_MS], failure.attempts, driver.random());
+      return driver.pause(pauseMs, stop.signal);
+    },
+  );
 }
 
 function poll(

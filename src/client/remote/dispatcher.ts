@@ -7,6 +7,7 @@
 
 import type { LinkStatus } from '../../flow/contract.ts';
 import { QuorliteError } from '../../util/error.ts';
+import { backoff } from '../../util/retry.ts';
 import { Shares } from '../../util/shares.ts';
 import { TimerScope } from '../../util/timer-scope.ts';
 import { type ByteReader, ByteWriter } from '../../wire/bytes.ts';
@@ -24,7 +25,7 @@ import { asClientError } from '../local-error.ts';
 import { type Call, type CallProgress, WriteCall } from './calls.ts';
 import { type ClientConnection, TRANSFER_REPORT_MS } from './connection.ts';
 import { Deadlines } from './deadlines.ts';
-import { backoff, type RemoteLimits } from './limits.ts';
+import type { RemoteLimits } from './limits.ts';
 import {
   connectionLost,
   type FailedAttempt,

@@ -1,7 +1,7 @@
 /** The remote driver: encodes each operation as a `Call` and submits it to the dispatcher. */
 
 import type { ClusterStatus, Metric } from '../../node/contract.ts';
-import { asQuorliteError, type QuorliteError } from '../../util/error.ts';
+import { asQuorliteError, type ErrorCode, type QuorliteError } from '../../util/error.ts';
 import type { Grant } from '../../wire/access/grant.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import type { ExportForm } from '../../wire/export-format.ts';
@@ -15,6 +15,13 @@ import type { Dispatching } from './dispatcher.ts';
 import { connectionLost } from './retry-policy.ts';
 import { type ClientClock, randomFraction } from './runtime.ts';
 import { ExportCall, type ExportPosition, RowsCall } from './stream-calls.ts';
+
+const EXPORT_GONE: readonly ErrorCode[] = [
+  'NO_QUORUM',
+  'TIMEOUT',
+  'SNAPSHOT_TOO_OLD',
+  'NOT_SUPPORTED',
+];
 
 /** Calls share buffers of this size, because allocating one per call would double its cost. */
 const SHARED_BYTES = 4096;
@@ -168,7 +175,7 @@ export function queryHeader(query: DriverQuery, stream: boolean): ReadBody['quer
 
 /** An export whose node or snapshot is gone fails like any other stream that has lost its connection. */
 function notResumed(error: QuorliteError): QuorliteError {
-  const isGone = /^(NO_QUORUM|TIMEOUT|SNAPSHOT_TOO_OLD|NOT_SUPPORTED)$/.test(error.code);
+  const isGone = EXPORT_GONE.includes(error.code);
   return isGone ? connectionLost(error, 'not-applied') : error;
 }
 

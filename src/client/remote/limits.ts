@@ -100,13 +100,3 @@ export const DEFAULT_REMOTE_LIMITS: RemoteLimits = {
   retryMs: [10, 500],
   closeMs: 500,
 };
-
-/** Exponential backoff, half of which is jitter. */
-export function backoff(
-  [shortest, longest]: readonly [number, number],
-  failures: number,
-  random: number,
-): number {
-  const full = Math.min(shortest * 2 ** Math.min(failures - 1, 30), longest);
-  return full * (0.5 + random / 2);
-}

@@ -1,6 +1,7 @@
 /** The option `migration` on a connection: holds back the calls to a database until it has that migration. */
 import { restarting } from '../../util/deadline.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
+import { backoff } from '../../util/retry.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import { MAIN } from '../../wire/databases.ts';
 import { isVolatile } from '../../wire/modules/cache.ts';
@@ -12,7 +13,7 @@ import { clientClosed } from '../abort.ts';
 import { DEFAULT_TIMEOUT_MS } from '../call-options.ts';
 import type { CallLimits, Driver, DriverQuery, Freshness } from '../driver.ts';
 import { type HeldCall, HeldCalls } from './held-calls.ts';
-import { backoff, type RemoteLimits } from './limits.ts';
+import type { RemoteLimits } from './limits.ts';
 import { notServed } from './retry-policy.ts';
 import type { ClientClock } from './runtime.ts';
 

@@ -13,6 +13,9 @@ import { parseSqliteError } from '../../util/sqlite-error-details.ts';
 import { isOutOfOrder } from '../../wire/write-order.ts';
 import { LocalError } from '../local-error.ts';
 
+/** A call that times out after one of these errors, or a transient one, reports its code. */
+const KEPT_AT_TIMEOUT: readonly ErrorCode[] = ['OVERLOADED', 'RATE_LIMITED', 'CLUSTER_MISMATCH'];
+
 /** The node's timeout is this much shorter than the caller's, so that the node's more precise error arrives first. */
 const MARGIN_MS = 250;
 
@@ -150,8 +153,7 @@ export function notServed(cause: QuorliteError | null, outcome: Outcome): Quorli
   const { code, hint } = cause;
   const isSlowLink = code === 'TIMEOUT' && cause.message.includes('slow link');
   if (isTokenTrouble(cause) || isSlowLink) return withOutcome(cause, outcome);
-  const keepsCode =
-    TRANSIENT_ERRORS.has(code) || /^(OVERLOADED|RATE_LIMITED|CLUSTER_MISMATCH)$/.test(code);
+  const keepsCode = TRANSIENT_ERRORS.has(code) || KEPT_AT_TIMEOUT.includes(code);
   // An observer passes on the timeout of its own client.
   const reason = cause.message.replace(/^timed out: /, '');
   return new QuorliteError(keepsCode ? code : 'NO_QUORUM', `timed out: ${reason}`, {

@@ -4,10 +4,10 @@
  */
 import { PartialMessages } from '../../flow/partial-messages.ts';
 import { QuorliteError } from '../../util/error.ts';
+import { backoff } from '../../util/retry.ts';
 import type { LeaderHint, StreamWelcome } from '../../wire/stream/handshake.ts';
 import { ClientConnection, type ConnectionEvents, type ConnectionOptions } from './connection.ts';
 import { setLenientTimeout } from './lenient-timeout.ts';
-import { backoff } from './limits.ts';
 import { isTokenTrouble } from './retry-policy.ts';
 import { randomFraction } from './runtime.ts';
 

@@ -9,12 +9,13 @@
  */
 
 import type { QuorliteError } from '../../util/error.ts';
+import { backoff } from '../../util/retry.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import { writeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import type { CallLimits } from '../driver.ts';
 import { WriteCall } from './calls.ts';
-import { backoff, type RemoteLimits } from './limits.ts';
+import type { RemoteLimits } from './limits.ts';
 import { type ClientRuntime, randomFraction, randomId } from './runtime.ts';
 import { WriteSession } from './session.ts';
 import { type ChainKind, WriteChain } from './write-chain.ts';

@@ -3,7 +3,8 @@
  * A write keeps its idempotency key once an attempt may have been applied.
  */
 
-import { type Outcome, QuorliteError } from '../../util/error.ts';
+import { type ErrorCode, type Outcome, QuorliteError } from '../../util/error.ts';
+import { backoff } from '../../util/retry.ts';
 import { SLOWEST_BYTES_PER_MS, UPLOAD_BYTES } from '../../util/slow-transfer.ts';
 import { bearerHeader } from '../../wire/access/token-format.ts';
 import { aborted, clientClosed } from '../abort.ts';
@@ -13,7 +14,7 @@ import { responseText } from '../response-text.ts';
 import { diagnoseUrl, explainResponse } from './diagnose-url.ts';
 import type { HttpOptions } from './http-driver.ts';
 import { errorFromProblem, jsonText } from './http-json.ts';
-import { backoff, DEFAULT_REMOTE_LIMITS } from './limits.ts';
+import { DEFAULT_REMOTE_LIMITS } from './limits.ts';
 import {
   hasTimeToRetry,
   judge,
@@ -46,8 +47,23 @@ export interface ResponseBody {
 }
 
 /** Error codes that only a log entry produces. Their outcome is final. */
-const DECIDED =
-  /^(SQL_|NO_ROWS|TOO_MANY|EXPECTATION|CONFLICT|MIGRATION|TRANSACTION|RESULT_|IDEMPOTENCY)/;
+const DECIDED: readonly ErrorCode[] = [
+  'SQL_ERROR',
+  'SQL_READ_ONLY',
+  'SQL_NOT_ALLOWED',
+  'NO_ROWS',
+  'TOO_MANY_ROWS',
+  'SQL_TIMEOUT',
+  'SQL_CONSTRAINT',
+  'EXPECTATION_FAILED',
+  'CONFLICT',
+  'MIGRATION_MISMATCH',
+  'RESULT_NOT_KEPT',
+  'IDEMPOTENCY_MISMATCH',
+  'TRANSACTION_TOO_LARGE',
+  'RESULT_TOO_LARGE',
+  'TRANSACTION_ENDED',
+];
 
 /** A transfer that has started over this often would never finish. */
 const MAX_SETBACKS = 3;
@@ -133,7 +149,7 @@ export class HttpExchange {
       }
       if (source instanceof TokenSource) error = source.checkRefusal(issued!, error);
       if (signal?.aborted) throw aborted(signal, call.key ? 'unknown' : 'not-applied');
-      const { again, outcome } = judge(retry, { error, decided: DECIDED.test(error.code) });
+      const { again, outcome } = judge(retry, { error, decided: DECIDED.includes(error.code) });
       if (call.key && error.code === 'KEY_REFUSED') {
         if (outcome === 'not-applied' && call.key.fallBack()) continue;
         throw refusedInDoubt(error);

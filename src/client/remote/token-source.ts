@@ -4,9 +4,9 @@
  */
 import type { TimerHandle } from '../../platform/contract.ts';
 import { type Outcome, QuorliteError } from '../../util/error.ts';
+import { backoff } from '../../util/retry.ts';
 import { isJwt, type TokenFunction, tokenId } from '../../wire/access/token-format.ts';
 import { aborted } from '../abort.ts';
-import { backoff } from './limits.ts';
 import { withOutcome } from './retry-policy.ts';
 import { type ClientClock, randomFraction } from './runtime.ts';
 

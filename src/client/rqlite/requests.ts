@@ -5,6 +5,7 @@
  */
 import { encodeBase64 } from '../../util/base64.ts';
 import { type Outcome, QuorliteError } from '../../util/error.ts';
+import { backoff, retry } from '../../util/retry.ts';
 import { aborted, clientClosed, onAbort } from '../abort.ts';
 import type { CallLimits } from '../driver.ts';
 import { callFetch, LocalError } from '../local-error.ts';
@@ -26,8 +27,7 @@ export interface RqliteRequest {
 /** A node that takes longer to list the members counts as down. */
 const GREETING_MS = 3000;
 const GREETING_PATH = '/nodes?ver=2&timeout=500ms';
-const FIRST_PAUSE_MS = 10;
-const MAX_PAUSE_MS = 500;
+const PAUSE_MS = [10, 500] as const;
 const MAX_REDIRECTS = 3;
 /** After an unusable redirect, the client lets nodes forward its requests for this long. */
 const FORWARD_MS = 30_000;
@@ -36,8 +36,14 @@ const UPLOAD_BYTES_PER_MS = 32;
 /** Responses that may restart a call's timeout. A transfer that keeps starting over would never finish. */
 const MAX_TRANSFERS = 3;
 /** The errors of Node.js, Deno and Bun for a connection that was never established. */
-const NOT_CONNECTED =
-  /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT|Connection ?refused/i;
+const NOT_CONNECTED = [
+  'ECONNREFUSED',
+  'ENOTFOUND',
+  'EAI_AGAIN',
+  'UND_ERR_CONNECT_TIMEOUT',
+  'CONNECTIONREFUSED',
+  'CONNECTION REFUSED',
+];
 
 interface RunningRequest extends RqliteRequest {
   read(response: Response): Promise<string>;
@@ -79,26 +85,27 @@ export class Exchange {
             : response.text(),
       };
       let failure: QuorliteError | undefined;
-      for (
-        let pauseMs = FIRST_PAUSE_MS;
-        !stop.aborted;
-        pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)
-      ) {
-        try {
-          return await this.#authenticated(request, stop, timeoutMs);
-        } catch (error) {
+      const throwIfStopped = (): void => {
+        if (!stop.aborted) return;
+        const outcome = failure?.outcome ?? 'not-applied';
+        if (signal?.aborted) throw aborted(signal, outcome);
+        if (this.#isClosed) throw clientClosed(outcome);
+        const noLogin = this.#login instanceof TokenSource && this.#login.problem;
+        if (noLogin && outcome === 'not-applied') throw noLogin;
+        if (failure?.outcome === 'not-applied') throw failure;
+        throw unsettled('TIMEOUT', `rqlite did not respond within ${timeoutMs} ms`, outcome);
+      };
+      throwIfStopped();
+      return retry(
+        () => this.#authenticated(request, stop, timeoutMs),
+        async ({ error, attempts }) => {
           if (!(error instanceof QuorliteError) || !(error.retryable || stop.aborted)) throw error;
           if (!stop.aborted || error.outcome === 'unknown') failure = error;
-        }
-        await this.#within(pauseMs * (0.5 + Math.random()), stop, (pause) => untilAborted(pause));
-      }
-      const outcome = failure?.outcome ?? 'not-applied';
-      if (signal?.aborted) throw aborted(signal, outcome);
-      if (this.#isClosed) throw clientClosed(outcome);
-      const noLogin = this.#login instanceof TokenSource && this.#login.problem;
-      if (noLogin && outcome === 'not-applied') throw noLogin;
-      if (failure?.outcome === 'not-applied') throw failure;
-      throw unsettled('TIMEOUT', `rqlite did not respond within ${timeoutMs} ms`, outcome);
+          const pauseMs = backoff(PAUSE_MS, attempts) * (0.5 + Math.random());
+          await this.#within(pauseMs, stop, (pause) => untilAborted(pause));
+          throwIfStopped();
+        },
+      );
     });
   }
 
@@ -237,7 +244,8 @@ export class Exchange {
       this.#failed(url);
       if (error instanceof LocalError) throw error;
       const reason = reasonOf(error);
-      const outcome = NOT_CONNECTED.test(reason) ? 'not-applied' : inDoubt;
+      const isUnsent = NOT_CONNECTED.some((part) => reason.toUpperCase().includes(part));
+      const outcome = isUnsent ? 'not-applied' : inDoubt;
       throw unsettled('NOT_READY', `no response from ${url}: ${reason}`, outcome);
     }
   }

@@ -12,7 +12,11 @@ import {
   type LockedFile,
   type OpenFlags,
 } from '../../../wasm/local/files.ts';
-import { codeOf, removeEntry, syncDirectory } from '../../runtime/servers/directory-entries.ts';
+import {
+  hasSystemCode,
+  removeEntry,
+  syncDirectory,
+} from '../../runtime/servers/directory-entries.ts';
 import { existsSync, openSync, statSync } from '../../runtime/servers/unhooked-fs.ts';
 import { hasForeignLock } from '../foreign-locks.ts';
 import { DiskFile } from './file.ts';
@@ -52,7 +56,7 @@ export class DiskDatabase implements LockedFile {
       const creation = create && !readOnly ? constants.O_CREAT : 0;
       file = new DiskFile(openSync(path, access | creation, 0o644), path, false);
     } catch (cause) {
-      if (!readOnly && /^(?:EACCES|EPERM|EROFS)$/.test(codeOf(cause)))
+      if (!readOnly && hasSystemCode(cause, 'EACCES', 'EPERM', 'EROFS'))
         return DiskDatabase.open(path, { readOnly: true, create: false });
       throw new SqliteFailure('SQLITE_CANTOPEN', 'unable to open database file', { cause });
     }

@@ -11,7 +11,7 @@ import { closeSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { SqliteFailure } from '../../../wasm/local/errors.ts';
 import { LOCK } from '../../../wasm/local/files.ts';
-import { codeOf, removeEntry } from '../../runtime/servers/directory-entries.ts';
+import { codeOf, hasSystemCode, removeEntry } from '../../runtime/servers/directory-entries.ts';
 import type { FolderLock } from '../../runtime/servers/lock.ts';
 import { lockFolder } from '../../runtime/servers/lock.ts';
 import {
@@ -106,7 +106,7 @@ export class FileLock {
       this.#mark(level);
     } catch (cause) {
       const code = codeOf(cause);
-      const isDenied = /^(?:EACCES|EPERM|EROFS)$/.test(code);
+      const isDenied = hasSystemCode(cause, 'EACCES', 'EPERM', 'EROFS');
       throw new SqliteFailure(
         isDenied ? 'SQLITE_READONLY' : code === 'ENOSPC' ? 'SQLITE_FULL' : 'SQLITE_IOERR_LOCK',
         `${this.#path} cannot be locked (${code || cause}), and nothing was applied: ${this.#directory} must be writable, and must not be removed during a transaction`,

@@ -1,4 +1,6 @@
 /** Gives an intercepted call the effect that it has on a SQLite file, or makes it fail. */
+
+import { isSystemCode } from '../../runtime/servers/directory-entries.ts';
 import type { QuorliteError } from '../../util/error.ts';
 import { asFailure, isClusterError } from '../errors.ts';
 import { warnOnce } from '../register/warnings.ts';
@@ -102,13 +104,16 @@ function* handle(call: FileCall): Task<unknown> {
 export const FILE_CALLS: FileCalls = { handle, runBlocking, runAsync, isEncrypted };
 
 function systemError(cause: QuorliteError, { name, args }: FileCall): Error {
-  const [, own, rest] = /^(?:(E[A-Z]+): )?(.*)/s.exec(cause.message)!;
+  // The message of a system error starts with its code.
+  const [prefix = '', ...parts] = cause.message.split(': ');
+  const own = parts.length > 0 && isSystemCode(prefix) ? prefix : undefined;
+  const rest = own === undefined ? cause.message : parts.join(': ');
   const code = own ?? SYSTEM_CODES[cause.code] ?? 'EIO';
   const syscall = name.replace(/Sync$/, '');
   const path = pathIn(args[0]) ?? undefined;
   const state = cause.outcome === 'not-applied' ? 'was not changed' : 'may have been changed';
   const hint = cause.hint ? ` (${cause.hint})` : '';
-  const outcome = rest!.endsWith('was changed') ? '' : `; the database ${state}`;
+  const outcome = rest.endsWith('was changed') ? '' : `; the database ${state}`;
   const message = `${code}: ${syscall} failed: ${rest}${outcome}${hint}`;
   return Object.assign(new Error(message, { cause }), { code, syscall, path });
 }

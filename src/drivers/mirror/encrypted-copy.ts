@@ -9,6 +9,12 @@
  */
 import { randomBytes } from 'node:crypto';
 import { closeSync, fstatSync, ftruncateSync, openSync } from 'node:fs';
+import {
+  differingPages,
+  HashSum,
+  type PageHashes,
+  ZERO_HASH,
+} from '../../../wasm/page-store/hashes.ts';
 import { hashText } from '../../../wasm/page-store/pin.ts';
 import { type HashHalves, PAGE_SIZE, type Pin, readPages } from '../../../wasm/page-store.ts';
 import type { ImportFile } from '../../client/import-contract.ts';
@@ -26,7 +32,6 @@ const STATE_NAME = 'database file';
 /** It is odd, so that `glance` tells the file from a database by its size. */
 const PAGES_AT = 1023;
 const STRIDE = PAGE_SIZE + 8 + SEAL_BYTES;
-const ZERO: HashHalves = { lo: 0, hi: 0 };
 
 /** With encryption on, the first is the current key. */
 export type CopyKeys = readonly DataKeys[];
@@ -155,21 +160,26 @@ async function findDifference(
   candidates: readonly number[],
 ): Promise<Difference> {
   const pages: number[] = [];
-  let hi = Number.parseInt(pin.hash.slice(0, 8), 16);
-  let lo = Number.parseInt(pin.hash.slice(8), 16);
+  const sum = new HashSum(pin.hash);
+  const shared = Math.min(old.pageCount, pin.pageCount);
+  const unreadable = new Set<number>();
+  const has: PageHashes = (page) => (page <= pin.pageCount ? pin.pageHash(page) : ZERO_HASH);
+  const had: PageHashes = (page) => {
+    if (page > old.pageCount) return ZERO_HASH;
+    const plain = readPage(descriptor, old, page);
+    if (plain !== null) return hashIn(plain);
+    unreadable.add(page);
+    return ZERO_HASH;
+  };
   await inSlices(candidates.length, lock, (from, to) => {
-    for (const page of candidates.slice(from, to)) {
-      const plain = page <= old.pageCount ? readPage(descriptor, old, page) : null;
-      const had = plain === null ? ZERO : hashIn(plain);
-      const has = page <= pin.pageCount ? pin.pageHash(page) : ZERO;
-      const [low, high] = [had.lo ^ has.lo, had.hi ^ has.hi];
-      lo ^= low;
-      hi ^= high;
-      const isShared = page <= Math.min(old.pageCount, pin.pageCount);
-      if (isShared && (plain === null || low !== 0 || high !== 0)) pages.push(page);
+    const slice = candidates.slice(from, to);
+    const differing = new Set(differingPages(slice, had, has, sum));
+    for (const page of slice) {
+      const isOutdated = differing.has(page) || unreadable.has(page);
+      if (isOutdated && page <= shared) pages.push(page);
     }
   });
-  return { pages, oldHash: hashText(lo, hi) };
+  return { pages, oldHash: sum.text };
 }
 
 function writePages(
@@ -204,15 +214,11 @@ export async function openCopy(path: string, keys: CopyKeys): Promise<OpenCopy> 
   try {
     const state = readState(descriptor, keys) ?? wrongKey(path);
     const pageAt = (page: number): Buffer => readPage(descriptor, state, page) ?? damaged(path);
-    let { lo, hi } = ZERO;
+    const sum = new HashSum();
     await inSlices(state.pageCount, null, (from, to) => {
-      for (let page = from + 1; page <= to; page++) {
-        const hash = hashIn(pageAt(page));
-        lo ^= hash.lo;
-        hi ^= hash.hi;
-      }
+      for (let page = from + 1; page <= to; page++) sum.toggle(hashIn(pageAt(page)));
     });
-    if (hashText(lo, hi) !== state.hash) damaged(path);
+    if (sum.text !== state.hash) damaged(path);
     const size = state.pageCount * PAGE_SIZE;
     return {
       name: path,

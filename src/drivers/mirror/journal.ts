@@ -9,8 +9,9 @@
  */
 import { closeSync, constants, fstatSync, ftruncateSync, openSync, statSync } from 'node:fs';
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
-import { codeOf, syncDirectory } from '../../runtime/servers/directory-entries.ts';
+import { hasSystemCode, syncDirectory } from '../../runtime/servers/directory-entries.ts';
 import { crc32c } from '../../util/crc32c.ts';
+import { QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { closeMirror, openMirror } from './kept-descriptors.ts';
 import type { MirrorLock } from './lock.ts';
@@ -156,7 +157,9 @@ export class Journal {
         await writeTo(copy);
       });
     } catch (error) {
-      const isFull = /^(?:ENOSPC|EDQUOT|STORAGE_FAILED)$/.test(codeOf(error));
+      const isFull =
+        hasSystemCode(error, 'ENOSPC', 'EDQUOT') ||
+        (error instanceof QuorliteError && error.code === 'STORAGE_FAILED');
       throw isFull ? beingRead(this.#sidecar.file) : error;
     }
   }

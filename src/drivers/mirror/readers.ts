@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { HEADER } from '../../../wasm/file-header.ts';
 import {
   codeOf,
+  hasSystemCode,
   removeEntry,
   renameEntry,
   syncDirectory,
@@ -123,7 +124,7 @@ function openToRetire(file: string): number | null {
     // Windows does not replace an open file.
     return process.platform === 'win32' ? null : openMirror(file, 'r+');
   } catch (error) {
-    if (/^(?:ENOENT|EACCES)$/.test(codeOf(error))) return null;
+    if (hasSystemCode(error, 'ENOENT', 'EACCES')) return null;
     throw error;
   }
 }

@@ -19,7 +19,12 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { codeOf, removeEntry, renameEntry } from '../../runtime/servers/directory-entries.ts';
+import {
+  codeOf,
+  hasSystemCode,
+  removeEntry,
+  renameEntry,
+} from '../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { isPermitted } from '../../util/permissions.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
@@ -306,7 +311,7 @@ function moveOrCopy(from: string, to: string): void {
   try {
     renameEntry(from, to);
   } catch (error) {
-    if (!/^(?:EBUSY|EXDEV)$/.test(codeOf(error))) throw error;
+    if (!hasSystemCode(error, 'EBUSY', 'EXDEV')) throw error;
     copyFileSync(from, to);
   }
 }

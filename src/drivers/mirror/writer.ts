@@ -2,8 +2,14 @@
 import { randomInt } from 'node:crypto';
 import { fstatSync, ftruncateSync } from 'node:fs';
 import { emptyFirstPage, HEADER, headerField, setHeaderField } from '../../../wasm/file-header.ts';
-import { hashText } from '../../../wasm/page-store/pin.ts';
-import { type HashHalves, PAGE_SIZE, type PageHasher, type Pin } from '../../../wasm/page-store.ts';
+import {
+  differingPages,
+  HashSum,
+  type PageHashes,
+  pageRange,
+  ZERO_HASH,
+} from '../../../wasm/page-store/hashes.ts';
+import { PAGE_SIZE, type PageHasher, type Pin } from '../../../wasm/page-store.ts';
 import { removeEntry } from '../../runtime/servers/directory-entries.ts';
 import { seesAllLocks } from '../foreign-locks.ts';
 import { JOURNAL_FILE, Journal, type JournalEnd } from './journal.ts';
@@ -14,8 +20,6 @@ import { replaceMirror } from './readers.ts';
 import { nextCookie } from './schema-cookie.ts';
 import type { MirrorContent, Sidecar } from './sidecar.ts';
 import { type Stamp, stampHeader } from './stamp.ts';
-
-const ZERO: HashHalves = { lo: 0, hi: 0 };
 
 export interface MirrorSource {
   readonly database: string;
@@ -36,7 +40,7 @@ export class MirrorWriter {
   readonly #source: MirrorSource;
   /** An empty file would be writable, so the mirror of an empty database has a page. */
   readonly #pageCount: number;
-  readonly #restHash: HashHalves;
+  readonly #restHash: string;
   /** A connection may have cached pages of the file that was imported, so a new mirror must not repeat its change counter. */
   #counter = randomInt(2 ** 31);
   /** Null for that of the database. */
@@ -48,11 +52,9 @@ export class MirrorWriter {
     this.#lock = lock;
     this.#source = source;
     this.#pageCount = Math.max(pin.pageCount, 1);
-    const first = pin.pageHash(1);
-    this.#restHash = {
-      hi: Number.parseInt(pin.hash.slice(0, 8), 16) ^ first.hi,
-      lo: Number.parseInt(pin.hash.slice(8), 16) ^ first.lo,
-    };
+    const rest = new HashSum(pin.hash);
+    rest.toggle(pin.pageHash(1));
+    this.#restHash = rest.text;
   }
 
   /** Replaces the marker or the mirror with a new file. */
@@ -152,18 +154,18 @@ export class MirrorWriter {
     const { pin, hashPage } = this.#source;
     const shared = Math.min(oldCount, this.#pageCount);
     const pages: number[] = [];
-    let { lo, hi } = this.#restHash;
-    const add = (page: number, had: HashHalves): void => {
-      const has = pin.pageHash(page);
-      if (had.lo === has.lo && had.hi === has.hi) return;
-      lo ^= had.lo ^ has.lo;
-      hi ^= had.hi ^ has.hi;
-      if (page <= shared) pages.push(page);
+    const sum = new HashSum(this.#restHash);
+    const has: PageHashes = (page) => pin.pageHash(page);
+    const add = (first: number, last: number, had: PageHashes): void => {
+      for (const page of differingPages(pageRange(first, last), had, has, sum))
+        if (page <= shared) pages.push(page);
     };
     const addRange = (first: number, last: number): void => {
       const bytes = readAt(descriptor, (last - first + 1) * PAGE_SIZE, (first - 1) * PAGE_SIZE);
-      for (let page = first, at = 0; page <= last; page++, at += PAGE_SIZE)
-        add(page, hashPage(page, bytes.subarray(at, at + PAGE_SIZE)));
+      add(first, last, (page) => {
+        const at = (page - first) * PAGE_SIZE;
+        return hashPage(page, bytes.subarray(at, at + PAGE_SIZE));
+      });
     };
     const chosen = [...(written ?? [])].filter((page) => page > 1 && page <= shared);
     chosen.sort((one, other) => one - other);
@@ -172,8 +174,8 @@ export class MirrorWriter {
     });
     const done = written === null ? 1 : shared;
     await inSlices(oldCount - done, this.#lock, (from, to) => addRange(done + from + 1, done + to));
-    for (let page = oldCount + 1; page <= this.#pageCount; page++) add(page, ZERO);
-    return { pages, restHash: hashText(lo, hi) };
+    add(oldCount + 1, this.#pageCount, () => ZERO_HASH);
+    return { pages, restHash: sum.text };
   }
 
   #writeFrom(descriptor: number, first: number): Promise<void> {
@@ -199,7 +201,7 @@ export class MirrorWriter {
   #record(): JournalEnd['record'] {
     const { database, stamp, pin } = this.#source;
     const { cluster, database: id, index } = stamp;
-    const restHash = hashText(this.#restHash.lo, this.#restHash.hi);
+    const restHash = this.#restHash;
     const content = { index, hash: pin.hash, restHash, pageCount: pin.pageCount };
     return { cluster, id, database, content, kept: this.#sidecar.readRecord()?.kept };
   }

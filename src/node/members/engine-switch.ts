@@ -14,6 +14,7 @@ import {
 import type { Identity } from '../../storage/contract.ts';
 import type { Hello } from '../../transport/contract.ts';
 import { QuorliteError } from '../../util/error.ts';
+import { backoff } from '../../util/retry.ts';
 import { decodeEngineChange, encodeEngineChange } from '../../wire/engine-change.ts';
 import {
   EntryKind,
@@ -119,7 +120,7 @@ export class EngineSwitch {
   #seen: string;
   /** The log may hold entries of an earlier engine up to this index. */
   #switchedBy: LogIndex;
-  #compaction = { at: 0, delayMs: RETRY_MS };
+  #compaction = { at: 0, attempts: 0 };
   /** The schema checks since the last switch, by the name of the target engine. */
   readonly #checks = new Map<string, SchemaCheck>();
 
@@ -140,7 +141,7 @@ export class EngineSwitch {
       for (const check of this.#checks.values()) check.stop();
       this.#checks.clear();
       this.#switchedBy = applied.index;
-      this.#compaction = { at: 0, delayMs: RETRY_MS };
+      this.#compaction = { at: 0, attempts: 0 };
     }
     this.#compact();
     if (replica.raft.role !== 'leader') return;
@@ -159,8 +160,9 @@ export class EngineSwitch {
     if (!isDue || checkpointer.running || this.#node.now() < this.#compaction.at) return;
     // The log reaches back to the second-newest checkpoint, so this takes two calls.
     checkpointer.repeat(() => {
-      const delayMs = Math.min(2 * this.#compaction.delayMs, COMPACT_MAX_MS);
-      this.#compaction = { at: this.#node.now() + delayMs, delayMs };
+      const attempts = this.#compaction.attempts + 1;
+      const delayMs = backoff([2 * RETRY_MS, COMPACT_MAX_MS], attempts);
+      this.#compaction = { at: this.#node.now() + delayMs, attempts };
     });
   }
 

@@ -5,6 +5,7 @@
 import { LARGE_PAGE_COUNT } from '../../state-machine/settings/settings.ts';
 import type { Identity } from '../../storage/contract.ts';
 import type { Hello, Peer } from '../../transport/contract.ts';
+import { backoff } from '../../util/retry.ts';
 import { BatchBuilder, SEED_BYTES } from '../../wire/command.ts';
 import {
   type Entry,
@@ -250,7 +251,7 @@ export class Joining {
   #timeoutMs(): number {
     const draw = new Uint8Array(1);
     this.#node.options.platform.entropy.fill(draw);
-    const ms = Math.min(ASK_MS * 2 ** this.#timeouts, ASK_MAX_MS);
+    const ms = backoff([ASK_MS, ASK_MAX_MS], this.#timeouts + 1);
     return ms * (0.75 + draw[0]! / 512);
   }
 }

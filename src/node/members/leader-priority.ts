@@ -3,6 +3,7 @@
  * ignore priorities, so failover never waits for a preferred node.
  */
 import type { ProgressView } from '../../raft/contract.ts';
+import { backoff } from '../../util/retry.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import type { PartOptions } from '../part-options.ts';
 import type { LagMeter } from '../peers/lag.ts';
@@ -17,9 +18,9 @@ import type { DiskGuard } from '../space/disk-guard.ts';
 /** Election timeouts for which a preferred voter must be healthy. */
 const HEALTHY_ELECTIONS = 10;
 /** Each attempt doubles that time, in case the voter cannot win or keep the leadership. */
-const MAX_DOUBLINGS = 6;
+const MAX_HEALTHY_ELECTIONS = 640;
 /** Attempts are forgotten after twice the longest such time. */
-const FORGET_ELECTIONS = 2 * HEALTHY_ELECTIONS * 2 ** MAX_DOUBLINGS;
+const FORGET_ELECTIONS = 2 * MAX_HEALTHY_ELECTIONS;
 
 /** What `LeaderPriority` needs from its node. */
 interface PriorityNode {
@@ -96,8 +97,8 @@ export class LeaderPriority {
     const { replica, options, timing, transfers } = this.#node;
     const { raft, proposals } = replica;
     if (replica.areWritesDelayed || raft.membership.outgoing.length > 0) return false;
-    let waitMs =
-      HEALTHY_ELECTIONS * timing.electionMs * 2 ** Math.min(this.#attempts, MAX_DOUBLINGS);
+    const elections = backoff([HEALTHY_ELECTIONS, MAX_HEALTHY_ELECTIONS], this.#attempts + 1);
+    let waitMs = elections * timing.electionMs;
     // A transfer aborts open transactions, so it waits a while for a moment without any.
     const [transaction] = proposals.gate?.running() ?? [];
     if (transaction !== undefined) waitMs += options.limits.transactionMs;

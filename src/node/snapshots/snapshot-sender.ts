@@ -7,6 +7,7 @@
 import { randomId } from '../../platform/contract.ts';
 import { BAD_BLOCK, type Identity, type SnapshotReader } from '../../storage/contract.ts';
 import { Lane } from '../../transport/contract.ts';
+import { backoff } from '../../util/retry.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
 import type { PartOptions } from '../part-options.ts';
 import { snapshotBeginFrame, snapshotChunkFrame } from '../peers/frames.ts';
@@ -54,7 +55,7 @@ interface Pause {
   readonly reason: string;
   /** Consecutive failures caused by the local checkpoint. */
   readonly ownFaults: number;
-  readonly ms: number;
+  readonly failures: number;
   readonly until: number;
   /** Raft requested a snapshot during the backoff. */
   wanted: boolean;
@@ -157,13 +158,13 @@ export class SnapshotSender {
   /** Aborts a failed transfer and starts the follower's backoff. */
   #pause(transfer: Transfer, event: string, reason: string, ownFaults = 0): void {
     const { to } = transfer;
-    const before = this.#pauses.get(to)?.ms ?? PAUSE_MS / 2;
-    const ms = Math.min(before * 2, PAUSE_MAX_MS);
+    const failures = (this.#pauses.get(to)?.failures ?? 0) + 1;
+    const ms = backoff([PAUSE_MS, PAUSE_MAX_MS], failures);
     const { platform, logger } = this.#node.options;
     // Jitter keeps followers that refused together from being retried together.
     const jittered = ms * (0.75 + randomId(platform.entropy) / 2 ** 54);
     const until = this.#node.now() + jittered;
-    this.#pauses.set(to, { reason, ownFaults, ms, until, wanted: false });
+    this.#pauses.set(to, { reason, ownFaults, failures, until, wanted: false });
     const peer = nodeIdOf(this.#node, to);
     const pauseMs = Math.round(jittered);
     logger.warn(event, { peer, reason, pauseMs });

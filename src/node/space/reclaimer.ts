@@ -8,6 +8,7 @@
  */
 import { RECLAIM_MIN_BYTES } from '../../storage/limits.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
+import { backoff } from '../../util/retry.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { PartOptions } from '../part-options.ts';
 import type { Replica } from '../replica/replica.ts';
@@ -43,7 +44,7 @@ export class Reclaimer {
   readonly #node: ReclaimerNode;
   /** Number of runs in progress. Their steps never overlap. */
   #runs = 0;
-  #pauseMs = SETTLED_MS;
+  #consecutiveRuns = 0;
   #notBefore = 0;
   #compactsNotBefore = 0;
   /** The applied index at the start of the last complete `rewrite`. */
@@ -89,13 +90,14 @@ export class Reclaimer {
     }
     if (this.#node.now() < this.#notBefore) return;
     if (!this.#isDue(isUrgent)) {
-      this.#pauseMs = SETTLED_MS;
+      this.#consecutiveRuns = 0;
       return;
     }
     const before = this.diskBytes();
     this.#reclaim((error) => {
-      this.#notBefore = this.#node.now() + this.#pauseMs;
-      this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE_MAX_MS);
+      this.#consecutiveRuns++;
+      const pauseMs = backoff([SETTLED_MS, PAUSE_MAX_MS], this.#consecutiveRuns);
+      this.#notBefore = this.#node.now() + pauseMs;
       if (error !== null) return;
       const after = this.diskBytes();
       if (after < before) options.logger.info('disk space reclaimed', { before, after });

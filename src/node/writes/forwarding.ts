@@ -3,6 +3,8 @@
  * lost. Every command carries a session and a sequence number, so it takes effect once (rules C1 to
  * C3).
  */
+
+import { backoff } from '../../util/retry.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import { commandBytes, type PendingWrite } from './pending-write.ts';
 
@@ -11,7 +13,7 @@ const MAX_FRAME_BYTES = 1024 * 1024;
 /** Election timeouts before the first resend. */
 const RESEND_ELECTIONS = 2;
 /** Limit of the exponential backoff. */
-const MAX_DOUBLINGS = 5;
+const MAX_RESEND_FACTOR = 32;
 
 export interface ForwardingOptions {
   /** See `LinkTimeouts`. */
@@ -71,11 +73,8 @@ export class Forwarding {
   }
 
   #resendDelay({ attempts }: PendingWrite): number {
-    return (
-      RESEND_ELECTIONS *
-      this.#options.timeouts.requestMs *
-      2 ** Math.min(attempts - 1, MAX_DOUBLINGS)
-    );
+    const firstMs = RESEND_ELECTIONS * this.#options.timeouts.requestMs;
+    return backoff([firstMs, MAX_RESEND_FACTOR * firstMs], attempts);
   }
 
   /** Removes and returns the pending write whose newest attempt has this id. */

@@ -2,6 +2,7 @@
 import { closeSync, fsyncSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
+import { retry } from '../../util/retry.ts';
 import { blockingCall } from './blocking-calls.ts';
 import {
   lstatSync,
@@ -21,6 +22,18 @@ export function codeOf(error: unknown): string {
   return error instanceof Error && 'code' in error ? String(error.code) : '';
 }
 
+type SystemCode = keyof typeof import('node:os').constants.errno;
+
+export function hasSystemCode(error: unknown, ...codes: SystemCode[]): boolean {
+  return codes.includes(codeOf(error) as SystemCode);
+}
+
+/** Whether a word has the form of `ENOENT`. Each system has its own set of such codes. */
+export function isSystemCode(word: string): boolean {
+  const isCapitals = [...word].every((letter) => letter >= 'A' && letter <= 'Z');
+  return isCapitals && word.length > 1 && word.startsWith('E');
+}
+
 /**
  * The pause before the next attempt. Rethrows `error` if there is to be none. On Windows, virus
  * scanners and indexers briefly open new files, which makes renames and removals fail.
@@ -28,7 +41,7 @@ export function codeOf(error: unknown): string {
 function retryDelay(error: unknown, attempt: number): number {
   const ms = RETRY_MS[attempt];
   const isBusy =
-    process.platform === 'win32' && /^(EPERM|EACCES|EBUSY|ENOTEMPTY)$/.test(codeOf(error));
+    process.platform === 'win32' && hasSystemCode(error, 'EPERM', 'EACCES', 'EBUSY', 'ENOTEMPTY');
   if (!isBusy || ms === undefined) throw error;
   return ms;
 }
@@ -49,14 +62,11 @@ export function renameEntry(from: string, to: string): void {
   retryWhileBusy(() => renameSync(from, to));
 }
 
-export async function renameEntryAsync(from: string, to: string): Promise<void> {
-  for (let attempt = 0; ; attempt++) {
-    try {
-      return await rename(from, to);
-    } catch (error) {
-      await setTimeout(retryDelay(error, attempt));
-    }
-  }
+export function renameEntryAsync(from: string, to: string): Promise<void> {
+  return retry(
+    () => rename(from, to),
+    ({ error, attempts }) => setTimeout(retryDelay(error, attempts - 1)),
+  );
 }
 
 /**
@@ -75,7 +85,7 @@ export const DIRECTORY_SYNC_MODE: string = process.platform === 'win32' ? 'r+' :
 
 /** Whether a sync failed because of the disk, and not because it is unsupported. */
 export function isDiskFailure(error: unknown): boolean {
-  return /^(EIO|ENOSPC|EDQUOT)$/.test(codeOf(error));
+  return hasSystemCode(error, 'EIO', 'ENOSPC', 'EDQUOT');
 }
 
 /** Makes creations, renames and removals in a directory durable. */

@@ -8,6 +8,7 @@ import { RowHook } from '../../../wasm/sqlite/row-hook.ts';
 import type { RowListener, RowSource } from '../../../wasm/sqlite/row-source.ts';
 import { quotedName } from '../../sql/names.ts';
 import { Tokens } from '../../sql/tokenizer.ts';
+import { isSqliteCode, type SqliteCode } from '../../util/sqlite-codes.ts';
 import { Item } from '../../wire/modules/changes/format.ts';
 import type { FeedBlock } from '../../wire/page-commit.ts';
 import { writeValue } from '../../wire/value.ts';
@@ -34,7 +35,15 @@ const LOOP_ROWS = 3000;
  * SQLite undoes a statement that violates one of these constraints, unless the conflict clause is
  * FAIL.
  */
-const UNDONE = /^SQLITE_CONSTRAINT_(?:UNIQUE|PRIMARYKEY|ROWID|NOTNULL|CHECK|FOREIGNKEY|TRIGGER)$/;
+const UNDONE: readonly SqliteCode[] = [
+  'SQLITE_CONSTRAINT_UNIQUE',
+  'SQLITE_CONSTRAINT_PRIMARYKEY',
+  'SQLITE_CONSTRAINT_ROWID',
+  'SQLITE_CONSTRAINT_NOTNULL',
+  'SQLITE_CONSTRAINT_CHECK',
+  'SQLITE_CONSTRAINT_FOREIGNKEY',
+  'SQLITE_CONSTRAINT_TRIGGER',
+];
 const FAIL = /\bFAIL\b/i;
 const HAS_FAIL = "lower(sql) GLOB '*fail[^a-z_]*'";
 
@@ -144,7 +153,7 @@ export class Capture extends Items {
   }
 
   #wasUndone(error: unknown): boolean {
-    if (!(error instanceof SqlError) || !UNDONE.test(error.codeName)) return false;
+    if (!(error instanceof SqlError) || !isSqliteCode(error.codeName, UNDONE)) return false;
     return (
       !FAIL.test(this.#sql) &&
       !this.#hasRows(`SELECT 1 FROM ${schemaTable(this.#hook)} WHERE ${HAS_FAIL}`)

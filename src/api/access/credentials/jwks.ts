@@ -1,6 +1,6 @@
 /** Verifies JWTs against the JSON Web Key Set of an identity provider. */
 
-import type { JWTVerifyGetKey } from 'jose';
+import type { errors, JWTVerifyGetKey } from 'jose';
 import { createLocalJWKSet } from 'jose/jwks/local';
 import { jwtVerify } from 'jose/jwt/verify';
 import { staleKeysMsOf } from '../../../config/jwt.ts';
@@ -21,7 +21,17 @@ const WARNING_INTERVAL_MS = 60_000;
 /** Applies to `nbf`. The gate enforces `exp` exactly. */
 const CLOCK_TOLERANCE_S = 30;
 /** Error codes that indicate an invalid JWT, not a provider failure. */
-const JWT_ERROR = /^ERR_(JWT|JWS|JOSE_(ALG|NOT)|JWKS_(NO|MULTIPLE)_MATCHING)/;
+const JWT_ERRORS: readonly errors.JOSEErrorCode[] = [
+  'ERR_JOSE_ALG_NOT_ALLOWED',
+  'ERR_JOSE_NOT_SUPPORTED',
+  'ERR_JWKS_MULTIPLE_MATCHING_KEYS',
+  'ERR_JWKS_NO_MATCHING_KEY',
+  'ERR_JWS_INVALID',
+  'ERR_JWS_SIGNATURE_VERIFICATION_FAILED',
+  'ERR_JWT_CLAIM_VALIDATION_FAILED',
+  'ERR_JWT_EXPIRED',
+  'ERR_JWT_INVALID',
+];
 
 export function jwksVerifier(config: JwtConfig): VerifyJwt {
   const { issuer, audience, audienceClaim = 'aud' } = config;
@@ -40,7 +50,8 @@ export function jwksVerifier(config: JwtConfig): VerifyJwt {
       if (audienceClaim === 'aud' || payload[audienceClaim] === audience) return payload;
     } catch (error) {
       const { code, message } = error as Error & { code?: unknown };
-      if (JWT_ERROR.test(String(code))) throw new QuorliteError('UNAUTHENTICATED', message);
+      if (JWT_ERRORS.some((known) => known === code))
+        throw new QuorliteError('UNAUTHENTICATED', message);
       throw new QuorliteError(
         'NOT_READY',
         `cannot fetch the identity provider's keys: ${message}`,

@@ -30,6 +30,7 @@ import {
 import type { Identity } from '../../../storage/contract.ts';
 import { crc32c } from '../../../util/crc32c.ts';
 import { asQuorliteError, type QuorliteError } from '../../../util/error.ts';
+import { backoff } from '../../../util/retry.ts';
 import { type DatabaseId, MAIN_ID } from '../../../wire/databases.ts';
 import { CHANGES } from '../../../wire/modules/changes/operations.ts';
 import { TRIED } from '../../../wire/modules/webhooks.ts';
@@ -278,7 +279,7 @@ export class Delivery {
   /** Jitter takes off up to a fifth, so that the webhooks of one receiver do not retry together. */
   #backoffMs(failures: number, status: number | undefined): number {
     const firstMs = OVERLOADED.includes(status) ? OVERLOADED_PAUSE_MS : FIRST_PAUSE_MS;
-    const fullMs = Math.min(firstMs * 2 ** failures, MAX_PAUSE_MS);
+    const fullMs = backoff([firstMs, MAX_PAUSE_MS], failures + 1);
     return fullMs - (randomId(this.#node.options.platform.entropy) % (fullMs / 5));
   }
 

@@ -6,6 +6,7 @@
  */
 
 import type { QuorliteError } from '../../../util/error.ts';
+import { backoff } from '../../../util/retry.ts';
 import type { Driver } from '../../driver.ts';
 import type { CallOptions } from '../../statements.ts';
 import type { Locks } from '../locks/client.ts';
@@ -53,12 +54,12 @@ export async function getOrSet<T>(
 ): Promise<T> {
   const { ttlMs, ...call } = options;
   const tryClaim = claiming.volatile ? claimByEntry : claimByLock;
-  for (let pause = MIN_POLL_MS; ; pause = Math.min(2 * pause, MAX_POLL_MS)) {
+  for (let polls = 1; ; polls++) {
     const found = await cache.getEntry(key, call);
     if (found !== undefined) return found.value;
     const claim = await tryClaim(claiming, key, call);
     if (claim === null) {
-      await claiming.pause(pause, call.signal);
+      await claiming.pause(backoff([MIN_POLL_MS, MAX_POLL_MS], polls), call.signal);
       continue;
     }
     try {

@@ -5,6 +5,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
 import { badRequest, QuorliteError } from '../../../util/error.ts';
+import { retry } from '../../../util/retry.ts';
 import { MAIN } from '../../../wire/databases.ts';
 import type { ListOptions } from '../../../wire/module-operation.ts';
 import type { HeldLock } from '../../../wire/modules/locks/fencing.ts';
@@ -303,16 +304,16 @@ async function lead<T>(
 }
 
 /** Waits for the lock, retrying while the cluster is unreachable. */
-async function campaign(context: LockContext, key: string, options: LeadOptions): Promise<Lock> {
+function campaign(context: LockContext, key: string, options: LeadOptions): Promise<Lock> {
   const { clock } = context;
-  for (;;) {
-    const askedAt = clock.monotonicMs();
-    try {
-      return await acquire(context, key, { ...options, waitMs: Infinity });
-    } catch (error) {
-      await waitToRetry(error, askedAt, clock, options.signal);
-    }
-  }
+  let askedAt = 0;
+  return retry(
+    () => {
+      askedAt = clock.monotonicMs();
+      return acquire(context, key, { ...options, waitMs: Infinity });
+    },
+    ({ error }) => waitToRetry(error, askedAt, clock, options.signal),
+  );
 }
 
 async function listLocks(

@@ -3,7 +3,8 @@
  * connection only if none of them can have been applied (C1), and its outcome is never guessed (C2).
  */
 import type { TimerHandle } from '../../../platform/contract.ts';
-import { type Outcome, QuorliteError } from '../../../util/error.ts';
+import { type ErrorCode, type Outcome, QuorliteError } from '../../../util/error.ts';
+import { backoff } from '../../../util/retry.ts';
 import { bearerHeader } from '../../../wire/access/token-format.ts';
 import type { ByteReader } from '../../../wire/bytes.ts';
 import { FEATURE_LEVELS } from '../../../wire/feature-level.ts';
@@ -27,7 +28,7 @@ import { asClientError, callFetch, LocalError } from '../../local-error.ts';
 import type { Call } from '../calls.ts';
 import { problemIn } from '../diagnose-url.ts';
 import { errorFromProblem } from '../http-json.ts';
-import { backoff, type RemoteLimits } from '../limits.ts';
+import type { RemoteLimits } from '../limits.ts';
 import { MIGRATION_POLL_MS, migrationMissing } from '../required-migration.ts';
 import {
   type FailedAttempt,
@@ -44,9 +45,14 @@ import { holderChanged, type IssuedToken, lacksRight, TokenSource } from '../tok
 /** Statuses with which an application turns a request away before it reaches the node. */
 const REFUSALS: readonly number[] = [400, 401, 403, 404, 405, 406, 413, 415, 426, 429, 501];
 /** How a node refuses the content type, or a field that it does not know. */
-const NOT_UNDERSTOOD = /^(BAD_REQUEST|NOT_SUPPORTED)$/;
+const NOT_UNDERSTOOD: readonly ErrorCode[] = ['BAD_REQUEST', 'NOT_SUPPORTED'];
 /** A log entry may refuse a write with these without recording its key, so a delayed attempt could still be applied. */
-const LEAVES_KEY_FREE = /^(OVERLOADED|RATE_LIMITED|NOT_READY|READ_ONLY)$/;
+const LEAVES_KEY_FREE: readonly ErrorCode[] = [
+  'OVERLOADED',
+  'RATE_LIMITED',
+  'NOT_READY',
+  'READ_ONLY',
+];
 
 /** What the requests of one client share. */
 export interface RequestOwner {
@@ -240,7 +246,7 @@ export class SingleRequest implements FrameVisitor {
     }
     const error = errorFromProblem({ ...problem });
     if (error.outcome !== 'not-applied') this.#lost(error);
-    else if (NOT_UNDERSTOOD.test(error.code)) this.#fallBack(error);
+    else if (NOT_UNDERSTOOD.includes(error.code)) this.#fallBack(error);
     else if (error.code === 'OVERLOADED') this.#retry(error);
     else this.#failed({ error, decided: false });
   }
@@ -301,7 +307,7 @@ export class SingleRequest implements FrameVisitor {
     }
     const { isWrite, repeatable, patient } = this.#call;
     const state = { isWrite, repeatable, patient, inDoubt: this.#inDoubt };
-    const isFinal = decided && !(this.#inDoubt && LEAVES_KEY_FREE.test(error.code));
+    const isFinal = decided && !(this.#inDoubt && LEAVES_KEY_FREE.includes(error.code));
     const { again, outcome } = judge(state, { error, decided: isFinal });
     this.#inDoubt = state.inDoubt;
     if (again) this.#retry(error);

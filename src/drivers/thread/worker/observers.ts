@@ -28,7 +28,7 @@ import type { CheckpointMeta } from '../../../storage/contract.ts';
 import type { DataKeys } from '../../../storage/encryption/keyring.ts';
 import { createMemoryIdentityStore } from '../../../storage/identity.ts';
 import { openFileBacking } from '../../../storage/page-backing/file.ts';
-import { amendError, QuorliteError } from '../../../util/error.ts';
+import { amendError, type ErrorCode, QuorliteError } from '../../../util/error.ts';
 import { MAIN } from '../../../wire/databases.ts';
 import type { LogIndex } from '../../../wire/entry.ts';
 import { type Origin, parseOrigin } from '../../../wire/position.ts';
@@ -58,7 +58,12 @@ const CHECKPOINT = { bytes: 64 * 1024 * 1024, ms: 600_000 };
 const POLL_MS = 20;
 /** How often new checkpoints are saved beside their mirrors. */
 const SAVE_MS = 1000;
-const LOCAL_FAILURES = /^(?:STORAGE_FAILED|CORRUPT|CONFIG_INVALID|ENGINE_MISMATCH|INTERNAL)$/;
+const LOCAL_FAILURES: readonly ErrorCode[] = [
+  'STORAGE_FAILED',
+  'CORRUPT',
+  'CONFIG_INVALID',
+  'ENGINE_MISMATCH',
+];
 
 export interface ObserversOptions extends Credentials, Pick<Host, 'isShared' | 'exportArguments'> {
   readonly urls: readonly string[];
@@ -162,7 +167,7 @@ export class Observers implements Host {
       return await this.#run(name, { ...files, restored }, common);
     } catch (error) {
       removeFiles(files);
-      if (error instanceof QuorliteError && !LOCAL_FAILURES.test(error.code)) throw error;
+      if (error instanceof QuorliteError && !LOCAL_FAILURES.includes(error.code)) throw error;
       const reason = (error as Error).message;
       this.#options.logger.info('discarding a saved replica', { database: name, reason });
       files.saved!.discard();

@@ -4,7 +4,9 @@
  * The pages that differ between two versions are collected from the writes, so their cost does not depend on the size of the
  * database. The list is verified against the hash of all pages, which also covers truncations and a replaced replica.
  */
-import { hashText, pinExpired } from '../../../../wasm/page-store/pin.ts';
+
+import { differingPages, HashSum, type PageHashes } from '../../../../wasm/page-store/hashes.ts';
+import { pinExpired } from '../../../../wasm/page-store/pin.ts';
 import { PAGE_SIZE, type Pin } from '../../../../wasm/page-store.ts';
 import type { StateMachine } from '../../../state-machine/contract.ts';
 import type { SnapshotUpdate } from '../protocol.ts';
@@ -72,18 +74,11 @@ export class Versions {
 
   #changes(previous: Version, pin: Pin): number[] | null {
     if (!isReadable(previous) || pin.pageCount < previous.pin.pageCount) return null;
-    const changed: number[] = [];
-    let hi = Number.parseInt(previous.pin.hash.slice(0, 8), 16);
-    let lo = Number.parseInt(previous.pin.hash.slice(8), 16);
-    for (const page of this.#written) {
-      const before = previous.pin.pageHash(page);
-      const after = pin.pageHash(page);
-      if (before.lo === after.lo && before.hi === after.hi) continue;
-      changed.push(page);
-      lo ^= before.lo ^ after.lo;
-      hi ^= before.hi ^ after.hi;
-    }
-    return hashText(lo, hi) === pin.hash ? changed : null;
+    const sum = new HashSum(previous.pin.hash);
+    const before: PageHashes = (page) => previous.pin.pageHash(page);
+    const after: PageHashes = (page) => pin.pageHash(page);
+    const changed = differingPages(this.#written, before, after, sum);
+    return sum.text === pin.hash ? changed : null;
   }
 
   /** Throws `SNAPSHOT_TOO_OLD`. */

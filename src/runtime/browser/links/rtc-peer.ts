@@ -4,6 +4,7 @@
  */
 import type { Link, LinkEvents } from '../../../platform/links.ts';
 import { hexOf } from '../../../util/hex.ts';
+import { backoff } from '../../../util/retry.ts';
 import { RtcLink } from './rtc-link.ts';
 import type { Connection, Description } from './rtc-types.ts';
 
@@ -63,7 +64,7 @@ export class RtcPeer {
   #timer: ReturnType<typeof setTimeout> | null = null;
   /** The ID of the last dropped session. */
   #lost = '';
-  #connectTimeoutMs = CONNECT_TIMEOUT_MS;
+  #connectAttempts = 0;
   /** ICE candidates that arrived before their offer. */
   #stray: { readonly session: string; readonly candidates: unknown[] } = {
     session: '',
@@ -225,7 +226,7 @@ export class RtcPeer {
       this.#parts.signal({ kind: 'candidate', session: id, candidate });
     };
     connection.onconnectionstatechange = () => {
-      if (connection.connectionState === 'connected') this.#connectTimeoutMs = CONNECT_TIMEOUT_MS;
+      if (connection.connectionState === 'connected') this.#connectAttempts = 0;
       if (/failed|closed/.test(connection.connectionState)) this.#failed(session);
     };
     connection.ondatachannel = ({ channel }) => {
@@ -240,8 +241,9 @@ export class RtcPeer {
   /** Sets the remote description, adds the buffered candidates, then runs `then`. */
   #describe(session: Session, description: Description, then?: () => Promise<void>): void {
     const { connection } = session;
-    session.until = performance.now() + this.#connectTimeoutMs;
-    this.#connectTimeoutMs = Math.min(2 * this.#connectTimeoutMs, MAX_CONNECT_TIMEOUT_MS);
+    this.#connectAttempts++;
+    const timeoutMs = backoff([CONNECT_TIMEOUT_MS, MAX_CONNECT_TIMEOUT_MS], this.#connectAttempts);
+    session.until = performance.now() + timeoutMs;
     connection
       .setRemoteDescription(description)
       .then(async () => {

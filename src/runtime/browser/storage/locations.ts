@@ -3,6 +3,7 @@
  * `removeBrowserStorage`.
  */
 import { QuorliteError } from '../../../util/error.ts';
+import { retry } from '../../../util/retry.ts';
 import type { BrowserStorage } from './contract.ts';
 import { deleteIdb } from './idb-database.ts';
 import { forgetBackend } from './saved-backend.ts';
@@ -115,14 +116,13 @@ async function removeData({ kind, name }: BrowserStorage): Promise<void> {
 }
 
 /** A file can outlast its node's lock, for example a spare that was being created during the shutdown. */
-async function removeWhenClosed(folder: FileSystemDirectoryHandle, name: string): Promise<void> {
+function removeWhenClosed(folder: FileSystemDirectoryHandle, name: string): Promise<void> {
   const deadline = AbortSignal.timeout(RELEASE_MS);
-  for (;;) {
-    try {
-      return await folder.removeEntry(name, { recursive: true });
-    } catch (error) {
+  return retry(
+    () => folder.removeEntry(name, { recursive: true }),
+    ({ error }) => {
       if ((error as Error).name !== 'NoModificationAllowedError' || deadline.aborted) throw error;
-      await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
-    }
-  }
+      return new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+    },
+  );
 }

@@ -3,7 +3,7 @@
  * failed download.
  */
 import { asQuorliteError, type QuorliteError } from '../../../util/error.ts';
-
+import { backoff } from '../../../util/retry.ts';
 import { refusePort } from '../links/message-link.ts';
 import type { HostEvents, NodeHost } from './host-in-worker.ts';
 import type { RestartReason } from './takeover.ts';
@@ -34,7 +34,7 @@ export class Supervisor implements Omit<NodeHost, 'close'> {
   /** Whether the node has run in any tab. From then on, failed downloads are retried. */
   #hasStarted = false;
   #isShutDown = false;
-  #pauseMs = FIRST_PAUSE_MS;
+  #failures = 0;
   #endPause: () => void = () => {};
 
   constructor(start: StartHost, events: SupervisorEvents) {
@@ -91,12 +91,12 @@ export class Supervisor implements Omit<NodeHost, 'close'> {
       return;
     }
     if (again === 'now') {
-      this.#pauseMs = FIRST_PAUSE_MS;
+      this.#failures = 0;
       this.#events.reset();
       await this.#pause(CLEARING_MS);
     } else {
-      await this.#pause(this.#pauseMs, 'online');
-      this.#pauseMs = Math.min(2 * this.#pauseMs, LONGEST_PAUSE_MS);
+      this.#failures++;
+      await this.#pause(backoff([FIRST_PAUSE_MS, LONGEST_PAUSE_MS], this.#failures), 'online');
     }
     if (this.#isShutDown) this.#events.stopped(null);
     else await this.begin().catch((cause) => this.#events.stopped(asQuorliteError(cause)));

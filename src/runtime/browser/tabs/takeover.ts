@@ -193,7 +193,8 @@ function restartAfter(error: unknown): RestartReason | null {
 
 /** Whether cleared site data could have caused the error. */
 function mayBeStorageError(error: unknown): boolean {
-  return !(error instanceof QuorliteError) || /STORAGE_FAILED|CORRUPT/.test(error.code);
+  if (!(error instanceof QuorliteError)) return true;
+  return error.code === 'STORAGE_FAILED' || error.code === 'CORRUPT';
 }
 
 /** Whether another page or worker has the files open. */

@@ -1,8 +1,12 @@
 /** Opens and reads the application's files, and shares their mirrors. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, relative, sep } from 'node:path';
-import { codeOf } from '../../../../runtime/servers/directory-entries.ts';
-import { QuorliteError } from '../../../../util/error.ts';
+import {
+  codeOf,
+  hasSystemCode,
+  isSystemCode,
+} from '../../../../runtime/servers/directory-entries.ts';
+import { type ErrorCode, QuorliteError } from '../../../../util/error.ts';
 import { isSameOrigin } from '../../../../wire/position.ts';
 import { DeclaredFiles } from '../../../declared-files.ts';
 import type { CopyKeys } from '../../../mirror/encrypted-copy.ts';
@@ -32,6 +36,8 @@ import { attributesOf, FileRecords } from './records.ts';
 import { UndoPoints } from './undo-points.ts';
 import { UnreplicatedFiles } from './unreplicated.ts';
 import { notCurrent, reportUntouched } from './untouched.ts';
+
+const LOCAL_FAILURES: readonly ErrorCode[] = ['STORAGE_FAILED', 'LOCK_HELD', 'LOCK_LOST'];
 
 /** What belongs to one host. */
 export interface Access {
@@ -404,7 +410,7 @@ export class ApplicationFiles {
       });
     } catch (error) {
       // SQLite could not change a read-only file either, so its content is current.
-      const isReadOnly = location.relation === 'other' && /^(?:EROFS|EACCES)$/.test(codeOf(error));
+      const isReadOnly = location.relation === 'other' && hasSystemCode(error, 'EROFS', 'EACCES');
       if (isReadOnly && !open?.hasWriter) return null;
       throw error;
     }
@@ -413,8 +419,8 @@ export class ApplicationFiles {
 
 /** Whether it is a failure of this machine's files, and not of the cluster or a disagreement. */
 function isLocalFailure(error: unknown): boolean {
-  if (!(error instanceof QuorliteError)) return /^E[A-Z]+$/.test(codeOf(error));
-  return /^(?:STORAGE_FAILED|LOCK_HELD|LOCK_LOST)$/.test(error.code);
+  if (!(error instanceof QuorliteError)) return isSystemCode(codeOf(error));
+  return LOCAL_FAILURES.includes(error.code);
 }
 
 function placeEmptyFile(path: string): void {

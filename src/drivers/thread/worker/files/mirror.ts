@@ -3,10 +3,10 @@
 import { statSync } from 'node:fs';
 import { copyFile } from 'node:fs/promises';
 import type { Pin } from '../../../../../wasm/page-store.ts';
-import { codeOf } from '../../../../runtime/servers/directory-entries.ts';
+import { hasSystemCode } from '../../../../runtime/servers/directory-entries.ts';
 import type { StateMachine } from '../../../../state-machine/contract.ts';
 import { arrival, arrivalIn } from '../../../../state-machine/history/arrival.ts';
-import { asQuorliteError, QuorliteError } from '../../../../util/error.ts';
+import { asQuorliteError, type ErrorCode, QuorliteError } from '../../../../util/error.ts';
 import { isSameOrigin, type Origin, parseOrigin } from '../../../../wire/position.ts';
 import { hasOtherReaders, seesAllLocks } from '../../../foreign-locks.ts';
 import { type CopyKeys, hashOfCopy, updateCopy } from '../../../mirror/encrypted-copy.ts';
@@ -39,6 +39,14 @@ import {
   rewritesWholeFile,
 } from './messages.ts';
 import { isWalIn } from './wal-mode.ts';
+
+const UNAVAILABLE: readonly ErrorCode[] = [
+  'NOT_FOUND',
+  'NOT_READY',
+  'NO_QUORUM',
+  'SHUTTING_DOWN',
+  'SNAPSHOT_TOO_OLD',
+];
 
 /** After an update, the next one in the background waits for `factor` times its duration, within these bounds. */
 const PAUSE = { factor: 30, leastMs: 500, mostMs: 30_000 } as const;
@@ -232,7 +240,7 @@ export class Mirror {
     const dueAt = performance.now() + POSTPONE_MS;
     this.#dueAt = code === 'LOCK_HELD' ? Math.max(this.#dueAt, dueAt) : dueAt;
     // The application's own calls report a cluster that is unavailable.
-    if (/^(?:NOT_FOUND|NOT_READY|NO_QUORUM|SHUTTING_DOWN|SNAPSHOT_TOO_OLD)$/.test(code)) return;
+    if (UNAVAILABLE.includes(code)) return;
     const start = code === 'CONFIG_INVALID' ? '' : `${this.file.path} cannot be updated: `;
     this.#notice(`${start}${message}${hint ? ` (${hint})` : ''}`);
   }
@@ -479,7 +487,7 @@ export class Mirror {
 
 /** This process cannot update such a file either. */
 function ifUnwritable(error: unknown): null {
-  if (/^(?:EROFS|EACCES|ENOSPC)$/.test(codeOf(error))) return null;
+  if (hasSystemCode(error, 'EROFS', 'EACCES', 'ENOSPC')) return null;
   throw error;
 }
 
