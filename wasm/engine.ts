@@ -362,6 +362,19 @@ export interface Reader extends Connection {
   setMemoryLimit(bytes: number): void;
   /** The page store's epoch that running statements see, or that the next one would see. */
   epoch(): number;
+  /**
+   * Empties this reader's caches at its next statement, and records the pages that it then reads. No other reader of the
+   * host may run, and nothing may commit, until the trace ends.
+   */
+  tracePages?(): PageTrace;
+}
+
+/** The pages that a statement reads. */
+export interface PageTrace {
+  /** Null if they are unknown or too many. It omits page 1, which holds only the header and the schema. */
+  pages(): number[] | null;
+  /** Must always be called. */
+  end(): void;
 }
 
 /** A compiled statement. After an error it has been reset and can be used again. */

@@ -193,3 +193,6 @@ export const INLINE_PREPARE_BYTES: { readonly read: number; readonly write: numb
   read: 256 * 1024,
   write: 1024 * 1024,
 };
+
+/** The most pages that a `PageTrace` lists. */
+export const TRACED_PAGES_MAX = 256;

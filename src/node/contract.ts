@@ -111,6 +111,8 @@ export interface QueryRequest extends FreshRequest {
    */
   readonly scope?: string | undefined;
   readonly deadlineMs?: number | undefined;
+  /** For live queries. It receives the pages of a read that finishes within one slice. */
+  readonly onPages?: ((pages: readonly number[]) => void) | undefined;
   /** Clients get equal shares of the node, however many reads each sends. */
   readonly client?: ReadClient | undefined;
   /** The name of the caller's token, for the list of running statements. */

@@ -186,6 +186,8 @@ export interface WorkloadContext {
    * when nodes are real processes.
    */
   replicaAt?(node: number): SimulatedReplica | undefined;
+  /** Runs `check` after every event, until the run ends. Absent when nodes are real processes. */
+  always?(check: () => void): void;
   /**
    * Increments a summary counter such as `writes` or `unknown`, which is prefixed with the
    * workload's name.

@@ -184,6 +184,7 @@ export class WorkloadRunner {
         return () => observer.stop('kill');
       },
       replicaAt: (node) => this.#replicaAt(node, database),
+      always: (check) => run.always(check),
       count: (what, by) => run.count(`${name} ${what}`, by),
     };
   }

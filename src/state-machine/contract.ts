@@ -13,6 +13,7 @@ import type {
 } from '../../wasm/engine.ts';
 import type { Frames } from '../../wasm/page-store/cached/frames.ts';
 import type { ScratchPages } from '../../wasm/page-store/scratch.ts';
+import type { CommitListener } from '../../wasm/page-store/volumes/committed-pages.ts';
 import type { HashHalves, PageBacking, Pin, PinKind } from '../../wasm/page-store.ts';
 import type { UncheckedRead } from '../../wasm/reader-thread/protocol.ts';
 import type {
@@ -101,6 +102,8 @@ export interface ReadRequest {
   readonly compileMode?: CompileMode | undefined;
   /** Whether a thread that compiles the statement also reports what `tablesRead` would return. */
   readonly tables?: boolean | undefined;
+  /** `readNow` calls it before it returns rows, if it knows all pages that they depend on. See `PageTrace`. */
+  readonly onPages?: ((pages: readonly number[]) => void) | undefined;
   /** Engine time allowed in total, milliseconds; `Infinity` for streams. */
   readonly deadlineMs: number;
   /**
@@ -199,7 +202,8 @@ export type ReadableState = Pick<
   | 'tablesRead'
   | 'callsLocalFunction'
   | 'stats'
->;
+> &
+  Partial<Pick<StateMachine, 'onCommittedPages' | 'engineName'>>;
 
 /** The databases of a state machine. */
 export interface Databases {
@@ -358,6 +362,8 @@ export interface StateMachine {
   pinPages(): Pin;
   /** Reports each page that an entry writes, before the entry commits or fails. Returns a function that stops it. */
   onPageWrite(listener: (page: number) => void): () => void;
+  /** Reports the pages of each commit, before `applied` advances. Returns a function that stops it. */
+  onCommittedPages(listener: CommitListener): () => void;
   /** Expires the oldest snapshots of clients until the others retain at most `maxBytes` of old pages. */
   expireSnapshots(maxBytes: number): void;
   /** What an overlay needs to continue from the state at `applied`. The caller releases the pin. */

@@ -2,6 +2,10 @@
 
 import type { Engine } from '../../wasm/engine.ts';
 import { ScratchPages } from '../../wasm/page-store/scratch.ts';
+import {
+  type CommitListener,
+  onCommittedPages,
+} from '../../wasm/page-store/volumes/committed-pages.ts';
 import { PAGE_SIZE, type PageStore, type Pin, type PinKind } from '../../wasm/page-store.ts';
 import type { CheckpointCut } from '../storage/contract.ts';
 import { assert } from '../util/assert.ts';
@@ -356,6 +360,10 @@ class DatabaseView implements StateMachine {
 
   onPageWrite(listener: (page: number) => void): () => void {
     return this.#state.store.onWrite(listener);
+  }
+
+  onCommittedPages(listener: CommitListener): () => void {
+    return onCommittedPages(this.#state.store, listener);
   }
 
   branch(): ReturnType<StateMachine['branch']> {

@@ -7,6 +7,7 @@ import {
   type EngineLimits,
   interruptedError,
   isOutOfFuel,
+  type PageTrace,
   type Reader,
   type ReaderHost,
   SqlError,
@@ -142,6 +143,10 @@ export class ReaderConnection extends Connection implements Reader {
 
   epoch(): number {
     return this.linked.files.epochOf(this.#file);
+  }
+
+  tracePages(): PageTrace {
+    return this.linked.files.tracePages();
   }
 
   readPage(page: number, out: Uint8Array): void {

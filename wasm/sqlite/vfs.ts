@@ -4,8 +4,8 @@
  */
 
 import { assert, must } from '../../src/util/assert.ts';
-import type { EngineHost, StatementWatch } from '../engine.ts';
-import { HOST_FUEL } from '../limits.ts';
+import type { EngineHost, PageTrace, StatementWatch } from '../engine.ts';
+import { HOST_FUEL, TRACED_PAGES_MAX } from '../limits.ts';
 import { PAGE_SIZE, type PageStore, type Pin } from '../page-store.ts';
 import { SQLITE } from './codes.ts';
 import { ASK, WORD } from './control.ts';
@@ -24,6 +24,8 @@ const FILE_LOCKED = 12;
 const FILE_EPOCH = 16;
 /** Page reads between two checks of `Budget.watch`. */
 const WATCHED_READS = 128;
+/** The file versions of traces start this far above the epoch, which is the version that other reads see. */
+const TRACE_VERSIONS = 2 ** 30;
 
 interface ReaderFile {
   readonly pointer: Pointer;
@@ -56,6 +58,9 @@ export class PageFiles {
   #writerFile = 0;
   #nextId = 1;
   #reads = 0;
+  /** The pages of the running trace. Null without one, and once they are too many. */
+  #traced: Set<number> | null = null;
+  #traces = 0;
 
   /** Registers itself as the only VFS of `instance`. `writable` instances open the writer, others readers. */
   constructor(instance: Instance, store: PageStore, writable: boolean, spill: boolean) {
@@ -199,6 +204,30 @@ export class PageFiles {
 
   readPage(epoch: number, page: number, out: Uint8Array): void {
     this.#store.read(epoch, (page - 1) * PAGE_SIZE, out);
+    this.#trace(page);
+  }
+
+  /** See `Reader.tracePages`. A new file version makes SQLite drop its page cache, and FTS5 its index structure. */
+  tracePages(): PageTrace {
+    const { epoch } = this.#store;
+    this.#traces = (this.#traces + 1) % TRACE_VERSIONS;
+    this.#instance.setWord(WORD.header, (epoch + TRACE_VERSIONS + this.#traces) | 0);
+    this.#traced = new Set();
+    return {
+      // With an empty cache, every transaction reads page 1.
+      pages: () => (this.#traced?.has(1) ? [...this.#traced].filter((page) => page !== 1) : null),
+      end: () => {
+        this.#traced = null;
+        if (!this.#instance.dead) this.#instance.setWord(WORD.header, epoch | 0);
+      },
+    };
+  }
+
+  #trace(page: number): void {
+    if (this.#traced === null) return;
+    this.#traced.add(page);
+    // Page 1 does not count.
+    if (this.#traced.size > TRACED_PAGES_MAX + 1) this.#traced = null;
   }
 
   /** Address of the file opened last. */
@@ -241,8 +270,9 @@ export class PageFiles {
     // Never report a short read. Zero pages need not be stored, and SQLite would fail on one when
     // it reads an overflow page directly.
     this.#store.read(epoch, offset, out);
-    if (this.#isReadingSchema && offset >= PAGE_SIZE)
-      this.#schemaPages.add(Math.floor(offset / PAGE_SIZE) + 1);
+    const page = Math.floor(offset / PAGE_SIZE) + 1;
+    if (this.#isReadingSchema && page > 1) this.#schemaPages.add(page);
+    this.#trace(page);
     return this.checks?.check(out, offset, this.#store.pendingPageCount) ?? SQLITE.OK;
   }
 

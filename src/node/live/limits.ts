@@ -21,3 +21,9 @@ export const NOTIFY_BYTES = 32_768;
 export const QUICK_MS = 5;
 /** The longest such pause. */
 export const REST_MS = 1000;
+/** Queries are parked once one of their tables has this many. Fewer run faster on a shared cache. */
+export const PARK_FROM_QUERIES = 32;
+/** Estimated memory for each page of a parked query. */
+export const PARKED_PAGE_BYTES = 64;
+/** A query that gains nothing from parking tries it again after this many runs. */
+export const MAX_UNTRACED_RUNS = 64;

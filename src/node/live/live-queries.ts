@@ -1,6 +1,6 @@
 /**
  * The registry of a node's live queries. After a batch of writes it checks each watched table once,
- * however many queries read it. The bounds are in `limits.ts`.
+ * however many queries read it, and passes over the parked ones. The bounds are in `limits.ts`.
  */
 
 import type { Platform, TimerHandle } from '../../platform/contract.ts';
@@ -10,10 +10,10 @@ import { type DatabaseId, MAIN_ID } from '../../wire/databases.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { memoryOf, type Table } from '../../wire/live.ts';
 import type { Callback, QueryResult, ReadClient } from '../contract.ts';
-import { Claim, SharedPool } from '../pools.ts';
+import { Claim, type Payer, SharedPool } from '../pools.ts';
 import { ListenerThrottle } from '../reads/listener-throttle.ts';
 import { paced } from '../reads/read-deps.ts';
-import { hasChanged, type Query, type Sources } from './dependencies.ts';
+import { changedAt, hasChanged, type Query, type Sources } from './dependencies.ts';
 import {
   IDLE_MS,
   LIVE_BYTES,
@@ -22,6 +22,8 @@ import {
   NODE_QUERIES,
   NOTIFY_BYTES,
   NOTIFY_ROWS,
+  PARK_FROM_QUERIES,
+  PARKED_PAGE_BYTES,
 } from './limits.ts';
 import { type Follower, LiveQuery, type LiveRegistry } from './live-query.ts';
 import type { QueryDeps } from './query-deps.ts';
@@ -105,17 +107,43 @@ export class LiveQueries implements LiveRegistry {
     return sources;
   }
 
-  read(query: Query, done: Callback<QueryResult>): () => void {
+  read(live: LiveQuery, done: Callback<QueryResult>): () => void {
+    const { query } = live;
     const { gate } = this.#deps;
     const { maxReadRows, maxReadBytes, readDeadlineMs: timeoutMs } = gate.deps.limits;
     const maxRows = Math.min(maxReadRows, LIVE_ROWS, query.maxRows ?? Infinity);
     const maxBytes = Math.min(maxReadBytes, LIVE_BYTES, query.maxBytes ?? Infinity);
     const limits = { maxRows, maxBytes, timeoutMs, client: this.#watchedOf(query) };
+    const isTraced = live.parking.beginRun(this.#mayPark(live));
+    const onPages = isTraced ? (pages: readonly number[]) => this.#park(live, pages) : undefined;
     gate.live.runs++;
-    return gate.query({ ...query, ...limits, consistency: 'stale' }, (error, result) => {
+    return gate.query({ ...query, ...limits, onPages, consistency: 'stale' }, (error, result) => {
       const hint = 'live query results are held in memory: use LIMIT, or select fewer columns';
       done(error?.code === 'RESULT_TOO_LARGE' ? amendError(error, { hint }) : error, result);
     });
+  }
+
+  #mayPark({ query, sources: { tables, isVolatile } }: LiveQuery): boolean {
+    if (isVolatile || tables.includes(null)) return false;
+    // An offline overlay reports no pages, because a rebase changes them without a write.
+    if (!this.stateMachine(query.database).onCommittedPages) return false;
+    const { byTable } = this.#watchedOf(query);
+    return tables.some((table) => table !== '' && byTable.get(table)!.size >= PARK_FROM_QUERIES);
+  }
+
+  /** Parks a query if there is free memory for its pages. */
+  #park(live: LiveQuery, pages: readonly number[]): void {
+    const payer = this.#claims.get(live)!;
+    const bytes = pages.length * PARKED_PAGE_BYTES;
+    if (this.#memory.refusal(payer, bytes) !== null) return;
+    const counts = this.#deps.gate.live;
+    const count = (sign: 1 | -1): void => {
+      this.#memory.charge(payer, sign * bytes);
+      counts.bytes = this.#memory.used;
+      counts.parked += sign;
+    };
+    count(1);
+    live.parking.park(this.stateMachine(live.query.database), pages, () => count(-1));
   }
 
   nameVersion(): string {
@@ -185,7 +213,10 @@ export class LiveQueries implements LiveRegistry {
       }
       for (const [table, queries] of byTable) {
         if (machine === known && !hasChanged(machine, table, since)) continue;
-        for (const live of queries) live.step();
+        const writtenAt = changedAt(machine, table);
+        // Every parked query is also listed under the schema.
+        for (const live of queries)
+          if (table === '' || !live.parking.skipsWrite(writtenAt)) live.step();
       }
       known = machine;
       since = machine.applied.index;
@@ -232,11 +263,11 @@ export class LiveQueries implements LiveRegistry {
     before?.force(this.#count, 0);
     const payer = { owner, database: live.query.database ?? MAIN_ID };
     const check = () => this.#memory.refusal(payer, bytes) ?? this.#count.refusal(payer, 1);
+    this.#unparkFor(payer, bytes);
     let refusal = check();
     for (const [other, claim] of this.#claims) {
       if (refusal === null) break;
-      const wouldHelp = refusal.code === 'OVERLOADED' || claim.owner === owner;
-      if (other === live || other.isFollowed || !wouldHelp) continue;
+      if (other === live || other.isFollowed || !wouldHelp(refusal, payer, claim.owner)) continue;
       this.drop(other);
       refusal = check();
     }
@@ -244,8 +275,21 @@ export class LiveQueries implements LiveRegistry {
     claim?.force(this.#memory, refusal === null ? bytes : held);
     claim?.force(this.#count, 1);
     if (claim) this.#claims.set(live, claim);
+    // Its pages are charged to the previous token.
+    if (claim?.owner !== before?.owner) live.parking.unpark();
     this.#deps.gate.live.bytes = this.#memory.used;
     return refusal;
+  }
+
+  /** Unparks queries until a result of `bytes` fits, so that parking never causes a refusal. */
+  #unparkFor(payer: Payer, bytes: number): void {
+    let refusal = this.#memory.refusal(payer, bytes);
+    for (const [{ parking }, { owner }] of this.#claims) {
+      if (refusal === null) return;
+      if (!parking.isParked || !wouldHelp(refusal, payer, owner)) continue;
+      parking.unpark();
+      refusal = this.#memory.refusal(payer, bytes);
+    }
   }
 
   #sweepLater(): void {
@@ -259,4 +303,9 @@ export class LiveQueries implements LiveRegistry {
       }
     });
   }
+}
+
+/** Whether freeing what `owner` holds can lift the refusal of `payer`. */
+function wouldHelp(refusal: QuorliteError, payer: Payer, owner: string): boolean {
+  return refusal.code === 'OVERLOADED' || owner === payer.owner;
 }

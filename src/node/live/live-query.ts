@@ -1,7 +1,7 @@
 /**
- * One live query. It reruns when it has a waiting subscriber and one of its tables has changed, and
- * all subscribers share that run. A slow subscriber costs nothing: it gets the newest rows when it
- * polls again.
+ * One live query. It reruns when it has a waiting subscriber and one of its tables has changed,
+ * unless it is parked (`parking.ts`). All subscribers share that run. A slow subscriber costs nothing:
+ * it gets the newest rows when it polls again.
  */
 import type { Platform, TimerHandle } from '../../platform/contract.ts';
 import type { ReadableState } from '../../state-machine/contract.ts';
@@ -13,6 +13,7 @@ import type { Callback, QueryResult } from '../contract.ts';
 import { runSliced } from '../run-sliced.ts';
 import { hasChanged, type Query, type Sources } from './dependencies.ts';
 import { QUICK_MS, REST_MS } from './limits.ts';
+import { Parking } from './parking.ts';
 import { Versions } from './versions.ts';
 
 /** A subscriber's request for the next result. */
@@ -35,8 +36,8 @@ export interface LiveRegistry {
   schedule(query: Query, job: () => void): void;
   /** Finds the query's sources, and calls its `step` whenever one of them changes. */
   watch(live: LiveQuery): Sources;
-  /** Runs the statement on the local state. Returns a cancel function. */
-  read(query: Query, done: Callback<QueryResult>): () => void;
+  /** Runs the statement on the local state, and may park the query. Returns a cancel function. */
+  read(live: LiveQuery, done: Callback<QueryResult>): () => void;
   /** Returns a version name that is unique across all nodes. */
   nameVersion(): string;
   /** Accounts for a change in the result's memory. Throws `RATE_LIMITED` or `OVERLOADED`. */
@@ -51,6 +52,7 @@ export class LiveQuery {
   readonly key: string;
   readonly query: Query;
   readonly versions: Versions = new Versions();
+  readonly parking: Parking = new Parking(this);
   sources: Sources = { tables: [], isVolatile: false };
   /** A subscriber has polled since the last idle sweep. */
   wasAsked = true;
@@ -110,22 +112,28 @@ export class LiveQuery {
   step(followers: Iterable<Follower> = this.#followers.keys()): void {
     if (!this.isFollowed || this.#state !== 'still') return;
     const machine = this.#registry.stateMachine(this.query.database);
-    const isOld =
-      machine !== this.#machine ||
-      this.sources.tables.some((table) => hasChanged(machine, table, this.#index));
-    if (isOld) {
-      this.#state = 'busy';
-      this.#registry.schedule(this.query, () => this.#attempt(() => this.#run()));
-    } else {
+    if (this.isCurrent(machine)) {
       this.#index = machine.applied.index;
       this.#answer(followers);
+    } else {
+      this.#state = 'busy';
+      this.#registry.schedule(this.query, () => this.#attempt(() => this.#run()));
     }
+  }
+
+  /** Whether the newest version is known to have the rows that a run on `machine` would return. */
+  isCurrent(machine: ReadableState): boolean {
+    if (this.#state !== 'still' || machine !== this.#machine) return false;
+    if (hasChanged(machine, '', this.#index)) return false;
+    const since = Math.max(this.#index, this.parking.unchangedThrough);
+    return !this.sources.tables.some((table) => hasChanged(machine, table, since));
   }
 
   /** Fails the remaining subscribers with `error`. */
   end(error: QuorliteError | null = null): void {
     this.#state = 'ended';
     this.#stop();
+    this.parking.unpark();
     if (this.#pauseTimer !== null) this.#registry.platform.timers.cancel(this.#pauseTimer);
     for (const follower of this.#followers.keys()) {
       this.remove(follower);
@@ -141,7 +149,7 @@ export class LiveQuery {
     // A later subscriber may already have seen a write that this run misses.
     const early = new Set(this.#followers.keys());
     this.sources = registry.watch(this);
-    this.#stop = registry.read(this.query, (error, result) => {
+    this.#stop = registry.read(this, (error, result) => {
       if (result === null) {
         registry.drop(this, error!);
         return;

@@ -109,7 +109,7 @@ export class ReadGate {
   readonly #scheduler: SliceScheduler;
   readonly streams: ReadStreams;
   /** Counters of live queries. */
-  readonly live = { queries: 0, bytes: 0, runs: 0 };
+  readonly live = { queries: 0, parked: 0, bytes: 0, runs: 0 };
 
   constructor(deps: ReadDeps) {
     this.#deps = deps;
@@ -460,7 +460,8 @@ export class ReadGate {
     // Threads would let the short reads of a limited database evade their pauses.
     const isLimited =
       namedMachine(this.#deps, request.database)?.database.limits.readMs !== undefined;
-    const threads = isLimited ? undefined : threadsFor(this.#deps, request);
+    // A thread does not trace pages.
+    const threads = isLimited || request.onPages ? undefined : threadsFor(this.#deps, request);
     const deadline = this.#deps.now() + request.timeoutMs;
     const read: DueRead = {
       request,
@@ -505,6 +506,7 @@ export class ReadGate {
       scope: request.scope,
       compileMode: this.#deps.threads?.isUsable ? 'inline' : 'ordinary',
       tables: request.tables,
+      onPages: request.onPages,
       deadlineMs: Math.min(deadlineMs, request.deadlineMs ?? Infinity, readMs),
       maxRows: request.maxRows ?? limits.maxReadRows,
       maxBytes: request.maxBytes ?? limits.maxReadBytes,

@@ -91,6 +91,7 @@ function queueNumbers(node: MetricsNode): Numbers {
     read_lease_held: Number(leases.held.readIndex(raft) !== null),
     read_lease_reads_total: leases.held.reads,
     live_queries: reads.live.queries,
+    live_queries_parked: reads.live.parked,
     live_query_bytes: reads.live.bytes,
     live_query_runs_total: reads.live.runs,
     inbox_dropped_total: droppedMessages,

@@ -39,6 +39,7 @@ interface Lease {
   readonly claim: InstanceClaim;
   readonly idle: Reader[];
   instant: Reader | null;
+  traced?: Reader;
   cursors: number;
   retired: boolean;
 }
@@ -67,6 +68,12 @@ export class ReaderPool {
   instant(): Reader {
     const lease = this.#current();
     return (lease.instant ??= this.#openReader(lease, 0));
+  }
+
+  /** The same for reads that trace their pages, which would empty the cache of `instant`. */
+  traced(): Reader {
+    const lease = this.#current();
+    return (lease.traced ??= this.#openReader(lease, 0));
   }
 
   /** Whether the cursors of other databases hold all instances that a pool allows. */

@@ -5,6 +5,7 @@
 import {
   type EngineHost,
   type EngineLimits,
+  type PageTrace,
   type Reader,
   SqlError,
   type Statement,
@@ -104,17 +105,19 @@ export class Reads {
   /** See `StateMachine.readNow`. */
   now(request: ReadRequest): ReadResult | null {
     try {
-      return this.#run(this.pool.instant(), request);
+      return this.#run(request);
     } catch (error) {
-      return this.#retry(error, () => this.#run(this.pool.instant(), request));
+      return this.#retry(error, () => this.#run(request));
     }
   }
 
-  #run(reader: Reader, request: ReadRequest): ReadResult | null {
-    const { sql, params, deadlineMs, maxRows, maxBytes } = request;
+  #run(request: ReadRequest): ReadResult | null {
+    const { sql, params, deadlineMs, maxRows, maxBytes, onPages } = request;
+    const reader = onPages ? this.pool.traced() : this.pool.instant();
     const canContinue = deadlineMs > READ_SLICE_MS;
     let text: QueryInfo | undefined;
     let statement: Statement | undefined;
+    let trace: PageTrace | undefined;
     let bound = 0;
     try {
       text = this.#queries.get(sql);
@@ -122,6 +125,7 @@ export class Reads {
       text ??= this.#infoOf(statement, sql);
       bound = bindValues(statement, text.shape, params);
       reader.setDeadline(canContinue ? sliceFor(text) : deadlineMs);
+      if (onPages) trace = reader.tracePages?.();
       const rows: SqlValue[][] = [];
       let bytes = 0;
       while (statement.step()) {
@@ -131,6 +135,8 @@ export class Reads {
       }
       text.misses = 0;
       const columns = text.columns(statement, this.#database.context.schema);
+      const pages = trace?.pages();
+      if (pages) onPages!(pages);
       return { columns, rows, index: this.#applied() };
     } catch (error) {
       if (error instanceof SqlError && error.kind === 'timeout' && canContinue) {
@@ -139,6 +145,7 @@ export class Reads {
       }
       throw this.#publicError(error);
     } finally {
+      trace?.end();
       statement?.reset();
       if (bound > RETAINED_BYTES) statement?.clearBindings();
     }

@@ -128,6 +128,10 @@ export class Volume implements PageStore, PageTable {
     }
   }
 
+  get isInTransaction(): boolean {
+    return this.#isOpen;
+  }
+
   get slabs(): PageStore['slabs'] {
     return this.#store.slabs;
   }
