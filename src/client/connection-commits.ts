@@ -2,6 +2,7 @@
 import { must } from '../util/assert.ts';
 import { amendError, type ErrorCode, QuorliteError } from '../util/error.ts';
 import { backoff, retry } from '../util/retry.ts';
+import { decodeLockGrant } from '../wire/control-results.ts';
 import type { LogIndex } from '../wire/entry.ts';
 import { COMMIT_CODE, Op, STEP_CODE } from '../wire/operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
@@ -161,10 +162,10 @@ class Lock implements HeldLock {
     if ('code' in results) throw results;
     this.#ticket = ticket;
     this.index = outcome.index;
-    this.isExclusive = results[0]?.lastInsertRowid === 1;
+    const { maxIdleMs, isExclusive } = decodeLockGrant(results);
+    this.isExclusive = isExclusive;
     // An older leader returns no limit, and refuses the commit anyway.
-    const idleMs = results[0]?.rowsAffected;
-    if (idleMs) this.#keepAlive(Math.ceil(idleMs / KEEP_ALIVES)).catch(() => {});
+    if (maxIdleMs > 0) this.#keepAlive(Math.ceil(maxIdleMs / KEEP_ALIVES)).catch(() => {});
     return this;
   }
 

@@ -4,6 +4,7 @@
  * The parts that have arrived are kept until a snapshot is installed, so a transfer resumes.
  */
 
+import { HASH_BYTES } from '../../wasm/page-store/hashes.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
 import { findEngine, missingEngine } from '../state-machine/database/engines.ts';
 import { OBSERVED_SECTIONS } from '../state-machine/modules/dispatch.ts';
@@ -21,7 +22,7 @@ import type { ObserverOptions } from './contract.ts';
 import { HASHES_BYTES_MAX } from './limits.ts';
 import type { ObserverStore } from './observer-store.ts';
 import { type SnapshotBase, SnapshotIntake } from './snapshot-intake.ts';
-import { HASH_BYTES, StagedPages } from './staged-pages.ts';
+import { StagedPages } from './staged-pages.ts';
 
 /** More than the fields of a request besides its hashes. */
 const REQUEST_BYTES = 1024;

@@ -2,6 +2,8 @@
  * The pages of a snapshot that is not installed yet. They outlive the connection. The next request
  * offers their hashes, so any node sends only the pages that are missing or have changed.
  */
+
+import { HASH_BYTES } from '../../wasm/page-store/hashes.ts';
 import { PAGE_SIZE, type PageBacking } from '../../wasm/page-store.ts';
 import type { FileFolder } from '../platform/files.ts';
 import { openFileBacking, removeFileBacking } from '../storage/page-backing/file.ts';
@@ -9,7 +11,6 @@ import type { FeedPage } from '../wire/stream/observe.ts';
 import { STAGED_MEMORY_PAGES } from './limits.ts';
 
 const FILE = 'snapshot.scratch';
-export const HASH_BYTES = 8;
 
 /** Pages that the observer has without a download. They may be outdated or wrong, because each is verified by its hash. */
 export interface PageSeed {

@@ -6,6 +6,7 @@
 
 import { QuorliteError } from '../util/error.ts';
 import { ByteReader, ByteWriter, malformed, SQL_TEXT } from './bytes.ts';
+import { decodeStepHead, encodeStepHead, type StepHead } from './control-results.ts';
 import { COMMIT_CODE, Op, STEP_CODE } from './operation.ts';
 import type { CommandOutcome, StatementFailure, StatementResult } from './result.ts';
 import { type Params, writeParams } from './value.ts';
@@ -252,10 +253,7 @@ export function withoutWorking(bytes: Uint8Array): Uint8Array {
 }
 
 /** The leader's response to a step other than a commit. */
-export interface StepResponse {
-  /** One of `State`. */
-  readonly state: number;
-  readonly ticket: number;
+export interface StepResponse extends StepHead {
   /** The results of its statements, or its error. */
   readonly results: readonly StatementResult[] | QuorliteError;
 }
@@ -268,7 +266,7 @@ export function stepOutcome(
   { state, ticket, results }: StepResponse,
   index: number = 0,
 ): CommandOutcome {
-  const head = { rowsAffected: state, lastInsertRowid: ticket };
+  const head = encodeStepHead({ state, ticket });
   const rest = 'code' in results ? [{ error: results }] : results;
   return { ok: true, index, result: { type: 'statements', results: [head, ...rest] } };
 }
@@ -279,11 +277,8 @@ export function stepResponseOf(
 ): StepResponse {
   const [head, ...results] = parts as StatementResult[];
   const error = (parts[1] as StatementFailure | undefined)?.error;
-  return {
-    state: head!.rowsAffected,
-    ticket: Number(head!.lastInsertRowid),
-    results: error ?? results,
-  };
+  const { state, ticket } = decodeStepHead(head!);
+  return { state, ticket, results: error ?? results };
 }
 
 /** The error of a step whose transaction was rolled back. */

@@ -7,6 +7,7 @@ import { mayRead } from '../../sql/may-read.ts';
 import { deadlineOf } from '../../util/deadline.ts';
 import { amendError, QuorliteError } from '../../util/error.ts';
 import { hexOf } from '../../util/hex.ts';
+import { decodePipelining } from '../../wire/control-results.ts';
 import { COMMIT_CODE, FLAG_DISTINCT, FLAG_SLOW, STEP_CODE } from '../../wire/operation.ts';
 import type { CommandOutcome, StatementResult } from '../../wire/result.ts';
 import {
@@ -137,7 +138,7 @@ export class TransactionHandle {
     await this.#enqueue(NEVER, async () => {
       const results = await this.#runStep(action, limits, flags);
       // A cluster that is restored from a backup can have a lower level than before.
-      if (this.#pipelining) this.#pipelining.isSupported = results.length > 0;
+      if (this.#pipelining) this.#pipelining.isSupported = decodePipelining(results);
     });
   }
 

@@ -3,6 +3,10 @@
  * a session and capacity (`limits.ts`). A write is retried with the same session and sequence
  * number, so it is applied exactly once (C1). An outcome is never guessed (C2, C3). Each database has its own queue
  * and a share of every limit, so calls that wait for one database do not stop the others.
+ *
+ *     submit -> #accept -> [queue -> #pump] -> #send -> answer -> #settle
+ *
+ * `#failed` and `lost` return a call to its queue if it may be retried. `#expired` and `#cancel` end it at any point.
  */
 
 import type { LinkStatus } from '../../flow/contract.ts';
@@ -35,6 +39,7 @@ import {
   nodeTimeoutMs,
   notServed,
   timedOut,
+  type Verdict,
   withOutcome,
   withSqliteDetails,
 } from './retry-policy.ts';
@@ -135,11 +140,7 @@ export class Dispatcher implements Dispatching {
       submit: (call, limits) => this.#accept(call, limits),
       opened: () => this.#pump(),
       retry: () => this.#pump(),
-      failed: (error) => {
-        for (const call of [...this.#waiting.values()].flatMap(({ writes }) => [...writes])) {
-          this.#fail(call, withOutcome(error, call.outcome));
-        }
-      },
+      failed: (error) => this.#failWaitingWrites(error),
     });
   }
 
@@ -150,7 +151,8 @@ export class Dispatcher implements Dispatching {
   }
 
   submit(call: Call, limits: CallLimits): void {
-    if (call.url && !this.#options.isPinned && !this.#closed) {
+    const mayPin = !this.#options.isPinned && !this.#closed;
+    if (call.url && mayPin) {
       const pinned = new Dispatcher({ ...this.#options, urls: [call.url], isPinned: true });
       this.#pinned.set(call, pinned);
       pinned.submit(call, limits);
@@ -192,9 +194,10 @@ export class Dispatcher implements Dispatching {
     }
     this.#deadlines.watch(call.deadline);
     this.#router.expect(call.listens);
+    // A call skips the queue only if no other is waiting.
     const connection = this.isWanted() ? null : this.#router.active;
     const fits = connection?.hasCapacity(this.#sent.of(call.share));
-    if (connection && fits && (!isKeyed(call) || this.#sessions.prepare(call))) {
+    if (connection && fits && this.#prepare(call)) {
       this.#send(call, connection);
       return;
     }
@@ -202,15 +205,21 @@ export class Dispatcher implements Dispatching {
     this.#pump();
   }
 
+  /** Gives a keyed write its session and sequence number. Returns false if it has to wait for them. */
+  #prepare(call: Call): boolean {
+    return !isKeyed(call) || this.#sessions.prepare(call);
+  }
+
   #refusal(call: Call, signal: AbortSignal | undefined): QuorliteError | null {
     if (this.#closed) return clientClosed('not-applied');
     if (signal?.aborted) return aborted(signal, 'not-applied');
     const { calls, callBytes } = this.limits;
     const factor = call.isStep ? 2 : 1;
-    const fits =
-      this.#pending.fits(call.share, 1, calls * factor) &&
-      (this.#bytes.used === 0 || this.#bytes.fits(call.share, call.bytes, callBytes * factor));
-    return fits ? null : new QuorliteError('OVERLOADED', 'this client has too many pending calls');
+    const fitsCount = this.#pending.fits(call.share, 1, calls * factor);
+    const isAlone = this.#bytes.used === 0;
+    const fitsBytes = isAlone || this.#bytes.fits(call.share, call.bytes, callBytes * factor);
+    if (fitsCount && fitsBytes) return null;
+    return new QuorliteError('OVERLOADED', 'this client has too many pending calls');
   }
 
   #queueOf({ share }: Call): Waiting {
@@ -228,17 +237,15 @@ export class Dispatcher implements Dispatching {
   /** Retries go first, because the session's window may be waiting for their sequence numbers. */
   #requeue(calls: readonly Call[]): void {
     const queues = [...new Set(calls.map((call) => this.#queueOf(call)))];
-    const later = queues.flatMap((queue) => {
-      const { others } = queue;
-      queue.others = new Set();
-      return [...others];
-    });
+    const later = queues.flatMap((queue) => [...queue.others]);
+    for (const queue of queues) queue.others = new Set();
     for (const call of [...calls, ...later]) this.#enqueue(call);
     for (const queue of queues) queue.writes = new Set([...queue.writes].sort(inSendOrder));
   }
 
   #retryAfter(pauseMs: number, call: Call): void {
-    if (!isKeyed(call) || call.isStep) {
+    const keepsOrder = isKeyed(call) && !call.isStep;
+    if (!keepsOrder) {
       this.runtime.timers.after(pauseMs, () => {
         if (call.settled) return;
         this.#requeue([call]);
@@ -260,6 +267,7 @@ export class Dispatcher implements Dispatching {
     return this.#waiting.size > 0;
   }
 
+  /** Sends waiting calls until the connection is full. Transaction steps then use its reserve. */
   #pump(): void {
     if (!this.isWanted()) return;
     const connection = this.#router.active;
@@ -272,20 +280,23 @@ export class Dispatcher implements Dispatching {
       this.#sendFrom(share, queue, connection);
       if (connection.hasCapacity(0)) continue;
       // It has filled the connection, so the others go first next time.
-      if (this.#waiting.get(share) === queue && this.#waiting.delete(share))
+      if (this.#waiting.get(share) === queue) {
+        this.#waiting.delete(share);
         this.#waiting.set(share, queue);
+      }
       break;
     }
     for (const call of this.#waitingSteps) {
       if (!connection.hasCapacity(0, true)) break;
-      if (!isKeyed(call) || this.#sessions.prepare(call)) this.#send(call, connection);
+      if (this.#prepare(call)) this.#send(call, connection);
     }
   }
 
   #sendFrom(share: string, queue: Waiting, connection: ClientConnection): void {
     for (const call of queue.writes) {
       if (queue.isBackingOff) break;
-      if (!connection.hasCapacity(this.#sent.of(share)) || !this.#sessions.prepare(call)) break;
+      if (!connection.hasCapacity(this.#sent.of(share))) break;
+      if (!this.#sessions.prepare(call)) break;
       this.#send(call, connection);
     }
     for (const call of queue.others) {
@@ -305,6 +316,7 @@ export class Dispatcher implements Dispatching {
 
   #send(call: Call, connection: ClientConnection): void {
     this.#dequeue(call);
+    // A write must not overtake earlier ones that wait to be resent.
     if (isKeyed(call) && call.chain?.held.size) {
       call.chain.held.add(call);
       return;
@@ -324,7 +336,7 @@ export class Dispatcher implements Dispatching {
     const now = this.runtime.monotonicMs();
     // The call may have waited for the transfers of others.
     if (call.deadline - now < call.restartMs / 2) this.#extend(call, connection);
-    const left = call.deadline - now;
+    const leftMs = call.deadline - now;
     // This connection's token was accepted.
     if (call.lastError?.code === 'UNAUTHENTICATED') call.lastError = null;
     call.connection = connection;
@@ -332,16 +344,19 @@ export class Dispatcher implements Dispatching {
     connection.calls.add(call);
     this.#sent.charge(call.share, 1);
     if (isKeyed(call) && call.chain) call.chain.sent++;
+    this.#writeFrame(call, connection, leftMs);
+  }
+
+  #writeFrame(call: Call, connection: ClientConnection, leftMs: number): void {
     const { frames } = connection;
+    const waitsForLongWrites = connection.waits && call.restartMs > 0;
     frames.begin(call.frame, call.id);
     call.send(frames, {
-      timeoutMs: encodeTimeout(nodeTimeoutMs(left), connection.waits && call.restartMs > 0),
+      timeoutMs: encodeTimeout(nodeTimeoutMs(leftMs), waitsForLongWrites),
       index: this.#index,
       database: call.database,
       history: this.#router.history,
-      trace: connection.traces
-        ? call.trace?.split(' ', connection.traceStates ? undefined : 1).join(' ')
-        : undefined,
+      trace: traceFor(call, connection),
     });
     frames.end();
     connection.flushSoon();
@@ -365,10 +380,13 @@ export class Dispatcher implements Dispatching {
     const isHeld = progress.type === 'failed' && holdIfOutOfOrder(call, progress);
     this.#detach(call);
     if (call.bytes + bytes > LARGE_BYTES) connection.hasTransferred = true;
-    if (progress.type === 'done' && progress.errors?.some((one) => lacksRight(one, call.isStep)))
-      this.#tokens?.recheck(connection.issued!);
-    if (progress.type === 'done') this.#settle(call);
-    else if (!isHeld) this.#failed(call, connection, progress);
+    if (progress.type === 'done') {
+      const needsMoreRights = progress.errors?.some((error) => lacksRight(error, call.isStep));
+      if (needsMoreRights) this.#tokens?.recheck(connection.issued!);
+      this.#settle(call);
+    } else if (!isHeld) {
+      this.#failed(call, connection, progress);
+    }
     this.#router.settle(connection);
     this.#pump();
   }
@@ -404,14 +422,20 @@ export class Dispatcher implements Dispatching {
 
   /** Calls that wait for a session which the cluster refuses are not delayed by the link. */
   #extend(call: Call, connection: ClientConnection | null): void {
-    if (connection === null || (isKeyed(call) && !call.session && this.#sessions.lastError)) return;
+    if (connection === null) return;
+    const awaitsSession = isKeyed(call) && !call.session;
+    if (awaitsSession && this.#sessions.lastError) return;
     restartAtProgress(call, connection.link);
   }
 
+  /** Takes a call off its connection. The last sent write of a chain releases the held ones. */
   #detach(call: Call): void {
-    if (call.connection?.calls.delete(call)) this.#sent.charge(call.share, -1);
-    const chain = call.connection && isKeyed(call) ? call.chain : null;
+    const { connection } = call;
+    if (connection === null) return;
     call.connection = null;
+    const wasSent = connection.calls.delete(call);
+    if (wasSent) this.#sent.charge(call.share, -1);
+    const chain = isKeyed(call) ? call.chain : null;
     if (chain === null) return;
     chain.sent--;
     if (chain.sent === 0 && chain.held.size > 0) this.#release(chain);
@@ -440,8 +464,10 @@ export class Dispatcher implements Dispatching {
     chain.stall = null;
   }
 
+  /** Judges a failed attempt, reports it to the router and the sessions, and then retries or fails the call. */
   #failed(call: Call, connection: ClientConnection, failed: FailedAttempt): void {
-    if (call.database && REFUSED_BY_OLD_NODE.test(failed.error.message) && !failed.decided) {
+    const isOldNode = !failed.decided && REFUSED_BY_OLD_NODE.test(failed.error.message);
+    if (call.database && isOldNode) {
       this.#withoutDatabases(call);
       return;
     }
@@ -453,17 +479,22 @@ export class Dispatcher implements Dispatching {
     call.refusals++;
     if (verdict.expiredSession && call instanceof WriteCall) this.#sessions.expired(call);
     if (verdict.avoid) this.#router.avoid(connection);
-    if (connection.issued && !this.#closed && lacksRight(attempt.error)) {
-      this.#lackedRight(call, connection, withOutcome(attempt.error, verdict.outcome));
-      return;
-    }
-    const pause = verdict.again ? this.#backoffMs(call) : 0;
-    if (!verdict.again || !hasTimeToRetry(call.deadline - this.runtime.monotonicMs(), pause)) {
-      this.#fail(call, withOutcome(attempt.error, verdict.outcome));
-      return;
-    }
-    if (verdict.expiredSession) this.#requeue([call]);
-    else this.#retryAfter(pause, call);
+
+    const error = withOutcome(attempt.error, verdict.outcome);
+    const mayGetRights = connection.issued !== null && !this.#closed;
+    if (mayGetRights && lacksRight(attempt.error)) this.#lackedRight(call, connection, error);
+    else if (verdict.again) this.#retryInTime(call, verdict, error);
+    else this.#fail(call, error);
+  }
+
+  /** Fails the call with `error` if its deadline is too near for another attempt. */
+  #retryInTime(call: Call, { expiredSession }: Verdict, error: QuorliteError): void {
+    const random = randomFraction(this.runtime.entropy);
+    const pauseMs = backoff(this.limits.retryMs, call.attempts, random);
+    const leftMs = call.deadline - this.runtime.monotonicMs();
+    if (!hasTimeToRetry(leftMs, pauseMs)) this.#fail(call, error);
+    else if (expiredSession) this.#requeue([call]);
+    else this.#retryAfter(pauseMs, call);
   }
 
   /**
@@ -497,10 +528,6 @@ export class Dispatcher implements Dispatching {
     this.#fail(call, new QuorliteError('NOT_SUPPORTED', message, { outcome: call.outcome }));
   }
 
-  #backoffMs(call: Call): number {
-    return backoff(this.limits.retryMs, call.attempts, randomFraction(this.runtime.entropy));
-  }
-
   available({ link, isDistant }: ClientConnection, welcome: StreamWelcome): void {
     const now = this.runtime.monotonicMs();
     for (const call of this.#calls.values()) restartAtHandshake(call, link, now);
@@ -513,13 +540,15 @@ export class Dispatcher implements Dispatching {
   /** Requeues the connection's pending calls before newer ones. Its writes are now in doubt. */
   lost(connection: ClientConnection, error: QuorliteError): void {
     for (const call of this.#calls.values()) {
-      if ((call.connection ?? connection) !== connection) continue;
+      const isElsewhere = call.connection !== null && call.connection !== connection;
+      if (isElsewhere) continue;
       noteLostTransfer(call, connection);
       this.#extend(call, connection);
     }
     const again: Call[] = [];
     const pending = Array.from(connection.calls, ({ id }) => this.#calls.get(id)!);
-    for (const call of pending.sort((a, b) => a.id - b.id)) {
+    pending.sort((a, b) => a.id - b.id);
+    for (const call of pending) {
       call.lastError = error;
       const { outcome } = call;
       call.lost();
@@ -538,14 +567,20 @@ export class Dispatcher implements Dispatching {
     }
   }
 
+  #failWaitingWrites(error: QuorliteError): void {
+    const calls = [...this.#waiting.values()].flatMap(({ writes }) => [...writes]);
+    for (const call of calls) this.#fail(call, withOutcome(error, call.outcome));
+  }
+
   /** The latest error that has delayed a pending call. */
   problemOf(call: Call): QuorliteError | null {
-    return (
-      (this.#router.active === null ? this.#tokens?.problem : null) ??
-      call.lastError ??
-      (isKeyed(call) && call.session === null ? this.#sessions.lastError : null) ??
-      (this.#router.active === null ? this.#router.lastError : null)
-    );
+    const isConnected = this.#router.active !== null;
+    const tokenProblem = isConnected ? null : this.#tokens?.problem;
+    if (tokenProblem) return tokenProblem;
+    if (call.lastError) return call.lastError;
+    const awaitsSession = isKeyed(call) && call.session === null;
+    if (awaitsSession && this.#sessions.lastError) return this.#sessions.lastError;
+    return isConnected ? null : this.#router.lastError;
   }
 
   #expired(call: Call): void {
@@ -562,8 +597,9 @@ export class Dispatcher implements Dispatching {
     const reason = this.problemOf(call);
     // After an earlier `NO_QUORUM`, a node that is still working on the retry has no better error
     // to offer.
-    const served = call.connection !== null && reason?.code !== 'NO_QUORUM';
-    if (!served && (reason !== null || this.#router.active === null)) {
+    const isServed = call.connection !== null && reason?.code !== 'NO_QUORUM';
+    const hasObstacle = reason !== null || this.#router.active === null;
+    if (!isServed && hasObstacle) {
       this.#cancel(call, notServed(reason, outcome));
       return;
     }
@@ -634,21 +670,27 @@ export class Dispatcher implements Dispatching {
   /** An unclosed session expires eventually. Closing it frees its slot earlier. */
   async #closeSessions(): Promise<void> {
     if (!this.#router.active?.hasCapacity(0)) return;
-    const closed = this.#sessions.ids.map(
-      (session) =>
-        new Promise((resolve) => {
-          const out = new ByteWriter(16);
-          writeOperation(out, { op: 'closeSession', session });
-          const call = new WriteCall(out.take(), false, resolve);
-          this.#accept(call, { signal: undefined, timeoutMs: this.limits.closeMs });
-        }),
-    );
-    await Promise.all(closed);
+    await Promise.all(this.#sessions.ids.map((session) => this.#closeSession(session)));
+  }
+
+  #closeSession(session: number): Promise<unknown> {
+    const out = new ByteWriter(16);
+    writeOperation(out, { op: 'closeSession', session });
+    return new Promise((resolve) => {
+      const call = new WriteCall(out.take(), false, resolve);
+      this.#accept(call, { signal: undefined, timeoutMs: this.limits.closeMs });
+    });
   }
 }
 
 function isKeyed(call: Call): call is WriteCall {
   return call instanceof WriteCall && call.keyed;
+}
+
+/** The parts of a call's trace context that the node accepts: none, `traceparent`, or also `tracestate`. */
+function traceFor({ trace }: Call, connection: ClientConnection): string | undefined {
+  if (!connection.traces) return undefined;
+  return connection.traceStates ? trace : trace?.split(' ', 1)[0];
 }
 
 function holdIfOutOfOrder(call: Call, { error }: FailedAttempt): boolean {

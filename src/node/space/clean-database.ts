@@ -5,6 +5,7 @@ import { PageChecks } from '../../../wasm/sqlite/page-checks.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { type CleaningStep, cleaningOperation, readCleaningResult } from '../../wire/cleaning.ts';
+import { decodeChangedPages } from '../../wire/control-results.ts';
 import { writeOperation } from '../../wire/operation.ts';
 import { zeroingPart } from '../../wire/page-commit.ts';
 import type { CommandOutcome, OperationResult } from '../../wire/result.ts';
@@ -109,7 +110,7 @@ function* cleanPages(machine: StateMachine): Cleaning<void> {
         const isLast = at + STEP_PAGES >= pages.length;
         if (found.length < (isLast ? 1 : STEP_PAGES)) continue;
         const result = yield* write(zeroingPart(found));
-        isFinal &&= result.type === 'statement' && result.result.rowsAffected === 0;
+        isFinal &&= result.type === 'statement' && decodeChangedPages(result.result) === 0;
         found = [];
       }
       if (isFinal) return;

@@ -8,6 +8,7 @@ import type { Recorded } from '../../state-machine/interactive/transcript.ts';
 import type { ViewResult } from '../../state-machine/interactive/view-contract.ts';
 import { addRange, countIds, type IdRanges } from '../../state-machine/sequences/id-ranges.ts';
 import type { QuorliteError } from '../../util/error.ts';
+import { decodeReservation } from '../../wire/control-results.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
 import { writeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
@@ -166,7 +167,7 @@ export class IdBlocks {
     const done = (outcome: CommandOutcome): void => {
       const result =
         outcome.ok && outcome.result.type === 'statement' ? outcome.result.result : null;
-      const first = BigInt(result?.lastInsertRowid ?? 0);
+      const first = decodeReservation(result);
       if (first === 0n) {
         sequence.blocks = 0;
         asking?.transaction.view.supply.unreserved.add(table);

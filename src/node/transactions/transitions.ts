@@ -27,6 +27,7 @@ import { endOfEncoded } from '../../state-machine/validation/well-formed.ts';
 import { assert, must } from '../../util/assert.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
+import { encodeLockGrant, encodePipelining } from '../../wire/control-results.ts';
 import { COMMIT_CODE, FLAG_DISTINCT, Op } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
@@ -61,8 +62,6 @@ const LONG_PAGE_BYTES = 8 * 1024 * 1024;
 const DRAFT_MAX = { bytes: 1024 * 1024, reruns: 1024 } as const;
 /** 256 kbit/s. */
 const SLOW_BYTES_PER_MS = 32;
-/** The results of a begin that confirm `FLAG_PIPELINED`. */
-const PIPELINES: Answer = [{ rowsAffected: 0, lastInsertRowid: 0 }];
 /** The age at which a bare lock is recorded. Most are released earlier, and need no further log entry. */
 const RECORD_MS = 100;
 /** Timeout and polling interval for other nodes to resend their waiting steps (`#revoke`). */
@@ -154,16 +153,10 @@ export class Transitions {
     this.#now = now;
     switch (input.type) {
       case 'begin':
-        if (holder.mode === 'immediate') return [{ type: 'acquireLock', discarded: null }];
-        if (holder.mode === 'concurrent') this.#concurrent++;
-        return this.#begun(holder);
+        return this.#begin(holder);
       case 'heard':
       case 'working':
-        if (state.name !== 'idle' || state.since >= now) return [];
-        if (input.type === 'working' && holder.kind === 'lock')
-          holder.workedMs += now - state.since;
-        holder.state = { name: 'idle', since: now };
-        return [];
+        return this.#heard(holder, input.type === 'working');
       case 'step':
         return this.#step(holder, input.request);
       case 'granted':
@@ -172,11 +165,8 @@ export class Transitions {
         return input.mustYield ? [{ type: 'sleep', ms: 0 }] : this.#useLock(holder);
       case 'woke':
         return this.#useLock(holder);
-      case 'check': {
-        const why = input.why ?? this.#overdue(holder);
-        if (why !== null) return this.#revoke(holder, why);
-        return state.name === 'idle' && now - holder.begunAt >= RECORD_MS ? record(holder) : [];
-      }
+      case 'check':
+        return this.#check(holder, input.why);
       case 'record':
         return state.name === 'idle' ? record(holder) : [];
       case 'recorded':
@@ -204,30 +194,52 @@ export class Transitions {
     }
   }
 
-  #begun(holder: Holder): Effect[] {
-    holder.begunAt = this.#now;
-    if (holder.kind !== 'lock')
-      return this.#idle(holder, holder.steps.isPipelined ? PIPELINES : []);
-    const { maxIdleMs, isExclusive } = holder;
-    return this.#idle(holder, [{ rowsAffected: maxIdleMs, lastInsertRowid: Number(isExclusive) }]);
+  #begin(holder: Holder): Effect[] {
+    if (holder.mode === 'immediate') return [{ type: 'acquireLock', discarded: null }];
+    if (holder.mode === 'concurrent') this.#concurrent++;
+    return this.#begun(holder);
   }
 
+  #begun(holder: Holder): Effect[] {
+    holder.begunAt = this.#now;
+    if (holder.kind === 'lock') return this.#idle(holder, encodeLockGrant(holder));
+    return this.#idle(holder, encodePipelining(holder.steps.isPipelined));
+  }
+
+  /** Restarts the idle time. The time for which a driver works does not count towards `transactionMs`. */
+  #heard(holder: Holder, isWorking: boolean): Effect[] {
+    const { state } = holder;
+    if (state.name !== 'idle') return [];
+    const idleMs = this.#now - state.since;
+    // The idle time starts in the future while a result is in transit.
+    if (idleMs <= 0) return [];
+    if (isWorking && holder.kind === 'lock') holder.workedMs += idleMs;
+    holder.state = { name: 'idle', since: this.#now };
+    return [];
+  }
+
+  /** A step is early and waits, is the next one and starts, or is a duplicate and gets the first one's response. */
   #step(holder: Holder, request: Request): Effect[] {
     const { write, step } = request;
     const { steps, state } = holder;
     if (step.operation) return this.#commitOperation(holder, request);
     const isBegin = step.action !== 'commit' && step.statement === undefined;
     const isOrdered = !isBegin && steps.isPipelined && (step.flags & FLAG_PIPELINED) !== 0;
-    if (isOrdered && steps.queues(write, step.number)) return [];
+    const isQueued = isOrdered && steps.queues(write, step.number);
+    if (isQueued) return [];
     if (step.action === 'commit') return this.#commit(holder, request);
-    if (!isBegin && state.name === 'idle' && !steps.numbers.has(step.number))
-      return holder.kind === 'lock' ? replace(holder, request) : this.#statement(holder, request);
+    const isNewStatement = !isBegin && !steps.numbers.has(step.number);
+    if (isNewStatement && state.name === 'idle') {
+      if (holder.kind === 'lock') return replace(holder, request);
+      return this.#statement(holder, request);
+    }
     const known = steps.repeat(write, step.number);
     if (known === 'waits') return [];
     const outcome = known === 'outOfOrder' ? outcomeOf(holder, outOfOrder()) : known;
     return [{ type: 'respond', writes: [write], outcome }];
   }
 
+  /** Accepts a statement. It may need the lock, a turn or the confirmation of its token before it runs. */
   #statement(holder: Transaction, { write, command, step }: Request): Effect[] {
     const { mode, steps } = holder;
     // Copy the bytes, because a view would retain the whole frame.
@@ -238,14 +250,17 @@ export class Transitions {
     const flags = (step.flags & FLAG_DISTINCT) | (step.action === 'script' ? FLAG_SCRIPT : 0);
     const statement = { bytes, position, flags, wall: 0, digest: 0 };
     const work = { command, statement, since: this.#now };
-    if (mode === 'deferred' && !holder.holdsLock && writes(bytes)) return awaitLock(holder, work);
-    if (holder.draft !== null && holder.snapshot === null) {
+    const needsLock = mode === 'deferred' && !holder.holdsLock && writes(bytes);
+    if (needsLock) return awaitLock(holder, work);
+    const startsConcurrently = holder.draft !== null && holder.snapshot === null;
+    if (startsConcurrently) {
       holder.startedAt = this.#now;
       // A turn that a write overtakes must be able to commit at the time of its entry.
       if (holder.machine.level >= Since.commitTime) holder.turn = this.#facts.turnOf(holder, bytes);
       if (holder.turn !== null) return awaitLock(holder, work);
     }
-    if (!holder.scope || !this.#facts.mustConfirmTokens) return this.#run(holder, work);
+    const mustConfirmToken = holder.scope !== '' && this.#facts.mustConfirmTokens;
+    if (!mustConfirmToken) return this.#run(holder, work);
     holder.state = { name: 'confirmingToken', work };
     return [{ type: 'confirmToken' }];
   }
@@ -260,8 +275,8 @@ export class Transitions {
     if (draft !== null) {
       const share = this.#facts.limits.maxPendingBytes / this.#concurrent;
       draft.maxBytes = Math.min(DRAFT_MAX.bytes, share);
-      if (transaction.needsLog && draft.reruns > DRAFT_MAX.reruns)
-        return awaitLock(transaction, work);
+      const hasRerunTooMuch = transaction.needsLog && draft.reruns > DRAFT_MAX.reruns;
+      if (hasRerunTooMuch) return awaitLock(transaction, work);
     }
     transaction.state = { name: 'running', work };
     this.#discountWork(transaction);
@@ -274,7 +289,8 @@ export class Transitions {
     transaction.hasOverrun = transaction.holdsLock;
     transaction.draft = emptyDraft();
     const leave: Effect = { type: 'leaveLock', transaction };
-    return transaction.holdsLock ? [leave] : [leave, ...this.#run(transaction)];
+    if (transaction.holdsLock) return [leave];
+    return [leave, ...this.#run(transaction)];
   }
 
   #ran(transaction: Transaction, result: ViewResult): Effect[] {
@@ -290,16 +306,18 @@ export class Transitions {
     const { draft, hasReadClock, needsLog } = transaction;
     // Below level 4 a commit cannot take the time of its entry, so only the lock keeps times in commit order.
     const mayStoreTime = hasReadClock && (needsLog || result.hasWritten);
-    if (draft && mayStoreTime && snapshot.level < Since.commitTime)
-      return awaitLock(transaction, work);
+    const needsLock = draft !== null && mayStoreTime && snapshot.level < Since.commitTime;
+    if (needsLock) return awaitLock(transaction, work);
     work.statement.digest = result.digest;
     work.statement.anyIdDigest = result.anyIdDigest;
     // Reads of uncommitted transactions are valid only if the log confirms them.
     transaction.needsLog ||= result.hasWritten || snapshot.ahead > 0;
     const refusal = this.#record(transaction, work, result.isSetting);
-    return refusal ? this.#end(transaction, refusal) : this.#idle(transaction, result.answer);
+    if (refusal) return this.#end(transaction, refusal);
+    return this.#idle(transaction, result.answer);
   }
 
+  /** Adds a statement to the transcript. Returns an error if that becomes too large. */
   #record(transaction: Transaction, { statement }: Work, isSetting: boolean): QuorliteError | null {
     if (isSetting) transaction.settings.push(statement);
     else if (transaction.mode === 'readonly') return null;
@@ -307,8 +325,8 @@ export class Transitions {
     transaction.bytes += statement.bytes.length + NOTE_BYTES + idBytes(statement.ids);
     transaction.claim.force(this.#transcripts, transaction.bytes);
     const { entryBytes } = must(transaction.snapshot).settings;
-    if (transaction.bytes + HEADER_BYTES + 3 * transaction.scope.length > entryBytes)
-      return tooLong(entryBytes);
+    const commitBytes = transaction.bytes + HEADER_BYTES + 3 * transaction.scope.length;
+    if (commitBytes > entryBytes) return tooLong(entryBytes);
     return transaction.holdsLock ? null : this.#transcripts.refusal(transaction.claim, 0);
   }
 
@@ -321,9 +339,12 @@ export class Transitions {
       const why = transactionEnded('the client disconnected while waiting for the write lock');
       return this.#end(holder, why);
     }
-    if (holder.kind === 'lock' && holder.record === 'none')
-      if (holder.isExclusive || this.#facts.isShuttingDown()) return record(holder);
-    if (holder.kind === 'lock' || state.name !== 'awaitingLock') return this.#begun(holder);
+    if (holder.kind === 'lock') {
+      const mustOutliveLeader = holder.isExclusive || this.#facts.isShuttingDown();
+      if (mustOutliveLeader && holder.record === 'none') return record(holder);
+      return this.#begun(holder);
+    }
+    if (state.name !== 'awaitingLock') return this.#begun(holder);
     if (!database.sqlOrder.hasWriteAfter(state.readAt)) return this.#run(holder);
     return [{ type: 'restamp', transaction: holder }, ...this.#run(holder)];
   }
@@ -331,7 +352,8 @@ export class Transitions {
   #commit(holder: Holder, request: Request): Effect[] {
     const { write, command } = request;
     const needsLog = holder.kind === 'transaction' && holder.needsLog;
-    if (holder.state.name !== 'idle' || (needsLog && command.body[0] !== COMMIT_CODE)) {
+    const isUnawareOfWrite = needsLog && command.body[0] !== COMMIT_CODE;
+    if (holder.state.name !== 'idle' || isUnawareOfWrite) {
       const error = transactionEnded('the commit arrived before its last statement had finished');
       return [...this.#end(holder, error), { type: 'conclude', write, index: 0, error }];
     }
@@ -341,24 +363,22 @@ export class Transitions {
     }
     // A quorum has confirmed the snapshot of a read-only transaction, and no other.
     const index = holder.snapshot?.index;
-    const type = index === undefined || holder.mode === 'readonly' ? 'conclude' : 'confirm';
+    const isUnconfirmed = index !== undefined && holder.mode !== 'readonly';
+    const type = isUnconfirmed ? 'confirm' : 'conclude';
     return [...this.#end(holder, null), { type, write, index: index ?? 0 }];
   }
 
   /** The transaction ends after this effect, so that its commit precedes the writes that wait for the lock. */
   #propose(transaction: Transaction, isKept: boolean, isSlow: boolean): Effect[] {
     const { state, snapshot, holdsLock, admitsWrites } = transaction;
-    const { lock, sqlOrder } = transaction.database;
     assert(state.name === 'committing' && snapshot, 'only a commit leaves its view');
     const { request } = state;
     snapshot.ahead++;
-    const isLong =
-      this.#facts.hasLongWrites() && (isSlow || snapshot.pages.bytesHeld > LONG_PAGE_BYTES);
-    const isOvertaken = holdsLock
-      ? (isLong && lock.isReserved) || (admitsWrites && lock.isBypassed)
-      : lock.isHeld || sqlOrder.hasWriteAfter(snapshot.index);
-    const takesAnyIds =
-      (!holdsLock || admitsWrites) && (request.step.flags & FLAG_UNREAD_IDS) !== 0;
+    const isLong = this.#facts.hasLongWrites() && (isSlow || isLarge(snapshot));
+    const isOvertaken = hasBeenOvertaken(transaction, snapshot, isLong);
+    const hasCompetitors = !holdsLock || admitsWrites;
+    const hasUnreadIds = (request.step.flags & FLAG_UNREAD_IDS) !== 0;
+    const takesAnyIds = hasCompetitors && hasUnreadIds;
     const commit = { transaction, isSlow, isLong, isOvertaken, takesAnyIds };
     return [{ type: 'propose', request, commit, isKept }];
   }
@@ -368,46 +388,68 @@ export class Transitions {
     if (holder.kind !== 'lock' || holder.state.name !== 'idle')
       return [{ type: 'proposeUnlocked', write: request.write }];
     const isOfPages = request.step.operation![0] === Op.pages;
-    if ((holder.isExclusive || isOfPages) && request.step.flags & FLAG_KEEP_LOCK) {
-      // Its snapshot would retain the old version of every page that it writes.
-      const discarded = holder.snapshot;
-      holder.snapshot = null;
-      // Pages never become a long write. The time that their parts take does not count towards `transactionMs`.
-      if (!isOfPages) holder.isKept = true;
-      else if (!holder.isExclusive) [holder.begunAt, holder.workedMs] = [this.#now, 0];
-      return [{ type: 'proposeKeepingLock', write: request.write, discarded }];
-    }
+    const mayKeepLock = holder.isExclusive || isOfPages;
+    const wantsLock = (request.step.flags & FLAG_KEEP_LOCK) !== 0;
+    if (mayKeepLock && wantsLock) return this.#commitKeepingLock(holder, request.write, isOfPages);
     holder.state = { name: 'committing', request };
     // A late duplicate of the begin now waits for the end.
     holder.steps.start(holder.steps.newest, []);
     return [{ type: 'proposeLocked', write: request.write }];
   }
 
-  #overdue(holder: Holder): QuorliteError | null {
-    const { state, steps, maxIdleMs, begunAt, machine } = holder;
-    const { transactionIdleMs } = this.#facts.limits;
-    const { transactionMs } = this.#facts.limits;
-    const exemptMs = holder.kind !== 'lock' ? 0 : holder.isExclusive ? Infinity : holder.workedMs;
-    if (state.name === 'beginning') return null;
-    if (state.name === 'idle' && this.#now - state.since > maxIdleMs) {
-      if (holder.kind === 'lock')
-        return transactionEnded(`its driver sent no keep-alive for ${maxIdleMs} ms`);
-      const note = maxIdleMs > transactionIdleMs ? ', doubled for a distant client' : '';
-      return transactionEnded(
-        `it was idle for ${maxIdleMs} ms (limit transactionIdleMs${note})`,
-        'do not await other work while a transaction is open; a write outside it blocks until the transaction finishes',
-      );
+  #commitKeepingLock(lock: BareLock, write: PendingWrite, isOfPages: boolean): Effect[] {
+    // Its snapshot would retain the old version of every page that it writes.
+    const discarded = lock.snapshot;
+    lock.snapshot = null;
+    // Pages never become a long write. The time that their parts take does not count towards `transactionMs`.
+    if (!isOfPages) {
+      lock.isKept = true;
+    } else if (!lock.isExclusive) {
+      lock.begunAt = this.#now;
+      lock.workedMs = 0;
     }
-    const work = steps.isAwaited && this.#facts.hasLongWrites() ? holder.work : null;
+    return [{ type: 'proposeKeepingLock', write, discarded }];
+  }
+
+  /** Revokes a holder that has exceeded a time limit, and records a bare lock that has lasted a while. */
+  #check(holder: Holder, otherReason: QuorliteError | null): Effect[] {
+    const why = otherReason ?? this.#idleTooLong(holder) ?? this.#openTooLong(holder);
+    if (why !== null) return this.#revoke(holder, why);
+    if (holder.state.name !== 'idle') return [];
+    const hasLasted = this.#now - holder.begunAt >= RECORD_MS;
+    return hasLasted ? record(holder) : [];
+  }
+
+  #idleTooLong({ kind, state, maxIdleMs }: Holder): QuorliteError | null {
+    const isOverdue = state.name === 'idle' && this.#now - state.since > maxIdleMs;
+    if (!isOverdue) return null;
+    if (kind === 'lock')
+      return transactionEnded(`its driver sent no keep-alive for ${maxIdleMs} ms`);
+    const isDoubled = maxIdleMs > this.#facts.limits.transactionIdleMs;
+    const note = isDoubled ? ', doubled for a distant client' : '';
+    return transactionEnded(
+      `it was idle for ${maxIdleMs} ms (limit transactionIdleMs${note})`,
+      'do not await other work while a transaction is open; a write outside it blocks until the transaction finishes',
+    );
+  }
+
+  /** The database and the node each have a limit. The error names the lower one. */
+  #openTooLong(holder: Holder): QuorliteError | null {
+    const { state, steps, begunAt, machine } = holder;
+    if (state.name === 'beginning') return null;
+    const { transactionMs } = this.#facts.limits;
+    const allowedMs = transactionMs + exemptMs(holder);
+    const discountsWork = steps.isAwaited && this.#facts.hasLongWrites();
+    const work = discountsWork ? holder.work : null;
     const ageMs = (work?.since ?? this.#now) - begunAt;
     const { transactionMs: ownMs = Infinity } = machine.database.limits;
-    if (ageMs > ownMs && ownMs <= transactionMs + exemptMs) {
+    if (ageMs > ownMs && ownMs <= allowedMs) {
       return transactionEnded(
         `it was open for ${ownMs} ms (limit transactionMs of this database)`,
         'use shorter transactions, or raise that limit with databases.setLimits',
       );
     }
-    if (ageMs <= transactionMs + exemptMs) return null;
+    if (ageMs <= allowedMs) return null;
     return transactionEnded(
       `it was open for ${transactionMs} ms (limit transactionMs)`,
       'use shorter transactions, or raise that limit on all nodes',
@@ -441,10 +483,13 @@ export class Transitions {
     const effects: Effect[] = [
       { type: 'release', why, snapshot, isCurrent: isCurrent && !machine.isDeleted, isProposed },
     ];
-    if (steps.waiting.length > 0)
-      effects.push(...this.#respond(holder, why ?? transactionEnded('it was rolled back'), 0));
+    if (steps.waiting.length > 0) {
+      const error = why ?? transactionEnded('it was rolled back');
+      effects.push(...this.#respond(holder, error, 0));
+    }
     const writes = steps.takeQueued();
-    return writes.length > 0 ? [...effects, { type: 'dispatch', writes }] : effects;
+    if (writes.length > 0) effects.push({ type: 'dispatch', writes });
+    return effects;
   }
 
   #idle(holder: Holder, results: Answer): Effect[] {
@@ -489,6 +534,24 @@ function awaitLock(transaction: Transaction, work: Work): Effect[] {
   return [{ type: 'acquireLock', discarded: snapshot }];
 }
 
+function isLarge({ pages }: Snapshot): boolean {
+  return pages.bytesHeld > LONG_PAGE_BYTES;
+}
+
+/** Whether another write may come between the snapshot of a transaction and its commit. */
+function hasBeenOvertaken(transaction: Transaction, snapshot: Snapshot, isLong: boolean): boolean {
+  const { lock, sqlOrder } = transaction.database;
+  if (!transaction.holdsLock) return lock.isHeld || sqlOrder.hasWriteAfter(snapshot.index);
+  if (isLong && lock.isReserved) return true;
+  return transaction.admitsWrites && lock.isBypassed;
+}
+
+/** The part of a holder's age that does not count towards the node's `transactionMs`. */
+function exemptMs(holder: Holder): number {
+  if (holder.kind !== 'lock') return 0;
+  return holder.isExclusive ? Infinity : holder.workedMs;
+}
+
 function record(holder: Holder): Effect[] {
   if (holder.kind !== 'lock' || holder.record !== 'none') return [];
   holder.record = 'pending';
@@ -509,7 +572,8 @@ function replace(lock: BareLock, request: Request): Effect[] {
 export function outcomeOf(holder: Holder | undefined, results: Answer): CommandOutcome {
   if (holder === undefined || holder.state.name === 'ended')
     return stepOutcome({ state: State.ended, ticket: 0, results });
-  const state = holder.kind === 'transaction' && holder.needsLog ? State.writing : State.reading;
+  const needsLog = holder.kind === 'transaction' && holder.needsLog;
+  const state = needsLog ? State.writing : State.reading;
   const isRestored = holder.kind === 'lock' && holder.isRestored;
   const index = isRestored ? holder.machine.applied.index : holder.snapshot?.index;
   return stepOutcome({ state, ticket: holder.ticket, results }, index);

@@ -13,6 +13,7 @@ import { SQLITE } from '../../../wasm/sqlite/codes.ts';
 import { PageChecks } from '../../../wasm/sqlite/page-checks.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import { ByteReader, ByteWriter, malformed } from '../../wire/bytes.ts';
+import { encodeChangedPages } from '../../wire/control-results.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import {
   type CommitPart,
@@ -82,7 +83,7 @@ export class PageCommits {
         yield* this.dropStaged();
         this.#target.closeWriter();
         isWriting = true;
-        const result = { rowsAffected: yield* this.#zeroUnused(part, index), lastInsertRowid: 0 };
+        const result = encodeChangedPages(yield* this.#zeroUnused(part, index));
         outcomes[0] = { ok: true, index, result: { type: 'statement', result } };
         return false;
       }

@@ -2,14 +2,14 @@
  * The record of a page commit whose parts are staged after the end of the database, and the view of the pages that
  * hides them. Checkpoints, snapshots and observers carry staged pages like any others.
  */
-import { hashText } from '../../../wasm/page-store/pin.ts';
+
+import { HashSum, ZERO_HASH } from '../../../wasm/page-store/hashes.ts';
 import type { Pin } from '../../../wasm/page-store.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { RecordModule } from '../modules/contract.ts';
 import { requireFormat } from '../state-module.ts';
 
 const RECORD_VERSION = 1;
-const NO_HASH = { lo: 0, hi: 0 } as const;
 /** The `endsAt` of a record that has expired. Its pages are dropped with the entry that finds it so. */
 export const EXPIRED: number = Number.POSITIVE_INFINITY;
 
@@ -55,7 +55,7 @@ export function firstPages(pin: Pin, pageCount: number, hash?: string): Pin {
       return pin.isExpired === true;
     },
     page: (page, caches) => (page > pageCount ? null : pin.page(page, caches)),
-    pageHash: (page) => (page > pageCount ? NO_HASH : pin.pageHash(page)),
+    pageHash: (page) => (page > pageCount ? ZERO_HASH : pin.pageHash(page)),
     changedSince: (epoch) => pin.changedSince(epoch).filter((page) => page <= pageCount),
     exceeds: (maxBytes) => pin.exceeds?.(maxBytes) === true,
     release: () => pin.release(),
@@ -63,12 +63,7 @@ export function firstPages(pin: Pin, pageCount: number, hash?: string): Pin {
 }
 
 function hashWithout(pin: Pin, pageCount: number): string {
-  let hi = Number.parseInt(pin.hash.slice(0, 8), 16);
-  let lo = Number.parseInt(pin.hash.slice(8), 16);
-  for (let page = pageCount + 1; page <= pin.pageCount; page++) {
-    const halves = pin.pageHash(page);
-    lo ^= halves.lo;
-    hi ^= halves.hi;
-  }
-  return hashText(lo, hi);
+  const sum = new HashSum(pin.hash);
+  for (let page = pageCount + 1; page <= pin.pageCount; page++) sum.toggle(pin.pageHash(page));
+  return sum.text;
 }

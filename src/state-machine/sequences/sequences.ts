@@ -10,6 +10,7 @@ import { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { foldCase } from '../../sql/names.ts';
 import { tableChangeAt } from '../../sql/rebuilds.ts';
 import { QuorliteError } from '../../util/error.ts';
+import { encodeReservation } from '../../wire/control-results.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import { ENABLE_SEQUENCE, RESERVE_IDS, SEQUENCES_TABLE } from '../../wire/sequences.ts';
 import type { Effect } from '../database/effect.ts';
@@ -231,8 +232,7 @@ export class Sequences {
       this.#unnoticed(() => new Trusted(catalog.writer).run(RAISE_AUTOINCREMENT, table.name, last));
     }
     this.#context.recordWrites([]);
-    const lastInsertRowid = first <= Number.MAX_SAFE_INTEGER ? Number(first) : first;
-    return { rowsAffected: 0, lastInsertRowid };
+    return encodeReservation(first);
   }
 
   /** Moves the counter past `count` ids that are above the table's rows, and returns the first of them. */

@@ -1,5 +1,6 @@
 /** The reads of a move (`wire/modules/moves.ts`). Unlike all others, they also see a hidden database. */
 
+import { HashSum } from '../../../../wasm/page-store/hashes.ts';
 import { PAGE_SIZE, type Pin } from '../../../../wasm/page-store.ts';
 import { crc32c } from '../../../util/crc32c.ts';
 import { badRequest, QuorliteError } from '../../../util/error.ts';
@@ -130,14 +131,11 @@ function readHashes(pin: Pin, [given, firsts]: readonly BoundValue[]): Uint8Arra
   const width = integerIn(given, 'a width', 1, MAX_HASHED_PAGES);
   const out = new ByteWriter();
   for (const first of pagesIn(firsts, Math.floor(MAX_HASHED_PAGES / width))) {
-    let [lo, hi] = [0, 0];
-    for (let page = first; page < first + width && page <= pin.pageCount; page++) {
-      const hash = pin.pageHash(page);
-      lo ^= hash.lo;
-      hi ^= hash.hi;
-    }
-    out.u32(lo >>> 0);
-    out.u32(hi >>> 0);
+    const sum = new HashSum();
+    for (let page = first; page < first + width && page <= pin.pageCount; page++)
+      sum.toggle(pin.pageHash(page));
+    out.u32(sum.lo >>> 0);
+    out.u32(sum.hi >>> 0);
   }
   return out.view();
 }

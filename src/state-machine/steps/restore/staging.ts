@@ -8,7 +8,7 @@
  * section '' lists page numbers instead, and those pages follow its frame.
  */
 import type { Engine } from '../../../../wasm/engine.ts';
-import { hashText } from '../../../../wasm/page-store/pin.ts';
+import { HashSum } from '../../../../wasm/page-store/hashes.ts';
 import type { Volume } from '../../../../wasm/page-store/volumes/volume.ts';
 import { type HashHalves, PAGE_SIZE, type Pin } from '../../../../wasm/page-store.ts';
 import { QuorliteError } from '../../../util/error.ts';
@@ -182,7 +182,7 @@ export class Staging {
   }
 
   /** Copies the pages after a frame to the page numbers that it lists. */
-  #move(frame: ByteReader, staged: StagedPages, sum: PageSum): void {
+  #move(frame: ByteReader, staged: StagedPages, sum: HashSum): void {
     const bytes = new Uint8Array(PAGE_SIZE);
     while (frame.remaining > 0) {
       const page = frame.uint();
@@ -204,24 +204,8 @@ export class Staging {
   }
 }
 
-/** The XOR of a set of page hashes. */
-class PageSum {
-  #lo = 0;
-  #hi = 0;
-
-  /** Adds or removes a page. */
-  toggle({ lo, hi }: HashHalves): void {
-    this.#lo ^= lo;
-    this.#hi ^= hi;
-  }
-
-  get text(): string {
-    return hashText(this.#lo, this.#hi);
-  }
-}
-
-function* sumOfPages(pin: Pin, pages: number, slicer: TimeSlicer): Sliced<PageSum> {
-  const sum = new PageSum();
+function* sumOfPages(pin: Pin, pages: number, slicer: TimeSlicer): Sliced<HashSum> {
+  const sum = new HashSum();
   for (let page = 1; page <= pages; page++) {
     sum.toggle(pin.pageHash(page));
     if (page % STEP_PAGES === 0 && slicer.due()) yield;
