@@ -1,14 +1,19 @@
 /** The options of `openNode`. */
 
 import type { BackupPart } from './backup-contract.ts';
+import type { NodeComponents } from './components.ts';
 import type { PartOptions } from './part-options.ts';
-import type { NodeParts } from './parts.ts';
+import type { Peering, PeeringNode } from './peers/peering.ts';
 
 /** Starts the backups of a node, before it has applied any entry. */
-export type OpenBackups = (node: NodeParts) => BackupPart;
+export type OpenBackups = (node: NodeComponents) => BackupPart;
+
+export type OpenPeering = (node: PeeringNode) => Peering;
 
 export interface NodeOptions extends PartOptions {
+  /** From `peers/peering.ts`. Called once, when the transport reports its first peer. */
+  readonly openPeering: OpenPeering;
   readonly openBackups?: OpenBackups | undefined;
   /** Called periodically while the node leads. Absent if the runtime does not send webhooks. */
-  readonly sendWebhooks?: ((node: NodeParts) => void) | undefined;
+  readonly sendWebhooks?: ((node: NodeComponents) => void) | undefined;
 }

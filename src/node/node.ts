@@ -1,6 +1,10 @@
 /**
- * A running node: creates its components, routes transport and replica events to them, and runs
- * periodic maintenance.
+ * A running node: connects the kernel to the transport, the timer and the parts.
+ *
+ * The constructor recovers the stored state, and builds the kernel (`replica/replica.ts`) on it. It then creates the
+ * components that several parts share, and opens the parts. After `start`, events arrive from three sources: the
+ * transport, the kernel and the timer. For each event, the node updates its own state, and calls the matching hook of
+ * every part in the order of `parts.ts`.
  */
 
 import type { RaftStart, SoftState } from '../raft/contract.ts';
@@ -9,38 +13,34 @@ import { NODE_STOPPING, type Peer, REPLACED, SILENT } from '../transport/contrac
 import { QuorliteError } from '../util/error.ts';
 import type { LogIndex, ReplicaId } from '../wire/entry.ts';
 import { type Membership, onlyVoter } from '../wire/membership.ts';
-import * as Since from '../wire/since.ts';
 import { Admin } from './admin.ts';
 import type { BackupPart } from './backup-contract.ts';
+import type { NodeComponents } from './components.ts';
 import type { ClusterStatus, NodeService } from './contract.ts';
+import { Cleaner } from './erasure/cleaner.ts';
 import { CpuLimit } from './members/cpu-limit.ts';
 import { EngineSwitch } from './members/engine-switch.ts';
 import { FeatureLevels } from './members/feature-levels.ts';
 import { HibernatingLearners } from './members/hibernation.ts';
 import { Invitations } from './members/invitations.ts';
 import { Joining } from './members/joining.ts';
-import { LeaderPriority } from './members/leader-priority.ts';
 import { LostMajority } from './members/lost-majority.ts';
 import { MembershipManager } from './members/membership-manager.ts';
 import type { NodeOptions } from './node-options.ts';
 import { KnownObservers } from './observers/known-observers.ts';
-import type { NodeParts } from './parts.ts';
-import { EntryPreloads } from './peers/entry-preloads.ts';
-import { type LeaderReads, tokenDigestOf } from './peers/forwarded-reads.ts';
+import type { NodePart } from './part.ts';
 import { ownHello, refusalOf } from './peers/hello.ts';
 import { LagMeter } from './peers/lag.ts';
 import { LinkTimeouts } from './peers/link-timeouts.ts';
 import { PeerDirectory } from './peers/peer-directory.ts';
-import { PeerTraffic } from './peers/peer-traffic.ts';
+import type { Peering } from './peers/peering.ts';
 import { PeerRequests } from './peers/requests.ts';
 import { TransferWatch } from './peers/transfer-watch.ts';
 import { openThreadPool } from './reads/open-thread-pool.ts';
 import { NodeIdentity } from './recovery/node-identity.ts';
 import { intactBoot, recover, removedBefore } from './recovery/recover.ts';
 import { CatchUp } from './replica/catch-up.ts';
-import { DateWatch } from './replica/date-watch.ts';
 import { DiskHealth } from './replica/disk-health.ts';
-import { expireWhenDue, stampForPeer } from './replica/expiry.ts';
 import { Replica } from './replica/replica.ts';
 import type { ReplicaHooks } from './replica/replica-options.ts';
 import { Ticker } from './replica/ticker.ts';
@@ -51,90 +51,98 @@ import { logRole } from './reports/role-log.ts';
 import { clusterStatus } from './reports/status.ts';
 import { LocalStatements, runningOnMember } from './running-statements.ts';
 import { Checkpointer } from './snapshots/checkpointer.ts';
-import type { SnapshotExchange } from './snapshots/exchange.ts';
-import { SnapshotInstaller } from './snapshots/snapshot-installer.ts';
-import { SnapshotSender } from './snapshots/snapshot-sender.ts';
-import { Cleaner } from './space/cleaner.ts';
 import { DiskGuard } from './space/disk-guard.ts';
 import { Reclaimer } from './space/reclaimer.ts';
-import { PlannerStatistics } from './space/statistics.ts';
 import { TransactionGate } from './transactions/gate.ts';
 import { LocalTransactions } from './transactions/local-transactions.ts';
+import { restoreLocks } from './transactions/restore-locks.ts';
 import { VolatileCaches } from './volatile/caches.ts';
 import type { VolatilePart } from './volatile/contract.ts';
 import { Watchers } from './watchers.ts';
 import { NodeSession } from './writes/node-session.ts';
 
-/** Interval of maintenance: joining, membership changes, feature levels and checkpoints. */
+/** Interval of the parts' `maintain` hook. */
 const MAINTENANCE_MS = 500;
+
+/** Creates a part. The node has recovered its state, but has not started and has no `service` yet. */
+export type OpenPart = (node: Node) => NodePart;
 
 /**
  * Callers use it through `NodeService` (`service.ts`). A component that is given the node declares
  * an interface with only the members that it uses. `NodeInside` documents the fields that it shares.
  */
-export class Node implements NodeParts {
+export class Node implements NodeComponents {
   readonly options: NodeOptions;
   readonly timing: Timing;
   readonly self: ReplicaId;
   readonly replica: Replica;
+  readonly storedIdentity: NodeIdentity;
   /** Set before `start`. */
   service!: NodeService;
+
+  // Shared components for requests.
   readonly session: NodeSession = new NodeSession(this);
+  readonly statements: LocalStatements;
+  /** The read-only transactions that run on this node instead of the leader. */
+  readonly localTransactions: LocalTransactions = new LocalTransactions(this);
+  readonly observers: KnownObservers = new KnownObservers();
+  /** Null until volatile caches are first used. */
+  volatile: VolatilePart | null = null;
+
+  // Shared components for peers.
   readonly peers: PeerDirectory;
+  readonly requests: PeerRequests;
   readonly lag: LagMeter = new LagMeter(() => this.options.platform.clock);
   readonly timeouts: LinkTimeouts;
   readonly transfers: TransferWatch = new TransferWatch(this);
-  /** Created when the first peer connects. */
-  #preloads: EntryPreloads | undefined;
-  readonly #priority = new LeaderPriority(this);
   readonly catchUp: CatchUp = new CatchUp();
-  readonly checkpointer: Checkpointer;
-  readonly disk: DiskGuard = new DiskGuard(this);
-  readonly observers: KnownObservers = new KnownObservers();
-  readonly reclaimer: Reclaimer = new Reclaimer(this);
-  readonly #statistics = new PlannerStatistics(this);
-  readonly cleaner: Cleaner = new Cleaner(this);
+  /** Null until the first peer connects. */
+  peering: Peering | null = null;
+
+  // Shared components for the membership.
   readonly admin: Admin = new Admin(this);
+  readonly joining: Joining;
+  readonly invitations: Invitations;
+  readonly sleepers: HibernatingLearners;
+  readonly lostMajority: LostMajority;
   readonly features: FeatureLevels = new FeatureLevels(this);
   readonly engines: EngineSwitch;
   readonly cpuLimit: CpuLimit = new CpuLimit(this);
-  #membership: MembershipManager | null = null;
-  /** The read-only transactions that run on this node instead of the leader. */
-  readonly localTransactions: LocalTransactions = new LocalTransactions(this);
-  readonly requests: PeerRequests;
-  readonly statements: LocalStatements;
-  peering: (SnapshotExchange & { readonly traffic: PeerTraffic }) | null = null;
-  /** Null until volatile caches are first used. */
-  volatile: VolatilePart | null = null;
+  /** Null until `membership` is first used. */
+  openedMembership: MembershipManager | null = null;
+
+  // Shared components for the stored data.
+  readonly checkpointer: Checkpointer;
+  readonly disk: DiskGuard = new DiskGuard(this);
+  readonly reclaimer: Reclaimer = new Reclaimer(this);
+  readonly cleaner: Cleaner = new Cleaner(this);
   /** Undefined if no backup is configured. */
   readonly backups: BackupPart | undefined;
-  readonly storedIdentity: NodeIdentity;
+
+  // The node's own state.
   readonly watchers: Watchers = new Watchers();
   /** Notified only when the node stops, so that a long-lived watcher costs nothing per entry. */
   readonly stopWatchers: Watchers = new Watchers();
   pristine: boolean;
+  recovering: boolean;
   removedAt: LogIndex | null = null;
   failure: Error | null = null;
   shuttingDown = false;
   handOverDeadline?: number;
   /** Number of elections in which this node was a candidate. */
   elections = 0;
-  recovering: boolean;
   /** The cluster that this node asked to join, or 0. */
   joinedCluster = 0;
+  readonly #parts: readonly NodePart[];
   readonly #ticker: Ticker;
-  readonly #dateWatch: DateWatch;
-  readonly joining: Joining;
   #maintainedAt = Number.NEGATIVE_INFINITY;
   /** Why a connection was refused while there was no leader, or ''. */
   #refusal = '';
-  #leader = 0;
+  /** The node id of the leader that was logged last, or 0. */
+  #loggedLeader = 0;
   #stopError: QuorliteError | null = null;
-  readonly invitations: Invitations;
-  readonly sleepers: HibernatingLearners;
-  readonly lostMajority: LostMajority;
 
-  constructor(options: NodeOptions) {
+  constructor(options: NodeOptions, parts: readonly OpenPart[]) {
     this.options = options;
     this.timing = timing(options);
     this.timeouts = new LinkTimeouts(this);
@@ -146,6 +154,7 @@ export class Node implements NodeParts {
     this.recovering = recovered.start.recovering;
     this.removedAt = removedBefore(recovered.start);
     this.peers = new PeerDirectory(identity.peers);
+
     this.replica = new Replica({
       platform,
       limits,
@@ -165,6 +174,7 @@ export class Node implements NodeParts {
       },
       hooks: this.#hooks(),
     });
+
     this.storedIdentity = new NodeIdentity(
       identity,
       storage.identity,
@@ -179,14 +189,15 @@ export class Node implements NodeParts {
       (to) => this.timeouts.rttMs(to),
     );
     this.statements = new LocalStatements(options.node, platform, () => runningOnMember(this));
-    this.invitations = new Invitations(now, () => this.#updatePeers());
+    this.invitations = new Invitations(now, () => this.updatePeers());
     this.sleepers = new HibernatingLearners(this);
     this.lostMajority = new LostMajority(this);
     this.checkpointer = new Checkpointer(this);
     this.engines = new EngineSwitch(this);
-    this.#dateWatch = new DateWatch(this);
     this.joining = new Joining(this);
+
     this.#ticker = new Ticker(platform, this.timing, (count) => this.#tick(count));
+    this.#parts = parts.map((open) => open(this));
     this.backups = options.openBackups?.(this);
   }
 
@@ -195,7 +206,7 @@ export class Node implements NodeParts {
   }
 
   status(): ClusterStatus {
-    return clusterStatus(this);
+    return clusterStatus(this, this.#parts);
   }
 
   get identity(): Identity {
@@ -231,18 +242,29 @@ export class Node implements NodeParts {
   /** Returns the volatile caches, and starts them on first use. Throws if the node has stopped. */
   openVolatile(): VolatilePart {
     if (this.#stopError !== null) throw this.#stopError;
-    return (this.volatile ??= new VolatileCaches(this));
+    this.volatile ??= new VolatileCaches(this);
+    return this.volatile;
   }
 
   get membership(): MembershipManager {
-    this.#membership ??= new MembershipManager(this);
-    return this.#membership;
+    this.openedMembership ??= new MembershipManager(this);
+    return this.openedMembership;
   }
 
-  /** A node without an address or peers has no membership work until a change is requested. */
-  #stepMembership(): void {
-    if (this.#membership || this.peering || this.options.url !== '') this.membership.step();
+  waiting(): string {
+    return notReadyReason(this, this.#refusal);
   }
+
+  confirmTokens(
+    timeoutMs: number,
+    done: (error: QuorliteError | null) => void,
+    isBehindLongEntry: boolean = this.replica.isBehindLongEntry,
+  ): boolean {
+    if (!isBehindLongEntry || this.peering === null) return false;
+    return this.peering.confirmTokens(timeoutMs, done);
+  }
+
+  // Starting.
 
   /** Starts the transport and the ticker. A sole configured voter bootstraps immediately. */
   start(): void {
@@ -257,127 +279,92 @@ export class Node implements NodeParts {
     transport.start({
       hello: () => ownHello(this),
       admit: (peer) => refusalOf(this, peer),
-      up: (peer) => this.#up(peer),
-      changed: (peer) => this.#changed(peer),
-      down: (peer, reason, clean) => this.#down(peer, reason, clean),
+      up: (peer) => this.#peerUp(peer),
+      changed: (peer) => this.#peerHello(peer),
+      down: (peer, reason, clean) => this.#peerDown(peer, reason, clean),
       frame: (peer, lane, bytes) => this.peering?.traffic.receive(peer, lane, bytes),
       refused: (url, reason) => {
         if (this.replica.raft.leader === 0) this.#refusal = reason;
         logger.warn('connection refused', { url, reason });
       },
     });
-    this.#updatePeers();
+    this.updatePeers();
     this.disk.step();
     // Skip the first maintenance run. It is not urgent, and would delay the first read.
     if (this.options.mostlyReads && !this.recovering) this.#maintainedAt = this.now();
     this.#ticker.start();
     if (this.pristine) this.joining.step();
-    else this.#campaignAlone();
+    else this.campaignAlone();
     this.replica.wake();
   }
 
   /** A sole voter need not wait for an election timeout. */
-  #campaignAlone(): void {
+  campaignAlone(): void {
     const { raft } = this.replica;
     if (onlyVoter(raft.membership) !== this.self || raft.leader !== 0) return;
     this.options.platform.timers.soon(() => this.replica.withRaft((core) => core.campaign()));
   }
 
-  waiting(): string {
-    return notReadyReason(this, this.#refusal);
+  /** Dials all members, configured nodes and invited nodes, except hibernating learners. */
+  updatePeers(): void {
+    const { options } = this;
+    const urls = new Map<number, string>();
+    for (const { node, url } of this.replica.raft.membership.members) urls.set(node, url);
+    for (const [node, url] of options.nodes) urls.set(node, url);
+    for (const node of this.sleepers.numbers()) urls.delete(node);
+    for (const [node, url] of this.invitations.urls()) urls.set(node, url);
+    urls.delete(options.node);
+    const peers = [...urls].filter(([, url]) => url !== '').map(([node, url]) => ({ node, url }));
+    options.transport.setPeers(peers);
   }
 
-  #up(peer: Peer): void {
-    if (this.peering === null) {
-      const snapshots = {
-        sender: new SnapshotSender(this),
-        installer: new SnapshotInstaller(this),
-      };
-      this.peering = { ...snapshots, traffic: new PeerTraffic(this, snapshots) };
-      this.#preloads = new EntryPreloads(this, () => this.replica.wake());
-    }
+  // Events of the transport.
+
+  #peerUp(peer: Peer): void {
+    this.peering ??= this.options.openPeering(this);
     const { replica, node, recovering } = peer.hello;
-    const known = this.peers.connected(replica) !== undefined;
-    if (this.peers.up(peer)) {
+    const wasConnected = this.peers.connected(replica) !== undefined;
+    const hasRestarted = this.peers.up(peer);
+    if (hasRestarted) {
       this.storedIdentity.savePeers();
       this.replica.withRaft((raft) => raft.peerRestarted(replica, recovering));
       this.replica.leases.grants.processEnded(replica);
     }
-    if (this.sleepers.up(peer.hello)) this.#updatePeers();
-    if (!known) this.options.logger.info('peer connected', { peer: node });
-    stampForPeer(this);
-    this.peering.sender.resume(replica);
-    this.volatile?.group.met(peer);
-    this.#changed(peer);
-    if (this.pristine) this.joining.step();
+    if (!wasConnected) this.options.logger.info('peer connected', { peer: node });
+    for (const part of this.#parts) part.peerUp?.(peer);
+    this.#peerHello(peer);
     this.replica.wake();
   }
 
-  /**
-   * A peer sent a hello. Maintenance runs on the next tick, since it may be waiting for this peer.
-   */
-  #changed({ hello }: Peer): void {
-    this.invitations.answered(hello);
-    this.lostMajority.met(hello);
+  #peerHello({ hello }: Peer): void {
+    for (const part of this.#parts) part.peerHello?.(hello);
+    // Maintenance runs on the next tick, since it may be waiting for this peer.
     this.#maintainedAt = Number.NEGATIVE_INFINITY;
   }
 
-  #down(peer: Peer, reason: string, clean: boolean): void {
-    if (!this.peers.down(peer)) return;
+  #peerDown(peer: Peer, reason: string, clean: boolean): void {
+    const wasCurrentConnection = this.peers.down(peer);
+    if (!wasCurrentConnection) return;
     const { replica, node } = peer.hello;
     this.options.logger.info('peer disconnected', { peer: node, reason });
-    // Record exactly what the peer acknowledged, which it must still have when it returns.
-    this.storedIdentity.recordProgress();
-    this.requests.lost(replica);
-    this.#priority.lost(replica);
-    this.peering?.sender.lost(replica);
-    this.peering?.traffic.lost(replica);
-    this.volatile?.group.lost(peer, reason, clean);
-    if (clean && this.sleepers.down(peer.hello)) this.#updatePeers();
+    for (const part of this.#parts) part.peerDown?.(peer, reason, clean);
     if (clean) this.replica.leases.grants.processEnded(replica);
     const wasLeader = this.replica.raft.leader === replica;
     this.replica.withRaft((raft) => raft.unreachable(replica));
     if (!wasLeader) return;
+
+    // Forwarded writes may be lost with the connection. The leader itself is not considered lost if
+    // its connection was replaced, or timed out during a slow command.
     this.replica.proposals.leaderChanged();
-    // The leader is not considered lost if its connection was replaced, or timed out during a slow
-    // command.
-    const busy = reason === SILENT && this.replica.areElectionsSuspended;
-    if (reason !== REPLACED && !busy) this.replica.leaderLost(clean || reason === NODE_STOPPING);
+    const isBusy = reason === SILENT && this.replica.areElectionsSuspended;
+    if (reason === REPLACED || isBusy) return;
+    const isStopping = clean || reason === NODE_STOPPING;
+    this.replica.leaderLost(isStopping);
   }
 
-  /** Null unless another node leads, and the feature level guarantees that it can read these calls. */
-  #leaderReads(): LeaderReads | null {
-    const { raft, stateMachine } = this.replica;
-    if (raft.leader === 0 || raft.role === 'leader' || stateMachine.level < Since.forwardedReads)
-      return null;
-    return this.peering?.traffic.leaderReads ?? null;
-  }
+  // Events of the kernel.
 
-  confirmTokens(
-    timeoutMs: number,
-    done: (error: QuorliteError | null) => void,
-    isBehindLongEntry: boolean = this.replica.isBehindLongEntry,
-  ): boolean {
-    const reads = isBehindLongEntry ? this.#leaderReads() : null;
-    if (reads === null) return false;
-    const { timers } = this.options.platform;
-    const notReady = (why: string): void => done(new QuorliteError('NOT_READY', why));
-    let cancel = (): void => {};
-    const timer = timers.after(timeoutMs, () => {
-      cancel();
-      notReady('the leader did not respond');
-    });
-    cancel = reads.tokenDigest(this.replica.raft.leader, timeoutMs, (error, digest) => {
-      timers.cancel(timer);
-      if (error || digest === tokenDigestOf(this)) done(error);
-      else
-        notReady(
-          'the tokens have changed, and this node is still receiving or applying a long write',
-        );
-    });
-    return true;
-  }
-
+  /** The kernel imports no part, so it reaches peers, transactions and moves through these callbacks. */
   #hooks(): ReplicaHooks {
     return {
       send: (message) => this.peering?.traffic.send(message),
@@ -385,25 +372,16 @@ export class Node implements NodeParts {
         this.peering?.traffic.forward(leader, writes, areRenewals) === true,
       slowLink: () => this.transfers.slowLink || (this.volatile?.slowLink ?? ''),
       isBehind: () => this.transfers.isBehind,
-      preloads: () => this.#preloads,
+      preloads: () => this.peering?.preloads,
       openGate: () =>
         new TransactionGate(this, {
           unused: () => this.replica.proposals.closeGate(),
           admitsBulkWrite: (bytes) => this.checkpointer.admitsBulkWrite(bytes),
         }),
       takeLocally: (write, body) => this.localTransactions.take(write, body),
-      leaderReads: () => {
-        const { leader } = this.replica.raft;
-        const reads = this.#leaderReads();
-        return (
-          reads && {
-            query: (request, done) => reads.query(leader, request, done),
-            stream: (request, done) => reads.stream(leader, request, done),
-          }
-        );
-      },
-      abandoned: (writes) =>
-        this.#leaderReads()?.notify(this.replica.raft.leader, { op: 'abandon', writes }),
+      restoreLocks: () => restoreLocks(this.replica),
+      leaderReads: () => this.peering?.leaderReads() ?? null,
+      abandoned: (writes) => this.peering?.abandon(writes),
       lagMs: this.lagMs.bind(this),
       history: () => formatId(this.identity.cluster),
       roleChanged: (state) => this.#roleChanged(state),
@@ -418,18 +396,11 @@ export class Node implements NodeParts {
 
   #roleChanged(state: SoftState): void {
     if (state.role === 'candidate') this.elections++;
-    this.lag.reset();
-    this.#priority.reset();
-    this.#preloads?.discard();
-    this.#leader = logRole(this, state, this.#leader);
-    if (state.role !== 'leader') {
-      this.peering?.sender.stop();
-      this.#membership?.stop(new QuorliteError('LEADER_CHANGED', 'the leader changed'));
-    } else this.engines.lead();
+    this.#loggedLeader = logRole(this, state, this.#loggedLeader);
+    for (const part of this.#parts) part.roleChanged?.(state);
     if (state.leader !== 0) {
       this.#refusal = '';
-      this.admin.leaderKnown(state.leader);
-      if (!this.options.mostlyReads) this.session.open();
+      for (const part of this.#parts) part.leaderKnown?.(state.leader);
     }
     this.watchers.changed();
   }
@@ -447,27 +418,16 @@ export class Node implements NodeParts {
       this.storedIdentity.save({ ...this.identity, promise: '' });
       this.options.transport.refreshHello();
     }
-    this.#updatePeers();
+    this.updatePeers();
     // A replica that was removed may be added again.
-    if (membership.members.some(({ replica }) => replica === this.self)) this.removedAt = null;
-    this.#campaignAlone();
-    this.#stepMembership();
+    const isMember = membership.members.some(({ replica }) => replica === this.self);
+    if (isMember) this.removedAt = null;
+    this.campaignAlone();
+    for (const part of this.#parts) part.membershipChanged?.();
     this.watchers.changed();
   }
 
-  /** Dials all members, configured nodes and invited nodes, except hibernating learners. */
-  #updatePeers(): void {
-    const { options } = this;
-    const urls = new Map<number, string>();
-    for (const { node, url } of this.replica.raft.membership.members) urls.set(node, url);
-    for (const [node, url] of options.nodes) urls.set(node, url);
-    for (const node of this.sleepers.numbers()) urls.delete(node);
-    for (const [node, url] of this.invitations.urls()) urls.set(node, url);
-    urls.delete(options.node);
-    const peers = [...urls].filter(([, url]) => url !== '').map(([node, url]) => ({ node, url }));
-    options.transport.setPeers(peers);
-  }
-
+  /** This runs for every entry, so it is not a hook. A part can use `watchers`. */
   #applied(index: LogIndex): void {
     this.lag.applied(index);
     if (this.options.cpuMs) this.checkpointer.applied();
@@ -481,18 +441,6 @@ export class Node implements NodeParts {
     this.options.logger.warn('removed from the cluster', { index });
     this.replica.dismiss(new QuorliteError('NOT_READY', 'this node was removed from the cluster'));
     this.watchers.changed();
-  }
-
-  /** Gives up waiting for recovery if no quorum of intact replicas exists. */
-  #recoverAlone(): void {
-    if (!this.lostMajority.isLost()) return;
-    this.options.logger.warn(
-      'a majority of voters lost unsynced log entries: continuing with the remaining log',
-      { index: this.replica.raft.lastIndex },
-    );
-    const timeouts = this.lostMajority.headStart();
-    this.recovered(timeouts * this.timeouts.requestTicks);
-    this.#campaignAlone();
   }
 
   /** Ends `recovering`, and announces it to peers. The identity is saved before the replica counts towards quorums again. */
@@ -512,6 +460,8 @@ export class Node implements NodeParts {
     this.#stopParts(new QuorliteError('STORAGE_FAILED', message, { outcome: 'unknown' }));
   }
 
+  // Events of the timer.
+
   #tick(count: number): void {
     if (this.replica.stopped) return;
     const { failure } = this.replica.stateMachine;
@@ -520,57 +470,28 @@ export class Node implements NodeParts {
       this.replica.fail(failure);
       return;
     }
-    this.disk.step();
-    this.replica.diskHealth.tick();
-    if (this.replica.stopped) return;
-    if (this.peering) {
-      this.timeouts.tick();
-      const { raft, proposals } = this.replica;
-      this.transfers.tick(raft, proposals.isPreloading ? this.#preloads!.missing : null);
+    for (const part of this.#parts) {
+      part.tick?.(count);
+      // The part may have found a storage failure.
+      if (this.replica.stopped) return;
     }
-    this.replica.leases.tick(this.readLeaseMs, !this.disk.isCritical);
-    this.replica.tick(count);
-    this.volatile?.tick(count);
-    this.session.expire(this.replica.raft.leader !== 0);
-    this.requests.expire();
-    this.peering?.sender.tick();
-    this.invitations.expire();
-    expireWhenDue(this);
     const now = this.now();
-    if (now - this.#maintainedAt >= MAINTENANCE_MS) {
-      this.#maintainedAt = now;
-      try {
-        this.#maintain();
-      } catch (error) {
-        // The page store records a failed read, and the node stops on its next tick.
-        if (!this.replica.stateMachine.failure) throw error;
-      }
-    }
+    if (now - this.#maintainedAt < MAINTENANCE_MS) return;
+    this.#maintainedAt = now;
+    this.#maintain();
   }
 
   #maintain(): void {
-    const { raft } = this.replica;
-    this.joining.step();
-    if (this.sleepers.update()) this.#updatePeers();
-    if (this.recovering) this.#recoverAlone();
-    if (raft.role === 'leader') {
-      this.#stepMembership();
-      if (raft.ready) this.catchUp.heard(raft.commit);
-      this.storedIdentity.recordProgress();
-      this.features.step();
-      this.cpuLimit.step();
-      this.#priority.step();
-      this.options.sendWebhooks?.(this);
+    const isLeader = this.replica.raft.role === 'leader';
+    try {
+      for (const part of this.#parts) part.maintain?.(isLeader);
+    } catch (error) {
+      // The page store records a failed read, and the node stops on its next tick.
+      if (!this.replica.stateMachine.failure) throw error;
     }
-    if (this.pristine) return;
-    this.replica.stateMachine.databases.closeIdle(this.now());
-    this.#dateWatch.step();
-    this.engines.step();
-    this.checkpointer.consider();
-    this.reclaimer.consider(this.disk.isFull);
-    this.#statistics.step();
-    this.cleaner.consider();
   }
+
+  // Stopping.
 
   halt(): void {
     const { stopped } = this.replica;
@@ -585,15 +506,7 @@ export class Node implements NodeParts {
     this.#stopError = error;
     this.#ticker.stop();
     this.options.storage.identity.cancel?.();
-    this.localTransactions.close(error);
-    this.volatile?.stop(error);
-    this.peering?.sender.stop();
-    this.admin.stop(error);
-    this.checkpointer.stop(error);
-    this.#membership?.stop(error);
-    this.requests.stop(error);
-    this.peering?.traffic.leaderReads.lost();
-    this.invitations.stop(error);
+    for (const part of this.#parts) part.stop?.(error);
     this.options.transport.close();
     this.stopWatchers.changed();
     this.watchers.changed();

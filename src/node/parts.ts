@@ -1,28 +1,109 @@
-/**
- * What a node offers to the parts that a runtime adds to it: backups and webhook delivery. `Node`
- * implements it; the interface avoids import cycles.
- */
+/** The list of a node's parts. docs/architecture.md describes each one, and how to add another. */
 
-import type { NodeService } from './contract.ts';
-import type { NodeInside } from './inside.ts';
-import type { HibernatingLearners } from './members/hibernation.ts';
-import type { NodeIdentity } from './recovery/node-identity.ts';
-import type { Checkpointer } from './snapshots/checkpointer.ts';
-import type { SnapshotExchange } from './snapshots/exchange.ts';
-import type { Cleaner } from './space/cleaner.ts';
-import type { DiskGuard } from './space/disk-guard.ts';
-import type { Reclaimer } from './space/reclaimer.ts';
-import type { NodeSession } from './writes/node-session.ts';
+import { clockForPeers, dateCorrection, expiry } from './clock/parts.ts';
+import { erasure } from './erasure/parts.ts';
+import {
+  adminRequests,
+  cpuLimit,
+  engineSwitch,
+  featureLevels,
+  hibernation,
+  invitations,
+  joining,
+  leaderPriority,
+  lostMajority,
+  membership,
+  progress,
+} from './members/parts.ts';
+import type { Node, OpenPart } from './node.ts';
+import type { NodePart } from './part.ts';
+import { links, peerRequests, peerTraffic } from './peers/parts.ts';
+import {
+  checkpoints,
+  diskSpace,
+  idleDatabases,
+  plannerStatistics,
+  reclaiming,
+} from './space/parts.ts';
+import { localTransactions, longWrites } from './transactions/parts.ts';
+import { volatileCaches } from './volatile/parts.ts';
 
-export interface NodeParts extends NodeInside {
-  /** Null until the first peer connects. */
-  readonly peering: SnapshotExchange | null;
-  readonly service: NodeService;
-  readonly session: NodeSession;
-  readonly sleepers: HibernatingLearners;
-  readonly checkpointer: Checkpointer;
-  readonly reclaimer: Reclaimer;
-  readonly cleaner: Cleaner;
-  readonly storedIdentity: NodeIdentity;
-  readonly disk: DiskGuard;
+/** Every hook runs in this order. A new part normally goes at the end. */
+export const PARTS: readonly OpenPart[] = [
+  // Disks and links are measured first, because leases and Raft's timeouts depend on them.
+  diskSpace,
+  diskHealth,
+  links,
+  kernelTicks,
+
+  // Pending requests, and the traffic with peers.
+  localTransactions,
+  volatileCaches,
+  adminRequests,
+  nodeSession,
+  peerRequests,
+  clockForPeers,
+  peerTraffic,
+  invitations,
+  expiry,
+
+  // The cluster's members, and the duties of its leader.
+  joining,
+  hibernation,
+  lostMajority,
+  membership,
+  progress,
+  featureLevels,
+  cpuLimit,
+  leaderPriority,
+  webhooks,
+
+  // The stored data.
+  idleDatabases,
+  dateCorrection,
+  engineSwitch,
+  longWrites,
+  backups,
+  checkpoints,
+  reclaiming,
+  plannerStatistics,
+  erasure,
+];
+
+// These three parts pass the node's ticks to the kernel.
+
+function diskHealth({ replica }: Node): NodePart {
+  return { tick: () => replica.diskHealth.tick() };
+}
+
+function kernelTicks(node: Node): NodePart {
+  return {
+    tick(count) {
+      node.replica.leases.tick(node.readLeaseMs, !node.disk.isCritical);
+      node.replica.tick(count);
+    },
+  };
+}
+
+function nodeSession({ session, replica, options }: Node): NodePart {
+  return {
+    tick: () => session.expire(replica.raft.leader !== 0),
+    leaderKnown() {
+      if (!options.mostlyReads) session.open();
+    },
+  };
+}
+
+// The runtime supplies the code of these two, which belongs to higher layers.
+
+function webhooks(node: Node): NodePart {
+  return {
+    maintain(isLeader) {
+      if (isLeader) node.options.sendWebhooks?.(node);
+    },
+  };
+}
+
+function backups(node: Node): NodePart {
+  return { status: () => (node.backups ? { backup: node.backups.status() } : {}) };
 }

@@ -54,12 +54,13 @@ import type { NodeOptions } from './node-options.ts';
 import { AppliedListeners } from './observers/applied-listeners.ts';
 import { NodeFeeds } from './observers/feed.ts';
 import type { FeedSource } from './observers/feed-contract.ts';
+import { PARTS } from './parts.ts';
 import { CacheTouches } from './reads/cache-touches.ts';
 import { ModuleReads } from './reads/module-reads.ts';
 import { formatId } from './reports/format-id.ts';
 import { readLogPage } from './reports/log-page.ts';
 import { nodeMetrics } from './reports/metrics.ts';
-import { clusterStatus, liveness, readiness } from './reports/status.ts';
+import { liveness, readiness } from './reports/status.ts';
 import { askMembers } from './running-statements.ts';
 import { handOver, shutdownNode } from './shutdown.ts';
 import { Compaction } from './space/compaction.ts';
@@ -79,7 +80,7 @@ export function openInspectedNode(options: NodeOptions): {
   readonly service: NodeService;
   readonly inside: NodeInside;
 } {
-  const node = new Node(options);
+  const node = new Node(options, PARTS);
   const service = new Service(node);
   node.service = service;
   node.start();
@@ -372,7 +373,7 @@ class Service implements NodeService {
   }
 
   status(): ClusterStatus {
-    return clusterStatus(this.#node);
+    return this.#node.status();
   }
 
   summary(): ClusterSummary {

@@ -4,10 +4,10 @@
  * which bounds its memory. `service.ts` handles reads and writes.
  */
 import { PAGE_SIZE } from '../../wasm/page-store.ts';
+import { Eraser } from '../node/erasure/eraser.ts';
 import { LagMeter } from '../node/peers/lag.ts';
 import { ApplyWaiters } from '../node/replica/apply-waiters.ts';
 import { formatId } from '../node/reports/format-id.ts';
-import { Eraser } from '../node/space/eraser.ts';
 import type { Platform, TimerHandle } from '../platform/contract.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { StateMachine } from '../state-machine/contract.ts';

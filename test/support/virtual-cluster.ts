@@ -1,6 +1,7 @@
 /** Clusters of the real node in a virtual world: real consensus, log, checkpoints, state machine and SQLite; virtual time. */
 
 import { DEFAULT_LIMITS, type NodeLimits } from '../../src/config/limits.ts';
+import type { NodeComponents } from '../../src/node/components.ts';
 import type {
   ClusterStatus,
   NodeService,
@@ -8,7 +9,6 @@ import type {
   QueryResult,
 } from '../../src/node/contract.ts';
 import type { OpenBackups } from '../../src/node/node-options.ts';
-import type { NodeParts } from '../../src/node/parts.ts';
 import type { OpenApplyThread } from '../../src/node/replica/apply-thread.ts';
 import type { VirtualProcess } from '../../src/runtime/virtual/process.ts';
 import {
@@ -69,7 +69,7 @@ export interface VirtualClusterOptions {
   readonly openBackups?: OpenBackups | undefined;
   readonly openApplyThread?: OpenApplyThread;
   /** Called repeatedly with the parts of the leading node. */
-  readonly leading?: (node: NodeParts) => void;
+  readonly leading?: (node: NodeComponents) => void;
   /** Called after each start of a node, once it is open. */
   readonly opened?: (id: number, service: NodeService, runtime: VirtualProcess) => void;
 }

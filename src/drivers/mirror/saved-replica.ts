@@ -17,8 +17,8 @@ import {
 } from 'node:fs';
 import { copyFile, open } from 'node:fs/promises';
 import { join } from 'node:path';
+import { ERASURE_FILE, type Erasure } from '../../node/erasure/eraser.ts';
 import { formatId } from '../../node/reports/format-id.ts';
-import { ERASURE_FILE, type Erasure } from '../../node/space/eraser.ts';
 import { loadRun, saveRun } from '../../node/space/last-run.ts';
 import type { FileFolder } from '../../platform/files.ts';
 import { renameEntry } from '../../runtime/servers/directory-entries.ts';

@@ -12,10 +12,9 @@ import { FIRST_LEVELS } from '../../wire/feature-level.ts';
 import { type Message, MessageType } from '../../wire/message.ts';
 import type { Admin } from '../admin.ts';
 import type { BackupPart } from '../backup-contract.ts';
-import type { AdminRequest, NodeService } from '../contract.ts';
+import type { AdminRequest, ClusterStatus, NodeService } from '../contract.ts';
 import { type Promised, readPromise } from '../members/bootstrap.ts';
 import type { CpuLimit } from '../members/cpu-limit.ts';
-import type { EngineSwitch } from '../members/engine-switch.ts';
 import { type FeatureLevels, levelRefusal } from '../members/feature-levels.ts';
 import type { HibernatingLearners } from '../members/hibernation.ts';
 import type { Joining } from '../members/joining.ts';
@@ -27,15 +26,14 @@ import type { NodeIdentity } from '../recovery/node-identity.ts';
 import type { CatchUp } from '../replica/catch-up.ts';
 import type { Replica } from '../replica/replica.ts';
 import { JOIN_MS } from '../replica/timing.ts';
-import { clusterStatus } from '../reports/status.ts';
 import type { SnapshotExchange } from '../snapshots/exchange.ts';
-import type { Cleaner } from '../space/cleaner.ts';
 import { compactMember } from '../space/compaction.ts';
 import type { DiskGuard } from '../space/disk-guard.ts';
 import type { Reclaimer } from '../space/reclaimer.ts';
 import type { StatementList, StatementsRequest } from '../statements-contract.ts';
 import type { VolatilePart } from '../volatile/contract.ts';
 import { isPremature } from '../writes/premature.ts';
+import { carriesDate } from '../writes/voter-dates.ts';
 import { failedOutcome } from '../writes/write-errors.ts';
 import { FIRST_CALL_ID, FollowerReads, LeaderReads } from './forwarded-reads.ts';
 import {
@@ -57,7 +55,6 @@ import { OutcomeChannel } from './outcome-channel.ts';
 import type { PeerDirectory } from './peer-directory.ts';
 import type { PeerRequests } from './requests.ts';
 import type { TransferWatch } from './transfer-watch.ts';
-import { carriesDate } from './voter-dates.ts';
 
 type Reply = (error: QuorliteError | null, result?: unknown) => void;
 
@@ -68,7 +65,7 @@ type Reply = (error: QuorliteError | null, result?: unknown) => void;
 const EXPRESS_LANE = Lane.snapshot;
 
 /** What `PeerTraffic` needs from its node. */
-interface TrafficNode {
+export interface TrafficNode {
   readonly options: Pick<
     PartOptions,
     'leaderPriority' | 'limits' | 'logger' | 'node' | 'platform' | 'storage' | 'transport'
@@ -106,17 +103,15 @@ interface TrafficNode {
   now(): number;
   lagMs(): number | null;
   leaderLagMs(): number | null;
-  waiting(): string;
+  status(): ClusterStatus;
   readonly service: Pick<NodeService, 'query' | 'stream' | 'tablesRead'>;
   readonly lostMajority: LostMajority;
   readonly sleepers: HibernatingLearners;
   readonly joining: Joining;
   readonly reclaimer: Pick<Reclaimer, 'diskBytes' | 'eraser'>;
-  readonly cleaner: Pick<Cleaner, 'unerased'>;
   readonly observers: KnownObservers;
   readonly admin: Pick<Admin, 'lead'>;
-  readonly features: Pick<FeatureLevels, 'coming' | 'status'>;
-  readonly engines: Pick<EngineSwitch, 'status'>;
+  readonly features: Pick<FeatureLevels, 'coming'>;
   readonly cpuLimit: CpuLimit;
   readonly membership: Pick<MembershipManager, 'letIn'>;
   openVolatile(): VolatilePart;
@@ -462,7 +457,7 @@ export class PeerTraffic {
         reply(null, this.#node.statements.handle(request));
         return;
       case 'status':
-        reply(null, clusterStatus(this.#node));
+        reply(null, this.#node.status());
     }
   }
 

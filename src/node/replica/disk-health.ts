@@ -6,10 +6,10 @@ import type { Raft } from '../../raft/contract.ts';
 import { quorumValue } from '../../raft/quorum.ts';
 import { SLOW_DISK_MS } from '../../storage/limits.ts';
 import { isSlowDisk } from '../../storage/syncs.ts';
+import type { Peer } from '../../transport/contract.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { ReplicaId, Term } from '../../wire/entry.ts';
 import type { PartOptions } from '../part-options.ts';
-import type { PeerDirectory } from '../peers/peer-directory.ts';
 import type { Timing } from './timing.ts';
 
 /** A disk is worse than another, or than it usually is, if it takes this many times as long. */
@@ -34,7 +34,7 @@ interface DiskNode {
     fail(error: Error): void;
   };
   readonly disk: { readonly isPaused: boolean };
-  readonly peers: Pick<PeerDirectory, 'connected'>;
+  readonly peers: { connected(replica: ReplicaId): { readonly peer: Peer } | undefined };
   readonly peering: object | null;
   readonly watchers: { changed(): void };
   now(): number;

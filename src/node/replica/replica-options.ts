@@ -45,6 +45,8 @@ export interface ReplicaHooks
   isBehind(): boolean;
   /** The cluster id as clients see it. */
   history(): string;
+  /** Called when this node becomes the leader, and again when it has applied the entries of earlier leaders. */
+  restoreLocks(): void;
   /** The leader, if it can run this follower's reads. */
   leaderReads(): Pick<NodeService, 'query' | 'stream'> | null;
   /** The callers of these forwarded writes have stopped waiting. */

@@ -32,14 +32,13 @@ import type { Membership } from '../../wire/membership.ts';
 import type { Message } from '../../wire/message.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { machineOf } from '../in-database.ts';
-import { VoterDates } from '../peers/voter-dates.ts';
 import { ReadLeases } from '../read-leases/read-leases.ts';
 import { ReadGate } from '../reads/read-gate.ts';
 import { ReadPacing } from '../reads/read-pacing.ts';
 import { runSliced } from '../run-sliced.ts';
-import { lockRecords } from '../transactions/lock-records.ts';
 import { Proposals } from '../writes/proposals.ts';
 import { IdleTime, newStamper } from '../writes/timestamps.ts';
+import { VoterDates } from '../writes/voter-dates.ts';
 import { ApplyQueue } from './apply-queue.ts';
 import { ApplyWaiters } from './apply-waiters.ts';
 import { CachedClock } from './cached-clock.ts';
@@ -519,20 +518,14 @@ export class Replica {
       const dates = { voters: this.dates, level: () => this.stateMachine.level };
       this.proposals.lead(newStamper(clock, raft, stateMachine, isAlone, this.#idle.ms, dates));
       // Waiting writes are routed before the entries of earlier leaders are applied, which may have further records.
-      this.#restoreLocks();
+      this.#options.hooks.restoreLocks();
       this.applyWaiters.wait(raft.lastIndex, () => {
         if (this.#term === state.term && this.succeededAt === Infinity)
           this.succeededAt = clock.monotonicMs();
-        this.#restoreLocks();
+        this.#options.hooks.restoreLocks();
       });
     }
     this.#options.hooks.roleChanged(state);
-  }
-
-  #restoreLocks(): void {
-    const { proposals, raft, stateMachine } = this;
-    if (raft.role === 'leader' && (proposals.gate !== null || lockRecords(stateMachine).size > 0))
-      proposals.openGate().restoreLocks();
   }
 
   #newPacer(): Pacer {

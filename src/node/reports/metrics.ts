@@ -2,10 +2,10 @@
 
 import type { ReplicaId } from '../../wire/entry.ts';
 import type { BackupPart } from '../backup-contract.ts';
+import { clockNumbers } from '../clock/date-watch.ts';
 import type { Metric } from '../contract.ts';
 import type { PartOptions } from '../part-options.ts';
 import type { PeerDirectory } from '../peers/peer-directory.ts';
-import { clockNumbers } from '../replica/date-watch.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { SnapshotExchange } from '../snapshots/exchange.ts';
 import type { DiskGuard } from '../space/disk-guard.ts';

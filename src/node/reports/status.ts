@@ -5,23 +5,19 @@ import { knownDateForm } from '../../util/date-text.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import type { MemberInfo } from '../../wire/membership.ts';
 import { knownNumberBinding } from '../../wire/number-binding.ts';
-import type { BackupPart } from '../backup-contract.ts';
 import type { ClusterStatus, Health, MemberStatus } from '../contract.ts';
 import { memoryRefusal } from '../members/engine-memory.ts';
-import type { EngineSwitch } from '../members/engine-switch.ts';
-import type { FeatureLevels } from '../members/feature-levels.ts';
 import type { HibernatingLearners } from '../members/hibernation.ts';
+import type { NodePart } from '../part.ts';
 import type { PartOptions } from '../part-options.ts';
 import { ownNote } from '../peers/hello.ts';
 import type { LagMeter } from '../peers/lag.ts';
 import type { PeerDirectory } from '../peers/peer-directory.ts';
 import type { Replica } from '../replica/replica.ts';
+import { cannotTake } from '../snapshots/cannot-take.ts';
 import type { Checkpointer } from '../snapshots/checkpointer.ts';
 import type { SnapshotExchange } from '../snapshots/exchange.ts';
-import { cannotTake } from '../snapshots/snapshot-installer.ts';
-import type { Cleaner } from '../space/cleaner.ts';
 import type { DiskGuard } from '../space/disk-guard.ts';
-import type { Reclaimer } from '../space/reclaimer.ts';
 import { formatId } from './format-id.ts';
 import { linkReport } from './link-report.ts';
 
@@ -34,33 +30,26 @@ interface StatusNode {
     'engineBytes' | 'leaderPriority' | 'limits' | 'node' | 'storage' | 'transport'
   >;
   readonly self: ReplicaId;
-  readonly replica: Pick<Replica, 'areWritesDelayed' | 'raft' | 'stateMachine'>;
+  readonly replica: Pick<Replica, 'raft' | 'stateMachine'>;
   readonly peers: Pick<PeerDirectory, 'connected'>;
   readonly lag: LagMeter;
   readonly disk: Pick<DiskGuard, 'isFullAt' | 'isPaused' | 'problem'>;
-  readonly reclaimer: Pick<Reclaimer, 'eraser'>;
-  readonly cleaner: Pick<Cleaner, 'unerased'>;
   readonly identity: Identity;
-  readonly backups: BackupPart | undefined;
   readonly pristine: boolean;
   readonly failure: Error | null;
   now(): number;
   lagMs(): number | null;
   waiting(): string;
   readonly sleepers: HibernatingLearners;
-  readonly features: Pick<FeatureLevels, 'status'>;
-  readonly engines: Pick<EngineSwitch, 'status'>;
   readonly peering: SnapshotExchange | null;
 }
 
 /** The cluster as this node sees it. */
-export function clusterStatus(node: StatusNode): ClusterStatus {
+export function clusterStatus(node: StatusNode, parts: readonly NodePart[]): ClusterStatus {
   const { raft, stateMachine } = node.replica;
   const { members } = raft.membership;
   const leader = members.find(({ replica }) => replica === raft.leader);
-  const encryption = node.reclaimer.eraser.keyChange.status();
-  const { unerased } = node.cleaner;
-  return {
+  const status: ClusterStatus = {
     clusterId: formatId(node.identity.cluster),
     leader: leader?.node ?? null,
     leaderUrl: leader?.url ?? null,
@@ -75,13 +64,9 @@ export function clusterStatus(node: StatusNode): ClusterStatus {
     waiting: node.waiting(),
     dates: knownDateForm(stateMachine.applied.index, stateMachine.settings()),
     numbers: knownNumberBinding(stateMachine.applied.index, stateMachine.settings()),
-    features: node.features.status(),
-    engines: node.engines.status(),
-    ...(node.replica.areWritesDelayed && { longWrite: true }),
-    ...(node.backups && { backup: node.backups.status() }),
-    ...(encryption && { encryption }),
-    ...(unerased.length > 0 && { unerased }),
   };
+  for (const part of parts) Object.assign(status, part.status?.());
+  return status;
 }
 
 function ownRole(node: StatusNode): RoleName {

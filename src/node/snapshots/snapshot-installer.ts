@@ -17,17 +17,13 @@ import { openMachine } from '../replica/open-machine.ts';
 import type { Replica } from '../replica/replica.ts';
 import { nodeIdOf } from '../reports/role-log.ts';
 import type { Running } from '../statements-contract.ts';
+import { cannotTake } from './cannot-take.ts';
 import type { Checkpointer } from './checkpointer.ts';
 
 /** Retry interval while the replica is applying an entry or writing a checkpoint. */
 const BUSY_MS = 5;
 /** Minimum interval between log lines for the same refusal. */
 const LOG_AGAIN_MS = 60_000;
-
-/** The status message for a node that cannot install a snapshot. The caller prepends the subject. */
-export function cannotTake(reason: string): string {
-  return `cannot install the snapshot that it needs: ${reason}`;
-}
 
 interface Receiving {
   readonly from: ReplicaId;
@@ -37,7 +33,7 @@ interface Receiving {
 }
 
 /** What `SnapshotInstaller` needs from its node. */
-interface InstallerNode {
+export interface InstallerNode {
   readonly options: Pick<
     PartOptions,
     | 'engine'

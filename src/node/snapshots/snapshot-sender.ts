@@ -62,7 +62,7 @@ interface Pause {
 }
 
 /** What `SnapshotSender` needs from its node. */
-interface SenderNode {
+export interface SenderNode {
   readonly options: Pick<PartOptions, 'limits' | 'logger' | 'platform' | 'storage' | 'transport'>;
   readonly self: ReplicaId;
   readonly replica: Pick<Replica, 'raft' | 'withRaft'>;

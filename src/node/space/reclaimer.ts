@@ -10,11 +10,11 @@ import { RECLAIM_MIN_BYTES } from '../../storage/limits.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { backoff } from '../../util/retry.ts';
 import type { LogIndex } from '../../wire/entry.ts';
+import { Eraser } from '../erasure/eraser.ts';
 import type { PartOptions } from '../part-options.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { Checkpointer } from '../snapshots/checkpointer.ts';
 import type { SnapshotExchange } from '../snapshots/exchange.ts';
-import { Eraser } from './eraser.ts';
 import { totalLiveBytes } from './page-usage.ts';
 
 /** Without a checkpoint for this long, the write load is too low to free old files soon. */

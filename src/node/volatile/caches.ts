@@ -9,7 +9,6 @@ import { type CacheContext, keysIn, keysResult } from '../../state-machine/modul
 import type { Store } from '../../state-machine/modules/cache/store/store.ts';
 import { andThen } from '../../state-machine/modules/key-paging.ts';
 import { SETTINGS } from '../../state-machine/settings/settings.ts';
-import type { Identity } from '../../storage/contract.ts';
 import { restartMs } from '../../util/deadline.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { Shares } from '../../util/shares.ts';
@@ -17,7 +16,6 @@ import { malformed } from '../../wire/bytes.ts';
 import type { CommandHeader } from '../../wire/command.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
 import { MAIN_ID } from '../../wire/databases.ts';
-import type { ReplicaId } from '../../wire/entry.ts';
 import { releaseOf } from '../../wire/feature-level.ts';
 import { GET, KEYS, ofKind, SET, TOUCH } from '../../wire/modules/cache.ts';
 import { moduleOperation } from '../../wire/modules/operations.ts';
@@ -26,22 +24,15 @@ import * as Since from '../../wire/since.ts';
 import type { BoundValue } from '../../wire/value.ts';
 import type { Callback, QueryRequest, QueryResult, WriteRequest } from '../contract.ts';
 import { machineOf } from '../in-database.ts';
-import type { FeatureLevels } from '../members/feature-levels.ts';
 import { overloaded } from '../overloaded.ts';
-import type { PartOptions } from '../part-options.ts';
-import type { LagMeter } from '../peers/lag.ts';
-import type { LinkTimeouts } from '../peers/link-timeouts.ts';
-import type { PeerDirectory } from '../peers/peer-directory.ts';
 import { CacheTouches } from '../reads/cache-touches.ts';
 import { readTimeout } from '../reads/read-gate.ts';
 import { Scans } from '../reads/scans.ts';
 import type { Replica } from '../replica/replica.ts';
-import type { Timing } from '../replica/timing.ts';
-import type { Watchers } from '../watchers.ts';
 import { codeOf, NO_SESSION } from '../writes/encode-command.ts';
-import { type NodeSession, SessionSequence } from '../writes/node-session.ts';
+import { SessionSequence } from '../writes/node-session.ts';
 import type { VolatilePart } from './contract.ts';
-import { VolatileGroup } from './group.ts';
+import { type GroupNode, VolatileGroup } from './group.ts';
 import { switchOperation } from './switches.ts';
 
 /** Maximum sequence range of the node's own pending writes, unless `sessionWindow` is larger. */
@@ -56,36 +47,9 @@ const GET_NAME = ofKind(GET, true).name;
 const KEYS_NAME = ofKind(KEYS, true).name;
 
 /** What `VolatileCaches` needs from its node. */
-interface CachesNode {
-  readonly options: Pick<
-    PartOptions,
-    'limits' | 'logger' | 'node' | 'platform' | 'readLeases' | 'transport'
-  >;
-  readonly timing: Timing;
-  readonly self: ReplicaId;
-  readonly replica: Pick<
-    Replica,
-    | 'applyWaiters'
-    | 'diskHealth'
-    | 'fail'
-    | 'leases'
-    | 'raft'
-    | 'reads'
-    | 'slowLink'
-    | 'start'
-    | 'stateMachine'
-    | 'stopped'
-  >;
-  readonly peers: PeerDirectory;
-  readonly lag: LagMeter;
-  readonly timeouts: LinkTimeouts;
-  readonly identity: Identity;
-  readonly watchers: Watchers;
-  readonly readLeaseMs: number;
-  now(): number;
+interface CachesNode extends GroupNode {
+  readonly replica: GroupNode['replica'] & Pick<Replica, 'stopped'>;
   waiting(): string;
-  readonly session: Pick<NodeSession, 'write'>;
-  readonly features: Pick<FeatureLevels, 'explain'>;
 }
 
 export class VolatileCaches implements VolatilePart {

@@ -34,7 +34,7 @@ import { nextChange } from './members.ts';
 import { VolatileReplica } from './replica.ts';
 
 /** What `VolatileGroup` needs from its node. */
-interface GroupNode {
+export interface GroupNode {
   readonly options: Pick<
     PartOptions,
     'limits' | 'logger' | 'node' | 'platform' | 'readLeases' | 'transport'

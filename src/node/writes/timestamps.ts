@@ -15,7 +15,7 @@ import { ByteReader } from '../../wire/bytes.ts';
 import { readBatchHeader } from '../../wire/command.ts';
 import { type Entry, EntryKind, entryPayload } from '../../wire/entry.ts';
 import * as Since from '../../wire/since.ts';
-import type { VoterDates } from '../peers/voter-dates.ts';
+import type { VoterDates } from './voter-dates.ts';
 
 /** A date that is ahead by less stands still until the clocks reach it. */
 const CORRECTION_MS = 60_000;

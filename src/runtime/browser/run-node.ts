@@ -12,6 +12,7 @@ import { createStreamServer } from '../../api/stream/server.ts';
 import { proofsOfSecrets } from '../../api/stream/token-proofs.ts';
 import type { EngineSource } from '../../config/node-config.ts';
 import type { NodeService } from '../../node/contract.ts';
+import { openPeering } from '../../node/peers/peering.ts';
 import type { OpenThreads } from '../../node/reads/thread-pool.ts';
 import { openNode } from '../../node/service.ts';
 import type { OfflineService } from '../../offline/service.ts';
@@ -202,6 +203,7 @@ function openMember(parts: CoreParts): Core {
     logger,
     ...engines,
     storage,
+    openPeering,
     transport,
     openThreads,
   });

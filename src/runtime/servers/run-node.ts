@@ -12,6 +12,7 @@ import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { OpenBackups } from '../../node/node-options.ts';
 import { onAppliedOf } from '../../node/observers/on-applied.ts';
+import { openPeering } from '../../node/peers/peering.ts';
 import { threadPoolOver } from '../../node/reads/thread-pool.ts';
 import { DamagedStorage } from '../../node/recovery/damaged-storage.ts';
 import { applyThreadOver } from '../../node/replica/apply-thread.ts';
@@ -324,6 +325,7 @@ async function openMemberOn(storage: OpenStorage, parts: Parts, url: string): Pr
     server: true,
     large: storage.openPages !== undefined && resolved.limits.pageCacheBytes > 0,
     storage,
+    openPeering,
     transport,
     openThreads: threadPoolOver(withScratch(driver.threads, resolved)),
     openApplyThread: applyThreadOver(withScratch(driver.threads, resolved)),

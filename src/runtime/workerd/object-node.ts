@@ -8,6 +8,7 @@ import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { Monitor } from '../../node/metrics/monitor.ts';
 import type { TrialJournal } from '../../node/part-options.ts';
+import { openPeering } from '../../node/peers/peering.ts';
 import type { NodeStorage } from '../../node/recovery/recover.ts';
 import { openInspectedNode } from '../../node/service.ts';
 import type { Platform } from '../../platform/contract.ts';
@@ -78,6 +79,7 @@ export function openObjectNode(options: ObjectNodeOptions): ObjectNode {
     trials: resolved.cpuMs > 0 ? openTrialJournal(storage.sql, resolved.cpuMs) : undefined,
     wakeMs: mayHibernate ? resolved.wakeMs : undefined,
     mostlyReads: resolved.nodes.length <= 1,
+    openPeering,
     transport,
   });
   level = () => inside.replica.stateMachine.level;

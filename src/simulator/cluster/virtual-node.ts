@@ -4,6 +4,7 @@ import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { NodeInside } from '../../node/inside.ts';
 import type { NodeOptions } from '../../node/node-options.ts';
+import { openPeering } from '../../node/peers/peering.ts';
 import { openInspectedNode } from '../../node/service.ts';
 import { type Logger, silentLogger } from '../../platform/logger.ts';
 import type { VirtualRuntime } from '../../runtime/virtual/contract.ts';
@@ -107,6 +108,7 @@ export function openVirtualNode(runtime: VirtualRuntime, given: VirtualNodeOptio
     platform,
     logger,
     engine: given.engine,
+    openPeering,
     transport: given.transport?.(link) ?? link,
     storage,
     ...given.options,

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import type { ResolvedBackup } from '../../../src/config/backup-config.ts';
 import type { BackupRequest, BackupStatus } from '../../../src/node/backup-contract.ts';
-import type { NodeParts } from '../../../src/node/parts.ts';
+import type { NodeComponents } from '../../../src/node/components.ts';
 import { Bucket } from '../../../src/simulator/backups/bucket.ts';
 import { administer } from '../../support/cluster-setup.ts';
 import { drive } from '../../support/virtual-clients.ts';
@@ -14,7 +14,7 @@ const SOLE = { size: 1 };
 class Site {
   readonly cluster: VirtualCluster;
   readonly bucket: Bucket;
-  readonly #nodes = new Map<number, NodeParts>();
+  readonly #nodes = new Map<number, NodeComponents>();
   freeBytes = Infinity;
   hasBackups = true;
   /** The name of the first backup. */

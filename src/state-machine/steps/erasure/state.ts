@@ -1,6 +1,6 @@
 /**
  * Records the log index of a database's last erasure. A member or observer that reaches this index, through the log or
- * a snapshot, rewrites its files (`node/space/eraser.ts`).
+ * a snapshot, rewrites its files (`node/erasure/eraser.ts`).
  */
 
 import { ERASE } from '../../../wire/modules/erasures.ts';

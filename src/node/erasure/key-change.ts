@@ -8,7 +8,7 @@ import { unlessFileError } from '../../storage/file-io.ts';
 import type { PartOptions } from '../part-options.ts';
 import type { NodeStorage } from '../recovery/recover.ts';
 import type { Numbers } from '../reports/machine-metrics.ts';
-import type { EncryptionStatus } from './contract.ts';
+import type { EncryptionStatus } from '../space/contract.ts';
 
 /** Many requests read the status, and measuring opens every file. */
 const MEASURE_MS = 2000;

@@ -15,8 +15,8 @@ import type { LogIndex } from '../../wire/entry.ts';
 import type { Callback } from '../contract.ts';
 import type { PartOptions } from '../part-options.ts';
 import type { NodeStorage } from '../recovery/recover.ts';
+import { loadRun, type RunFile, saveRun } from '../space/last-run.ts';
 import { KeyChange } from './key-change.ts';
-import { loadRun, type RunFile, saveRun } from './last-run.ts';
 
 export const ERASURE_FILE: RunFile<Erasure> = {
   name: 'erased',

@@ -6,8 +6,8 @@
  */
 import { onlyVoter } from '../../wire/membership.ts';
 import type { PartOptions } from '../part-options.ts';
-import type { Replica } from './replica.ts';
-import type { Timing } from './timing.ts';
+import type { Replica } from '../replica/replica.ts';
+import type { Timing } from '../replica/timing.ts';
 
 /** The clock is not logged again while the last timestamp is younger than this. */
 const STALE_STAMP_MS = 5000;

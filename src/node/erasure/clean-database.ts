@@ -12,8 +12,8 @@ import type { CommandOutcome, OperationResult } from '../../wire/result.ts';
 import { UPLOADS_TABLE } from '../../wire/upload.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { WriteRequest } from '../contract.ts';
-import { checkDriverTable } from './driver-tables.ts';
-import { moduleOf, stepKindOf } from './retained.ts';
+import { checkDriverTable } from '../space/driver-tables.ts';
+import { moduleOf, stepKindOf } from '../space/retained.ts';
 
 /** Yields a write and receives its outcome, or yields null for a pause. */
 export type Cleaning<T> = Generator<

@@ -1,6 +1,6 @@
 /** Corrects the date of an idle log, and reports corrections and skew. */
 import type { PartOptions } from '../part-options.ts';
-import type { Replica } from './replica.ts';
+import type { Replica } from '../replica/replica.ts';
 
 /** What `DateWatch` needs from its node. */
 interface DatedNode {

@@ -18,9 +18,9 @@ import * as Since from '../../wire/since.ts';
 import { reportedName } from '../in-database.ts';
 import type { PartOptions } from '../part-options.ts';
 import type { Replica } from '../replica/replica.ts';
+import { loadRun, type RunFile, saveRun } from '../space/last-run.ts';
 import type { NodeSession } from '../writes/node-session.ts';
 import { type Cleaning, cleanDatabase } from './clean-database.ts';
-import { loadRun, type RunFile, saveRun } from './last-run.ts';
 
 const FILE: RunFile<Round> = {
   name: 'cleaned',

@@ -1,0 +1,138 @@
+/** The parts that manage the members of a cluster, and what they must agree on. */
+
+import { QuorliteError } from '../../util/error.ts';
+import type { Node } from '../node.ts';
+import type { NodePart } from '../part.ts';
+import { LeaderPriority } from './leader-priority.ts';
+
+export function adminRequests(node: Node): NodePart {
+  return {
+    leaderKnown: (leader) => node.admin.leaderKnown(leader),
+    stop: (error) => node.admin.stop(error),
+  };
+}
+
+export function invitations(node: Node): NodePart {
+  return {
+    tick: () => node.invitations.expire(),
+    peerHello: (hello) => node.invitations.answered(hello),
+    stop: (error) => node.invitations.stop(error),
+  };
+}
+
+export function joining(node: Node): NodePart {
+  return {
+    maintain: () => node.joining.step(),
+    peerUp() {
+      if (node.pristine) node.joining.step();
+    },
+  };
+}
+
+export function hibernation(node: Node): NodePart {
+  const { sleepers } = node;
+  return {
+    maintain() {
+      const hasChanged = sleepers.update();
+      if (hasChanged) node.updatePeers();
+    },
+    peerUp({ hello }) {
+      const wasHibernating = sleepers.up(hello);
+      if (wasHibernating) node.updatePeers();
+    },
+    peerDown({ hello }, _reason, clean) {
+      if (!clean) return;
+      const isHibernating = sleepers.down(hello);
+      if (isHibernating) node.updatePeers();
+    },
+  };
+}
+
+/** Gives up waiting for recovery if no quorum of intact replicas exists. */
+export function lostMajority(node: Node): NodePart {
+  return {
+    maintain() {
+      if (!node.recovering || !node.lostMajority.isLost()) return;
+      node.options.logger.warn(
+        'a majority of voters lost unsynced log entries: continuing with the remaining log',
+        { index: node.replica.raft.lastIndex },
+      );
+      const delayTicks = node.lostMajority.headStart() * node.timeouts.requestTicks;
+      node.recovered(delayTicks);
+      node.campaignAlone();
+    },
+    peerHello: (hello) => node.lostMajority.met(hello),
+  };
+}
+
+export function membership(node: Node): NodePart {
+  /** A node without an address or peers has no membership work until a change is requested. */
+  function step(): void {
+    const mayHavePeers = node.peering !== null || node.options.url !== '';
+    if (mayHavePeers || node.openedMembership !== null) node.membership.step();
+  }
+  return {
+    maintain(isLeader) {
+      if (isLeader) step();
+    },
+    membershipChanged: step,
+    roleChanged({ role }) {
+      if (role === 'leader') return;
+      node.openedMembership?.stop(new QuorliteError('LEADER_CHANGED', 'the leader changed'));
+    },
+    stop: (error) => node.openedMembership?.stop(error),
+  };
+}
+
+export function progress(node: Node): NodePart {
+  return {
+    maintain(isLeader) {
+      if (!isLeader) return;
+      const { raft } = node.replica;
+      if (raft.ready) node.catchUp.heard(raft.commit);
+      node.storedIdentity.recordProgress();
+    },
+    // Record exactly what the peer acknowledged, which it must still have when it returns.
+    peerDown: () => node.storedIdentity.recordProgress(),
+  };
+}
+
+export function featureLevels(node: Node): NodePart {
+  return {
+    maintain(isLeader) {
+      if (isLeader) node.features.step();
+    },
+    status: () => ({ features: node.features.status() }),
+  };
+}
+
+export function cpuLimit(node: Node): NodePart {
+  return {
+    maintain(isLeader) {
+      if (isLeader) node.cpuLimit.step();
+    },
+  };
+}
+
+export function leaderPriority(node: Node): NodePart {
+  const priority = new LeaderPriority(node);
+  return {
+    maintain(isLeader) {
+      if (isLeader) priority.step();
+    },
+    peerDown: ({ hello }) => priority.lost(hello.replica),
+    roleChanged: () => priority.reset(),
+  };
+}
+
+export function engineSwitch(node: Node): NodePart {
+  return {
+    maintain() {
+      if (!node.pristine) node.engines.step();
+    },
+    roleChanged({ role }) {
+      if (role === 'leader') node.engines.lead();
+    },
+    status: () => ({ engines: node.engines.status() }),
+  };
+}

@@ -1,0 +1,84 @@
+/**
+ * The code that a node needs only once a peer has connected. The runtime passes `openPeering` to the node, which imports
+ * only its types, so that a web page with a single node need not download it.
+ */
+
+import { QuorliteError } from '../../util/error.ts';
+import * as Since from '../../wire/since.ts';
+import type { NodeService } from '../contract.ts';
+import type { Replica } from '../replica/replica.ts';
+import type { SnapshotExchange } from '../snapshots/exchange.ts';
+import { type InstallerNode, SnapshotInstaller } from '../snapshots/snapshot-installer.ts';
+import { type SenderNode, SnapshotSender } from '../snapshots/snapshot-sender.ts';
+import type { WriteName } from '../writes/pending-write.ts';
+import { EntryPreloads } from './entry-preloads.ts';
+import { tokenDigestOf } from './forwarded-reads.ts';
+import { PeerTraffic, type TrafficNode } from './peer-traffic.ts';
+
+export type PeeringNode = InstallerNode & SenderNode & TrafficNode & { readonly replica: Replica };
+
+export function openPeering(node: PeeringNode): Peering {
+  return new Peering(node);
+}
+
+export class Peering implements SnapshotExchange {
+  readonly sender: SnapshotSender;
+  readonly installer: SnapshotInstaller;
+  readonly traffic: PeerTraffic;
+  readonly preloads: EntryPreloads;
+  readonly #node: PeeringNode;
+
+  constructor(node: PeeringNode) {
+    this.#node = node;
+    this.sender = new SnapshotSender(node);
+    this.installer = new SnapshotInstaller(node);
+    this.traffic = new PeerTraffic(node, this);
+    this.preloads = new EntryPreloads(node, () => node.replica.wake());
+  }
+
+  /** Whether another node leads, and the feature level guarantees that it can read the calls below. */
+  get #canCallLeader(): boolean {
+    const { raft, stateMachine } = this.#node.replica;
+    const isFollowing = raft.leader !== 0 && raft.role !== 'leader';
+    return isFollowing && stateMachine.level >= Since.forwardedReads;
+  }
+
+  /** The leader, if it can run this follower's reads. */
+  leaderReads(): Pick<NodeService, 'query' | 'stream'> | null {
+    if (!this.#canCallLeader) return null;
+    const { leader } = this.#node.replica.raft;
+    const reads = this.traffic.leaderReads;
+    return {
+      query: (request, done) => reads.query(leader, request, done),
+      stream: (request, done) => reads.stream(leader, request, done),
+    };
+  }
+
+  /** Reports to the leader that the callers of these forwarded writes have stopped waiting. */
+  abandon(writes: readonly WriteName[]): void {
+    if (!this.#canCallLeader) return;
+    this.traffic.leaderReads.notify(this.#node.replica.raft.leader, { op: 'abandon', writes });
+  }
+
+  /** Checks that the leader has the same tokens as this node. Returns false, and never calls `done`, if it cannot ask. */
+  confirmTokens(timeoutMs: number, done: (error: QuorliteError | null) => void): boolean {
+    if (!this.#canCallLeader) return false;
+    const { timers } = this.#node.options.platform;
+    const { leader } = this.#node.replica.raft;
+    const notReady = (why: string): void => done(new QuorliteError('NOT_READY', why));
+    let cancel = (): void => {};
+    const timer = timers.after(timeoutMs, () => {
+      cancel();
+      notReady('the leader did not respond');
+    });
+    cancel = this.traffic.leaderReads.tokenDigest(leader, timeoutMs, (error, digest) => {
+      timers.cancel(timer);
+      if (error || digest === tokenDigestOf(this.#node)) done(error);
+      else
+        notReady(
+          'the tokens have changed, and this node is still receiving or applying a long write',
+        );
+    });
+    return true;
+  }
+}
