@@ -251,9 +251,6 @@ function update(
 const list: Operate<DatabaseRecord> = (args) => {
   const [prefix, after, limit] = listIn(args);
   return (records, at) => {
-    // Drivers look up one name for each file call, which must not scan the catalog.
-    const exact = limit === 1 && prefix > after && prefix !== DRAFT && records.get(prefix);
-    if (exact) return jsonResult([infoOf(exact, at)]);
     const found = records.list(prefix, after, limit, at.elapsed).map(([, record]) => record);
     if (found.at(-1)?.name === DRAFT) found.pop();
     if (MAIN.startsWith(prefix) && MAIN > after) found.push(mainRecordOf(records.get(NEWEST)));
@@ -376,6 +373,8 @@ export function changed(limits: DatabaseLimits, changes: LimitChanges): Database
 export const databases: RecordModule<DatabaseRecord> = {
   section: 'databases',
   isSecret: true,
+  // Drivers list a name or a directory for each file call.
+  isIndexed: true,
   write(out, { readOnly, outgoing, incoming, arrived, protected: isProtected, file, ...rest }) {
     out.u8(DATABASE_VERSION);
     // These fields come and go, so their order in the object depends on when the replica last restarted.

@@ -367,7 +367,8 @@ export class Modules {
       get: (key: string) => records.committed(key, this.committedAt),
       set: () => {},
       list(prefix, after, most, now) {
-        if (records.committedSize <= KEYS_PER_STEP) return records.list(prefix, after, most, now);
+        if (module.isIndexed || records.committedSize <= KEYS_PER_STEP)
+          return records.list(prefix, after, most, now);
         long = records.scan([prefix, after, most], now);
         return [];
       },

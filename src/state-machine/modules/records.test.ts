@@ -1,8 +1,10 @@
 /** Records depend only on the log, not on a replica's history. */
 import fc from 'fast-check';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { VersionedMap } from '../../storage/versioned-map.ts';
 import type { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import { DEFAULT_SETTINGS } from '../settings/settings.ts';
+import { databases, MAIN_RECORD } from './databases.ts';
 import { ModuleRecords } from './records.ts';
 
 interface Expiring {
@@ -78,4 +80,37 @@ test('restored and unrestored replicas agree with a naive model', () => {
     }),
     { numRuns: 300 },
   );
+});
+
+test('an index lists the same records as a scan', () => {
+  const key = fc.array(fc.constantFrom('a', 'B', '@'), { maxLength: 3 }).map((all) => all.join(''));
+  const step = fc.tuple(
+    key,
+    fc.constantFrom(null, 1, 9, 9),
+    key,
+    key,
+    fc.integer({ min: 1, max: 4 }),
+  );
+  fc.assert(
+    fc.property(fc.array(step, { minLength: 40 }), (steps) => {
+      const scanned = new ModuleRecords(SHAPE);
+      const indexed = new ModuleRecords({ ...SHAPE, isIndexed: true });
+      for (const [name, endsAt, ...page] of steps) {
+        for (const records of [scanned, indexed]) records.put(name, endsAt && { endsAt });
+        expect(indexed.list(...page, 5)).toEqual(scanned.list(...page, 5));
+      }
+    }),
+  );
+});
+
+test('looking up missing databases does not scan the catalog each time', ({ onTestFinished }) => {
+  const records = new ModuleRecords(databases);
+  const scans = vi.spyOn(VersionedMap.prototype, 'entries');
+  onTestFinished(() => scans.mockRestore());
+  for (let id = 1; id <= 1000; id++) {
+    const name = `tenants@${id}.db`;
+    expect(records.list(name, '', 1, 0)).toEqual([]);
+    records.put(name, { ...MAIN_RECORD, name, id });
+  }
+  expect(scans).toHaveBeenCalledTimes(1);
 });

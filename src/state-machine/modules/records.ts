@@ -16,6 +16,7 @@ import {
 } from '../state-module.ts';
 import { runToCompletion } from '../time-slicing.ts';
 import { firstKeys, type Page } from './key-paging.ts';
+import { SortedKeys } from './sorted-keys.ts';
 
 /**
  * Limit on expirations, and separately on evictions, in one entry. Later entries continue the work.
@@ -42,6 +43,8 @@ export interface RecordShape<V> {
   readonly weight?: ((value: V) => number) | undefined;
   /** Metrics for this many records. Default: their count. */
   readonly stats?: ((records: number) => { readonly [name: string]: number }) | undefined;
+  /** Whether `list` uses an index instead of a scan. That makes adding and removing a record slower. */
+  readonly isIndexed?: boolean | undefined;
   /** Creates the eviction order, for a module that limits its records. */
   readonly order?: (() => RecordOrder<V>) | undefined;
 }
@@ -77,6 +80,8 @@ export class ModuleRecords<V> extends MapSection<string, StoredRecord<V>> implem
   digest = 0;
   readonly #shape: RecordShape<V>;
   #order: RecordOrder<V> | undefined;
+  /** Built by the first listing. */
+  #index: SortedKeys | undefined;
   #expiries = new DueHeap<string>();
   /** Records that had expired when the entry began, each with its successor or null. */
   readonly #expired = new Map<string, V | null>();
@@ -187,6 +192,7 @@ export class ModuleRecords<V> extends MapSection<string, StoredRecord<V>> implem
    */
   takeOver(other: ModuleRecords<V>): void {
     this.map = other.map;
+    this.#index = other.#index;
     this.#expiries = other.#expiries;
     this.#order = other.#order;
     this.digest = other.digest;
@@ -224,8 +230,10 @@ export class ModuleRecords<V> extends MapSection<string, StoredRecord<V>> implem
       if (old.end !== null) this.#expiries.remove(old.end);
       this.#order?.removed(key, old.value, old.bytes);
     }
-    if (value === null) this.map.delete(key);
-    else this.#insert(key, value);
+    if (value === null) {
+      this.map.delete(key);
+      this.#index?.delete(key);
+    } else this.#insert(key, value);
   }
 
   #insert(key: string, value: V): void {
@@ -242,6 +250,7 @@ export class ModuleRecords<V> extends MapSection<string, StoredRecord<V>> implem
     const endsAt = this.#shape.endsAt(value);
     const end = endsAt === Infinity ? null : this.#expiries.add(key, endsAt);
     this.map.set(key, { value, bytes, checksum, end });
+    this.#index?.add(key);
     this.digest = (this.digest + checksum) >>> 0;
     this.#weight += this.#shape.weight?.(value) ?? 0;
     this.#order?.added(key, value, bytes);
@@ -294,7 +303,22 @@ export class ModuleRecords<V> extends MapSection<string, StoredRecord<V>> implem
    * `after`.
    */
   list(prefix: string, after: string, most: number, now: number): [string, V][] {
-    return runToCompletion(this.scan([prefix, after, most], now));
+    if (!this.#shape.isIndexed) return runToCompletion(this.scan([prefix, after, most], now));
+    const found: [string, V][] = [];
+    for (const pair of this.inOrder(prefix, after, now)) {
+      found.push(pair);
+      if (found.length === most) break;
+    }
+    return found;
+  }
+
+  /** Like `list` without a limit, from the index. No entry may be applied while it is iterated. */
+  *inOrder(prefix: string, after: string, now: number): Iterable<[string, V]> {
+    this.#index ??= new SortedKeys(Array.from(this.map.entries(), ([key]) => key));
+    for (const key of this.#index.range(prefix, after)) {
+      const value = this.#valueAt(this.map.get(key)!.value, now);
+      if (value !== undefined) yield [key, value];
+    }
   }
 
   /** Like `list`, in slices between which entries may be applied. */

@@ -5,8 +5,6 @@ import { operationBytes } from '../../../node/writes/encode-command.ts';
 import type { StateMachine } from '../../../state-machine/contract.ts';
 import { listIn } from '../../../state-machine/modules/arguments.ts';
 import { DRAFT, databases, MAIN_RECORD } from '../../../state-machine/modules/databases.ts';
-import { firstKeys } from '../../../state-machine/modules/key-paging.ts';
-import { runToCompletion } from '../../../state-machine/time-slicing.ts';
 import { QuorliteError } from '../../../util/error.ts';
 import { coversByPrefix, coversDatabase, hasRight } from '../../../wire/access/grant.ts';
 import {
@@ -84,13 +82,17 @@ export class DatabaseAccess {
   list(args: readonly BoundValue[]): DatabaseInfo[] {
     const main = this.#main;
     const [prefix, after, limit] = listIn(args);
-    const exact = limit === 1 && prefix > after && main.databases.recordOf(prefix);
-    if (exact && this.#opensRecord(exact)) return [main.databases.infoOf(exact)];
-    const records = main.modules?.recordsIfAny(databases)?.all() ?? [];
-    const found = firstKeys([[MAIN, MAIN_RECORD] as const, ...records], listIn(args), (record) =>
-      this.#opensRecord(record) ? main.databases.recordOf(record.id) : undefined,
-    );
-    return runToCompletion(found).map(([, record]) => main.databases.infoOf(record));
+    const all = main.modules?.recordsIfAny(databases)?.inOrder(prefix, after, 0) ?? [];
+    const hasMain = MAIN.startsWith(prefix) && MAIN > after && this.#opensRecord(MAIN_RECORD);
+    const found = hasMain ? [main.databases.recordOf(MAIN_ID)!] : [];
+    for (const [, { id }] of all) {
+      // It is missing while its deletion is being applied.
+      const record = main.databases.recordOf(id);
+      if (record && this.#opensRecord(record)) found.push(record);
+      if (found.length > limit) break;
+    }
+    found.sort((one, other) => (one.name < other.name ? -1 : 1));
+    return found.slice(0, limit).map((record) => main.databases.infoOf(record));
   }
 
   /** Shows the entries of other databases as empty ones, so that paging and searches still advance. */
