@@ -38,6 +38,7 @@ import { TrialThreads } from './database/trial-threads.ts';
 import { type DatabaseState, openPageStore } from './database-state.ts';
 import { DatabaseViews, type MachineCore } from './database-view.ts';
 import { arrival, movedKeys } from './history/arrival.ts';
+import { beginTimeline, pendingTimeline } from './modules/timelines.ts';
 import { Admission, Verdict } from './sessions/admission.ts';
 import { SkippedCommandLog } from './sessions/skipped-commands.ts';
 import type { StateModule } from './state-module.ts';
@@ -162,6 +163,7 @@ class ReplicatedStateMachine implements MachineCore {
 
     if (state !== undefined) {
       state.isApplying = true;
+      const timeline = pendingTimeline(state, entry, admission.header.seed);
       const schemaChanged = yield* state.run(admission, index);
       if (state.modules?.pause) yield* state.restore(admission, this.checkpoints);
       if (admission.calls > 0 && changesCatalog(entry.bytes[admission.starts[0]!]!)) {
@@ -170,6 +172,7 @@ class ReplicatedStateMachine implements MachineCore {
       }
       if (admission.calls > 0 && state.modules?.recordsIfAny(erasures)?.get('') === index)
         yield* this.#erase(state, index);
+      if (timeline !== null) beginTimeline(state, timeline);
       state.modules?.commit(cluster.wall);
       if (state.tables.schemaChangedAt === index && cluster.settings.level >= Since.boundedNames)
         state.tables.prune();

@@ -13,6 +13,9 @@ export const CLUSTER_SHARE = -1;
 /** Starts the names of the temporary forks of `quorlite migrate --rehearse`. */
 export const REHEARSAL_PREFIX = '_rehearsal.';
 
+/** The counter that is 1 in a database whose file is a mirror. */
+export const MIRRORED_MARK = '_file.mirrored';
+
 /** Limits of one database. Each is a positive integer, and can only lower the limit of the cluster or node. */
 export interface DatabaseLimits {
   /** Maximum size of the SQL data, in bytes. */

@@ -168,3 +168,5 @@ export const backupSpool = 6;
 export const protection = 6;
 /** The catalog records the file of a drop-in driver's database. */
 export const fileRecords = 6;
+/** A mirrored database records its timelines (`state-machine/modules/timelines.ts`). */
+export const timelines = 6;

@@ -39,6 +39,7 @@ export async function releaseMirror(
     if (cleared === null) return null;
     sidecar.removeRecord();
     sidecar.markWal(false);
+    sidecar.markTimeline(undefined);
     sidecar.removeHolds();
     removeEntry(sidecar.pathOf(JOURNAL_FILE));
     return cleared;

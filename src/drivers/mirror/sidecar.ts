@@ -41,6 +41,7 @@ const IGNORE_FILE = '.gitignore';
 const INDEX_PREFIX = 'index-';
 /** An empty file, which exists if the database is in WAL mode. */
 const WAL_FILE = 'wal-mode';
+const TIMELINE_FILE = 'timeline';
 const HOLD_PREFIX = 'hold-';
 const OVERWRITE_PREFIX = 'overwrite-';
 /** An older hold or overwrite is that of a process that has crashed, or of a descriptor that is no longer copying. */
@@ -161,9 +162,7 @@ export class Sidecar {
   writeRecord(record: Omit<FileRecord, 'path' | 'state' | 'createdAt'>): void {
     const { file } = this;
     const whole = { ...record, path: file, state: stateOf(file), createdAt: createdAt(file) };
-    const path = this.pathOf(RECORD_FILE);
-    writeFileSync(`${path}.new`, JSON.stringify({ version: RECORD_VERSION, ...whole }));
-    renameEntry(`${path}.new`, path);
+    replaceText(this.pathOf(RECORD_FILE), JSON.stringify({ version: RECORD_VERSION, ...whole }));
     this.#markIndex(record.content?.index ?? record.copyIndex);
   }
 
@@ -203,6 +202,23 @@ export class Sidecar {
     } catch {
       // A current mirror on a read-only disk can still be read. Each update tries again.
     }
+  }
+
+  /** The id of the database's timeline at the last update. It precedes that update, so a crash cannot leave an older one. */
+  get timeline(): string | undefined {
+    try {
+      return readFileSync(this.pathOf(TIMELINE_FILE), 'utf8');
+    } catch {
+      return undefined;
+    }
+  }
+
+  /** The caller holds the lock. */
+  markTimeline(id: string | undefined): void {
+    if (id === this.timeline) return;
+    const path = this.pathOf(TIMELINE_FILE);
+    if (id === undefined) removeEntry(path);
+    else replaceText(path, id);
   }
 
   removeRecord(): void {
@@ -290,6 +306,11 @@ export class Sidecar {
     removeEntry(this.file);
     this.remove();
   }
+}
+
+function replaceText(path: string, text: string): void {
+  writeFileSync(`${path}.new`, text);
+  renameEntry(`${path}.new`, path);
 }
 
 /** Throws the system's error. */

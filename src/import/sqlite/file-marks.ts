@@ -4,13 +4,14 @@ import type { CallOptions, Client } from '../../client/contract.ts';
 import type { ImportFile } from '../../client/import-contract.ts';
 import type { Counter } from '../../client/modules/counters.ts';
 import { crc32c } from '../../util/crc32c.ts';
+import { MIRRORED_MARK } from '../../wire/databases.ts';
 
 const IMPORTED = '_file.imported.';
 const CHUNK_BYTES = 1024 * 1024;
 
 /** It is 1 if the database's file is a mirror. Otherwise the file is left alone, as in release 0.4. */
 export function mirroredMark(database: Client): Counter {
-  return database.counter('_file.mirrored');
+  return database.counter(MIRRORED_MARK);
 }
 
 /** It is 1 if the file is in WAL mode. The database's own header never says so. */

@@ -12,6 +12,7 @@ import type { AnyModule } from './contract.ts';
 import { counters } from './counters.ts';
 import { databases } from './databases.ts';
 import { locks } from './locks.ts';
+import { timelines } from './timelines.ts';
 import { tokens } from './tokens.ts';
 import { topics } from './topics/state.ts';
 import { epochs } from './volatile.ts';
@@ -36,4 +37,5 @@ export const MODULES: readonly AnyModule[] = [
   arrival,
   movedKeys,
   importAllowance,
+  timelines,
 ] as unknown as AnyModule[];

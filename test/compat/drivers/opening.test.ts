@@ -180,11 +180,11 @@ describe.skipIf(NODE_24.missing)(`an open ${NODE_24.missing}`, () => {
     for (const rows of [1, 10]) {
       cpSync(disk, snapshot, { recursive: true });
       const { env, node } = await serve(disk);
-      const code = `for (const name of ['a.db', 'b.db']) withFile(name, (db) => { for (let i = 0; i < ${rows}; i++) insert(db, 1) })`;
+      const code = `for (const name of ['a.db', 'b.db', 'c.db']) withFile(name, (db) => { for (let i = 0; i < ${rows}; i++) insert(db, 1) })`;
       await runOnce(cwd, { ...env, ...key }, code);
       await node.shutdown();
     }
-    const paths = [join(cwd, 'a.db'), join(cwd, 'b.db')];
+    const paths = ['a.db', 'b.db', 'c.db'].map((name) => join(cwd, name));
     const before = paths.map((path) => readFileSync(path));
     const { env, node } = await serve(snapshot);
     const app = startApplication(cwd, { ...env, ...key });
@@ -192,10 +192,53 @@ describe.skipIf(NODE_24.missing)(`an open ${NODE_24.missing}`, () => {
     const last = Math.max(...paths.map((path) => inspect(path).stamp!.index));
     const database = node.client.database('b.db');
     while ((await database.execute('UPDATE t SET value = 2')).index <= last);
-    expect(await app.run(`return ['a.db', 'b.db'].map(values)`)).toEqual([[1], [2]]);
+    await node.client.database('c.db').execute('UPDATE t SET value = 3');
+    expect(await app.run(`return ['a.db', 'b.db', 'c.db'].map(values)`)).toEqual([[1], [2], [3]]);
     for (const [at, path] of paths.entries())
       expect(keptFiles(path).map((kept) => readFileSync(kept).equals(before[at]!))).toEqual([true]);
     await expect.poll(() => app.stderr).toMatch(/a\.db may have writes.*file import/);
+  });
+
+  test('keeps lost writes of a running application, and no file that is only outdated', async () => {
+    const [cwd, disk, snapshot] = [scratchDirectory(), scratchDirectory(), scratchDirectory()];
+    const first = await startCluster({ storage: 'file', dataDir: disk });
+    const listen = new URL(first.node.url).host;
+    const app = startApplication(cwd, { ...first.env, QUORLITE_TIMEOUT_MS: '60000' });
+    const outdated = ['old.db', 'renamed.db'];
+    const insert = 'INSERT INTO t (value) VALUES (2)';
+    await app.run(`for (const name of ['a', 'old', 'renamed', 'bare']) add(name + '.db', 1)`);
+    for (const name of outdated) await first.node.client.database(name).execute(insert);
+    await first.node.shutdown();
+    cpSync(disk, snapshot, { recursive: true });
+
+    const lost = await startCluster({ storage: 'file', dataDir: disk, listen });
+    await app.run(`add('new.db', 'lost'); self.db = new DatabaseSync('a.db');
+      insert(self.db, 'lost'); self.db.exec('PRAGMA wal_checkpoint')`);
+    const { index } = await lost.node.client.execute('CREATE TABLE last (x)');
+    await lost.node.shutdown();
+
+    // The application finds this history only once it is longer than the lost one.
+    const { node, env } = await startCluster({ storage: 'file', dataDir: snapshot });
+    const database = node.client.database('a.db');
+    while (
+      (await database.execute('UPDATE t SET value = value + 1 WHERE rowid = 1')).index <=
+      index + 10
+    );
+    for (const name of outdated) await node.client.database(name).execute(insert);
+    rmSync(join(cwd, 'bare.db-quorlite'), { recursive: true });
+    // `reused.db` gets the id that `new.db` had.
+    const others = `add('reused.db', 1); fs.rmSync('reused.db'); fs.renameSync('renamed.db', 'b.db');
+      return [fs.existsSync('new.db'), ...['old.db', 'b.db', 'bare.db'].map(values)]`;
+    expect(await runOnce(cwd, env, others)).toEqual([true, [1, 2, 2], [1, 2, 2], [1]]);
+    expect(['old.db', 'b.db', 'bare.db'].flatMap((name) => keptFiles(join(cwd, name)))).toEqual([]);
+    await node.shutdown();
+
+    await startCluster({ storage: 'file', dataDir: snapshot, listen });
+    await expect.poll(() => app.stderr, { timeout: 60_000 }).toContain('a.db may have writes');
+    await app.end();
+    const path = join(cwd, 'a.db');
+    expect(keptFiles(path).map((kept) => withSqlite(kept))).toEqual([[expect.any(Number), 'lost']]);
+    expect(withSqlite(path)).toEqual([expect.any(Number)]);
   });
 
   test('leaves the error of a damaged file to the first query, and lets the program start again', async () => {

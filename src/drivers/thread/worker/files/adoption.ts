@@ -11,6 +11,7 @@ import { openLocalFile } from '../local-file.ts';
 import { notice } from '../log.ts';
 import { unfinishedImports } from '../provision.ts';
 import { hasCode } from '../retry.ts';
+import { isAncestor, type ReplicaState } from './ancestry.ts';
 import { type AdoptFacts, type Content, decide, isRefusal } from './decision.ts';
 import { factsOf, ownerOf, writtenHash } from './facts.ts';
 import { type Location, type Locator, mirroredFileOf } from './locator.ts';
@@ -18,11 +19,10 @@ import {
   changedOutside,
   copyDisplaced,
   encryptedImport,
-  lostWrites,
   originalKept,
   refusal,
 } from './messages.ts';
-import type { Mirror, MirrorDeps, ReplicaState } from './mirror.ts';
+import type { Mirror, MirrorDeps } from './mirror.ts';
 
 export interface Adoption extends Pick<MirrorDeps, 'keys' | 'isDurable' | 'stamps'> {
   readonly location: Location;
@@ -90,24 +90,26 @@ async function adoptStamped(adoption: Adoption): Promise<void> {
   if (action === 'restamp') {
     await withLock(adoption, (lock) => restamp(sidecar, lock, mirror.file, replica!.index));
     stamps.delete(path);
-  } else if (facts.owner === 'own') {
-    const hasLostWrites = facts.content === 'other';
-    const kept = await mirror.setAside(
-      (now) => now.index === stamp.index && (hasLostWrites || sidecar.isCopy),
-    );
-    if (kept !== null) notice((hasLostWrites ? lostWrites : copyDisplaced)(path, name, kept));
-  } else await mirror.displace(stamp);
+  } else if (facts.owner !== 'own') await mirror.displace(stamp);
+  else if (facts.isCopy) {
+    const kept = await mirror.setAside((now) => now.index === stamp.index && sidecar.isCopy);
+    if (kept !== null) notice(copyDisplaced(path, name, kept));
+  } else {
+    // An update compares again under the lock, and then sets the file aside. Another process may have been writing it.
+    mirror.isAdopted = true;
+    await mirror.refresh(false);
+  }
 }
 
 function compare(location: Location, hash: string | null, replica: ReplicaState): Content {
-  const { relation, record, found } = location;
+  const { relation, record, found, sidecar } = location;
   if (hash === replica.hash) return 'equal';
-  if (relation !== 'own' || record?.wasAhead) return 'other';
-  // If no later write explains the difference, the cluster has lost writes and reused their log indexes.
-  return hash === null || replica.changedAt > found.stamp!.index ? 'older' : 'other';
+  const { timeline } = sidecar;
+  const file = { index: found.stamp!.index, hash, timeline, wasAhead: record?.wasAhead };
+  return relation === 'own' && isAncestor(file, replica) ? 'older' : 'other';
 }
 
-/** Once other instances have written enough, the file would look merely outdated. */
+/** Without timelines, the file would look merely outdated once other instances have written enough. */
 async function recordAhead(adoption: Adoption): Promise<void> {
   const { path, sidecar } = adoption.location;
   await withLock(adoption, () => {

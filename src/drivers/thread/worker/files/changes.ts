@@ -130,7 +130,7 @@ export class FileChanges {
 
   async #delete({ path, name, id }: Location): Promise<void> {
     const { host, locator } = this.#access;
-    await locator.markDeleted(id!);
+    await locator.markDeleted(id!, name);
     await host.client.databases.delete(name, locator.limits);
     await this.#files.forget(path);
     this.#files.vacated.add(path);
@@ -236,6 +236,9 @@ export class FileChanges {
           // It must be the database's own file that moves, and a local one must be complete.
           if (source.relation !== 'own' || name === null)
             await this.#files.read(source.path, false, name === null);
+          // A fork has no timelines, so it would set an outdated file aside. That is all that a failure costs.
+          else if (hasData(source.found))
+            await this.#files.read(source.path, false).catch(() => {});
           if (name === null) reports.push(await this.#access.undoPoints.take(source, 'deleted'));
           else if (name !== source.name) {
             move.id = await this.#fork(source.name, name, move.path);

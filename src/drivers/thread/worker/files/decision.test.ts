@@ -72,8 +72,7 @@ function onlyCopies(facts: Facts): Data[] {
   // A database in memory is no copy, but the application still has the source of a file that it has just written.
   const isImported =
     facts.content === 'imported' && (facts.isDurable || (isAdoption && facts.isOwnFile));
-  // The adoption that precedes an update has compared the content.
-  const isInHistory = facts.owner === 'own' && (facts.content === 'older' || !isAdoption);
+  const isInHistory = facts.owner === 'own' && facts.content === 'older';
   const isSuperseded = isInHistory && !facts.isAhead && !isRestored;
   const isEqual = facts.content === 'equal' && facts.record !== 'reverted';
   const found: Data[] = [];
@@ -105,6 +104,7 @@ test('no combination of facts discards the only copy of any data', () => {
 test.for([
   ['a restored backup is removed', "record === 'reverted' || isCopy", "record === 'reverted'"],
   ['lost writes are overwritten', "content === 'older' && !facts.isCopy", '!facts.isCopy'],
+  ['an update overwrites lost writes', "content !== 'older' && content !== 'equal'", 'false'],
   ['an edited mirror gets a new stamp', "'equal' && record === 'matches'", "'equal'"],
   ['an unknown file is replaced', "facts.content !== 'imported' || ", ''],
   ['a database in memory counts as a copy', 'facts.hasKey && facts.isDurable', 'facts.hasKey'],

@@ -31,7 +31,7 @@ export type RecordState =
 /** How the file's data compares with the database. For a file with a stamp, this is the data that was last written to it. */
 export type Content =
   | 'equal'
-  /** An earlier state of the database. */
+  /** Known to be an earlier state of the database. */
   | 'older'
   /** The database has imported exactly this file. */
   | 'imported'
@@ -206,6 +206,8 @@ function atUpdate(facts: UpdateFacts): Action {
   const changesFormat = hasKey !== (file === 'encrypted');
   // Another process on this machine was faster.
   if (facts.isAhead && !(changesFormat && content === 'equal')) return 'leave';
+  // The cluster may have lost its writes.
+  if (content !== 'older' && content !== 'equal') return 'set-aside';
   if (!hasKey || !changesFormat) return 'update';
   return record === 'matches' && !hasJournal ? 'replace' : 'set-aside';
 }

@@ -291,15 +291,17 @@ export class Locator {
   }
 
   /** Tells the other machines that they may remove their mirrors once the database is gone. */
-  async markDeleted(id: DatabaseId): Promise<void> {
-    await this.#tombstones().set(`${id}`, 1, { ...this.limits, ttlMs: TOMBSTONE_MS });
+  async markDeleted(id: DatabaseId, name: string): Promise<void> {
+    await this.#tombstones().set(`${id}`, name, { ...this.limits, ttlMs: TOMBSTONE_MS });
   }
 
   /** A tombstone precedes its delete, which protection or a crash can prevent. */
   async wasDeleted(id: DatabaseId, name: string): Promise<boolean> {
     if ((await this.infoOf(name))?.id === id) return false;
     try {
-      return (await this.read((options) => this.#tombstones().get(`${id}`, options))) !== undefined;
+      const deleted = await this.read((options) => this.#tombstones().get(`${id}`, options));
+      // After a rollback of the disks, another database can have had the id. Release 0.5 stores 1 instead of the name.
+      return deleted === name || deleted === 1;
     } catch (error) {
       if (hasCode(error, 'FORBIDDEN')) return false;
       throw error;

@@ -29,12 +29,14 @@ import type { PathResults } from '../../protocol.ts';
 import type { Host, LocalReplica } from '../host.ts';
 import { notice } from '../log.ts';
 import { hasCode, withRetries } from '../retry.ts';
+import { hasPagesOf, isAncestor, type ReplicaState, replicaStateOf } from './ancestry.ts';
 import { type Content, decide, isRefusal, type UpdateFacts } from './decision.ts';
 import { factsOf, type Observed, writtenHash } from './facts.ts';
 import {
   changedOutside,
   fileDeleted,
   keyReplaced,
+  lostWrites,
   refusal,
   rewritesWholeFile,
 } from './messages.ts';
@@ -72,13 +74,6 @@ export interface MirrorDeps {
   wasDeleted(id: number): Promise<boolean>;
 }
 
-export interface ReplicaState {
-  readonly index: number;
-  /** The index of the database's last change. */
-  readonly changedAt: number;
-  readonly hash: string;
-}
-
 export class Mirror {
   file: MirroredFile;
   /** Set once the application has deleted or renamed its database, here or on another machine. */
@@ -96,6 +91,8 @@ export class Mirror {
   #written = new Set<number>();
   /** The machine's last change that the file has. */
   #changedAt = -1;
+  /** The hash of the machine's pages at the last update. */
+  #updatedHash: string | undefined;
   #dueAt = 0;
   #postponedSince: number | null = null;
   #reported = new Set<string>();
@@ -204,7 +201,7 @@ export class Mirror {
       const machine = await this.#freshMachine();
       const pin = machine.pinPages();
       pin.release();
-      return { index: machine.applied.index, changedAt: machine.lastChangedAt(), hash: pin.hash };
+      return replicaStateOf(machine, pin);
     });
   }
 
@@ -304,15 +301,13 @@ export class Mirror {
     if (machine !== this.#machine) this.#watch(machine);
     this.#reportKeptFile();
     const startedAt = performance.now();
-    const changedAt = machine.lastChangedAt();
-    const { index } = machine.applied;
     const isWal = isWalIn(machine);
     const pin = machine.pinPages();
     const written = this.#written;
+    const update = { ...replicaStateOf(machine, pin), machine, pin, written };
     this.#written = new Set();
     let isDone = false;
     try {
-      const update = { machine, pin, index, written };
       const { path } = this.file;
       if (!this.#has(pin)) {
         // An edit updates the file when it ends.
@@ -321,13 +316,14 @@ export class Mirror {
         await this.#withLock((lock) => this.#write(lock, update));
       }
       isDone = true;
+      this.#updatedHash = pin.hash;
       this.#postponedSince = null;
       this.#deps.stamps.set(path, inspect(path).stamp);
       this.#sidecar.markWal(isWal);
       return pin.pageCount;
     } finally {
       pin.release();
-      if (isDone) this.#changedAt = changedAt;
+      if (isDone) this.#changedAt = update.changedAt;
       else for (const page of written) this.#written.add(page);
       const now = performance.now();
       const pauseMs = Math.max(PAUSE.factor * (now - startedAt), PAUSE.leastMs);
@@ -352,6 +348,7 @@ export class Mirror {
     this.#unwatch();
     this.#machine = machine;
     this.#changedAt = -1;
+    this.#updatedHash = undefined;
     this.#unwatch = machine.onPageWrite((page) => {
       if (this.#written.size < MAX_WRITTEN) this.#written.add(page);
     });
@@ -379,13 +376,24 @@ export class Mirror {
     );
   }
 
-  #factsOf(observed: Observed, { pin, index }: Update): UpdateFacts {
-    const { found } = observed;
-    const isAhead = (found.stamp?.index ?? 0) > index;
-    let content: Content = isAhead || !hasData(found) ? 'other' : 'older';
-    if (writtenHash(observed, this.#deps.keys) === pin.hash) content = 'equal';
+  async #contentOf(observed: Observed, update: Update): Promise<Content> {
+    const { path, record, found } = observed;
     // An import writes an encrypted marker only once the cluster has the data.
-    if (found.kind === 'marker' && found.isEncrypted && !hasData(found)) content = 'imported';
+    if (found.kind === 'marker' && found.isEncrypted && !hasData(found)) return 'imported';
+    if (found.stamp === undefined || !hasData(found)) return 'other';
+    const hash = writtenHash(observed, this.#deps.keys);
+    if (hash === update.hash) return 'equal';
+    const { timeline } = this.#sidecar;
+    const file = { index: found.stamp.index, hash, timeline, wasAhead: record?.wasAhead };
+    if (hash === this.#updatedHash || isAncestor(file, update)) return 'older';
+    const isUnrecorded = hash === null && found.kind === 'mirror';
+    return isUnrecorded && (await hasPagesOf(path, update.pin)) ? 'equal' : 'other';
+  }
+
+  async #factsOf(observed: Observed, update: Update): Promise<UpdateFacts> {
+    const { found } = observed;
+    const isAhead = (found.stamp?.index ?? 0) > update.index;
+    const content = await this.#contentOf(observed, update);
     return {
       occasion: 'update',
       ...factsOf(observed),
@@ -401,17 +409,26 @@ export class Mirror {
   async #write(lock: MirrorLock, update: Update): Promise<void> {
     const sidecar = this.#sidecar;
     await new Journal(sidecar, lock).recover();
-    const observed = this.#observe();
-    const facts = this.#factsOf(observed, update);
+    const { path, name } = this.file;
+    let observed = this.#observe();
+    const facts = await this.#factsOf(observed, update);
     const action = decide(facts);
     if (isRefusal(action)) throw refusal(action, this.file);
     if (action === 'leave' || this.#has(update.pin)) return;
     if (facts.hasKey) removeWorkingCopies(sidecar);
-    if (action === 'set-aside') placeMarker(sidecar, this.file, true);
+    const isUnreadable = facts.file === 'encrypted' && hashOfCopy(path, this.#deps.keys) === null;
+    if (isUnreadable && facts.hasKey) this.#notice(keyReplaced(path));
+    if (action === 'set-aside') {
+      const kept = placeMarker(sidecar, this.file, true)!;
+      if (hasData(observed.found) && facts.content === 'other')
+        notice(lostWrites(path, name, kept));
+      observed = this.#observe();
+    }
     if (action === 'replace') {
       const isInPlace = facts.content === 'imported' && !sidecar.isHeld;
       placeMarker(sidecar, this.file, 'nothing', undefined, isInPlace);
     }
+    sidecar.markTimeline(update.timelines?.at(-1)?.id);
     if (facts.hasKey) return this.#writeCopy(lock, update, observed);
     return this.#writeMirror(lock, update, observed);
   }
@@ -425,10 +442,7 @@ export class Mirror {
     const sidecar = this.#sidecar;
     const base = found.stamp!;
     const isUntouched = record?.state === stateOf(path);
-    if (hasEncryptedCopy(found)) {
-      if (hashOfCopy(path, this.#deps.keys) === null) this.#notice(keyReplaced(path));
-      if (sidecar.isHeld) await this.#unshare();
-    }
+    if (hasEncryptedCopy(found) && sidecar.isHeld) await this.#unshare();
     // After `utimes`, the update only verifies the file.
     const isSame =
       hasEncryptedCopy(found) && hashOfCopy(path, this.#deps.keys.slice(0, 1)) === pin.hash;
@@ -491,10 +505,9 @@ function ifUnwritable(error: unknown): null {
   throw error;
 }
 
-interface Update {
+interface Update extends ReplicaState {
   readonly machine: StateMachine;
   readonly pin: Pin;
-  readonly index: number;
   /** Probably includes the pages that have changed since the last update. */
   readonly written: ReadonlySet<number>;
 }
