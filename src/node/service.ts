@@ -1,16 +1,18 @@
 /**
  * The `NodeService` of a cluster member: the entry point of every request. It passes writes to
  * `writes/proposals.ts` and reads to `reads/read-gate.ts`.
+ *
+ * Before that, it refuses what this node cannot serve, diverts the calls of volatile caches to their own Raft group, and
+ * gives each write a session or a key, so that it can be resent. All other requests go to the component that owns them.
  */
 
-import { PAGE_SIZE } from '../../wasm/page-store.ts';
 import { randomId } from '../platform/contract.ts';
 import type { SchemaSource, StateMachine } from '../state-machine/contract.ts';
 import { withHistory } from '../state-machine/history/guards.ts';
 import type { DurableCaches } from '../state-machine/modules/cache/state.ts';
 import { deadlineOf, startCountdown } from '../util/deadline.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../util/error.ts';
-import { KEY_HASH_BYTES } from '../wire/command.ts';
+import { type CommandHeader, KEY_HASH_BYTES } from '../wire/command.ts';
 import {
   type DatabaseId,
   databaseReplaced,
@@ -21,12 +23,12 @@ import {
   noSuchDatabase,
 } from '../wire/databases.ts';
 import { GET, isVolatile, TOUCH, VOLATILE_CODES } from '../wire/modules/cache.ts';
-import { CREATE, FORK, SET_READ_ONLY } from '../wire/modules/databases.ts';
-import { MAX_SENT_PAGES, RECEIVE, WRITE_PAGES } from '../wire/modules/moves.ts';
+import { SET_READ_ONLY } from '../wire/modules/databases.ts';
 import { COMMIT_CODE, STEP_CODE } from '../wire/operation.ts';
 import type { CommandOutcome } from '../wire/result.ts';
 import * as Since from '../wire/since.ts';
 import { outOfOrder } from '../wire/write-order.ts';
+import { admitWrite } from './admit-write.ts';
 import type { BackupPart } from './backup-contract.ts';
 import type {
   AdminRequest,
@@ -48,7 +50,6 @@ import type {
 import { databaseWatchers } from './database-watchers.ts';
 import { machineOf } from './in-database.ts';
 import type { NodeInside } from './inside.ts';
-import { requireManyDatabases } from './members/single-database.ts';
 import { Node } from './node.ts';
 import type { NodeOptions } from './node-options.ts';
 import { AppliedListeners } from './observers/applied-listeners.ts';
@@ -67,8 +68,10 @@ import { Compaction } from './space/compaction.ts';
 import type { CompactionReport, CompactRequest } from './space/contract.ts';
 import type { StatementList, StatementsRequest } from './statements-contract.ts';
 import { afterVolatileSwitch } from './volatile/copy-switch.ts';
-import { codeOf, copyOperation, operationBytes } from './writes/encode-command.ts';
+import { codeOf, copyOperation } from './writes/encode-command.ts';
 import { isCatchingUp, isPremature } from './writes/premature.ts';
+
+type WriteDone = (outcome: CommandOutcome) => void;
 
 /** Opens the storage, recovers and starts. Throws `CORRUPT`, `STORAGE_FAILED`, `CONFIG_INVALID`. */
 export function openNode(options: NodeOptions): NodeService {
@@ -91,8 +94,9 @@ class Service implements NodeService {
   readonly #node: Node;
   /** Callbacks that wait for the shutdown. */
   readonly #ending: ((error: Error | null) => void)[] = [];
-  /** The result of the shutdown; undefined until it completes. */
-  #ended: Error | null | undefined;
+  #hasEnded = false;
+  /** The error of the completed shutdown, if any. */
+  #endError: Error | null = null;
   readonly #applied: AppliedListeners;
   /** Created by the first module read. */
   #moduleReads: ModuleReads | null = null;
@@ -140,78 +144,76 @@ class Service implements NodeService {
   ): () => void {
     const find = (): DatabaseId | null => this.#machine().databases.find(name)?.database.id ?? null;
     const known = find();
-    if (known !== null) done(null, known);
-    else if (!isDatabaseName(name)) done(invalidDatabaseName(), null);
-    else {
-      return this.whenFresh({ ...wait, consistency: 'linearizable' }, (error) => {
-        const id = find();
-        if (id !== null) return done(null, id);
-        const { databases } = this.#machine();
-        const hidden = databases.recordOf(name);
-        done(error ?? (hidden ? databases.absence(hidden.id) : noSuchDatabase(name)), null);
-      });
+    if (known !== null) {
+      done(null, known);
+      return nothing;
     }
-    return () => {};
+    if (!isDatabaseName(name)) {
+      done(invalidDatabaseName(), null);
+      return nothing;
+    }
+    // This node may lag, so only a linearizable read shows that the database does not exist.
+    return this.whenFresh({ ...wait, consistency: 'linearizable' }, (error) => {
+      const id = find();
+      if (id !== null) return done(null, id);
+      if (error) return done(error, null);
+      const { databases } = this.#machine();
+      const hidden = databases.recordOf(name);
+      const absence = hidden ? databases.absence(hidden.id) : noSuchDatabase(name);
+      done(absence, null);
+    });
   }
 
   now(): number {
     return this.#node.replica.clock.now();
   }
 
-  write(
-    request: WriteRequest,
-    respond: (outcome: CommandOutcome) => void,
-    isFirstTry: boolean = true,
-  ): () => void {
+  // Writes. Each of these methods that starts one returns a function that aborts it.
+
+  write(request: WriteRequest, respond: WriteDone, isFirstTry: boolean = true): () => void {
     const node = this.#node;
-    let done = request.database && isFirstTry ? this.#reportingReplaced(request, respond) : respond;
+    // A second try is given the callback that the first has wrapped.
+    let done = respond;
+    if (request.database && isFirstTry) done = this.#reportingReplaced(request, done);
     try {
       if (node.shuttingDown) throw new QuorliteError('SHUTTING_DOWN', 'this node is shutting down');
       if (node.removedAt !== null) throw removed();
       const code = codeOf(request);
       if (code >= VOLATILE_CODES) return node.openVolatile().write(request, done);
-      if (code === CREATE.code || code === FORK.code || code === RECEIVE.code)
-        requireManyDatabases(node);
       if (code === SET_READ_ONLY.code && isFirstTry)
         done = afterVolatileSwitch(node, request, done);
-      if (code === WRITE_PAGES.code) admitPages(node, request);
-      // A driver would hold the write lock while it waits for this replica.
-      if (code === STEP_CODE && node.replica.diskHealth.hungError)
-        throw node.replica.diskHealth.hungError;
-      if (node.disk.isRestricting) node.disk.admit(operationBytes(request.operation));
+      admitWrite(node, request, code);
       this.#touches?.flush(request.database);
-      const { session, key } = request;
-      // A write that cannot be deduplicated on its own uses the node's session.
-      if (!session && !key && code !== STEP_CODE) {
-        const handle = node.session.write(request, done);
-        return () => node.session.abandon(handle, aborted);
-      }
-      const { proposals } = node.replica;
-      const header = session
-        ? {
-            session: session.id,
-            sequence: session.sequence,
-            acknowledged: session.acknowledged,
-            order: session.order && this.#checksOrder() ? session.order : undefined,
-            key,
-          }
-        : { session: 0, sequence: 0, acknowledged: 0, key };
-      const write = proposals.submit(request, header, done);
-      return () => proposals.abandon(write, aborted);
+      return this.#submit(request, code, done);
     } catch (thrown) {
+      // Nothing was accepted. Two kinds of refusal get a second try.
       const error = node.features.explain(asQuorliteError(thrown, 'not-applied'));
       if (isFirstTry && isPremature(node, error)) return this.#writeWhenFresh(request, done);
-      const usesNodeSession = !request.session && !request.key;
-      if (usesNodeSession && error.code === 'OVERLOADED' && codeOf(request) === COMMIT_CODE) {
-        // Writes that wait for this commit's lock can fill the session's window, so deduplicate it by a key instead.
-        const { entropy } = node.options.platform;
-        const key = `${randomId(entropy)} ${randomId(entropy)}`;
-        const hash = new Uint8Array(KEY_HASH_BYTES);
-        return this.write({ ...request, key: { scope: '', key, hash } }, done, false);
-      }
+      const mayHaveFullWindow = error.code === 'OVERLOADED' && !isDeduplicated(request);
+      if (mayHaveFullWindow && codeOf(request) === COMMIT_CODE)
+        return this.#commitWithKey(request, done);
       done({ ok: false, index: 0, error });
-      return () => {};
+      return nothing;
     }
+  }
+
+  #submit(request: WriteRequest, code: number, done: WriteDone): () => void {
+    const { session, replica } = this.#node;
+    const needsNodeSession = !isDeduplicated(request) && code !== STEP_CODE;
+    if (needsNodeSession) {
+      const handle = session.write(request, done);
+      return () => session.abandon(handle, aborted);
+    }
+    const header = this.#headerOf(request);
+    const write = replica.proposals.submit(request, header, done);
+    return () => replica.proposals.abandon(write, aborted);
+  }
+
+  #headerOf({ session, key }: WriteRequest): CommandHeader {
+    if (!session) return { session: 0, sequence: 0, acknowledged: 0, key };
+    const { id, sequence, acknowledged } = session;
+    const order = session.order && this.#checksOrder() ? session.order : undefined;
+    return { session: id, sequence, acknowledged, order, key };
   }
 
   /** Whether commands can name a predecessor. Throws while a restarted node cannot tell, so that the client waits for it. */
@@ -226,14 +228,11 @@ class Service implements NodeService {
    * A lagging node may resolve a name to a database that was deleted and created again, so `NOT_FOUND` would be wrong.
    * The write does not follow the name, which may now belong to another tenant.
    */
-  #reportingReplaced(
-    { database, timeoutMs }: WriteRequest,
-    done: (outcome: CommandOutcome) => void,
-  ): typeof done {
+  #reportingReplaced({ database, timeoutMs }: WriteRequest, done: WriteDone): WriteDone {
     const name = this.#machine().databases.get(database!)?.database.name;
     return (outcome) => {
-      if (outcome.ok || name === undefined || !isDatabaseDeleted(outcome.error))
-        return done(outcome);
+      if (outcome.ok || name === undefined) return done(outcome);
+      if (!isDatabaseDeleted(outcome.error)) return done(outcome);
       this.whenFresh({ consistency: 'linearizable', timeoutMs }, () => {
         const current = this.#machine().databases.find(name);
         done(current ? { ...outcome, error: databaseReplaced() } : outcome);
@@ -241,12 +240,21 @@ class Service implements NodeService {
     };
   }
 
-  #writeWhenFresh(given: WriteRequest, done: (outcome: CommandOutcome) => void): () => void {
+  /** Writes that wait for this commit's lock can fill the window of the node's session, so a key deduplicates it instead. */
+  #commitWithKey(request: WriteRequest, done: WriteDone): () => void {
+    const { entropy } = this.#node.options.platform;
+    const key = `${randomId(entropy)} ${randomId(entropy)}`;
+    const hash = new Uint8Array(KEY_HASH_BYTES);
+    return this.write({ ...request, key: { scope: '', key, hash } }, done, false);
+  }
+
+  /** Tries again when this node has caught up, and knows the current feature level and settings. */
+  #writeWhenFresh(given: WriteRequest, done: WriteDone): () => void {
     const leftMs = startCountdown(given, () => this.now());
     const operation = copyOperation(given.operation);
     let abort: (() => void) | undefined;
     const refuse = (error: QuorliteError): void => {
-      abort = () => {};
+      abort = nothing;
       done({ ok: false, index: 0, error: amendError(error, { outcome: 'not-applied' }) });
     };
     const leave = this.whenFresh({ consistency: 'linearizable', ...deadlineOf(given) }, (error) => {
@@ -260,28 +268,35 @@ class Service implements NodeService {
     };
   }
 
+  // Reads.
+
   query(request: QueryRequest, done: Callback<QueryResult>): () => void {
     const refusal = this.#refuseRead(request);
     if (refusal) {
       done(refusal, null);
-      return () => {};
+      return nothing;
     }
-    const { reads } = this.#node.replica;
-    if (!request.call) return reads.query(request, done);
+    if (request.call) return this.#queryModule(request, done);
+    return this.#node.replica.reads.query(request, done);
+  }
+
+  /** For a call, `request.sql` names the operation. */
+  #queryModule(request: QueryRequest, done: Callback<QueryResult>): () => void {
     let moduleReads: ModuleReads;
     try {
       if (isVolatile(request.sql)) return this.#node.openVolatile().query(request, done);
       moduleReads = this.#readsOfModules();
     } catch (error) {
       done(asQuorliteError(error, 'not-applied'), null);
-      return () => {};
+      return nothing;
     }
     return moduleReads.run(request, (error, result) => {
-      if (result && request.sql === GET.name)
-        this.#cacheTouches()?.noteGet(request.params, request.database);
-      if (error?.code === 'NOT_SUPPORTED' && isPremature(this.#node, error)) {
-        done(new QuorliteError('NOT_READY', 'this node has not caught up yet'), null);
-      } else done(error && this.#node.features.explain(error), result);
+      const hasReadCache = result && request.sql === GET.name;
+      if (hasReadCache) this.#cacheTouches()?.noteGet(request.params, request.database);
+      if (!error) return done(null, result);
+      const isTooEarly = error.code === 'NOT_SUPPORTED' && isPremature(this.#node, error);
+      if (isTooEarly) done(new QuorliteError('NOT_READY', 'this node has not caught up yet'), null);
+      else done(this.#node.features.explain(error), result);
     });
   }
 
@@ -293,7 +308,8 @@ class Service implements NodeService {
   ): string | Uint8Array | null | undefined {
     const { replica, volatile } = this.#node;
     const isStarting = replica.applyWaiters.applied < (replica.reads.deps.firstIndex ?? 0);
-    if (replica.stopped || isStarting || this.#machine().level < GET.since) return undefined;
+    if (replica.stopped || isStarting) return undefined;
+    if (this.#machine().level < GET.since) return undefined;
     const machine = this.#machine(database);
     if (inMemory) return volatile?.peek(cache, key, true, database);
     const value = machine.modules?.peek(cache, key);
@@ -330,30 +346,34 @@ class Service implements NodeService {
 
   whenFresh(request: FreshRequest, done: (error: QuorliteError | null) => void): () => void {
     const refusal = this.#refuseRead(request);
+    if (refusal) {
+      done(refusal);
+      return nothing;
+    }
     const { reads } = this.#node.replica;
-    if (refusal === null)
-      return request.inTurnOf
-        ? reads.whenFreshInTurn(request, done)
-        : reads.whenFresh(request, done);
-    done(refusal);
-    return () => {};
+    if (request.inTurnOf) return reads.whenFreshInTurn(request, done);
+    return reads.whenFresh(request, done);
   }
 
   /** A node that was removed, or has paused replication, serves only stale reads. */
   #refuseRead({ consistency }: FreshRequest): QuorliteError | null {
     const { removedAt, disk } = this.#node;
     if (consistency === 'stale') return null;
-    return removedAt !== null ? removed() : disk.isPaused ? disk.pausedError() : null;
+    if (removedAt !== null) return removed();
+    if (disk.isPaused) return disk.pausedError();
+    return null;
   }
 
   stream(request: QueryRequest, done: Callback<QueryStream>): () => void {
     const refusal = this.#refuseRead(request);
     if (refusal) {
       done(refusal, null);
-      return () => {};
+      return nothing;
     }
     return this.#node.replica.reads.stream(request, done);
   }
+
+  // Status, administration and metadata.
 
   ready(timeoutMs: number, done: (error: QuorliteError | null) => void): () => void {
     const { options, watchers } = this.#node;
@@ -399,7 +419,8 @@ class Service implements NodeService {
   }
 
   feed(database: DatabaseId = MAIN_ID): FeedSource {
-    return (this.#feeds ??= new NodeFeeds(this.#node)).of(database);
+    this.#feeds ??= new NodeFeeds(this.#node);
+    return this.#feeds.of(database);
   }
 
   settings(database?: DatabaseId): { readonly [name: string]: number } {
@@ -481,6 +502,8 @@ class Service implements NodeService {
     return this.#applied.add(listener, tables, database);
   }
 
+  // Shutdown.
+
   handOver(done: () => void): void {
     handOver(this.#node, done);
   }
@@ -489,24 +512,26 @@ class Service implements NodeService {
     this.#applied.close();
     this.#moduleReads?.close();
     this.#touches?.close();
-    if (this.#ended !== undefined) {
-      done(this.#ended);
+    if (this.#hasEnded) {
+      done(this.#endError);
       return;
     }
     this.#ending.push(done);
-    if (this.#ending.length > 1) return;
+    const isUnderWay = this.#ending.length > 1;
+    if (isUnderWay) return;
     shutdownNode(this.#node, (error) => {
-      this.#ended = error;
+      this.#hasEnded = true;
+      this.#endError = error;
       for (const each of this.#ending.splice(0)) each(error);
     });
   }
 }
 
-/** A move must not fill the log faster than checkpoints empty it. The smaller parts of its pause never wait. */
-function admitPages({ checkpointer }: Node, { operation }: WriteRequest): void {
-  const { length } = operationBytes(operation);
-  if (length < MAX_SENT_PAGES * PAGE_SIZE || checkpointer.admitsBulkWrite(length)) return;
-  throw new QuorliteError('OVERLOADED', 'the move waits for a checkpoint');
+function nothing(): void {}
+
+/** Whether the caller has made the write safe to resend. */
+function isDeduplicated({ session, key }: WriteRequest): boolean {
+  return Boolean(session || key);
 }
 
 function removed(): QuorliteError {

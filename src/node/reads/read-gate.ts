@@ -57,9 +57,12 @@ interface Detour {
   readonly done: Callback<never>;
 }
 
+/** A read that is not yet admitted. As a `Payer`, it names the shares that it counts against. */
 interface Waiting extends Payer {
-  /** Undefined for `main`. */
+  /** The database that it reads; undefined for `main`. */
   readonly record: DatabaseRecord | undefined;
+  /** Its read index may leave out the entries of other databases. */
+  readonly skipsOtherDatabases: boolean;
   readonly since: number;
   deadline: number;
   /** The timeout that restarts while a long entry is applied or transferred, or 0. */
@@ -156,6 +159,8 @@ export class ReadGate {
     return this.#waiting.size + this.#inline.waiting;
   }
 
+  // Entry points. Each waits at the gate, and then starts its work.
+
   /**
    * Runs a query to completion. Returns a cancel function, which takes effect at the gate or
    * between two slices.
@@ -218,6 +223,8 @@ export class ReadGate {
     this.#scheduler.after(job, database);
   }
 
+  // Step 1: the gate.
+
   /**
    * Calls `pass`, possibly synchronously, when the local state is as fresh as requested or the wait
    * has failed. If another node runs `method` first, its result goes to `done` instead. Returns a cancel function.
@@ -238,32 +245,37 @@ export class ReadGate {
       consistency === 'session' ? this.#seen : 0,
     );
     const refusal = this.#closed ?? this.#refusal(request, minIndex);
-    if (refusal || (consistency === 'stale' && !isStarting)) {
+    if (refusal) {
       pass(refusal);
+      return nothing;
+    }
+
+    // Two kinds of read pass without a record: a stale one, and one under a read lease whose index is applied.
+    if (consistency === 'stale' && !isStarting) {
+      pass(null);
       return nothing;
     }
     const { owner = ADMIN, database = MAIN_ID, call } = request as QueryRequest;
     // Module reads depend on the cluster's clock, which the entries of all databases advance.
-    const only = method !== undefined && !call ? database : null;
-    const leased = consistency === 'linearizable' ? (deps.leasedIndex?.(only) ?? null) : null;
-    if (leased !== null && Math.max(leased, minIndex) <= deps.applyWaiters.applied) {
+    const isSql = method !== undefined && !call;
+    const isLinearizable = consistency === 'linearizable';
+    const onlyDatabase = isSql ? database : null;
+    const leasedIndex = isLinearizable ? (deps.leasedIndex?.(onlyDatabase) ?? null) : null;
+    const isLeased = leasedIndex !== null;
+    if (isLeased && Math.max(leasedIndex, minIndex) <= deps.applyWaiters.applied) {
       pass(null);
       return nothing;
     }
-    const { maxPendingReads } = deps.limits;
+
+    // Any other read may have to wait, so it counts against the limits and gets a deadline.
     const share = shareOfRead(request as QueryRequest);
-    const isFull = !this.#ofDatabases.fits(share, 1, maxPendingReads);
-    const crowded = isFull
-      ? overloaded('too many reads are waiting on this node', 'maxPendingReads')
-      : owner === ADMIN
-        ? null
-        : this.#ofTokens.refusal({ owner, database: share }, 1);
-    if (crowded) {
-      pass(crowded);
+    const overload = this.#refuseWaiting(owner, share);
+    if (overload) {
+      pass(overload);
       return nothing;
     }
     const maxLagMs = typeof consistency === 'object' ? consistency.maxLagMs : Infinity;
-    const isFresh = maxLagMs === Infinity || this.#refuseLag(maxLagMs) === null;
+    const isFresh = this.#refuseLag(maxLagMs) === null;
     // A quorum round establishes the lag, but only helps if it takes less than the bound.
     const maxWaitMs = isFresh
       ? Infinity
@@ -271,31 +283,41 @@ export class ReadGate {
     const since = deps.now();
     // A `maxLagMs` read is about this node's own state.
     const mayWaitLong = maxLagMs === Infinity;
+    const mayDetour = mayWaitLong && done !== undefined;
     const waiting: Waiting = {
       owner,
       database: share,
       record: namedMachine(deps, database)?.database,
+      skipsOtherDatabases: isSql && mayWaitLong,
       since,
       deadline: since + Math.min(request.timeoutMs, maxWaitMs),
       restartMs: mayWaitLong ? restartMs(request) : 0,
-      detour: mayWaitLong
-        ? done && { method: method!, request: request as QueryRequest, done }
-        : undefined,
+      detour: mayDetour ? { method: method!, request: request as QueryRequest, done } : undefined,
       recall: null,
       minIndex,
       maxLagMs,
-      isLeased: leased !== null,
+      isLeased,
       pass,
       withdraw: null,
     };
     this.#waiting.add(waiting);
     this.#ofDatabases.charge(share, 1);
     if (owner !== ADMIN) this.#ofTokens.charge(waiting, 1);
-    if (leased !== null) this.#whenApplied(waiting, leased);
-    else if (consistency === 'linearizable' || !isFresh) this.#joinNextRound(waiting);
+
+    // It waits for an index that is known already, or first for a quorum round that provides one.
+    if (isLeased) this.#whenApplied(waiting, leasedIndex);
+    else if (isLinearizable || !isFresh) this.#joinNextRound(waiting);
     else this.#whenApplied(waiting, minIndex);
     if (this.#isStalled && waiting.pass) this.#tryElsewhere(waiting, since);
-    return () => this.#settle(waiting, null, true);
+    return () => this.#remove(waiting);
+  }
+
+  /** Returns an error if too many reads of this database or token are waiting. */
+  #refuseWaiting(owner: Payer['owner'], share: Payer['database']): QuorliteError | null {
+    const fits = this.#ofDatabases.fits(share, 1, this.#deps.limits.maxPendingReads);
+    if (!fits) return overloaded('too many reads are waiting on this node', 'maxPendingReads');
+    if (owner === ADMIN) return null;
+    return this.#ofTokens.refusal({ owner, database: share }, 1);
   }
 
   #joinNextRound(waiting: Waiting): void {
@@ -317,7 +339,8 @@ export class ReadGate {
   /** The read also keeps its place here, so a failure of the other node only delays it until the next tick. */
   #tryElsewhere(waiting: Waiting, now: number): void {
     const { detour, minIndex } = waiting;
-    const other = detour && !waiting.recall && this.#deps.elsewhere?.(now - waiting.since);
+    if (!detour || waiting.recall) return;
+    const other = this.#deps.elsewhere?.(now - waiting.since);
     if (!other || isLocal(this.#deps, detour.request)) return;
     const timeoutMs = Math.max(1, Math.ceil(waiting.deadline - now));
     let isRunning = true;
@@ -326,10 +349,14 @@ export class ReadGate {
       (error, result) => {
         isRunning = false;
         waiting.recall = null;
-        if (!waiting.pass) return void (result && 'close' in result && result.close());
-        if (error?.retryable || error?.code === 'NOT_READY' || error?.code === 'SHUTTING_DOWN')
+        if (!waiting.pass) {
+          // The read has left the gate in the meantime, so a stream has no consumer.
+          if (result && 'close' in result) result.close();
           return;
-        this.#settle(waiting, null, true);
+        }
+        const isUnavailable = error?.code === 'NOT_READY' || error?.code === 'SHUTTING_DOWN';
+        if (isUnavailable || error?.retryable) return;
+        this.#remove(waiting);
         if (result) this.saw(result.index);
         detour.done(error, result as never);
       },
@@ -342,8 +369,9 @@ export class ReadGate {
     const deps = this.#deps;
     const mayWait = consistency === 'linearizable' || minIndex > 0;
     const isEmpty = !mayWait && deps.applyWaiters.applied === 0;
+    const cannotCompareHistory = history !== undefined && deps.history() === '';
     // A node without data cannot serve even a stale read. The client may try another node.
-    if (isEmpty || (history !== undefined && deps.history() === '')) {
+    if (isEmpty || cannotCompareHistory) {
       return new QuorliteError(
         'NOT_READY',
         'this node has not received any data from its cluster yet',
@@ -356,9 +384,12 @@ export class ReadGate {
     );
   }
 
+  // Step 2: waiting for a read index, and for its entry.
+
   /** Requests one read index for all reads in `nextRound`. */
   flush(raft: Raft): void {
-    if (this.nextRound.length === 0 || (raft.leader === 0 && raft.role !== 'leader')) return;
+    const hasLeader = raft.leader !== 0 || raft.role === 'leader';
+    if (this.nextRound.length === 0 || !hasLeader) return;
     const round = this.#nextRoundId++;
     this.#rounds.set(round, this.nextRound);
     this.nextRound = [];
@@ -370,9 +401,9 @@ export class ReadGate {
     this.#rounds.delete(context);
     if (!round) return;
     for (const waiting of round) {
-      const { detour, record } = waiting;
-      const isNamedSql = record !== undefined && detour !== undefined && !detour.request.call;
-      const index = isNamedSql ? (this.#deps.indexFor?.(record.id, last) ?? last) : last;
+      const { record } = waiting;
+      const mayLowerIndex = record !== undefined && waiting.skipsOtherDatabases;
+      const index = mayLowerIndex ? (this.#deps.indexFor?.(record.id, last) ?? last) : last;
       this.#whenApplied(waiting, index);
     }
   }
@@ -384,9 +415,11 @@ export class ReadGate {
     if (needed > applyWaiters.applied) {
       waiting.withdraw?.();
       waiting.withdraw = applyWaiters.wait(needed, () => this.#whenApplied(waiting, needed));
-    } else if (waiting.maxLagMs === Infinity || this.#refuseLag(waiting.maxLagMs) === null) {
-      this.#settle(waiting, null);
-    } else this.#joinNextRound(waiting);
+      return;
+    }
+    const isFresh = this.#refuseLag(waiting.maxLagMs) === null;
+    if (isFresh) this.#settle(waiting, null);
+    else this.#joinNextRound(waiting);
   }
 
   /** Returns an error unless the lag is known to be within `maxLagMs`. */
@@ -399,16 +432,23 @@ export class ReadGate {
     return new QuorliteError('NOT_READY', what);
   }
 
-  #settle(waiting: Waiting, error: QuorliteError | null, silently = false): void {
+  /** Admits a read, or fails it with `error`. */
+  #settle(waiting: Waiting, error: QuorliteError | null): void {
     const { pass } = waiting;
     if (!pass) return;
+    this.#remove(waiting);
+    pass(error ?? this.#refuseReplaced(waiting));
+  }
+
+  /** Takes a read out of the gate, without notifying its caller. */
+  #remove(waiting: Waiting): void {
+    if (!waiting.pass) return;
     waiting.pass = null;
     waiting.withdraw?.();
     waiting.recall?.();
     this.#waiting.delete(waiting);
     if (waiting.owner !== ADMIN) this.#ofTokens.charge(waiting, -1);
     this.#ofDatabases.charge(waiting.database, -1);
-    if (!silently) pass(error ?? this.#refuseReplaced(waiting));
   }
 
   /**
@@ -424,9 +464,11 @@ export class ReadGate {
     );
   }
 
+  // Step 3: running an admitted read.
+
   #run(request: QueryRequest, done: Callback<QueryResult>): () => void {
-    if (!this.#inline.isFree(request.client, request.database))
-      return this.#runQueued(request, done);
+    const mayRunNow = this.#inline.isFree(request.client, request.database);
+    if (!mayRunNow) return this.#runQueued(request, done);
     const stop = this.#tryInline(request, done);
     if (stop === null) return nothing;
     this.#inline.spent();
@@ -456,6 +498,7 @@ export class ReadGate {
     return null;
   }
 
+  /** Waits for the client's turn. If other reads are still queued then, it may run in a thread. */
   #runQueued(request: QueryRequest, done: Callback<QueryResult>): () => void {
     // Threads would let the short reads of a limited database evade their pauses.
     const isLimited =
@@ -543,10 +586,13 @@ export class ReadGate {
       const read = this.#request({ ...request, maxRows, maxBytes }, Number.POSITIVE_INFINITY);
       const machine = this.#deps.stateMachine(request.database);
       // Both readers see the same state, because nothing is applied in between.
-      const detached = threadsFor(this.#deps, request)?.isUsable ? machine.detachRead!(read) : null;
+      const mayUseThread = threadsFor(this.#deps, request)?.isUsable;
+      const detached = mayUseThread ? machine.detachRead!(read) : null;
       try {
         if (detached?.unchecked) throw new ThreadRequired();
-        done(null, this.streams.open(request, machine.openRead(read), read, detached));
+        const reader = machine.openRead(read);
+        const stream = this.streams.open(request, reader, read, detached);
+        done(null, stream);
       } catch (error) {
         detached?.release();
         if (!(error instanceof ThreadRequired)) throw error;
@@ -564,13 +610,16 @@ export class ReadGate {
   dropped(context: number): void {
     const round = this.#rounds.get(context);
     this.#rounds.delete(context);
-    for (const waiting of round ?? []) if (waiting.pass) this.nextRound.push(waiting);
+    for (const waiting of round ?? []) {
+      if (waiting.pass) this.nextRound.push(waiting);
+    }
   }
 
   leaderChanged(): void {
     for (const context of [...this.#rounds.keys()]) this.dropped(context);
   }
 
+  /** Called on ticks. Fails the reads that have passed their deadline, and looks for a quicker route for the others. */
   expire(leaderKnown: boolean, slowLink: string = ''): void {
     this.streams.expire();
     this.#long.expire();
@@ -581,12 +630,12 @@ export class ReadGate {
       if (isExtended && waiting.restartMs > 0) waiting.deadline = now + waiting.restartMs;
       // The entry that it waits for may commit late or never, so a quorum round may be quicker.
       if (waiting.isLeased) this.#joinNextRound(waiting);
-      if (waiting.deadline > now) this.#tryElsewhere(waiting, now);
-      else
-        this.#settle(
-          waiting,
-          this.#refuseLag(waiting.maxLagMs) ?? readTimeout(leaderKnown, slowLink),
-        );
+      if (waiting.deadline > now) {
+        this.#tryElsewhere(waiting, now);
+      } else {
+        const error = this.#refuseLag(waiting.maxLagMs) ?? readTimeout(leaderKnown, slowLink);
+        this.#settle(waiting, error);
+      }
     }
     this.nextRound = this.nextRound.filter((waiting) => waiting.pass !== null);
   }
@@ -602,8 +651,11 @@ export class ReadGate {
 
   /** Fails the reads that wait for an entry to be applied here, and do not run on another node. */
   failUnapplied(error: QuorliteError): void {
-    for (const waiting of [...this.#waiting])
-      if (waiting.withdraw && !waiting.recall) this.#settle(waiting, error);
+    for (const waiting of [...this.#waiting]) {
+      const awaitsEntry = waiting.withdraw !== null;
+      const runsElsewhere = waiting.recall !== null;
+      if (awaitsEntry && !runsElsewhere) this.#settle(waiting, error);
+    }
   }
 
   /** Fails all reads that are not yet admitted. */

@@ -75,7 +75,7 @@ export class Replica {
   /** Tokens of log writes that are durable but not yet reported to Raft, in order. */
   #durable: number[] = [];
   readonly #applyQueue: ApplyQueue;
-  readonly #slow: ElectionHold;
+  readonly #electionHold: ElectionHold;
   readonly #idle: IdleTime;
   readonly #measuredMs: () => number;
   /**
@@ -94,10 +94,10 @@ export class Replica {
     this.#options = options;
     this.diskHealth = options.diskHealth;
     this.#trace = options.monitor?.tracing?.mark;
-    const { platform, limits, timing, hooks } = options;
+    const { platform, limits, timing } = options;
     const wake = this.wake.bind(this);
     this.clock = new CachedClock(platform.clock);
-    this.#slow = new ElectionHold(platform.clock, timing);
+    this.#electionHold = new ElectionHold(platform.clock, timing);
     this.#idle = new IdleTime(timing.electionMs);
     this.#measuredMs = measuredClock(platform.clock);
     this.stateMachine = options.stateMachine;
@@ -114,10 +114,16 @@ export class Replica {
       durations: options.monitor?.applies,
       gatherMs: limits.applyGatherMs,
       isAwaited: () => this.raft.role === 'leader' || this.#hasReaders(),
-      apply: this.#apply.bind(this),
+      apply: this.#verifyAndApply.bind(this),
       wake,
     });
-    this.proposals = new Proposals({
+    this.proposals = this.#newProposals(options, wake);
+    this.reads = this.#newReadGate(options, wake);
+  }
+
+  #newProposals(options: ReplicaOptions, wake: () => void): Proposals {
+    const { platform, limits, timing, hooks } = options;
+    return new Proposals({
       limits,
       clock: this.clock,
       seed() {
@@ -131,13 +137,16 @@ export class Replica {
       preloads: hooks.preloads,
       needsOwnEntry,
       wakeAfter: (ms) => {
-        if (ms <= timing.tickMs) platform.timers.after(ms, wake);
-        return ms <= timing.tickMs;
+        const isBeforeTick = ms <= timing.tickMs;
+        if (isBeforeTick) platform.timers.after(ms, wake);
+        return isBeforeTick;
       },
       databases: () => this.stateMachine.databases,
       // The log decides whether the database exists: this node may lag, or the write may be a retry.
       validate: (body, id) => {
-        ((id && this.stateMachine.databases.get(id)) || this.stateMachine).validate(body);
+        const main = this.stateMachine;
+        const machine = id ? (main.databases.get(id) ?? main) : main;
+        machine.validate(body);
         checkHistory(body, hooks.history);
       },
       level: () => this.stateMachine.level,
@@ -153,7 +162,11 @@ export class Replica {
         abandoned: hooks.abandoned,
       },
     });
-    this.reads = new ReadGate({
+  }
+
+  #newReadGate(options: ReplicaOptions, wake: () => void): ReadGate {
+    const { platform, limits, timing, hooks } = options;
+    return new ReadGate({
       limits,
       electionMs: timing.electionMs,
       timeouts: options.timeouts,
@@ -170,9 +183,11 @@ export class Replica {
       pacing: new ReadPacing({
         now: platform.clock.monotonicMs.bind(platform.clock),
         after: (ms, run) => void platform.timers.after(ms, run),
-        mustYield: (database) =>
-          this.stateMachine.databases.get(database)?.database.limits.readMs !== undefined &&
-          this.proposals.queues.isContended(database),
+        mustYield: (database) => {
+          const machine = this.stateMachine.databases.get(database);
+          const isLimited = machine?.database.limits.readMs !== undefined;
+          return isLimited && this.proposals.queues.isContended(database);
+        },
       }),
       leasedIndex: (database) => this.#leasedIndex(database),
       indexFor: (database, index) => this.#indexFor(database, index),
@@ -183,6 +198,20 @@ export class Replica {
       elsewhere: () => (this.isBehindLongEntry ? hooks.leaderReads() : null),
     });
   }
+
+  #newPacer(): Pacer {
+    const { limits, platform, hooks } = this.#options;
+    return new Pacer({
+      limits,
+      timers: platform.timers,
+      now: () => this.clock.now(),
+      membership: () => this.raft.membership,
+      isAwaited: () => this.#hasReaders() || this.proposals.pending > 0,
+      send: hooks.send,
+    });
+  }
+
+  // State.
 
   /** The recovered state that Raft started from. */
   get start(): RaftStart {
@@ -269,7 +298,7 @@ export class Replica {
 
   /** Whether elections are suspended because the leader may be busy with a command marked `slow`. */
   get areElectionsSuspended(): boolean {
-    return this.#slow.active;
+    return this.#electionHold.active;
   }
 
   /** Records whether the leader's newest message reported a long write. */
@@ -290,7 +319,8 @@ export class Replica {
   /** Queues a message from a frame of `bytes`. A full inbox drops it, which Raft tolerates; an empty one never does. */
   step(message: Message, bytes: number): void {
     if (this.#stopped) return;
-    if (this.#inboxBytes > 0 && this.#inboxBytes + bytes > this.#options.limits.maxInboxBytes) {
+    const exceedsLimit = this.#inboxBytes + bytes > this.#options.limits.maxInboxBytes;
+    if (exceedsLimit && this.#inboxBytes > 0) {
       this.droppedMessages++;
       return;
     }
@@ -313,7 +343,7 @@ export class Replica {
 
   /** The connection to the leader closed. `stops` is true if the leader is shutting down. */
   leaderLost(stops: boolean): void {
-    this.#slow.end();
+    this.#electionHold.end();
     this.withRaft((raft) => raft.leaderLost(stops));
   }
 
@@ -333,15 +363,21 @@ export class Replica {
     this.#running = true;
     this.clock.begin();
     try {
+      // First the inputs, so that requests see the newest role.
       if (this.#inbox.length > 0) this.#deliverMessages();
       if (this.#stopped) return;
       if (this.#ticks > 0) this.#deliverTicks();
       // A leader change resends all forwarded writes, so it is handled before more are forwarded.
       if (this.raft.leader !== this.#leader) this.#drain();
+
+      // Then the requests that have queued since the last iteration.
       if (!proposals.isIdle) proposals.flush(this.raft);
       if (reads.nextRound.length > 0) reads.flush(this.raft);
+
+      // Finally the effects of both.
       this.#drain();
-      if (this.#pacer?.endIteration()) this.wake();
+      const needsIteration = this.#pacer?.endIteration();
+      if (needsIteration) this.wake();
     } catch (error) {
       this.fail(error as Error);
     } finally {
@@ -349,19 +385,24 @@ export class Replica {
       if (this.#scheduled) this.clock.begin();
       else this.clock.end();
     }
+
+    // Remaining work continues after pending I/O.
     const canApply = this.#applyQueue.entries.length > 0 && this.#applyQueue.ready();
-    if (canApply || (!proposals.isIdle && proposals.canPropose)) this.wake();
+    const canPropose = !proposals.isIdle && proposals.canPropose;
+    if (canApply || canPropose) this.wake();
   };
 
   #deliverMessages(): void {
     const now = this.#measuredMs();
     for (const message of this.#inbox) {
       const isFromLeader = message.from === this.raft.leader;
-      if (isFromLeader) this.#slow.heardLeader();
+      if (isFromLeader) this.#electionHold.heardLeader();
       if (isFromLeader || this.raft.role === 'leader') this.#idle.heard(now);
-      for (const { kind } of message.entries) if (kind === EntryKind.commands) this.#idle.reset();
-      (this.#pacer ??= this.#newPacer()).heard(message);
-      this.raft.step(this.leases.grants.heard(message));
+      if (message.entries.some(hasCommands)) this.#idle.reset();
+      this.#pacer ??= this.#newPacer();
+      this.#pacer.heard(message);
+      const checked = this.leases.grants.heard(message);
+      this.raft.step(checked);
       // The promise in the message may have failed to be stored.
       if (this.#stopped) break;
     }
@@ -375,7 +416,10 @@ export class Replica {
     this.#ticks = 0;
     this.raft.setStorageStalled(mustYield);
     const isSuspended = (this.areElectionsSuspended || awaitsVotes) && this.raft.role !== 'leader';
-    if (!isSuspended) for (let i = 0; i < ticks; i++) this.raft.tick();
+    if (!isSuspended) {
+      for (let i = 0; i < ticks; i++) this.raft.tick();
+    }
+
     const leaderKnown = this.raft.leader !== 0;
     this.proposals.expire(leaderKnown, this.slowLink);
     this.reads.expire(leaderKnown, this.slowLink);
@@ -391,17 +435,26 @@ export class Replica {
         this.#durable = [];
         for (const token of tokens) this.raft.storageDone(token);
       }
-      if (this.raft.hasEffects()) this.#execute(this.raft.takeEffects());
-      else if (queue.entries.length === 0 || !queue.run()) return;
+      if (this.raft.hasEffects()) {
+        this.#execute(this.raft.takeEffects());
+        continue;
+      }
+      if (queue.entries.length === 0) return;
+      const mayContinue = queue.run();
+      if (!mayContinue) return;
     } while (!this.#stopped);
   }
 
+  /** Messages go out before the log is written, so that a leader's sync overlaps with those of its followers. */
   #execute(effects: Effects): void {
     const { hooks } = this.#options;
     if (effects.softState) this.#roleChanged(effects.softState);
     this.leases.held.guard?.();
-    for (const message of effects.messages)
-      (this.#pacer ?? hooks).send(this.leases.grants.stamp(message));
+    const sender = this.#pacer ?? hooks;
+    for (const message of effects.messages) {
+      const stamped = this.leases.grants.stamp(message);
+      sender.send(stamped);
+    }
     for (const write of effects.writes) this.#append(write);
     for (const entry of effects.committed) {
       this.#trace?.('committed', [entry]);
@@ -421,7 +474,7 @@ export class Replica {
   #append(write: StorageWrite): void {
     const { token, hardState, entries } = write;
     this.#trace?.('appended', entries);
-    for (const { kind } of entries) if (kind === EntryKind.commands) this.#idle.reset();
+    if (entries.some(hasCommands)) this.#idle.reset();
     this.#options.log.append(write, (error) => {
       if (error) {
         this.fail(error);
@@ -435,21 +488,34 @@ export class Replica {
     });
   }
 
-  /** Verifies a committed entry, applies it, and completes the writes that this node proposed in it. */
-  #apply(entry: Entry, done: () => void, isIntact?: boolean): void {
-    const { index, term } = entry;
-    if (isIntact === undefined) {
-      this.#trace?.('applying', [entry]);
-      if (entry.bytes.length >= LONG_ENTRY_BYTES) {
-        this.#verifyLongEntry(entry, done);
-        return;
+  // Applying a committed entry: verify it, run it, and notify those that wait for it.
+
+  #verifyAndApply(entry: Entry, done: () => void): void {
+    this.#trace?.('applying', [entry]);
+    if (entry.bytes.length >= LONG_ENTRY_BYTES) this.#verifyLongEntry(entry, done);
+    else this.#apply(entry, verifyEntry(entry), done);
+  }
+
+  /** Computes the checksum in time slices, then applies the entry. */
+  #verifyLongEntry(entry: Entry, done: () => void): void {
+    runSliced(this.#options.platform, verifyInSteps(entry), (_, isIntact) => {
+      if (this.#stopped) return;
+      try {
+        this.#apply(entry, isIntact === true, done);
+      } catch (error) {
+        this.fail(error as Error);
       }
-    }
-    assert(isIntact ?? verifyEntry(entry), () => `entry ${index} was damaged in memory`);
-    const writes = this.proposals.takeWaiters(index, term);
+    });
+  }
+
+  /** Applies an entry, and completes the writes that this node proposed in it. */
+  #apply(entry: Entry, isIntact: boolean, done: () => void): void {
+    assert(isIntact, () => `entry ${entry.index} was damaged in memory`);
+    const { queues } = this.proposals;
+    const writes = this.proposals.takeWaiters(entry.index, entry.term);
     // A follower's reads leave time for the writes of other databases too.
-    if (!writes && entry.kind === EntryKind.commands && this.proposals.queues.isShared)
-      this.proposals.queues.active(databaseOfRecord(entry.bytes));
+    const isFromOtherNode = writes === null && hasCommands(entry);
+    if (isFromOtherNode && queues.isShared) queues.active(databaseOfRecord(entry.bytes));
     const onOutcome =
       writes &&
       ((ordinal: number, outcome: CommandOutcome): void => {
@@ -457,44 +523,37 @@ export class Replica {
         else this.proposals.failed(writes[ordinal]!, outcome);
       });
     this.stateMachine.apply(entry, onOutcome, (error) => {
-      const before = this.appliedMs;
+      // `done` adds this entry's time to `appliedMs`.
+      const beforeMs = this.appliedMs;
       done();
       if (this.#stopped) return;
       this.clock.renew();
-      this.proposals.queues.applied(this.appliedMs - before);
-      if (error) {
-        this.fail(error);
-        return;
-      }
-      const { hooks } = this.#options;
-      if (entry.kind === EntryKind.membership) {
-        const membership = this.raft.applyMembership(entry);
-        this.leases.membershipChanged();
-        hooks.membershipChanged(membership, index);
-      }
-      this.raft.applied(index);
-      this.applyWaiters.advance(index);
-      hooks.applied(index);
-      if (!this.#running) this.wake();
+      queues.applied(this.appliedMs - beforeMs);
+      if (error) this.fail(error);
+      else this.#applied(entry);
     });
   }
 
-  /** Computes the checksum in time slices, then resumes `#apply` with the result. */
-  #verifyLongEntry(entry: Entry, done: () => void): void {
-    runSliced(this.#options.platform, verifyInSteps(entry), (_, isIntact) => {
-      if (this.#stopped) return;
-      try {
-        this.#apply(entry, done, isIntact === true);
-      } catch (error) {
-        this.fail(error as Error);
-      }
-    });
+  #applied(entry: Entry): void {
+    const { hooks } = this.#options;
+    const { index } = entry;
+    if (entry.kind === EntryKind.membership) {
+      const membership = this.raft.applyMembership(entry);
+      this.leases.membershipChanged();
+      hooks.membershipChanged(membership, index);
+    }
+    this.raft.applied(index);
+    this.applyWaiters.advance(index);
+    hooks.applied(index);
+    if (!this.#running) this.wake();
   }
+
+  // Elections and leadership.
 
   /** Followers suspend elections once they learn of the commit, so the leader reports it before it becomes busy. */
   #slowEntryCommitted(): void {
     if (this.raft.role === 'leader') this.#pacer?.flush();
-    else if (this.raft.leader !== 0) this.#slow.begin();
+    else if (this.raft.leader !== 0) this.#electionHold.begin();
   }
 
   #roleChanged(state: SoftState): void {
@@ -503,42 +562,40 @@ export class Replica {
     this.#term = state.term;
     this.leases.roleChanged();
     this.#pacer?.flush();
-    if (hasNewLeader) this.#slow.end();
-    if (hasNewLeader) this.succeededAt = -Infinity;
-    if (hasNewLeader) this.heardLongWrite(false);
+    if (hasNewLeader) {
+      this.#electionHold.end();
+      this.succeededAt = -Infinity;
+      this.heardLongWrite(false);
+    }
     if (hasNewLeader || state.role !== 'leader') {
       this.proposals.leaderChanged();
       this.reads.leaderChanged();
     }
-    if (state.role === 'leader') {
-      const { raft, stateMachine } = this;
-      const isAlone = raft.membership.voters.length + raft.membership.outgoing.length === 1;
-      const { clock } = this.#options.platform;
-      if (hasNewLeader && !isAlone && state.term > 1) this.succeededAt = Infinity;
-      const dates = { voters: this.dates, level: () => this.stateMachine.level };
-      this.proposals.lead(newStamper(clock, raft, stateMachine, isAlone, this.#idle.ms, dates));
-      // Waiting writes are routed before the entries of earlier leaders are applied, which may have further records.
-      this.#options.hooks.restoreLocks();
-      this.applyWaiters.wait(raft.lastIndex, () => {
-        if (this.#term === state.term && this.succeededAt === Infinity)
-          this.succeededAt = clock.monotonicMs();
-        this.#options.hooks.restoreLocks();
-      });
-    }
+    if (state.role === 'leader') this.#lead(state.term, hasNewLeader);
     this.#options.hooks.roleChanged(state);
   }
 
-  #newPacer(): Pacer {
-    const { limits, platform, hooks } = this.#options;
-    return new Pacer({
-      limits,
-      timers: platform.timers,
-      now: () => this.clock.now(),
-      membership: () => this.raft.membership,
-      isAwaited: () => this.#hasReaders() || this.proposals.pending > 0,
-      send: hooks.send,
+  /** Starts to propose writes. The takeover is complete when the entries of earlier leaders are applied. */
+  #lead(term: number, isNewLeader: boolean): void {
+    const { raft, stateMachine } = this;
+    const { hooks, platform } = this.#options;
+    const { clock } = platform;
+    const isAlone = raft.membership.voters.length + raft.membership.outgoing.length === 1;
+    const mayHavePredecessor = !isAlone && term > 1;
+    if (isNewLeader && mayHavePredecessor) this.succeededAt = Infinity;
+    const dates = { voters: this.dates, level: () => this.stateMachine.level };
+    const stamper = newStamper(clock, raft, stateMachine, isAlone, this.#idle.ms, dates);
+    this.proposals.lead(stamper);
+    // Waiting writes are routed before the entries of earlier leaders are applied, which may have further records.
+    hooks.restoreLocks();
+    this.applyWaiters.wait(raft.lastIndex, () => {
+      const isTakingOver = this.#term === term && this.succeededAt === Infinity;
+      if (isTakingOver) this.succeededAt = clock.monotonicMs();
+      hooks.restoreLocks();
     });
   }
+
+  // What reads wait for.
 
   #hasReaders(): boolean {
     return this.reads.live.queries > 0 || this.applyWaiters.length > 0 || this.leases.held.isHeld;
@@ -547,22 +604,24 @@ export class Replica {
   /** See `ReadDeps`. */
   #leasedIndex(database: DatabaseId | null): LogIndex | null {
     const last = this.leases.held.admit(this.raft);
-    return last === null || database === null ? last : this.#lastEntryFor(database, last);
+    if (last === null || database === null) return last;
+    return this.#lastEntryFor(database, last);
   }
 
   /** See `ReadDeps`. Beyond its commit index, a follower may have entries that the leader has replaced. */
   #indexFor(database: DatabaseId, index: LogIndex): LogIndex {
-    const isNear =
-      index <= this.raft.commit && index - this.applyWaiters.applied <= SKIPPED_ENTRIES;
-    return isNear ? this.#lastEntryFor(database, index) : index;
+    const isCommitted = index <= this.raft.commit;
+    const isNear = index - this.applyWaiters.applied <= SKIPPED_ENTRIES;
+    return isCommitted && isNear ? this.#lastEntryFor(database, index) : index;
   }
 
   /** The entries of `main` concern every database, because they change the catalog and the tokens. */
   #lastEntryFor(database: DatabaseId, last: LogIndex): LogIndex {
     const { raft, stateMachine, applyWaiters } = this;
     if (last <= applyWaiters.applied || stateMachine.databases.count === 1) return last;
-    const newest = raft.entries(applyWaiters.applied + 1, last, Infinity).findLast((entry) => {
-      const owner = entry.kind === EntryKind.commands ? databaseOfRecord(entry.bytes) : MAIN_ID;
+    const unapplied = raft.entries(applyWaiters.applied + 1, last, Infinity);
+    const newest = unapplied.findLast((entry) => {
+      const owner = hasCommands(entry) ? databaseOfRecord(entry.bytes) : MAIN_ID;
       return owner === database || owner === MAIN_ID;
     });
     return newest?.index ?? 0;
@@ -585,7 +644,7 @@ export class Replica {
    * stored the snapshot's `term` yet (rule S13).
    */
   beginInstall(term: number): boolean {
-    if (this.#applyQueue.paused || this.#applyQueue.applying || this.#stopped) return false;
+    if (this.installing || this.applying || this.#stopped) return false;
     if (this.#storedTerm < term) return false;
     this.#applyQueue.paused = true;
     this.raft.setInstalling(true);
@@ -644,4 +703,8 @@ export class Replica {
     this.proposals.close(error);
     this.reads.close(error);
   }
+}
+
+function hasCommands(entry: Entry): boolean {
+  return entry.kind === EntryKind.commands;
 }

@@ -30,6 +30,8 @@ export interface PendingWrite {
   done: ((outcome: CommandOutcome) => void) | null;
   /** Monotonic milliseconds. Infinity for a write that a follower forwarded. */
   deadline: number;
+  /** This node resends it to the next leader. False for forwarded writes, and for the leader's own commands. */
+  readonly outlivesLeader: boolean;
   /** Its entry is being applied. It does not time out meanwhile, because its outcome is certain to arrive. */
   isApplying: boolean;
   /** The timeout that restarts while a long write runs, or 0. */

@@ -41,6 +41,8 @@ export class PendingWrites {
       batches: null,
       done,
       deadline,
+      // Without a deadline, a write could wait for a leader forever.
+      outlivesLeader: deadline !== Infinity,
       isApplying: false,
       restartMs: 0,
       isRenewal: false,

@@ -70,6 +70,12 @@ import { type Proposed, type RoundTarget, type WriteQueue, WriteQueues } from '.
 const MAX_BATCHES_IN_FLIGHT = 4;
 /** A distant or slow quorum gets one more round per `ms` of its round trip, or writes would wait for two round trips. */
 const EXTRA_BATCHES = { ms: 2, max: 124 };
+/** Steps may exceed the limits on pending writes, or writes that wait for a transaction could keep it from finishing. */
+const STEP_CAPACITY = 2;
+/** Tokens leave a reserve for administration. */
+const TOKEN_CAPACITY = 7 / 8;
+/** Space for the headers of an entry and its command, besides the command's scope. */
+const HEADER_BYTES = 1024;
 
 type Done = (outcome: CommandOutcome) => void;
 
@@ -117,8 +123,9 @@ export class Proposals {
 
   /** Whether `flush` would now propose a batch. */
   get canPropose(): boolean {
-    const hasBatch = this.#isLeader && !this.#wasRejected && !this.queues.isEmpty;
-    return hasBatch && !this.#isWaiting && this.#inFlight < this.#maxInFlight;
+    if (!this.#isLeader || this.queues.isEmpty) return false;
+    if (this.#wasRejected || this.#isWaiting) return false;
+    return this.#inFlight < this.#maxInFlight;
   }
 
   /** Whether the next batch is being sent to the followers before it is proposed. */
@@ -179,14 +186,14 @@ export class Proposals {
     const queue = this.queues.of(database);
     const { batches } = queue;
     this.#checkCapacity(queue, codeOf(request), request.isOfToken === true);
+
+    // Encode the command directly into the open batch, which usually becomes its entry without a copy.
     const batch = batches.open();
     const { builder } = batch;
     const { writer } = builder;
     const { scope, maxSteps } = request;
-    const extras =
-      database || (maxSteps !== undefined && options.level() >= Since.longWrites)
-        ? { database, maxSteps }
-        : undefined;
+    const hasBudget = maxSteps !== undefined && options.level() >= Since.longWrites;
+    const extras = database || hasBudget ? { database, maxSteps } : undefined;
     const { session, sequence, acknowledged, key, order } = header;
     builder.begin(session, sequence, acknowledged, key, scope, extras, order);
     const bodyAt = writer.length;
@@ -198,11 +205,14 @@ export class Proposals {
     }
     const code = writer.bytes[bodyAt]!;
     if (database !== MAIN_ID && belongsToMain(code)) {
+      // Only the encoding has shown that it is an operation of the cluster.
       batches.cancel(batch);
       return this.submit({ ...request, code }, header, done);
     }
     const slow = operationIsSlow(writer.bytes, bodyAt);
     const alone = options.needsOwnEntry(writer.bytes, bodyAt, writer.length);
+
+    // The write is accepted. Record it as pending, with its place in the batch.
     const deadline = options.clock.now() + request.timeoutMs;
     const own = 'settle' in header ? header : null;
     const start = builder.end();
@@ -218,7 +228,8 @@ export class Proposals {
     write.start = start;
     write.end = builder.bytes;
     write.textAt = builder.textAt;
-    // A follower forwards the writes of all databases in arrival order.
+
+    // Leave it in the batch, unless it takes another route. A follower forwards the writes of all databases in arrival order.
     const isForwarded = database !== MAIN_ID && !this.#isLeader;
     const isRedirected = !isSql && this.queues.isRedirected(code);
     if (isForwarded || isRedirected || this.#isForGate(code, database)) {
@@ -234,9 +245,9 @@ export class Proposals {
 
   #checkCapacity(queue: WriteQueue, code: number, isOfToken: boolean = false): void {
     if (this.#closed) throw this.#closed;
-    // Writes that wait for a transaction must not prevent it from finishing.
-    // Tokens leave a reserve for administration.
-    const factor = isStep(code) ? 2 : isOfToken ? 7 / 8 : 1;
+    let factor = 1;
+    if (isStep(code)) factor = STEP_CAPACITY;
+    else if (isOfToken) factor = TOKEN_CAPACITY;
     this.#pending.checkCapacity(this.#backlogOf(queue, code), factor);
   }
 
@@ -252,17 +263,7 @@ export class Proposals {
     const bodyAt = writer.length;
     if (typeof operation === 'function') {
       operation(writer);
-      // Validating locally encoded bytes would cost a third of a write. So it is limited to module calls, which must be
-      // valid to enter the log, and to the cases in `legacy/validation.ts`.
-      const code = writer.bytes[bodyAt];
-      const isScript = code === Op.batch || isStep(code);
-      const isLong = writer.length - bodyAt >= NAME_WORK_MIN_LENGTH && builder.textBytes === 0;
-      if (
-        hasCalls(writer.bytes, bodyAt) ||
-        (isScript && options.level() < Since.emulatedPragmas) ||
-        (isLong && options.level() < Since.nameLimits) ||
-        ((code === Op.connection || code === COMMIT_CODE) && options.level() < Since.pageCommits)
-      ) {
+      if (this.#needsValidation(builder, bodyAt)) {
         options.validate?.(writer.bytes.subarray(bodyAt, writer.length), database);
       }
     } else {
@@ -272,7 +273,25 @@ export class Proposals {
       else writer.raw(operation);
     }
     const bytes = writer.length - bodyAt + builder.textBytes;
-    if (bytes + 1024 + 3 * (scope?.length ?? 0) > options.maxEntryBytes()) throw tooLarge(bytes);
+    // UTF-8 takes up to three bytes for each UTF-16 unit.
+    const scopeBytes = 3 * (scope?.length ?? 0);
+    if (bytes + HEADER_BYTES + scopeBytes > options.maxEntryBytes()) throw tooLarge(bytes);
+  }
+
+  /**
+   * Validating locally encoded bytes would cost a third of a write. So it is limited to module calls, which must be
+   * valid to enter the log, and to the cases in `legacy/validation.ts`.
+   */
+  #needsValidation({ writer, textBytes }: BatchBuilder, bodyAt: number): boolean {
+    if (hasCalls(writer.bytes, bodyAt)) return true;
+    const options = this.#options;
+    const code = writer.bytes[bodyAt];
+    const isScript = code === Op.batch || isStep(code);
+    if (isScript && options.level() < Since.emulatedPragmas) return true;
+    const isLong = writer.length - bodyAt >= NAME_WORK_MIN_LENGTH && textBytes === 0;
+    if (isLong && options.level() < Since.nameLimits) return true;
+    const mayBeOfDriver = code === Op.connection || code === COMMIT_CODE;
+    return mayBeOfDriver && options.level() < Since.pageCommits;
   }
 
   /** Accepts a command that a follower forwarded. The follower enforces its deadline. */
@@ -308,12 +327,15 @@ export class Proposals {
     // Almost always, all writes of the entry already have their outcome.
     if (!this.#applying.at(-1)?.done) return null;
     for (const write of this.#applying) {
+      if (write.sequence !== sequence || !write.done) continue;
       // Only forwarded writes qualify: a local caller still waits for its own.
-      if (write.sequence !== sequence || write.builder !== null || !write.done) continue;
+      const wasEncodedHere = write.builder !== null;
+      if (wasEncodedHere) continue;
       const other = commandBytes(write);
       // Writes without a session all have the same numbers, and differ in their idempotency keys.
-      if (session === 0 ? equalBytes(other, command) : decodeCommand(other).session === session)
-        return write;
+      const isSame =
+        session === 0 ? equalBytes(other, command) : decodeCommand(other).session === session;
+      if (isSame) return write;
     }
     return null;
   }
@@ -334,7 +356,11 @@ export class Proposals {
 
   /** Sends a write that is in no batch to the leader, to the transaction gate, or into the next entry. */
   route(write: PendingWrite, body: Uint8Array = bodyOf(write)): void {
-    if (!write.done || (isStep(body[0]) && this.#options.takeLocally?.(write, body))) return;
+    if (!write.done) return;
+    if (isStep(body[0])) {
+      const runsLocally = this.#options.takeLocally?.(write, body);
+      if (runsLocally) return;
+    }
     if (!this.#isLeader) {
       // Earlier writes go first.
       this.#unsent.push(...this.queues.drain());
@@ -342,7 +368,9 @@ export class Proposals {
       this.#options.wake();
     } else if (this.#isForGate(body[0]!, write.database)) {
       this.openGate().take(write);
-    } else this.enqueue(write, body);
+    } else {
+      this.enqueue(write, body);
+    }
   }
 
   #isForGate(code: number, database: DatabaseId): boolean {
@@ -353,31 +381,41 @@ export class Proposals {
   enqueue(write: PendingWrite, body: Uint8Array = bodyOf(write)): void {
     if (!write.done) return;
     const slow = operationIsSlow(body, 0);
-    this.queues.push(write, body, slow, this.#options.needsOwnEntry(body, 0, body.length));
+    const alone = this.#options.needsOwnEntry(body, 0, body.length);
+    this.queues.push(write, body, slow, alone);
   }
 
   /** Proposes a command of this leader in its own entry, bypassing the gate. It is never resent to another leader. */
   proposeAlone(command: Uint8Array, slow: boolean, done: Done): void {
     const { body, database = MAIN_ID } = decodeCommand(command);
-    this.queues.push(this.#addEncoded(database, body[0]!, command, 0, done), body, slow, true);
+    const write = this.#addEncoded(database, body[0]!, command, 0, done);
+    this.queues.push(write, body, slow, true);
   }
 
   // Step 2: proposing or forwarding.
 
   /** Proposes or forwards the queued writes. */
   flush(raft: Raft): void {
-    if (this.#isLeader) {
-      this.#wasRejected = false;
-      this.#isWaiting = false;
-      if (this.#unsent.length > 0) for (const write of this.#takeUnsent()) this.#resend(write);
-      if (this.canPropose) this.#proposeRounds(raft);
-    } else {
-      if (!this.queues.isEmpty) this.#unsent.push(...this.queues.drain());
-      if (raft.leader !== 0 && this.#unsent.length > 0) {
-        this.#unsent = this.#forwarding.send(raft.leader, this.#takeUnsent());
-      }
+    if (this.#isLeader) this.#flushAsLeader(raft);
+    else this.#flushAsFollower(raft.leader);
+    const hasWrites = this.pending > 0 || this.#unsent.length > 0;
+    this.isIdle = !hasWrites && this.queues.isEmpty;
+  }
+
+  #flushAsFollower(leader: ReplicaId): void {
+    if (!this.queues.isEmpty) this.#unsent.push(...this.queues.drain());
+    if (leader === 0 || this.#unsent.length === 0) return;
+    const writes = this.#takeUnsent();
+    this.#unsent = this.#forwarding.send(leader, writes);
+  }
+
+  #flushAsLeader(raft: Raft): void {
+    this.#wasRejected = false;
+    this.#isWaiting = false;
+    if (this.#unsent.length > 0) {
+      for (const write of this.#takeUnsent()) this.#resend(write);
     }
-    this.isIdle = this.pending + this.#unsent.length === 0 && this.queues.isEmpty;
+    if (this.canPropose) this.#proposeRounds(raft);
   }
 
   #resend(write: PendingWrite): void {
@@ -389,6 +427,7 @@ export class Proposals {
     this.route(write);
   }
 
+  /** In a round, the databases take turns to propose their batches. It is in flight until its last entry is applied. */
   #proposeRounds(raft: Raft): void {
     let last: Proposed | undefined;
     const target: RoundTarget = {
@@ -404,8 +443,10 @@ export class Proposals {
     };
     while (this.canPropose) {
       this.#wasRejected = !this.queues.proposeRound(target);
-      if (last === undefined || last.isLastOfRound) this.#isWaiting = true;
-      else {
+      if (last === undefined || last.isLastOfRound) {
+        // This round has proposed nothing.
+        this.#isWaiting = true;
+      } else {
         last.isLastOfRound = true;
         this.#inFlight++;
       }
@@ -423,9 +464,13 @@ export class Proposals {
     const { wall, elapsed } = this.#stamper!.next();
     const record = builder.finish(wall, elapsed, this.#options.seed());
     const entry = raft.propose(record, EntryKind.commands, slow ? ENTRY_SLOW : 0);
-    if (typeof entry === 'string') return null;
+    const isRejected = typeof entry === 'string';
+    if (isRejected) return null;
     queue.batches.proposed(record.length);
-    if (preload === null) for (const write of writes) write.attempts++;
+    // A preload has counted as the attempt already.
+    if (preload === null) {
+      for (const write of writes) write.attempts++;
+    }
     const proposed = { term: entry.term, queue, writes, isLastOfRound: false, requeued: false };
     this.#proposed.set(entry.index, proposed);
     return proposed;
@@ -454,7 +499,9 @@ export class Proposals {
     }
     // A different term means that our entry was truncated. Its writes are already queued for the next leader.
     const writes = proposed && proposed.term === term ? proposed.writes : null;
-    if (writes !== null) for (const write of writes) write.isApplying = true;
+    if (writes !== null) {
+      for (const write of writes) write.isApplying = true;
+    }
     this.#applyingRequeued = proposed?.requeued === true;
     this.#applying = writes ?? [];
     return writes;
@@ -483,7 +530,8 @@ export class Proposals {
     this.#pending.remove(write);
     write.own?.settle(write.sequence);
     if (write.forwardedAs !== 0) this.#forwarding.forget(write);
-    done(write.attempts > 1 ? afterResend(write, outcome) : outcome);
+    const wasResent = write.attempts > 1;
+    done(wasResent ? afterResend(write, outcome) : outcome);
   }
 
   /** Handles the leader's response to a forwarded write. The write completes once this node has applied its entry. */
@@ -491,7 +539,8 @@ export class Proposals {
     const latest = this.#forwarding.takeCurrent(id);
     const write = latest ?? this.#forwarding.takeSuperseded(id);
     if (!write) return;
-    if (outcome.ok || outcome.index > 0) {
+    const isFinal = outcome.ok || outcome.index > 0;
+    if (isFinal) {
       write.held = outcome;
       this.#answerEarly(write, false);
       if (write.done) this.#options.whenApplied(outcome.index, () => this.answer(write, outcome));
@@ -502,7 +551,8 @@ export class Proposals {
     if (error.outcome === 'not-applied') write.attempts--;
     if (latest === undefined) return;
     if (isLeaderChange(error)) this.#unsent.push(write);
-    else this.answer(write, write.attempts > 0 ? rejectedInDoubt(error) : outcome);
+    else if (write.attempts > 0) this.answer(write, rejectedInDoubt(error));
+    else this.answer(write, outcome);
   }
 
   /**
@@ -514,9 +564,14 @@ export class Proposals {
     const { long } = this.#options;
     if (!write.done || write.held === null || !long) return;
     const mayBeStep = write.held.ok && write.held.result.type === 'statements';
-    if (!long.isStalled() && !(mayBeStep && bodyOf(write)[0] === STEP_CODE)) return;
+    const isStalled = long.isStalled();
+    // Most writes return here, without being decoded.
+    if (!isStalled && !mayBeStep) return;
     const code = bodyOf(write)[0]!;
-    if (!isDue && !long.isDiskStuck?.() && (runsSql(code) || code === COMMIT_CODE)) return;
+    if (!isStalled && code !== STEP_CODE) return;
+    const isSql = runsSql(code) || code === COMMIT_CODE;
+    const canWait = !isDue && !long.isDiskStuck?.();
+    if (isSql && canWait) return;
     long.answeredEarly(write.held.index);
     this.answer(write, write.held);
   }
@@ -555,23 +610,26 @@ export class Proposals {
   /** Queues a local write for the next leader. A forwarded write fails, and its follower resends it. */
   #requeue(write: PendingWrite): void {
     if (!write.done) return;
-    if (write.deadline !== Number.POSITIVE_INFINITY) this.#unsent.push(write);
-    else {
-      const outcome = write.attempts > 0 ? 'unknown' : 'not-applied';
-      this.answer(write, failedOutcome('LEADER_CHANGED', 'the leader changed', outcome));
+    if (write.outlivesLeader) {
+      this.#unsent.push(write);
+      return;
     }
+    const outcome = write.attempts > 0 ? 'unknown' : 'not-applied';
+    this.answer(write, failedOutcome('LEADER_CHANGED', 'the leader changed', outcome));
   }
 
   /** Leader only. */
   openGate(): WriteGate {
-    return (this.#gate ??= this.#options.openGate!());
+    this.#gate ??= this.#options.openGate!();
+    return this.#gate;
   }
 
   /** Aborts all interactive transactions. */
   closeGate(): void {
     const gate = this.#gate;
     this.#gate = null;
-    for (const write of gate?.close() ?? []) this.#requeue(write);
+    const held = gate?.close() ?? [];
+    for (const write of held) this.#requeue(write);
   }
 
   /** A snapshot replaced the log up to `index`. The writes of those entries are resent (rule S9). */
@@ -594,10 +652,8 @@ export class Proposals {
   tickWhenDue(due: number, database: DatabaseId = MAIN_ID): number {
     const { queues } = this;
     // Writes that wait for a long write, or belong to another database, do not advance it.
-    const isAdvancing =
-      queues.isShared || this.hasLongWrite
-        ? queues.isAdvancing(queues.of(database))
-        : this.pending > 0;
+    const mayHaveOthers = queues.isShared || this.hasLongWrite;
+    const isAdvancing = mayHaveOthers ? queues.isAdvancing(queues.of(database)) : this.pending > 0;
     if (!this.#isLeader || this.#closed || isAdvancing) return Infinity;
     const remainingMs = due - this.#stamper!.elapsed();
     if (remainingMs > 0) return remainingMs;
@@ -611,15 +667,16 @@ export class Proposals {
     run: () => void,
   ): void {
     const wokeAt = this.#stamper?.wokeAt ?? 0;
-    if (state.elapsed < wokeAt && state.nextExpiry() <= wokeAt && !this.#closed)
-      this.tick(run, state.database.id);
+    const hasExpiredRecords = state.elapsed < wokeAt && state.nextExpiry() <= wokeAt;
+    if (hasExpiredRecords && !this.#closed) this.tick(run, state.database.id);
     else run();
   }
 
   /** Proposes a tick. Calls `done` when it and the database's earlier writes are applied, or when leadership is lost. */
   tick(done: () => void, database: DatabaseId = MAIN_ID): void {
     const command = encodeCommand(NO_SESSION, Uint8Array.of(Op.tick), undefined, { database });
-    this.route(this.#addEncoded(database, Op.tick, command, 0, done));
+    const write = this.#addEncoded(database, Op.tick, command, 0, done);
+    this.route(write);
   }
 
   // Timeouts and shutdown.
@@ -628,8 +685,9 @@ export class Proposals {
   abandon(write: PendingWrite, error: (outcome: 'unknown' | 'not-applied') => QuorliteError): void {
     if (!write.done) return;
     this.#hasAbandoned = true;
+    const awaitsLeader = !this.#isLeader && write.held === null;
     if (write.attempts === 0) write.batches?.withdrawn();
-    else if (!this.#isLeader && write.held === null) this.#withdrawn.push(write);
+    else if (awaitsLeader) this.#withdrawn.push(write);
     const outcome = write.attempts === 0 ? 'not-applied' : 'unknown';
     this.answer(write, { ok: false, index: 0, error: error(outcome) });
   }
@@ -658,19 +716,25 @@ export class Proposals {
   /** Fails writes that have passed their deadline, and queues forwarded writes that may be lost for resending. */
   expire(leaderKnown: boolean, slowLink: string = ''): void {
     const now = this.#options.clock.now();
+    // Timeouts restart while writes wait for a slow link or a long write, because the cluster is available.
     const isExtended =
       this.#pending.head !== null && (slowLink !== '' || this.#options.long?.isRunning() === true);
     for (let write = this.#pending.head; write; ) {
       const { next } = write;
       if (isExtended && write.restartMs > 0) write.deadline = now + write.restartMs;
-      this.#answerEarly(write, write.deadline <= now);
-      if (write.deadline <= now && !write.isApplying)
+      const isDue = write.deadline <= now;
+      this.#answerEarly(write, isDue);
+      if (isDue && !write.isApplying)
         this.abandon(write, (outcome) => writeTimeout(leaderKnown, outcome, slowLink));
       write = next;
     }
+
+    // Drop the abandoned writes, here and on the leader.
     if (this.#hasAbandoned) this.#unsent = this.#takeUnsent();
     this.#hasAbandoned = false;
     if (this.#withdrawn.length > 0) this.#reportWithdrawn();
+
+    // Resend the forwarded writes that have had no response.
     if (isExtended) this.#forwarding.postpone();
     this.#unsent.push(...this.#forwarding.overdue());
     this.queues.sweep(now, this.#gate);

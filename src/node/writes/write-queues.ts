@@ -255,7 +255,7 @@ export class WriteQueues {
     queue.inFlight++;
     if (preload !== null) this.#preloading = null;
     this.#catalogChanges.delete(write);
-    const isOfLeader = write.deadline === Infinity && write.origin === 0;
+    const isOfLeader = !write.outlivesLeader && write.origin === 0;
     if (!isOfLeader && queue !== this.#openings) this.active(queue.database);
   }
 

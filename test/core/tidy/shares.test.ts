@@ -162,7 +162,7 @@ test('places that refuse a request for lack of capacity', () => {
     'waits for the log, whatever a database holds': 'node/volatile/machine:1',
     "is a rate that a token's grant sets": 'api/access/guard/token-share:1',
     'fills before the caller is known': 'api/access/credentials/verification-queue:1',
-    'is for administration': 'backup/downloads:1 node/service:1',
+    'is for administration': 'backup/downloads:1 node/moves/admission:1',
     'is a limit of Durable Objects, which hold one database each': `runtime/workerd/platform-errors:1
       state-machine/reads/pool:1`,
   });

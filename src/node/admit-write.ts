@@ -1,0 +1,20 @@
+/** The checks of a write that depend on the node that receives it, and so cannot be left to the state machine. */
+
+import { CREATE, FORK } from '../wire/modules/databases.ts';
+import { STEP_CODE } from '../wire/operation.ts';
+import type { WriteRequest } from './contract.ts';
+import { requireManyDatabases } from './members/single-database.ts';
+import { admitMove } from './moves/admission.ts';
+import type { Node } from './node.ts';
+import { operationBytes } from './writes/encode-command.ts';
+
+/** Throws if the node refuses the write. `code` is that of its operation. */
+export function admitWrite(node: Node, request: WriteRequest, code: number): void {
+  const addsDatabase = code === CREATE.code || code === FORK.code;
+  if (addsDatabase) requireManyDatabases(node);
+  admitMove(node, request, code);
+  // A driver would hold the write lock while it waits for this replica.
+  const { hungError } = node.replica.diskHealth;
+  if (code === STEP_CODE && hungError) throw hungError;
+  if (node.disk.isRestricting) node.disk.admit(operationBytes(request.operation));
+}
