@@ -215,8 +215,6 @@ export interface Databases {
   readonly storedBytes: number;
   /** The size of the page versions that only snapshots and open transactions need. */
   readonly oldPageBytes: number;
-  /** The index of the last erasure in any database (`steps/erasure/state.ts`), or 0. */
-  readonly erasureIndex: LogIndex;
   /** Whether there has ever been a database besides `main`. The pages of a checkpoint are then not a SQLite file. */
   readonly hasPageTables: boolean;
   /** The database of the entry that is being applied, or was applied last. */
@@ -224,6 +222,8 @@ export interface Databases {
   readonly entries: Pick<EntryDirectory, 'next' | 'listener'>;
   /** The databases besides `main` that this entry has written, created, reconfigured or deleted. */
   readonly changed: readonly DatabaseId[];
+  /** This state machine's instance of a class in `steps/list.ts`. */
+  step<S>(type: new (host: never) => S): S;
   /** Always returns the same object for a database, and undefined while it is absent: deleted, moved away, or incoming. */
   get(id: DatabaseId): StateMachine | undefined;
   /** The error for a call to a database that `get` does not return. */

@@ -19,7 +19,6 @@ import {
 import type { Entry, LogIndex, Term } from '../wire/entry.ts';
 import type { Membership } from '../wire/membership.ts';
 import { LIST } from '../wire/modules/databases.ts';
-import { isMoveRead } from '../wire/modules/moves.ts';
 import { isClusterOperation, moduleOperation } from '../wire/modules/operations.ts';
 import * as Since from '../wire/since.ts';
 import type { SqlValue } from '../wire/value.ts';
@@ -43,16 +42,14 @@ import { inProcessThread } from './database/offload-worker.ts';
 import { Trial, type TrialEnd, type TrialRequest } from './database/trial.ts';
 import type { TrialThreads } from './database/trial-threads.ts';
 import type { DatabaseHost, DatabaseState } from './database-state.ts';
-import { rowsResult } from './modules/contract.ts';
 import { type DatabaseRecord, DRAFT, infoOf } from './modules/databases.ts';
 import type { Modules } from './modules/dispatch.ts';
-import { andThen } from './modules/key-paging.ts';
 import { stagedCommit } from './pages/staged.ts';
 import { type DatabaseExport, exportDatabase } from './reads/export.ts';
 import type { ReadResult } from './reads/reads.ts';
 import type { Admission } from './sessions/admission.ts';
 import type { StateModule } from './state-module.ts';
-import { RECORDS_COLUMNS, readForMove } from './steps/move/reads.ts';
+import type { StepChain } from './steps/chain.ts';
 import { validateOperation } from './validation/validate.ts';
 
 /** The part of the state machine that concerns the whole cluster (`state-machine.ts`). */
@@ -80,7 +77,7 @@ export interface MachineCore
   readonly term: Term;
   /** The replicated time of the last applied entry. */
   readonly appliedAt: number;
-  readonly erasureIndex: LogIndex;
+  readonly steps: StepChain;
   freeze(pin: Pin, modules: readonly StateModule[], names: readonly string[]): FrozenState;
 }
 
@@ -102,7 +99,7 @@ export class DatabaseViews implements Databases {
   }
 
   get count(): number {
-    return this.#core.catalog.named.size + 1;
+    return this.#core.catalog.count;
   }
 
   get openCount(): number {
@@ -116,10 +113,6 @@ export class DatabaseViews implements Databases {
   get oldPageBytes(): number {
     const { bytesHeld, pageCount, pageSize } = this.#core.store;
     return bytesHeld - pageCount * pageSize;
-  }
-
-  get erasureIndex(): LogIndex {
-    return this.#core.erasureIndex;
   }
 
   get hasPageTables(): boolean {
@@ -136,6 +129,10 @@ export class DatabaseViews implements Databases {
 
   get applying(): DatabaseId {
     return this.#core.admission.database;
+  }
+
+  step<S>(type: new (host: never) => S): S {
+    return this.#core.steps.get(type);
   }
 
   get(id: DatabaseId): StateMachine | undefined {
@@ -318,16 +315,9 @@ class DatabaseView implements StateMachine {
     args: unknown,
     mayLag?: boolean,
   ): ReturnType<StateMachine['readModule']> {
-    const { index, catalog, appliedAt } = this.#core;
-    if (isMoveRead(name)) {
-      const read = readForMove(this.#core, name, args);
-      const columns = Array.from(
-        { length: Array.isArray(read) ? read.length : RECORDS_COLUMNS },
-        (_, at) => ({ name: `${at}`, decltype: null }),
-      );
-      if (Array.isArray(read)) return { columns, rows: [read], index };
-      return { columns, rows: [], index, scan: andThen(read, (row) => rowsResult(columns, [row])) };
-    }
+    const { index, catalog, appliedAt, steps } = this.#core;
+    const ofStep = steps.read(name, args);
+    if (ofStep !== undefined) return ofStep;
     const isOfCluster = isClusterOperation(moduleOperation(name)?.code ?? 0);
     const modules = (isOfCluster ? catalog.main : this.#existing).openModules();
     modules.committedAt = appliedAt;

@@ -1,27 +1,29 @@
 /**
- * The replicated state machine. Applying a log entry has four steps, in `#applyEntry`:
+ * The replicated state machine. Applying a log entry has five phases, in `#applyEntry`:
  *
  * 1. Advance the replicated clock, and expire sessions and idempotency keys.
- * 2. Admit the commands: separate new ones from retries (`admission.ts`).
+ * 2. Admit the commands: separate new ones from retries and refusals (`sessions/admission.ts`).
  * 3. Run the new commands in one SQLite transaction (`database/database.ts`), or apply a commit of pages (`pages/commits.ts`).
- * 4. Retain the outcomes for retries, and put changed settings in force.
+ * 4. Let the steps (`steps/list.ts`) act on the result, and commit the records of the database's modules.
+ * 5. Retain the outcomes for retries, and put changed settings in force.
  *
- * Steps 1, 2 and 4 change the `ClusterState`, and step 3 the `DatabaseState` of the entry's database. A checkpoint has
- * the pages of all databases, and one section per `StateModule`. Callers use it through `database-view.ts`.
+ * Steps also have hooks in phase 2 and before phase 3 (`steps/contract.ts`).
+ *
+ * Phases 1, 2 and 5 change the `ClusterState`, and phases 3 and 4 the `DatabaseState` of the entry's database. A checkpoint
+ * has the pages of all databases, and one section per `StateModule`. Callers use it through `database-view.ts`.
  */
 
 import type { Engine } from '../../wasm/engine.ts';
 import { PAGE_SIZE, type PageStore, type Pin } from '../../wasm/page-store.ts';
-import type { CheckpointCut } from '../storage/contract.ts';
+import type { CheckpointCut, CheckpointMeta } from '../storage/contract.ts';
 import { assert } from '../util/assert.ts';
 import { type DatabaseId, MAIN_ID } from '../wire/databases.ts';
 import { decodeEngineChange } from '../wire/engine-change.ts';
 import { type Entry, EntryKind, entryPayload, type LogIndex, type Term } from '../wire/entry.ts';
 import { decodeLevelChange } from '../wire/feature-level.ts';
 import type { Membership } from '../wire/membership.ts';
-import { changesCatalog } from '../wire/modules/databases.ts';
 import * as Since from '../wire/since.ts';
-import { absenceOf } from './catalog/availability.ts';
+import { absentDatabase } from './catalog/availability.ts';
 import { Catalog } from './catalog/catalog.ts';
 import { exceededLimits } from './catalog/exceeded-limits.ts';
 import { OpenDatabases } from './catalog/open-databases.ts';
@@ -35,15 +37,14 @@ import type {
 } from './contract.ts';
 import { engineOf, findEngine, missingEngine, needsEngine } from './database/engines.ts';
 import { TrialThreads } from './database/trial-threads.ts';
-import { type DatabaseState, openPageStore } from './database-state.ts';
+import type { DatabaseState } from './database-state.ts';
 import { DatabaseViews, type MachineCore } from './database-view.ts';
-import { arrival, movedKeys } from './history/arrival.ts';
-import { beginTimeline, pendingTimeline } from './modules/timelines.ts';
+import { openPageStore } from './open-page-store.ts';
 import { Admission, Verdict } from './sessions/admission.ts';
 import { SkippedCommandLog } from './sessions/skipped-commands.ts';
 import type { StateModule } from './state-module.ts';
-import { erasures } from './steps/erasure/state.ts';
-import { receive } from './steps/move/receive.ts';
+import { StepChain } from './steps/chain.ts';
+import type { StepHost } from './steps/contract.ts';
 import { runToCompletion, type Sliced, TimeSlicer } from './time-slicing.ts';
 
 const NO_SEED = new Uint8Array(0);
@@ -52,14 +53,15 @@ const NO_SEED = new Uint8Array(0);
 export function openStateMachine(options: StateMachineOptions): StateMachine {
   const store = openPageStore(options);
   try {
-    return new DatabaseViews(new ReplicatedStateMachine(options, store)).get(MAIN_ID)!;
+    const core = new ReplicatedStateMachine(options, store);
+    return new DatabaseViews(core).get(MAIN_ID)!;
   } catch (error) {
     store.close();
     throw error;
   }
 }
 
-class ReplicatedStateMachine implements MachineCore {
+class ReplicatedStateMachine implements MachineCore, StepHost {
   engine: Engine;
   engineName: string;
   lacksEngine = false;
@@ -70,6 +72,7 @@ class ReplicatedStateMachine implements MachineCore {
   readonly catalog: Catalog;
   readonly open: OpenDatabases;
   readonly admission = new Admission(this.cluster);
+  readonly steps: StepChain;
   readonly checkpoints: Checkpoints;
   readonly slicer: TimeSlicer;
   readonly trialThreads: TrialThreads | undefined;
@@ -82,7 +85,6 @@ class ReplicatedStateMachine implements MachineCore {
   index: LogIndex = 0;
   term: Term = 0;
   appliedAt = 0;
-  erasureIndex: LogIndex = 0;
   failure: Error | null = null;
   /** The newest durable checkpoint. The log reaches back to the one before it. */
   #checkpointAt: LogIndex = 0;
@@ -102,17 +104,19 @@ class ReplicatedStateMachine implements MachineCore {
     this.engineName = engineOf(options.engine);
     this.catalog = new Catalog(this, store);
     if (checkpoint !== null) this.catalog.restore(checkpoint);
+    this.checkpoints = new Checkpoints(store, this.catalog.sections, options.pages?.images);
+    this.skipped = new SkippedCommandLog(checkpoint?.meta.index ?? 0);
+    this.steps = new StepChain(this);
     for (const state of this.catalog.all()) {
       state.useSettings(0);
       this.catalog.changed(state);
-      const erasedAt = state.modules?.recordsIfAny(erasures)?.get('') ?? 0;
-      this.erasureIndex = Math.max(this.erasureIndex, erasedAt);
     }
-    this.checkpoints = new Checkpoints(store, this.catalog.sections, options.pages?.images);
-    this.skipped = new SkippedCommandLog(checkpoint?.meta.index ?? 0);
     if (checkpoint === null) return;
-    const { index, term, wall, elapsed } = checkpoint.meta;
     this.setEngine(checkpoint.meta.engine);
+    this.#resumeAt(checkpoint.meta);
+  }
+
+  #resumeAt({ index, term, wall, elapsed }: CheckpointMeta): void {
     this.index = index;
     this.term = term;
     this.cluster.wall = wall;
@@ -120,6 +124,8 @@ class ReplicatedStateMachine implements MachineCore {
     this.appliedAt = elapsed;
     this.checkpoints.restored(index);
   }
+
+  // Applying an entry.
 
   apply(entry: Entry, listener: OutcomeListener | null, done: (error: Error | null) => void): void {
     this.slicer.run(this.#applyEntry(entry), (error) => {
@@ -144,77 +150,71 @@ class ReplicatedStateMachine implements MachineCore {
     const { admission, cluster, catalog } = this;
     admission.database = MAIN_ID;
     if (catalog.changedIds.length > 0) catalog.changedIds = [];
-    if (entry.kind !== EntryKind.commands || this.lacksEngine) this.#reconfigure(entry);
-    if (entry.kind !== EntryKind.commands || !admission.open(entry)) return;
+    if (entry.kind !== EntryKind.commands) {
+      this.#applyControlEntry(entry);
+      return;
+    }
+    if (this.lacksEngine && needsEngine(entry))
+      throw missingEngine(`log entry ${index}`, this.engineName, this.options);
+    const isWellFormed = admission.open(entry);
+    if (!isWellFormed) return;
 
+    // 1. The clock.
     cluster.advance(admission.header.wall, admission.header.elapsed, index);
 
-    const known = catalog.get(admission.database);
-    const state = known?.isAbsent ? undefined : known;
-    if (state !== undefined) admission.pause = state.isRestricted ? state : null;
-    else admission.pause = { refusal: () => absenceOf(known?.record), isFinal: true };
-    admission.protected = state?.record.protected ? state : undefined;
-    admission.movedKeys = state?.modules?.recordsIfAny(movedKeys);
-    admission.arrived = state?.modules?.recordsIfAny(arrival) && state;
-    admission.admitAll(cluster.elapsed, state?.record, catalog.named.size + 1);
-    if (admission.skips > 0) {
-      this.skipped.note(index, admission.verdicts, admission.count, Verdict.denied);
-    }
+    // 2. Admission. If the database is absent, every command has its outcome afterwards.
+    const state = this.#admit(index);
 
     if (state !== undefined) {
+      // 3. The commands.
       state.isApplying = true;
-      const timeline = pendingTimeline(state, entry, admission.header.seed);
-      const schemaChanged = yield* state.run(admission, index);
-      if (state.modules?.pause) yield* state.restore(admission, this.checkpoints);
-      if (admission.calls > 0 && changesCatalog(entry.bytes[admission.starts[0]!]!)) {
-        yield* receive(this, admission, index);
-        for (const changed of yield* catalog.update(index)) this.#configure(changed, index);
+      this.steps.beforeCommands(state, admission, entry);
+      const hasSchemaChanged = yield* state.run(admission, index);
+
+      // 4. The steps. The loop is here, because a generator of its own would be allocated for every entry.
+      const steps = this.steps.all;
+      for (let i = 0; i < steps.length; i++) {
+        const work = steps[i]!.afterCommands?.(state, admission, index);
+        if (work !== undefined) yield* work;
       }
-      if (admission.calls > 0 && state.modules?.recordsIfAny(erasures)?.get('') === index)
-        yield* this.#erase(state, index);
-      if (timeline !== null) beginTimeline(state, timeline);
-      state.modules?.commit(cluster.wall);
-      if (state.tables.schemaChangedAt === index && cluster.settings.level >= Since.boundedNames)
-        state.tables.prune();
-      if (schemaChanged) state.retireReaders();
+      state.commit(index, hasSchemaChanged);
       state.isApplying = false;
-      // Until a second database is created, the catalog tracks nothing.
-      if (catalog.main.store.hasTable) {
-        catalog.entries.add(admission.database, index);
-        catalog.changed(state);
-      }
-      if (state.hasOutgrownSettings) this.#configure(state, index);
+      this.#noteApplied(state, index);
     }
 
-    cluster.shareResults(catalog.named.size + 1);
+    // 5. Outcomes and settings.
+    cluster.shareResults(catalog.count);
     admission.settle();
-    // All databases would wait while a tenant's slow entry starts the thread.
+    this.#keepThreadReadyForTenants();
+    const hasNewSettings = cluster.settings.next !== cluster.settings.current;
+    if (hasNewSettings) this.#useSettings(index);
+  }
+
+  /** Gives each command its verdict. Returns the entry's database, unless that is absent. */
+  #admit(index: LogIndex): DatabaseState | undefined {
+    const { admission, catalog } = this;
+    const known = catalog.get(admission.database);
+    const state = known?.isAbsent ? undefined : known;
+    admission.admitAll(state ?? absentDatabase(known?.record), catalog.count);
+    if (admission.skips > 0)
+      this.skipped.note(index, admission.verdicts, admission.count, Verdict.denied);
+    return state;
+  }
+
+  /** Updates the catalog's totals and the database's limits after one of its entries. */
+  #noteApplied(state: DatabaseState, index: LogIndex): void {
+    const { catalog } = this;
+    const hasHadSecondDatabase = catalog.main.store.hasTable;
+    if (hasHadSecondDatabase) {
+      catalog.entries.add(state.record.id, index);
+      catalog.changed(state);
+    }
+    if (state.hasOutgrownSettings) this.configure(state, index);
+  }
+
+  /** All databases would wait while a tenant's slow entry starts the apply thread. */
+  #keepThreadReadyForTenants(): void {
     if (this.hasTenants) this.options.thread?.keepAlive?.();
-    if (cluster.settings.next !== cluster.settings.current) this.#useSettings(index);
-  }
-
-  /** It includes the databases that were deleted below the feature level at which that drops their results. */
-  *#erase(state: DatabaseState, index: LogIndex): Sliced<void> {
-    const isErased = (id: DatabaseId): boolean => (this.catalog.get(id) ?? state) === state;
-    yield* this.slicer.steps(this.cluster.eraseResults(isErased));
-    // Schema changes below feature level 5 have left marks.
-    state.tables.prune();
-    this.erasureIndex = index;
-  }
-
-  /** Applies a `level` or `engine` entry, and refuses an entry whose engine this node lacks. */
-  #reconfigure(entry: Entry): void {
-    if (entry.kind === EntryKind.level) this.#raiseLevel(entry);
-    else if (entry.kind === EntryKind.engine) {
-      const { to, schemaAt } = decodeEngineChange(entryPayload(entry));
-      if (this.catalog.all().every(({ tables }) => tables.schemaChangedAt <= schemaAt))
-        this.setEngine(to);
-    } else if (needsEngine(entry)) {
-      throw missingEngine(`log entry ${entry.index}`, this.engineName, this.options);
-    } else return;
-    // Whether an engine switch takes effect depends on the schemas of all databases.
-    for (const { record } of this.catalog.all())
-      this.catalog.entries.interrupt(record.id, entry.index);
   }
 
   skipTo({ index, term, wall, elapsed }: Parameters<StateMachine['skipTo']>[0]): void {
@@ -224,6 +224,36 @@ class ReplicatedStateMachine implements MachineCore {
     this.index = index;
     this.term = term;
     this.appliedAt = this.cluster.elapsed;
+  }
+
+  betweenEntries(run: (open: boolean) => void): void {
+    if (this.slicer.busy) this.#waiters.push(run);
+    else run(true);
+  }
+
+  #notifyWaiters(open: boolean): void {
+    for (const run of this.#waiters.splice(0)) run(open);
+  }
+
+  // Feature level, engine and settings.
+
+  /** Applies an entry without commands. Kinds other than `level` and `engine` change nothing here. */
+  #applyControlEntry(entry: Entry): void {
+    if (entry.kind === EntryKind.level) this.#raiseLevel(entry);
+    else if (entry.kind === EntryKind.engine) this.#switchEngine(entry);
+    else return;
+    // Observers need a snapshot: whether an engine switch takes effect depends on the schemas of all databases.
+    for (const { record } of this.catalog.all())
+      this.catalog.entries.interrupt(record.id, entry.index);
+  }
+
+  /** The switch has no effect if a schema has changed since it was checked on the new engine. */
+  #switchEngine(entry: Entry): void {
+    const { to, schemaAt } = decodeEngineChange(entryPayload(entry));
+    const areSchemasUnchanged = this.catalog
+      .all()
+      .every(({ tables }) => tables.schemaChangedAt <= schemaAt);
+    if (areSchemasUnchanged) this.setEngine(to);
   }
 
   setEngine(name: string): void {
@@ -236,10 +266,11 @@ class ReplicatedStateMachine implements MachineCore {
   }
 
   #raiseLevel(entry: Entry): void {
-    const before = this.cluster.settings.level;
-    this.cluster.settings.raise(decodeLevelChange(entryPayload(entry)));
-    if (before < Since.uniqueNumbers && this.cluster.settings.level >= Since.uniqueNumbers)
-      this.catalog.storeFloors();
+    const { settings } = this.cluster;
+    const hadFloors = settings.level >= Since.uniqueNumbers;
+    settings.raise(decodeLevelChange(entryPayload(entry)));
+    const needsFloors = settings.level >= Since.uniqueNumbers;
+    if (needsFloors && !hadFloors) this.catalog.storeFloors();
     this.#useSettings(entry.index);
   }
 
@@ -247,16 +278,16 @@ class ReplicatedStateMachine implements MachineCore {
   #useSettings(index: LogIndex): void {
     this.cluster.commitSettings();
     this.catalog.main.useSettings(index);
-    for (const state of this.catalog.named.values()) this.#configure(state, index);
+    for (const state of this.catalog.named.values()) this.configure(state, index);
   }
 
   /** Puts settings and limits in force in a database, whose observers then need a snapshot. */
-  #configure(state: DatabaseState, index: LogIndex): void {
+  configure(state: DatabaseState, index: LogIndex): void {
     if (state.isAbsent) return;
     const { elapsed, wall } = this.cluster;
     // A restart forgets the time of a database's last entry, so every replica advances its records first.
     state.modules?.begin(elapsed, index, NO_SEED, wall);
-    if (state.modules?.pause) runToCompletion(state.restore(null, this.checkpoints));
+    this.steps.beforeConfigure(state, index);
     runToCompletion(state.dropExpiredPages());
     state.modules?.commit(wall);
     state.useSettings(index);
@@ -264,22 +295,12 @@ class ReplicatedStateMachine implements MachineCore {
     this.catalog.changed(state);
   }
 
-  betweenEntries(run: (open: boolean) => void): void {
-    if (this.slicer.busy) this.#waiters.push(run);
-    else run(true);
-  }
-
-  #notifyWaiters(open: boolean): void {
-    for (const run of this.#waiters.splice(0)) run(open);
-  }
+  // Checkpoints and snapshots.
 
   cut(since: LogIndex, membership: Membership, isThorough?: boolean): CheckpointCut {
     assert(this.failure === null, 'a failed state machine cannot take a checkpoint');
-    return this.checkpoints.cut(
-      { ...this.#meta(this.store.pageCount, this.store.hash()), membership },
-      since,
-      isThorough,
-    );
+    const meta = this.#meta(this.store.pageCount, this.store.hash());
+    return this.checkpoints.cut({ ...meta, membership }, since, isThorough);
   }
 
   freeze(pin: Pin, modules: readonly StateModule[], names: readonly string[]): FrozenState {

@@ -59,6 +59,8 @@ export interface ModuleState extends StateModule {
 /** The checkpoints of a `StateModule` whose state is one map. */
 export abstract class MapSection<K extends string | number, V> {
   protected map: VersionedMap<K, V>;
+  /** While set, checkpoints omit the section. An optional section clears it with its first record, and in `restore`. */
+  protected isOmitted = false;
 
   constructor(isSmall: boolean = false) {
     this.map = new VersionedMap(isSmall);
@@ -81,6 +83,7 @@ export abstract class MapSection<K extends string | number, V> {
     };
     return {
       mark: fork.mark,
+      isOmitted: this.isOmitted,
       changes: (since) => changesOf(fork, since, encode),
       release: () => fork.release(),
     };

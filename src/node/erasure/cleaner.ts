@@ -7,6 +7,7 @@
  */
 
 import type { StateMachine } from '../../state-machine/contract.ts';
+import { ErasureStep } from '../../state-machine/steps/erasure/step.ts';
 import { unlessFileError } from '../../storage/file-io.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { MAINTENANCE_STEPS } from '../../wire/command.ts';
@@ -91,7 +92,7 @@ export class Cleaner {
     this.#last ??= loadRun(options.storage, FILE, { wallMs, hash: '', unerased: [] });
     if (!this.#isLeading) return;
     const { unerased } = this.#last;
-    const { erasureIndex } = replica.stateMachine.databases;
+    const erasureIndex = replica.stateMachine.databases.step(ErasureStep).lastIndex;
     const wasCompacted = erasureIndex !== this.#erasureIndex;
     this.#erasureIndex = erasureIndex;
     if (Math.abs(wallMs - this.#last.wallMs) >= eraseMs) this.#run(this.#round(wallMs));

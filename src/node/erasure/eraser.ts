@@ -9,6 +9,7 @@
 
 import { FileError, type FileFolder } from '../../platform/files.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
+import { ErasureStep } from '../../state-machine/steps/erasure/step.ts';
 import type { Done } from '../../storage/contract.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
@@ -93,8 +94,8 @@ export class Eraser {
     const last =
       this.#running ?? (this.#last ??= loadRun(storage, ERASURE_FILE, { index: 0, wallMs }));
     const isOld = limits.eraseMs > 0 && Math.abs(wallMs - last.wallMs) >= limits.eraseMs;
-    const isRequested =
-      databases.erasureIndex > last.index && databases.erasureIndex <= applied.index;
+    const erasureIndex = databases.step(ErasureStep).lastIndex;
+    const isRequested = erasureIndex > last.index && erasureIndex <= applied.index;
     const { keyChange } = this;
     const mustConvert = keyChange.consider() && limits.eraseMs > 0;
     const hasChanged = applied.index !== last.index || keyChange.isPending;

@@ -8,12 +8,13 @@ import { CANCEL } from '../../wire/modules/restore.ts';
 import { LIST as LIST_WEBHOOKS, TRIED } from '../../wire/modules/webhooks.ts';
 import { runsSql } from '../../wire/operation.ts';
 import type { DatabaseRecord } from '../modules/databases.ts';
+import type { AdmissionTarget } from '../sessions/admission.ts';
 
 /** They change no data. A webhook that could not record its deliveries would repeat them. */
 const ALWAYS_ALLOWED = [LIST_WEBHOOKS, TRIED, CANCEL, ERASE];
 const SQLITE_READONLY = { sqliteCode: 'SQLITE_READONLY', sqliteErrno: 8 } as const;
 
-/** Whether a database has moved away, or has not arrived yet. Only the steps of its move can then reach it. */
+/** Whether a database has moved away, or has not arrived yet. Only the operations of its move can then reach it. */
 export function isHidden({ outgoing, incoming }: DatabaseRecord): boolean {
   return incoming !== undefined || outgoing?.committedAt !== undefined;
 }
@@ -29,6 +30,11 @@ export function absenceOf(record: DatabaseRecord | undefined): QuorliteError {
   return new QuorliteError('MOVED', `the database "${name}" has moved to ${outgoing.url}`, {
     hint: 'connect to that URL, with a token of its cluster',
   });
+}
+
+/** Takes the place of such a database in admission, and refuses every operation. */
+export function absentDatabase(record: DatabaseRecord | undefined): AdmissionTarget {
+  return { isAbsent: true, refusal: () => absenceOf(record) };
 }
 
 export function refusesWrites({ readOnly, outgoing }: DatabaseRecord): boolean {

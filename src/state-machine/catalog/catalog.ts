@@ -99,6 +99,11 @@ export class Catalog {
     return record && this.named.get(record.id);
   }
 
+  /** The number of databases, including `main`. */
+  get count(): number {
+    return this.named.size + 1;
+  }
+
   all(): DatabaseState[] {
     return [this.main, ...this.named.values()];
   }
@@ -157,7 +162,6 @@ export class Catalog {
     const old = state.record;
     state.record = record;
     state.discardTrial();
-    if (isHidden(record) || state.sending?.run !== record.outgoing?.run) state.sending = null;
     if (old.incoming && !record.incoming) this.#arrived(state);
     if (isHidden(record) && !isHidden(old)) {
       state.disconnect();

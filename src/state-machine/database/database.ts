@@ -53,6 +53,7 @@ import {
   schemaTooLarge,
   withSchemaCheck,
 } from './schema-limit.ts';
+import { SkippedParts } from './skipped-parts.ts';
 import type { TableMarks } from './table-marks.ts';
 import { runTxn } from './txn.ts';
 import { runUpload } from './upload.ts';
@@ -64,18 +65,15 @@ export const LONG_ENTRY_BYTES: number = 4 * 1024 * 1024;
 const SLOW_ENTRIES = 2;
 /** A statement of this size is compiled and run in two slices. */
 const LONG_BYTES = 16_384;
-/**
- * Limit on the statements that are rerun because others in the batch rolled back the transaction.
- * The number is quadratic otherwise.
- */
-const RERUNS_MAX = 100_000;
 
 interface FailedAttempt {
   readonly error: unknown;
   readonly canonical: boolean;
   /** `totalChanges` before the attempt. */
-  readonly before: number;
+  readonly changesBefore: number;
 }
+
+type Attempt = CommandOutcome | FailedAttempt;
 
 /**
  * `auto` moves a long entry to a thread, if there is one. `local` never does. `fresh` also starts on a new engine
@@ -97,8 +95,9 @@ export class Database {
   #admission: AdmittedEntry | null = null;
   /** Whether an attempt in this entry changed the schema or the statistics, even if it was undone. */
   #schemaChanged = false;
-  /** The same for the last attempt, and for the commands that the transaction retains. */
+  /** Whether the last attempt did. */
   #attemptChangedSchema = false;
+  /** Whether a command that the transaction retains did. */
   #retainsSchemaChange = false;
   /** Set after a failed COMMIT: see `#runCarefully`. */
   #careful = false;
@@ -135,17 +134,7 @@ export class Database {
     this.#budgets = new Budgets(this.context, this.#transaction);
   }
 
-  /** Takes effect from the next entry. */
-  setSettings(settings: ClusterSettings, level: number, capture?: Capture): void {
-    // Compiled statements depend on whether the row hook is installed. Below level 3, a statement can
-    // leave something in the TEMP database of the replicas that have not restarted since.
-    if (capture !== this.context.capture || level !== this.context.level)
-      this.#transaction.dropInstance();
-    this.context.capture = capture;
-    this.context.settings = settings;
-    this.context.level = level;
-    this.#transaction.setSettings(settings);
-  }
+  // An entry.
 
   /**
    * Runs the admitted commands in one transaction and writes their outcomes. Returns whether the schema or the
@@ -158,63 +147,92 @@ export class Database {
     trial?: Prepared | null,
   ): Sliced<boolean> {
     const { context } = this;
+    const transaction = this.#transaction;
+    const isLong = admission.long !== null;
+    const isFresh = mode === 'fresh' || isLong;
+    this.#beginEntry(admission, index, mode);
+    const hadWriter = transaction.start(isFresh);
+    this.tables.begin();
+
+    // The leader has already run a long write, and keeps those pages if they are still valid.
+    if (trial) {
+      const isAdopted = yield* adopt(trial, this.store, context, admission);
+      if (isAdopted) return trial.result.schemaChanged;
+    }
+
+    try {
+      // Module operations need no transaction.
+      if (admission.runs === 0) {
+        if (admission.calls > 0) yield* this.#runCommands(admission);
+        return this.#endEntry();
+      }
+      if (context.mayOffload && this.#needsThread(admission)) throw new OffloadRequired();
+
+      // Prepare the writer.
+      if (isLong) transaction.setSpills(true);
+      if (isLong || !hadWriter) yield* transaction.awaitWriter();
+      const maintenance = loneMaintenance(context, admission);
+      context.alone = maintenance !== null;
+      if (maintenance === 'optimize') this.#prepareOptimize();
+      const hasLoadedSchema = !isFresh && transaction.loadSchema();
+      if (hasLoadedSchema && context.slicer.due()) yield;
+
+      if (maintenance === 'vacuum') {
+        this.#vacuum(admission);
+      } else {
+        // BEGIN. A renewed instance has an open transaction too.
+        this.#epoch = this.store.epoch;
+        const hasBegun = !isFresh && this.#begin();
+        if (!hasBegun) yield* transaction.renew();
+        const isNewWriter = isFresh || !hadWriter;
+        if (isNewWriter && context.slicer.due()) yield;
+
+        // Run the commands and COMMIT. If that fails, a second pass finds the command that has caused it.
+        for (;;) {
+          yield* this.#runCommands(admission);
+          const failure = this.#commit();
+          if (failure === null) break;
+          const next = yield* this.#recoverCommit(admission, failure);
+          if (next === 'finished') break;
+        }
+      }
+      if (isLong) transaction.setSpills(false);
+      this.#slowEntries = 0;
+    } catch (error) {
+      if (error instanceof OffloadRequired) return yield* this.#offload(admission, index);
+      if (!transaction.isSharedDamage(error)) throw error;
+      // Only a fresh run meets a damaged page at the same point on every replica.
+      if (!transaction.fuel.isFreshRun) return yield* this.#offload(admission, index);
+      this.#failSql(admission, damageError(error));
+    }
+    return this.#endEntry();
+  }
+
+  #beginEntry(admission: AdmittedEntry, index: number, mode: ApplyMode): void {
+    const { context } = this;
     const { long } = admission;
+    // A long command repeats its trial run, so it has that run's time and seed.
     const { wall, seed } = long ?? admission.header;
     this.#admission = admission;
-    this.#schemaChanged = this.#retainsSchemaChange = false;
+    this.#schemaChanged = false;
+    this.#retainsSchemaChange = false;
     this.#careful = false;
     context.begin(admission.input);
     context.index = index;
-    context.wall = context.host.wall = wall;
+    context.wall = wall;
     context.elapsed = long ? null : admission.header.elapsed;
+    context.host.wall = wall;
     context.host.entropy.seed(seed);
     context.mayOffload = mode === 'auto' && this.#thread?.isUsable === true;
     context.mayDefer = context.level >= Since.longWrites && this.#hasLimits && long === null;
-    const hasWriter = this.#transaction.start(mode === 'fresh' || long !== null);
-    this.tables.begin();
-    if (trial && (yield* adopt(trial, this.store, context, admission)))
-      return trial.result.schemaChanged;
-    try {
-      if (admission.runs === 0) {
-        if (admission.calls > 0) yield* this.#runCommands(admission);
-      } else if (context.mayOffload && this.#needsThread(admission)) {
-        throw new OffloadRequired();
-      } else {
-        if (long) this.#transaction.setSpills(true);
-        if (long || !hasWriter) yield* this.#transaction.awaitWriter();
-        const maintenance = loneMaintenance(context, admission);
-        context.alone = maintenance !== null;
-        // PRAGMA optimize counts the rows of a table without an index in one uninterruptible step.
-        if (maintenance === 'optimize' && context.mayOffload && this.store.pageCount > VACUUM_PAGES)
-          throw new OffloadRequired();
-        // PRAGMA optimize depends on the connection's history, so every replica clears it first.
-        if (maintenance === 'optimize') this.#transaction.forgetSchema();
-        const isFresh = mode === 'fresh' || long !== null;
-        if (!isFresh && this.#transaction.loadSchema() && context.slicer.due()) yield;
-        if (maintenance === 'vacuum') this.#vacuum(admission);
-        else {
-          this.#epoch = this.store.epoch;
-          if (isFresh || !this.#begin()) yield* this.#transaction.renew();
-          if ((isFresh || !hasWriter) && context.slicer.due()) yield;
-          for (;;) {
-            yield* this.#runCommands(admission);
-            const failure = this.#commit();
-            if (failure === null || (yield* this.#commitFailed(admission, failure))) break;
-          }
-        }
-        if (long) this.#transaction.setSpills(false);
-        this.#slowEntries = 0;
-      }
-    } catch (error) {
-      if (error instanceof OffloadRequired) return yield* this.#offload(admission, index);
-      if (!this.#transaction.isSharedDamage(error)) throw error;
-      if (!this.#transaction.fuel.isFreshRun) return yield* this.#offload(admission, index);
-      this.#failSql(admission, damageError(error));
-    }
+  }
+
+  /** Returns whether the schema or the statistics changed. */
+  #endEntry(): boolean {
     if (this.#schemaChanged) {
       // A deferred commit would conflict with the mark of its own first attempt.
-      if (this.#retainsSchemaChange || context.level < Since.exactMarks)
-        this.tables.schemaChanged(index);
+      const needsMark = this.#retainsSchemaChange || this.context.level < Since.exactMarks;
+      if (needsMark) this.tables.schemaChanged(this.context.index);
       this.#transaction.forgetSchema();
     }
     this.#admission = null;
@@ -228,28 +246,95 @@ export class Database {
     return this.#slowEntries >= SLOW_ENTRIES && this.#thread!.isReady === true;
   }
 
+  /** Abandons the local attempt and applies the entry in a thread, or locally if no thread can. */
+  *#offload(admission: AdmittedEntry, index: number): Sliced<boolean> {
+    // The instance's page cache is about to become stale.
+    this.#transaction.dropInstance();
+    this.tables.revert();
+    const { context } = this;
+    const result = context.mayOffload
+      ? yield* applyInThread(this.#thread!, this.store, context, admission)
+      : null;
+    if (result === null) {
+      if (context.slicer.due()) yield;
+      const mode = context.level >= Since.fuel ? 'fresh' : 'local';
+      return yield* this.apply(admission, index, mode);
+    }
+    this.#offloadedEntries++;
+    const isSlow = result.steps > LOOP_STEPS && admission.long === null;
+    this.#slowEntries = isSlow ? this.#slowEntries + 1 : 0;
+    return result.schemaChanged;
+  }
+
+  #prepareOptimize(): void {
+    // PRAGMA optimize counts the rows of a table without an index in one uninterruptible step.
+    const mayBlock = this.store.pageCount > VACUUM_PAGES;
+    if (mayBlock && this.context.mayOffload) throw new OffloadRequired();
+    // It depends on the connection's history, so every replica clears that first.
+    this.#transaction.forgetSchema();
+  }
+
+  #vacuum(admission: AdmittedEntry): void {
+    const hasRun = runVacuum({
+      admission,
+      context: this.context,
+      transaction: this.#transaction,
+      store: this.store,
+      mayDefer: this.context.mayDefer,
+      budget: (canonical) => this.#budgets.ofCommand(admission, 0, canonical, this.watch),
+      run: () => this.#run(0),
+      endCommand: () => this.#endCommand(),
+      failureOf: (error) => this.#failureOf(error),
+    });
+    if (hasRun) this.#schemaChanged = true;
+    this.#retainsSchemaChange = admission.outcomes[0]!.ok;
+  }
+
+  /** Returns false if the instance crashed and must be renewed. */
+  #begin(): boolean {
+    try {
+      this.#transaction.begin();
+      return true;
+    } catch (error) {
+      if (!isCrash(error)) throw error;
+      this.#transaction.crashed(error);
+      return false;
+    }
+  }
+
+  // A command.
+
   *#runCommands(admission: AdmittedEntry): Sliced<void> {
-    const { count, verdicts, outcomes, starts, ends, input, calls } = admission;
+    const { count, verdicts, outcomes, starts, calls } = admission;
     this.#hasDeferred = false;
     if (calls > 0) this.context.modules().restart();
     for (let ordinal = 0; ordinal < count; ordinal++) {
       if (verdicts[ordinal] !== Verdict.run) continue;
-      const start = starts[ordinal]!;
-      if (calls > 0 && admission.hasCalls(start)) {
-        outcomes[ordinal] =
-          startCalls(this.context, admission, ordinal) ?? (yield* this.#runWithCalls(ordinal));
-        if (this.context.slicer.due()) yield;
-        continue;
+      const hasCalls = calls > 0 && admission.hasCalls(starts[ordinal]!);
+      if (hasCalls) {
+        // Module operations run first. They return no outcome if the command's SQL must follow.
+        const outcome = startCalls(this.context, admission, ordinal);
+        outcomes[ordinal] = outcome ?? (yield* this.#runWithCalls(ordinal));
+      } else if (this.#mayAttemptShort(admission, ordinal)) {
+        const attempt = this.#attemptShort(ordinal);
+        if (isOutcome(attempt)) outcomes[ordinal] = attempt;
+        else outcomes[ordinal] = yield* this.#runWithRetries(ordinal, attempt);
+      } else {
+        outcomes[ordinal] = yield* this.#runWithRetries(ordinal, null);
       }
-      const isShort = ends[ordinal]! - start < LONG_BYTES;
-      const single = isShort && input.bytes[start] === Op.execute && !this.#careful;
-      const attempt = single && !this.#hasDeferred ? this.#attemptShort(ordinal) : null;
-      outcomes[ordinal] =
-        attempt !== null && 'ok' in attempt
-          ? attempt
-          : yield* this.#runWithRetries(ordinal, attempt);
       if (this.context.slicer.due()) yield;
     }
+  }
+
+  #mayAttemptShort({ starts, ends }: AdmittedEntry, ordinal: number): boolean {
+    if (this.#careful || this.#hasDeferred) return false;
+    const isShort = ends[ordinal]! - starts[ordinal]! < LONG_BYTES;
+    return isShort && this.#opOf(ordinal) === Op.execute;
+  }
+
+  #opOf(ordinal: number): number {
+    const { input, starts } = this.#admission!;
+    return input.bytes[starts[ordinal]!]!;
   }
 
   /** Runs the SQL of a transaction. Its module operations take effect only if the SQL succeeds. */
@@ -264,84 +349,25 @@ export class Database {
    * made.
    */
   *#runWithRetries(ordinal: number, failed: FailedAttempt | null): Sliced<CommandOutcome> {
-    if (this.#hasDeferred) return { ok: false, index: this.context.index, error: postponed() };
-    const transaction = this.#transaction;
-    const failedParts = new Map<number, QuorliteError>();
-    const maxReruns = this.context.level >= Since.cleanRollbacks ? RERUNS_MAX : Infinity;
-    let skip: typeof failedParts | null = null;
-    let reruns = 0;
-    for (let next = failed; ; next = null) {
-      if (next === null && this.context.slicer.due()) yield;
-      const attempt = next ?? (yield* this.#attempt(ordinal, skip));
-      if ('ok' in attempt) return attempt;
-      const { error, canonical, before } = attempt;
-      if (error instanceof OffloadRequired) throw error;
-      if (isOutOfFuel(error)) {
-        this.#endCommand();
-        if (!transaction.fuel.isFreshRun) throw new OffloadRequired();
-        const failure = exceedsSchemaLimit(error)
-          ? schemaTooLarge(this.context.settings.schemaSteps)
-          : this.#failureOf(interruptedError('steps'));
-        yield* this.#undo(true);
-        transaction.omit();
-        return { ok: false, index: this.context.index, error: failure };
+    const { index, level, slicer } = this.context;
+    if (this.#hasDeferred) return { ok: false, index, error: postponed() };
+    const skipped = new SkippedParts(level);
+    for (let attempt: Attempt | null = failed; ; attempt = null) {
+      if (attempt === null) {
+        if (slicer.due()) yield;
+        attempt = yield* this.#attempt(ordinal, skipped.errors);
       }
-      if (transaction.isSharedDamage(error) && transaction.fuel.isFreshRun) {
-        const part = this.context.crashedPart;
-        this.#endCommand();
-        yield* this.#undo(true);
-        if (part === null || reruns >= maxReruns) {
-          transaction.omit();
-          return { ok: false, index: this.context.index, error: damageError(error) };
-        }
-        const isBatch =
-          this.#admission!.input.bytes[this.#admission!.starts[ordinal]!] === Op.batch;
-        skip = failedParts.set(part, damageError(error, isBatch ? part : undefined));
-        reruns += ordinal + part;
-      } else if (isCrash(error)) {
-        transaction.crashed(error);
-        yield* transaction.renew();
-      } else if (isLimit(error) && !canonical) {
-        if (this.context.mayOffload) throw new OffloadRequired();
-        transaction.stats.canonicalRuns++;
-        if (this.context.slicer.due()) yield;
-        yield* transaction.renew();
-      } else if (error instanceof PartFailed && reruns < maxReruns) {
-        skip = failedParts.set(error.part, error.error);
-        reruns += ordinal + error.part;
-        yield* this.#undo(canonical);
-      } else {
-        const failure =
-          reruns < maxReruns ? this.#failureOf(error) : tooManyRollbacks(failedParts.size);
-        if (
-          isLimit(error) ||
-          this.#leftChanges(before, error) ||
-          this.#leftTriggerRows(ordinal, failure)
-        ) {
-          yield* this.#undo(canonical);
-          transaction.omit();
-        } else {
-          this.#keep(ordinal, skip, false);
-        }
-        return { ok: false, index: this.context.index, error: failure };
-      }
+      if (isOutcome(attempt)) return attempt;
+      const error = yield* this.#recover(ordinal, attempt, skipped);
+      if (error !== null) return { ok: false, index, error };
     }
   }
 
-  /** The result of a final attempt that threw `error`. */
-  #failureOf(error: unknown): QuorliteError {
-    const mustDefer = isLimit(error) && this.context.mayDefer;
-    const failure = mustDefer ? deferred(publicError(error)) : publicError(error);
-    this.#hasDeferred ||= isDeferral(failure);
-    return failure;
-  }
+  // An attempt.
 
-  *#attempt(
-    ordinal: number,
-    skip: ReadonlyMap<number, QuorliteError> | null,
-  ): Sliced<CommandOutcome | FailedAttempt> {
+  *#attempt(ordinal: number, skip: ReadonlyMap<number, QuorliteError> | null): Sliced<Attempt> {
     const { pristine: canonical, writer } = this.#transaction;
-    const before = writer.totalChanges();
+    const changesBefore = writer.totalChanges();
     try {
       this.#beginAttempt(ordinal, skip, canonical);
       let result: OperationResult;
@@ -351,9 +377,9 @@ export class Database {
         if (!isCrash(error)) this.#endAttempt();
         throw error;
       }
-      return this.#succeeded(ordinal, skip, result, before);
+      return this.#succeeded(ordinal, skip, result, changesBefore);
     } catch (error) {
-      return { error, canonical, before };
+      return { error, canonical, changesBefore };
     }
   }
 
@@ -361,14 +387,15 @@ export class Database {
    * The first attempt of a short statement, and nearly always the only one. It never yields, so it
    * avoids the cost of generators.
    */
-  #attemptShort(ordinal: number): CommandOutcome | FailedAttempt {
+  #attemptShort(ordinal: number): Attempt {
     const { pristine: canonical, writer } = this.#transaction;
-    const before = writer.totalChanges();
+    const changesBefore = writer.totalChanges();
     try {
       this.#beginAttempt(ordinal, null, canonical);
       let result: OperationResult;
       try {
         this.#seekCommand(ordinal);
+        // Skip the op code.
         this.context.input.u8();
         result = runExecute(this.context);
         if (this.context.settings.schemaSteps > 0) checkSchema(this.context, this.#schemaFuel);
@@ -376,9 +403,9 @@ export class Database {
         if (!isCrash(error)) this.#endAttempt();
         throw error;
       }
-      return this.#succeeded(ordinal, null, result, before);
+      return this.#succeeded(ordinal, null, result, changesBefore);
     } catch (error) {
-      return { error, canonical, before };
+      return { error, canonical, changesBefore };
     }
   }
 
@@ -393,7 +420,8 @@ export class Database {
     context.skip = skip;
     context.canonical = canonical;
     context.isRedo = false;
-    writer.beginCommand(this.#budgets.ofCommand(this.#admission!, ordinal, canonical, this.watch));
+    const budget = this.#budgets.ofCommand(this.#admission!, ordinal, canonical, this.watch);
+    writer.beginCommand(budget);
   }
 
   #succeeded(
@@ -404,7 +432,8 @@ export class Database {
   ): CommandOutcome {
     this.#endAttempt();
     // Imports, uploads and migrations also write Quorlite's own tables.
-    if (this.#transaction.writer.totalChanges() !== changesBefore) this.context.recordWrites([]);
+    const hasChangedRows = this.#transaction.writer.totalChanges() !== changesBefore;
+    if (hasChangedRows) this.context.recordWrites([]);
     this.context.settle();
     this.#keep(ordinal, skip, true);
     return { ok: true, index: this.context.index, result };
@@ -420,8 +449,8 @@ export class Database {
     const { writer, fuel } = this.#transaction;
     this.#endCommand();
     // A virtual table reports damage without a crash, and what it notices depends on its caches.
-    if (writer.hasMetDamage && !fuel.isFreshRun && this.context.level >= Since.damagedPages)
-      throw new OffloadRequired();
+    const needsFreshRun = writer.hasMetDamage && !fuel.isFreshRun;
+    if (needsFreshRun && this.context.level >= Since.damagedPages) throw new OffloadRequired();
     this.#attemptChangedSchema = writer.schemaOrStatisticsChanged();
     if (this.#attemptChangedSchema) this.#schemaChanged = true;
   }
@@ -430,7 +459,8 @@ export class Database {
     const { writer, fuel } = this.#transaction;
     const { steps } = writer.endCommand();
     fuel.used += writer.usedFuel;
-    this.mostSteps = Math.max(this.mostSteps, steps, Math.ceil(fuel.used / LONG_FUEL_PER_STEP));
+    const fuelAsSteps = Math.ceil(fuel.used / LONG_FUEL_PER_STEP);
+    this.mostSteps = Math.max(this.mostSteps, steps, fuelAsSteps);
   }
 
   /** Reruns a command during a redo. It is known to terminate. */
@@ -447,7 +477,8 @@ export class Database {
     const { context } = this;
     const command = this.#careful ? this.#runCarefully() : this.#dispatch();
     if (context.settings.schemaSteps === 0) return command;
-    return withSchemaCheck(context, isRepeated ? Infinity : this.#schemaFuel, command);
+    const fuel = isRepeated ? Infinity : this.#schemaFuel;
+    return withSchemaCheck(context, fuel, command);
   }
 
   get #schemaFuel(): number {
@@ -495,33 +526,6 @@ export class Database {
     }
   }
 
-  /** Whether a failed command rolled back the transaction or left changed rows. */
-  #leftChanges(before: number, error: unknown): boolean {
-    const { writer } = this.#transaction;
-    const { undone, mustUndo, capture } = this.context;
-    if (mustUndo && !undone) return true;
-    return (
-      writer.autocommit() ||
-      (!undone && (writer.totalChanges() !== before || capture?.forget(error) === false))
-    );
-  }
-
-  /** Whether a failed single statement left rows that its triggers wrote. Other commands have a savepoint. */
-  #leftTriggerRows(ordinal: number, { code }: QuorliteError): boolean {
-    const { starts, input } = this.#admission!;
-    const context = this.context;
-    if (context.level < Since.cleanRollbacks || code !== 'SQL_CONSTRAINT') return false;
-    return (
-      input.bytes[starts[ordinal]!] === Op.execute && this.#partialFailures.mayHaveLeftRows(context)
-    );
-  }
-
-  /** A failed canonical attempt may have left its instance short of memory. */
-  #undo(canonical: boolean): Sliced<void> {
-    this.#transaction.fuel.undo(this.#transaction.writer);
-    return canonical ? this.#transaction.renew() : this.#transaction.redo(this.#schemaChanged);
-  }
-
   /**
    * Runs a command and forces the work that it would leave to COMMIT, so that a full database or
    * exhausted fuel fails the command that caused it.
@@ -536,36 +540,122 @@ export class Database {
     });
   }
 
-  /** Abandons the local attempt and applies the entry in a thread, or locally if no thread can. */
-  *#offload(admission: AdmittedEntry, index: number): Sliced<boolean> {
-    // The instance's page cache is about to become stale.
-    this.#transaction.dropInstance();
-    this.tables.revert();
-    const { context } = this;
-    const result = context.mayOffload
-      ? yield* applyInThread(this.#thread!, this.store, context, admission)
-      : null;
-    if (result === null) {
-      if (context.slicer.due()) yield;
-      return yield* this.apply(admission, index, context.level >= Since.fuel ? 'fresh' : 'local');
+  // A failed attempt.
+
+  /** Repairs the transaction. Returns the command's final error, or null if it needs another attempt. */
+  *#recover(
+    ordinal: number,
+    attempt: FailedAttempt,
+    skipped: SkippedParts,
+  ): Sliced<QuorliteError | null> {
+    const transaction = this.#transaction;
+    const { error, canonical } = attempt;
+    if (error instanceof OffloadRequired) throw error;
+    if (isOutOfFuel(error)) return yield* this.#failOutOfFuel(error);
+    if (transaction.isSharedDamage(error) && transaction.fuel.isFreshRun)
+      return yield* this.#recoverFromDamage(ordinal, error, skipped);
+
+    // Any other crash may be local to this instance.
+    if (isCrash(error)) {
+      transaction.crashed(error);
+      yield* transaction.renew();
+      return null;
     }
-    this.#offloadedEntries++;
-    const isSlow = result.steps > LOOP_STEPS && admission.long === null;
-    this.#slowEntries = isSlow ? this.#slowEntries + 1 : 0;
-    return result.schemaChanged;
+
+    // A soft limit decides nothing. The next attempt is the canonical one.
+    if (isLimit(error) && !canonical) {
+      if (this.context.mayOffload) throw new OffloadRequired();
+      transaction.stats.canonicalRuns++;
+      if (this.context.slicer.due()) yield;
+      yield* transaction.renew();
+      return null;
+    }
+
+    // One part has rolled back the transaction. The command runs again without that part.
+    if (error instanceof PartFailed && skipped.mayRerun) {
+      skipped.add(ordinal, error.part, error.error);
+      yield* this.#undo(canonical);
+      return null;
+    }
+
+    // The error is the command's result.
+    const failure = skipped.mayRerun ? this.#failureOf(error) : tooManyRollbacks(skipped.count);
+    const mustUndo =
+      isLimit(error) || this.#leftChanges(attempt) || this.#leftTriggerRows(ordinal, failure);
+    if (mustUndo) {
+      yield* this.#undo(canonical);
+      transaction.omit();
+    } else {
+      this.#keep(ordinal, skipped.errors, false);
+    }
+    return failure;
   }
 
-  /** Returns false if the instance crashed and must be renewed. */
-  #begin(): boolean {
-    try {
-      this.#transaction.begin();
-      return true;
-    } catch (error) {
-      if (!isCrash(error)) throw error;
-      this.#transaction.crashed(error);
-      return false;
-    }
+  /** Only a fresh run uses the same fuel on every replica, so any other run starts the entry again. */
+  *#failOutOfFuel(error: unknown): Sliced<QuorliteError> {
+    this.#endCommand();
+    if (!this.#transaction.fuel.isFreshRun) throw new OffloadRequired();
+    const failure = exceedsSchemaLimit(error)
+      ? schemaTooLarge(this.context.settings.schemaSteps)
+      : this.#failureOf(interruptedError('steps'));
+    yield* this.#undo(true);
+    this.#transaction.omit();
+    return failure;
   }
+
+  /** Fails the part that has met a damaged page, or else the whole command. */
+  *#recoverFromDamage(
+    ordinal: number,
+    error: SqlError,
+    skipped: SkippedParts,
+  ): Sliced<QuorliteError | null> {
+    const part = this.context.crashedPart;
+    this.#endCommand();
+    yield* this.#undo(true);
+    if (part === null || !skipped.mayRerun) {
+      this.#transaction.omit();
+      return damageError(error);
+    }
+    const statement = this.#opOf(ordinal) === Op.batch ? part : undefined;
+    skipped.add(ordinal, part, damageError(error, statement));
+    return null;
+  }
+
+  /** The result of a final attempt that threw `error`. */
+  #failureOf(error: unknown): QuorliteError {
+    const mustDefer = isLimit(error) && this.context.mayDefer;
+    const failure = mustDefer ? deferred(publicError(error)) : publicError(error);
+    if (isDeferral(failure)) this.#hasDeferred = true;
+    return failure;
+  }
+
+  /** Whether a failed command rolled back the transaction or left changed rows. */
+  #leftChanges({ error, changesBefore }: FailedAttempt): boolean {
+    const { writer } = this.#transaction;
+    const { undone, mustUndo, capture } = this.context;
+    if (mustUndo && !undone) return true;
+    const hasRolledBack = writer.autocommit();
+    if (hasRolledBack) return true;
+    if (undone) return false;
+    if (writer.totalChanges() !== changesBefore) return true;
+    return capture?.forget(error) === false;
+  }
+
+  /** Whether a failed single statement left rows that its triggers wrote. Other commands have a savepoint. */
+  #leftTriggerRows(ordinal: number, { code }: QuorliteError): boolean {
+    if (this.context.level < Since.cleanRollbacks) return false;
+    if (code !== 'SQL_CONSTRAINT') return false;
+    if (this.#opOf(ordinal) !== Op.execute) return false;
+    return this.#partialFailures.mayHaveLeftRows(this.context);
+  }
+
+  /** A failed canonical attempt may have left its instance short of memory. */
+  #undo(canonical: boolean): Sliced<void> {
+    this.#transaction.fuel.undo(this.#transaction.writer);
+    return canonical ? this.#transaction.renew() : this.#transaction.redo(this.#schemaChanged);
+  }
+
+  // COMMIT.
 
   /** Returns the error, or null on success. */
   #commit(): SqlError | null {
@@ -592,38 +682,50 @@ export class Database {
     }
   }
 
-  /** Handles a failed COMMIT. Returns false if the commands must run again in careful mode. */
-  *#commitFailed(admission: AdmittedEntry, first: SqlError): Sliced<boolean> {
+  /** Handles a failed COMMIT. Afterwards the commands have their final outcomes, or must run again in careful mode. */
+  *#recoverCommit(admission: AdmittedEntry, first: SqlError): Sliced<'finished' | 'run-again'> {
     const transaction = this.#transaction;
     for (let error: SqlError | null = first; error !== null; error = this.#commit()) {
-      const isDamaged = transaction.isSharedDamage(error) && this.store.epoch === this.#epoch;
-      if (isOutOfFuel(error) || isDamaged) {
-        if (!transaction.fuel.isFreshRun) throw new OffloadRequired();
-        transaction.dropInstance();
-      }
-      if (isDamaged && this.#careful) throw error;
-      if (isCrash(error) && !isOutOfFuel(error) && !isDamaged) {
-        // A crash after the commit point looks like a failure, but the store's epoch has advanced.
-        if (this.store.epoch !== this.#epoch) {
+      // A crash after the commit point looks like a failure, but the store's epoch has advanced.
+      const hasCommitted = this.store.epoch !== this.#epoch;
+      const isDamaged = transaction.isSharedDamage(error) && !hasCommitted;
+      const isSharedCrash = isOutOfFuel(error) || isDamaged;
+
+      // After a crash of this instance alone, a new one repeats the commands and the COMMIT.
+      if (isCrash(error) && !isSharedCrash) {
+        if (hasCommitted) {
           transaction.dropInstance();
-          return true;
+          return 'finished';
         }
         transaction.crashed(error);
         yield* transaction.renew();
-      } else if (!this.#careful) {
-        this.#careful = true;
-        this.#retainsSchemaChange = false;
-        // Guards must not see the marks of the first attempt.
-        if (this.context.level >= Since.exactGuards) this.tables.revert();
-        yield* transaction.restart(this.#schemaChanged);
-        return false;
-      } else {
-        this.#failAll(admission, publicError(error));
-        transaction.rollback();
-        return true;
+        continue;
       }
+
+      if (isSharedCrash) {
+        if (!transaction.fuel.isFreshRun) throw new OffloadRequired();
+        transaction.dropInstance();
+      }
+      if (!this.#careful) {
+        yield* this.#restartCarefully();
+        return 'run-again';
+      }
+
+      // The careful pass has failed too, so no single command is the cause.
+      if (isDamaged) throw error;
+      this.#failAll(admission, publicError(error));
+      transaction.rollback();
+      return 'finished';
     }
-    return true;
+    return 'finished';
+  }
+
+  *#restartCarefully(): Sliced<void> {
+    this.#careful = true;
+    this.#retainsSchemaChange = false;
+    // Guards must not see the marks of the first attempt.
+    if (this.context.level >= Since.exactGuards) this.tables.revert();
+    yield* this.#transaction.restart(this.#schemaChanged);
   }
 
   #failAll({ calls, count, verdicts, outcomes }: AdmittedEntry, error: QuorliteError): void {
@@ -651,20 +753,18 @@ export class Database {
     }
   }
 
-  #vacuum(admission: AdmittedEntry): void {
-    const hasRun = runVacuum({
-      admission,
-      context: this.context,
-      transaction: this.#transaction,
-      store: this.store,
-      mayDefer: this.context.mayDefer,
-      budget: (canonical) => this.#budgets.ofCommand(admission, 0, canonical, this.watch),
-      run: () => this.#run(0),
-      endCommand: () => this.#endCommand(),
-      failureOf: (error) => this.#failureOf(error),
-    });
-    if (hasRun) this.#schemaChanged = true;
-    this.#retainsSchemaChange = admission.outcomes[0]!.ok;
+  // Between entries.
+
+  /** Takes effect from the next entry. */
+  setSettings(settings: ClusterSettings, level: number, capture?: Capture): void {
+    // Compiled statements depend on whether the row hook is installed. Below level 3, a statement can
+    // leave something in the TEMP database of the replicas that have not restarted since.
+    const isInstanceStale = capture !== this.context.capture || level !== this.context.level;
+    if (isInstanceStale) this.#transaction.dropInstance();
+    this.context.capture = capture;
+    this.context.settings = settings;
+    this.context.level = level;
+    this.#transaction.setSettings(settings);
   }
 
   /** Takes effect from the next entry. */
@@ -694,4 +794,8 @@ export class Database {
   close(): void {
     this.#transaction.close();
   }
+}
+
+function isOutcome(attempt: Attempt): attempt is CommandOutcome {
+  return 'ok' in attempt;
 }

@@ -1,6 +1,10 @@
 /**
  * The statement executor. `runExecute` compiles, binds and runs a single statement, the common case
- * of all writes. Transactions, batches and migrations use the same steps.
+ * of all writes. Transactions, batches and migrations use the same functions.
+ *
+ * `prepareText` compiles a statement, and `bindEncoded` binds its parameters. `CommandContext.run` checks the caller's scope,
+ * steps the statement, collects its rows and notes the tables that it wrote. If the command succeeds, `settle` marks those
+ * tables as changed.
  *
  * `CommandContext` is the environment of the running command: its input, the writer, the replicated
  * clock and randomness, and the result limits. There is one per database, reset for every command.
@@ -66,69 +70,219 @@ const MANY_WRITES = 64;
  */
 const LONG_TEXT = 131_072;
 
+/**
+ * Runs an `execute`; `context.input` is positioned after the op code. There is no savepoint, so
+ * after a failure the caller checks for leftover rows.
+ */
+export function runExecute(context: CommandContext): OperationResult {
+  const { input } = context;
+  context.flags();
+  const text = context.text();
+  if (text.maintenance !== null)
+    return { type: 'statement', result: runMaintenance(context, text) };
+  const statement = prepareText(context, text);
+  const boundBytes = bindEncoded(statement, text.shape(statement), input, null);
+  context.finish();
+  const result = context.run(statement, text, boundBytes);
+  const leavesDanglingKeys = !statement.readonly && context.writer.deferredForeignKeysPending();
+  if (leavesDanglingKeys) throw danglingKeysError();
+  context.sequences.dropOrphans();
+  return { type: 'statement', result };
+}
+
+/**
+ * Like `runExecute`, but may yield between compiling and running. The connection caches the
+ * compiled statement.
+ */
+export function* runLongExecute(context: CommandContext): Sliced<OperationResult> {
+  const { input, slicer } = context;
+  const start = input.at;
+  context.flags();
+  const text = context.text();
+  if (text.maintenance === null) prepareText(context, text);
+  if (slicer.due()) yield;
+  input.at = start;
+  return runExecute(context);
+}
+
+/** Binds the parameters at `context.input` and runs a statement of a transaction. */
+export function runBound(
+  context: CommandContext,
+  text: SqlText,
+  statement: Statement,
+  refs: RefReader,
+): StatementResult {
+  const boundBytes = bindEncoded(statement, text.shape(statement), context.input, refs);
+  return context.run(statement, text, boundBytes, text.effect, refs);
+}
+
+/** Compiles exactly one statement, or the substitute for an emulated PRAGMA. */
+export function prepareText(context: CommandContext, text: SqlText): Statement {
+  const { writer } = context;
+  const mayBeLong = text.sql.length > Math.min(context.settings.sqlBytes, LONG_TEXT);
+  if (mayBeLong || text.hasVerticalTab) refuseOversized(context, text.sql, 0);
+  if (context.level >= Since.emulatedPragmas) {
+    const substitute = text.pragma === null ? null : context.applyPragma(text.pragma);
+    if (substitute !== null) {
+      refuseMore(text.sql);
+      return writer.privileged(() => writer.prepare(substitute)!);
+    }
+    context.foreignKeys?.before(text.sql, 0);
+  }
+  const statement = writer.prepare(text.sql);
+  if (statement === null) throw badRequest('the text holds no statement');
+  if (context.level >= Since.nameLimits) refuseHidingNames(text, statement);
+  return statement;
+}
+
+/** See `ParamShape.hasDelimiter`. */
+export function refuseHidingNames(text: SqlText, statement: Statement): void {
+  if (!text.shape(statement).hasDelimiter) return;
+  throw new QuorliteError(
+    'SQL_NOT_ALLOWED',
+    'a parameter name must not contain a semicolon, quote or comment',
+    { hint: 'rename the parameter' },
+  );
+}
+
+/**
+ * Rejects a statement that exceeds `sqlBytes` (below feature level 2, SQLite does) or would evade
+ * the compile limits. If a thread is available, a statement that is slow to compile is interrupted
+ * like one that is slow to run.
+ */
+export function refuseOversized(context: CommandContext, sql: string, from: number): void {
+  if (context.level >= Since.statementChecks) {
+    refuseLongStatement(sql, from, context.settings.sqlBytes);
+    refuseVerticalTab(sql, from);
+  }
+  const mayInterrupt = context.mayOffload && !context.canonical;
+  if (mayInterrupt && isLongerThan(sql, from, LONG_TEXT))
+    throw new SqlError('steps', 9, 'SQLITE_INTERRUPT', 'compiling takes long');
+}
+
+/**
+ * ANALYZE and REINDEX may run anywhere. `PRAGMA optimize` and VACUUM must be alone in their entry.
+ */
+function runMaintenance(context: CommandContext, text: SqlText): StatementResult {
+  refuseUnlessAlone(context, text.maintenance!);
+  return context.writer.privileged(() => {
+    const statement = prepareText(context, text);
+    bindEncoded(statement, text.shape(statement), context.input, null);
+    context.finish();
+    return context.run(statement, null, 0);
+  });
+}
+
+/**
+ * VACUUM cannot run inside a transaction, and `PRAGMA optimize` depends on the connection's
+ * history.
+ */
+export function refuseUnlessAlone(context: CommandContext, maintenance: string): void {
+  const runsAnywhere = maintenance === 'analyze' || maintenance === 'reindex';
+  if (runsAnywhere || context.alone) return;
+  const name = maintenance === 'vacuum' ? 'VACUUM' : 'PRAGMA optimize';
+  throw new QuorliteError('SQL_NOT_ALLOWED', `${name} runs as a command of its own`, {
+    hint: 'send it with execute, and again if other commands were put into the same log entry',
+  });
+}
+
+/** First letters of CREATE, ALTER, VACUUM and EXPLAIN. */
+const DDL_INITIAL = /[cave]/i;
+
+/**
+ * Rejects a vertical tab after other white space in CREATE, ALTER, VACUUM and EXPLAIN. SQLite
+ * treats it as white space. The engine host, which inspects these statements before compiling, does
+ * not, so its limits could be evaded. The host cannot be changed, because entries below feature
+ * level 2 must retain their results.
+ */
+function refuseVerticalTab(sql: string, from: number): void {
+  const initial = sql.charAt(skipBlank(sql, from, true));
+  if (!DDL_INITIAL.test(initial)) return;
+  const statement = sql.slice(from, endOfStatement(sql, from));
+  if (!/\s\v/.test(statement)) return;
+  throw new QuorliteError('SQL_NOT_ALLOWED', 'a vertical tab is not allowed here');
+}
+
 export class CommandContext {
+  // The database.
+
   readonly texts: SqlTexts = new SqlTexts();
   readonly host: EntryHost = new EntryHost();
   readonly sequences: Sequences = new Sequences(this);
   readonly markedIndexes: MarkedIndexes = new MarkedIndexes(this);
   readonly tables: TableMarks;
   readonly modules: () => CommandModules;
-  /** Results of this transaction's module operations, by position. */
-  answers: readonly (StatementResult | undefined)[] = NO_ANSWERS;
-  /** Null until a command needs `keys`: single statements run with the defaults. */
-  foreignKeys: ForeignKeys | null = null;
-  #sources: { readonly schema: number; readonly known: TableSources } | null = null;
   readonly slicer: TimeSlicer;
   writer!: Writer;
   /** Set while the change feed is on. */
   capture: Capture | undefined;
-  /** Called before each statement of a write from a device. */
-  beforeStatement: (() => void) | null = null;
   settings: ClusterSettings = DEFAULT_SETTINGS;
   /** The feature level in force. Every change of behaviour is conditional on it. */
   level = 1;
+  /**
+   * Incremented whenever the schema may have changed. Invalidates cached facts about statements.
+   */
+  schema = 0;
+  /** Null until a command needs `keys`: single statements run with the defaults. */
+  foreignKeys: ForeignKeys | null = null;
+  #sources: { readonly schema: number; readonly known: TableSources } | null = null;
+
+  // The entry.
+
   /** The entry's payload; a command begins with `input.at` at its operation and ends at `end`. */
   input: ByteReader = new ByteReader(new Uint8Array(0));
-  end = 0;
-  /** Whether column names must be unique, because the client turns rows into objects. */
-  #distinct = false;
-  /** Offset in `input` of the SQL of an `execute`. */
-  textAt = 0;
-  /** The tables that the command may touch (`wire/access/scope.ts`); '' for all. */
-  scope = '';
   index: LogIndex = 0;
   wall = 0;
   /** Null in a long write, whose trial run does not know it. */
   elapsed: number | null = null;
+  /** Whether this is a maintenance command that is alone in its entry. */
+  alone = false;
+  /** Whether a long entry may move to a thread. */
+  mayOffload = false;
+  /** Whether a command may be deferred, to run again as a long write. */
+  mayDefer = false;
+  /** The SQL read last in this entry, and its offset. */
+  #text: SqlText | null = null;
+  #textReadAt = 0;
+
+  // The command.
+
+  end = 0;
+  /** Offset in `input` of the SQL of an `execute`. */
+  textAt = 0;
+  /** The tables that the command may touch (`wire/access/scope.ts`); '' for all. */
+  scope = '';
+  /** Results of this transaction's module operations, by position. */
+  answers: readonly (StatementResult | undefined)[] = NO_ANSWERS;
+  /** Called before each statement of a write from a device. */
+  beforeStatement: (() => void) | null = null;
+
+  // The attempt.
+
   /**
    * Statements or migrations to skip in this attempt, with their errors. They failed and rolled
    * back the transaction.
    */
   skip: ReadonlyMap<number, QuorliteError> | null = null;
-  /** The position of a statement or migration that has crashed the instance, if the command can continue without it. */
-  crashedPart: number | null = null;
-  /** Whether this is a maintenance command that is alone in its entry. */
-  alone = false;
   /** Whether this is the attempt whose limits decide the result. */
   canonical = false;
   /** Whether this is a redo of a command that succeeded. Its guard is not checked again. */
   isRedo = false;
-  /** Whether a long entry may move to a thread. */
-  mayOffload = false;
-  /** Whether a command may be deferred, to run again as a long write. */
-  mayDefer = false;
+  /** The position of a statement or migration that has crashed the instance, if the command can continue without it. */
+  crashedPart: number | null = null;
   /** Set when a failed command was rolled back to its savepoint. */
   undone = false;
   /** Set when a failed statement may have left rows that SQLite has not counted. */
   mustUndo = false;
-  /**
-   * Incremented whenever the schema may have changed. Invalidates cached facts about statements.
-   */
-  schema = 0;
   /** Tables written by the statements of this command. */
   #written: (readonly string[])[] = [];
   /** Whether a statement of this command may have written, even if to no table. */
   #hasWritten = false;
+
+  // The result.
+
+  /** Whether column names must be unique, because the client turns rows into objects. */
+  #distinct = false;
   /** Rows and bytes that this command has returned. */
   #rows = 0;
   #bytes = 0;
@@ -136,9 +290,6 @@ export class CommandContext {
   columnBytes = 0;
   /** For each result row with a whole-number REAL, the columns that hold one. */
   #wholeReals: Map<readonly SqlValue[], readonly number[]> | null = null;
-  /** The SQL read last in this entry, and its offset. */
-  #text: SqlText | null = null;
-  #textReadAt = 0;
 
   constructor(tables: TableMarks, slicer: TimeSlicer, modules: () => CommandModules) {
     this.tables = tables;
@@ -146,29 +297,7 @@ export class CommandContext {
     this.slicer = slicer;
   }
 
-  get keys(): ForeignKeys {
-    return (this.foreignKeys ??= new ForeignKeys(this));
-  }
-
-  /**
-   * Applies a PRAGMA that SQLite does not see, and returns the SQL to run in its place. Returns null for any other. With
-   * `quorlite_counters`, a script that spans several commands restores `last_insert_rowid()` and `changes()`.
-   */
-  applyPragma(pragma: Pragma): string | null {
-    const setsCounters = this.level >= Since.counterPragma && pragma.name === 'quorlite_counters';
-    const counters = setsCounters ? COUNTERS.exec(pragma.value ?? '') : null;
-    if (counters === null) return this.keys.applyPragma(pragma);
-    this.writer.setCounters(BigInt(counters[2]!), Number(counters[1]));
-    return NO_OP_SQL;
-  }
-
-  /** Resolves the tables that guards must watch under the current schema. */
-  get sources(): TableSources {
-    const { schema, writer } = this;
-    if (this.#sources?.schema !== schema || this.#sources.known.level !== this.level)
-      this.#sources = { schema, known: new TableSources(writer, this.level) };
-    return this.#sources.known;
-  }
+  // Reading a command.
 
   /** Begins an entry. */
   begin(input: ByteReader): void {
@@ -180,17 +309,16 @@ export class CommandContext {
   /** Reads the SQL of an `execute`, either at the current position or from an earlier command. */
   text(): SqlText {
     const { input, textAt } = this;
-    const after = input.at;
-    if (textAt === after) {
-      this.#text = this.texts.read(input);
-      this.#textReadAt = textAt;
-    } else if (this.#text === null || this.#textReadAt !== textAt) {
+    const position = input.at;
+    const isOwn = textAt === position;
+    if (!isOwn) {
+      if (this.#text !== null && this.#textReadAt === textAt) return this.#text;
       if (textAt === 0) throw malformed('no text above');
       input.at = textAt;
-      this.#text = this.texts.read(input);
-      this.#textReadAt = textAt;
-      input.at = after;
     }
+    this.#text = this.texts.read(input);
+    this.#textReadAt = textAt;
+    if (!isOwn) input.at = position;
     return this.#text;
   }
 
@@ -244,6 +372,8 @@ export class CommandContext {
     throw malformed('the operation has another length');
   }
 
+  // Running a statement.
+
   /**
    * Runs a bound statement to completion and returns its result. `text` caches facts about the
    * statement, and is null in a script. `boundBytes` is the size of the parameters, which end at `input.at`.
@@ -260,7 +390,8 @@ export class CommandContext {
     if (this.scope) {
       const evasion = enforceScope(this.writer, statement, this.scope, this.index, this.level);
       // Here a failed statement is undone, even with OR FAIL.
-      if (evasion !== null && evasion.clause !== 'FAIL')
+      const mayEvadeScope = evasion !== null && evasion.clause !== 'FAIL';
+      if (mayEvadeScope)
         return this.#runStrictly(evasion, statement, text, boundBytes, effect, refs);
     }
     this.beforeStatement?.();
@@ -277,7 +408,7 @@ export class CommandContext {
   ): StatementResult {
     const { bytes, at } = this.input;
     const shape = text?.shape(given);
-    const written = text === null ? writtenBy(given) : text.written(given, this.schema);
+    const written = this.#writtenBy(given, text);
     given.clearBindings();
     return runStrictly(this, evasion, (statement) => {
       if (shape) bindEncoded(statement, shape, new ByteReader(bytes, at - boundBytes), refs);
@@ -294,37 +425,68 @@ export class CommandContext {
     effect: Effect,
     tables: readonly string[] | null,
   ): StatementResult {
-    const { writer, schema } = this;
-    if (this.level >= Since.statementResults) writer.beginStatement();
-    const written =
-      tables ?? (text === null ? writtenBy(statement) : text.written(statement, schema));
-    if (this.level >= Since.safeRebuilds && !statement.readonly && !statement.explain)
-      this.foreignKeys?.noteWrite(statement, written);
-    const before = writer.totalChanges();
-    let rows: SqlValue[][] | undefined;
-    const mayDraw = this.level >= Since.sequences && !statement.readonly && !statement.explain;
+    const { writer, level } = this;
+    // At feature level 1, every statement reports the connection's counters, whatever it did.
+    const hasOwnCounters = level >= Since.statementResults;
+    const mayWrite = !statement.readonly && !statement.explain;
+    const mayDrawIds = mayWrite && level >= Since.sequences;
+
+    // Notify the foreign keys and the change capture.
+    if (hasOwnCounters) writer.beginStatement();
+    const written = tables ?? this.#writtenBy(statement, text);
+    if (mayWrite && level >= Since.safeRebuilds) this.foreignKeys?.noteWrite(statement, written);
+    const changesBefore = writer.totalChanges();
     this.capture?.before(statement, effect, this);
+
+    // Step the statement.
+    let rows: SqlValue[][] | undefined;
     try {
-      if (mayDraw) this.sequences.before(written, effect);
-      if (mayDraw && this.markedIndexes.exist) rows = this.#stepMarked(statement, written);
-      else while (statement.step()) this.#collectRow(statement, (rows ??= []));
+      if (mayDrawIds) this.sequences.before(written, effect);
+      if (mayDrawIds && this.markedIndexes.exist) rows = this.#stepMarked(statement, written);
+      else rows = this.#step(statement);
     } finally {
-      if (mayDraw) this.sequences.unhook();
+      if (mayDrawIds) this.sequences.unhook();
       statement.reset();
       if (boundBytes > RETAINED_BYTES) statement.clearBindings();
     }
-    this.capture?.after(written, writer.totalChanges() !== before);
-    const all = this.level < Since.statementResults;
-    const counts = (all || effect !== 'none') && writer.totalChanges() !== before;
-    const rowsAffected = counts ? writer.changes() : 0;
-    const lastInsertRowid = all || effect === 'inserts' ? writer.lastInsertRowid() : 0;
+    this.capture?.after(written, this.#hasChangedRows(changesBefore));
+
+    // Read its result.
+    const reportsChanges = !hasOwnCounters || effect !== 'none';
+    const reportsRowid = !hasOwnCounters || effect === 'inserts';
+    const hasAffectedRows = reportsChanges && this.#hasChangedRows(changesBefore);
+    const rowsAffected = hasAffectedRows ? writer.changes() : 0;
+    const lastInsertRowid = reportsRowid ? writer.lastInsertRowid() : 0;
     const columns = statement.columnCount === 0 ? undefined : this.#columns(statement, text);
-    if (!statement.readonly) this.recordWrites(written);
-    // SQLite does not report a write to the schema for a rename or a dropped column.
-    if (!all && effect === 'none' && !statement.readonly) this.schema++;
-    if (mayDraw) this.sequences.after(statement, effect, writer.totalChanges() !== before);
+
+    // Record what it wrote.
+    if (!statement.readonly) {
+      this.recordWrites(written);
+      // SQLite does not report a write to the schema for a rename or a dropped column.
+      const mayBeSchemaChange = level >= Since.statementResults && effect === 'none';
+      if (mayBeSchemaChange) this.schema++;
+    }
+    if (mayDrawIds) this.sequences.after(statement, effect, this.#hasChangedRows(changesBefore));
     if (columns === undefined) return { rowsAffected, lastInsertRowid };
     return { rowsAffected, lastInsertRowid, columns, rows: rows ?? [] };
+  }
+
+  #writtenBy(statement: Statement, text: SqlText | null): readonly string[] {
+    return text === null ? writtenBy(statement) : text.written(statement, this.schema);
+  }
+
+  #hasChangedRows(changesBefore: number): boolean {
+    return this.writer.totalChanges() !== changesBefore;
+  }
+
+  /** Most writes return no rows, and then allocate no array. */
+  #step(statement: Statement): SqlValue[][] | undefined {
+    let rows: SqlValue[][] | undefined;
+    while (statement.step()) {
+      rows ??= [];
+      this.#collectRow(statement, rows);
+    }
+    return rows;
   }
 
   #stepMarked(statement: Statement, written: readonly string[]): SqlValue[][] {
@@ -355,33 +517,11 @@ export class CommandContext {
     rows.push(row);
   }
 
-  /** Called after a statement that is not read-only. */
-  recordWrites(written: readonly string[]): void {
-    this.#hasWritten = true;
-    if (written.length === 0) return;
-    // A long command tends to write the same few tables.
-    if (!this.#written.includes(written)) this.#written.push(written);
-    if (this.#written.length === MANY_WRITES) this.#written = [[...new Set(this.#written.flat())]];
-    if (isSchemaChange(written)) this.schema++;
-  }
-
-  /** Marks the tables that the command wrote as changed. */
-  settle(): void {
-    const written = this.#written;
-    for (let i = 0; i < written.length; i++) {
-      this.tables.changed(written[i]!, this.index);
-      if (isSchemaChange(written[i]!)) this.tables.schemaChanged(this.index);
-    }
-    // There is usually one element, and `pop` is cheaper than setting `length`.
-    while (written.length > 0) written.pop();
-    if (this.#hasWritten && this.level >= Since.connectionLogs)
-      this.tables.somethingChanged(this.index);
-  }
-
   #columns(statement: Statement, text: SqlText | null): readonly Column[] | undefined {
     const columns = text === null ? columnsOf(statement) : text.columns(statement, this.schema);
-    if (this.#distinct && columns !== undefined) refuseRepeated(columns);
-    if (this.level >= Since.nameLimits && columns !== undefined) this.#countColumns(columns);
+    if (columns === undefined) return undefined;
+    if (this.#distinct) refuseRepeated(columns);
+    if (this.level >= Since.nameLimits) this.#countColumns(columns);
     return columns;
   }
 
@@ -398,6 +538,64 @@ export class CommandContext {
         hint: 'return fewer columns, send fewer statements, or raise the cluster setting resultBytes',
       },
     );
+  }
+
+  // The tables that a command writes.
+
+  /** Called after a statement that is not read-only. */
+  recordWrites(written: readonly string[]): void {
+    this.#hasWritten = true;
+    if (written.length === 0) return;
+    // A long command tends to write the same few tables.
+    if (!this.#written.includes(written)) this.#written.push(written);
+    if (this.#written.length === MANY_WRITES) {
+      const tables = new Set(this.#written.flat());
+      this.#written = [[...tables]];
+    }
+    if (isSchemaChange(written)) this.schema++;
+  }
+
+  /** Marks the tables that the command wrote as changed. */
+  settle(): void {
+    const written = this.#written;
+    for (let i = 0; i < written.length; i++) {
+      this.tables.changed(written[i]!, this.index);
+      if (isSchemaChange(written[i]!)) this.tables.schemaChanged(this.index);
+    }
+    // There is usually one element, and `pop` is cheaper than setting `length`.
+    while (written.length > 0) written.pop();
+    if (this.#hasWritten && this.level >= Since.connectionLogs)
+      this.tables.somethingChanged(this.index);
+  }
+
+  // Emulated PRAGMAs, and facts about the schema.
+
+  get keys(): ForeignKeys {
+    this.foreignKeys ??= new ForeignKeys(this);
+    return this.foreignKeys;
+  }
+
+  /**
+   * Applies a PRAGMA that SQLite does not see, and returns the SQL to run in its place. Returns null for any other. With
+   * `quorlite_counters`, a script that spans several commands restores `last_insert_rowid()` and `changes()`.
+   */
+  applyPragma(pragma: Pragma): string | null {
+    const setsCounters = this.level >= Since.counterPragma && pragma.name === 'quorlite_counters';
+    const counters = setsCounters ? COUNTERS.exec(pragma.value ?? '') : null;
+    if (counters === null) return this.keys.applyPragma(pragma);
+    const [, changes, lastInsertRowid] = counters;
+    this.writer.setCounters(BigInt(lastInsertRowid!), Number(changes));
+    return NO_OP_SQL;
+  }
+
+  /** Resolves the tables that guards must watch under the current schema. */
+  get sources(): TableSources {
+    const { schema, writer, level } = this;
+    const cached = this.#sources;
+    const isCurrent = cached?.schema === schema && cached.known.level === level;
+    if (isCurrent) return cached.known;
+    this.#sources = { schema, known: new TableSources(writer, level) };
+    return this.#sources.known;
   }
 }
 
@@ -417,134 +615,6 @@ function refuseRepeated(columns: readonly Column[]): void {
     `two columns are named "${repeated}"`,
     "name them apart with AS, or ask for arrays (format: 'arrays')",
   );
-}
-
-/**
- * Runs an `execute`; `context.input` is positioned after the op code. There is no savepoint, so
- * after a failure the caller checks for leftover rows.
- */
-export function runExecute(context: CommandContext): OperationResult {
-  const { input } = context;
-  context.flags();
-  const text = context.text();
-  if (text.maintenance !== null)
-    return { type: 'statement', result: runMaintenance(context, text) };
-  const statement = prepareText(context, text);
-  const bound = bindEncoded(statement, text.shape(statement), input, null);
-  context.finish();
-  const result = context.run(statement, text, bound);
-  if (!statement.readonly && context.writer.deferredForeignKeysPending()) throw danglingKeysError();
-  context.sequences.dropOrphans();
-  return { type: 'statement', result };
-}
-
-/**
- * Like `runExecute`, but may yield between compiling and running. The connection caches the
- * compiled statement.
- */
-export function* runLongExecute(context: CommandContext): Sliced<OperationResult> {
-  const { input, slicer } = context;
-  const start = input.at;
-  context.flags();
-  const text = context.text();
-  if (text.maintenance === null) prepareText(context, text);
-  if (slicer.due()) yield;
-  input.at = start;
-  return runExecute(context);
-}
-
-/** Binds the parameters at `context.input` and runs a statement of a transaction. */
-export function runBound(
-  context: CommandContext,
-  text: SqlText,
-  statement: Statement,
-  refs: RefReader,
-): StatementResult {
-  const bound = bindEncoded(statement, text.shape(statement), context.input, refs);
-  return context.run(statement, text, bound, text.effect, refs);
-}
-
-/** Compiles exactly one statement, or the substitute for an emulated PRAGMA. */
-export function prepareText(context: CommandContext, text: SqlText): Statement {
-  const { writer } = context;
-  const mayBeLong = text.sql.length > Math.min(context.settings.sqlBytes, LONG_TEXT);
-  if (mayBeLong || text.hasVerticalTab) refuseOversized(context, text.sql, 0);
-  if (context.level >= Since.emulatedPragmas) {
-    const answer = text.pragma === null ? null : context.applyPragma(text.pragma);
-    if (answer !== null) {
-      refuseMore(text.sql);
-      return writer.privileged(() => writer.prepare(answer)!);
-    }
-    context.foreignKeys?.before(text.sql, 0);
-  }
-  const statement = writer.prepare(text.sql);
-  if (statement === null) throw badRequest('the text holds no statement');
-  if (context.level >= Since.nameLimits) refuseHidingNames(text, statement);
-  return statement;
-}
-
-/** See `ParamShape.hasDelimiter`. */
-export function refuseHidingNames(text: SqlText, statement: Statement): void {
-  if (!text.shape(statement).hasDelimiter) return;
-  throw new QuorliteError(
-    'SQL_NOT_ALLOWED',
-    'a parameter name must not contain a semicolon, quote or comment',
-    { hint: 'rename the parameter' },
-  );
-}
-
-/**
- * Rejects a statement that exceeds `sqlBytes` (below feature level 2, SQLite does) or would evade
- * the compile limits. If a thread is available, a statement that is slow to compile is interrupted
- * like one that is slow to run.
- */
-export function refuseOversized(context: CommandContext, sql: string, from: number): void {
-  if (context.level >= Since.statementChecks) {
-    refuseLongStatement(sql, from, context.settings.sqlBytes);
-    refuseVerticalTab(sql, from);
-  }
-  if (!context.mayOffload || context.canonical || !isLongerThan(sql, from, LONG_TEXT)) return;
-  throw new SqlError('steps', 9, 'SQLITE_INTERRUPT', 'compiling takes long');
-}
-
-/**
- * ANALYZE and REINDEX may run anywhere. `PRAGMA optimize` and VACUUM must be alone in their entry.
- */
-function runMaintenance(context: CommandContext, text: SqlText): StatementResult {
-  refuseUnlessAlone(context, text.maintenance!);
-  return context.writer.privileged(() => {
-    const statement = prepareText(context, text);
-    bindEncoded(statement, text.shape(statement), context.input, null);
-    context.finish();
-    return context.run(statement, null, 0);
-  });
-}
-
-/**
- * VACUUM cannot run inside a transaction, and `PRAGMA optimize` depends on the connection's
- * history.
- */
-export function refuseUnlessAlone(context: CommandContext, maintenance: string): void {
-  if (maintenance === 'analyze' || maintenance === 'reindex' || context.alone) return;
-  const name = maintenance === 'vacuum' ? 'VACUUM' : 'PRAGMA optimize';
-  throw new QuorliteError('SQL_NOT_ALLOWED', `${name} runs as a command of its own`, {
-    hint: 'send it with execute, and again if other commands were put into the same log entry',
-  });
-}
-
-/** First letters of CREATE, ALTER, VACUUM and EXPLAIN. */
-const DDL_INITIAL = /[cave]/i;
-
-/**
- * Rejects a vertical tab after other white space in CREATE, ALTER, VACUUM and EXPLAIN. SQLite
- * treats it as white space. The engine host, which inspects these statements before compiling, does
- * not, so its limits could be evaded. The host cannot be changed, because entries below feature
- * level 2 must retain their results.
- */
-function refuseVerticalTab(sql: string, from: number): void {
-  if (!DDL_INITIAL.test(sql.charAt(skipBlank(sql, from, true)))) return;
-  if (!/\s\v/.test(sql.slice(from, endOfStatement(sql, from)))) return;
-  throw new QuorliteError('SQL_NOT_ALLOWED', 'a vertical tab is not allowed here');
 }
 
 /** The writer's clock and random source: the leader's timestamp and the entry's seed (rule C5). */

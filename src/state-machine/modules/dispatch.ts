@@ -13,7 +13,7 @@ import { releaseOf } from '../../wire/feature-level.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import { HOLD } from '../../wire/modules/locks/fencing.ts';
 import { moduleOperation } from '../../wire/modules/operations.ts';
-import { isImport, Op, runsSql } from '../../wire/operation.ts';
+import { isImport, Op } from '../../wire/operation.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
 import { type BoundValue, readParams } from '../../wire/value.ts';
@@ -23,12 +23,8 @@ import { publicError } from '../database/errors.ts';
 import { arrival, arrivalIn } from '../history/arrival.ts';
 import type { Numbering } from '../history/numbering.ts';
 import { type StagedCommit, stagedCommit } from '../pages/staged.ts';
-import type { AdmittedEntry } from '../sessions/admission.ts';
 import { type ImportAllowance, importAllowance } from '../staging/allowance.ts';
 import type { ModuleState, StateModule } from '../state-module.ts';
-import { isRestored, Staging, type StagingDeps } from '../steps/restore/staging.ts';
-import { type Pause, restore, writesPause } from '../steps/restore/state.ts';
-import type { Sliced } from '../time-slicing.ts';
 import { callsOf } from '../validation/well-formed.ts';
 import { cache } from './cache/state.ts';
 import { FeedWriter } from './changes/feed-writer.ts';
@@ -62,6 +58,11 @@ const OWNERS = new Map(
     Object.keys(module.operations).map((name) => [name, module] as const),
   ),
 );
+
+/** The section of the module that owns an op code, if any does. */
+export function sectionOfOperation(code: number): string | undefined {
+  return OWNERS.get(moduleOperation(code)?.name ?? '')?.section;
+}
 
 type Records = Parameters<ReturnType<Operate<unknown>>>[0];
 
@@ -162,7 +163,7 @@ export class Modules {
   /** Undefined if no module owns the section. */
   section(name: string): StateModule | undefined {
     const module = MODULES.find(({ section }) => section === name);
-    return module && this.#recordsOf(module);
+    return module && this.recordsOf(module);
   }
 
   /** Undefined if the module has never been used. */
@@ -170,10 +171,11 @@ export class Modules {
     return this.#records.get(module.section) as ModuleRecords<V> | undefined;
   }
 
-  #recordsOf<V>(module: RecordModule<V>): ModuleRecords<V>;
-  #recordsOf<S extends ModuleState>(module: StoreModule<S>): S;
-  #recordsOf(module: AnyModule): ModuleState;
-  #recordsOf(module: AnyModule): ModuleState {
+  /** Creates the module's state on first use. */
+  recordsOf<V>(module: RecordModule<V>): ModuleRecords<V>;
+  recordsOf<S extends ModuleState>(module: StoreModule<S>): S;
+  recordsOf(module: AnyModule): ModuleState;
+  recordsOf(module: AnyModule): ModuleState {
     const known = this.#records.get(module.section);
     if (known !== undefined) return known;
     const shared = module.section === tokens.section ? this.#host.tokens : null;
@@ -199,7 +201,7 @@ export class Modules {
     // A move brings a feed without its writer.
     const wasOn = this.#feed !== undefined || Boolean(this.recordsIfAny(changes)?.get(HEAD)?.index);
     if (current.changeMs > 0 || wasOn) {
-      this.#feed = new FeedWriter(this.#recordsOf(changes), current, this.#offset + index);
+      this.#feed = new FeedWriter(this.recordsOf(changes), current, this.#offset + index);
     }
     return this.#feed?.capture;
   }
@@ -264,7 +266,7 @@ export class Modules {
       databaseId: this.#databaseId,
       numbering: this.numbering,
     };
-    return run(this.#recordsOf(module), context);
+    return run(this.recordsOf(module), context);
   }
 
   resultsOf(ordinal: number): readonly (StatementResult | undefined)[] {
@@ -276,41 +278,18 @@ export class Modules {
     for (const records of this.#records.values()) records.settle(ok);
   }
 
-  /** The restore in progress, including this entry's changes to it. */
-  get pause(): Pause | undefined {
-    return this.recordsIfAny(restore)?.get('');
-  }
-
-  /**
-   * The error for an operation during a restore; undefined if it changes nothing that is being
-   * restored.
-   */
-  refusal(code: number): QuorliteError | undefined {
-    const module = OWNERS.get(moduleOperation(code)?.name ?? '');
-    return runsSql(code, this.#host.settings.level) || isRestored(module?.section)
-      ? writesPause()
-      : undefined;
-  }
-
-  /** Advances the restore in progress, after the entry's commands have run. */
-  *restore(entry: AdmittedEntry | null, host: StagingDeps): Sliced<void> {
-    const caches = this.#recordsOf(cache);
-    yield* new Staging(host, (module) => this.#recordsOf(module), caches, this.#index).apply(entry);
-    this.settle(true);
-  }
-
   setImportAllowance(allowance: ImportAllowance | null): void {
-    this.#recordsOf(importAllowance).put('', allowance);
+    this.recordsOf(importAllowance).put('', allowance);
   }
 
   /** Records that the store has committed or dropped the pages of a staged commit. */
   setStagedCommit(staged: StagedCommit | null): void {
-    this.#recordsOf(stagedCommit).put('', staged);
+    this.recordsOf(stagedCommit).put('', staged);
   }
 
   /** Makes listeners read their tables again, because this entry has replaced them all. */
   restartFeed(): void {
-    restartFeed((module) => this.#recordsOf(module), this.#index);
+    restartFeed((module) => this.recordsOf(module), this.#index);
     this.settle(true);
   }
 
@@ -358,8 +337,8 @@ export class Modules {
       numbering: this.numbering,
       mayLag,
     };
-    if ('open' in module) return run(this.#recordsOf(module), context);
-    const records = this.#recordsOf(module);
+    if ('open' in module) return run(this.recordsOf(module), context);
+    const records = this.recordsOf(module);
     let long: Steps<[string, unknown][]> | undefined;
     const view: Records = {
       size: records.committedSize,
@@ -385,7 +364,7 @@ export class Modules {
 
   /** Looks up a key of a durable cache without building rows. Null if it is absent. */
   peek(name: string, key: string): string | Uint8Array | null {
-    const caches = this.#recordsOf(cache);
+    const caches = this.recordsOf(cache);
     return caches.lookups.peek(caches.seenAt(this.committedAt), name, key);
   }
 

@@ -8,12 +8,7 @@ import { DueHeap, type Place } from '../../util/due-heap.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
-import {
-  type FrozenModule,
-  MapSection,
-  type ModuleState,
-  type SectionPair,
-} from '../state-module.ts';
+import { MapSection, type ModuleState, type SectionPair } from '../state-module.ts';
 import { runToCompletion } from '../time-slicing.ts';
 import { firstKeys, type Page } from './key-paging.ts';
 import { SortedKeys } from './sorted-keys.ts';
@@ -92,8 +87,7 @@ export class ModuleRecords<V> extends MapSection<string, StoredRecord<V>> implem
   #weight = 0;
   readonly #staged = new Staged<V>();
   readonly #scratch = new ByteWriter();
-  /** True if there has never been a record, so that checkpoints omit the section. */
-  #wasNeverUsed = true;
+  protected override isOmitted = true;
   /** Incremented by every entry that changes records. */
   #changes = 0;
 
@@ -197,7 +191,7 @@ export class ModuleRecords<V> extends MapSection<string, StoredRecord<V>> implem
     this.#order = other.#order;
     this.digest = other.digest;
     this.#weight = other.#weight;
-    this.#wasNeverUsed = other.#wasNeverUsed;
+    this.isOmitted = other.isOmitted;
     this.#expired.clear();
     this.#changes++;
   }
@@ -237,7 +231,7 @@ export class ModuleRecords<V> extends MapSection<string, StoredRecord<V>> implem
   }
 
   #insert(key: string, value: V): void {
-    this.#wasNeverUsed = false;
+    this.isOmitted = false;
     const out = this.#scratch;
     out.length = 0;
     let checksum = this.#shape.checksum?.(value);
@@ -353,7 +347,7 @@ export class ModuleRecords<V> extends MapSection<string, StoredRecord<V>> implem
   // Checkpoints.
 
   restore(pairs: Iterable<SectionPair>): void {
-    this.#wasNeverUsed = false;
+    this.isOmitted = false;
     const order = this.#order;
     const records = Array.from(pairs, ([key, value]): [string, V] => [
       new ByteReader(key).wholeText(),
@@ -361,10 +355,6 @@ export class ModuleRecords<V> extends MapSection<string, StoredRecord<V>> implem
     ]);
     if (order !== undefined) records.sort(([, a], [, b]) => order.rank(a) - order.rank(b));
     for (const [key, value] of records) this.#insert(key, value);
-  }
-
-  override freeze(): FrozenModule {
-    return { ...super.freeze(), isOmitted: this.#wasNeverUsed };
   }
 
   protected write(out: ByteWriter, { value }: StoredRecord<V>): void {

@@ -2,6 +2,9 @@
  * Admission: classifies each command of a log entry as new, a retry or refused, before the database
  * runs it. The results are stored in parallel arrays, indexed by the command's ordinal and reused
  * for every entry.
+ *
+ * The state machine calls `open` and `admitAll`, runs the commands, and then calls `settle` and `deliver`. `#admit`
+ * decides on one command.
  */
 
 import { QuorliteError } from '../../util/error.ts';
@@ -34,11 +37,9 @@ import { dateOfShortKey } from '../../wire/short-key.ts';
 import * as Since from '../../wire/since.ts';
 import { outOfOrder } from '../../wire/write-order.ts';
 import type { ClusterState } from '../cluster-state.ts';
-import { ambiguousGuard } from '../history/guards.ts';
-import type { ModuleRecords } from '../modules/records.ts';
 import { admitScope } from '../modules/tokens.ts';
 import { isDeferred, isPostponed, isUnresolved, postponed } from './deferral.ts';
-import { hashOf, refuseMovedRetry } from './deleted-keys.ts';
+import { hashOf } from './deleted-keys.ts';
 import type { KeyOwner, KeyRecord } from './idempotency-keys.ts';
 import type { Session, Slot } from './sessions.ts';
 
@@ -46,6 +47,7 @@ const NO_INPUT = new ByteReader(new Uint8Array(0));
 /** Placeholder for an unused slot. */
 const NO_OUTCOME: CommandOutcome = { ok: true, index: 0, result: { type: 'done' } };
 
+/** The order matters: observers skip every command from `denied` on. */
 export const Verdict = {
   /** The database runs it. */
   run: 0,
@@ -88,6 +90,30 @@ export interface AdmittedEntry {
   hasCalls(start: number): boolean;
 }
 
+/** The encoded operation of a command. It allocates a view. */
+export function operationOf({ input, starts, ends }: AdmittedEntry, ordinal: number): Uint8Array {
+  return input.bytes.subarray(starts[ordinal], ends[ordinal]);
+}
+
+/** Whether an entry changes the catalog. Such an operation is admitted only alone. */
+export function isCatalogChange({ calls, input, starts }: AdmittedEntry): boolean {
+  return calls > 0 && changesCatalog(input.bytes[starts[0]!]!);
+}
+
+/** The entry's database, as admission needs it. An absent one has only `refusal`. */
+export interface AdmissionTarget {
+  readonly isAbsent: boolean;
+  readonly record?: KeyOwner;
+  /** The error for a command that would replace the data of a protected database. */
+  protectionRefusal?(entry: AdmittedEntry, ordinal: number): QuorliteError | undefined;
+  /** The error for a kind of operation that the database does not accept now. */
+  refusal(code: number, isMaintenance: boolean): QuorliteError | undefined;
+  /** Throws to refuse an idempotency key that the cluster has no record of. */
+  checkKey?(key: IdempotencyKey): void;
+  /** The final error of a new command that must not run. */
+  rejection?(entry: AdmittedEntry, ordinal: number): QuorliteError | undefined;
+}
+
 /**
  * Called for each command of an applied entry, in order. `ordinal` counts from 0. `duplicate` means
  * that the outcome is that of an earlier attempt.
@@ -98,10 +124,12 @@ export type OutcomeListener = (
   duplicate: boolean,
 ) => void;
 
+/** An earlier attempt of a command: its outcome, or its ordinal if it is in this entry. */
+type EarlierAttempt = CommandOutcome | number;
+
 interface FoundKey {
   readonly isShort: boolean;
-  /** The outcome of an earlier attempt, or its ordinal in this entry. */
-  readonly earlier?: CommandOutcome | number;
+  readonly earlier?: EarlierAttempt;
 }
 
 export class Admission implements AdmittedEntry {
@@ -114,17 +142,6 @@ export class Admission implements AdmittedEntry {
   calls = 0;
   /** Number of commands without effect: retries and refusals. */
   skips = 0;
-  /** Set while the database is read-only or being restored, and with `isFinal` if it is absent. */
-  pause: {
-    refusal(code: number, isMaintenance: boolean): QuorliteError | undefined;
-    readonly isFinal?: boolean;
-  } | null = null;
-  /** The entry's database, if it is protected. */
-  protected: { protectionRefusal(operation: Uint8Array): QuorliteError | undefined } | undefined;
-  /** The idempotency keys that the database has brought from another cluster. */
-  movedKeys: Pick<ModuleRecords<unknown>, 'committed'> | undefined;
-  /** The entry's database, if it was moved or restored from another cluster. */
-  arrived: Parameters<typeof ambiguousGuard>[1] | undefined;
   readonly verdicts: number[] = [];
   readonly starts: number[] = [];
   readonly ends: number[] = [];
@@ -137,16 +154,22 @@ export class Admission implements AdmittedEntry {
   readonly #keys: (KeyRecord | null)[] = [];
   readonly #cluster: ClusterState;
   readonly #command = new CommandReader();
-  #elapsed = 0;
-  #owner: KeyOwner | undefined;
+  #target!: AdmissionTarget;
   /** The number of databases that have a share of the idempotency keys. */
   #databases = 1;
   #index: LogIndex = 0;
+  /** Caches the hash of the last database name. */
   #hashed: { readonly name?: string; readonly hash: number } = { hash: 0 };
 
   constructor(cluster: ClusterState) {
     this.#cluster = cluster;
   }
+
+  get #level(): number {
+    return this.#cluster.settings.level;
+  }
+
+  // Reading the entry.
 
   /** Reads the entry's header. Returns false if it is malformed, so that nothing can be applied. */
   open({ bytes, index }: Pick<Entry, 'bytes' | 'index'>): boolean {
@@ -162,121 +185,187 @@ export class Admission implements AdmittedEntry {
     } catch {
       return false;
     }
-    this.database =
-      this.#cluster.settings.level >= Since.databases ? databaseOfRecord(bytes) : MAIN_ID;
+    this.database = this.#level >= Since.databases ? databaseOfRecord(bytes) : MAIN_ID;
     return this.header.count * COMMAND_BYTES <= bytes.length;
   }
 
-  /** `elapsed` is the entry's replicated time, and `owner` its database, unless that was deleted. */
-  admitAll(elapsed: number, owner?: KeyOwner, databases: number = 1): void {
-    this.#elapsed = elapsed;
-    this.#owner = owner;
-    this.#databases = this.#cluster.settings.level >= Since.keyShares ? databases : 1;
+  /** Gives each command its verdict. The clock must be at the entry's time. `databases` is their number in the cluster. */
+  admitAll(target: AdmissionTarget, databases: number): void {
+    this.#target = target;
+    this.#databases = this.#level >= Since.keyShares ? databases : 1;
     const { count } = this.header;
     const { input } = this;
     const command = this.#command;
     // Offset of the latest SQL string. Later commands may refer to it even if its own command does not run.
     let textAt = 0;
-    for (let ordinal = 0; ordinal < count; ordinal++) {
-      this.#sessions[ordinal] = null;
-      this.#keys[ordinal] = null;
-      try {
-        command.next(input);
-        if ((command.extras?.database ?? MAIN_ID) !== this.database)
-          throw malformed('a command of another database');
-        if (command.extras !== undefined) this.#checkExtras(command.extras);
-        if (command.order && this.#cluster.settings.level < Since.writeOrder)
-          throw malformed('command flags');
-      } catch (error) {
-        if (!(error instanceof QuorliteError)) throw error;
-        // The framing is broken, so the remaining commands cannot be delimited. No client can cause this.
-        for (; ordinal < count; ordinal++)
-          this.#refuse(ordinal, malformed('a command of this entry is cut off'));
-        break;
-      }
+    let ordinal = 0;
+    for (; ordinal < count; ordinal++) {
+      const isWellFormed = this.#readCommand();
+      if (!isWellFormed) break;
       const { start } = command;
       const isExecute = input.bytes[start] === Op.execute;
-      if (isExecute && (input.bytes[start + 1]! & FLAG_REPEATS_SQL) === 0) textAt = start + 2;
+      const hasOwnSql = isExecute && (input.bytes[start + 1]! & FLAG_REPEATS_SQL) === 0;
+      if (hasOwnSql) textAt = start + 2;
       this.starts[ordinal] = start;
       this.texts[ordinal] = isExecute ? textAt : 0;
       this.ends[ordinal] = input.at;
+      this.#sessions[ordinal] = null;
+      this.#keys[ordinal] = null;
       this.#admit(ordinal, command);
     }
+    // If the framing is broken, the remaining commands cannot be delimited. No client can cause this.
+    for (; ordinal < count; ordinal++)
+      this.#refuse(ordinal, malformed('a command of this entry is cut off'));
     this.count = count;
   }
 
-  #checkExtras({ resolution, maxSteps }: CommandExtras): void {
-    const since = resolution && maxSteps !== undefined ? Since.erasure : Since.longWrites;
-    if (this.#cluster.settings.level < since) throw malformed('command flags');
-    if (resolution === undefined || 'error' in resolution) return;
+  /** Advances `#command`. Returns false if the next command is malformed, or has flags of a later feature level. */
+  #readCommand(): boolean {
+    const command = this.#command;
+    try {
+      command.next(this.input);
+      const database = command.extras?.database ?? MAIN_ID;
+      if (database !== this.database) throw malformed('a command of another database');
+      if (command.extras !== undefined) this.#readExtras(command.extras);
+      if (command.order && this.#level < Since.writeOrder) throw malformed('command flags');
+      return true;
+    } catch (error) {
+      if (error instanceof QuorliteError) return false;
+      throw error;
+    }
+  }
+
+  #readExtras({ resolution, maxSteps }: CommandExtras): void {
+    const resolvesWithOwnLimit = resolution !== undefined && maxSteps !== undefined;
+    const since = resolvesWithOwnLimit ? Since.erasure : Since.longWrites;
+    if (this.#level < since) throw malformed('command flags');
+    const isLong = resolution !== undefined && !('error' in resolution);
+    if (!isLong) return;
     if (this.header.count !== 1) throw malformed('a long command that is not alone');
     this.long = resolution;
   }
 
-  #admit(
-    ordinal: number,
-    { session: id, sequence, acknowledged, order, key, scope, extras }: Readonly<CommandReader>,
-  ): void {
-    const op = this.input.bytes[this.starts[ordinal]!]!;
-    const forbidden = this.protected?.protectionRefusal(
-      this.input.bytes.subarray(this.starts[ordinal], this.ends[ordinal]),
-    );
-    const paused =
-      forbidden ??
-      this.pause?.refusal(op, extras?.maxSteps === MAINTENANCE_STEPS) ??
-      this.#misplaced(op);
-    const resolution = extras?.resolution;
-    const { database } = this;
+  // Deciding on a command.
+
+  /**
+   * A command is a retry if its session or its idempotency key has an earlier attempt, and then gets that outcome whatever
+   * the database accepts now. A new command is recorded in both, and then either fails or is routed.
+   */
+  #admit(ordinal: number, command: Readonly<CommandReader>): void {
+    const { sequence, key, scope, extras } = command;
+    const target = this.#target;
+    const op = this.input.bytes[command.start]!;
+    const isMaintenance = extras?.maxSteps === MAINTENANCE_STEPS;
+    const forbidden = target.protectionRefusal?.(this, ordinal);
+    const refusal = forbidden ?? target.refusal(op, isMaintenance) ?? this.#misplaced(op);
     // The deletion of a database resolves its deferred writes.
-    const resolves = resolution !== undefined || this.pause?.isFinal === true;
-    let session: Session | undefined;
+    const resolves = extras?.resolution !== undefined || target.isAbsent;
+
+    // An error in this block is not retained, so the same command may be sent again.
+    let session: Session | null;
     let slot: Slot;
     try {
-      if (id !== 0) {
-        session = this.#cluster.sessions.admit(id, sequence, acknowledged, this.#elapsed, database);
-        slot = session.at(sequence);
-        if (slot !== undefined && session.databaseAt(sequence) !== database) {
-          if (typeof slot === 'number' || !isUnresolved(slot)) throw sentElsewhere();
-        } else if (slot !== undefined && !mayReplace(slot, resolves)) {
-          this.#markRetry(ordinal, slot);
-          return;
-        }
-        this.#sessions[ordinal] = session;
-        this.#sequences[ordinal] = sequence;
+      session = this.#sessionOf(command);
+      slot = session?.at(sequence);
+      if (slot !== undefined && this.#isRetry(session!, sequence, slot, resolves)) {
+        this.#markRetry(ordinal, slot);
+        return;
       }
+      this.#sessions[ordinal] = session;
+      this.#sequences[ordinal] = sequence;
+
       const found = key && this.#findKey(key);
       if (found?.earlier !== undefined && !mayReplace(found.earlier, resolves)) {
         this.#markRetry(ordinal, found.earlier);
         return;
       }
-      const mustWait = session && !resolves && session.firstUnresolved(database) < sequence;
-      // A page commit checks its own base, and cannot be tried like a long write.
-      if (mustWait && op !== Op.pages && runsSql(op, this.#cluster.settings.level))
-        throw postponed();
-      if (order && session?.awaits(order.predecessor)) throw outOfOrder();
-      this.scopes[ordinal] = scope && admitScope(this.#cluster.tokens, scope, this.#elapsed);
-      // During a pause the key stays free for another try. The session retains the refusal, because
+
+      if (session !== null) this.#checkOrder(session, command, op, resolves);
+      this.scopes[ordinal] =
+        scope && admitScope(this.#cluster.tokens, scope, this.#cluster.elapsed);
+      // After a refusal the key stays free for another try. The session retains the refusal, because
       // a duplicate may still be in flight.
-      if (found && !paused) this.#addKey(key, found, ordinal);
+      if (found && refusal === undefined) this.#addKey(key, found, ordinal);
     } catch (error) {
       this.#refuse(ordinal, asOutcomeError(error));
       return;
     }
-    if (session && (slot || resolves))
-      this.#cluster.sessions.clear(session, sequence, database, resolves);
-    if (session && order?.skipped.length) this.#skip(session, order.skipped);
-    session?.assign(sequence, database);
-    session?.set(sequence, ordinal);
-    const error =
-      resolution && 'error' in resolution
-        ? resolution.error
-        : (paused ?? this.#ambiguousGuard(ordinal));
-    if (error) {
-      const isDenied = paused?.code === 'READ_ONLY' || forbidden !== undefined;
-      if (isDenied) this.skips++;
-      this.verdicts[ordinal] = isDenied ? Verdict.denied : Verdict.answered;
-      this.outcomes[ordinal] = { ok: false, index: this.#index, error };
-    } else this.#route(ordinal);
+
+    // From here on the command is new, and its outcome is retained.
+    if (session !== null) {
+      const replacesAttempt = slot !== undefined || resolves;
+      if (replacesAttempt) this.#cluster.sessions.clear(session, sequence, this.database, resolves);
+      this.#addToSession(session, command, ordinal);
+    }
+    const error = trialErrorOf(extras) ?? refusal ?? target.rejection?.(this, ordinal);
+    if (error === undefined) {
+      this.#route(ordinal);
+      return;
+    }
+    const isDenied = forbidden !== undefined || refusal?.code === 'READ_ONLY';
+    if (isDenied) this.skips++;
+    this.verdicts[ordinal] = isDenied ? Verdict.denied : Verdict.answered;
+    this.outcomes[ordinal] = { ok: false, index: this.#index, error };
+  }
+
+  /** The error for an operation that a node must not put in this entry. */
+  #misplaced(op: number): QuorliteError | undefined {
+    const isAlone = this.header.count === 1;
+    const isPageCommit = op === Op.pages && runsSql(op, this.#level);
+    if (isPageCommit && !isAlone) return malformed('a page commit that is not alone');
+    if (runsSql(op)) return undefined;
+    if (this.database !== MAIN_ID && isClusterOperation(op))
+      return malformed('a cluster operation outside the main database');
+    const isOfCatalog = changesCatalog(op) && this.#level >= Since.databases;
+    if (isOfCatalog && !isAlone) return malformed('a change of the catalog that is not alone');
+    return undefined;
+  }
+
+  // Sessions.
+
+  /** Null for a command without a session. Throws if the session does not accept the command. */
+  #sessionOf({ session: id, sequence, acknowledged }: Readonly<CommandReader>): Session | null {
+    if (id === 0) return null;
+    const { sessions, elapsed } = this.#cluster;
+    return sessions.admit(id, sequence, acknowledged, elapsed, this.database);
+  }
+
+  /** Whether the session's earlier attempt decides the outcome. Throws if it ran in another database. */
+  #isRetry(
+    session: Session,
+    sequence: number,
+    earlier: EarlierAttempt,
+    resolves: boolean,
+  ): boolean {
+    const isSameDatabase = session.databaseAt(sequence) === this.database;
+    if (isSameDatabase) return !mayReplace(earlier, resolves);
+    const hadNoEffect = typeof earlier !== 'number' && isUnresolved(earlier);
+    if (hadNoEffect) return false;
+    throw sentElsewhere();
+  }
+
+  /** Throws if the command would overtake an earlier write of its session. */
+  #checkOrder(
+    session: Session,
+    { sequence, order }: Readonly<CommandReader>,
+    op: number,
+    resolves: boolean,
+  ): void {
+    const followsUnresolved = !resolves && session.firstUnresolved(this.database) < sequence;
+    // A page commit checks its own base, and cannot be tried like a long write.
+    const mustWait = followsUnresolved && op !== Op.pages && runsSql(op, this.#level);
+    if (mustWait) throw postponed();
+    if (order && session.awaits(order.predecessor)) throw outOfOrder();
+  }
+
+  #addToSession(
+    session: Session,
+    { sequence, order }: Readonly<CommandReader>,
+    ordinal: number,
+  ): void {
+    if (order && order.skipped.length > 0) this.#skip(session, order.skipped);
+    session.assign(sequence, this.database);
+    session.set(sequence, ordinal);
   }
 
   /** A client that has lost the refusals of these writes sends them again. They must not run after their successor. */
@@ -293,6 +382,8 @@ export class Admission implements AdmittedEntry {
     }
   }
 
+  // Idempotency keys.
+
   /** Throws if the key may have been used elsewhere, or is new and exceeds a limit. */
   #findKey(key: IdempotencyKey): FoundKey {
     const { keys, shortKeys, settings } = this.#cluster;
@@ -300,68 +391,47 @@ export class Admission implements AdmittedEntry {
     const mayBeShort = settings.level >= Since.shortKeys && dateOfShortKey(key.key) !== null;
     const earlier = mayBeShort ? shortKeys.find(key, database) : undefined;
     if (earlier !== undefined) return { isShort: true, earlier };
-    const record = keys.find(key, database, this.#owner);
+    const record = keys.find(key, database, this.#target.record);
     if (record !== undefined) return { isShort: false, earlier: record.outcome };
-    if (mayBeShort && this.#admitShortKey(key)) return { isShort: true };
-    keys.requireCapacity(key.scope, database, this.#owner, this.#databases);
-    this.#refuseMovedRetry(key);
+
+    // The key is new.
+    const isShort = mayBeShort && this.#admitShortKey(key);
+    if (isShort) return { isShort: true };
+    keys.requireCapacity(key.scope, database, this.#target.record, this.#databases);
+    this.#target.checkKey?.(key);
     return { isShort: false };
   }
 
   #admitShortKey(key: IdempotencyKey): boolean {
     // An absent database runs nothing, and records no key.
-    if (this.#owner === undefined) return true;
+    if (this.#target.isAbsent) return true;
     // This comes first, because a client repeats a write whose key is refused.
-    this.#refuseMovedRetry(key);
+    this.#target.checkKey?.(key);
     return this.#cluster.shortKeys.admit(key.key, this.database, this.#nameHash(), this.#databases);
-  }
-
-  #refuseMovedRetry(key: IdempotencyKey): void {
-    if (this.movedKeys) refuseMovedRetry(key, this.movedKeys, this.#elapsed);
   }
 
   #addKey(key: IdempotencyKey, { isShort }: FoundKey, ordinal: number): void {
     const { keys, shortKeys } = this.#cluster;
     if (isShort) shortKeys.add(key, this.database, this.#nameHash(), ordinal);
-    else this.#keys[ordinal] = keys.add(key, this.database, this.#elapsed, ordinal);
+    else this.#keys[ordinal] = keys.add(key, this.database, this.#cluster.elapsed, ordinal);
   }
 
   #nameHash(): number {
-    const { name } = this.#owner!;
+    const { name } = this.#target.record!;
     if (this.#hashed.name !== name) this.#hashed = { name, hash: hashOf(name) };
     return this.#hashed.hash;
   }
 
-  #ambiguousGuard(ordinal: number): QuorliteError | undefined {
-    const { arrived, input, starts, ends } = this;
-    return arrived && ambiguousGuard(input.bytes.subarray(starts[ordinal], ends[ordinal]), arrived);
-  }
+  // Verdicts.
 
-  /** The error for an operation that a node must not put in this entry. */
-  #misplaced(op: number): QuorliteError | undefined {
-    if (op === Op.pages && this.header.count > 1 && runsSql(op, this.#cluster.settings.level))
-      return malformed('a page commit that is not alone');
-    if (runsSql(op)) return undefined;
-    if (this.database !== MAIN_ID && isClusterOperation(op))
-      return malformed('a cluster operation outside the main database');
-    if (
-      changesCatalog(op) &&
-      this.header.count > 1 &&
-      this.#cluster.settings.level >= Since.databases
-    )
-      return malformed('a change of the catalog that is not alone');
-    return undefined;
-  }
-
-  /** `known` is the outcome from an earlier entry, or the ordinal of the original in this one. */
-  #markRetry(ordinal: number, known: CommandOutcome | number): void {
+  #markRetry(ordinal: number, earlier: EarlierAttempt): void {
     this.skips++;
-    if (typeof known === 'number') {
+    if (typeof earlier === 'number') {
       this.verdicts[ordinal] = Verdict.repeated;
-      this.originals[ordinal] = known;
+      this.originals[ordinal] = earlier;
     } else {
       this.verdicts[ordinal] = Verdict.duplicate;
-      this.outcomes[ordinal] = known;
+      this.outcomes[ordinal] = earlier;
     }
   }
 
@@ -379,7 +449,7 @@ export class Admission implements AdmittedEntry {
     const { bytes } = this.input;
     const start = this.starts[ordinal]!;
     const op = bytes[start]!;
-    if (runsSql(op, this.#cluster.settings.level)) {
+    if (runsSql(op, this.#level)) {
       this.verdicts[ordinal] = Verdict.run;
       this.runs++;
       if (op === Op.txn && this.hasCalls(start)) this.calls++;
@@ -393,7 +463,7 @@ export class Admission implements AdmittedEntry {
     this.verdicts[ordinal] = Verdict.answered;
     const index = this.#index;
     try {
-      const result = this.#perform(bytes.subarray(start, this.ends[ordinal]));
+      const result = this.#perform(operationOf(this, ordinal));
       this.outcomes[ordinal] = { ok: true, index, result };
     } catch (error) {
       this.outcomes[ordinal] = { ok: false, index, error: asOutcomeError(error) };
@@ -404,25 +474,27 @@ export class Admission implements AdmittedEntry {
    * Whether the operation at `start` is or contains a module operation. Always false below level 2.
    */
   hasCalls(start: number): boolean {
-    return this.#cluster.settings.level >= Since.modules && hasCalls(this.input.bytes, start);
+    return this.#level >= Since.modules && hasCalls(this.input.bytes, start);
   }
 
   /** Performs an operation on sessions or settings. New settings take effect after this entry. */
   #perform(body: Uint8Array): OperationResult {
-    if (body[0]! >= FIRST_MODULE_CODE || runsSql(body[0]!)) throw malformed(`operation ${body[0]}`);
     const { sessions, settings } = this.#cluster;
-    if (body[0] === Op.evictSession && settings.level < Since.sessionEviction)
-      throw malformed(`operation ${body[0]}`);
+    const op = body[0]!;
+    // SQL and module operations get here only below the feature level that introduces them.
+    const isForDatabase = op >= FIRST_MODULE_CODE || runsSql(op);
+    const isEarlyEviction = op === Op.evictSession && settings.level < Since.sessionEviction;
+    if (isForDatabase || isEarlyEviction) throw malformed(`operation ${op}`);
     const operation = decodeOperation(body);
     switch (operation.op) {
       case 'openSession':
-        sessions.open(operation.session, this.#elapsed);
+        sessions.open(operation.session, this.#cluster.elapsed);
         return { type: 'done' };
       case 'closeSession':
         sessions.close(operation.session);
         return { type: 'done' };
       case 'evictSession':
-        sessions.evict(operation.session, this.#elapsed);
+        sessions.evict(operation.session, this.#cluster.elapsed);
         return { type: 'done' };
       case 'settings':
         return { type: 'settings', settings: settings.patch(operation.patch) };
@@ -439,6 +511,8 @@ export class Admission implements AdmittedEntry {
     }
   }
 
+  // After the commands have run.
+
   /** Retains the outcomes of new commands for retries, and fills in those of repeated ones. */
   settle(): void {
     const { sessions, keys, shortKeys } = this.#cluster;
@@ -447,7 +521,7 @@ export class Admission implements AdmittedEntry {
       const verdict = this.verdicts[ordinal]!;
       if (verdict === Verdict.repeated) {
         this.outcomes[ordinal] = this.outcomes[this.originals[ordinal]!]!;
-      } else if (verdict <= Verdict.denied) {
+      } else if (isRetained(verdict)) {
         const session = this.#sessions[ordinal];
         if (session) sessions.settle(session, this.#sequences[ordinal]!, this.outcomes[ordinal]!);
         const record = this.#keys[ordinal];
@@ -459,7 +533,8 @@ export class Admission implements AdmittedEntry {
   /** Reports each outcome to `listener`, and releases the entry. */
   deliver(listener: OutcomeListener | null): void {
     for (let ordinal = 0; ordinal < this.count; ordinal++) {
-      listener?.(ordinal, this.outcomes[ordinal]!, this.verdicts[ordinal]! >= Verdict.duplicate);
+      const isRetry = this.verdicts[ordinal]! >= Verdict.duplicate;
+      listener?.(ordinal, this.outcomes[ordinal]!, isRetry);
       this.outcomes[ordinal] = NO_OUTCOME;
       this.#sessions[ordinal] = null;
       this.#keys[ordinal] = null;
@@ -469,10 +544,20 @@ export class Admission implements AdmittedEntry {
   }
 }
 
+function isRetained(verdict: number): boolean {
+  return verdict <= Verdict.denied;
+}
+
+/** The error with which the leader has resolved a deferred write, if any. */
+function trialErrorOf(extras: CommandExtras | undefined): QuorliteError | undefined {
+  const resolution = extras?.resolution;
+  return resolution && 'error' in resolution ? resolution.error : undefined;
+}
+
 /** Whether a command takes the place of an earlier attempt, which had no effect. */
-function mayReplace(known: CommandOutcome | number, resolves: boolean): boolean {
-  if (typeof known === 'number') return false;
-  return isPostponed(known) || (resolves && isDeferred(known));
+function mayReplace(earlier: EarlierAttempt, resolves: boolean): boolean {
+  if (typeof earlier === 'number') return false;
+  return isPostponed(earlier) || (resolves && isDeferred(earlier));
 }
 
 /** A client that follows a name gets this if the database is deleted and created again between two attempts. */

@@ -20,6 +20,7 @@ import type { Operation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
 import type { StateMachine } from '../contract.ts';
+import { ErasureStep } from '../steps/erasure/step.ts';
 import { isDeferred, isPostponed } from './deferral.ts';
 
 const SHORT = execute('SELECT 1');
@@ -207,7 +208,7 @@ test('an erasure drops the stored rows and messages of its database, and retries
   });
   expect(stored()).not.toContain('private');
   expect(attempts()).toEqual(['RESULT_NOT_KEPT', 'RESULT_NOT_KEPT', 'SQL_ERROR', 'ok', 'ok']);
-  expect(machine.databases.erasureIndex).toBe(index);
+  expect(machine.databases.step(ErasureStep).lastIndex).toBe(index);
 });
 
 test.each([

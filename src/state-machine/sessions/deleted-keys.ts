@@ -13,13 +13,7 @@ import type { DatabaseId } from '../../wire/databases.ts';
 import { keyUsedBeforeMove, movedKeyOf } from '../history/arrival.ts';
 import type { ModuleRecords } from '../modules/records.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
-import {
-  type FrozenModule,
-  MapSection,
-  requireFormat,
-  type SectionPair,
-  type StateModule,
-} from '../state-module.ts';
+import { MapSection, requireFormat, type SectionPair, type StateModule } from '../state-module.ts';
 import { IdleQueue } from './idle-queue.ts';
 
 const TRACE_VERSION = 1;
@@ -44,7 +38,7 @@ export class DeletedKeys extends MapSection<DatabaseId, Trace> implements StateM
   readonly #byName = new Map<number, Set<DatabaseId>>();
   readonly #ages = new IdleQueue((id) => this.map.get(id)?.at ?? -Infinity);
   #requests = 0;
-  #wasNeverUsed = true;
+  protected override isOmitted = true;
 
   constructor(settings: { readonly current: ClusterSettings }) {
     super(true);
@@ -76,7 +70,7 @@ export class DeletedKeys extends MapSection<DatabaseId, Trace> implements StateM
   }
 
   #insert(database: DatabaseId, trace: Trace): void {
-    this.#wasNeverUsed = false;
+    this.isOmitted = false;
     this.map.set(database, trace);
     this.#byName.set(trace.name, (this.#byName.get(trace.name) ?? new Set()).add(database));
     this.#ages.add(database, trace.at);
@@ -132,12 +126,8 @@ export class DeletedKeys extends MapSection<DatabaseId, Trace> implements StateM
     return this.#ages.oldest() + this.#settings.current.keyMs;
   }
 
-  override freeze(): FrozenModule {
-    return { ...super.freeze(), isOmitted: this.#wasNeverUsed };
-  }
-
   restore(pairs: Iterable<SectionPair>): void {
-    this.#wasNeverUsed = false;
+    this.isOmitted = false;
     for (const [key, value] of pairs) {
       const input = new ByteReader(value);
       requireFormat(input.u8(), TRACE_VERSION, 'a trace of keys');

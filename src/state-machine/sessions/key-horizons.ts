@@ -10,13 +10,7 @@
  */
 
 import { ByteReader, type ByteWriter, readCounted } from '../../wire/bytes.ts';
-import {
-  type FrozenModule,
-  MapSection,
-  requireFormat,
-  type SectionPair,
-  type StateModule,
-} from '../state-module.ts';
+import { MapSection, requireFormat, type SectionPair, type StateModule } from '../state-module.ts';
 import { IdleQueue } from './idle-queue.ts';
 
 const HORIZON_VERSION = 2;
@@ -42,7 +36,7 @@ export interface Horizon {
 export class KeyHorizons extends MapSection<number, Horizon> implements StateModule {
   readonly section = 'key-horizons';
   readonly #ages = new IdleQueue((name) => this.map.get(name)?.at ?? -Infinity);
-  #wasNeverUsed = true;
+  protected override isOmitted = true;
   readonly #keyMs: () => number;
 
   constructor(keyMs: () => number) {
@@ -60,7 +54,7 @@ export class KeyHorizons extends MapSection<number, Horizon> implements StateMod
     if (old === undefined) this.#ages.add(nameHash, now);
     const ranges = withRange(this.#liveRanges(old, now), { from, to: date, at: now });
     this.map.set(nameHash, { date: Math.max(date, old?.date ?? date), at: now, ranges });
-    this.#wasNeverUsed = false;
+    this.isOmitted = false;
   }
 
   /** Whether a key of that date may have been dropped or refused. */
@@ -88,12 +82,8 @@ export class KeyHorizons extends MapSection<number, Horizon> implements StateMod
     }
   }
 
-  override freeze(): FrozenModule {
-    return { ...super.freeze(), isOmitted: this.#wasNeverUsed };
-  }
-
   restore(pairs: Iterable<SectionPair>): void {
-    this.#wasNeverUsed = false;
+    this.isOmitted = false;
     for (const [key, value] of pairs) {
       const input = new ByteReader(value);
       requireFormat(input.u8(), HORIZON_VERSION, 'a horizon of keys');

@@ -21,12 +21,7 @@ import type { CommandOutcome } from '../../wire/result.ts';
 import { dateOfShortKey, SHORT_KEY_RETRY_MS } from '../../wire/short-key.ts';
 import { movedKeyOf } from '../history/arrival.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
-import {
-  type FrozenModule,
-  MapSection,
-  type SectionPair,
-  type StateModule,
-} from '../state-module.ts';
+import { MapSection, type SectionPair, type StateModule } from '../state-module.ts';
 import { isUnresolved } from './deferral.ts';
 import { hashOf, sentBefore } from './deleted-keys.ts';
 import {
@@ -68,7 +63,7 @@ export class ShortKeys extends MapSection<string, string> implements StateModule
   readonly #ages = new DueHeap<string>();
   /** The records of the entry that is being applied, with the ordinals of their commands. */
   readonly #running = new Map<string, ShortKeyRecord<number>>();
-  #wasNeverUsed = true;
+  protected override isOmitted = true;
 
   constructor(cluster: Cluster) {
     super();
@@ -153,7 +148,7 @@ export class ShortKeys extends MapSection<string, string> implements StateModule
       this.#ages.add(key, at);
     }
     this.#running.clear();
-    this.#wasNeverUsed = false;
+    this.isOmitted = false;
   }
 
   #toKeep(outcome: CommandOutcome, database: DatabaseId, databases: number): CommandOutcome {
@@ -228,12 +223,8 @@ export class ShortKeys extends MapSection<string, string> implements StateModule
     }
   }
 
-  override freeze(): FrozenModule {
-    return { ...super.freeze(), isOmitted: this.#wasNeverUsed };
-  }
-
   restore(pairs: Iterable<SectionPair>): void {
-    this.#wasNeverUsed = false;
+    this.isOmitted = false;
     for (const [name, value] of pairs) {
       const key = new ByteReader(name).wholeText();
       const packed = keyOfBytes(value);

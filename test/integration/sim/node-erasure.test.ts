@@ -4,6 +4,7 @@ import type { NodeInside } from '../../../src/node/inside.ts';
 import type { CompactionReport } from '../../../src/node/space/contract.ts';
 import type { VirtualProcess } from '../../../src/runtime/virtual/process.ts';
 import { DATA_FOLDER } from '../../../src/simulator/cluster/virtual-node.ts';
+import { ErasureStep } from '../../../src/state-machine/steps/erasure/step.ts';
 import { CREATE } from '../../../src/wire/modules/databases.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
 import { founded, others } from '../../support/cluster-setup.ts';
@@ -149,7 +150,7 @@ test('after a power failure at any write of a compaction, the data and its fallb
       ['t'],
     ]);
     const { replica } = cluster.member(1).service.inside as NodeInside;
-    if (replica.stateMachine.databases.erasureIndex === 0) continue;
+    if (replica.stateMachine.databases.step(ErasureStep).lastIndex === 0) continue;
     cluster.world.run(3000);
     expect(filesWithMarker({ process }), `crash at ${at}`).toEqual([]);
   }

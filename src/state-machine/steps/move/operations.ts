@@ -1,4 +1,4 @@
-/** How the steps of a move (`wire/modules/moves.ts`) change the catalog's records. `receive.ts` stores the data. */
+/** How the operations of a move (`wire/modules/moves.ts`) change the catalog's records. `receive.ts` stores the data. */
 
 import { PAGE_SIZE } from '../../../../wasm/page-store.ts';
 import { crc32c } from '../../../util/crc32c.ts';
@@ -36,13 +36,13 @@ import { add, changed, type DatabaseRecord, fileIn, limitsIn } from '../../modul
 const URL_FORM = /^https?:\/\/(?:[\w.-]+|\[[\da-f:.]+\])(?::\d{1,5})?\/[^\s?#]*$/i;
 const MAX_PAGE = 2 ** 30;
 
-type Step = Operate<DatabaseRecord>;
+type MoveOperation = Operate<DatabaseRecord>;
 type Args = readonly BoundValue[];
 
-/** A step on the source. `next` validates the remaining arguments, and returns the transition. */
+/** An operation on the source. `next` validates the remaining arguments, and returns the transition. */
 function onSource(
   next: (args: Args) => (move: Outgoing | undefined, at: OperationContext) => Outgoing | undefined,
-): Step {
+): MoveOperation {
   return ([named, id, ...args]) => {
     const name = movableNameIn(named);
     const transition = next(args);
@@ -51,7 +51,7 @@ function onSource(
       if (record === undefined || record.id !== id) throw databaseDeleted();
       if (record.incoming !== undefined) throw conflict('the database is still being moved here');
       const outgoing = transition(record.outgoing, at);
-      // A paused database cannot become protected, so no later step needs this check.
+      // A paused database cannot become protected, so no later operation needs this check.
       const isStarting = outgoing !== undefined && outgoing.committedAt === undefined;
       if (record.protected && isStarting && outgoing !== record.outgoing)
         throw databaseProtected(name);
@@ -75,8 +75,8 @@ const begin = onSource(([target, given]) => {
   };
 });
 
-/** A step that leads from one state of a run to the next. It changes nothing if the run is already further. */
-function advance(from: Outgoing['state'], state: Outgoing['state']): Step {
+/** An operation that leads from one state of a run to the next. It changes nothing if the run is already further. */
+function advance(from: Outgoing['state'], state: Outgoing['state']): MoveOperation {
   const order = ['copying', 'paused', 'committed', 'moved'];
   return onSource(([run]) => (move, { index }) => {
     if (move === undefined || move.run !== run) throw superseded();
@@ -103,7 +103,7 @@ function arrivingIn([name, origin, run]: Args): [name: string, arriving: Arrivin
   return [movableNameIn(name), arriving];
 }
 
-const receive: Step = (args) => {
+const receive: MoveOperation = (args) => {
   const [name, incoming] = arrivingIn(args);
   return (records, at) => {
     const earlier = records.get(name)?.incoming;
@@ -115,13 +115,13 @@ const receive: Step = (args) => {
   };
 };
 
-/** A step that fills the incoming database. `next` validates the remaining arguments, and returns the changes of its record. */
+/** An operation that fills the incoming database. `next` validates the remaining arguments, and returns the changes of its record. */
 function filling(
   next: (
     args: Args,
     level: number,
   ) => (incoming: Incoming, id: number, at: OperationContext) => Partial<DatabaseRecord> | null,
-): Step {
+): MoveOperation {
   return (args, level) => {
     const [name, arriving] = arrivingIn(args);
     const change = next(args.slice(3), level);
@@ -183,7 +183,7 @@ const verify = filling(([pageCount, hash, checksum, json, readOnly, fileJson], l
   };
 });
 
-const activate: Step = (args) => {
+const activate: MoveOperation = (args) => {
   const [name, arrived] = arrivingIn(args);
   integerIn(args[3], 'a log index', 1, Number.MAX_SAFE_INTEGER);
   return (records) => {
@@ -199,7 +199,7 @@ const activate: Step = (args) => {
   };
 };
 
-const discard: Step = (args) => {
+const discard: MoveOperation = (args) => {
   const [name, { origin, run }] = arrivingIn(args);
   return (records) => {
     const incoming = records.get(name)?.incoming;
@@ -234,7 +234,7 @@ function conflict(message: string, hint?: string): QuorliteError {
   return new QuorliteError('CONFLICT', message, { retryable: false, hint });
 }
 
-export const MOVE_OPERATIONS: { readonly [name: string]: Step } = {
+export const MOVE_OPERATIONS: { readonly [name: string]: MoveOperation } = {
   [BEGIN.name]: begin,
   [PAUSE.name]: advance('copying', 'paused'),
   [COMMIT.name]: advance('paused', 'committed'),

@@ -22,10 +22,12 @@ import {
 import { LAST_SERIES } from '../../../wire/modules/positions.ts';
 import * as Since from '../../../wire/since.ts';
 import type { BoundValue, SqlValue } from '../../../wire/value.ts';
-import type { Catalog } from '../../catalog/catalog.ts';
-import type { DatabaseHost, DatabaseState } from '../../database-state.ts';
+import { isHidden } from '../../catalog/availability.ts';
+import type { DatabaseState } from '../../database-state.ts';
 import { movedKeyOf, movedKeys } from '../../history/arrival.ts';
 import { integerIn, textIn } from '../../modules/arguments.ts';
+import { databases } from '../../modules/databases.ts';
+import type { StepHost } from '../contract.ts';
 import { movableNameIn, superseded } from './operations.ts';
 import { RecordSender, type RecordSource } from './record-sender.ts';
 
@@ -52,15 +54,9 @@ const USAGE = {
   locks: 'locks',
 } as const;
 
-interface Host extends DatabaseHost {
-  readonly catalog: Catalog;
-  readonly engineName: string;
-  readonly appliedAt: number;
-}
-
 /** Returns one row, or the steps that produce it. Throws `BAD_REQUEST`, `NOT_FOUND`, `NOT_SUPPORTED`, `SNAPSHOT_TOO_OLD`. */
 export function readForMove(
-  host: Host,
+  host: StepHost,
   read: string,
   given: unknown,
 ): SqlValue[] | Steps<SqlValue[]> {
@@ -100,7 +96,7 @@ function withPin<T>(state: DatabaseState, read: (pin: Pin) => T): T {
   }
 }
 
-function describe(host: Host, state: DatabaseState | undefined): MoveFacts {
+function describe(host: StepHost, state: DatabaseState | undefined): MoveFacts {
   const { engineName: engine, cluster } = host;
   const { current: settings, level } = cluster.settings;
   const hasShortKeys = state !== undefined && cluster.shortKeys.isUsedBy(state.record);
@@ -158,8 +154,21 @@ interface Sending {
   checksum: number;
 }
 
+const sendings = new WeakMap<DatabaseState, Sending>();
+
+/** Frees what this node has sent to the runs that the current entry commits, aborts or supersedes. */
+export function forgetFinishedRuns({ catalog }: StepHost): void {
+  const changes = catalog.main.modules?.recordsIfAny(databases)?.staged() ?? [];
+  for (const [name, record] of changes) {
+    const state = catalog.find(name);
+    if (state === undefined || record === null) continue;
+    const isSameRun = sendings.get(state)?.run === record.outgoing?.run;
+    if (isHidden(record) || !isSameRun) sendings.delete(state);
+  }
+}
+
 function* readRecords(
-  host: Host,
+  host: StepHost,
   state: DatabaseState,
   args: readonly BoundValue[],
   keep: (row: SqlValue[]) => SqlValue[],
@@ -174,10 +183,10 @@ function* readRecords(
     });
   if (part === 0) {
     const sender = new RecordSender();
-    state.sending = { run, sender, elapsed: 0, parts: 0, checksum: 0 } as Sending;
+    sendings.set(state, { run: outgoing.run, sender, elapsed: 0, parts: 0, checksum: 0 });
   }
-  const sending = state.sending as Sending | null;
-  if (sending === null || sending.parts !== part) throw startAgain();
+  const sending = sendings.get(state);
+  if (sending === undefined || sending.parts !== part) throw startAgain();
   const { sender } = sending;
   // No request can continue after one that was cancelled halfway.
   sending.parts = -1;
@@ -191,7 +200,7 @@ function* readRecords(
   return keep([bytes, sending.checksum, sending.elapsed, Number(!sender.isInPass)]);
 }
 
-function usedKeys({ cluster }: Host, { record, modules }: DatabaseState): RecordSource['keys'] {
+function usedKeys({ cluster }: StepHost, { record, modules }: DatabaseState): RecordSource['keys'] {
   const { keyMs } = cluster.settings.current;
   const used = cluster.keys.appliedIn(record.id);
   const short = cluster.shortKeys.toMove(record.name);

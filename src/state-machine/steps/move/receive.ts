@@ -1,6 +1,6 @@
 /**
- * Stores what the steps of a move bring to an incoming database. Its pages are no SQLite file, and its records are
- * incomplete, until the last step. So nothing opens it, and nothing in it expires.
+ * Stores what the operations of a move bring to an incoming database. Its pages are no SQLite file, and its records are
+ * incomplete, until the last operation. So nothing opens it, and nothing in it expires.
  */
 
 import { PAGE_SIZE } from '../../../../wasm/page-store.ts';
@@ -11,25 +11,23 @@ import type { LogIndex } from '../../../wire/entry.ts';
 import { ABORT, ACTIVATE, WRITE_PAGES, WRITE_RECORDS } from '../../../wire/modules/moves.ts';
 import * as Since from '../../../wire/since.ts';
 import { readParams } from '../../../wire/value.ts';
-import type { Catalog } from '../../catalog/catalog.ts';
 import { isSuccessorIndex } from '../../catalog/floors.ts';
-import type { DatabaseHost, DatabaseState } from '../../database-state.ts';
+import type { DatabaseState } from '../../database-state.ts';
 import { type Arrival, arrival, arrivalIn } from '../../history/arrival.ts';
 import { afterForcedAbort, afterMove, type Numbering, staggered } from '../../history/numbering.ts';
 import { databases } from '../../modules/databases.ts';
 import type { ModuleRecords } from '../../modules/records.ts';
 import { type AdmittedEntry, Verdict } from '../../sessions/admission.ts';
 import type { Sliced } from '../../time-slicing.ts';
+import type { StepHost } from '../contract.ts';
 import { clearRecords, putRecords } from './records.ts';
 
 /** A device that was offline during more moves than this has its outbox held. */
 const MAX_ORIGINS = 32;
 const STEP_PAGES = 32;
 
-type Host = DatabaseHost & { readonly catalog: Catalog };
-
 /** Runs after the entry's only command, a change of the catalog, and before its records take effect. */
-export function* receive(host: Host, entry: AdmittedEntry, index: LogIndex): Sliced<void> {
+export function* receive(host: StepHost, entry: AdmittedEntry, index: LogIndex): Sliced<void> {
   const { verdicts, outcomes, input, starts, ends } = entry;
   const body = new ByteReader(input.bytes, starts[0], ends[0]);
   const code = body.u8();
@@ -65,7 +63,7 @@ export function* receive(host: Host, entry: AdmittedEntry, index: LogIndex): Sli
 }
 
 function* writePages(
-  { engine, slicer }: Host,
+  { engine, slicer }: StepHost,
   { store }: DatabaseState,
   pageCount: number,
   numbers: Uint8Array,
@@ -88,7 +86,7 @@ function* writePages(
 }
 
 function noteArrival(
-  host: Host,
+  host: StepHost,
   state: DatabaseState,
   origin: string,
   sourceIndex: LogIndex,
@@ -102,7 +100,7 @@ function noteArrival(
 }
 
 /** Once a move is committed, the target may have issued ids, which this cluster must never issue or accept. */
-function noteAbort(host: Host, state: DatabaseState, index: LogIndex): void {
+function noteAbort(host: StepHost, state: DatabaseState, index: LogIndex): void {
   const committedAt = state.record.outgoing?.committedAt;
   if (committedAt === undefined) return;
   const records = state.section(arrival.section) as ModuleRecords<Arrival>;
@@ -113,7 +111,7 @@ function noteAbort(host: Host, state: DatabaseState, index: LogIndex): void {
 }
 
 /** Keeps a new series apart from the same one in a lost history. */
-function unused({ cluster, index }: Host, series: Numbering): Numbering {
+function unused({ cluster, index }: StepHost, series: Numbering): Numbering {
   const mayBeUsed = cluster.settings.level >= Since.uniqueNumbers && isSuccessorIndex(index);
   return mayBeUsed ? staggered(series, index) : series;
 }

@@ -46,7 +46,7 @@ export const LONG_WRITES: readonly Mutant[] = [
   {
     name: 'a later write of the session overtakes a deferred one',
     file: 'src/state-machine/sessions/admission.ts',
-    find: 'if (mustWait && op !== Op.pages && runsSql(op, this.#cluster.settings.level))',
+    find: 'if (mustWait)',
     put: 'if (false)',
     runs: CALM,
   },

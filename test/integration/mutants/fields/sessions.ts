@@ -6,14 +6,14 @@ export const SESSIONS: readonly Mutant[] = [
   {
     name: 'a write that is sent again runs again',
     file: 'src/state-machine/sessions/admission.ts',
-    find: 'if (slot !== undefined && !mayReplace(slot, resolves)) {',
-    put: "if (typeof slot === 'number') {",
+    find: 'return !mayReplace(earlier, resolves);',
+    put: "return typeof earlier === 'number';",
     runs: nodes({ workloads: ['ids'], faults: ['reset', 'one-way', 'kill'] }),
   },
   {
     name: 'two copies in one entry both run',
     file: 'src/state-machine/sessions/admission.ts',
-    find: 'session?.set(sequence, ordinal);',
+    find: 'session.set(sequence, ordinal);',
     put: '',
     runs: nodes({ workloads: ['ids'], faults: ['lossy'] }),
   },

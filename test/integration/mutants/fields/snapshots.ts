@@ -73,8 +73,8 @@ export const SNAPSHOTS: readonly Mutant[] = [
   {
     name: 'a checkpoint of changes misses deleted records',
     file: 'src/state-machine/modules/records.ts',
-    find: 'return { ...super.freeze(),',
-    put: 'const all = super.freeze(); return { ...all, changes: (since) => [...all.changes(since)].filter(([, value]) => value),',
+    find: 'protected override isOmitted = true;',
+    put: 'isOmitted = true; freeze() { const all = super.freeze(); return { ...all, changes: (since) => [...all.changes(since)].filter(([, value]) => value) }; }',
     runs: nodes({ workloads: ['counters'], faults: ['kill', 'crash'] }),
   },
   {

@@ -1,0 +1,20 @@
+/** The steps of every state machine. Their order decides the results of released logs, so never reorder them. */
+
+import { CatalogStep } from './catalog/step.ts';
+import type { StepClass } from './contract.ts';
+import { ErasureStep } from './erasure/step.ts';
+import { GuardStep } from './guard/step.ts';
+import { MoveStep } from './move/step.ts';
+import { RestoreStep } from './restore/step.ts';
+import { TimelineStep } from './timeline/step.ts';
+
+export const STEPS: readonly StepClass[] = [
+  RestoreStep,
+  // It can still fail a change of the catalog, so it precedes the step that acts on that change.
+  MoveStep,
+  GuardStep,
+  CatalogStep,
+  ErasureStep,
+  // It must follow every step that changes pages.
+  TimelineStep,
+];
