@@ -1,8 +1,8 @@
 /** Classifies paths by `QUORLITE_REPLICATED_FILES`, `QUORLITE_REPLACEABLE_FILES` and `QUORLITE_LOCAL_FILES`. */
-import { basename, dirname, join, resolve, sep } from 'node:path';
+import { basename, dirname, join, relative, resolve, sep } from 'node:path';
 import { QuorliteError } from '../util/error.ts';
 import { SIDECAR_SUFFIX } from './mirror/file-names.ts';
-import type { Environment } from './names.ts';
+import type { Environment } from './program.ts';
 import { isWithin, realPath } from './real-path.ts';
 
 /** The first two are replicated. Without `QUORLITE_REPLICATED_FILES`, a path is `replaceable` or `local`. */
@@ -15,8 +15,10 @@ interface Pattern {
   /** Matches the directories on the way to those. */
   readonly above: RegExp;
   readonly links: readonly string[];
-  /** The part before the first wildcard. */
+  /** The real path of the part before the first wildcard. */
   readonly start: string;
+  /** That part with its symbolic links, as a path of the system. */
+  readonly fixed: string;
 }
 
 const JOURNAL = /-(?:wal|shm|journal)$/;
@@ -44,6 +46,34 @@ export class DeclaredFiles {
   /** Every declared file is at or below one of these paths. */
   get starts(): string[] {
     return this.#replicated.map(({ start }) => resolve(start));
+  }
+
+  /** The path as its entry spells it, through symbolic links. An entry without links prevails. */
+  declaredPathOf(path: string): string {
+    const spellings = this.#replicated
+      .filter(({ below }) => below.test(terminated(path)))
+      .map(({ start, fixed }) => join(fixed, relative(start, path)));
+    return spellings.includes(path) ? path : (spellings[0] ?? path);
+  }
+
+  /** The reverse. `rest` is the part that no link has changed. Null if no entry matches. */
+  targetOf(declaredPath: string): { path: string; rest: string } | null {
+    for (const { start, fixed, below } of this.#replicated) {
+      if (!isWithin(fixed, declaredPath)) continue;
+      const rest = relative(fixed, declaredPath);
+      const path = resolve(start, rest);
+      if (below.test(terminated(path))) return { path, rest };
+    }
+    return null;
+  }
+
+  /** The other directories that have the `declaredPathOf` files below this one. */
+  aliasesOf(directory: string): string[] {
+    return this.#replicated.flatMap(({ start, fixed }) => {
+      if (terminated(fixed) === start) return [];
+      if (isWithin(resolve(start), directory)) return join(fixed, relative(start, directory));
+      return isWithin(directory, resolve(start)) ? dirname(fixed) : [];
+    });
   }
 
   classOf(path: string): PathClass {
@@ -125,6 +155,7 @@ function compile(variable: string, entry: string, root: string): Pattern {
     above: new RegExp(`^${ancestors}$`, flags),
     links: linksIn(root, fixed),
     start,
+    fixed,
   };
 }
 

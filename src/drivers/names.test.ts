@@ -131,3 +131,29 @@ test.each([
     isOther ? path : null,
   );
 });
+
+test('a file that is declared through a link is found from both ends of it', () => {
+  const root = realpathSync(mkdtempSync(join(tmpdir(), 'quorlite-names-')));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  symlinkSync('/no/disk/v1.db', join(root, 'a.db'));
+  symlinkSync('/no/disk/d', join(root, 'data'));
+  const declaring = (QUORLITE_REPLICATED_FILES: string) =>
+    namesIn({ QUORLITE_ROOT: root, QUORLITE_REPLICATED_FILES });
+  const names = declaring('a.db,data/*.db');
+  expect(names.namesOf('/no/disk/v1.db')).toEqual(['_abs@no@disk@v1.db', 'a.db']);
+  expect(names.pathOf('a.db', realDirectories())).toBe('/no/disk/v1.db');
+  expect(declaring('a.db,/no/disk').nameOf('/no/disk/v1.db')).toBe('_abs@no@disk@v1.db');
+
+  const find = (by: DatabaseNames, name: string, path: string, declared: string) =>
+    by.respelledPath(
+      name,
+      { path, declaredPath: `/no/first/${declared}`, root: '/no/first', prefix: '' },
+      realDirectories(),
+    );
+  expect(find(declaring(''), 'a.db', '/no/x.db', 'a.db')).toBe('/no/disk/v1.db');
+  expect(find(namesIn(), 'data@b.db', '/no/b.db', 'data/b.db')).toBe('/no/b.db');
+  expect(find(names, '_abs@no@b.db', '/no/b.db', 'data/b.db')).toBe('/no/disk/d/b.db');
+  // A tenant's record cannot claim another file.
+  expect(find(names, '_abs@no@b.db', '/no/b.db', 'data/c.db')).toBeNull();
+  expect(find(names, 'data@b.db', '/no/data/b.db', 'a.db')).toBeNull();
+});

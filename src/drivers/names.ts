@@ -1,7 +1,8 @@
 /**
  * Maps the name of a SQLite file to the name of a database, one to one.
  *
- * The real path is taken relative to the root or the home directory, whichever is closer, and otherwise as it is. `@`
+ * A declared file is named after its declared path, and any other after its real path.
+ * That path is taken relative to the root or the home directory, whichever is closer, and otherwise as it is. `@`
  * replaces the separator, and `@@XX` a byte that a database name cannot have. A leading `_` is always the rule's own.
  */
 
@@ -11,9 +12,11 @@ import { homeDirectory } from '../runtime/servers/system.ts';
 import { QuorliteError } from '../util/error.ts';
 import { isPermitted } from '../util/permissions.ts';
 import { type DatabaseFile, isDatabaseName, MAIN } from '../wire/databases.ts';
+import { DeclaredFiles } from './declared-files.ts';
+import type { Environment } from './program.ts';
 import { realPath } from './real-path.ts';
 
-export { realPath };
+export { type Environment, realPath };
 
 const MAX_LENGTH = 128;
 const MAX_PREFIX_LENGTH = 48;
@@ -22,14 +25,13 @@ const HASH_DIGITS = 32;
 const SHORTENED = '@@@@';
 const KEPT_LENGTH = MAX_LENGTH - SHORTENED.length - HASH_DIGITS;
 
-export type Environment = { readonly [name: string]: string | undefined };
-
-type Recorded = Pick<DatabaseFile, 'path' | 'prefix'>;
+type Recorded = Pick<DatabaseFile, 'path' | 'prefix'> & Partial<DatabaseFile>;
 type ResolveLinks = (path: string) => string;
 
 export class DatabaseNames {
   /** `QUORLITE_ROOT`, or the working directory. */
   readonly root: string;
+  readonly declared: DeclaredFiles;
   readonly #home: string | null;
   readonly prefix: string;
   /** The databases that `QUORLITE_FILES` assigns, by real path. */
@@ -38,6 +40,7 @@ export class DatabaseNames {
   /** Throws `CONFIG_INVALID`. */
   constructor(env: Environment, home: string | null = homeDirectory()) {
     this.root = realPath(env['QUORLITE_ROOT'] || '.');
+    this.declared = new DeclaredFiles(env, this.root);
     this.#home = home === null ? null : realPath(home);
     this.prefix = env['QUORLITE_DATABASE_PREFIX'] ?? '';
     if (this.prefix.length > MAX_PREFIX_LENGTH || !isDatabaseName(`${this.prefix}x`)) {
@@ -75,9 +78,18 @@ export class DatabaseNames {
     }
   }
 
-  /** `path` is a result of `realPath`. Throws `CONFIG_INVALID`. */
+  /** The name for a new database. `path` is a result of `realPath`. Throws `CONFIG_INVALID`. */
   nameOf(path: string): string {
-    const name = this.#assigned.get(path) ?? shortened(this.prefix + this.#spell(path));
+    return this.#nameAfter(path, this.declared.declaredPathOf(path));
+  }
+
+  /** The names to look up, in order. A database that was created without declared files is named after the real path. */
+  namesOf(path: string): string[] {
+    return [...new Set([this.#nameAfter(path, path), this.nameOf(path)])];
+  }
+
+  #nameAfter(path: string, spelling: string): string {
+    const name = this.#assigned.get(path) ?? shortened(this.prefix + this.#spell(spelling));
     this.#refuseShared(path, name);
     return name;
   }
@@ -92,6 +104,12 @@ export class DatabaseNames {
     return (this.prefix + this.#spell(join(directory, 'x')).slice(0, -1)).slice(0, KEPT_LENGTH);
   }
 
+  /** Like `prefixOf`, also for the files that are declared through a link. */
+  prefixesOf(directory: string): string[] {
+    const directories = [directory, ...this.declared.aliasesOf(directory)];
+    return [...new Set(directories.map((one) => this.prefixOf(one)))];
+  }
+
   /** The databases that `QUORLITE_FILES` assigns, by path. */
   get assigned(): ReadonlyMap<string, string> {
     return this.#assigned;
@@ -102,14 +120,14 @@ export class DatabaseNames {
     const { directory, rest } = this.#split(name);
     const parts = unescaped(rest);
     if (directory === null || parts === null) return null;
-    const path = resolveLinks(join(directory, ...parts));
+    const path = this.#resolve(join(directory, ...parts), resolveLinks);
     return this.#hasName(path, name) ? path : null;
   }
 
   /** Like `pathOf`, also for a shortened name. Null if the name does not come from the recorded file. */
   recordedPath(name: string, file: Recorded, resolveLinks: ResolveLinks): string | null {
     const spelled = this.#spelledPath(name, file);
-    const path = spelled && resolveLinks(spelled);
+    const path = spelled && this.#resolve(spelled, resolveLinks);
     return path !== null && this.#hasName(path, name) ? path : null;
   }
 
@@ -118,10 +136,35 @@ export class DatabaseNames {
     const spelled = file.prefix === this.prefix ? this.#spelledPath(name, file) : null;
     if (spelled === null) return null;
     const { base } = this.#split(name);
-    const path = resolveLinks(base === '_home@' ? file.path : spelled);
+    const path = this.#resolve(base === '_home@' ? file.path : spelled, resolveLinks);
     // Another application can have the same relative path.
     const isSame = base === '_home@' || path === file.path || path !== spelled;
-    return isSame && this.mayKeep(path, name) && !this.#hasName(path, name) ? path : null;
+    const candidates = [this.#linkedPath(spelled, file, resolveLinks), isSame ? path : null];
+    const isOther = (other: string | null): boolean =>
+      other !== null && this.mayKeep(other, name) && !this.#hasName(other, name);
+    return candidates.find(isOther) ?? null;
+  }
+
+  /** For a file that was declared through a link: the end of that link that its name does not spell. */
+  #linkedPath(spelled: string, file: Recorded, resolveLinks: ResolveLinks): string | null {
+    const { declared } = this;
+    const { declaredPath, root = this.root } = file;
+    // Two declared files must not share a database, whatever its record claims.
+    if (!declaredPath || declared.declares(this.#resolve(spelled, resolveLinks))) return null;
+    const target = declared.targetOf(
+      resolve(this.root, within(root, declaredPath) ?? declaredPath),
+    );
+    if (target !== null)
+      return target.rest === '' || spelled.endsWith(sep + target.rest) ? target.path : null;
+    // This program has other settings. It may have the link too, or else use its target.
+    const real = isPermitted('read', spelled) ? realPath(spelled) : spelled;
+    if (real !== spelled) return real;
+    return basename(file.path) === basename(spelled) ? resolveLinks(file.path) : null;
+  }
+
+  /** A declared file may itself be a link. */
+  #resolve(path: string, resolveLinks: ResolveLinks): string {
+    return resolveLinks(this.declared.targetOf(path)?.path ?? path);
   }
 
   /** Whether the name of a recorded file only happens to start with this prefix, as `shop.eu.a.db` does with `shop.`. */
@@ -131,7 +174,7 @@ export class DatabaseNames {
 
   #hasName(path: string, name: string): boolean {
     try {
-      return this.nameOf(path) === name;
+      return this.namesOf(path).includes(name);
     } catch {
       return false;
     }
@@ -145,10 +188,14 @@ export class DatabaseNames {
     return { base, directory, rest };
   }
 
+  #spelledPath(name: string, { path, declaredPath }: Recorded): string | null {
+    return this.#endOf(path, name) ?? (declaredPath ? this.#endOf(declaredPath, name) : null);
+  }
+
   /** Finds the end of the recorded path that gives the name, so a record cannot lead to an unrelated file. */
-  #spelledPath(name: string, file: Recorded): string | null {
+  #endOf(recorded: string, name: string): string | null {
     const { base, directory } = this.#split(name);
-    const parts = file.path.split(file.path.startsWith('/') ? '/' : '\\');
+    const parts = recorded.split(recorded.startsWith('/') ? '/' : '\\');
     if (directory === null || parts.includes('..')) return null;
     for (let count = 1; count <= parts.length; count++) {
       const end = parts.slice(-count).join(sep);

@@ -1,5 +1,6 @@
 /** The state that `quorlite/register` shares with the drivers, and passes on to workers and child processes. */
-import type { Environment } from './names.ts';
+
+export type Environment = { readonly [name: string]: string | undefined };
 
 /** Holds a child's `Inheritance` as JSON. It lacks the usual prefix, because nodes check those variables. */
 export const INHERITANCE = '_QUORLITE_PARENT';

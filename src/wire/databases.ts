@@ -88,6 +88,8 @@ export interface DatabaseInfo {
 export interface DatabaseFile {
   /** The path of the file. */
   readonly path: string;
+  /** The path under which the file is declared, if that leads through a symbolic link. */
+  readonly declaredPath?: string | undefined;
   /** The root directory of the application. */
   readonly root: string;
   /** The application's `QUORLITE_DATABASE_PREFIX`, or an empty string. */

@@ -6,7 +6,7 @@ import { allVariables, processMemory } from '../../runtime/servers/system.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { isPermitted } from '../../util/permissions.ts';
 import type { ClusterFile } from '../cluster-file.ts';
-import { DeclaredFiles } from '../declared-files.ts';
+import type { DeclaredFiles } from '../declared-files.ts';
 import { lastLookups, lookupSucceeded } from '../file-calls/failed-lookups.ts';
 import { ownFiles } from '../file-calls/own-files.ts';
 import { hasSidecar, hookState, withoutHooks } from '../file-calls/state.ts';
@@ -53,11 +53,11 @@ export class ThreadFiles {
 
   /** Throws `CONFIG_INVALID`. */
   constructor(env: Environment, directory: string, isCommand: boolean) {
-    const { root } = new DatabaseNames(env);
+    const { root, declared } = new DatabaseNames(env);
     const { QUORLITE_URL: url, QUORLITE_DATA_DIR: dataDir } = env;
     this.#env = env;
     this.root = root;
-    this.declared = new DeclaredFiles(env, root);
+    this.declared = declared;
     this.#firstStart = this.declared.isExplicit || isCommand ? null : new FirstStart(root);
     this.#settings = { ...readSettings(env, root, directory), isCommand };
     const own = dataDir ? resolve(directory, dataDir) : join(root, DEFAULT_DATA_DIRECTORY);
@@ -74,7 +74,7 @@ export class ThreadFiles {
         `${path} is declared, but was not opened, because a symbolic link leads to the local file ${real}`,
         { hint },
       );
-    const current = new DeclaredFiles(this.#env, new DatabaseNames(this.#env).root);
+    const current = new DatabaseNames(this.#env).declared;
     if (current.declares(real)) throw refusal('the link has changed, so restart the application');
     if (path === real) return;
     for (let entry = path; entry !== dirname(entry); entry = dirname(entry)) {

@@ -335,10 +335,11 @@ export function infoOf(
 /** Undefined for null. */
 export function fileIn(json: BoundValue = null): DatabaseFile | undefined {
   if (json === null) return undefined;
-  const { path, root, prefix, mode, modifiedAt } = (jsonIn(json) ?? {}) as DatabaseFile;
-  const file = { path, root, prefix, mode, modifiedAt };
+  const { path, root, prefix, mode, modifiedAt, declaredPath } = (jsonIn(json) ??
+    {}) as DatabaseFile;
+  const file = { path, root, prefix, mode, modifiedAt, ...(declaredPath && { declaredPath }) };
   const isValid =
-    [path, root, prefix].every((text) => typeof text === 'string') &&
+    [path, root, prefix, declaredPath ?? ''].every((text) => typeof text === 'string') &&
     [mode, modifiedAt].every(Number.isFinite);
   if (isValid && fitsCatalog(file)) return file;
   throw badRequest(

@@ -122,7 +122,6 @@ describe.skipIf(NODE_24.missing)(`declared files ${NODE_24.missing}`, () => {
     renameSync(join(cwd, 'next'), join(cwd, 'current'));
     expect.soft(await refusal('current/a.db')).toContain('restart the application');
     await app.end();
-    expect(app.stderr).toContain('is named after the target of the symbolic link');
   });
 
   test('can be seeded, replaced if so declared, and found by a child without a driver', async () => {

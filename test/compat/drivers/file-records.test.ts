@@ -182,6 +182,21 @@ describe.skipIf(NODE_24.missing)(`the records of files ${NODE_24.missing}`, () =
     expect(await runOnce(cwd, env, look)).toEqual([1, 2]);
   });
 
+  test('a declared file has one database, whatever a link leads to on each machine', async () => {
+    const { env: cluster, node } = await startCluster();
+    const env = { ...cluster, QUORLITE_REPLICATED_FILES: 'data/*.db' };
+    const [one, two] = [scratchDirectory(), scratchDirectory()];
+    for (const cwd of [one, two]) symlinkSync(scratchDirectory(), join(cwd, 'data'));
+    // Without the setting, its database is named after the target.
+    await runOnce(one, cluster, `add('data/a.db', 1)`);
+    await runOnce(one, env, `add('data/a.db', 2); add('data/b.db', 4)`);
+    const look = `return fs.readdirSync('data').filter((name) => name !== 'tmp').sort().flatMap((name) => values('data/' + name))`;
+    expect(await runOnce(two, env, `add('data/a.db', 3); ${look}`)).toEqual([1, 2, 3, 4]);
+    expect(await runOnce(scratchDirectory(), env, look)).toEqual([1, 2, 3, 4]);
+    const named = await node.client.databases.list({ prefix: 'data@' });
+    expect(named.map(({ name }) => name)).toEqual(['data@b.db']);
+  });
+
   test('a driver of release 0.5 cannot destroy a protected database, or its mirrors', async () => {
     const register = join(releasedBuild(RELEASE_0_5), 'dist/node/register.js');
     const { env, node } = await startCluster();

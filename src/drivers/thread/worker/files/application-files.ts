@@ -8,7 +8,7 @@ import {
 } from '../../../../runtime/servers/directory-entries.ts';
 import { type ErrorCode, QuorliteError } from '../../../../util/error.ts';
 import { isSameOrigin } from '../../../../wire/position.ts';
-import { DeclaredFiles } from '../../../declared-files.ts';
+import type { DeclaredFiles } from '../../../declared-files.ts';
 import type { CopyKeys } from '../../../mirror/encrypted-copy.ts';
 import { hasSourceName } from '../../../mirror/file-names.ts';
 import { isLent } from '../../../mirror/lending.ts';
@@ -94,7 +94,7 @@ export class ApplicationFiles {
   constructor(settings: Settings, hosts: Hosts, holdsLock: (path: string) => boolean) {
     this.settings = settings;
     this.names = new DatabaseNames({ ...settings.env, QUORLITE_ROOT: settings.root });
-    this.declared = new DeclaredFiles(settings.env, settings.root);
+    this.declared = this.names.declared;
     this.holdsLock = holdsLock;
     this.#hosts = hosts;
     this.outage = new Outage(settings.timeoutMs, async () => {

@@ -279,13 +279,16 @@ export class FileChanges {
 
   async #fork(source: string, name: string, path: string): Promise<number> {
     const { host, locator } = this.#access;
+    const conflict = (by: string): QuorliteError =>
+      new QuorliteError('LOCK_HELD', `${path} already has the database ${by}`, {
+        hint: `if that is from release 0.4, run: ${command('file', 'fetch', path)}`,
+      });
+    for (const other of this.#files.names.namesOf(path))
+      if (other !== name && (await locator.infoOf(other)) !== null) throw conflict(other);
     try {
       return (await host.client.databases.fork(source, name, locator.limits)).id;
     } catch (error) {
-      if (!hasCode(error, 'CONFLICT')) throw error;
-      throw new QuorliteError('LOCK_HELD', `${path} already has the database ${name}`, {
-        hint: `if that is from release 0.4, run: ${command('file', 'fetch', path)}`,
-      });
+      throw hasCode(error, 'CONFLICT') ? conflict(name) : error;
     }
   }
 

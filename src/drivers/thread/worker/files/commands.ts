@@ -73,7 +73,7 @@ export class FileCommands {
       file: kindOf(location, await locator.isMirrored(location)),
       kept: kept && existsSync(kept) ? kept : null,
       plainCopies: location.isEncrypted ? plainCopiesOf(path) : null,
-      undoPoints: await undoPoints.of(name),
+      undoPoints: await undoPoints.of(name, ...this.#files.names.namesOf(path)),
     };
   }
 
@@ -164,7 +164,7 @@ export class FileCommands {
     const { host, locator, undoPoints } = this.#access;
     const location = await this.#locate(path);
     const { name } = location;
-    const points = await undoPoints.of(name);
+    const points = await undoPoints.of(name, ...this.#files.names.namesOf(path));
     const point = to === undefined ? points[0] : points.find(({ id }) => id === to);
     if (point === undefined) {
       const hint =

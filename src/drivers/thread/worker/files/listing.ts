@@ -29,7 +29,7 @@ export async function* databasesBelow(
   const isWanted = (path: string): boolean =>
     path.startsWith(start) && !seen.has(path) && declared.isReplicated(path);
   const resolveLinks = realDirectories();
-  for await (const info of locator.databases(names.prefixOf(directory))) {
+  for await (const info of locator.databases(...names.prefixesOf(directory))) {
     const recorded = info.file && names.recordedPath(info.name, info.file, resolveLinks);
     const path = recorded ?? names.pathOf(info.name, resolveLinks);
     if (path === null || !isWanted(path) || names.isOfOtherPrefix(info.file)) continue;

@@ -106,7 +106,7 @@ export class Locator {
     if (found.kind === 'marker' && found.isEncrypted && this.encryption === 'unset')
       throw keyMissing(path);
     const usual = this.#names.nameOf(path);
-    let info = (await this.infoOf(usual)) ?? (await this.#underOtherSpelling(path));
+    let info = await this.#find(path);
     if (look === glance && info !== null) return this.locate(path);
     this.#cluster ??= await this.#clusterId();
     const cluster = this.#cluster;
@@ -227,12 +227,13 @@ export class Locator {
     return name === MAIN ? UNLISTED_MAIN : null;
   }
 
-  async *databases(prefix: string): AsyncIterable<DatabaseInfo> {
-    for (let after: string | undefined; ; ) {
-      const page = await this.#list({ prefix, after, limit: LIST_LIMIT });
-      yield* page;
-      if (page.length < LIST_LIMIT) return;
-      after = page.at(-1)!.name;
+  async *databases(...prefixes: readonly string[]): AsyncIterable<DatabaseInfo> {
+    for (const prefix of prefixes) {
+      let page: DatabaseInfo[] = [];
+      do {
+        page = await this.#list({ prefix, after: page.at(-1)?.name, limit: LIST_LIMIT });
+        yield* page;
+      } while (page.length === LIST_LIMIT);
     }
   }
 
@@ -270,7 +271,11 @@ export class Locator {
     return found;
   }
 
-  async #underOtherSpelling(path: string): Promise<DatabaseInfo | null> {
+  async #find(path: string): Promise<DatabaseInfo | null> {
+    for (const name of this.#names.namesOf(path)) {
+      const info = await this.infoOf(name);
+      if (info !== null) return info;
+    }
     const name = (await this.otherSpellings()).get(path);
     const info = name === undefined ? null : await this.infoOf(name);
     // The name or a link may have changed since the search.

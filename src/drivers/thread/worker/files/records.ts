@@ -15,7 +15,6 @@ import type { DeclaredFiles } from '../../../declared-files.ts';
 import type { MirroredFile } from '../../../mirror/placement.ts';
 import { Sidecar } from '../../../mirror/sidecar.ts';
 import type { DatabaseNames } from '../../../names.ts';
-import { isWithin, realPath } from '../../../real-path.ts';
 import type { Location, Locator } from './locator.ts';
 
 /** How long the time of a write may stay unrecorded. Recording each one would double the log entries. */
@@ -68,7 +67,6 @@ export class FileRecords {
           this.#reportUnprotected(`the cluster is below feature level ${Since.protection}`);
         return;
       }
-      if (file !== undefined) this.#reportLink(path);
       if (!this.#isForbidden) await update(locator, info!, { file, protects });
     } catch (thrown) {
       const { code, message } = asQuorliteError(thrown);
@@ -83,13 +81,18 @@ export class FileRecords {
 
   /** The first record stays, so that instances in different directories do not keep replacing it. */
   #newRecord({ path, name, info }: Location): DatabaseFile | undefined {
-    const { names } = this.#files;
+    const { names, declared } = this.#files;
+    const spelling = declared.declaredPathOf(path);
+    const declaredPath = spelling === path ? undefined : spelling;
+    // The operator may have declared the file since it was recorded.
+    const addsLink = declaredPath && info?.file?.path === path && !info.file.declaredPath;
     // `QUORLITE_FILES` can assign any name.
     const prefix = name.startsWith(names.prefix) ? names.prefix : '';
     // A program with a shorter prefix can have opened the database under another file name.
-    if (info?.file !== undefined && info.file.prefix.length >= prefix.length) return undefined;
+    if (info?.file !== undefined && info.file.prefix.length >= prefix.length && !addsLink)
+      return undefined;
     const { mode = 0o644, modifiedAt = Date.now() } = attributesOf(path) ?? {};
-    const file = { path, root: names.root, prefix, mode, modifiedAt };
+    const file = { path, declaredPath, root: names.root, prefix, mode, modifiedAt };
     return fitsCatalog(file) ? file : undefined;
   }
 
@@ -98,15 +101,6 @@ export class FileRecords {
     const { features } = await locator.database(name).status(locator.limits);
     this.#isSupported = (features?.level ?? 0) >= Since.fileRecords;
     return this.#isSupported;
-  }
-
-  #reportLink(path: string): void {
-    const { declared, names } = this.#files;
-    const link = declared.links.find((entry) => isWithin(realPath(entry), path));
-    if (link === undefined || names.assigned.has(path)) return;
-    this.#files.noticeOnce(
-      `a database is named after the target of the symbolic link ${link}. A machine without that link, or with another target, gets a separate database. Use the same link everywhere, or assign the name in QUORLITE_FILES`,
-    );
   }
 
   #reportUnprotected(reason: string): void {

@@ -63,10 +63,9 @@ export class UndoPoints {
     return pointOf(info);
   }
 
-  async of(name: string): Promise<FileStatus['undoPoints']> {
-    const newestFirst = (await this.#list(undoPrefix(name))).sort(
-      (one, other) => other.id - one.id,
-    );
+  async of(...names: readonly string[]): Promise<FileStatus['undoPoints']> {
+    const lists = [...new Set(names)].map((name) => this.#list(undoPrefix(name)));
+    const newestFirst = (await Promise.all(lists)).flat().sort((one, other) => other.id - one.id);
     return newestFirst.map(pointOf);
   }
 

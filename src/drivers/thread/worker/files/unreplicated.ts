@@ -58,7 +58,9 @@ export class UnreplicatedFiles {
     if (found.length === 0) return;
     const known = await host.client.databases.list({ prefix: names.prefix, timeoutMs: LIST_MS });
     const replicated = new Set(known.filter(({ bytes }) => bytes !== 0).map(({ name }) => name));
-    const paths = found.filter((path) => !replicated.has(names.nameOf(path))).sort();
+    const paths = found
+      .filter((path) => !names.namesOf(path).some((name) => replicated.has(name)))
+      .sort();
     if (paths.length === 0) return;
     const more = paths.length > NAMED_FILES ? ` and ${paths.length - NAMED_FILES} more` : '';
     const directory = paths.reduce(commonDirectory, dirname(paths[0]!));
