@@ -19,12 +19,13 @@ import {
   isRecursive,
   type Kind,
   pathIn,
+  withoutHooks,
 } from './state.ts';
 
 /** How long, and how many, real paths of directories are kept for tests. */
 const CACHE = { ms: 100, entries: 1000 } as const;
 
-const { existsSync } = fs;
+const { existsSync, lstatSync } = fs;
 /** Bound now, because a test framework may replace the clock later. */
 const { now } = Date;
 /** Null for a directory that leads to no declared file. */
@@ -126,19 +127,36 @@ function mayBeTree(state: HookState, path: string): boolean {
 
 function mayTestDatabase(state: HookState, path: string): boolean {
   const declared = declaredForCalls();
-  if (hasDatabaseName(state, path))
-    return declared !== null || state.isDriverLoaded || state.asksForFiles;
+  if (declared !== null) return mayTestDeclared(state, declared, path);
+  if (hasDatabaseName(state, path)) return state.isDriverLoaded || state.asksForFiles;
   // It may be a directory that only the cluster has.
-  if (declared === null) return state.asksForDirectories && !isCode(path) && !existsSync(path);
-  const entry = inRealDirectory(declared, path);
+  return state.asksForDirectories && !isCode(path) && !existsSync(path);
+}
+
+export function mayTestDeclared(state: HookState, declared: DeclaredFiles, path: string): boolean {
+  const name = path.slice(nameStart(path));
+  const entry = inRealDirectory(declared, path, name);
+  if (hasDatabaseExtension(name) || state.names.has(name))
+    return (entry !== null && declared.mayContain(entry)) || isLink(path);
   if (entry === null) return false;
   const real = declared.links.includes(entry) ? realPath(entry) : entry;
   if (!declared.mayContain(real) || isCode(path)) return false;
   return declared.declares(real) || !existsSync(path);
 }
 
+function isLink(path: string): boolean {
+  try {
+    const stats = withoutHooks(() => lstatSync(path, { throwIfNoEntry: false }));
+    return stats?.isSymbolicLink() === true;
+  } catch {
+    // The original function has its own error for that.
+    return false;
+  }
+}
+
 function mayReadDatabase(state: HookState, path: string): boolean {
-  if (hasDatabaseName(state, path)) return mayTestDatabase(state, path);
+  if (hasDatabaseName(state, path))
+    return declaredForCalls() !== null || mayTestDatabase(state, path);
   return !isCode(path) && declaredForCalls()?.declares(realPath(path)) === true;
 }
 
@@ -158,9 +176,7 @@ function nameStart(path: string): number {
 }
 
 /** Resolves all names but the last, usually without a system call. Null if the directory leads to no declared file. */
-function inRealDirectory(declared: DeclaredFiles, path: string): string | null {
-  const start = nameStart(path);
-  const name = path.slice(start);
+function inRealDirectory(declared: DeclaredFiles, path: string, name: string): string | null {
   if (name === '' || name === '.' || name === '..') return realPath(path);
   const cwd = path.startsWith('/') ? cached.cwd : process.cwd();
   const isOld = Math.abs(now() - cached.at) > CACHE.ms;
@@ -169,7 +185,7 @@ function inRealDirectory(declared: DeclaredFiles, path: string): string | null {
     realDirectories.clear();
     cached = { at: now(), cwd, declared };
   }
-  const directory = path.slice(0, start);
+  const directory = path.slice(0, -name.length);
   let real = realDirectories.get(directory);
   if (real === undefined) {
     const resolved = join(realPath(directory || '.'), sep);
