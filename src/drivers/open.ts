@@ -29,7 +29,7 @@ import { driversBuild, officialBuild } from './package-files.ts';
 import { currentProgram, inheritedSettings } from './program.ts';
 import { checkSqlKey } from './sql-keys.ts';
 import { runAsync, runBlocking, type Task } from './task.ts';
-import { isLocalFile, joinCluster, openClusterFile, threadFiles } from './thread/files.ts';
+import { joinCluster, openClusterFile, threadFiles } from './thread/files.ts';
 import { noLongerDeclared } from './thread/worker/files/messages.ts';
 
 export interface DriverOptions extends OpenOptions {
@@ -114,8 +114,8 @@ function openLocalFile(given: string, flags: OpenFlags): MainFile | null {
 
 /** With `QUORLITE_LOCAL_FILES='/**'`, a typo in the declared files would otherwise serve a mirror that is never updated. */
 function staysLocal(path: string, given: string = path): boolean {
-  if (!isLocalFile(path)) return false;
   const files = threadFiles();
+  if (files.declared.classOf(path) !== 'local') return false;
   if (!files.declared.isExplicit) return true;
   files.expectUndeclared(given);
   if (glance(path).stamp?.place === placeOf(path)) throw noLongerDeclared(path);

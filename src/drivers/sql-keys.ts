@@ -4,7 +4,7 @@ import { allVariables } from '../runtime/servers/system.ts';
 import { hasOpenedEncrypted } from './host.ts';
 import { withInherited } from './program.ts';
 import { warnOnce } from './register/warnings.ts';
-import { declaredFiles } from './thread/files.ts';
+import { threadFiles } from './thread/files.ts';
 
 const SETTING = 'QUORLITE_ENCRYPTION_KEY encrypts all but the files of QUORLITE_LOCAL_FILES';
 
@@ -13,7 +13,7 @@ export function checkSqlKey(syntax: string): SqliteFailure | null {
   const env = withInherited(allVariables()) ?? {};
   // Only the worker reads a key in the configuration file.
   const hasKey = hasOpenedEncrypted() || (env['QUORLITE_ENCRYPTION_KEY'] || 'none') !== 'none';
-  if (hasKey || !declaredFiles().isExplicit) {
+  if (hasKey || !threadFiles().declared.isExplicit) {
     warnOnce(`${syntax} is ignored, and encrypts nothing. ${SETTING}`);
     return null;
   }

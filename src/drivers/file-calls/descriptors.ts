@@ -3,11 +3,12 @@
  * later commits. So reads that move forward share a snapshot, and a read that goes back takes a new one.
  */
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
-import { sep } from 'node:path';
 import { HEADER } from '../../../wasm/file-header.ts';
 import { removeEntry } from '../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../util/error.ts';
+import { bytesOfView } from '../common/values.ts';
 import { clearStamp, glance, isMirrorHeader } from '../mirror/stamp.ts';
+import { isWithin } from '../real-path.ts';
 import { type Task, waitFor } from '../task.ts';
 import type { Suspect } from './lookups.ts';
 import { type Descriptor, type FileCall, fs, hookState } from './state.ts';
@@ -197,7 +198,7 @@ export class MirrorDescriptor implements Descriptor {
   *prepareMove(from: string, to: string | null): Task<() => void> {
     const path = this.#path;
     const isBelow = (start: string | null): boolean =>
-      start !== null && path !== null && (path + sep).startsWith(start + sep);
+      start !== null && path !== null && isWithin(start, path);
     if (!isBelow(from) && !isBelow(to)) return () => {};
     // Reads that have begun keep their snapshot.
     yield* this.#advance(this.#lastPosition === UNUSED);
@@ -273,16 +274,12 @@ function withBuffer({ name, args }: FileCall): readonly unknown[] {
 
 /** The memory that a successful read with those arguments has filled, in order. */
 function targetsOf([first, second]: readonly unknown[]): Uint8Array[] {
-  if (Array.isArray(first)) return first.map(bytesOf);
+  if (Array.isArray(first)) return first.map(bytesOfView);
   const options = ArrayBuffer.isView(first)
     ? { ...(isObject(second) ? second : { offset: second }), buffer: first }
     : first;
   const { buffer, offset } = options as { buffer: ArrayBufferView; offset?: number };
-  return [bytesOf(buffer).subarray(offset ?? 0)];
-}
-
-function bytesOf({ buffer, byteOffset, byteLength }: ArrayBufferView): Uint8Array {
-  return new Uint8Array(buffer, byteOffset, byteLength);
+  return [bytesOfView(buffer).subarray(offset ?? 0)];
 }
 
 /** Null if the call reads at the descriptor's own offset. */

@@ -29,7 +29,7 @@ const READ_VERSION = { usual: 1, torn: 3, retired: 4 } as const;
 const STAMP = { cluster: 72, database: 78, index: 82, place: 88, end: 92 } as const;
 const HEAD_BYTES = 1024;
 /** The size of a marker is never a multiple of this. */
-const LEAST_PAGE_BYTES = 512;
+export const LEAST_PAGE_BYTES = 512;
 
 /** The position of a file's content. Drivers keep only the `shortClusterId` of a cluster. */
 export interface Stamp extends Position {

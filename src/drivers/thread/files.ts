@@ -12,6 +12,7 @@ import { ownFiles } from '../file-calls/own-files.ts';
 import { hasSidecar, hookState, withoutHooks } from '../file-calls/state.ts';
 import { DatabaseNames, type Environment, realPath } from '../names.ts';
 import { configuresMember, currentProgram, settingsIn, withInherited } from '../program.ts';
+import { isWithin } from '../real-path.ts';
 import { type Task, waitFor } from '../task.ts';
 import { FirstStart } from './first-start.ts';
 import { Link } from './link.ts';
@@ -97,7 +98,7 @@ export class ThreadFiles {
   }
 
   isInDataDirectory(path: string): boolean {
-    return this.#dataDirectory !== null && (path + sep).startsWith(this.#dataDirectory + sep);
+    return this.#dataDirectory !== null && isWithin(this.#dataDirectory, path);
   }
 
   hasDataDirectoryIn(directory: string): boolean {
@@ -264,16 +265,6 @@ export function* openClusterFile(path: string, options: OpenFileOptions): Task<C
   const file = yield* threadFiles().open(real, create, options.readOnly);
   lookupSucceeded(real);
   return file;
-}
-
-/** Whether `QUORLITE_LOCAL_FILES` matches a real path. It starts no worker. Throws `CONFIG_INVALID`. */
-export function isLocalFile(path: string): boolean {
-  return declaredFiles().classOf(path) === 'local';
-}
-
-/** It starts no worker. Throws `CONFIG_INVALID`. */
-export function declaredFiles(): DeclaredFiles {
-  return threadFiles().declared;
 }
 
 /** Throws `NOT_FOUND` if it is unknown whether the file exists, as without a permission. */

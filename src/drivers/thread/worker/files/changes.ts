@@ -3,7 +3,7 @@
  * database exists before the old one is deleted. A crash between two steps therefore leaves a copy too many, never too few.
  */
 import { chmodSync, existsSync, lstatSync, statSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative, sep } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { PAGE_SIZE, readPages } from '../../../../../wasm/page-store.ts';
 import { lockWrites } from '../../../../client/connection-commits.ts';
 import type { ImportFile } from '../../../../client/import-contract.ts';
@@ -17,6 +17,7 @@ import { placeMarker, restamp } from '../../../mirror/placement.ts';
 import { releaseMirror } from '../../../mirror/release.ts';
 import { expectWritable, Sidecar } from '../../../mirror/sidecar.ts';
 import { glance, hasData, inspect, isBareMarker, placeOf } from '../../../mirror/stamp.ts';
+import { isWithin } from '../../../real-path.ts';
 import { openLocalFile } from '../local-file.ts';
 import { hasCode, withRetries } from '../retry.ts';
 import type { Access, ApplicationFiles } from './application-files.ts';
@@ -170,9 +171,7 @@ export class FileChanges {
     }
     const sources = await this.#locateAll(files ?? [from], false);
     const target = files === null ? await this.locateTarget(to) : null;
-    const vacated = [...this.#files.vacated].filter(
-      (path) => path === to || path.startsWith(to + sep),
-    );
+    const vacated = [...this.#files.vacated].filter((path) => isWithin(to, path));
     if (target !== null) {
       const { mode } = statSync(from, { throwIfNoEntry: false }) ?? statSync(to);
       await this.#moveOnto(sources[0] ?? from, target);

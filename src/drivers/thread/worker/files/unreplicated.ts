@@ -5,6 +5,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { DeclaredFiles } from '../../../declared-files.ts';
 import { hasDatabaseExtension, SIDECAR_SUFFIX } from '../../../mirror/file-names.ts';
 import { Sidecar } from '../../../mirror/sidecar.ts';
+import { LEAST_PAGE_BYTES } from '../../../mirror/stamp.ts';
 import { walk } from '../../../mirror/walk.ts';
 import type { DatabaseNames } from '../../../names.ts';
 import type { Settings } from '../../protocol.ts';
@@ -19,7 +20,6 @@ const REPEAT_MS = 3_600_000;
 const MAX_DIRECTORIES = { running: 100_000, exiting: 200 } as const;
 const LIST_MS = 3000;
 const NAMED_FILES = 3;
-const LEAST_PAGE_BYTES = 512;
 
 interface Application {
   readonly settings: Settings;
