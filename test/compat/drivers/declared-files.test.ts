@@ -101,7 +101,7 @@ describe.skipIf(NODE_24.missing)(`declared files ${NODE_24.missing}`, () => {
       expect(await app.failure(call), call).toMatchObject({ code: 'EPERM' });
   });
 
-  test('do not become local through a link, and report a name that depends on one', async () => {
+  test('do not become local through a link', async () => {
     const cwd = scratchDirectory();
     for (const name of ['1/tenants', '2', 'volume', 'common'])
       mkdirSync(join(cwd, name), { recursive: true });

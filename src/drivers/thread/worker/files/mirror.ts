@@ -2,8 +2,9 @@
 
 import { statSync } from 'node:fs';
 import { copyFile } from 'node:fs/promises';
-import type { Pin } from '../../../../../wasm/page-store.ts';
+import { PAGE_SIZE, type Pin } from '../../../../../wasm/page-store.ts';
 import { hasSystemCode } from '../../../../runtime/servers/directory-entries.ts';
+import { diskSpace } from '../../../../runtime/servers/system.ts';
 import type { StateMachine } from '../../../../state-machine/contract.ts';
 import { arrival, arrivalIn } from '../../../../state-machine/history/arrival.ts';
 import { asQuorliteError, type ErrorCode, QuorliteError } from '../../../../util/error.ts';
@@ -419,6 +420,7 @@ export class Mirror {
     const isUnreadable = facts.file === 'encrypted' && hashOfCopy(path, this.#deps.keys) === null;
     if (isUnreadable && facts.hasKey) this.#notice(keyReplaced(path));
     if (action === 'set-aside') {
+      expectSpaceForBoth(path, update.pin);
       const kept = placeMarker(sidecar, this.file, true)!;
       if (hasData(observed.found) && facts.content === 'other')
         notice(lostWrites(path, name, kept));
@@ -497,6 +499,17 @@ export class Mirror {
       `${path} has changed since it was moved aside. If a program had ${this.file.path} open then, its later writes are only in that file`,
     );
   }
+}
+
+/** An outdated file is of more use than the marker of a download that cannot finish. */
+function expectSpaceForBoth(path: string, { pageCount }: Pin): void {
+  const space = diskSpace(path);
+  if (!space?.size || space.free >= pageCount * PAGE_SIZE) return;
+  throw new QuorliteError(
+    'STORAGE_FAILED',
+    'ENOSPC: the file must be kept, and there is no space for another',
+    { outcome: 'not-applied', hint: 'free some disk space' },
+  );
 }
 
 /** This process cannot update such a file either. */
