@@ -44,10 +44,12 @@ const COMPAT_PACKAGES = [
 /**
  * `packages` are directories with their own lock file. `checks` run concurrently before the tests, and `campaigns` one
  * by one after them; each counts as one test. A tier's tests are in `test/TIER`, and in the paths that contain one of `also`.
+ * A static tier has no tests and needs no build.
  */
 const TIERS = {
-  core: {
-    also: ['src/', 'wasm/'],
+  core: { also: ['src/', 'wasm/'] },
+  check: {
+    isStatic: true,
     checks: {
       types: [TSC, '-p', 'tsconfig.json'],
       'types of portable code': [TSC, '-p', 'tsconfig.shared.json'],
@@ -251,10 +253,12 @@ const stepsOf = (kind) => tiers.flatMap((tier) => Object.entries(tier[kind] ?? {
 
 process.chdir(join(import.meta.dirname, '..'));
 const packages = new Set(tiers.flatMap((tier) => tier.packages ?? []));
-const building = flags.built ? null : step('build', ['scripts/build.mjs']);
+const withTests = selected.filter((name) => !TIERS[name].isStatic);
+const hasTests = withTests.length > 0;
+const building = hasTests && !flags.built ? step('build', ['scripts/build.mjs']) : null;
 await Promise.all([building, ...[...packages].map(install)]);
 await Promise.all(stepsOf('checks').map(([name, args]) => step(name, args)));
-const report = await runTests(selected);
+const report = hasTests ? await runTests(withTests) : null;
 for (const [name, args] of stepsOf('campaigns')) await step(name, args, { live: true });
 
 if (report !== null) {

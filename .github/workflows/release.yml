@@ -27,6 +27,7 @@ jobs:
           package-manager-cache: false
       - run: npm ci
       - run: npm test
+      - run: npm run check
 
   build:
     runs-on: ubuntu-24.04

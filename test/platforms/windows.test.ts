@@ -15,7 +15,7 @@ const SUITES = [
   'src/storage/page-backing/file',
   'src/runtime/node/start-node',
   'test/integration/offline/node',
-  'test/core/cluster/kill',
+  'test/integration/faults/kill',
   'test/integration/faults/damaged',
 ];
 

@@ -6,7 +6,7 @@ import { suitesOn } from '../../support/engine.ts';
 await suitesOn('sqljs', loadSqljsEngine, [
   'test/integration/sim/node-writes.test.ts',
   'test/integration/sim/node-reads.test.ts',
-  'test/core/client/client.test.ts',
+  'test/integration/cluster/client-virtual.test.ts',
   ...ciOrCampaign(
     [],
     [

@@ -13,7 +13,10 @@ import { proves } from '../../support/proves.ts';
 await suitesOn(
   'sqljs',
   loadSqljsEngine,
-  ciOrCampaign([], ['test/integration/cluster/client.test.ts', 'test/core/cluster/kill.test.ts']),
+  ciOrCampaign(
+    [],
+    ['test/integration/cluster/client.test.ts', 'test/integration/faults/kill.test.ts'],
+  ),
 );
 
 describe('a cluster on sqljs', proves('The sql.js engine', 'Node 20'), () => {
