@@ -28,6 +28,14 @@ const TENANT_FILES = {
   'Reopening in a new process, client': 'client: reopen after a restart, large / empty',
   'Reopening after an eviction, client': 'client: reopen after an eviction, large / empty',
 };
+const LIVE_WRITES = {
+  "UPDATE, a query's rows are adjacent": 'adjacent update',
+  'UPDATE, they are scattered': 'scattered update',
+  'INSERT, adjacent': 'adjacent append',
+  'INSERT, scattered': 'scattered append',
+  'UPDATE, only 10 queries': 'few update',
+  'UPDATE, 50 queries that scan the table': 'scans update',
+};
 const RESTORES = {
   'Into a new data directory': 'restore into a folder',
   'Into a running node that lacks 1,000 rows': 'running node, 1,000 rows deleted',
@@ -106,6 +114,30 @@ export const FEATURES = {
         ],
       ),
       `With \`readLeaseMs: ${option('lease-ms')}\`, killing a lease holder pauses writes for ${duration(pause)}.`,
+    ];
+  },
+  live(from) {
+    const { get, option } = from('live');
+    const polls = get('polls');
+    return [
+      table(
+        [
+          `One write under ${number(option('subscribers'))} queries`,
+          'Reruns',
+          'CPU time',
+          'Release 0.5',
+          'Ratio',
+          'Goal',
+        ],
+        rowsOf(from('live'), LIVE_WRITES, (row) => [
+          number(row.runs),
+          duration(row.ms),
+          duration(row.baseMs),
+          ratio(row.ratio),
+          ratio(row.goal),
+        ]),
+      ),
+      `In addition, the idle polls of 1,000 remote subscribers take ${duration(polls.ms)} of CPU time per second (release 0.5: ${duration(polls.baseMs)}).`,
     ];
   },
   failover(from) {

@@ -68,6 +68,7 @@ export const SECTIONS = {
     seconds: 40,
     command: 'leases.mjs reads regions failure --lease-ms 1000 --seconds {2|0.2}',
   },
+  live: { seconds: 80, command: 'live-scale.mjs --subscribers {5000|100} --rounds {4|1}' },
   failover: { seconds: 25, command: 'failover.mjs --rounds {5|1}' },
   databases: { seconds: 40, command: 'databases.mjs writes --count {1000|100} --ms {1000|50}' },
   neighbour: {

@@ -4,12 +4,17 @@ import type { Workload } from '../../../src/simulator/contract.ts';
 import { FAULTS } from '../../../src/simulator/faults/registry.ts';
 import type { SimulateOptions } from '../../../src/simulator/simulate.ts';
 import { WORKLOADS } from '../../../src/simulator/workloads/registry.ts';
+import { parkedWorkload } from '../../support/parked-queries/workload.ts';
 import { DRIVER_WORKLOADS } from '../../support/simulated-drivers/registry.ts';
 import { sessionWorkload } from '../../support/simulated-sessions/workload.ts';
 import type { Runs } from './mutant.ts';
 
 /** The workloads that the simulator's own list lacks. */
-export const EXTRA_WORKLOADS: readonly Workload[] = [...DRIVER_WORKLOADS, sessionWorkload()];
+export const EXTRA_WORKLOADS: readonly Workload[] = [
+  ...DRIVER_WORKLOADS,
+  sessionWorkload(),
+  parkedWorkload,
+];
 
 /** Throws for a name that the simulator does not know. */
 export function narrowing({

@@ -4,6 +4,7 @@ import { DATABASES } from './fields/databases.ts';
 import { DISKS } from './fields/disks.ts';
 import { DRIVERS } from './fields/drivers.ts';
 import { LINKS } from './fields/links.ts';
+import { LIVE_QUERIES } from './fields/live-queries.ts';
 import { LOG } from './fields/log.ts';
 import { LONG_WRITES } from './fields/long-writes.ts';
 import { MEMBERSHIP } from './fields/membership.ts';
@@ -30,6 +31,7 @@ export const FIELDS: { readonly [field: string]: readonly Mutant[] } = {
   'short-keys': SHORT_KEYS,
   reads: READS,
   'read leases': READ_LEASES,
+  'live queries': LIVE_QUERIES,
   membership: MEMBERSHIP,
   modules: MODULES,
   transactions: TRANSACTIONS,
