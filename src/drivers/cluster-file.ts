@@ -50,6 +50,8 @@ export interface WriteLock {
 export interface ClusterFile {
   /** The name of the database in the cluster. */
   readonly name: string;
+  /** Shared by the thread's files of one cluster, including those that it opens later. */
+  readonly scope?: object;
   /** Whether the cluster and the token allowed commits of pages when it was opened. */
   readonly commitsPages: boolean;
   /** What `PRAGMA journal_mode` reports to the connections of this thread. */

@@ -101,9 +101,65 @@ test('an index that others have filled is rebuilt by the first write that is com
   await expect(node.client.execute(INSERT)).rejects.toMatchObject(REFUSED);
 });
 
+describe('after an import by rows', () => {
+  const FIND = "SELECT v FROM t WHERE lower(v) = 'ä'";
+
+  function importRows(sql = `${INDEX}; ${INSERT}`) {
+    const dump = Buffer.from(`CREATE TABLE t (v); ${sql};`);
+    return node.client.import(dump, { format: 'sql', existing: 'replace' });
+  }
+
+  test.each(['', 'BEGIN', `BEGIN; ${FIND}; ROLLBACK`])('a query finds its rows %s', async (sql) => {
+    await importRows();
+    await app.exec(sql);
+    expect(await app.all(FIND)).toEqual([['Ä']]);
+    await expectIntact();
+  });
+
+  test('a statement that has run before finds its rows', async () => {
+    const statement = await app.start(FIND);
+    await importRows();
+    await statement.startAsync([]);
+    expect(statement.next(false)).toEqual(['Ä']);
+  });
+
+  test.each(['', 'BEGIN IMMEDIATE'])('a write to another table finds its rows %s', async (sql) => {
+    await importRows();
+    await app.exec(sql);
+    expect(await app.all(`INSERT INTO other ${FIND} RETURNING v`)).toEqual([['Ä']]);
+  });
+
+  test('a query finds its rows by a generated column', async () => {
+    await importRows("CREATE TABLE u (v, g AS (lower(v)) UNIQUE); INSERT INTO u (v) VALUES ('Ä')");
+    expect(await app.all("SELECT v FROM u WHERE g = 'ä'")).toEqual([['Ä']]);
+  });
+
+  test('a query finds its rows under case_sensitive_like', async () => {
+    await importRows("CREATE INDEX i ON t (v) WHERE v NOT LIKE 'a'; INSERT INTO t VALUES ('A')");
+    app = connect();
+    // SQLite cannot load such a schema after the PRAGMA.
+    await app.exec('SELECT 1 FROM other; PRAGMA case_sensitive_like = ON');
+    expect(await app.all("SELECT v FROM t WHERE v NOT LIKE 'a' ORDER BY v")).toEqual([['A']]);
+  });
+
+  test('a read-only query fails only if it uses an index that is wrong', async () => {
+    app = openTestConnection(new TestFile(node), { readOnly: true });
+    opened.push(app);
+    replace('lower');
+    await importRows(`${INDEX}; INSERT INTO t VALUES ('ä')`);
+    expect(await app.all(FIND)).toEqual([['ä']]);
+    await importRows();
+    await expect(app.all(FIND)).rejects.toThrow('would miss rows');
+    expect(await app.all('SELECT v FROM t')).toEqual([['Ä']]);
+  });
+});
+
 describe('a query that uses an index without a mark', () => {
   beforeEach(async () => {
-    await node.client.batch(`${INDEX}; ${INSERT}, ('Ä'), ('Ä')`);
+    await node.client.execute(INDEX);
+    // The index is verified while it is empty.
+    await app.all('SELECT id FROM t ORDER BY lower(v)');
+    await node.client.execute(`${INSERT}, ('Ä'), ('Ä')`);
   });
 
   test.each(['', 'BEGIN'])('returns each row once across the rebuild %s', async (begin) => {

@@ -1,6 +1,7 @@
 /**
  * Keeps the marks of `wire/index-marks.ts` true for the tables that a connection writes. An index that the connection
  * evaluates in its own way, and that has no mark yet, may have entries from another client, so it is rebuilt first.
+ * Before a read, such an index is verified, and rebuilt only if it is wrong.
  */
 import { CONFIG } from '../../wasm/local/database.ts';
 import { SqliteFailure } from '../../wasm/local/errors.ts';
@@ -15,10 +16,18 @@ import { CONSTRAINT, countersOf, type TransactionOwner } from './transaction.ts'
 
 const CASE_SENSITIVE_LIKE = 'case_sensitive_like';
 const JSON_OPERATORS = ['->', '->>'];
+/** `integrity_check` stops after this many. */
+const MAX_FINDINGS = 100;
+const MAX_INTACT = 10_000;
+
+const instances = new WeakMap<ConnectedFile, IndexMarks>();
+/** The `schemaIndex` at which each index without a mark was found intact. A program may open a connection for each request. */
+const intact = new WeakMap<object, Map<string, number>>();
 
 interface Index {
   readonly name: string;
   readonly rootPage: number;
+  readonly functions: readonly string[];
   /** Every UPDATE computes a stored generated column again, even if it leaves the index alone. */
   readonly mayUseStoredColumn: boolean;
   /** The reasons that are stored, and those that apply to this connection. Both are sorted. */
@@ -34,23 +43,117 @@ export class IndexMarks {
   readonly #checked = new Set<string>();
   /** The statements that need no further check, likewise. */
   #accepted = new WeakSet<Compiled>();
+  /** The statements that read no wrong index, likewise. */
+  #verified = new WeakSet<Compiled>();
+  /** The indexes of each table that lack this connection's mark, likewise. */
+  readonly #unmarked = new Map<string, Index[]>();
   #epoch = -1;
   #functions = 0;
+  #replacesBuiltIn = false;
 
-  constructor(owner: TransactionOwner, file: ConnectedFile) {
+  static of(owner: TransactionOwner, file: ConnectedFile): IndexMarks {
+    if (!instances.has(file)) instances.set(file, new IndexMarks(owner, file));
+    return instances.get(file)!;
+  }
+
+  private constructor(owner: TransactionOwner, file: ConnectedFile) {
     this.#owner = owner;
     this.#file = file;
   }
 
+  #forgetOutdated(): void {
+    const { local, compiler } = this.#owner;
+    const names = local.applicationNames;
+    if (this.#epoch === compiler.epoch && this.#functions === names.size) return;
+    if (this.#functions !== names.size) this.#replacesBuiltIn = [...names].some(isOnNodes);
+    this.#epoch = compiler.epoch;
+    this.#functions = names.size;
+    this.#checked.clear();
+    this.#unmarked.clear();
+    this.#accepted = new WeakSet();
+    this.#verified = new WeakSet();
+  }
+
+  /** Whether the statement is known to read no wrong index. This needs no snapshot. */
+  isVerified(compiled: Compiled): boolean {
+    this.#forgetOutdated();
+    const { functions } = compiled.facts;
+    const differs = this.#replacesBuiltIn || this.#owner.compiler.hasChangedLike;
+    if (!differs && !functions.has('like') && !functions.has('glob')) return true;
+    if (this.#verified.has(compiled)) return true;
+    const isKnown = this.#onlyReadBy(compiled).every(
+      (table) => this.#unmarked.get(table)?.length === 0,
+    );
+    if (isKnown) this.#verified.add(compiled);
+    return isKnown;
+  }
+
+  /** The indexes that the statement may read, and whose entries another client or an import has computed differently. */
+  wrongIndexes(compiled: Compiled): string[] {
+    if (this.isVerified(compiled)) return [];
+    const wrong = this.#onlyReadBy(compiled).flatMap((table) =>
+      this.#unmarkedOf(table).filter(
+        (index) => this.#mayRead(compiled, index) && !this.#isIntact(table, index),
+      ),
+    );
+    if (wrong.length === 0) this.#verified.add(compiled);
+    return wrong.map(({ name }) => name);
+  }
+
+  /** `beforeWrite` covers the tables that a statement writes. */
+  #onlyReadBy(compiled: Compiled): string[] {
+    const { facts, statement } = compiled;
+    if (statement.isExplain || facts.filledIndexes.size > 0) return [];
+    const written = [...this.#writtenBy(compiled)].map(foldCase);
+    return [...facts.sources].filter((table) => !written.includes(table));
+  }
+
+  #unmarkedOf(table: string): Index[] {
+    if (!this.#unmarked.has(table))
+      this.#unmarked.set(
+        table,
+        this.#differing(table).filter(({ marked }) => marked.length === 0),
+      );
+    return this.#unmarked.get(table)!;
+  }
+
+  /** SQLite may choose a partial index only when it knows the parameters. */
+  #mayRead(compiled: Compiled, { rootPage, functions }: Index): boolean {
+    if (functions.some((name) => compiled.facts.functions.has(name))) return true;
+    return this.#opens(compiled, /^(?:OpenRead|ReopenIdx)$/, rootPage);
+  }
+
+  #isIntact(table: string, { name, own }: Index): boolean {
+    const { cluster, held } = this.#file;
+    const { schemaIndex } = held!;
+    const key = `${cluster.name} ${own} ${name}`;
+    const scope = cluster.scope ?? cluster;
+    const known = intact.get(scope) ?? new Map<string, number>();
+    // No node has written a file that is read in place.
+    if (schemaIndex < 0 || known.get(key) === schemaIndex) return true;
+    const findings = this.#findingsOf(table).filter((finding) => finding.includes(' index '));
+    const isNamed = findings.some((finding) => finding.endsWith(` index ${name}`));
+    if (isNamed || findings.length >= MAX_FINDINGS) return false;
+    if (known.size >= MAX_INTACT) known.clear();
+    intact.set(scope, known.set(key, schemaIndex));
+    return true;
+  }
+
+  #findingsOf(table: string): string[] {
+    try {
+      const rows = this.#rows(`PRAGMA ${this.#schema}.integrity_check(${quotedText(table)})`);
+      return rows.map(([finding]) => finding);
+    } catch (error) {
+      // The table needs a function or collation that this connection lacks. The nodes cannot have filled it either.
+      if (error instanceof SqliteFailure && error.codeName.startsWith('SQLITE_ERROR')) return [];
+      throw error;
+    }
+  }
+
   /** Precedes a change of rows, or with null one of any table. `onChange` precedes each change of the marks. */
   beforeWrite(compiled: Compiled | null, onChange: () => void): void {
-    const { local, compiler } = this.#owner;
-    if (this.#epoch !== compiler.epoch || this.#functions !== local.applicationNames.size) {
-      this.#epoch = compiler.epoch;
-      this.#functions = local.applicationNames.size;
-      this.#checked.clear();
-      this.#accepted = new WeakSet();
-    }
+    const { local } = this.#owner;
+    this.#forgetOutdated();
     if (compiled !== null && this.#accepted.has(compiled)) return;
     for (const table of compiled ? this.#writtenBy(compiled) : this.#tablesOfIndexes('1')) {
       if (table === MARKS_TABLE) onChange();
@@ -76,11 +179,14 @@ export class IndexMarks {
     this.#mark(index);
   }
 
+  #mayChange(compiled: Compiled, { rootPage, mayUseStoredColumn }: Index): boolean {
+    return mayUseStoredColumn || this.#opens(compiled, /^OpenWrite$/, rootPage);
+  }
+
   /** The statement's program includes its triggers, the actions of foreign keys, and the deletions of REPLACE. */
-  #mayChange({ sql }: Compiled, { rootPage, mayUseStoredColumn }: Index): boolean {
-    if (mayUseStoredColumn) return true;
+  #opens({ sql }: Compiled, opcodes: RegExp, rootPage: number): boolean {
     const program = this.#owner.local.rows(`EXPLAIN ${sql.slice(skipBlank(sql, 0, true))}`, false);
-    return program.some(([, opcode, , page]) => opcode === 'OpenWrite' && page === rootPage);
+    return program.some(([, opcode, , page]) => opcodes.test(`${opcode}`) && page === rootPage);
   }
 
   /** Marks the indexes that a statement has created, rebuilt or renamed, and forgets those that it has dropped. */
@@ -154,14 +260,13 @@ export class IndexMarks {
       const own = [...new Set(used.flatMap((one) => this.#reasonsFor(one)))].sort();
       const marked = marks.flatMap(([index, reason]) => (index === name ? reason! : [])).sort();
       if (own.join() === marked.join()) return [];
-      return { name, rootPage: Number(page), mayUseStoredColumn, own, marked };
+      return { name, rootPage: Number(page), functions: used, mayUseStoredColumn, own, marked };
     });
   }
 
   /** A function that the nodes lack needs no mark, because their statements fail. */
   #reasonsFor(name: string): string[] {
-    if (this.#owner.local.applicationNames.has(name))
-      return isBuiltIn(name) || JSON_OPERATORS.includes(name) ? [name] : [];
+    if (this.#owner.local.applicationNames.has(name)) return isOnNodes(name) ? [name] : [];
     const reasons: string[] = [];
     const fails = (test: string): boolean => this.#rows(`SELECT 1 WHERE ${test}`).length === 0;
     if (name === 'like' && fails("'a' LIKE 'A'")) reasons.push(CASE_SENSITIVE_LIKE);
@@ -173,9 +278,7 @@ export class IndexMarks {
     try {
       this.#rows(`REINDEX ${this.#schema}.${quotedName(name)}`);
     } catch (error) {
-      if (!(error instanceof SqliteFailure) || (error.code & 0xff) !== CONSTRAINT) throw error;
-      const message = `the statement was not applied, because the unique index ${name} has duplicates under the functions of this connection: drop the index, remove them, and create it again`;
-      throw new SqliteFailure('SQLITE_AUTH', message, { outcome: 'not-applied' });
+      throw rebuildFailure(name, error);
     }
   }
 
@@ -210,6 +313,30 @@ export class IndexMarks {
   }
 }
 
+function isOnNodes(name: string): boolean {
+  return isBuiltIn(name) || JSON_OPERATORS.includes(name);
+}
+
+export function rebuildFailure(index: string, error: unknown): unknown {
+  if (!(error instanceof SqliteFailure)) return error;
+  if (error.codeName === 'SQLITE_READONLY') return wrongIndex(index);
+  if ((error.code & 0xff) !== CONSTRAINT) return error;
+  return notApplied(
+    `the unique index ${index} has duplicates under the functions of this connection: drop the index, remove them, and create it again`,
+  );
+}
+
+export function wrongIndex(index: string): SqliteFailure {
+  return notApplied(
+    `the index ${index} was filled without the functions of this connection, and would miss rows: run REINDEX ${quotedName(index)} in the application, on a connection that can write and has the pages right`,
+  );
+}
+
+function notApplied(reason: string): SqliteFailure {
+  const message = `the statement was not applied, because ${reason}`;
+  return new SqliteFailure('SQLITE_AUTH', message, { outcome: 'not-applied' });
+}
+
 /** An application cannot choose how its driver treats BLOBs, so that difference only causes a rebuild. */
 function lackingReason({ marked, own }: Index): string | undefined {
   return marked.find((reason) => reason !== LIKE_SKIPS_BLOBS && !own.includes(reason));
@@ -220,8 +347,9 @@ function refusal(index: string, reason: string): SqliteFailure {
     reason === CASE_SENSITIVE_LIKE
       ? `PRAGMA ${reason} = ON`
       : `an application's own function ${reason}`;
-  const message = `the statement was not applied, because the index ${index} depends on ${what}: add that to this connection, or run REINDEX ${quotedName(index)} here to do without it`;
-  return new SqliteFailure('SQLITE_AUTH', message, { outcome: 'not-applied' });
+  return notApplied(
+    `the index ${index} depends on ${what}: add that to this connection, or run REINDEX ${quotedName(index)} here to do without it`,
+  );
 }
 
 /** The functions that the definition of an index calls, or the generated columns in that of a table. */

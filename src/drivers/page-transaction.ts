@@ -16,17 +16,9 @@ const BEFORE = new Int32Array(PAGE_WORDS);
 const AFTER = new Int32Array(PAGE_WORDS);
 const [BEFORE_BYTES, AFTER_BYTES] = [new Uint8Array(BEFORE.buffer), new Uint8Array(AFTER.buffer)];
 
-const indexMarks = new WeakMap<ConnectedFile, IndexMarks>();
-
 export class PageTransaction extends LocalTransaction {
   #summaries = new Map<ConnectedFile, WriteSummary>();
   readonly #onMarksChange = (): void => this.noteSchemaChange();
-
-  #marksOf(file: ConnectedFile): IndexMarks {
-    let marks = indexMarks.get(file);
-    if (marks === undefined) indexMarks.set(file, (marks = new IndexMarks(this.owner, file)));
-    return marks;
-  }
 
   #summaryOf(file: ConnectedFile): WriteSummary {
     let summary = this.#summaries.get(file);
@@ -40,10 +32,11 @@ export class PageTransaction extends LocalTransaction {
     const { changesRows, facts, kind } = compiled;
     for (const file of files)
       if (changesRows && file.isWriter)
-        this.#marksOf(file).beforeWrite(compiled, this.#onMarksChange);
+        IndexMarks.of(this.owner, file).beforeWrite(compiled, this.#onMarksChange);
     const rows = this.#runSummarized(compiled, values);
     if (changesRows || kind === 'vacuum' || facts.pragma) return rows;
-    for (const file of files) if (file.isWriter) this.#marksOf(file).afterDefinition(compiled);
+    for (const file of files)
+      if (file.isWriter) IndexMarks.of(this.owner, file).afterDefinition(compiled);
     return rows;
   }
 
@@ -75,7 +68,7 @@ export class PageTransaction extends LocalTransaction {
   /** Called when something other than a statement may write to any table of `file`. */
   expectUnknownWrites(file: ConnectedFile): void {
     this.forbidReplay();
-    if (file.isWriter) this.#marksOf(file).beforeWrite(null, this.#onMarksChange);
+    if (file.isWriter) IndexMarks.of(this.owner, file).beforeWrite(null, this.#onMarksChange);
     this.#summaryOf(file).isUnknown = true;
   }
 

@@ -3,7 +3,7 @@
  * locks, commits, and moves an open transaction to a newer snapshot when another writer has come first.
  */
 import type { LocalDatabase } from '../../wasm/local/database.ts';
-import { foldCase } from '../sql/names.ts';
+import { foldCase, quotedName } from '../sql/names.ts';
 import { amendError, asQuorliteError } from '../util/error.ts';
 import { Setting } from '../wire/connection-log.ts';
 import type { BoundValue, SqlValue } from '../wire/value.ts';
@@ -17,6 +17,7 @@ import {
   needsPages,
   notReplicable,
 } from './errors.ts';
+import { IndexMarks, rebuildFailure, wrongIndex } from './index-marks.ts';
 import { StatementTransaction, vacuumOnReplicas } from './legacy/statement-transaction.ts';
 import { PageTransaction } from './page-transaction.ts';
 import { readSettings } from './pragmas.ts';
@@ -129,6 +130,43 @@ export class Replicator implements TransactionOwner {
       const file = this.#stale!;
       if (this.#locksToRead(file)) yield* this.#becomeWriter(file);
       else this.#advance(file, yield* file.cluster.refresh());
+    }
+  }
+
+  /** Whether the statement can run without `repairIndexes`. */
+  isVerified(compiled: Compiled): boolean {
+    for (const file of this.files)
+      if (!IndexMarks.of(this, file).isVerified(compiled)) return false;
+    return true;
+  }
+
+  /** Rebuilds the indexes in which the statement would miss rows. */
+  *repairIndexes(compiled: Compiled): Task<void> {
+    for (const file of this.files) {
+      const marks = IndexMarks.of(this, file);
+      if (marks.isVerified(compiled)) continue;
+      try {
+        yield* this.read();
+        for (const index of marks.wrongIndexes(compiled)) yield* this.#reindex(file, index);
+      } finally {
+        this.settle();
+      }
+    }
+  }
+
+  *#reindex({ schema, pages }: ConnectedFile, index: string): Task<void> {
+    if (pages.isReadOnly || !this.#options.commitsPages || this.local.depth > 0)
+      throw wrongIndex(index);
+    const { compiled } = this.compiler.compile(
+      `REINDEX ${quotedName(schema)}.${quotedName(index)}`,
+    );
+    try {
+      this.drainCursors();
+      yield* this.run(() => compiled!, []);
+    } catch (error) {
+      throw rebuildFailure(index, error);
+    } finally {
+      compiled!.statement.finalize();
     }
   }
 

@@ -102,12 +102,18 @@ export class DriverStatement implements Statement, Cursor {
     this.#values = values;
     if (kind === 'read') {
       if (replicator !== null && (this.#concernsFile || !replicator.tryRead())) return false;
+      if (!this.#isVerified) return false;
       this.#open(values);
       return true;
     }
     if (kind === 'vacuumInto' || kind === 'attach') return false;
     if (replicator === null) return this.#buffer(allRows(this.#compiled, values));
-    return kind === 'write' && this.#buffer(replicator.tryWrite(this.#current, values));
+    if (kind !== 'write' || !this.#isVerified) return false;
+    return this.#buffer(replicator.tryWrite(this.#current, values));
+  }
+
+  get #isVerified(): boolean {
+    return this.#owner.replicator?.isVerified(this.#compiled) ?? true;
   }
 
   get #isCheckpoint(): boolean {
@@ -133,6 +139,7 @@ export class DriverStatement implements Statement, Cursor {
   *#start(values: readonly BoundValue[]): Task<void> {
     const { replicator } = this.#owner;
     const { kind } = this.#compiled;
+    if (kind !== 'read' && !this.#isVerified) yield* replicator!.repairIndexes(this.#compiled);
     if (kind === 'vacuumInto' || kind === 'attach')
       yield* this.#owner.runWithFiles(this.#compiled, values);
     else if (kind !== 'read') this.#buffer(yield* replicator!.run(this.#current, values));
@@ -140,6 +147,10 @@ export class DriverStatement implements Statement, Cursor {
     else {
       if (this.#setsJournalMode) yield* this.#storeJournalModes();
       yield* replicator!.read();
+      if (!this.#isVerified) {
+        yield* replicator!.repairIndexes(this.#compiled);
+        yield* replicator!.read();
+      }
       this.#open(values);
     }
   }

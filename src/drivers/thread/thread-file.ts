@@ -34,6 +34,7 @@ export class ThreadFile implements ClusterFile, PageSource {
   /** The number of times that it was opened and not closed. */
   users = 1;
   readonly #id: number;
+  readonly scope: object;
   readonly #link: Link;
   readonly #shared = new SharedArrayBuffer(FILE.bytes);
   readonly #words = new Int32Array(this.#shared);
@@ -51,6 +52,7 @@ export class ThreadFile implements ClusterFile, PageSource {
 
   constructor(link: Link, cache: PageCache) {
     this.#id = link.newHandle();
+    this.scope = link;
     this.#link = link;
     this.cache = cache;
   }
