@@ -2,6 +2,7 @@
 import { must } from '../util/assert.ts';
 import { amendError, type ErrorCode, QuorliteError } from '../util/error.ts';
 import { backoff, retry } from '../util/retry.ts';
+import type { Grant } from '../wire/access/grant.ts';
 import { decodeLockGrant } from '../wire/control-results.ts';
 import type { LogIndex } from '../wire/entry.ts';
 import { COMMIT_CODE, Op, STEP_CODE } from '../wire/operation.ts';
@@ -99,14 +100,17 @@ export async function commitConnection(
 
 /** Whether the client's credentials have the `admin` right. */
 export async function isAdmin(client: Client, timeoutMs: number): Promise<boolean> {
-  const rights = await driverOf(client).rights?.({ timeoutMs, signal: undefined });
-  return rights?.includes('admin') ?? true;
+  return (await grantOf(client, timeoutMs))?.rights.includes('admin') ?? true;
 }
 
 /** Whether the client's credentials have the `pages` right. */
 export async function mayCommitPages(client: Client, timeoutMs: number): Promise<boolean> {
-  const rights = await driverOf(client).rights?.({ timeoutMs, signal: undefined });
-  return rights?.includes('pages') ?? true;
+  return (await grantOf(client, timeoutMs))?.rights.includes('pages') ?? true;
+}
+
+/** The permissions of the client's credentials, or null if it has all. */
+export async function grantOf(client: Client, timeoutMs: number): Promise<Grant | null> {
+  return (await driverOf(client).grant?.({ timeoutMs, signal: undefined })) ?? null;
 }
 
 function driverOf(client: Client): Driver {

@@ -2,10 +2,11 @@
 import { execFile, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { onTestFinished } from 'vitest';
+import { describe, onTestFinished, vi } from 'vitest';
 import type { NodeConfig } from '../../src/config/node-config.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import type { RunningNode } from '../../src/runtime/servers/running-node.ts';
+import { ensureBuilt } from './build.ts';
 import { DriverProcess, type Variables } from './driver-process.ts';
 import { freePorts, MAIN } from './process-cluster.ts';
 import { type ServerRuntime, serverRuntime } from './runtimes.ts';
@@ -15,6 +16,13 @@ const program = join(import.meta.dirname, 'file-program.mjs');
 const REGISTER = join(ROOT, 'dist/node/register.js');
 
 export const NODE_24: ServerRuntime = serverRuntime('node 24');
+
+/** A suite that runs applications on the built package. It also sets the timeout of its file. */
+export function describeFiles(name: string, tests: () => void): void {
+  ensureBuilt();
+  vi.setConfig({ testTimeout: 180_000 });
+  describe.skipIf(NODE_24.missing)(`${name} ${NODE_24.missing}`, tests);
+}
 
 export function startApplication(
   cwd: string,
@@ -54,11 +62,19 @@ export function withSqlite(path: string, sql: string = ''): unknown {
   return JSON.parse(stdout);
 }
 
+/** Runs `quorlite file`, and returns what it prints. */
+export function fileOutput(
+  cwd: string,
+  env: Variables,
+  ...words: string[]
+): Promise<{ stdout: string; stderr: string }> {
+  const options = { cwd, env: { ...process.env, ...env } };
+  return promisify(execFile)(NODE_24.command[0]!, [MAIN, 'file', ...words], options);
+}
+
 /** Runs `quorlite file`, and returns its result. */
 export async function fileCommand<T>(cwd: string, env: Variables, ...words: string[]): Promise<T> {
-  const options = { cwd, env: { ...process.env, ...env } };
-  const args = [MAIN, 'file', ...words, '--json'];
-  return JSON.parse((await promisify(execFile)(NODE_24.command[0]!, args, options)).stdout);
+  return JSON.parse((await fileOutput(cwd, env, ...words, '--json')).stdout);
 }
 
 /** A node in this process, which stops with the test. */

@@ -58,8 +58,9 @@ export function filesOnDisk(files: ThreadFiles, start: string, output: Output): 
   return found;
 }
 
-/** Includes the files that this machine lacks. */
-export function filesInCluster(files: ThreadFiles, path: string): Promise<readonly string[]> {
+/** Includes the files that this machine lacks. Throws `FORBIDDEN` if some may be hidden from the token. */
+export async function filesInCluster(files: ThreadFiles, path: string): Promise<readonly string[]> {
+  await runAsync(files.request({ op: 'expectListable', path }));
   return runAsync(
     files.request({ op: 'list', path, depth: 'names', files: [], seeksDatabases: true }),
   );

@@ -15,6 +15,9 @@ import { Release } from './release.ts';
 const ENVIRONMENT =
   "Run it in the application's working directory and with its QUORLITE_ variables, which select the cluster and the database.";
 
+const IMPORT_NOTE =
+  'Each imported file becomes a mirror, which other programs cannot write. Unless there is an encryption key, its original is kept in FILE-quorlite.';
+
 const KINDS: { readonly [kind in FileStatus['file']]: string } = {
   mirror: 'a mirror of the database',
   marker: 'a marker: the data has not been downloaded',
@@ -22,7 +25,6 @@ const KINDS: { readonly [kind in FileStatus['file']]: string } = {
   missing: 'missing or empty',
   untouched: 'not updated, as in release 0.4',
   ordinary: 'an ordinary file',
-  lent: 'an ordinary file that quorlite file edit has lent to a program',
   foreign: 'a mirror or marker of another database',
 };
 
@@ -80,7 +82,7 @@ export const fileCommand: Definition = {
       name: 'edit',
       summary: 'Let a program with its own SQLite write the file, and commit the result',
       argumentSyntax: 'FILE -- COMMAND…',
-      details: `While COMMAND runs, FILE is an ordinary SQLite file, and other writers wait. If it exits with 0, its changes are committed\nas one transaction. Otherwise the database is not changed.\n${ENVIRONMENT}`,
+      details: `COMMAND gets an ordinary copy of FILE, in the arguments that name FILE, in DATABASE_URL and in QUORLITE_EDIT_FILE. Other\nwriters wait. If it exits with 0 and the copy is intact, its changes are committed as one transaction.\n${ENVIRONMENT}`,
       examples: ['quorlite file edit data/app.db -- npx prisma migrate deploy'],
       run: (invocation) => edit(fileIn(invocation), invocation),
     },
@@ -114,9 +116,16 @@ async function status(invocation: Invocation): Promise<number | void> {
   const { output } = invocation;
   const { path, isFile } = targetOf(invocation);
   const files = existingCluster(invocation);
-  const run = (path: string): Promise<FileStatus> =>
+  const statusOf = (path: string): Promise<FileStatus> =>
     runAsync(files.request({ op: 'status', path }));
-  if (isFile) return printStatus(await run(path), output);
+  const check = (path: string): Promise<void> => runAsync(files.request({ op: 'check', path }));
+  if (isFile) {
+    printStatus(await statusOf(path), output);
+    return check(path).catch(({ message, hint }: QuorliteError) =>
+      output.note(hint ? `${message} (${hint})` : message, 'warn'),
+    );
+  }
+  const run = (path: string): Promise<FileStatus> => check(path).then(() => statusOf(path));
   const paths = [...replicatedOnDisk(files, path, output), ...(await filesInCluster(files, path))];
   return runOnAll({ directory: path, paths, run, label: labelOf }, output);
 }
@@ -124,7 +133,7 @@ async function status(invocation: Invocation): Promise<number | void> {
 function labelOf({ exists, file }: FileStatus): string {
   if (!exists) return 'not replicated';
   if (file === 'missing' || file === 'marker') return 'not downloaded';
-  return /^(?:mirror|encrypted|lent)$/.test(file) ? 'replicated' : 'not a mirror';
+  return /^(?:mirror|encrypted)$/.test(file) ? 'replicated' : 'not a mirror';
 }
 
 function release(invocation: Invocation): Promise<number | void> {
@@ -143,6 +152,7 @@ async function importFiles(invocation: Invocation): Promise<number | void> {
   const { path, isFile } = targetOf(invocation);
   const files = filesWith(env, true);
   if (isFile) return printStatus(await runAsync(files.request({ op: 'import', path })), output);
+  if (!output.json) output.note(IMPORT_NOTE);
   return runOnAll(
     {
       directory: path,

@@ -1,8 +1,8 @@
 /** `quorlite file release`: updates mirrors if the cluster responds, and makes them ordinary files. */
 import { accessSync, constants } from 'node:fs';
 import { withoutHooks } from '../../drivers/file-calls/state.ts';
+import { endAbandonedEdit, hasEditCopies } from '../../drivers/mirror/edit-copies.ts';
 import { copyKeys } from '../../drivers/mirror/encrypted-copy.ts';
-import { isBeingEdited } from '../../drivers/mirror/lock.ts';
 import { notMirrored, releaseMirror } from '../../drivers/mirror/release.ts';
 import { Sidecar } from '../../drivers/mirror/sidecar.ts';
 import { inspect, isSqliteFile, placeOf } from '../../drivers/mirror/stamp.ts';
@@ -117,7 +117,8 @@ export class Release {
   async #release(path: string): Promise<Released> {
     const { output, env } = this.#invocation;
     const sidecar = new Sidecar(path);
-    if (await isBeingEdited(sidecar))
+    await endAbandonedEdit(sidecar);
+    if (hasEditCopies(sidecar))
       throw new QuorliteError('LOCK_HELD', `${path} is being edited, and was not released`);
     const found = inspect(path);
     if (found.kind === 'ordinary') expectDatabase(path);

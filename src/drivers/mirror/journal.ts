@@ -17,8 +17,7 @@ import { closeMirror, openMirror } from './kept-descriptors.ts';
 import type { MirrorLock } from './lock.ts';
 import { inSlices, readAt, syncData, writeAt } from './page-io.ts';
 import { beingRead, replaceMirror, withoutReaders } from './readers.ts';
-import type { FileRecord, MirrorContent, Sidecar } from './sidecar.ts';
-import { isRecordOf } from './sidecar.ts';
+import { type FileRecord, isRecordOf, type MirrorContent, type Sidecar } from './sidecar.ts';
 import { inspect, tornHeader } from './stamp.ts';
 
 export const JOURNAL_FILE = 'journal';

@@ -17,7 +17,6 @@ import { codeOf, removeEntry } from '../../runtime/servers/directory-entries.ts'
 import { hostName } from '../../runtime/servers/system.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { isPermitted, requirePermission } from '../../util/permissions.ts';
-import { endAbandonedEdit, isLent } from './lending.ts';
 import type { Sidecar } from './sidecar.ts';
 
 const TOUCH_MS = 1000;
@@ -31,8 +30,12 @@ export class MirrorLock {
   readonly #timer: NodeJS.Timeout;
 
   /** Creates the sidecar if needed. Throws `LOCK_HELD`, and the errors of the file system. */
-  static async acquire(sidecar: Sidecar, timeoutMs: number): Promise<MirrorLock> {
-    const path = sidecar.pathOf('lock');
+  static async acquire(
+    sidecar: Sidecar,
+    timeoutMs: number,
+    name: string = 'lock',
+  ): Promise<MirrorLock> {
+    const path = sidecar.pathOf(name);
     for (const deadline = performance.now() + timeoutMs; ; await sleep(POLL_MS)) {
       try {
         sidecar.create();
@@ -92,17 +95,10 @@ export async function withMirrorLock<T>(
 ): Promise<T> {
   const lock = await MirrorLock.acquire(sidecar, timeoutMs);
   try {
-    endAbandonedEdit(sidecar);
     return await work(lock);
   } finally {
     lock.release();
   }
-}
-
-/** Whether `quorlite file edit` is running. If it has died, this puts the mirror back. */
-export async function isBeingEdited(sidecar: Sidecar): Promise<boolean> {
-  if (isLent(sidecar)) await withMirrorLock(sidecar, 0, () => {}).catch(() => {});
-  return isLent(sidecar);
 }
 
 function isAbandoned(path: string): boolean {

@@ -1,5 +1,5 @@
 /** The unencrypted copies of a database that can be at and beside its path although the driver has a key. */
-import { readdirSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { removeEntry } from '../../runtime/servers/directory-entries.ts';
 import { SAVED_REPLICAS } from './file-names.ts';
 import { journalBeside, Sidecar } from './sidecar.ts';
@@ -28,7 +28,7 @@ export function hasRemains(path: string): boolean {
 /** `path` must have a database. */
 export function plainCopiesOf(path: string): string[] {
   const sidecar = new Sidecar(path);
-  const names = sidecar.exists ? readdirSync(sidecar.directory) : [];
+  const names = sidecar.names();
   const copies = names
     .filter((name) => KEPT.test(name) || WORKING_FILES.includes(name))
     .map((name) => sidecar.pathOf(name))

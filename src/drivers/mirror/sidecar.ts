@@ -130,6 +130,11 @@ export class Sidecar {
     return existsSync(this.pathOf(SIDECAR_TAG));
   }
 
+  /** Its entries. There are none if it does not exist. */
+  names(prefix: string = ''): string[] {
+    return this.exists ? readdirSync(this.directory).filter((name) => name.startsWith(prefix)) : [];
+  }
+
   create(): void {
     if (this.exists) return;
     try {
@@ -173,9 +178,7 @@ export class Sidecar {
   }
 
   #markedIndexes(): LogIndex[] {
-    return (this.exists ? readdirSync(this.directory) : [])
-      .filter((name) => name.startsWith(INDEX_PREFIX))
-      .map((name) => Number(name.slice(INDEX_PREFIX.length)));
+    return this.names(INDEX_PREFIX).map((name) => Number(name.slice(INDEX_PREFIX.length)));
   }
 
   /** Whether the mirror was copied here together with its record, as when a backup of the directory is extracted. */
@@ -239,7 +242,7 @@ export class Sidecar {
 
   /** A hard link, such as one of `cp -al`, is a copy that must not change either. */
   get isHeld(): boolean {
-    for (const name of this.#holds()) {
+    for (const name of this.names(HOLD_PREFIX)) {
       if (!this.#isAbandoned(name)) return true;
       removeEntry(this.pathOf(name));
     }
@@ -254,9 +257,8 @@ export class Sidecar {
 
   /** Removes those that were not written for `idleMs`. If one is still in use, its overwrite fails. */
   removeOverwrites(idleMs: number): void {
-    for (const name of readdirSync(this.directory))
-      if (name.startsWith(OVERWRITE_PREFIX) && this.#isAbandoned(name, idleMs))
-        removeEntry(this.pathOf(name));
+    for (const name of this.names(OVERWRITE_PREFIX))
+      if (this.#isAbandoned(name, idleMs)) removeEntry(this.pathOf(name));
   }
 
   #isAbandoned(name: string, idleMs: number = ABANDONED_MS): boolean {
@@ -265,11 +267,7 @@ export class Sidecar {
   }
 
   removeHolds(): void {
-    for (const name of this.#holds()) removeEntry(this.pathOf(name));
-  }
-
-  #holds(): string[] {
-    return readdirSync(this.directory).filter((name) => name.startsWith(HOLD_PREFIX));
+    for (const name of this.names(HOLD_PREFIX)) removeEntry(this.pathOf(name));
   }
 
   /**
@@ -295,7 +293,7 @@ export class Sidecar {
 
   removeIfUnused(): void {
     const isUnused = (name: string): boolean => name === IGNORE_FILE || name === SIDECAR_TAG;
-    if (this.exists && readdirSync(this.directory).every(isUnused)) this.remove();
+    if (this.names().every(isUnused)) this.remove();
   }
 
   remove(): void {

@@ -83,14 +83,14 @@ export function glance(path: string): Found {
 
 /** A file that cannot be read is `ordinary`. */
 export function inspect(path: string, opensDatabases: boolean = true): Found {
-  const head = Buffer.alloc(HEAD_BYTES);
+  let head: Buffer;
   try {
     const stats = withoutHooks(() => statSync(path));
     if (!stats.isFile()) return { kind: 'ordinary' };
     // SQLite treats a file of one byte as empty.
     if (stats.size <= 1) return { kind: 'empty' };
     if (!opensDatabases && stats.size % LEAST_PAGE_BYTES === 0) return { kind: 'ordinary' };
-    withFile(path, 'r', (descriptor) => readSync(descriptor, head, 0, HEAD_BYTES, 0));
+    head = readStart(path, HEAD_BYTES);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     return { kind: code === 'ENOENT' || code === 'ENOTDIR' ? 'missing' : 'ordinary' };
@@ -102,13 +102,11 @@ export function inspect(path: string, opensDatabases: boolean = true): Found {
 
 /** Whether a regular file starts as a SQLite database does. One that cannot be read may be a database. */
 export function isSqliteFile(path: string): boolean {
-  const start = Buffer.alloc(SQLITE_MAGIC.length);
   try {
-    withFile(path, 'r', (descriptor) => readSync(descriptor, start, 0, start.length, 0));
+    return readStart(path, SQLITE_MAGIC.length).toString() === SQLITE_MAGIC;
   } catch {
     return existsSync(path);
   }
-  return start.toString() === SQLITE_MAGIC;
 }
 
 export function isMirrorHeader(bytes: Uint8Array): boolean {
@@ -168,6 +166,12 @@ export function clearStamp(header: Uint8Array): void {
   header.fill(0, STAMP.cluster, STAMP.end);
 }
 
+function readStart(path: string, length: number): Buffer {
+  const bytes = Buffer.alloc(length);
+  withFile(path, 'r', (descriptor) => readSync(descriptor, bytes, 0, length, 0));
+  return bytes;
+}
+
 /** Replaces the start of a file in place. */
 export function writeStart(path: string, bytes: Uint8Array): void {
   withFile(path, 'r+', (descriptor) => writeSync(descriptor, bytes, 0, bytes.length, 0));
@@ -209,8 +213,7 @@ function withFile(path: string, flags: 'r' | 'r+', use: (descriptor: number) => 
 export function isWholeDatabase(path: string): boolean {
   const size = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
   if (size < LEAST_PAGE_BYTES) return false;
-  const head = Buffer.alloc(HEADER.bytes);
-  withFile(path, 'r', (descriptor) => readSync(descriptor, head, 0, head.length, 0));
+  const head = readStart(path, HEADER.bytes);
   // A page size of 1 means 65,536.
   const stored = head.readUInt16BE(HEADER.pageSize);
   const pageBytes = stored === 1 ? 65_536 : stored;

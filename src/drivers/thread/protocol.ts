@@ -109,11 +109,19 @@ export type PathRequest =
       readonly files: readonly string[] | null;
     };
 
-/** A step of `quorlite file`. `reach` waits for the cluster, and `importNew` never replaces a database. */
+/** A step of `quorlite file`. `FileCommands` describes each. */
 export type CommandRequest =
   | { readonly op: 'reach' }
   | {
-      readonly op: 'status' | 'fetch' | 'import' | 'importNew' | 'beginEdit';
+      readonly op:
+        | 'status'
+        | 'fetch'
+        | 'import'
+        | 'importNew'
+        | 'check'
+        | 'expectListable'
+        | 'beginEdit'
+        | 'copyForEdit';
       readonly path: string;
     }
   | { readonly op: 'undo'; readonly path: string; readonly to: number | undefined }
@@ -165,7 +173,11 @@ export interface PathResults {
   undo: FileStatus;
   reach: undefined;
   importNew: { readonly path: string; readonly database: string; readonly imported: boolean };
+  check: undefined;
+  expectListable: undefined;
   beginEdit: undefined;
+  /** The path of the copy. */
+  copyForEdit: string;
   /** Null if nothing was committed. */
   endEdit: LogIndex | null;
 }
@@ -182,7 +194,6 @@ export interface FileStatus {
     | 'missing'
     | 'untouched'
     | 'ordinary'
-    | 'lent'
     | 'foreign';
   /** The file that was moved aside last. */
   readonly kept: string | null;

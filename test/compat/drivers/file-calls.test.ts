@@ -2,11 +2,10 @@
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { describe, expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import type { FileStatus } from '../../../src/drivers/thread/protocol.ts';
-import { ensureBuilt } from '../../support/build.ts';
 import { scratchDirectory } from '../../support/driver-process.ts';
-import {
+import { describeFiles,
   fileCommand,
   NODE_24,
   runOnce,
@@ -17,9 +16,6 @@ import {
 } from '../../support/file-application.ts';
 import { eventually, freePorts } from '../../support/process-cluster.ts';
 import { SERVER_RUNTIMES } from '../../support/runtimes.ts';
-
-ensureBuilt();
-vi.setConfig({ testTimeout: 120_000 });
 
 /** Each starts with `d/a.db` = [1] and `d/b.db` = [2]. A pair has the code for Node.js, and the runtime's own way. */
 const CALLS: { readonly [name: string]: string | readonly [string, string] } = {
@@ -118,7 +114,7 @@ const PATHS = (d: string) =>
   `const d = '${d}', [a, b, c] = ['a', 'b', 'c'].map((name) => d + '/' + name + '.db');`;
 const STATE = `return Object.fromEntries(fs.readdirSync(d).sort().map((name) => [name, withFile(d + '/' + name, valuesOf)]))`;
 
-describe.skipIf(NODE_24.missing)(`calls on database files ${NODE_24.missing}`, () => {
+describeFiles('calls on database files', () => {
   for (const runtime of SERVER_RUNTIMES) {
     test.skipIf(runtime.missing)(`have their usual effect on ${runtime.name}`, async () => {
       const cwd = scratchDirectory();

@@ -1,13 +1,14 @@
 /** `quorlite file` on directories, and its undo points. */
 import { execFile, spawnSync } from 'node:child_process';
-import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { describe, expect, test, vi } from 'vitest';
-import { ensureBuilt } from '../../support/build.ts';
+import { expect, test } from 'vitest';
 import { scratchDirectory } from '../../support/driver-process.ts';
 import {
+  describeFiles,
   fileCommand,
+  fileOutput,
   NODE_24,
   runOnce,
   startApplication,
@@ -15,9 +16,6 @@ import {
   withSqlite,
 } from '../../support/file-application.ts';
 import { MAIN } from '../../support/process-cluster.ts';
-
-ensureBuilt();
-vi.setConfig({ testTimeout: 180_000 });
 
 const TENANTS = ['t/a.db', 't/b.db', 't/deep/c.db'];
 const WRITE = "INSERT INTO t VALUES ('new', 0)";
@@ -35,7 +33,7 @@ function machineWith(names: readonly string[], value: number): string {
   return cwd;
 }
 
-describe.skipIf(NODE_24.missing)(`quorlite file ${NODE_24.missing}`, () => {
+describeFiles('quorlite file', () => {
   test.for([{}, { QUORLITE_REPLICATED_FILES: 't/**/*.db' }])(
     'imports and releases the tenants that the application has reported, with %j',
     async (declared) => {
@@ -84,22 +82,44 @@ describe.skipIf(NODE_24.missing)(`quorlite file ${NODE_24.missing}`, () => {
     await expect(fileCommand(scratchDirectory(), {}, 'release', '.')).rejects.toThrow('NOT_FOUND');
   });
 
-  test('reports a restored backup at an import, and an unrelated file at a release', async () => {
+  test('reports the mirrors that cannot be opened, and an unrelated file at a release', async () => {
     const env = { ...(await startCluster()).env, QUORLITE_TIMEOUT_MS: '30000' };
-    const cwd = machineWith(['t/a.db'], 1);
-    await fileCommand(cwd, env, 'import', 't');
-    copyFileSync(join(cwd, 't/a.db'), join(cwd, 'backup'));
+    const cwd = machineWith(['t/a.db', 't/edited.db', 't/touched.db', 't/wal.db'], 1);
+    expect((await fileOutput(cwd, env, 'import', 't')).stderr).not.toMatch(/\w\.db/);
+    const old = readFileSync(join(cwd, 't/a.db'));
     await runOnce(cwd, env, `add('t/a.db', 2)`);
-    copyFileSync(join(cwd, 'backup'), join(cwd, 't/a.db'));
-    const failure = await fileCommand<never>(cwd, env, 'import', 't').catch((error) => error);
-    expect(failure).toMatchObject({ code: 1, stdout: expect.stringContaining('replaced outside') });
+    writeFileSync(join(cwd, 't/a.db'), old);
+    writeFileSync(join(cwd, 't/edited.db'), readFileSync(join(cwd, 't/edited.db')).fill(1, 5000));
+    writeFileSync(join(cwd, 't/touched.db'), readFileSync(join(cwd, 't/touched.db')));
+    writeFileSync(join(cwd, 't/wal.db-wal'), 'of another file');
+    for (const command of ['status', 'import']) {
+      const failure = await fileCommand<never>(cwd, env, command, 't').catch((error) => error);
+      expect(failure.code, command).toBe(1);
+      expect(JSON.parse(failure.stdout).files).toMatchObject([{ database: 't@touched.db' }]);
+      for (const text of ['a.db was changed', 'edited.db was changed', 'wal.db has a foreign'])
+        expect(failure.stdout, command).toContain(text);
+    }
 
-    const { stderr } = await promisify(execFile)(
-      NODE_24.command[0]!,
-      [MAIN, 'file', 'release', 't'],
-      { cwd: machineWith(['t/a.db', 't/b.db'], 3), env: { ...process.env, ...env } },
-    );
+    const { stderr } = await fileOutput(machineWith(['t/a.db', 't/b.db'], 3), env, 'release', 't');
     expect(stderr.match(/\w\.db(?= may lack the latest writes)/g)).toEqual(['a.db']);
+  });
+
+  test('releases a directory only with a token that sees all its tenants', async () => {
+    const secrets = { secretApi: 'a-secret-for-the-api', secretRaft: 'a-secret-for-raft-too' };
+    const { env: cluster, node } = await startCluster(secrets);
+    const env = { ...cluster, QUORLITE_TOKEN: secrets.secretApi, QUORLITE_TIMEOUT_MS: '30000' };
+    await fileCommand(machineWith(['t/a.db', 't/b.db'], 1), env, 'import', 't');
+    async function release(name: string, database: string, declared: string): Promise<unknown> {
+      const { token } = await node.client.tokens.create(name, {
+        rights: ['pages'],
+        databases: [database],
+      });
+      const own = { ...env, QUORLITE_TOKEN: token, QUORLITE_REPLICATED_FILES: declared };
+      return fileCommand(scratchDirectory(), own, 'release', 't/');
+    }
+    await expect(release('some', 't@a.db', 't/*.db')).rejects.toThrow(/cannot see.*t@\*/s);
+    expect(await release('all', 't@*', 't/*.db')).toMatchObject({ files: { length: 2 } });
+    expect(await release('only', 't@a.db', 't/a.db')).toMatchObject({ files: { length: 1 } });
   });
 
   test.runIf(canMount)('does not release a file that a full disk keeps outdated', async () => {

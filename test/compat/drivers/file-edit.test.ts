@@ -3,11 +3,11 @@ import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { ensureBuilt } from '../../support/build.ts';
+import { beforeEach, expect, onTestFinished, test } from 'vitest';
 import { scratchDirectory, type Variables } from '../../support/driver-process.ts';
 import { NO_SQLITE } from '../../support/exports.ts';
 import {
+  describeFiles,
   NODE_24,
   runOnce,
   startApplication,
@@ -18,25 +18,26 @@ import { NO_PYTHON } from '../../support/moto.ts';
 import { MAIN } from '../../support/process-cluster.ts';
 import { ROOT } from '../../support/source.ts';
 
-ensureBuilt();
-vi.setConfig({ testTimeout: 180_000 });
-
 const DECLARED = { QUORLITE_REPLICATED_FILES: 'a.db' };
 const KEY = { QUORLITE_ENCRYPTION_KEY: 'ab12'.repeat(16) };
 const CREATE = "CREATE TABLE t (value, padding); INSERT INTO t VALUES ('old', 0)";
 const INSERT = "INSERT INTO t VALUES ('edited', 0)";
 const WAL = 'PRAGMA journal_mode = WAL';
+const PAUSE = "print(os.environ['DATABASE_URL'], flush=True); sys.stdin.read()";
 
-/** It finds the file by itself, and exits without closing it, so its journals stay. */
+/** It takes the file from the environment, as Prisma does, and exits without closing it, so its journals stay. */
 function python(sql: string, then: string = ''): string[] {
   const start =
-    "import os, sqlite3, sys; db = sqlite3.connect('a.db'); db.executescript(sys.argv[1])";
+    "import os, sqlite3, sys; db = sqlite3.connect(os.getenv('DATABASE_URL') or 'file:a.db', uri=True); db.executescript(sys.argv[1])";
   return ['python3', '-c', [start, then, 'os._exit(0)'].join('\n'), sql];
 }
 
 function edit(cwd: string, env: Variables, command: string[]) {
   const args = [MAIN, 'file', 'edit', 'a.db', '--', ...command];
-  const child = spawn(NODE_24.command[0]!, args, { cwd, env: { ...process.env, ...env } });
+  const child = spawn(NODE_24.command[0]!, args, {
+    cwd,
+    env: { ...process.env, DATABASE_URL: '', ...env },
+  });
   onTestFinished(() => void child.kill('SIGKILL'));
   let stderr = '';
   child.stderr.on('data', (data) => (stderr += data));
@@ -46,14 +47,15 @@ function edit(cwd: string, env: Variables, command: string[]) {
 
 /** Resolves when Python has written the file. It exits at `finish`. */
 async function pausedEdit(cwd: string, env: Variables, sql: string) {
-  const { child, ended } = edit(cwd, env, python(sql, 'print(flush=True); sys.stdin.read()'));
-  const written = once(child.stdout, 'data').then(() => 'written');
-  expect(await Promise.race([written, ended])).toBe('written');
+  const { child, ended } = edit(cwd, env, python(sql, PAUSE));
+  const written = once(child.stdout, 'data').then(([line]) => `${line}`.trim());
+  const url = await Promise.race([written, ended]);
+  expect(url).toMatch(/^file:/);
   const finish = (): Promise<string> => {
     child.stdin.end();
     return ended;
   };
-  return { child, ended, finish };
+  return { child, ended, finish, url };
 }
 
 function filesWithText(directory: string, text: string): string[] {
@@ -63,7 +65,9 @@ function filesWithText(directory: string, text: string): string[] {
   });
 }
 
-describe.skipIf(NODE_24.missing || NO_PYTHON)('quorlite file edit', () => {
+describeFiles('quorlite file edit', () => {
+  beforeEach(({ skip }) => skip(Boolean(NO_PYTHON)));
+
   test.skipIf(NO_SQLITE)(
     'creates, protects and migrates a database, or changes nothing',
     async () => {
@@ -116,7 +120,10 @@ describe.skipIf(NODE_24.missing || NO_PYTHON)('quorlite file edit', () => {
   test('imports a file with its WAL, rolls a journal back, and notifies the change feed', async () => {
     const { node, env } = await startCluster();
     const cwd = scratchDirectory();
-    spawnSync('python3', python(`${WAL}; ${CREATE}`).slice(1), { cwd });
+    spawnSync('python3', python(`${WAL}; ${CREATE}`).slice(1), {
+      cwd,
+      env: { ...process.env, DATABASE_URL: '' },
+    });
     await node.client.settings.set({ changeMs: 600_000 });
     const spill =
       'PRAGMA cache_size = 1; BEGIN; UPDATE t SET value = 0, padding = zeroblob(500000)';
@@ -134,16 +141,40 @@ describe.skipIf(NODE_24.missing || NO_PYTHON)('quorlite file edit', () => {
     const cwd = scratchDirectory();
     const NODE_OPTIONS = `--import ${join(ROOT, 'dist/node/register.js')}`;
     const env = { ...(await startCluster()).env, ...DECLARED, NODE_OPTIONS };
-    const code = `new (require('better-sqlite3'))('a.db').exec("${CREATE}")`;
+    const code = `new (require('better-sqlite3'))(process.env.QUORLITE_EDIT_FILE).exec("${CREATE}")`;
     expect(await edit(cwd, env, [NODE_24.command[0]!, '-e', code]).ended).toMatch(/^0: /);
     expect(withSqlite(join(cwd, 'a.db'))).toEqual(['old']);
   });
 
+  test('commits nothing if the command damages its copy, or replaces the mirror', async () => {
+    const { node, env } = await startCluster();
+    const cwd = scratchDirectory();
+    withSqlite(join(cwd, 'a.db'), CREATE);
+    const damage =
+      "os.pwrite(os.open(os.environ['QUORLITE_EDIT_FILE'], os.O_RDWR), b'x' * 99, 4096)";
+    expect(await edit(cwd, env, python(INSERT, damage)).ended).toMatch(/^1: .*has damaged/s);
+    const replace = ['sh', '-c', 'cp "$QUORLITE_EDIT_FILE" a.db'];
+    expect(await edit(cwd, env, replace).ended).toMatch(/^1: .*itself was deleted or replaced/s);
+    expect(await node.client.database('a.db').queryColumn('SELECT value FROM t')).toEqual(['old']);
+  });
+
+  test('leaves an index of the application to be repaired, and accepts earlier damage', async () => {
+    const { env } = await startCluster();
+    const cwd = scratchDirectory();
+    const open = `const db = new DatabaseSync('a.db'); db.function('lower', { deterministic: true }, (text) => text + '!')`;
+    await runOnce(cwd, env, `${open}; db.exec("${CREATE}; CREATE INDEX i ON t (lower(value))")`);
+    // The first edit removes the mark, so the index looks damaged to the second.
+    for (const DATABASE_URL of ['file:../a.db?mode=rw', 'a.db'])
+      expect(await edit(cwd, { ...env, DATABASE_URL }, python(INSERT)).ended).toMatch(/^0: /);
+    const find = `db.prepare("SELECT 1 FROM t WHERE lower(value) = 'edited!'").all()`;
+    expect(await runOnce(cwd, env, `${open}; return ${find}`)).toHaveLength(2);
+  });
+
   test('reports a program that outlasts the command', async () => {
     const cwd = scratchDirectory();
-    const { finish } = await pausedEdit(cwd, (await startCluster()).env, `${WAL}; ${CREATE}`);
-    const args = python(INSERT, 'print(flush=True); sys.stdin.read()').slice(1);
-    const other = spawn('python3', args, { cwd });
+    const { finish, url } = await pausedEdit(cwd, (await startCluster()).env, `${WAL}; ${CREATE}`);
+    const args = python(INSERT, PAUSE).slice(1);
+    const other = spawn('python3', args, { cwd, env: { ...process.env, DATABASE_URL: url } });
     onTestFinished(() => void other.stdin.end());
     await once(other.stdout, 'data');
     expect(await finish()).toMatch(/^0: .*its later writes are lost/s);
@@ -156,6 +187,7 @@ describe.skipIf(NODE_24.missing || NO_PYTHON)('quorlite file edit', () => {
     const killed = edit(cwd, env, python(INSERT, 'os.kill(os.getpid(), 9)'));
     expect(await killed.ended).toMatch(/^1: .*killed by SIGKILL/s);
     const { child, ended } = await pausedEdit(cwd, env, INSERT);
+    expect(withSqlite(join(cwd, 'a.db')), 'for another reader').toEqual(['old']);
     child.kill('SIGTERM');
     expect(await ended).toMatch(/^143: /);
     expect(withSqlite(join(cwd, 'a.db'))).toEqual(['old']);
@@ -170,8 +202,7 @@ describe.skipIf(NODE_24.missing || NO_PYTHON)('quorlite file edit', () => {
     await once(child, 'exit');
     await finish();
     expect(await runOnce(cwd, env, `return values('a.db')`)).toEqual(['old']);
-    const kept = key === KEY ? [] : [expect.stringContaining('original-edit')];
-    expect(filesWithText(cwd, 'edited')).toEqual(kept);
+    expect(filesWithText(cwd, 'edited')).toEqual([]);
   });
 
   test('outlasts the time limit of a database, unless another write follows that', async () => {

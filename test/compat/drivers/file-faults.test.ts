@@ -1,11 +1,10 @@
 /** Database files while the disk or the cluster fails, and in large numbers. */
 import { join } from 'node:path';
-import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { mirroredMark } from '../../../src/import/sqlite/file-marks.ts';
-import { ensureBuilt } from '../../support/build.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
 import { scratchDirectory } from '../../support/driver-process.ts';
-import {
+import { describeFiles,
   NODE_24,
   runOnce,
   startApplication,
@@ -14,10 +13,7 @@ import {
 import { eventually, ProcessCluster } from '../../support/process-cluster.ts';
 import { canMount, mountSmallDisk } from '../../support/small-disk.ts';
 
-ensureBuilt();
-vi.setConfig({ testTimeout: 180_000 });
-
-describe.skipIf(NODE_24.missing)(`database files ${NODE_24.missing}`, () => {
+describeFiles('database files', () => {
   test.skipIf(!canMount())(
     'fail a copy on a full or read-only disk, and keep commits',
     async () => {

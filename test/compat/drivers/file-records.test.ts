@@ -14,14 +14,13 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { describe, expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
 import { Sidecar, stateOf } from '../../../src/drivers/mirror/sidecar.ts';
 import { TOMBSTONES } from '../../../src/import/sqlite/file-marks.ts';
 import type { DatabaseInfo } from '../../../src/wire/databases.ts';
-import { ensureBuilt } from '../../support/build.ts';
 import { DriverProcess, scratchDirectory } from '../../support/driver-process.ts';
-import {
+import { describeFiles,
   fileCommand,
   NODE_24,
   runOnce,
@@ -34,9 +33,6 @@ import { releasedBuild } from '../../support/released.ts';
 import { SERVER_RUNTIMES } from '../../support/runtimes.ts';
 import { ROOT } from '../../support/source.ts';
 
-ensureBuilt();
-vi.setConfig({ testTimeout: 120_000 });
-
 const RELEASE_0_5 = '4ece1772';
 const DECLARED = { QUORLITE_REPLICATED_FILES: '*.db' };
 const JOURNAL_MODE = `(path) => withFile(path, (db) => db.prepare('PRAGMA journal_mode').get().journal_mode)`;
@@ -45,7 +41,7 @@ async function infoOf(client: Client, prefix: string): Promise<DatabaseInfo> {
   return (await client.databases.list({ prefix }))[0]!;
 }
 
-describe.skipIf(NODE_24.missing)(`the records of files ${NODE_24.missing}`, () => {
+describeFiles('the records of files', () => {
   test('an open protects a declared database, if its token may', async () => {
     const secret = { secretApi: 'a-secret-for-the-api', secretRaft: 'a-secret-for-raft-too' };
     const { env, node } = await startCluster(secret);

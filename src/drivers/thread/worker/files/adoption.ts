@@ -32,8 +32,12 @@ export interface Adoption extends Pick<MirrorDeps, 'keys' | 'isDurable' | 'stamp
   readonly imported: string | undefined;
   readonly isOwnFile: boolean;
   readonly isDeclared: boolean;
+  /** A command may import thousands of files, and reports them itself. */
+  readonly isCommand: boolean | undefined;
   readonly wasAdopted: boolean;
 }
+
+type Observation = Omit<Adoption, 'locator' | 'stamps' | 'imported' | 'isDeclared' | 'isCommand'>;
 
 /** Afterwards, the file has the database's stamp. The caller downloads or updates it. */
 export function adopt(adoption: Adoption): Promise<void> {
@@ -44,7 +48,7 @@ export function adopt(adoption: Adoption): Promise<void> {
 }
 
 /** The facts before any comparison with the database. */
-function localFacts({ location, isDurable, isOwnFile, wasAdopted }: Adoption): AdoptFacts {
+function localFacts({ location, isDurable, isOwnFile, wasAdopted }: Observation): AdoptFacts {
   return {
     occasion: 'adopt',
     ...factsOf(location),
@@ -67,9 +71,12 @@ function withLock<T>(
   return withMirrorLock(location.sidecar, locator.limits.timeoutMs, work);
 }
 
-async function adoptStamped(adoption: Adoption): Promise<void> {
-  const { location, mirror, keys, stamps } = adoption;
-  const { path, name, sidecar, found } = location;
+/** Compares a file that has a stamp with the database. */
+export async function stampedFacts(
+  adoption: Observation,
+): Promise<{ facts: AdoptFacts; replica: ReplicaState | undefined }> {
+  const { location, mirror, keys } = adoption;
+  const { sidecar, found } = location;
   const stamp = found.stamp!;
   const facts = { ...localFacts(adoption) };
   let replica: ReplicaState | undefined;
@@ -83,6 +90,14 @@ async function adoptStamped(adoption: Adoption): Promise<void> {
     if (mirror.isReverted) facts.record = 'reverted';
     if (facts.owner === 'foreign' && (await mirror.cameFrom(stamp))) facts.owner = 'moved';
   }
+  return { facts, replica };
+}
+
+async function adoptStamped(adoption: Adoption): Promise<void> {
+  const { location, mirror, stamps } = adoption;
+  const { path, name, sidecar, found } = location;
+  const stamp = found.stamp!;
+  const { facts, replica } = await stampedFacts(adoption);
   const action = decide(facts);
   if (action === 'refuse-ahead') await recordAhead(adoption);
   if (isRefusal(action)) throw refusal(action, location);
@@ -174,6 +189,7 @@ function report(adoption: Adoption, facts: AdoptFacts, kept: string | null): voi
   const { path, name, record } = location;
   if (facts.isOpenElsewhere)
     notice(`another program has ${path} open. Stop it: its writes cannot reach the cluster`);
+  if (adoption.isCommand) return;
   if (facts.content !== 'imported') {
     if (record?.content !== undefined && !facts.hasKey)
       notice(`${path} was missing or empty, so it is downloaded again from the database ${name}`);

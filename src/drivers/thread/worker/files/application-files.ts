@@ -11,7 +11,6 @@ import { isSameOrigin } from '../../../../wire/position.ts';
 import type { DeclaredFiles } from '../../../declared-files.ts';
 import type { CopyKeys } from '../../../mirror/encrypted-copy.ts';
 import { hasSourceName } from '../../../mirror/file-names.ts';
-import { isLent } from '../../../mirror/lending.ts';
 import { createMarker, restoreTime } from '../../../mirror/placement.ts';
 import { stateOf } from '../../../mirror/sidecar.ts';
 import { glance, hasEncryptedCopy, inspect, isBareMarker } from '../../../mirror/stamp.ts';
@@ -314,11 +313,6 @@ export class ApplicationFiles {
     const { path } = location;
     const { locator } = await this.access();
     const known = imported === undefined ? location.info?.file : attributesOf(path);
-    // The edit has adopted the file.
-    if (location.isLent || isLent(location.sidecar)) {
-      mirror.isAdopted = true;
-      return;
-    }
     await adopt({
       location,
       mirror,
@@ -326,6 +320,7 @@ export class ApplicationFiles {
       imported,
       isOwnFile,
       isDeclared: this.declared.isExplicit,
+      isCommand: this.settings.isCommand,
       wasAdopted: this.#seen.get(path) === location.id,
       keys: this.keys,
       isDurable: this.#hosts.isDurable,

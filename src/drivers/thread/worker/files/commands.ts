@@ -8,16 +8,16 @@ import { badRequest, QuorliteError } from '../../../../util/error.ts';
 import { databaseProtected, noSuchDatabase } from '../../../../wire/databases.ts';
 import * as Since from '../../../../wire/since.ts';
 import { Journal } from '../../../mirror/journal.ts';
-import { isLent } from '../../../mirror/lending.ts';
-import { withMirrorLock } from '../../../mirror/lock.ts';
+import { type MirrorLock, withMirrorLock } from '../../../mirror/lock.ts';
 import { createMarker, placeMarker, restamp, restoreTime } from '../../../mirror/placement.ts';
 import { plainCopiesOf } from '../../../mirror/plain-copies.ts';
-import { Sidecar } from '../../../mirror/sidecar.ts';
+import type { Sidecar } from '../../../mirror/sidecar.ts';
 import { hasData, inspect } from '../../../mirror/stamp.ts';
 import type { CommandRequest, FileStatus, PathResults } from '../../protocol.ts';
 import { notice } from '../log.ts';
 import type { Access, ApplicationFiles } from './application-files.ts';
 import { FileChanges } from './changes.ts';
+import { expectListable, expectOpenable } from './checks.ts';
 import { Edit } from './edit.ts';
 import { type Location, mirroredFileOf } from './locator.ts';
 import { command, disagreement } from './messages.ts';
@@ -42,6 +42,12 @@ export class FileCommands {
         return this.#reach();
       case 'importNew':
         return this.#importNew(request.path);
+      case 'check':
+        return expectOpenable(this.#files, await this.#locate(request.path));
+      case 'expectListable':
+        return expectListable(this.#files, request.path);
+      case 'copyForEdit':
+        return editOf(request.path).addCopy();
       case 'beginEdit':
         return this.#beginEdit(request.path);
       case 'endEdit':
@@ -56,6 +62,7 @@ export class FileCommands {
     return this.status(request.path);
   }
 
+  /** Waits for the cluster. */
   async #reach(): Promise<void> {
     const { host, locator } = this.#access;
     await locator.read((options) => host.client.databases.list({ ...options, limit: 1 }));
@@ -81,7 +88,6 @@ export class FileCommands {
   async fetch(path: string, imported?: Attributes): Promise<void> {
     const location = await this.#locate(path);
     const { sidecar, name } = location;
-    if (location.isLent) throw new QuorliteError('LOCK_HELD', `${path} is being edited`);
     if (location.id === null) throw noSuchDatabase(name);
     await this.#optIn(location);
     mkdirSync(dirname(path), { recursive: true });
@@ -93,9 +99,7 @@ export class FileCommands {
       }
       const known = location.info?.file ?? imported;
       const keeps = hasData(inspect(path));
-      await withMirrorLock(sidecar, this.#files.settings.timeoutMs, () =>
-        placeMarker(sidecar, mirroredFileOf(location), keeps),
-      );
+      await this.#withLock(sidecar, () => placeMarker(sidecar, mirroredFileOf(location), keeps));
       await mirror.refresh(false);
       if (known) await restoreTime(sidecar, known.modifiedAt, this.#files.settings.timeoutMs);
     });
@@ -106,7 +110,7 @@ export class FileCommands {
   async #update({ path, sidecar }: Location, mirror: Mirror): Promise<void> {
     const { index } = await mirror.catchUp();
     await this.#files.read(path, false);
-    await withMirrorLock(sidecar, this.#files.settings.timeoutMs, async (lock) => {
+    await this.#withLock(sidecar, async (lock) => {
       const { stamp } = inspect(path);
       if (stamp !== undefined && stamp.index < index)
         await restamp(sidecar, lock, mirror.file, index);
@@ -116,19 +120,11 @@ export class FileCommands {
   /** Replaces the database with the file, or creates it. */
   async import(path: string): Promise<void> {
     const { provisioner } = this.#access;
-    const wasLent = isLent(new Sidecar(path));
     const location = await this.#locateReplicated(path);
     const { name, found, sidecar } = location;
-    if (wasLent)
-      throw badRequest(
-        `${path} had an unfinished edit, and was not imported`,
-        'when no edit is running, put the file there again',
-      );
     if (!hasData(found)) throw badRequest(`${path} has no data`, 'nothing was changed');
     if (found.kind === 'mirror')
-      await withMirrorLock(sidecar, this.#files.settings.timeoutMs, (lock) =>
-        new Journal(sidecar, lock).recover(),
-      );
+      await this.#withLock(sidecar, (lock) => new Journal(sidecar, lock).recover());
     if (location.id === null) await provisioner.provide({ name, path, create: true }, true);
     else {
       await this.#expectSupported(location);
@@ -206,8 +202,7 @@ export class FileCommands {
   }
 
   async #endEdit(path: string, commits: boolean): Promise<PathResults['endEdit']> {
-    const edit = edits.get(path);
-    if (edit === undefined) throw new QuorliteError('LOCK_LOST', 'the worker thread has stopped');
+    const edit = editOf(path);
     edits.delete(path);
     try {
       return commits ? await edit.commit() : null;
@@ -223,13 +218,17 @@ export class FileCommands {
     const { locator } = this.#access;
     edit.close();
     const location = await locator.locate(path);
-    if (location.id === null || location.isLent) return;
+    if (location.id === null) return;
     if (hasSucceeded || !isUnused(location)) return this.#openOnce(path);
     await mirroredMark(locator.database(location.name)).delete(locator.limits);
     await this.#files.forget(path);
     removeEntry(path);
     location.sidecar.removeRecord();
     location.sidecar.removeIfUnused();
+  }
+
+  #withLock<T>(sidecar: Sidecar, work: (lock: MirrorLock) => T | Promise<T>): Promise<T> {
+    return withMirrorLock(sidecar, this.#files.settings.timeoutMs, work);
   }
 
   #locateReplicated(path: string): Promise<Location> {
@@ -265,6 +264,12 @@ export class FileCommands {
   }
 }
 
+function editOf(path: string): Edit {
+  const edit = edits.get(path);
+  if (edit === undefined) throw new QuorliteError('LOCK_LOST', 'the worker thread has stopped');
+  return edit;
+}
+
 /** The cluster would refuse too, but only after an undo point was taken. */
 function expectUnprotected({ name, info }: Location): void {
   if (info?.protected && info.bytes > 0) throw databaseProtected(name);
@@ -275,11 +280,7 @@ function isUnused({ info }: Location): boolean {
   return info === null || (info.file === undefined && info.bytes === 0);
 }
 
-function kindOf(
-  { found, relation, id, isLent }: Location,
-  isMirrored: boolean,
-): FileStatus['file'] {
-  if (isLent) return 'lent';
+function kindOf({ found, relation, id }: Location, isMirrored: boolean): FileStatus['file'] {
   if (relation === 'own' && found.kind !== 'marker') return 'mirror';
   if (relation === 'own') return hasData(found) ? 'encrypted' : 'marker';
   if (relation === 'other' && id !== null && !isMirrored) return 'untouched';

@@ -1,6 +1,7 @@
-/** One `quorlite file edit`: it holds the database's write lock and the mirror's lock while an ordinary file is lent. */
-import { statSync } from 'node:fs';
+/** One `quorlite file edit`: it holds the database's write lock, makes ordinary copies of the database, and commits the first. */
+import { mkdirSync, mkdtempSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
+import { basename, join } from 'node:path';
 import {
   commitConnection,
   type HeldLock,
@@ -11,12 +12,12 @@ import { QuorliteError } from '../../../../util/error.ts';
 import type { LogIndex } from '../../../../wire/entry.ts';
 import { isSameOrigin } from '../../../../wire/position.ts';
 import { hasOtherReaders } from '../../../foreign-locks.ts';
-import { Journal } from '../../../mirror/journal.ts';
-import { endAbandonedEdit, lend, takeBack } from '../../../mirror/lending.ts';
-import { MirrorLock } from '../../../mirror/lock.ts';
+import { EDIT_DIRECTORY, endEdit, lockEdits } from '../../../mirror/edit-copies.ts';
+import type { MirrorLock } from '../../../mirror/lock.ts';
 import { expectSpace } from '../../../mirror/page-io.ts';
+import { keepTimes } from '../../../mirror/placement.ts';
 import { chunksOf } from '../../../mirror/release.ts';
-import { copyPermissions } from '../../../mirror/sidecar.ts';
+import { inspect } from '../../../mirror/stamp.ts';
 import { type LocalFile, openLocalFile } from '../local-file.ts';
 import { notice } from '../log.ts';
 import { hasCode, withRetries } from '../retry.ts';
@@ -31,10 +32,10 @@ export class Edit {
   readonly #files: ApplicationFiles;
   readonly #location: Location;
   #writeLock: HeldLock | null = null;
-  #mirrorLock: MirrorLock | null = null;
+  #editLock: MirrorLock | null = null;
   #timer: NodeJS.Timeout | undefined;
-  /** The database's hash when the file was lent. */
-  #hash = '';
+  /** The copy that is edited, and the database's hash when it was made. */
+  #copy: { readonly path: string; readonly hash: string } | undefined;
 
   constructor(files: ApplicationFiles, location: Location) {
     this.#files = files;
@@ -47,19 +48,23 @@ export class Edit {
     await this.#lockWrites();
     this.#timer = setInterval(() => this.#followHost().catch(() => {}), FOLLOW_MS);
     await this.#files.read(path, false);
-    const lock = await MirrorLock.acquire(sidecar, this.#files.settings.timeoutMs);
-    this.#mirrorLock = lock;
-    endAbandonedEdit(sidecar);
-    await new Journal(sidecar, lock).recover();
-    const ordinary = sidecar.pathOf('new');
-    await this.#withBase(async ({ pin }) => {
-      this.#hash = pin.hash;
-      expectSpace(sidecar.directory, pin.pageCount);
-      await writeFile(ordinary, chunksOf(fileOf(path, pin)), { mode: 0o600 });
+    this.#editLock = await lockEdits(sidecar, this.#files.settings.timeoutMs);
+    mkdirSync(sidecar.pathOf(EDIT_DIRECTORY), { recursive: true, mode: 0o700 });
+  }
+
+  /** Each copy has a new path, because the command of a killed edit may still be running. */
+  addCopy(): Promise<string> {
+    const { sidecar } = this.#location;
+    const directory = mkdtempSync(join(sidecar.pathOf(EDIT_DIRECTORY), 'copy-'));
+    const path = join(directory, basename(sidecar.file));
+    return this.#withBase(async ({ pin }) => {
+      expectSpace(directory, pin.pageCount);
+      await writeFile(path, chunksOf(fileOf(path, pin)));
+      // Any write then changes the time, also on a file system with a coarse clock.
+      keepTimes(path, new Date(), new Date(0));
+      this.#copy ??= { path, hash: pin.hash };
+      return path;
     });
-    copyPermissions(statSync(path), ordinary);
-    lock.expectHeld();
-    lend(sidecar, ordinary);
   }
 
   async #lockWrites(): Promise<void> {
@@ -94,14 +99,22 @@ export class Edit {
   /** Returns the index of the commit, or null if the file is unchanged. */
   async commit(): Promise<LogIndex | null> {
     const { path } = this.#location;
-    if (await hasOtherReaders(path))
-      notice(`a program still has ${path} open. Stop it: its later writes are lost`);
-    const local = await openLocalFile(path, []);
+    const copy = this.#copy!.path;
+    if (!isSameOrigin(inspect(path).stamp, mirroredFileOf(this.#location)))
+      throw new QuorliteError('NOT_SUPPORTED', `${path} itself was deleted or replaced`, {
+        hint: 'the command must use the copy in QUORLITE_EDIT_FILE or DATABASE_URL',
+      });
+    if (await hasOtherReaders(copy))
+      notice(`a program still has the copy of ${path} open. Stop it: its later writes are lost`);
+    const local = await openLocalFile(copy, []);
     try {
-      // Otherwise another process has put the mirror back, which would look like an unchanged file.
-      this.#mirrorLock!.expectHeld();
+      // Otherwise another process has removed the copy.
+      this.#editLock!.expectHeld();
       if (local === null)
-        throw new QuorliteError('NOT_SUPPORTED', `the command has deleted or emptied ${path}`);
+        throw new QuorliteError(
+          'NOT_SUPPORTED',
+          `the command has deleted or emptied its copy of ${path}`,
+        );
       const index = await this.#withBase((base) => this.#commit(local, base));
       if (index !== null) this.#files.records.written(mirroredFileOf(this.#location));
       return index;
@@ -113,7 +126,7 @@ export class Edit {
   async #commit(local: LocalFile, base: Base): Promise<LogIndex | null> {
     const { locator, undoPoints } = await this.#files.access();
     const database = locator.database(this.#location.name);
-    if (base.pin.hash !== this.#hash)
+    if (base.pin.hash !== this.#copy!.hash)
       throw new QuorliteError('LOCK_LOST', 'the write lock was lost, and the database has changed');
     const edited = await EditedPages.compare(local, base);
     if (!edited.isChanged) return null;
@@ -133,11 +146,7 @@ export class Edit {
 
   close(): void {
     clearInterval(this.#timer);
-    try {
-      if (this.#mirrorLock?.isHeld) takeBack(this.#location.sidecar);
-    } finally {
-      this.#writeLock?.release();
-      this.#mirrorLock?.release();
-    }
+    this.#writeLock?.release();
+    if (this.#editLock !== null) endEdit(this.#location.sidecar, this.#editLock);
   }
 }

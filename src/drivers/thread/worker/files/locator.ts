@@ -1,14 +1,13 @@
 /** Finds the database of a path, and how the file at that path relates to it. */
 
 import { PAGE_SIZE } from '../../../../../wasm/page-store.ts';
+import { isAdmin } from '../../../../client/connection-commits.ts';
 import type { Client } from '../../../../client/contract.ts';
-import { DRIVER, type Driver } from '../../../../client/driver.ts';
 import type { ListDatabasesOptions } from '../../../../client/modules/databases.ts';
 import { mirroredMark, TOMBSTONES } from '../../../../import/sqlite/file-marks.ts';
 import { amendError } from '../../../../util/error.ts';
 import { type DatabaseId, type DatabaseInfo, MAIN, MAIN_ID } from '../../../../wire/databases.ts';
-import { inspectParked, isLent } from '../../../mirror/lending.ts';
-import { isBeingEdited } from '../../../mirror/lock.ts';
+import { endAbandonedEdit } from '../../../mirror/edit-copies.ts';
 import type { MirroredFile } from '../../../mirror/placement.ts';
 import { type FileRecord, Sidecar } from '../../../mirror/sidecar.ts';
 import { type Found, glance, inspect, placeOf, shortClusterId } from '../../../mirror/stamp.ts';
@@ -46,8 +45,6 @@ export interface Location {
   readonly sidecar: Sidecar;
   readonly record: FileRecord | null;
   readonly found: Found;
-  /** Whether `quorlite file edit` is running. `found` is then the parked mirror. */
-  readonly isLent: boolean;
   /**
    * `own`: the file is the database's mirror or marker. `orphan`: it is that of a database which this cluster lacks, or
    * no longer has under this name, and may be the last copy. `other`: anything else, including a copy of a mirror.
@@ -98,11 +95,10 @@ export class Locator {
   /** It first removes the file if the application has deleted its database, as on another machine. */
   async locate(path: string, look: typeof glance = inspect): Promise<Location> {
     const sidecar = new Sidecar(path);
-    const wasLent = isLent(sidecar) && (await isBeingEdited(sidecar));
+    await endAbandonedEdit(sidecar);
     // Read before the catalog, so that the file is not newer than that.
     const record = sidecar.readRecord();
-    const found = wasLent ? inspectParked(sidecar) : look(path);
-    if (isLent(sidecar) !== wasLent) return this.locate(path, look);
+    const found = look(path);
     if (found.kind === 'marker' && found.isEncrypted && this.encryption === 'unset')
       throw keyMissing(path);
     const usual = this.#names.nameOf(path);
@@ -128,18 +124,7 @@ export class Locator {
     const name = info?.name ?? usual;
     const id = info?.id ?? null;
     const isEncrypted = this.encryption === 'on';
-    const base = {
-      path,
-      name,
-      cluster,
-      id,
-      info,
-      isEncrypted,
-      sidecar,
-      record,
-      found,
-      isLent: wasLent,
-    };
+    const base = { path, name, cluster, id, info, isEncrypted, sidecar, record, found };
     if (stamp?.cluster === cluster && stamp.database === id) return { ...base, relation: 'own' };
     if (stamp === undefined || !isHere) return { ...base, relation: 'other' };
     if (stamp.cluster !== cluster || !(await this.wasDeleted(stamp.database, recordedName(base))))
@@ -194,11 +179,8 @@ export class Locator {
   async expectVisible(location: Location): Promise<void> {
     const { path, relation, id, found, cluster } = location;
     if (relation !== 'orphan' || id !== null || found.stamp?.cluster !== cluster) return;
-    const driver: Driver = Reflect.get(this.host.client, DRIVER);
-    const rights = await this.read(async ({ timeoutMs }) =>
-      driver.rights?.({ timeoutMs, signal: undefined }),
-    );
-    if (rights && !rights.includes('admin')) throw databaseHidden(path, recordedName(location));
+    const seesAll = await this.read(({ timeoutMs }) => isAdmin(this.host.client, timeoutMs));
+    if (!seesAll) throw databaseHidden(path, recordedName(location));
   }
 
   database(name: string): Client {

@@ -12,8 +12,7 @@ import { isSameOrigin, type Origin, parseOrigin } from '../../../../wire/positio
 import { hasOtherReaders, seesAllLocks } from '../../../foreign-locks.ts';
 import { type CopyKeys, hashOfCopy, updateCopy } from '../../../mirror/encrypted-copy.ts';
 import { Journal } from '../../../mirror/journal.ts';
-import { isLent } from '../../../mirror/lending.ts';
-import { isBeingEdited, type MirrorLock, withMirrorLock } from '../../../mirror/lock.ts';
+import { type MirrorLock, withMirrorLock } from '../../../mirror/lock.ts';
 import { keepTimes, type MirroredFile, markerOf, placeMarker } from '../../../mirror/placement.ts';
 import { removeWorkingCopies } from '../../../mirror/plain-copies.ts';
 import { copyPermissions, isRecordOf, Sidecar, stateOf } from '../../../mirror/sidecar.ts';
@@ -207,12 +206,7 @@ export class Mirror {
   }
 
   /** Makes the file include every acknowledged write. With `holds`, it also returns a hold (`Sidecar.addHold`). */
-  async refresh(
-    holds: boolean,
-    urgency: Urgency = 'now',
-  ): Promise<NonNullable<PathResults['read']>> {
-    // A copy must not have the uncommitted data of an edit, which holds the lock until it ends.
-    if (holds && isLent(this.#sidecar)) await this.#withLock(() => {});
+  refresh(holds: boolean, urgency: Urgency = 'now'): Promise<NonNullable<PathResults['read']>> {
     return this.#enqueue(async () => {
       await this.#freshMachine();
       const pageCount = await this.#update(urgency);
@@ -311,8 +305,6 @@ export class Mirror {
     try {
       const { path } = this.file;
       if (!this.#has(pin)) {
-        // An edit updates the file when it ends.
-        if (await isBeingEdited(this.#sidecar)) return pin.pageCount;
         if (await this.#yieldsToReaders(urgency)) return pin.pageCount;
         await this.#withLock((lock) => this.#write(lock, update));
       }

@@ -10,7 +10,7 @@ import { sourceOf } from './opening.ts';
 import { isOutage } from './outage.ts';
 
 const OPERATIONS =
-  /^(?:exists|isMirrored|read|source|list|remove|move|status|fetch|import|importNew|undo|reach|beginEdit|endEdit)$/;
+  /^(?:exists|isMirrored|read|source|list|remove|move|status|fetch|import|importNew|undo|reach|check|expectListable|beginEdit|copyForEdit|endEdit)$/;
 /** A delete, rename or overwrite begins when the previous one has ended, as it would in the file system. */
 let lastChange: Promise<unknown> = Promise.resolve();
 

@@ -1,7 +1,7 @@
 /** With a key, removes the unencrypted copies that a crash has left, and tells the operator about the others. */
 import type { DeclaredFiles } from '../../../declared-files.ts';
+import { endAbandonedEdit } from '../../../mirror/edit-copies.ts';
 import { hasDatabaseExtension } from '../../../mirror/file-names.ts';
-import { isLent } from '../../../mirror/lending.ts';
 import { hasRemains, plainCopiesOf } from '../../../mirror/plain-copies.ts';
 import { Sidecar } from '../../../mirror/sidecar.ts';
 import { glance } from '../../../mirror/stamp.ts';
@@ -23,10 +23,8 @@ interface Files {
 
 /** Returns whether there are any. */
 export function reportPlainCopies(files: Files, path: string, isQuiet: boolean = false): boolean {
-  const sidecar = new Sidecar(path);
-  if (isLent(sidecar)) return false;
   try {
-    if (sidecar.exists) sidecar.removeOverwrites(process.uptime() * 1000);
+    new Sidecar(path).removeOverwrites(process.uptime() * 1000);
   } catch {
     // On a read-only disk, they are reported instead.
   }
@@ -48,6 +46,7 @@ export async function reportUnopenedFiles(files: Files): Promise<void> {
   for await (const { name } of locator.databases(files.names.prefix)) {
     const path = hasDatabaseExtension(name) ? files.names.pathOf(name) : null;
     if (path === null || files.isInUse(path) || !files.declared.isReplicated(path)) continue;
+    await endAbandonedEdit(new Sidecar(path));
     // This finishes an import. It leaves a file alone unless the database has imported that very content.
     if (glance(path).kind === 'ordinary' || hasRemains(path))
       await files.read(path, false).catch(() => {});

@@ -16,7 +16,7 @@ const MAX_NAME_LENGTH = 128;
 const SKEW_MS = 60_000;
 const SWEEP_MS = { first: 10_000, later: 600_000, afterExpiry: 1000 } as const;
 
-export type UndoPoint = FileStatus['undoPoints'][number];
+type UndoPoint = FileStatus['undoPoints'][number];
 
 export class UndoPoints {
   readonly #locator: Locator;
