@@ -8,6 +8,7 @@ import { type Api, createApi } from '../api/app.ts';
 import type { ConsoleSource, Operations } from '../api/context.ts';
 import type { HranaEndpoint } from '../api/hrana/endpoint.ts';
 import type { StreamServer } from '../api/stream/contract.ts';
+import { createFeedStream } from '../api/stream/feed.ts';
 import { streamLimits } from '../api/stream/limits.ts';
 import { createStreamServer } from '../api/stream/server.ts';
 import { proofsOfSecrets } from '../api/stream/token-proofs.ts';
@@ -57,6 +58,7 @@ export function openApiServers(parts: ApiServersOptions): ApiServers {
   const monotonicMs = (): number => platform.clock.monotonicMs();
   const gate = openGate(parts, secrets);
   const stream = createStreamServer({
+    createFeedStream,
     service,
     platform,
     logger,

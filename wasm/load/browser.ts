@@ -6,7 +6,7 @@
  */
 import { hexOf } from '../../src/util/hex.ts';
 import type { Engine } from '../engine.ts';
-import { hasRowidHook, instrument } from '../meter/instrument.ts';
+import { hasRowidHook } from '../meter/meter.ts';
 import { createSqliteEngine } from '../sqlite/engine.ts';
 import { withProbed } from '../sqlite/known.ts';
 import { download, fetchModule, loading } from './fetch-module.ts';
@@ -50,6 +50,7 @@ async function fetchSqlite(
     if (WebAssembly.Module.customSections(sqlite, 'split').length > 0) continue;
     if (hasRowidHook(sqlite)) return { sqlite, hash: engineHash(hash) };
     // It is an official build, such as the file of Quorlite 0.3, or the file of Quorlite 0.4.
+    const { instrument } = await import('../meter/instrument.ts');
     const instrumented = await WebAssembly.compile(instrument(new Uint8Array(bytes)));
     return { sqlite: instrumented, hash: engineHash(hash) };
   }

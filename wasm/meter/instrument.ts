@@ -88,14 +88,6 @@ const LARGE_BYTES = 16_384;
 
 type Bytes = ArrayLike<number>;
 
-export function isInstrumented(module: WebAssembly.Module): boolean {
-  return WebAssembly.Module.exports(module).some(({ name }) => name === 'useFuel');
-}
-
-export function hasRowidHook(module: WebAssembly.Module): boolean {
-  return WebAssembly.Module.exports(module).some(({ name }) => name === 'setRowidHook');
-}
-
 /**
  * Returns the instrumented copy of a module, or the module itself if it is such a copy. The copy of release 0.4 gets
  * the rowid hook. Throws if the module has an instruction that no build of SQLite uses.

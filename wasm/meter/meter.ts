@@ -10,6 +10,14 @@ const FUEL_MAX = 2 ** 52;
 /** For a module that is not instrumented, such as sql.js. */
 const NO_COUNTER: FuelExports = { getFuel: () => Infinity, setFuel() {}, useFuel() {} };
 
+export function isInstrumented(module: WebAssembly.Module): boolean {
+  return WebAssembly.Module.exports(module).some(({ name }) => name === 'useFuel');
+}
+
+export function hasRowidHook(module: WebAssembly.Module): boolean {
+  return WebAssembly.Module.exports(module).some(({ name }) => name === 'setRowidHook');
+}
+
 export class Meter {
   /** The fuel that the last command has used. */
   used = 0;

@@ -13,7 +13,7 @@ import type {
   Writer,
 } from '../engine.ts';
 import { POOLED_BYTES_MAX, SPARE_BYTES_MAX } from '../limits.ts';
-import { hasRowidHook, isInstrumented } from '../meter/instrument.ts';
+import { hasRowidHook, isInstrumented } from '../meter/meter.ts';
 import type { PageHasher, PageStore } from '../page-store.ts';
 import { installWrapped } from './charged-functions.ts';
 import { installRowidFunction } from './functions.ts';

@@ -71,6 +71,8 @@ export interface RequestContext {
   readonly platform: Platform;
   readonly limits: StreamLimits;
   readonly logger: Logger;
+  /** Null on a node without an address, which no observer can reach. */
+  readonly createFeedStream: CreateFeedStream | null;
   /** Observer feeds, across all connections. */
   readonly feeds: Shares;
   readonly snapshots: PinnedSnapshots;
@@ -135,3 +137,11 @@ export interface RunningRequest {
 export interface StartedRequest extends RunningRequest {
   start(): void;
 }
+
+/** Starts an observer's feed. The runtime supplies it, so that a web page with a single node need not download it. */
+export type CreateFeedStream = (
+  requests: OpenRequests,
+  request: number,
+  body: Uint8Array,
+  client: ConnectedClient,
+) => StartedRequest;

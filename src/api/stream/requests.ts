@@ -53,7 +53,6 @@ import type {
 } from './contract.ts';
 import { errorAtLevel } from './error-codes.ts';
 import { createExportStream } from './export.ts';
-import { createFeedStream } from './feed.ts';
 import { RESEND_MS } from './limits.ts';
 import { RefusedWrites } from './refused-writes.ts';
 import { RowStream } from './rows.ts';
@@ -428,6 +427,9 @@ export class Requests implements OpenRequests {
   }
 
   #observe(request: number, bytes: number, input: ByteReader, end: number): void {
+    const { createFeedStream } = this.context;
+    if (createFeedStream === null)
+      throw new QuorliteError('NOT_SUPPORTED', 'a node without an address serves no observers');
     this.#admit(bytes);
     const body = input.raw(bytes).slice();
     finishFrame(input, end);

@@ -18,6 +18,7 @@ import { NONCE_BYTES, writeHello } from '../../wire/stream/handshake.ts';
 import { writeCall, writeWriteHeader } from '../../wire/stream/requests.ts';
 import { type FrameType, FrameWriter, readFrames } from '../../wire/stream/stream.ts';
 import type { StreamServer } from './contract.ts';
+import { createFeedStream } from './feed.ts';
 import type { StreamLimits } from './limits.ts';
 import { createStreamServer } from './server.ts';
 import { TokenProofs } from './token-proofs.ts';
@@ -149,6 +150,7 @@ describe('stream server', () => {
     const { platform } = world.createProcess(`node${world.processes.length}`);
     const verifier = token === undefined ? null : createTokenVerifier(token, new Uint8Array(16));
     return createStreamServer({
+      createFeedStream,
       service: service as unknown as NodeService,
       platform,
       logger: silentLogger,

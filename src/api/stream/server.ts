@@ -25,7 +25,10 @@ import { admitSingleCall, decodeSingleCall } from './single-call.ts';
 import type { TokenProofs } from './token-proofs.ts';
 
 export interface StreamServerOptions
-  extends Pick<RequestContext, 'service' | 'platform' | 'logger' | 'limits' | 'gate' | 'endpoint'> {
+  extends Pick<
+    RequestContext,
+    'service' | 'platform' | 'logger' | 'limits' | 'gate' | 'endpoint' | 'createFeedStream'
+  > {
   /** Null if the node requires no token. */
   readonly proofs: TokenProofs | null;
 }

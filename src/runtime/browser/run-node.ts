@@ -5,14 +5,12 @@
 import type { Engine } from '../../../wasm/engine.ts';
 import { fetchSqliteEngine } from '../../../wasm/load/browser.ts';
 import { download, loading } from '../../../wasm/load/fetch-module.ts';
-import { loadOtherBuild } from '../../../wasm/load/other-build.ts';
 import { ApiSecrets } from '../../api/access/credentials/api-secrets.ts';
 import { streamLimits } from '../../api/stream/limits.ts';
 import { createStreamServer } from '../../api/stream/server.ts';
 import { proofsOfSecrets } from '../../api/stream/token-proofs.ts';
 import type { EngineSource } from '../../config/node-config.ts';
 import type { NodeService } from '../../node/contract.ts';
-import { openPeering } from '../../node/peers/peering.ts';
 import type { OpenThreads } from '../../node/reads/thread-pool.ts';
 import { openNode } from '../../node/service.ts';
 import type { OfflineService } from '../../offline/service.ts';
@@ -20,8 +18,8 @@ import type { Platform } from '../../platform/contract.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { HeldEngines } from '../../state-machine/contract.ts';
-import { transportLimits } from '../../transport/limits.ts';
-import { createLinkTransport } from '../../transport/link-transport.ts';
+import type { Transport } from '../../transport/contract.ts';
+import { must } from '../../util/assert.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { loggedService, openLog } from '../logging.ts';
 import { nodeSettings, observerSettings } from '../node-settings.ts';
@@ -34,13 +32,13 @@ import {
   tabClientAddress,
   tabRaftAddress,
 } from './links/dialer.ts';
+import { lazyTransport } from './links/lazy-transport.ts';
 import { TabLinks } from './links/tab-links.ts';
+import { codeFor, loadOptionalCode, loadPeerCode, type OptionalCode } from './optional-code.ts';
 import { createBrowserPlatform } from './platform.ts';
-import { openBrowserThreads } from './reader-threads.ts';
 import type { OpenedStorage } from './storage/contract.ts';
-import { acceptGated, gatedDialer } from './storage/gated-links.ts';
 import { nodeAddress } from './storage/locations.ts';
-import { openStorage } from './storage/open-storage.ts';
+import { openOpfs } from './storage/opfs-storage.ts';
 import { publishApplied } from './tabs/applied-channel.ts';
 
 export interface HostedNode extends Lifecycle {
@@ -64,14 +62,14 @@ export async function runNode(
     format: 'pretty',
     write: (line) => globalThis.console.log(line),
   });
-  const observerCode = await loadObserverCode(config);
-  const storage = await openStorage(config.storage, resolved, platform);
+  const code = await loadOptionalCode(config);
+  const storage = await openStorage(config, code, platform);
   const tabs = new TabLinks();
   try {
-    const openThreads = openBrowserThreads();
+    const openThreads = code.threads?.openBrowserThreads();
     const parts = { config, platform, logger, engines, openThreads, storage, tabs };
-    const core = observerCode ? openObserverCore(parts, observerCode) : openMember(parts);
-    return hostedNode(parts, core);
+    const core = code.observer ? openObserverCore(parts, code) : openMember(parts, code);
+    return hostedNode(parts, core, code);
   } catch (error) {
     tabs.close();
     await storage.close();
@@ -79,7 +77,7 @@ export async function runNode(
   }
 }
 
-function hostedNode(parts: CoreParts, core: Core): HostedNode {
+function hostedNode(parts: CoreParts, core: Core, code: OptionalCode): HostedNode {
   const { config, platform, logger, storage, tabs } = parts;
   const { advertise, limits } = config.node;
   const logged = loggedService(core.service, { resolved: config.node, platform, logger });
@@ -91,6 +89,7 @@ function hostedNode(parts: CoreParts, core: Core): HostedNode {
     logger,
     proofs: proofsOfSecrets(new ApiSecrets(config.node), platform.entropy),
     limits: streamLimits(limits),
+    createFeedStream: code.peers?.createFeedStream ?? null,
   });
   const stopServing = isTabUrl(advertise)
     ? tabs.listen(tabClientAddress(advertise), (link, remote) => stream.accept(link, remote))
@@ -116,28 +115,24 @@ function hostedNode(parts: CoreParts, core: Core): HostedNode {
   };
 }
 
-interface ObserverCode {
-  readonly observer: typeof import('../../observer/service.ts');
-  readonly offline: typeof import('../../offline/service.ts') | null;
-}
-
-/** Resolves with null for a member of a cluster. */
-async function loadObserverCode(config: ResolvedBrowserConfig): Promise<ObserverCode | null> {
-  if (config.node.observe === null) return null;
-  const [observer, offline] = await Promise.all([
-    import('../../observer/service.ts'),
-    config.offline ? import('../../offline/service.ts') : null,
-  ]).catch((cause) => {
-    throw new QuorliteError('NOT_READY', 'the code for a read replica could not be downloaded', {
-      hint: 'serve all scripts of the build, and include them in your precache list',
-      cause,
-    });
-  });
-  return { observer, offline };
+/** Rejects with `ENCRYPTION_KEY`, `STORAGE_FAILED` or `NOT_SUPPORTED`. */
+async function openStorage(
+  { storage, node }: ResolvedBrowserConfig,
+  code: OptionalCode,
+  platform: Platform,
+): Promise<OpenedStorage> {
+  switch (storage.kind) {
+    case 'memory':
+      return must(code.memory).openMemory(node.sync);
+    case 'opfs':
+      return openOpfs(storage.name, node, platform);
+    case 'indexeddb':
+      return must(code.indexedDb).openIndexedDb(storage.name, node, platform);
+  }
 }
 
 /**
- * It also downloads an observer's code, because a tab may take over the node after it has lost its network. Rejects with
+ * It also downloads the optional code, because a tab may take over the node after it has lost its network. Rejects with
  * `NOT_READY` if a download fails, or with `NOT_SUPPORTED`.
  */
 export async function loadEngines(config: ResolvedBrowserConfig): Promise<HeldEngines> {
@@ -146,7 +141,7 @@ export async function loadEngines(config: ResolvedBrowserConfig): Promise<HeldEn
   const load = (source: EngineSource): Promise<Engine> =>
     loadEngine(source, () => (official ??= fetchSqliteEngine(wasm)));
   const engines = Promise.all([node.engine, ...node.extraEngines].map(load));
-  const [[engine, ...extraEngines]] = await Promise.all([engines, loadObserverCode(config)]);
+  const [[engine, ...extraEngines]] = await Promise.all([engines, loadOptionalCode(config)]);
   return { engine: engine!, extraEngines };
 }
 
@@ -154,7 +149,11 @@ async function loadEngine(engine: EngineSource, official: () => Promise<Engine>)
   if (typeof engine === 'object') return engine;
   if (engine === 'sqlite') return official();
   if (engine !== 'sqljs') {
-    const [base, bytes] = await Promise.all([official(), loading(engine, () => download(engine))]);
+    const [base, bytes, { loadOtherBuild }] = await Promise.all([
+      official(),
+      loading(engine, () => download(engine)),
+      codeFor('another SQLite build', import('../../../wasm/load/other-build.ts')),
+    ]);
     return loadOtherBuild(base, engine, async () => new Uint8Array(bytes));
   }
   throw new QuorliteError('NOT_SUPPORTED', `the engine "${engine}" cannot be loaded by name`, {
@@ -182,19 +181,29 @@ interface Core {
   close(): void;
 }
 
-function openMember(parts: CoreParts): Core {
+function openMember(parts: CoreParts, code: OptionalCode): Core {
   const { config, platform, logger, engines, openThreads, storage, tabs } = parts;
   const { node: resolved, links: custom } = config;
   const url = resolved.advertise;
-  const accept = acceptGated(storage, (link, remote) => transport.accept(link, remote));
-  const open = custom && { suffix: custom.suffix, links: custom.open(url, accept) };
-  const transport = createLinkTransport({
-    dialer: gatedDialer(createBrowserDialer(tabs, open ?? null), storage),
-    platform,
-    secret: resolved.secretRaft,
-    logger,
-    limits: transportLimits(resolved.limits),
-  });
+  // A node that can be dialled has loaded the peer code.
+  const accept = code.peers?.acceptGated(storage, (link, remote) => transport.accept(link, remote));
+  const open = custom && { suffix: custom.suffix, links: custom.open(url, must(accept)) };
+  let peerCode = code.peers;
+  function openTransport(): Transport {
+    const { createLinkTransport, gatedDialer, transportLimits } = must(peerCode);
+    return createLinkTransport({
+      dialer: gatedDialer(createBrowserDialer(tabs, open ?? null), storage),
+      platform,
+      secret: resolved.secretRaft,
+      logger,
+      limits: transportLimits(resolved.limits),
+    });
+  }
+  async function loadTransport(): Promise<Transport> {
+    peerCode = await loadPeerCode();
+    return openTransport();
+  }
+  const transport: Transport = peerCode ? openTransport() : lazyTransport(loadTransport, logger);
   const service = openNode({
     ...nodeSettings(resolved),
     url,
@@ -203,20 +212,21 @@ function openMember(parts: CoreParts): Core {
     logger,
     ...engines,
     storage,
-    openPeering,
+    // Only a real transport reports a peer, so the code has been loaded by then.
+    openPeering: (node) => must(peerCode).openPeering(node),
     transport,
     openThreads,
   });
   return {
     service,
-    stopListening: isTabUrl(url) ? tabs.listen(tabRaftAddress(url), accept) : () => {},
+    stopListening: isTabUrl(url) ? tabs.listen(tabRaftAddress(url), must(accept)) : () => {},
     close: () => open?.links.close(),
   };
 }
 
-function openObserverCore(parts: CoreParts, code: ObserverCode): Core {
+function openObserverCore(parts: CoreParts, code: OptionalCode): Core {
   const { config, platform, tabs, engines, storage, logger, openThreads } = parts;
-  const service = code.observer.openObserver({
+  const service = must(code.observer).openObserver({
     ...observerSettings(config.node),
     platform,
     runtime: browserClientRuntime(tabs, platform),

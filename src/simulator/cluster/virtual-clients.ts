@@ -1,6 +1,7 @@
 /** The server and client sides of the client protocol, in virtual processes. */
 import { NodeGate } from '../../api/access/authentication.ts';
 import type { StreamServer } from '../../api/stream/contract.ts';
+import { createFeedStream } from '../../api/stream/feed.ts';
 import { type StreamLimits, streamLimits } from '../../api/stream/limits.ts';
 import { createStreamServer } from '../../api/stream/server.ts';
 import { TokenProofs } from '../../api/stream/token-proofs.ts';
@@ -63,6 +64,7 @@ export function serveClients(
   const { platform } = runtime;
   const service = explained(node, runtime);
   const server = createStreamServer({
+    createFeedStream,
     service,
     platform,
     logger: silentLogger,

@@ -1,5 +1,6 @@
 /** The types of browser storage. */
 
+import type { ResolvedConfig } from '../../../config/resolved-config.ts';
 import type { NodeStorage } from '../../../node/recovery/recover.ts';
 import type { FileFolder } from '../../../platform/files.ts';
 
@@ -19,3 +20,8 @@ export interface OpenedStorage extends NodeStorage {
   readonly whenClean: (run: () => void) => void;
   close(): Promise<void>;
 }
+
+export type StorageOptions = Pick<
+  ResolvedConfig,
+  'sync' | 'encryptionKey' | 'previousEncryptionKeys'
+>;

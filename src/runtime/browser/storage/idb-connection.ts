@@ -3,6 +3,7 @@
  * also does when its storage process exits. A random marker in the database tells the two apart, even if another tab
  * has created the database again.
  */
+import { QuorliteError } from '../../../util/error.ts';
 
 const VERSION = 1;
 const MARKER = 'incarnation';
@@ -124,5 +125,28 @@ export function resultOf<T>(request: IDBRequest<T>): Promise<T> {
   return new Promise((resolve, reject) => {
     request.onsuccess = () => resolve(request.result);
     request.onerror = () => reject(request.error ?? new Error('the request failed'));
+  });
+}
+
+/** Deletes the database once all its connections have closed. Rejects with `STORAGE_FAILED`. */
+export async function deleteIdb(name: string): Promise<void> {
+  try {
+    await resultOf(indexedDB.deleteDatabase(name));
+  } catch (error) {
+    throw idbFailed(name, error);
+  }
+}
+
+/** Converts an IndexedDB error to `STORAGE_FAILED`. */
+export function idbFailed(label: string, error: unknown): QuorliteError {
+  if (error instanceof QuorliteError) return error;
+  const full = error instanceof Error && error.name === 'QuotaExceededError';
+  const message = error instanceof Error ? error.message || error.name : String(error);
+  return new QuorliteError('STORAGE_FAILED', `${label}: ${message}`, {
+    outcome: 'unknown',
+    hint: full
+      ? "the browser's quota is full: free some space or request persistent storage; no acknowledged write is lost"
+      : "the browser's storage failed: reload the page",
+    cause: error,
   });
 }

@@ -2,8 +2,8 @@
  * An IndexedDB database with a write queue. Changes are batched into strict transactions that run
  * serially, so they become durable in order.
  */
-import { QuorliteError } from '../../../util/error.ts';
-import { IdbConnection, resultOf } from './idb-connection.ts';
+import type { QuorliteError } from '../../../util/error.ts';
+import { IdbConnection, idbFailed, resultOf } from './idb-connection.ts';
 
 export const IDB_STORES = ['log', 'state', 'files', 'blocks'] as const;
 export type IdbStoreName = (typeof IDB_STORES)[number];
@@ -32,15 +32,6 @@ const BATCH_BYTES = 4 * 1024 * 1024;
 export async function openIdb(name: string): Promise<IdbDatabase> {
   try {
     return new IdbDatabase(name, await IdbConnection.open(name, IDB_STORES, 'state'));
-  } catch (error) {
-    throw idbFailed(name, error);
-  }
-}
-
-/** Deletes the database once all its connections have closed. Rejects with `STORAGE_FAILED`. */
-export async function deleteIdb(name: string): Promise<void> {
-  try {
-    await resultOf(indexedDB.deleteDatabase(name));
   } catch (error) {
     throw idbFailed(name, error);
   }
@@ -219,18 +210,4 @@ export class IdbDatabase {
     for (const done of batch.dones) done(this.#error);
     queueMicrotask(() => this.#next());
   }
-}
-
-/** Converts an IndexedDB error to `STORAGE_FAILED`. */
-export function idbFailed(label: string, error: unknown): QuorliteError {
-  if (error instanceof QuorliteError) return error;
-  const full = error instanceof Error && error.name === 'QuotaExceededError';
-  const message = error instanceof Error ? error.message || error.name : String(error);
-  return new QuorliteError('STORAGE_FAILED', `${label}: ${message}`, {
-    outcome: 'unknown',
-    hint: full
-      ? "the browser's quota is full: free some space or request persistent storage; no acknowledged write is lost"
-      : "the browser's storage failed: reload the page",
-    cause: error,
-  });
 }

@@ -2,7 +2,8 @@
 import { get, set, type UseStore } from 'idb-keyval';
 import type { Identity, IdentityStore } from '../../../storage/contract.ts';
 import type { QuorliteError } from '../../../util/error.ts';
-import { type IdbDatabase, idbFailed } from './idb-database.ts';
+import { idbFailed } from './idb-connection.ts';
+import type { IdbDatabase } from './idb-database.ts';
 
 const IDENTITY = 'identity';
 

@@ -5,7 +5,7 @@
 import { QuorliteError } from '../../../util/error.ts';
 import { retry } from '../../../util/retry.ts';
 import type { BrowserStorage } from './contract.ts';
-import { deleteIdb } from './idb-database.ts';
+import { deleteIdb } from './idb-connection.ts';
 import { forgetBackend } from './saved-backend.ts';
 
 /**

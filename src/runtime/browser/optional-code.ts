@@ -1,0 +1,52 @@
+/** Downloads the code that only some configurations need. A node has all of it before it starts (decision 0020). */
+import { QuorliteError } from '../../util/error.ts';
+import type { ResolvedBrowserConfig } from './config.ts';
+
+export type PeerCode = typeof import('./peer-code.ts');
+
+/** A module is null if the configuration does not need it. */
+export interface OptionalCode {
+  readonly observer: typeof import('../../observer/service.ts') | null;
+  readonly offline: typeof import('../../offline/service.ts') | null;
+  readonly peers: PeerCode | null;
+  readonly threads: typeof import('./reader-threads.ts') | null;
+  readonly indexedDb: typeof import('./storage/idb-storage.ts') | null;
+  readonly memory: typeof import('./storage/memory-storage.ts') | null;
+}
+
+/** Rejects with `NOT_READY`. */
+export async function loadOptionalCode(config: ResolvedBrowserConfig): Promise<OptionalCode> {
+  const isObserver = config.node.observe !== null;
+  const { kind } = config.storage;
+  const [observer, offline, peers, threads, indexedDb, memory] = await Promise.all([
+    isObserver ? codeFor('a read replica', import('../../observer/service.ts')) : null,
+    config.offline ? codeFor('offline writes', import('../../offline/service.ts')) : null,
+    expectsPeers(config) ? loadPeerCode() : null,
+    globalThis.crossOriginIsolated
+      ? codeFor('reader threads', import('./reader-threads.ts'))
+      : null,
+    kind === 'indexeddb' ? codeFor('IndexedDB', import('./storage/idb-storage.ts')) : null,
+    kind === 'memory' ? codeFor('memory storage', import('./storage/memory-storage.ts')) : null,
+  ]);
+  return { observer, offline, peers, threads, indexedDb, memory };
+}
+
+/** The option `nodes` also sets `advertise`. */
+function expectsPeers({ node, links }: ResolvedBrowserConfig): boolean {
+  return node.advertise !== '' || node.secretRaft !== null || links !== undefined;
+}
+
+/** Rejects with `NOT_READY`. */
+export function loadPeerCode(): Promise<PeerCode> {
+  return codeFor('a cluster', import('./peer-code.ts'));
+}
+
+/** Reports the failure of a dynamic import as `NOT_READY`. */
+export function codeFor<T>(purpose: string, module: Promise<T>): Promise<T> {
+  return module.catch((cause) => {
+    throw new QuorliteError('NOT_READY', `the code for ${purpose} could not be downloaded`, {
+      hint: 'serve all scripts of the build, and include them in your precache list',
+      cause,
+    });
+  });
+}
