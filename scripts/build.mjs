@@ -1,7 +1,7 @@
 /**
  * Builds the package. Compiles `src` and `wasm` into `dist`, copies the .wasm files, and bundles
  * for servers (`dist/node`), browsers (`dist/browser`) and the console (`dist/console`).
- * `--no-check` only strips types, for tests.
+ * `--no-check` omits the type check and the declarations, for tests.
  */
 import { spawnSync } from 'node:child_process';
 import {
@@ -16,15 +16,13 @@ import { rm } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { build } from 'esbuild';
 import { bundleForBrowsers } from './bundle-browser.mjs';
 import { bundleConsole } from './bundle-console.mjs';
 import { bundleForNode } from './bundle-node.mjs';
+import { compileModules } from './compile-modules.mjs';
 import { shareEngineFiles } from './engine-files.mjs';
 import { INSTRUMENTED_SQLITE } from './instrumented-sqlite.mjs';
 import { writeNpmignore } from './npmignore.mjs';
-
-const STRIP = ['--noCheck', '--declaration', 'false', '--isolatedDeclarations', 'false'];
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const dist = join(root, 'dist');
@@ -54,29 +52,21 @@ const sqljs = dirname(dirname(require.resolve('sql.js/dist/sql-wasm.wasm')));
 copyFileSync(join(sqljs, 'LICENSE'), join(dist, 'wasm', 'sqljs', 'LICENSE'));
 for (const folder of ['fast', 'local'])
   copyFileSync(join(root, 'wasm', folder, 'LICENSE'), join(dist, 'wasm', folder, 'LICENSE'));
-const tsc = join(dirname(require.resolve('typescript/package.json')), 'bin', 'tsc');
-const flags = ['-p', join(root, 'tsconfig.build.json'), ...(check ? [] : STRIP)];
 const begin = new Date();
-const compiled = spawnSync(process.execPath, [tsc, ...flags], { cwd: root, stdio: 'inherit' });
-if (compiled.status !== 0) process.exit(compiled.status ?? 1);
+if (check) {
+  const tsc = join(dirname(require.resolve('typescript/package.json')), 'bin', 'tsc');
+  const flags = ['-p', join(root, 'tsconfig.build.json'), '--emitDeclarationOnly'];
+  const checked = spawnSync(process.execPath, [tsc, ...flags], { cwd: root, stdio: 'inherit' });
+  if (checked.status !== 0) process.exit(checked.status ?? 1);
+}
+compileModules(root);
 
 // This repository installs Drizzle 1.0 under an alias. Users install it under its own name.
 for (const extension of check ? ['js', 'd.ts'] : ['js']) {
   const path = join(dist, 'src', 'adapters', 'drizzle', `v1.${extension}`);
-  writeFileSync(path, readFileSync(path, 'utf8').replaceAll("'drizzle-orm-1", "'drizzle-orm"));
+  writeFileSync(path, readFileSync(path, 'utf8').replaceAll('drizzle-orm-1', 'drizzle-orm'));
 }
 shareEngineFiles(dist);
-// Editors read the comments from the declarations. Unlike `removeComments`, esbuild keeps those that bundlers need.
-await build({
-  absWorkingDir: dist,
-  entryPoints: ['src/**/*.js', 'wasm/**/*.js'],
-  outbase: '.',
-  outdir: '.',
-  allowOverwrite: true,
-  platform: 'neutral',
-  tsconfigRaw: {},
-  logLevel: 'error',
-});
 await bundleForNode(join(dist, 'node'));
 await bundleForBrowsers(join(dist, 'browser'));
 // Bundlers emit it as an asset of `load-encryption.js`.

@@ -3,11 +3,11 @@
  * a module and as a classic script, the worker scripts, the sql.js engine and the .wasm files.
  */
 import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { build } from 'esbuild';
+import { build } from 'rolldown';
+import { readInlined } from './inline-constants.mjs';
 import { INSTRUMENTED_SQLITE } from './instrumented-sqlite.mjs';
 import { lineMap } from './line-map.mjs';
 
@@ -20,73 +20,103 @@ const ENGINE_FILES = [
   join(root, 'wasm/sqljs/bridge.wasm'),
 ];
 
-/** Rewrites the URLs of the .wasm files, which are next to the bundle. */
-const NEIGHBOURS = {
-  name: 'neighbours',
-  setup({ onLoad }) {
-    onLoad(
-      { filter: /(wasm[\\/]load[\\/]browser|exports[\\/]sqljs-fetch)\.ts$/ },
-      async ({ path }) => {
-        const text = await readFile(path, 'utf8');
-        const contents = text.replace(/URL\('[./]+(wasm\/)?(sqlite|sqljs)\//g, "URL('./");
-        if (contents === text) throw new Error(`${path} does not name the engine's files`);
-        return { contents, loader: 'ts' };
-      },
-    );
-  },
+const PAGE = join(root, 'src/exports/browser.ts');
+const WORKER = join(root, 'src/runtime/browser/tabs/worker.ts');
+
+const NAMES_ENGINE_FILES = /(wasm[\\/]load[\\/]browser|exports[\\/]sqljs-fetch)\.ts$/;
+
+/** Inlines constants, and rewrites the URLs of the .wasm files, which are next to the bundle. */
+function prepareSource(path) {
+  const text = readInlined(path);
+  if (!NAMES_ENGINE_FILES.test(path)) return text;
+  const rewritten = text.replace(/URL\('[./]+(wasm\/)?(sqlite|sqljs)\//g, "URL('./");
+  if (rewritten === text) throw new Error(`${path} does not name the engine's files`);
+  return rewritten;
+}
+
+const SOURCES = {
+  name: 'sources',
+  load: (path) => (path.endsWith('.ts') ? prepareSource(path) : null),
 };
 
-/** A classic script has no `import.meta.url`. */
-const SCRIPT_URL = {
-  define: { 'import.meta.url': 'QUORLITE_SCRIPT_URL' },
-  banner: {
-    js: 'var QUORLITE_SCRIPT_URL=globalThis.document?.currentScript?.src??globalThis.location.href;',
-  },
-};
+/**
+ * Puts the modules that every start needs into three chunks: the page's, the worker's and their common one. By default,
+ * each dynamic import would split them further, and small files compress badly.
+ */
+function startupChunks() {
+  let imports;
+  function name(id, graph) {
+    imports ??= [PAGE, WORKER].map((entry) => staticImports(entry, graph));
+    const [inPage, inWorker] = imports.map((modules) => modules.has(id));
+    if (inPage) return inWorker ? 'common' : 'page';
+    return inWorker ? 'node' : null;
+  }
+  return { groups: [{ name }], includeDependenciesRecursively: false };
+}
 
-const CHUNKED = { format: 'esm', splitting: true, chunkNames: 'part-[hash]' };
+function staticImports(entry, graph) {
+  const found = new Set(graph.getModuleInfo(entry).importedIds);
+  for (const id of found) {
+    for (const imported of graph.getModuleInfo(id).importedIds) found.add(imported);
+  }
+  return found;
+}
 
-/** The page and its worker are built together, so that they download shared chunks once. */
-export const BROWSER_BUNDLES = [
+const BUNDLES = [
+  // The page and its worker are built together, so that they download their common code once.
+  { input: { quorlite: PAGE, worker: WORKER }, output: { codeSplitting: startupChunks() } },
   {
-    entryPoints: {
-      quorlite: 'src/exports/browser.ts',
-      worker: 'src/runtime/browser/tabs/worker.ts',
+    input: { 'reader-thread': 'src/runtime/browser/reader-thread.ts' },
+    output: { codeSplitting: true },
+  },
+  { input: { sqljs: 'src/exports/sqljs-fetch.ts' } },
+  { input: { encryption: 'src/runtime/browser/encryption/encrypted-storage.ts' } },
+  {
+    input: { 'quorlite.iife': PAGE },
+    // A classic script has no `import.meta.url`.
+    define: { 'import.meta.url': 'QUORLITE_SCRIPT_URL' },
+    output: {
+      format: 'iife',
+      name: 'Quorlite',
+      strict: true,
+      sourcemap: false,
+      postBanner:
+        'var QUORLITE_SCRIPT_URL=globalThis.document?.currentScript?.src??globalThis.location.href;',
     },
-    ...CHUNKED,
-  },
-  { entryPoints: { 'reader-thread': 'src/runtime/browser/reader-thread.ts' }, ...CHUNKED },
-  { entryPoints: { sqljs: 'src/exports/sqljs-fetch.ts' }, format: 'esm' },
-  {
-    entryPoints: { encryption: 'src/runtime/browser/encryption/encrypted-storage.ts' },
-    format: 'esm',
-  },
-  {
-    entryPoints: { 'quorlite.iife': 'src/exports/browser.ts' },
-    format: 'iife',
-    globalName: 'Quorlite',
-    ...SCRIPT_URL,
   },
 ];
 
-export const BROWSER_OPTIONS = {
-  absWorkingDir: root,
-  bundle: true,
-  minify: true,
-  target: 'es2022',
-  platform: 'browser',
-  logLevel: 'error',
-  plugins: [NEIGHBOURS],
-};
+async function writeBundle(folder, { input, define = {}, output }) {
+  const result = await build({
+    cwd: root,
+    input,
+    platform: 'browser',
+    // With the project's settings, an import of only inlined constants would remain.
+    tsconfig: false,
+    transform: { target: 'es2022', define },
+    preserveEntrySignatures: 'allow-extension',
+    plugins: [SOURCES],
+    checks: { pluginTimings: false },
+    write: false,
+    output: {
+      dir: folder,
+      codeSplitting: false,
+      chunkFileNames: 'part-[hash].js',
+      hashCharacters: 'base36',
+      // A classic script is decoded with the page's encoding.
+      minify: { compress: { target: 'es2022' }, mangle: true, codegen: { asciiOnly: true } },
+      comments: { legal: true, annotation: false, jsdoc: false },
+      sourcemap: true,
+      ...output,
+    },
+  });
+  for (const { fileName, code, source } of result.output)
+    writeFileSync(join(folder, fileName), code ?? lineMap(source));
+}
 
 export async function bundleForBrowsers(folder) {
   mkdirSync(folder, { recursive: true });
-  const options = { ...BROWSER_OPTIONS, outdir: folder, sourcemap: true, sourcesContent: false };
-  const builds = BROWSER_BUNDLES.map((bundle) => build({ ...options, ...bundle, write: false }));
-  for (const { outputFiles } of await Promise.all(builds)) {
-    for (const { path, text } of outputFiles)
-      writeFileSync(path, path.endsWith('.map') ? lineMap(text) : text);
-  }
+  await Promise.all(BUNDLES.map((bundle) => writeBundle(folder, bundle)));
   writeSqlite(folder);
   for (const path of ENGINE_FILES) copyFileSync(path, join(folder, basename(path)));
 }

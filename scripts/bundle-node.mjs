@@ -8,7 +8,8 @@ import { readFile } from 'node:fs/promises';
 import { dirname, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
-import { build } from 'esbuild';
+import { build, transform } from 'esbuild';
+import { minifySync, parseSync } from 'rolldown/utils';
 import { withSharedFiles } from './engine-files.mjs';
 import { lineMap } from './line-map.mjs';
 
@@ -94,13 +95,25 @@ const MODULE_URLS = {
       const [from, to] = REPLACEMENTS[module] ?? ['', ''];
       if (!text.includes(from)) throw new Error(`${path} does not say ${from}`);
       const url = `new URL('../${module}', import.meta.url ?? 'file:///nowhere/').href`;
-      const contents = withSharedFiles(text, module)
+      const contents = withSharedFiles(withoutDocs(path, text), module)
         .replace(from, to)
         .replaceAll('import.meta.url', url);
       return { contents, loader: 'ts' };
     });
   },
 };
+
+/** Removes doc comments, which esbuild would keep inside classes. Line numbers are preserved. */
+function withoutDocs(path, text) {
+  let result = '';
+  let copied = 0;
+  for (const { start, end } of parseSync(path, text).comments) {
+    if (!text.startsWith('/**', start)) continue;
+    result += text.slice(copied, start) + text.slice(start, end).replace(/.+/g, '');
+    copied = end;
+  }
+  return result + text.slice(copied);
+}
 
 /** Replaces the text `empty` of a module with the result of `fill`. */
 function filling(filter, empty, fill) {
@@ -190,7 +203,7 @@ const LAZY_ADAPTER = {
 
 /**
  * The modules of the drivers' worker as one script, for `cached-script.ts`. Its value is a function that returns their
- * exports. Names are kept for stack traces, because Node.js applies no source map to a script.
+ * exports. Functions and classes keep their names for stack traces, because Node.js applies no source map to a script.
  */
 async function bundleDriverScript() {
   const { dependencies, peerDependencies } = JSON.parse(await readFile(join(root, 'package.json')));
@@ -199,7 +212,6 @@ async function bundleDriverScript() {
     minify: false,
     minifyWhitespace: true,
     minifySyntax: true,
-    lineLimit: 200,
     // A script has neither `import()` nor `import.meta`.
     supported: { 'dynamic-import': false },
     define: { 'import.meta.url': 'scriptUrl' },
@@ -210,13 +222,23 @@ async function bundleDriverScript() {
     ),
     plugins: [LAZY_ADAPTER, MODULE_URLS],
   });
+  const shortened = await shortenVariables(Buffer.from(script).toString());
   // esbuild leaves such characters in comments and regular expressions, where an escape has the same meaning.
-  return Buffer.from(script)
-    .toString()
-    .replace(
-      /[\u0080-\uffff]/g,
-      (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`,
-    );
+  return shortened.replace(
+    /[\u0080-\uffff]/g,
+    (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
+}
+
+/** esbuild could keep the names of functions only by setting them at run time. */
+async function shortenVariables(script) {
+  const { code, errors } = minifySync('script.cjs', script, {
+    compress: false,
+    mangle: { keepNames: true, reserved: ['require'] },
+    codegen: { removeWhitespace: false, legalComments: 'inline' },
+  });
+  if (errors.length > 0) throw new Error(errors[0].message);
+  return (await transform(code, { minifyWhitespace: true, lineLimit: 200, target: 'node20' })).code;
 }
 
 /**

@@ -6,7 +6,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join, posix } from 'node:path';
 
 /** Matches those paths in the sources. */
-const SHARED = /'[./a-z]+\/((sqlite3-hot|sql-wasm)\.wasm)'/g;
+const SHARED = /(?<=['"])[./a-z]+\/((sqlite3-hot|sql-wasm)\.wasm)(?=['"])/g;
 
 /** The unbundled modules that contain such paths. */
 const MODULES = [
@@ -18,7 +18,7 @@ const MODULES = [
 /** `module` is the path of `text` relative to `dist`. */
 export function withSharedFiles(text, module) {
   const folder = posix.relative(posix.dirname(module), 'browser');
-  return text.replace(SHARED, (_, name) => `'${folder}/${name}'`);
+  return text.replace(SHARED, (_, name) => `${folder}/${name}`);
 }
 
 export function shareEngineFiles(dist) {

@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { neighboursOf } from './npmignore.mjs';
+import { budgetBytes } from './size-budgets.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const scratch = mkdtempSync(join(tmpdir(), 'quorlite-pack-'));
@@ -33,7 +34,7 @@ const NEEDED = [
   'overrides/sqlite3/package.json',
   'dist/console/console.json',
   'dist/browser/quorlite.js',
-  'dist/browser/quorlite.js.map',
+  'dist/browser/worker.js.map',
   'dist/browser/sql-wasm.wasm',
   'dist/wasm/sqlite/sqlite3.wasm',
   'dist/wasm/fast/sqlite3-fast.wasm',
@@ -51,7 +52,7 @@ const UNWANTED = [
   /\.tgz$/,
   /\.(built|cache)$/,
 ];
-const MAX_UNPACKED_BYTES = 34e6;
+const MAX_UNPACKED_BYTES = budgetBytes('unpacked package');
 /** Modules that are published unbundled, for users' bundlers. */
 const MODULES = /^dist\/(src|wasm)\/.*\.(js|d\.ts)$/;
 

@@ -1,55 +1,41 @@
 /**
- * Reports bundle sizes, minified and gzipped, beside those recorded in `sizes.json`. Exits with code 1 when a bundle
- * has grown by more than a fifth, which usually means an accidental import.
+ * Reports the sizes of bundles of the current `dist`, minified and gzipped. Exits with code 1 when one exceeds its limit in
+ * `size-budgets.mjs`.
  *
  *     --verbose   also list the five largest inputs of each bundle (--all: every input)
- *     --update    record the current sizes
  */
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
-import { BROWSER_BUNDLES, BROWSER_OPTIONS } from './bundle-browser.mjs';
 import { buildConsoleFiles } from './bundle-console.mjs';
+import { budgetBytes, gzippedBytes } from './size-budgets.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
-const RECORDED = join(root, 'scripts', 'sizes.json');
-const MAX_GROWTH = 0.2;
 
-/** `code` is what a user would write, with source paths in place of the package name. */
 const BUNDLES = [
+  { name: 'SQL client', code: "export { connectSql } from 'quorlite/client/sql';" },
+  { name: 'full client', code: "export * from 'quorlite/client';" },
   {
-    name: 'SQL client',
-    code: "export { connectSql } from './src/exports/client-sql.ts';",
-    platform: 'browser',
-    external: [],
-  },
-  {
-    name: 'full client',
-    code: "export * from './src/exports/client.ts';",
-    platform: 'browser',
-    external: [],
-  },
-  {
-    name: 'browser node without SQLite',
-    code: "export * from './src/runtime/browser/tabs/takeover.ts';",
-    platform: 'browser',
-    external: [],
+    name: 'Worker',
+    code: "export { default, QuorliteNode } from './worker/index.js';",
+    conditions: ['workerd'],
+    external: ['cloudflare:*'],
+    loader: { '.wasm': 'copy' },
   },
   {
     // ws and Hono's server are excluded because other runtimes have that functionality built in.
     name: 'Node.js node without SQLite',
-    code: "export * from './src/exports/index.ts';",
+    code: "export * from './dist/src/exports/index.js';",
     platform: 'node',
     external: ['ws', '@hono/node-server', '*.wasm'],
   },
 ];
 
 /** Measures a bundle without its dynamic imports. */
-async function measure({ name, code, platform, external }) {
+async function measure({ name, code, ...options }) {
   const result = await build({
     stdin: { contents: code, resolveDir: root, loader: 'ts' },
     absWorkingDir: root,
@@ -61,19 +47,22 @@ async function measure({ name, code, platform, external }) {
     splitting: true,
     outdir: 'bundle',
     target: 'es2023',
-    platform,
-    external,
+    ...options,
     logLevel: 'error',
   });
   return { name, ...sizeOf(result, /^<stdin>$/) };
 }
 
-/** The scripts of `dist/browser` that a web page loads before its first result, without SQLite. */
-async function measurePage() {
-  const options = { ...BROWSER_OPTIONS, ...BROWSER_BUNDLES[0], outdir: 'bundle' };
-  const result = await build({ ...options, metafile: true, write: false });
-  const entries = /(exports\/browser|browser\/tabs\/worker)\.ts$/;
-  return { name: 'web page until the first result', ...sizeOf(result, entries) };
+/** The files of `dist/browser` that a web page loads before its first result. */
+function measurePage() {
+  const read = (name) => readFileSync(join(root, 'dist', 'browser', name));
+  const scripts = new Set(['quorlite.js', 'worker.js']);
+  for (const script of scripts) {
+    const imports = String(read(script)).matchAll(/(?:from|import)"\.\/(part-\w+\.js)"/g);
+    for (const [, name] of imports) scripts.add(name);
+  }
+  const files = [...scripts, 'sqlite3-hot.wasm', 'trampolines.wasm'];
+  return { name: 'web page', gzip: gzippedBytes(files.map(read)) };
 }
 
 /** The gzipped size of the entries and their static imports, and their largest inputs. */
@@ -89,11 +78,7 @@ function sizeOf({ metafile: { outputs }, outputFiles }, entries) {
     .map(([path, { bytesInOutput }]) => ({ path, bytes: bytesInOutput }))
     .sort((a, b) => b.bytes - a.bytes)
     .slice(0, process.argv.includes('--all') ? undefined : 5);
-  let gzip = 0;
-  for (const path of loaded) {
-    const bytes = contents.get(path).contents;
-    gzip += gzipSync(bytes, { level: 9 }).length;
-  }
+  const gzip = gzippedBytes(loaded.map((path) => contents.get(path).contents));
   return { gzip, largest };
 }
 
@@ -109,8 +94,7 @@ function firstLoad(outputs, entry, seen) {
 async function measureConsole() {
   const { page, files, shell } = await buildConsoleFiles();
   const loaded = [Buffer.from(page), ...[...shell].map((name) => files.get(name))];
-  const sum = (sizes) => sizes.reduce((total, size) => total + size, 0);
-  const gzip = sum(loaded.map((bytes) => gzipSync(bytes, { level: 9 }).length));
+  const gzip = gzippedBytes(loaded);
   const largest = [...shell].map((path) => ({ path, bytes: files.get(path).length }));
   return { name: 'console', gzip, largest };
 }
@@ -131,20 +115,14 @@ function kilobytes(bytes) {
 
 const sizes = [];
 for (const bundle of BUNDLES) sizes.push(await measure(bundle));
-sizes.push(await measurePage(), await measureConsole(), ...measureDemo());
+sizes.push(measurePage(), await measureConsole(), ...measureDemo());
 
-if (process.argv.includes('--update')) {
-  const current = Object.fromEntries(sizes.map(({ name, gzip }) => [name, gzip]));
-  writeFileSync(RECORDED, `${JSON.stringify(current, null, 2)}\n`);
-}
-const recorded = JSON.parse(readFileSync(RECORDED, 'utf8'));
 const verbose = process.argv.includes('--verbose') || process.argv.includes('--all');
 for (const { name, gzip, largest = [] } of sizes) {
-  const growth = gzip / (recorded[name] ?? 0) - 1;
-  const tooLarge = growth > MAX_GROWTH;
-  const change = `${growth < 0 ? '' : '+'}${(growth * 100).toFixed(1)} %`;
-  const verdict = tooLarge ? '  TOO LARGE: if intended, run npm run sizes -- --update' : '';
-  process.stdout.write(`${name.padEnd(32)} ${kilobytes(gzip)} gzipped, ${change}${verdict}\n`);
+  const budget = budgetBytes(name);
+  const tooLarge = gzip > budget;
+  const verdict = tooLarge ? '  TOO LARGE' : '';
+  process.stdout.write(`${name.padEnd(28)} ${kilobytes(gzip)} of ${kilobytes(budget)}${verdict}\n`);
   if (tooLarge) process.exitCode = 1;
   if (!tooLarge && !verbose) continue;
   for (const { path, bytes } of largest) process.stdout.write(`  ${kilobytes(bytes)}  ${path}\n`);

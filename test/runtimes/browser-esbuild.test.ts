@@ -13,6 +13,7 @@ import {
   serveFiles,
 } from '../support/chromium.ts';
 import { fencedBlocks } from '../support/doc-blocks.ts';
+import { expectWithinBudget } from '../support/size-budgets.ts';
 import { ROOT } from '../support/source.ts';
 
 const blocks = fencedBlocks('docs/guides/browser.md');
@@ -41,8 +42,11 @@ describe.skipIf(NO_CHROMIUM !== null)(`esbuild alone ${NO_CHROMIUM ?? ''}`, () =
   /**
    * Runs the guide's commands and returns the result of a page that starts its node with `start`.
    */
-  async function opened(start: string): Promise<string> {
-    const script = `import { startNode } from 'quorlite/browser';
+  async function opened(
+    start: string,
+    imports = "{ startNode } from 'quorlite/browser'",
+  ): Promise<string> {
+    const script = `import ${imports};
       globalThis.answer = (async () => {
         ${start}
         return JSON.stringify(await node.client.query('SELECT 1 AS n'));
@@ -54,6 +58,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`esbuild alone ${NO_CHROMIUM ?? ''}`, () =
       cwd: folder,
       stdio: 'pipe',
     });
+    files.asked.clear();
     const profile = await browser.newContext();
     const page = await profile.newPage();
     await page.goto(`${files.url}/index.html`);
@@ -72,5 +77,12 @@ describe.skipIf(NO_CHROMIUM !== null)(`esbuild alone ${NO_CHROMIUM ?? ''}`, () =
   test("the guide's setup works", async () => {
     const { code } = blocks.find(({ code: text }) => text.includes("worker: '/quorlite/"))!;
     expect(await opened(code)).toBe('[{"n":1}]');
+    expectWithinBudget('web page with esbuild', files.asked);
+  }, 60_000);
+
+  test('a page with only a client does not download the importer', async () => {
+    const start = 'return typeof connect(location.origin).import;';
+    expect(await opened(start, "{ connect } from 'quorlite/client'")).toBe('function');
+    expectWithinBudget('full client', files.asked);
   }, 60_000);
 });

@@ -1,6 +1,4 @@
 /** A node in a real browser: one page on each storage, several tabs that share it, three tabs as a cluster. */
-import { readFileSync } from 'node:fs';
-import { gzipSync } from 'node:zlib';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { startNode } from '../../src/exports/index.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
@@ -15,6 +13,7 @@ import {
 } from '../support/chromium.ts';
 import { freePorts } from '../support/process-cluster.ts';
 import { proves } from '../support/proves.ts';
+import { expectWithinBudget } from '../support/size-budgets.ts';
 
 const COMMANDS = [
   'CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT NOT NULL, size REAL, raw BLOB)',
@@ -189,15 +188,38 @@ describe.skipIf(NO_CHROMIUM !== null)(`a node in Chromium ${NO_CHROMIUM ?? ''}`,
     expect(await page.evaluate("node.client.query('SELECT * FROM sqlite_schema')")).toEqual([]);
   }, 60_000);
 
-  test('the first result needs less than 1 MB', async () => {
+  test('the first result is within the download budget, and later calls download nothing', async () => {
     await newProfile();
     files.asked.clear();
     const page = await openTab();
-    await start(page, "{ storage: Q.memory('a'), log: 'warn' }");
+    await start(page, '{}');
     await page.evaluate("node.client.query('SELECT 1')");
-    const loaded = [...files.asked].map((path) => gzipSync(readFileSync(path)).length);
-    expect(loaded.reduce((sum, bytes) => sum + bytes, 0)).toBeLessThan(1_000_000);
+    expectWithinBudget('web page', files.asked);
+    files.asked.clear();
+    await runCommands(page);
+    await page.evaluate(`(async ({ client }) => {
+      await client.transaction((tx) => tx.execute("DELETE FROM notes WHERE text REGEXP '^x'"));
+      await client.cache('c', { volatile: true }).set('k', 7);
+      await client.databases.create('shop');
+      await client.snapshot();
+      await client.status();
+      await node.shutdown();
+    })(node)`);
+    expect([...files.asked]).toEqual([]);
   }, 60_000);
+
+  test('a node without an address reaches the members that it has stored', async () => {
+    await newProfile();
+    const [first, second] = [await openTab(), await openTab()];
+    const nodes = "{ 1: 'http://1.tab', 2: 'http://2.tab' }";
+    await start(first, `{ id: 1, nodes: ${nodes} }`);
+    await start(second, `{ id: 2, nodes: ${nodes} }`);
+    await runCommands(first);
+    await first.evaluate('node.shutdown()');
+    await start(first, '{}');
+    await first.evaluate("node.client.execute('DELETE FROM notes', [], { timeoutMs: 45000 })");
+    expect(await second.evaluate("node.client.query('SELECT * FROM notes')")).toEqual([]);
+  }, 90_000);
 
   test('has the database hash of Node for the same commands', {
     timeout: 60_000,

@@ -23,6 +23,7 @@ import {
 } from '../support/chromium.ts';
 import { fencedBlocks } from '../support/doc-blocks.ts';
 import { eventually, freePorts } from '../support/process-cluster.ts';
+import { expectWithinBudget } from '../support/size-budgets.ts';
 import { ROOT } from '../support/source.ts';
 
 const VITE = join(ROOT, 'node_modules', '.bin', 'vite');
@@ -65,12 +66,13 @@ describe.skipIf(NO_CHROMIUM !== null)(`Vite ${NO_CHROMIUM ?? ''}`, () => {
   });
 
   /** The notes that a page has which is opened for the first time. */
-  async function notesAt(url: string): Promise<unknown> {
+  async function notesAt(url: string, afterFirstResult?: () => void): Promise<unknown> {
     const profile = await browser.newContext();
     const page = await profile.newPage();
     await page.goto(url);
     await page.waitForFunction('globalThis.node');
     const notes = await page.evaluate("node.client.query('SELECT * FROM notes')");
+    afterFirstResult?.();
     // The bundler must also emit the cipher, which is imported by its URL.
     expect(await page.evaluate('isEncrypted()')).toBe(true);
     await profile.close();
@@ -95,13 +97,28 @@ describe.skipIf(NO_CHROMIUM !== null)(`Vite ${NO_CHROMIUM ?? ''}`, () => {
     }
   }, 60_000);
 
-  test('the built page works', async () => {
-    execFileSync(VITE, ['build'], { cwd: folder, stdio: 'pipe' });
-    const files = await serveFiles(join(folder, 'dist'));
-    try {
-      expect(await notesAt(`${files.url}/index.html`)).toEqual([{ id: 1, text: 'hello' }]);
-    } finally {
-      files.close();
-    }
-  }, 60_000);
+  const config = fencedBlocks('docs/guides/browser.md').find(({ code }) =>
+    code.includes('optimizeDeps'),
+  )!;
+
+  test.each([
+    ['web page with Vite', 'export default {};'],
+    ['web page with configured Vite', config.code],
+  ])(
+    'a %s works, within its download budget',
+    async (name, settings) => {
+      writeFileSync(join(folder, 'vite.config.mjs'), settings);
+      execFileSync(VITE, ['build'], { cwd: folder, stdio: 'pipe' });
+      const files = await serveFiles(join(folder, 'dist'));
+      try {
+        const measure = (): void => expectWithinBudget(name, files.asked);
+        expect(await notesAt(`${files.url}/index.html`, measure)).toEqual([
+          { id: 1, text: 'hello' },
+        ]);
+      } finally {
+        files.close();
+      }
+    },
+    60_000,
+  );
 });

@@ -1,13 +1,18 @@
 /** A database in one Durable Object, on plain workerd with its storage on disk. */
+
+import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { gzipSync } from 'node:zlib';
 import { afterEach, describe, expect, test } from 'vitest';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { loadSqliteEngine } from '../../wasm/load/node.ts';
+import { ensureBuilt } from '../support/build.ts';
+import { fencedBlocks } from '../support/doc-blocks.ts';
 import { patientClient } from '../support/process-cluster.ts';
 import { proves } from '../support/proves.ts';
+import { expectWithinBudget } from '../support/size-budgets.ts';
+import { ROOT } from '../support/source.ts';
 import {
   BUNDLE_FILES,
   MISSING_WORKERD,
@@ -16,7 +21,6 @@ import {
 } from '../support/workerd-kit.ts';
 
 const SECONDS = 1000;
-const BUNDLE_BYTES_MAX = 1_000_000;
 
 describe.skipIf(MISSING_WORKERD !== '')(`workerd ${MISSING_WORKERD}`, () => {
   const made: WorkerdProcess[] = [];
@@ -166,20 +170,43 @@ describe.skipIf(MISSING_WORKERD !== '')(`workerd ${MISSING_WORKERD}`, () => {
     expect(answer.detail).toContain('QUORLITE_SECRET_API');
   });
 
-  test('the bundle is ASCII, and under a megabyte with the engine', {
-    timeout: 60 * SECONDS,
+  test("the guide's bundle works, is within its size budget, and is ASCII", {
+    timeout: 120 * SECONDS,
   }, async () => {
     // Users do not deploy the strict profile.
     const deployed = await WorkerdProcess.create({ strict: false });
     made.push(deployed);
     const { folder } = deployed;
-    const sizes = BUNDLE_FILES.map((name) => gzipSync(readFileSync(join(folder, name))).length);
-    expect(sizes.reduce((sum, bytes) => sum + bytes, 0)).toBeLessThan(BUNDLE_BYTES_MAX);
+    const paths = BUNDLE_FILES.map((name) => join(folder, name));
+    for (const path of paths) rmSync(path);
+    bundleAsInGuide(folder);
+    expectWithinBudget('Worker', paths);
+    await deployed.start();
+    const response = await fetch(`${deployed.url}/v1/execute`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ sql: 'CREATE TABLE t (a)' }),
+    });
+    expect(response.status, await response.text()).toBe(200);
     // One other character makes V8 decode the whole script, and store it with two bytes per character.
     // Bundlers escape them in strings, but not in regular expressions.
     expect(readFileSync(join(folder, 'worker.js'), 'utf8').match(/\P{ASCII}+/gu)).toBeNull();
   });
 });
+
+/** Bundles the built package with the esbuild command of the Workers guide. */
+function bundleAsInGuide(folder: string): void {
+  ensureBuilt();
+  mkdirSync(join(folder, 'node_modules'));
+  symlinkSync(ROOT, join(folder, 'node_modules', 'quorlite'));
+  copyFileSync(join(ROOT, 'worker', 'index.js'), join(folder, 'index.js'));
+  const recipe = fencedBlocks('docs/guides/workers.md').find(({ code }) =>
+    code.includes('npx esbuild'),
+  )!;
+  const [command] = /(?<=npx )esbuild(\\\n|.)+/.exec(recipe.code)!;
+  const bin = join(ROOT, 'node_modules', '.bin');
+  execFileSync('sh', ['-ec', `PATH=${bin}:$PATH; ${command}`], { cwd: folder, stdio: 'pipe' });
+}
 
 /** Resolves when the Worker returns any response. */
 async function untilSaid(it: WorkerdProcess): Promise<void> {

@@ -184,7 +184,9 @@ describe.each(SERVER_RUNTIMES)('$name $missing', (runtime) => {
     const main = `import { readFileSync } from 'node:fs';
       import { createRequire } from 'node:module';
       const script = new URL('node_modules/quorlite/dist/node/driver-script.js', import.meta.url);
-      const names = [...readFileSync(script, 'utf8').matchAll(/\\brequire\\(\\s*"([^"]+)"/g)].map(([, name]) => name);
+      // The build wraps long lines, also inside strings.
+      const text = readFileSync(script, 'utf8').replaceAll('\\\\\\n', '');
+      const names = [...text.matchAll(/\\brequire\\(\\s*"([^"]+)"/g)].map(([, name]) => name);
       const optional = ['bufferutil', 'utf-8-validate'];
       for (const name of names) if (!optional.includes(name)) createRequire(script)(name);
       console.log(names.includes('croner'));`;

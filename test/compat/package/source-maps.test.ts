@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { ensureBuilt } from '../../support/build.ts';
 import { ROOT } from '../../support/source.ts';
 
-const ERROR_CODE = /(?<=\(\s*)"(BAD_REQUEST|NOT_READY|CORRUPT|SHUTTING_DOWN)"/g;
+const ERROR_CODE = /(?<=\(\s*)["`](BAD_REQUEST|NOT_READY|CORRUPT|SHUTTING_DOWN)["`]/g;
 
 test.each(['node', 'browser'])('error codes in dist/%s map to their source lines', (name) => {
   ensureBuilt();
@@ -16,6 +16,10 @@ test.each(['node', 'browser'])('error codes in dist/%s map to their source lines
   for (const file of readdirSync(folder).filter((one) => one.endsWith('.js'))) {
     // Node.js applies no source map to a script, so this one keeps its names instead.
     if (file === 'driver-script.js') continue;
+    // The classic script repeats the modules, and its map would be as large as all of theirs.
+    if (file === 'quorlite.iife.js') continue;
+    // It only re-exports.
+    if (name === 'browser' && file === 'quorlite.js') continue;
     const text = readFileSync(join(folder, file), 'utf8');
     expect(text.trimEnd().split('\n').at(-1)).toBe(`//# sourceMappingURL=${file}.map`);
     const payload = JSON.parse(readFileSync(join(folder, `${file}.map`), 'utf8'));
