@@ -26,6 +26,14 @@ import { classifyStatement } from './sql/statements.ts';
 
 /** These errors are not `retryable`, but an idempotent request may succeed after them. */
 const ALSO_RETRIED: readonly ErrorCode[] = ['SESSION_EXPIRED', 'RESULT_NOT_KEPT', 'STORAGE_FAILED'];
+/** A request that an earlier attempt has applied does not run again, so it cannot fail with these. */
+const CONCLUSIVE: readonly ErrorCode[] = [
+  'BAD_REQUEST',
+  'CONFLICT',
+  'SQL_ERROR',
+  'SQL_CONSTRAINT',
+  'SQL_NOT_ALLOWED',
+];
 
 const TIMEOUT_MS = 60_000;
 /** Publishing gets a longer timeout, because it may run a whole script. */
@@ -195,7 +203,11 @@ export class ClusterClient implements Target {
     const until = this.#driver.monotonicMs() + timeoutMs;
     let reason: QuorliteError | undefined;
     return retry(attempt, ({ error, wasInDoubt }) => {
-      if (!isTransient(error)) throw error;
+      if (!isTransient(error)) {
+        const staysInDoubt =
+          wasInDoubt && error instanceof QuorliteError && !CONCLUSIVE.includes(error.code);
+        throw staysInDoubt ? amendError(error, { outcome: 'unknown' }) : error;
+      }
       // The next leader may have disk space. If none has, this error is the most useful one.
       if (reason?.code !== 'STORAGE_FAILED') reason = error;
       if (this.#driver.monotonicMs() < until) return this.#driver.pause(RETRY_MS, signal);
