@@ -92,7 +92,7 @@ async function measureWrites(name, nodes) {
 /** Returns the node's CPU time and runs per second, while 1,000 remote subscribers wait. */
 async function measurePolls({ call }) {
   const url = await call('fill', 1000, 'adjacent');
-  const clients = [connect(url), connect(url)];
+  const clients = [0, 1].map(() => connect(url, { timeoutMs: 120_000 }));
   for (let room = 0; room < 1000; room++) {
     const live = clients[room % 2].live(INDEXED, [room]);
     await live.next();

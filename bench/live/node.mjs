@@ -10,7 +10,9 @@ const HOUR_MS = 3_600_000;
 
 const { startNode } = await import(process.argv[2]);
 const url = `http://127.0.0.1:${await freePort()}`;
-const node = await startNode({ id: 1, nodes: { 1: url }, storage: 'memory', log: 'error' });
+// On a busy machine, a rerun may wait long for a reader thread.
+const limits = { readDeadlineMs: 300_000 };
+const node = await startNode({ id: 1, nodes: { 1: url }, storage: 'memory', log: 'error', limits });
 const db = node.client;
 let rooms = 0;
 let results = 0;
@@ -41,7 +43,10 @@ function subscribe(sql, room) {
       timeoutMs: HOUR_MS,
     };
     node.service.query(next, (error, result) => {
-      if (error) throw error;
+      if (error) {
+        console.error(error);
+        process.exit(1);
+      }
       results++;
       queueMicrotask(() => poll(JSON.parse(result.rows[0][0]).version));
     });

@@ -52,6 +52,7 @@ export function isUnchanged(before: Rows, from: readonly number[]): boolean {
 }
 
 export function haveSameColumns(one: Table, other: Table): boolean {
+  if (one.columns === other.columns) return true;
   return JSON.stringify(one.columns) === JSON.stringify(other.columns);
 }
 

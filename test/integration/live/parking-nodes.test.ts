@@ -20,9 +20,20 @@ import { runningCluster } from '../../support/running-cluster.ts';
 import { keepDriving } from '../../support/virtual-clients.ts';
 import { VirtualDevice } from '../../support/virtual-devices.ts';
 import { RestoringCluster } from '../../support/virtual-restores.ts';
-import { nodes, OFTEN } from '../mutants/mutant.ts';
 
 const SLOW = { timeout: 300_000 };
+const OFTEN = { bytes: 1000, ms: 300 };
+const SHORT: Partial<Swarm> = {
+  voters: 3,
+  learners: 0,
+  electionMs: 300,
+  faultsMs: ciOrCampaign(1500, 8000),
+  upgrade: false,
+  backups: false,
+  slowLinks: false,
+  slowDisks: false,
+  recovery: false,
+};
 const UPDATE = 'UPDATE posts SET n = n + 1 WHERE id = ?';
 const PARKED = 'live_queries_parked';
 
@@ -54,8 +65,7 @@ function metricOf(metrics: readonly { name: string; value: number }[], name: str
 
 describe('the simulator reruns every parked query after each commit', SLOW, () => {
   async function run(seed: number, given: Partial<Swarm>) {
-    const short = { learners: 0, electionMs: 300, faultsMs: ciOrCampaign(1500, 8000) };
-    const { swarm } = nodes({ swarm: { ...short, ...given } });
+    const swarm = { ...SHORT, ...given };
     const options = { engine: loadSqliteEngine(), workloads: [parkedWorkload], swarm };
     const { failure, counts } = await simulate(seed, { ...options, kind: 'node' });
     expect(failure).toBeNull();

@@ -74,6 +74,13 @@ function create(context: WorkloadContext): WorkloadRun {
     return actor.attempt('long writes', long);
   }
 
+  /** A new query may have its first run while a long write holds uncommitted pages. */
+  async function visit(actor: Actor): Promise<void> {
+    const query = actor.db.live('SELECT sum(n), ? FROM posts', [context.stamp()]);
+    await actor.attempt('visits', query.next());
+    await query.return();
+  }
+
   return {
     async setup() {
       await context.connect({ database: 'main' }).settings.set(SMALL_BUDGETS);
@@ -81,7 +88,7 @@ function create(context: WorkloadContext): WorkloadRun {
       context.always!(() => replicas.forEach(rerunParked));
       await Promise.all(replicas.map(subscribe));
     },
-    actors: actors(context, 'writer', 3, write),
+    actors: [...actors(context, 'writer', 3, write), ...actors(context, 'visitor', 3, visit)],
     async check() {
       const db = context.connect();
       async function outdated(): Promise<unknown[]> {
