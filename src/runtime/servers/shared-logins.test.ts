@@ -48,8 +48,10 @@ test('all clients are served, and the keys of their token are derived once', asy
   const config = { listen: '127.0.0.1:0', storage: 'memory', log: 'silent' } as const;
   const node = await startNode({ ...config, secretApi: token });
   onTestFinished(() => node.shutdown());
+  // All logins share this thread, so they can take longer than the default limit.
+  const options = { token, timeoutMs: 100_000, limits: { connectMs: 100_000 } };
   const ask = (): Promise<unknown> =>
-    closedLater(connect(node.url, { token, timeoutMs: 100_000 })).query('SELECT 1 AS one');
+    closedLater(connect(node.url, options)).query('SELECT 1 AS one');
   await ask();
   const derive = vi.spyOn(crypto.subtle, 'deriveBits');
   onTestFinished(() => derive.mockRestore());

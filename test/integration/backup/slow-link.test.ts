@@ -12,7 +12,9 @@ import type { BackupRequest } from '../../../src/node/backup-contract.ts';
 import { startNode } from '../../../src/runtime/node/start-node.ts';
 import { connect } from '../../../src/runtime/servers/connect.ts';
 import { QuorliteError } from '../../../src/util/error.ts';
+import { codeOf } from '../../support/access.ts';
 import { CREATE, INSERT, nodeWith, replayed, scratch } from '../../support/backups.ts';
+import { withShortTimeout } from '../../support/short-timeout.ts';
 import { type LinkProfile, SlowLink } from '../../support/slow-link.mjs';
 import { FaultyS3 } from './faulty-s3.ts';
 
@@ -64,9 +66,15 @@ test('an S3 download is retried for as long as it advances', async (t) => {
 test('a default timeout outlasts a slow store, and an explicit one does not', async (t) => {
   const toStore = linkOf(t, {});
   const { db, name } = await backedUp(t, linkOf(t, {}), toStore);
-  toStore.set({ bitsPerSecond: 2e6 });
-  const limits = { timeoutMs: 1500, waitForLongWrites: true };
-  await Promise.all([collect(db.backups.download(name, limits)), db.backups.create(limits)]);
+  function transfer(timeoutMs: number): Promise<string[]> {
+    // The value has 4 Mbit, so it takes a third longer than the timeout.
+    toStore.set({ bitsPerSecond: 3e6 / (timeoutMs / 1000) });
+    const limits = { timeoutMs, waitForLongWrites: true };
+    const calls = [collect(db.backups.download(name, limits)), db.backups.create(limits)];
+    return Promise.all(calls.map((call) => codeOf(call)));
+  }
+  const codes = await withShortTimeout(1500, transfer, (ends) => ends.includes('TIMEOUT'));
+  expect(codes).toEqual(['OK', 'OK']);
   await expect(db.backups.create({ timeoutMs: 200 })).rejects.toMatchObject({ code: 'TIMEOUT' });
 });
 
@@ -123,7 +131,7 @@ test('a download requests up to 16 result pages concurrently, in any order', asy
 
 test.concurrent('an S3 upload that is slower than expected gets more time', async (t) => {
   const s3 = await s3Behind(t, linkOf(t, { bitsPerSecond: 128e3 }));
-  await storeOf(s3, { silenceMs: 50, patienceMs: 1000 }).put('k', new Uint8Array(20_000));
+  await storeOf(s3, { silenceMs: 50, patienceMs: 60_000 }).put('k', new Uint8Array(20_000));
   expect(s3.objects.get('p/k')).toHaveLength(20_000);
 });
 

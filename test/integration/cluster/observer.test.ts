@@ -10,6 +10,7 @@ import { engineUnderTest } from '../../support/engine.ts';
 import { type GuardedCluster, startGuardedCluster, TOKEN } from '../../support/guarded-cluster.ts';
 import { eventually } from '../../support/process-cluster.ts';
 import { proves } from '../../support/proves.ts';
+import { withShortTimeout } from '../../support/short-timeout.ts';
 
 function observe(
   cluster: GuardedCluster,
@@ -141,7 +142,12 @@ describe('an observer in Node.js', proves('Read replicas', 'Node 20'), () => {
 
   test('reports that its token was rejected', async () => {
     const stranger = await observe(cluster, 'stranger', { token: 'a wrong one of some length' });
-    await expect(stranger.client.ready({ timeoutMs: 1500 })).rejects.toMatchObject({
+    const failure = await withShortTimeout(
+      500,
+      (timeoutMs) => stranger.client.ready({ timeoutMs }).catch((error: Error) => error),
+      (error) => error instanceof Error && !error.message.includes('the token is invalid'),
+    );
+    expect(failure).toMatchObject({
       code: 'NO_QUORUM',
       message: expect.stringContaining('the token is invalid'),
     });

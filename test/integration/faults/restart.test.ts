@@ -19,6 +19,15 @@ beforeAll(async () => {
 afterEach(() => Promise.all(clients.splice(0).map((client) => client.close())));
 afterAll(() => cluster?.dispose());
 
+/** Waits until every node is a voter that the leader reaches, so that any of them may stop. */
+async function untilAllVote(): Promise<void> {
+  await eventually(async () => {
+    const status = await (await cluster.leader()).status();
+    const voters = status?.members.filter((one) => one.voter && one.reachable && one.matchIndex);
+    return voters?.length === cluster.nodes.length;
+  });
+}
+
 /**
  * Starts clients that write rows sequentially. `stop` stops them, or throws the error that one of
  * them got.
@@ -52,6 +61,7 @@ function startWriters(urls: readonly string[], count: number) {
 
 test('a leader transfers leadership on SIGTERM', async () => {
   const { nodes } = cluster;
+  await untilAllVote();
   const leader = await cluster.leader();
   const others = nodes.filter((node) => node !== leader);
   const { term } = (await leader.status())!;
@@ -77,6 +87,7 @@ test('a rolling restart fails no write and loses none', async () => {
     await eventually(() => writers.acknowledged.size >= before + 20);
   }
   for (const node of nodes) {
+    await untilAllVote();
     await untilMoreAcknowledged();
     expect(await node.stop('SIGTERM'), node.output).toBe(0);
     await untilMoreAcknowledged();

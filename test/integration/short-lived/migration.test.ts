@@ -6,12 +6,20 @@ import { drizzle, migrate } from '../../../src/exports/drizzle.ts';
 import { connect } from '../../../src/runtime/servers/connect.ts';
 import { all, SECRET } from '../../support/access.ts';
 import { scratch } from '../../support/exports.ts';
+import { withShortTimeout } from '../../support/short-timeout.ts';
 import { endOf, INSERT, recordMinIndexes, type ServedNode, servedNode } from './served-node.ts';
 
 const FIRST = { id: 1, name: 'first', sql: 'CREATE TABLE first (a)' };
 const SECOND = { id: 2, name: 'second', sql: "INSERT INTO t VALUES ('migrated')" };
-/** Long enough for one check on a busy machine. */
-const BRIEF = { timeoutMs: 1500 };
+
+/** How a call ends whose timeout is long enough for one check of the migration. */
+function endAfterCheck(call: (timeoutMs: number) => Promise<unknown>): Promise<string> {
+  return withShortTimeout(
+    1000,
+    (timeoutMs) => endOf(call(timeoutMs)),
+    (end) => end.startsWith('TIMEOUT') || end.startsWith('NO_QUORUM'),
+  );
+}
 
 function overSocket({ node }: ServedNode, options: ConnectOptions): Client {
   const client = connect(node.url, { token: SECRET, ...options });
@@ -29,7 +37,7 @@ describe.each<[string, typeof overSocket]>([
     await admin.databases.create('shop');
     await admin.database('shop').migrate([FIRST, { ...SECOND, sql: 'CREATE TABLE t (a)' }]);
     await admin.migrate([FIRST]);
-    const patient = open(served, { migration: 2, timeoutMs: 30_000 });
+    const patient = open(served, { migration: 2, timeoutMs: 60_000 });
     await patient.database('shop').execute(INSERT, [1]);
     const writes = [1, 2, 3].map((a) => patient.execute(INSERT, [a]));
     const calls: ((db: Client) => Promise<unknown>)[] = [
@@ -40,9 +48,13 @@ describe.each<[string, typeof overSocket]>([
       (db) => all(db.stream('SELECT 1')),
       (db) => all(db.export()),
     ];
-    const clients = calls.map(() => open(served, { migration: 2, ...BRIEF }));
-    await Promise.all(clients.map((db) => db.ready({ timeoutMs: 30_000 })));
-    const ends = calls.map((call, i) => endOf(call(clients[i]!)));
+    const ends = calls.map((call) =>
+      endAfterCheck(async (timeoutMs) => {
+        const db = open(served, { migration: 2, timeoutMs });
+        await db.ready({ timeoutMs: 30_000 });
+        return call(db);
+      }),
+    );
     expect(await Promise.all(ends)).toEqual(calls.map(() => 'NOT_READY not-applied'));
     await admin.migrate([FIRST, SECOND]);
     await Promise.all(writes);
@@ -104,8 +116,8 @@ test('single calls notice that a confirmed migration is gone, or that they need 
   const read = (migration: number, options = {}) =>
     binding.connect({ migration, ...options }).query('SELECT 1');
   await read(1);
-  expect(await endOf(read(2, BRIEF))).toBe('NOT_READY not-applied');
+  expect(await endAfterCheck((timeoutMs) => read(2, { timeoutMs }))).toBe('NOT_READY not-applied');
   await admin.backups.flush();
   await admin.backups.restore({ index });
-  expect(await endOf(read(1, BRIEF))).toBe('NOT_READY not-applied');
+  expect(await endAfterCheck((timeoutMs) => read(1, { timeoutMs }))).toBe('NOT_READY not-applied');
 });

@@ -1,5 +1,6 @@
 /** Client suite: status, metrics, snapshot, export, ready. */
 import { describe, expect, test } from 'vitest';
+import { withShortTimeout } from '../short-timeout.ts';
 import type { ClientFixture } from './client.ts';
 import { collect, expectCode, join } from './client-support.ts';
 
@@ -102,8 +103,14 @@ export function testClientCluster(fixture: ClientFixture): void {
 
     test('adding an unreachable node times out with its URL', async () => {
       const { cluster } = fixture.client;
-      const away = cluster.add({ id: 97, url: 'http://127.0.0.1:9' }, { timeoutMs: 1000 });
-      expect((await expectCode(away, 'TIMEOUT')).message).toContain('http://127.0.0.1:9');
+      const url = 'http://127.0.0.1:9';
+      // Only the leader's error has the URL, and it must arrive before the client's own timeout.
+      const { message } = await withShortTimeout(
+        1000,
+        (timeoutMs) => expectCode(cluster.add({ id: 97, url }, { timeoutMs }), 'TIMEOUT'),
+        (error) => !error.message.includes(url),
+      );
+      expect(message).toContain(url);
     });
 
     test('removing or promoting a non-member is rejected', async () => {
