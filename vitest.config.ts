@@ -15,6 +15,19 @@ class SlowFirst extends BaseSequencer {
   }
 }
 
+/**
+ * Tests allocate much and run most code only briefly, and every core has a worker. So V8 collects garbage less often, and
+ * optimizes only the hottest code. The flags differ between versions of V8.
+ */
+const V8_FLAGS = [
+  '--min-semi-space-size=64',
+  '--max-semi-space-size=64',
+  '--no-parallel-scavenge',
+  '--no-flush-bytecode',
+  '--wasm-tiering-budget=50000000',
+  '--interrupt-budget=600000',
+];
+
 // Otherwise each of the hundreds of Node.js processes that tests start would load these certificates.
 delete process.env['NODE_EXTRA_CA_CERTS'];
 
@@ -27,8 +40,11 @@ export default defineConfig({
     maxWorkers: Math.min(availableParallelism(), 10),
     sequence: { sequencer: SlowFirst },
     pool: 'forks',
+    execArgv: process.version.startsWith('v20.') ? V8_FLAGS : [],
     setupFiles: [
       'test/support/property-seed.ts',
+      'test/support/equal-bytes.ts',
+      'test/support/thread-heaps.ts',
       'test/support/inline-exports.ts',
       'test/support/no-file-hooks.ts',
       'test/support/restore-environment.ts',
