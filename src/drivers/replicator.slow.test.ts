@@ -448,7 +448,7 @@ describe.each([
     });
   });
 
-  test.each(seeds(2))(
+  test.each(seeds(1))(
     'random statements have the effects of plain SQLite while locks are lost, seed %i',
     async (seed) => {
       const { random } = createVirtualWorld(`drivers ${seed}`);

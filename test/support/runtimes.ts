@@ -50,6 +50,11 @@ export const SERVER_RUNTIMES: readonly ServerRuntime[] = [
   installed('bun', 'Bun', 'bun', /^bun 1\./),
 ];
 
+/** One version of each runtime, for code that does not depend on the version of Node.js. */
+export const DISTINCT_RUNTIMES: readonly ServerRuntime[] = SERVER_RUNTIMES.filter(
+  ({ name }) => name !== 'node 24',
+);
+
 export function serverRuntime(name: ServerRuntime['name']): ServerRuntime {
   return SERVER_RUNTIMES.find((runtime) => runtime.name === name)!;
 }

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { expect, onTestFinished, test } from 'vitest';
+import { ciOrCampaign } from '../../support/campaign.ts';
 import { ProcessCluster, patientClient } from '../../support/process-cluster.ts';
 
 const DRIVER = join(import.meta.dirname, '../../../dist/node/better-sqlite3.js');
@@ -19,8 +20,10 @@ const PROGRAM = `
     }
   });`;
 
-async function open(timeoutMs: number) {
-  const cluster = await ProcessCluster.create(3);
+const SIZE_WITHOUT_FAULTS = ciOrCampaign(1, 3);
+
+async function open(timeoutMs: number, size: number = 3) {
+  const cluster = await ProcessCluster.create(size);
   onTestFinished(() => cluster.dispose());
   await cluster.start();
   const env = {
@@ -111,7 +114,7 @@ test('without a majority, calls fail and say whether they applied', async () => 
 }, 120_000);
 
 test('a driver bypasses a sequence without duplicates, and keeps its lock while ids are needed', async () => {
-  const { run, other } = await open(60_000);
+  const { run, other } = await open(60_000, SIZE_WITHOUT_FAULTS);
   const ADD = 'INSERT INTO t DEFAULT VALUES RETURNING id';
   await other.sequences.enable('t');
   const add = () => other.transaction((tx) => tx.queryValue(ADD), { mode: 'concurrent' });
@@ -130,7 +133,7 @@ test('a driver bypasses a sequence without duplicates, and keeps its lock while 
 }, 120_000);
 
 test('a driver and a sequence share no id of an AUTOINCREMENT table', async () => {
-  const { run, other } = await open(60_000);
+  const { run, other } = await open(60_000, SIZE_WITHOUT_FAULTS);
   const ADD = 'INSERT INTO counted DEFAULT VALUES RETURNING id';
   await run('CREATE TABLE counted (id INTEGER PRIMARY KEY AUTOINCREMENT)');
   await other.sequences.enable('counted');
@@ -144,7 +147,7 @@ test('a driver and a sequence share no id of an AUTOINCREMENT table', async () =
 }, 120_000);
 
 test('running nodes notice when a driver edits the list of sequences', async () => {
-  const { run, other } = await open(60_000);
+  const { run, other } = await open(60_000, SIZE_WITHOUT_FAULTS);
   const add = async () => (await other.execute('INSERT INTO t DEFAULT VALUES')).lastInsertRowid;
   await other.sequences.enable('t');
   await other.execute('INSERT INTO t (id) VALUES (-5)');

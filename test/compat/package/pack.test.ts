@@ -67,8 +67,10 @@ beforeAll(async () => {
   scratch = mkdtempSync(join(tmpdir(), 'quorlite-package-'));
   source = join(scratch, 'source');
   mkdirSync(source);
+  // Some scripts have packages of their own, which the build does not need.
+  const filter = (path: string): boolean => !/\/scripts\/.*\/node_modules$/.test(path);
   for (const name of readdirSync(ROOT).filter((file) => SOURCES.test(file))) {
-    cpSync(join(ROOT, name), join(source, name), { recursive: true });
+    cpSync(join(ROOT, name), join(source, name), { recursive: true, filter });
   }
   symlinkSync(join(ROOT, 'node_modules'), join(source, 'node_modules'));
   if (isBuiltWithTypes()) cpSync(join(ROOT, 'dist'), join(source, 'dist'), { recursive: true });

@@ -5,6 +5,7 @@
 import { describe, expect, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
 import type { QuorliteError } from '../../../src/util/error.ts';
+import { ciOrCampaign } from '../../support/campaign.ts';
 import { failure } from '../../support/conformance/client-support.ts';
 import { drive, ServedCluster } from '../../support/virtual-clients.ts';
 
@@ -65,7 +66,7 @@ function expectExactlyOnce(nodes: ServedCluster, ends: readonly (QuorliteError |
 }
 
 describe('failover', () => {
-  test.each([1, 2, 3, 4, 5])(
+  test.each(ciOrCampaign([1, 4], [1, 2, 3, 4, 5]))(
     'all writes succeed when the leader is killed (seed %i)',
     async (seed) => {
       const nodes = cluster(`kill ${seed}`);
@@ -79,21 +80,24 @@ describe('failover', () => {
     },
   );
 
-  test.each([1, 2, 3])('all writes succeed when the leader goes silent (seed %i)', async (seed) => {
-    const nodes = cluster(`silence ${seed}`);
-    const client = nodes.connect(ALL);
-    await drive(nodes.world, client.execute('INSERT INTO t VALUES (-1)'));
-    const writes = writeNumbers(client, 100);
-    nodes.world.after(1, () => {
-      const leader = nodes.leader();
-      if (leader) nodes.world.network.isolate(leader.process.name);
-    });
-    const ends = await drive(nodes.world, writes);
-    expect(ends.filter((end) => end !== null)).toEqual([]);
-    nodes.world.network.healAll();
-    nodes.converge();
-    expectExactlyOnce(nodes, ends);
-  });
+  test.each(ciOrCampaign([1], [1, 2, 3]))(
+    'all writes succeed when the leader goes silent (seed %i)',
+    async (seed) => {
+      const nodes = cluster(`silence ${seed}`);
+      const client = nodes.connect(ALL);
+      await drive(nodes.world, client.execute('INSERT INTO t VALUES (-1)'));
+      const writes = writeNumbers(client, 100);
+      nodes.world.after(1, () => {
+        const leader = nodes.leader();
+        if (leader) nodes.world.network.isolate(leader.process.name);
+      });
+      const ends = await drive(nodes.world, writes);
+      expect(ends.filter((end) => end !== null)).toEqual([]);
+      nodes.world.network.healAll();
+      nodes.converge();
+      expectExactlyOnce(nodes, ends);
+    },
+  );
 
   test('all writes succeed when connections are reset repeatedly', async () => {
     const nodes = cluster('resets');

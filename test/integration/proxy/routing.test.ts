@@ -5,6 +5,7 @@ import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { helloOf } from '../../../src/proxy/stream/frames.ts';
+import { ciOrCampaign } from '../../support/campaign.ts';
 import { eventually, ProcessCluster } from '../../support/process-cluster.ts';
 import {
   clientOf,
@@ -15,7 +16,7 @@ import {
   wiresTo,
 } from '../../support/proxies.ts';
 import { RELEASES, releasedClient } from '../../support/released.ts';
-import { quorliteOn, SERVER_RUNTIMES } from '../../support/runtimes.ts';
+import { DISTINCT_RUNTIMES, quorliteOn, SERVER_RUNTIMES } from '../../support/runtimes.ts';
 
 let cluster: ProcessCluster;
 
@@ -42,7 +43,7 @@ function sendRaw(url: string, bytes: string): Promise<string> {
   return text(socket);
 }
 
-for (const runtime of SERVER_RUNTIMES) {
+for (const runtime of ciOrCampaign(DISTINCT_RUNTIMES, SERVER_RUNTIMES)) {
   test.skipIf(runtime.missing)(
     `the proxy forwards HTTP, WebSocket and events on ${runtime.name}`,
     async () => {

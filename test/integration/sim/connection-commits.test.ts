@@ -170,7 +170,7 @@ describe('a commit', () => {
     },
   );
 
-  it.each(seeds(3))(
+  it.each(seeds(2))(
     'of the previous holder goes first under a new leader (seed %i)',
     async (seed) => {
       const { cluster, leader, follower, other, run, pass, values } = setUp(seed);

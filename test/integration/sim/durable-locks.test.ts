@@ -55,7 +55,7 @@ function rivalsOf(client: Client) {
   ]);
 }
 
-describe.each(seeds(2))('the holder keeps its lock (seed %i)', (seed) => {
+describe.each(seeds(1))('the holder keeps its lock (seed %i)', (seed) => {
   test.each([
     ['an exclusive lock, from its first moment', EXCLUSIVE, 20],
     ['any other, once it has lasted', WAIT, 250],

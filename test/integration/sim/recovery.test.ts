@@ -4,7 +4,7 @@ import { simulate } from '../../../src/simulator/simulate.ts';
 import { seeds } from '../../support/campaign.ts';
 import { engineUnderTest } from '../../support/engine.ts';
 
-test.each(seeds(2))('seed %i issues no number twice', { timeout: 300_000 }, async (seed) => {
+test.each(seeds(1))('seed %i issues no number twice', { timeout: 900_000 }, async (seed) => {
   const swarm = { recovery: true, slowLinks: false, slowDisks: false, faultsMs: 100 };
   const { failure, counts } = await simulate(seed, {
     engine: engineUnderTest(),

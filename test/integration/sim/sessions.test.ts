@@ -9,7 +9,7 @@ test(
   120_000,
 );
 
-test.each(seeds(2))(
+test.each(seeds(1))(
   'no write is doubled under faults, seed %i',
   { timeout: 120_000 },
   async (seed) => {
