@@ -6,7 +6,7 @@
  */
 import { spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { availableParallelism, constants, setPriority, tmpdir } from 'node:os';
 import { join, relative, sep } from 'node:path';
 import { parseArgs } from 'node:util';
 import {
@@ -24,6 +24,16 @@ const BIOME = 'node_modules/@biomejs/biome/bin/biome';
 const VITEST = 'node_modules/vitest/vitest.mjs';
 const SLOW_UNIT_TESTS = '.slow.test.ts';
 const DURATIONS = 'test/durations.json';
+
+/**
+ * Files of the integration tier that only compute. They run beside the others at a low priority, on the CPU time that
+ * those leave while they wait. CONTRIBUTING.md has the rules for this list.
+ */
+const BACKGROUND_FILES = 'test/background.json';
+const BACKGROUND_FLAGS = [
+  `--maxWorkers=${Math.min(Math.ceil(availableParallelism() / 2), 5)}`,
+  '--testTimeout=900000',
+];
 
 const INTEGRATION_PACKAGES = [
   'test/runtimes',
@@ -116,13 +126,24 @@ function print(line) {
   process.stdout.write(`${line}\n`);
 }
 
+/** The process's children inherit its priority. */
+function lowerPriority(pid) {
+  try {
+    setPriority(pid, constants.priority.PRIORITY_BELOW_NORMAL);
+  } catch {
+    // Its priority is lower already.
+  }
+}
+
 /** Runs a Node.js script and prints its verdict. Unless `live`, its output is shown only on failure. */
-async function run(name, args, { live = false, command = process.execPath, shell = false } = {}) {
+async function run(name, args, options = {}) {
+  const { live = false, command = process.execPath, shell = false, isBackground = false } = options;
   const started = Date.now();
   const child = spawn(command, args, {
     shell,
     stdio: live ? 'inherit' : ['ignore', 'pipe', 'pipe'],
   });
+  if (isBackground && child.pid !== undefined) lowerPriority(child.pid);
   let output = '';
   for (const stream of [child.stdout, child.stderr]) {
     stream?.setEncoding('utf8').on('data', (chunk) => {
@@ -157,8 +178,26 @@ async function install(directory) {
   await step(`install ${directory}`, args, npm);
 }
 
-/** Returns Vitest's JSON report, or null if Vitest wrote none. */
+/** Returns the results of all files, or null if a report is missing. */
 async function runTests(tiers) {
+  const filters = tiers.flatMap((tier) => [`test/${tier}/`, ...(TIERS[tier].also ?? [])]);
+  if (!tiers.includes('integration'))
+    return runVitest('tests', [...filters, `--exclude=**/*${SLOW_UNIT_TESTS}`], { live: true });
+  const background = JSON.parse(readFileSync(BACKGROUND_FILES, 'utf8'));
+  const exclusions = background.map((path) => `--exclude=${path}`);
+  const reports = await Promise.all([
+    runVitest('tests', [...filters, ...exclusions], { live: true }),
+    runVitest('background tests', [...background, ...BACKGROUND_FLAGS], {
+      live: flags.verbose,
+      isBackground: true,
+    }),
+  ]);
+  if (reports.includes(null)) return null;
+  return { testResults: reports.flatMap((report) => report.testResults) };
+}
+
+/** Returns Vitest's JSON report, or null if Vitest wrote none. */
+async function runVitest(name, args, options) {
   const scratch = mkdtempSync(join(tmpdir(), 'quorlite-test-'));
   const file = join(scratch, 'report.json');
   const reporters = [
@@ -166,9 +205,7 @@ async function runTests(tiers) {
     '--reporter=json',
     `--outputFile.json=${file}`,
   ];
-  const filters = tiers.flatMap((tier) => [`test/${tier}/`, ...(TIERS[tier].also ?? [])]);
-  if (!filters.includes(SLOW_UNIT_TESTS)) filters.push(`--exclude=**/*${SLOW_UNIT_TESTS}`);
-  const ok = await run('tests', [VITEST, 'run', ...filters, ...reporters], { live: true });
+  const ok = await run(name, [VITEST, 'run', ...args, ...reporters], options);
   try {
     const report = JSON.parse(readFileSync(file, 'utf8'));
     totals.passed += report.numPassedTests;

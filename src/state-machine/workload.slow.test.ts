@@ -103,7 +103,7 @@ const MAKERS: readonly Maker[] = [
   }),
 ];
 
-describe('three replicas under a random workload', { timeout: 120_000 }, () => {
+describe('three replicas under a random workload', { timeout: 900_000 }, () => {
   it.each(ciOrCampaign([1, 4], [1, 2, 3, 4]))(
     'seed %i: equal outcomes and pages after every entry',
     (seed) => {
@@ -130,7 +130,7 @@ describe('three replicas under a random workload', { timeout: 120_000 }, () => {
   );
 });
 
-describe.runIf(engineUnderTest().id.name === 'sqlite')('fuel', { timeout: 120_000 }, () => {
+describe.runIf(engineUnderTest().id.name === 'sqlite')('fuel', { timeout: 900_000 }, () => {
   /** An engine that records the fuel of each attempt in `used`. With `isFresh`, only fresh runs get any. */
   function recording(used: { fuel: number; saved: number }[], isFresh: boolean): Engine {
     const engine = engineUnderTest();

@@ -277,4 +277,4 @@ test('replicas agree on randomly damaged pages', () => {
   const rounds = new DamageRounds(engine);
   for (const seed of seeds(3)) rounds.run(seed, 5);
   expect(Object.keys(rounds.counts)).toEqual(expect.arrayContaining(['ok', 'SQLITE_CORRUPT']));
-}, 300_000);
+}, 900_000);

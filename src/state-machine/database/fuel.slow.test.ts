@@ -40,7 +40,7 @@ function work(rows: number): string {
     INSERT INTO t SELECT count(abs(iif(value, v, 0))) FROM b CROSS JOIN generate_series(1, ${rows})`;
 }
 
-describe.runIf(isMetered)('in the log', { timeout: 120_000 }, () => {
+describe.runIf(isMetered)('in the log', { timeout: 900_000 }, () => {
   function apply(...commands: (string | Operation)[]): string[] {
     const outcomes = trio.apply(
       ...commands.map((one) => (typeof one === 'string' ? execute(one) : one)),

@@ -112,7 +112,7 @@ test.each(ciOrCampaign([1], [1, 2]))(
     expect(commits).toBeGreaterThan(15);
     trio.close();
   },
-  120_000,
+  900_000,
 );
 
 test('a stale or corrupt transcript has no effect and stops no replica', () => {

@@ -18,7 +18,7 @@ import { createFaultyFolder, type Fault } from '../faulty-folder.ts';
 import { createMemoryFolder } from '../memory-folder.ts';
 import { encryptionOf, isEncrypted } from './detect.ts';
 
-const LONG = { timeout: 600_000 };
+const LONG = { timeout: 900_000 };
 
 describe.each([
   { name: 'a new directory', from: null, to: KEY_A },

@@ -38,6 +38,14 @@ describe('tests', () => {
     expect(tests.filter((path) => !inTier.test(path))).toEqual([]);
   });
 
+  test('the background tests are in the integration tier, and use no real time', () => {
+    const paths: string[] = JSON.parse(readFileSync(join(ROOT, 'test/background.json'), 'utf8'));
+    expect(paths.filter((path) => !/^test\/integration\/|\.slow\./.test(path))).toEqual([]);
+    const realTime =
+      /\b(?:setTimeout|freePorts|startNode|ProcessCluster|drive|keepDriving|runningCluster|expect\.poll)\b|\btimeout: (?!900_000)/g;
+    expect(paths.flatMap((path) => find(readSource(path), realTime))).toEqual([]);
+  });
+
   test('helpers that several directories use are in test/support', () => {
     const subjectOf = (path: string): string =>
       /^test\/((core|integration|compat|campaigns)\/)?[^/]+/.exec(path)?.[0] ?? '';

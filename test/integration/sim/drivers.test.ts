@@ -10,7 +10,7 @@ import { loadSqliteEngine } from '../../../wasm/load/node.ts';
 import { ciOrCampaign, seeds } from '../../support/campaign.ts';
 import { DRIVER_WORKLOADS } from '../../support/simulated-drivers/registry.ts';
 
-const SLOW = { timeout: 300_000 };
+const SLOW = { timeout: 900_000 };
 const SHORT = {
   voters: 3,
   learners: 0,

@@ -20,7 +20,7 @@ import { loadSqliteEngine } from '../../../wasm/load/node.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
 
 const engine = loadSqliteEngine();
-const SLOW = { timeout: 300_000 };
+const SLOW = { timeout: 900_000 };
 const CALM = {
   voters: 3,
   learners: 0,
