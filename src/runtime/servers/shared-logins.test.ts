@@ -1,6 +1,8 @@
 /** Many clients in one process that connect concurrently. */
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { streamLimits } from '../../api/stream/limits.ts';
 import type { Client } from '../../client/contract.ts';
+import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import { startNode } from '../node/start-node.ts';
 import { connect } from './connect.ts';
 import { MAX_CONCURRENT_LOGINS } from './shared-logins.ts';
@@ -10,6 +12,20 @@ const CLIENTS = MAX_CONCURRENT_LOGINS + 50;
 function closedLater(client: Client): Client {
   onTestFinished(() => client.close());
   return client;
+}
+
+/** A node has no setting for this timeout. Returns a function that counts the postponed timers. */
+function postponeHandshakeTimeouts(): () => number {
+  const { handshakeMs } = streamLimits(DEFAULT_LIMITS);
+  const original = setTimeout;
+  let count = 0;
+  vi.stubGlobal('setTimeout', (callback: () => void, ms: number, ...args: []) => {
+    if (ms !== handshakeMs) return original(callback, ms, ...args);
+    count++;
+    return original(callback, 100_000, ...args);
+  });
+  onTestFinished(() => void vi.unstubAllGlobals());
+  return () => count;
 }
 
 test('concurrent logins are limited per address, and a closed client frees its slot', async () => {
@@ -48,7 +64,8 @@ test('all clients are served, and the keys of their token are derived once', asy
   const config = { listen: '127.0.0.1:0', storage: 'memory', log: 'silent' } as const;
   const node = await startNode({ ...config, secretApi: token });
   onTestFinished(() => node.shutdown());
-  // All logins share this thread, so they can take longer than the default limit.
+  // All logins share this thread, so they can take longer than either side allows.
+  const postponed = postponeHandshakeTimeouts();
   const options = { token, timeoutMs: 100_000, limits: { connectMs: 100_000 } };
   const ask = (): Promise<unknown> =>
     closedLater(connect(node.url, options)).query('SELECT 1 AS one');
@@ -58,4 +75,5 @@ test('all clients are served, and the keys of their token are derived once', asy
   const answers = await Promise.all(Array.from({ length: CLIENTS }, ask));
   expect(answers).toEqual(answers.map(() => [{ one: 1 }]));
   expect(derive).not.toHaveBeenCalled();
+  expect(postponed()).toBeGreaterThan(CLIENTS);
 }, 120_000);

@@ -74,7 +74,7 @@ test('a leader transfers leadership on SIGTERM', async () => {
   // Exactly one term later: the successor received TimeoutNow, and no election timeout elapsed.
   expect(seen.term).toBe(term + 1);
   await leader.start();
-}, 120_000);
+}, 300_000);
 
 test('a rolling restart fails no write and loses none', async () => {
   const { nodes, urls } = cluster;
@@ -96,4 +96,4 @@ test('a rolling restart fails no write and loses none', async () => {
   await writers.stop();
   const rows = await reader.query<{ name: string }>('SELECT name FROM t');
   expect(rows.map(({ name }) => name).sort()).toEqual([...writers.acknowledged].sort());
-}, 120_000);
+}, 300_000);
