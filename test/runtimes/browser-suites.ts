@@ -2,11 +2,8 @@
 
 import type { FileFolder } from '../../src/platform/files.ts';
 import { createBrowserPlatform } from '../../src/runtime/browser/platform.ts';
-import {
-  deleteIdb,
-  type IdbDatabase,
-  openIdb,
-} from '../../src/runtime/browser/storage/idb-database.ts';
+import { deleteIdb } from '../../src/runtime/browser/storage/idb-connection.ts';
+import { type IdbDatabase, openIdb } from '../../src/runtime/browser/storage/idb-database.ts';
 import { openIdbFolder } from '../../src/runtime/browser/storage/idb-folder.ts';
 import { openIdbLog } from '../../src/runtime/browser/storage/idb-log.ts';
 import { hasOpfs } from '../../src/runtime/browser/storage/locations.ts';
