@@ -19,10 +19,10 @@ export function createSystemEntropy(): Entropy {
         fillFromSystem(pool);
         used = 0;
       }
-      const bytes = pool.subarray(used, used + out.length);
-      out.set(bytes);
-      bytes.fill(0);
-      used += out.length;
+      for (let i = 0; i < out.length; i++) {
+        out[i] = pool[used]!;
+        pool[used++] = 0;
+      }
     },
   };
 }

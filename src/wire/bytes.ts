@@ -196,14 +196,22 @@ export class ByteWriter {
       this.#longText(value);
       return;
     }
-    // Reserve the worst case, so that the string can be encoded in place.
-    const from = this.length + uintBytes(units);
-    this.reserve(3 * units + 16);
-    const { written } = encoder.encodeInto(value, this.bytes.subarray(from));
+    // Reserving the worst case first would copy a buffer that is large enough for most strings.
+    if (!this.#textInPlace(value, units)) this.#textInPlace(value, 3 * units);
+  }
+
+  /** Reserves at least `capacity` bytes for the UTF-8. Returns false if it does not fit. */
+  #textInPlace(value: string, capacity: number): boolean {
+    this.reserve(capacity + 16);
+    const from = this.length + uintBytes(value.length);
+    // The length prefix may need one more byte.
+    const { read, written } = encoder.encodeInto(value, this.bytes.subarray(from, -1));
+    if (read < value.length) return false;
     const to = this.length + uintBytes(written);
     if (to > from) this.bytes.copyWithin(to, from, from + written);
     this.uint(written);
     this.length += written;
+    return true;
   }
 
   #pieces(pieces: readonly Uint8Array[]): void {

@@ -128,8 +128,8 @@ export function readEntry(bytes: Uint8Array, at: number = 0): Entry {
 /** Verifies the checksum of an entry in memory. */
 export function verifyEntry(entry: Entry): boolean {
   const { bytes } = entry;
-  const view = new DataView(bytes.buffer, bytes.byteOffset, ENTRY_HEADER_BYTES);
-  return view.getUint32(4, true) === crc32c(bytes, 8);
+  const stored = bytes[4]! | (bytes[5]! << 8) | (bytes[6]! << 16) | (bytes[7]! << 24);
+  return stored >>> 0 === crc32c(bytes, 8);
 }
 
 /** Entries of at least this size should use `verifyInSteps`. */

@@ -394,3 +394,19 @@ describe('repeated SQL in a batch', () => {
     expect(() => decodeOperation(body)).toThrow('a text that stands elsewhere');
   });
 });
+
+test('a string that fits does not grow the buffer', () => {
+  const buffer = new Uint8Array(128);
+  const out = new ByteWriter(buffer);
+  out.text('x'.repeat(100));
+  expect(out.bytes).toBe(buffer);
+});
+
+test.each(['x', 'é', '€', '😀'])('a string of %s is complete at any capacity', (character) => {
+  const text = character.repeat(100);
+  for (let capacity = 90; capacity < 420; capacity++) {
+    const out = new ByteWriter(capacity);
+    out.text(text);
+    expect(new ByteReader(out.bytes.subarray(0, out.length)).text()).toBe(text);
+  }
+});

@@ -163,7 +163,7 @@ export class VersionedPageStore<Slots extends SlotTable = SlotTable> implements 
     if (!this.#open) return;
     for (const listener of this.#beforeCommit) listener();
     for (const page of this.#pending) this.#publish(page);
-    this.#pending.length = 0;
+    this.#pending = [];
     this.epoch++;
     this.pageCount = this.#pendingPages;
     this.#open = false;
@@ -193,7 +193,7 @@ export class VersionedPageStore<Slots extends SlotTable = SlotTable> implements 
       this.#newest[page] = this.slots.prev[slot]!;
       this.slots.free(slot);
     }
-    this.#pending.length = 0;
+    this.#pending = [];
     this.#open = false;
     if (this.#highest !== this.pageCount && this.#pins.length === 0) this.#sweep();
   }

@@ -60,7 +60,7 @@ export class Batches {
 
   /** Returns a batch with capacity for `extra` more bytes. */
   open(extra: number = 0): Batch {
-    const last = this.queue[this.queue.length - 1];
+    const last = this.queue.at(-1);
     const { maxBatchBytes, maxBatchCommands } = this.#limits;
     if (
       last &&

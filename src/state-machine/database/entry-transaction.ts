@@ -147,7 +147,7 @@ export class EntryTransaction {
     const writer = this.#writer;
     if (writer !== null && (this.fuel.isTooWarm(writer) || this.#isTainted(writer))) this.#drop();
     this.claim.use = 'busy';
-    this.#finishedCommands.length = 0;
+    this.#finishedCommands = [];
     this.pristine = false;
     this.#crashedAfter = -1;
     this.#finished = 0;

@@ -99,7 +99,7 @@ export class BatchBuffer {
     const length = alignRecord(bytes);
     const end = this.#length + length - bytes;
     this.#reserve(length - bytes);
-    this.#buffer.fill(0, this.#length, end);
+    for (let at = this.#length; at < end; at++) this.#buffer[at] = 0;
     this.#length = end;
     state.sequence++;
     state.crc = writeHeader(this.#buffer, this.#start, {
@@ -140,7 +140,7 @@ export class BatchBuffer {
   /** Also shrinks the buffer after an unusually large batch. */
   clear(): void {
     this.#length = 0;
-    this.#large.length = 0;
+    if (this.#large.length > 0) this.#large.length = 0;
     this.#largeBytes = 0;
     this.empty = true;
     this.open = false;

@@ -458,7 +458,7 @@ class FileLog implements LogStore {
     const batch = this.#batch;
     if (batch[0]!.kind === 'close') this.#closeFiles();
     for (let i = 0; i < batch.length; i++) batch[i]!.done(null);
-    batch.length = 0;
+    while (batch.length > 0) batch.pop();
   }
 
   /** Fails every queued change in order, including those that the callbacks queue. */

@@ -304,7 +304,7 @@ export class Volume implements PageStore, PageTable {
     for (const [number, draft] of this.#drafts)
       for (let position = 0; position < draft.staged.length; position++)
         this.#unstage(number, draft, position);
-    this.#drafts.clear();
+    if (this.#drafts.size > 0) this.#drafts.clear();
     this.#isOpen = false;
     this.pendingPageCount = this.pageCount;
   }
