@@ -38,17 +38,23 @@ export interface EmbeddedClientOptions {
   readonly integers?: IntegerMode | undefined;
   /** Default: 10,000. */
   readonly timeoutMs?: number | undefined;
+  /** See `QueryRequest.mayRunNow`. Default: false. */
+  readonly mayReadNow?: boolean | undefined;
 }
 
 type Callback<T> = (error: QuorliteError | null, value: T | null) => void;
 
 /** `close` closes only this client, never the node. */
 export function createEmbeddedClient(service: NodeService, options: EmbeddedClientOptions): Client {
-  const { platform, integers = 'auto', timeoutMs } = options;
-  return createClient(createEmbeddedDriver(service, platform), { integers, timeoutMs });
+  const { platform, integers = 'auto', timeoutMs, mayReadNow } = options;
+  return createClient(createEmbeddedDriver(service, platform, mayReadNow), { integers, timeoutMs });
 }
 
-export function createEmbeddedDriver(service: NodeService, platform: Platform): Driver {
+export function createEmbeddedDriver(
+  service: NodeService,
+  platform: Platform,
+  mayReadNow?: boolean,
+): Driver {
   const { timers, clock } = platform;
   const resolver = new DatabaseResolver(service, () => clock.monotonicMs());
   let closed = false;
@@ -188,7 +194,10 @@ export function createEmbeddedDriver(service: NodeService, platform: Platform): 
       );
     },
     query(query, limits, done) {
-      const request = toQueryRequest(query, limits);
+      // A caller with a signal may still abort the read in this tick.
+      const mayRunNow =
+        mayReadNow && !limits.signal && !query.call && query.consistency === 'linearizable';
+      const request = toQueryRequest(query, limits, mayRunNow);
       if (query.tables || (limits.target && !(query.call && query.sql === LIST.name))) {
         run<DriverResult>(limits, 'not-applied', done, (finish) =>
           resolved(limits, finish, (database, timeoutMs) =>
@@ -283,6 +292,7 @@ function withTables(
 function toQueryRequest(
   query: DriverQuery,
   { timeoutMs, waitForLongWrites }: CallLimits,
+  mayRunNow?: boolean,
 ): QueryRequest {
   const { sql, call, params, consistency, minIndex, tables, isUnlimited } = query;
   return {
@@ -293,6 +303,7 @@ function toQueryRequest(
     minIndex,
     tables,
     isUnlimited,
+    mayRunNow,
     timeoutMs,
     waitForLongWrites,
   };

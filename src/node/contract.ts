@@ -89,6 +89,8 @@ export interface FreshRequest extends Deadline {
 }
 
 export interface QueryRequest extends FreshRequest {
+  /** Lets a sole voter complete a linearizable query before `query` returns. It needs a clock that advances while code runs. */
+  readonly mayRunNow?: boolean | undefined;
   /** Default: `main`. */
   readonly database?: DatabaseId | undefined;
   /** The statement, or the name of a module's operation. */

@@ -283,7 +283,7 @@ export function callFrame(id: number, call: LeaderCall): Uint8Array {
   out.u8(Kind.call);
   out.uint(id);
   if ('request' in call) {
-    const { params, client: _, ...request } = call.request;
+    const { params, client: _, mayRunNow: __, ...request } = call.request;
     out.text(JSON.stringify({ op: call.op, request }));
     writeParams(out, params);
   } else out.text(JSON.stringify(call));

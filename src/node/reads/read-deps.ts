@@ -33,6 +33,8 @@ export interface ReadDeps {
    * `database`, it leaves out the writes to other databases.
    */
   leasedIndex?(database: DatabaseId | null): LogIndex | null;
+  /** Whether the applied state is the newest that exists, and no work waits for the replica's loop. */
+  isIdleSoleVoter?(): boolean;
   /** Lowers a granted read index in the same way. */
   indexFor?(database: DatabaseId, index: LogIndex): LogIndex;
   /** Upper bound of the lag behind the leader; null if unknown. */

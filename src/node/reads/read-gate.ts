@@ -6,6 +6,8 @@
  *    requests one quorum round for all reads that wait, and `granted` receives its result (rules L1 to L4, L7).
  * 3. `#run` executes the query inline. A query that exceeds one time slice restarts as a long read.
  *
+ * On a sole voter, a query that closely follows a round can skip steps 1 and 2 (rule L8).
+ *
  * A read that would wait for a long entry to be applied is also sent to the leader, and the first result counts.
  */
 
@@ -49,6 +51,11 @@ import type { ThreadPool } from './thread-pool.ts';
 
 /** An inline engine call may take at most the election timeout divided by this. */
 const STEP_DIVISOR = 4;
+/**
+ * For this long after a round, a sole voter's queries need none. The next round then yields to the event loop, so that
+ * a caller that reads in a loop does not delay sockets and timers.
+ */
+const BURST_MS = 0.5;
 
 /** How to run a read on another node. */
 interface Detour {
@@ -102,6 +109,8 @@ export class ReadGate {
   readonly #ofTokens: SharedPool;
   readonly #ofDatabases = new Shares();
   #nextRoundId = 1;
+  /** When the oldest read of the last round arrived. */
+  #burstAt = -Infinity;
   /** The highest index that a caller has seen before it was applied here. `session` reads must reach it. */
   #seen: LogIndex = 0;
   /** As of the last tick, so that ordinary reads need not check. */
@@ -166,6 +175,16 @@ export class ReadGate {
    * between two slices.
    */
   query(request: QueryRequest, done: Callback<QueryResult>): () => void {
+    if (this.#maySkipGate(request)) return this.#run(request, done);
+    return this.#queryWhenFresh(request, done);
+  }
+
+  #maySkipGate({ mayRunNow, minIndex, history }: QueryRequest): boolean {
+    if (!mayRunNow || minIndex !== undefined || history !== undefined) return false;
+    return this.#deps.isIdleSoleVoter?.() === true && this.#deps.now() - this.#burstAt < BURST_MS;
+  }
+
+  #queryWhenFresh(request: QueryRequest, done: Callback<QueryResult>): () => void {
     let stop = nothing;
     const leave = this.whenFresh(
       request,
@@ -391,6 +410,7 @@ export class ReadGate {
     const hasLeader = raft.leader !== 0 || raft.role === 'leader';
     if (this.nextRound.length === 0 || !hasLeader) return;
     const round = this.#nextRoundId++;
+    this.#burstAt = this.nextRound[0]!.since;
     this.#rounds.set(round, this.nextRound);
     this.nextRound = [];
     raft.readIndex(round);
@@ -490,7 +510,8 @@ export class ReadGate {
       const result = this.#deps.stateMachine(request.database ?? MAIN_ID).readNow(read);
       if (!result) return this.#long.run(request, done);
       const { columns, rows, index } = result;
-      done(null, { columns, rows, index, lagMs: this.lagNow() });
+      const isCurrent = request.mayRunNow && this.#deps.isIdleSoleVoter?.();
+      done(null, { columns, rows, index, lagMs: isCurrent ? 0 : this.lagNow() });
     } catch (error) {
       if (error instanceof ThreadRequired) return this.#long.run(request, done, true);
       done(asQuorliteError(error, 'not-applied'), null);

@@ -28,7 +28,7 @@ import {
   verifyEntry,
   verifyInSteps,
 } from '../../wire/entry.ts';
-import type { Membership } from '../../wire/membership.ts';
+import { type Membership, onlyVoter } from '../../wire/membership.ts';
 import type { Message } from '../../wire/message.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import { machineOf } from '../in-database.ts';
@@ -190,6 +190,7 @@ export class Replica {
         },
       }),
       leasedIndex: (database) => this.#leasedIndex(database),
+      isIdleSoleVoter: () => this.#isIdleSoleVoter(),
       indexFor: (database, index) => this.#indexFor(database, index),
       lagMs: hooks.lagMs,
       history: hooks.history,
@@ -599,6 +600,14 @@ export class Replica {
 
   #hasReaders(): boolean {
     return this.reads.live.queries > 0 || this.applyWaiters.length > 0 || this.leases.held.isHeld;
+  }
+
+  /** See `ReadDeps`. A leader's log ends in its own term, so applying all of it satisfies rule L1 and leaves no membership change open. */
+  #isIdleSoleVoter(): boolean {
+    if (this.#scheduled || this.#running || this.#stopped) return false;
+    const { raft } = this;
+    if (raft.role !== 'leader' || onlyVoter(raft.membership) !== raft.id) return false;
+    return this.applyWaiters.applied === raft.lastIndex && this.proposals.pending === 0;
   }
 
   /** See `ReadDeps`. */

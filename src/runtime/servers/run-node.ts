@@ -158,8 +158,10 @@ async function compose(parts: Parts): Promise<StartedNode> {
   provideFileImporter();
   const local = offline?.extend(embedded) ?? embedded;
   async function openClients(): Promise<Pick<RunningNode, 'client'>> {
+    // A JavaScript function may start a read, which cannot run inside the one that has called it.
+    const options = { platform, mayReadNow: !resolved.functions };
     if (offline === undefined)
-      return { client: withMigrationFolders(createEmbeddedClient(local, { platform })) };
+      return { client: withMigrationFolders(createEmbeddedClient(local, options)) };
     const clients = await offline.openClients(local);
     return { ...clients, online: withMigrationFolders(clients.online) } as OfflineNode;
   }
