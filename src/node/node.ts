@@ -161,6 +161,7 @@ export class Node implements NodeComponents {
       timing: this.timing,
       timeouts: this.timeouts,
       monitor: options.monitor,
+      inTab: options.inTab,
       log: storage.log,
       diskHealth: new DiskHealth(this, recovered.start.hardState.term),
       stateMachine: recovered.stateMachine,

@@ -66,6 +66,11 @@ export interface PartOptions extends HeldEngines {
    * For nodes that start often and mostly read: defers the setup for writes until the first write.
    */
   readonly mostlyReads?: boolean | undefined;
+  /**
+   * It runs in a browser tab, which reloads often and without a shutdown. It takes a checkpoint when writes pause, and
+   * restarts a read that a cold page cache has slowed down. Its clients reach it only by messages.
+   */
+  readonly inTab?: boolean | undefined;
   readonly storage: NodeStorage;
   readonly transport: Transport;
   /** Threads for long reads, if the runtime has any. */

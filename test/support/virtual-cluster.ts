@@ -54,6 +54,7 @@ export interface VirtualClusterOptions {
   readonly wakeMs?: { readonly [node: number]: number };
   readonly leaderPriority?: { readonly [node: number]: number };
   readonly readLeases?: { readonly [node: number]: boolean };
+  readonly inTab?: boolean;
   /** Nodes whose clock is like that of a browser or a Durable Object. */
   readonly unreliableClocks?: readonly number[];
   readonly expectExisting?: { readonly [node: number]: boolean };
@@ -143,6 +144,7 @@ export class VirtualCluster {
         platform: given.unreliableClocks?.includes(id)
           ? { ...platform, clock: { ...platform.clock, isReliable: false } }
           : platform,
+        inTab: given.inTab,
         cpuMs: given.cpuMs?.[id],
         large: given.large?.includes(id),
         wakeMs: given.wakeMs?.[id],

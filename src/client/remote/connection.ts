@@ -129,7 +129,7 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
    */
   #withholdsToken = false;
   #link: ClientLink = NO_LINK;
-  /** Null over HTTP, and with a node of a release before 0.4. */
+  /** Null over HTTP, on a local link, and with a node of a release before 0.4. */
   #flow: StreamFlow | null = null;
   #isFlowOffered = false;
   /** The link between a proxy and the node, as of its latest progress. */
@@ -404,7 +404,7 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
     this.maxRequests = welcome.maxRequests;
     this.#reserve = welcome.hasReserve ? reserveOf(welcome.maxRequests) : 0;
     this.maxCallBytes = welcome.maxMessageBytes;
-    if (this.#isFlowOffered) this.#startFlow();
+    if (this.#isFlowOffered && !this.#link.isLocal) this.#startFlow();
     if (!this.isOpen) return;
     this.#watchSilence();
     const { credentials, events } = this.#options;

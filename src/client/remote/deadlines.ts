@@ -32,6 +32,11 @@ export class Deadlines {
     this.#timer = this.#runtime.timers.after(wait, () => this.#sweep());
   }
 
+  /** Call it when no call is left. */
+  idle(): void {
+    if (!this.#runtime.keepsTimers) this.stop();
+  }
+
   stop(): void {
     if (this.#timer !== null) this.#runtime.timers.cancel(this.#timer);
     this.#timer = null;

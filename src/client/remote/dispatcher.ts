@@ -126,6 +126,7 @@ export class Dispatcher implements Dispatching {
       dial: (url, events, token) => runtime.dial(url, events, token),
       timers: this.#timers,
       entropy: runtime.entropy,
+      keepsTimers: runtime.keepsTimers,
       codec: runtime.codec,
       findHashing: runtime.findHashing,
     };
@@ -648,7 +649,7 @@ export class Dispatcher implements Dispatching {
     this.#bytes.charge(call.share, -call.bytes);
     this.#dequeue(call);
     if (isKeyed(call)) this.#sessions.complete(call);
-    if (this.#calls.size === 0) this.#deadlines.stop();
+    if (this.#calls.size === 0) this.#deadlines.idle();
   }
 
   async close(): Promise<void> {

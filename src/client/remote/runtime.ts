@@ -10,6 +10,8 @@ export interface ClientLink extends Link {
    * authenticates the node.
    */
   readonly carriesToken?: boolean | undefined;
+  /** Whether it is a channel in memory, which needs no pacing, fragments or compression. */
+  readonly isLocal?: boolean | undefined;
   /** Whether it is sending a large message whose progress it cannot see. */
   readonly isUploading?: boolean | undefined;
 }
@@ -50,6 +52,8 @@ export interface ClientRuntime extends ClientClock {
    * that carries it with every message.
    */
   dial(url: string, events: ClientLinkEvents, token?: string): ClientLink;
+  /** Pending timers keep no process alive, so the timer for deadlines may stay set between calls. */
+  readonly keepsTimers?: boolean | undefined;
   readonly codec?: Codec | undefined;
   /** Default: WebCrypto, or a JavaScript implementation where it is missing. */
   readonly findHashing?: (() => Promise<Hashing>) | undefined;

@@ -84,7 +84,7 @@ export class LongReads {
     let stop = nothing;
     const inSlices = (): void => {
       try {
-        stop = this.#inSlices(request, until, done, threads?.isUsable ? inThread : null);
+        stop = this.#inSlices(request, until, done, threads?.isUsable ? inThread : null, inSlices);
       } catch (error) {
         if (error instanceof ThreadRequired) inThread(true);
         else done(asQuorliteError(error, 'not-applied'), null);
@@ -165,14 +165,15 @@ export class LongReads {
   }
 
   /**
-   * Runs a read in slices, and switches to `instead` if one step takes too long. Returns a cancel
-   * function.
+   * Runs a read in slices, and switches to `instead` if one step takes too long. Without that, it calls `restart` if the
+   * step has loaded pages into the cache, because it may be quick enough now. Returns a cancel function.
    */
   #inSlices(
     request: QueryRequest,
     until: number,
     done: Callback<QueryResult>,
     instead: (() => void) | null,
+    restart: () => void,
   ): () => void {
     const read = this.#deps.readOf(request);
     const cursor = this.#deps.stateMachine(request.database).openRead(read);
@@ -187,15 +188,17 @@ export class LongReads {
     };
     const slice = (): void => {
       if (!this.#running.has(finish)) return;
+      const cachedBytes = this.#deps.cachedBytes?.();
       try {
         if (this.#next(request, cursor, rows, instead !== null, until)) finish(null);
         else if (this.#deps.now() >= until) finish(overdue());
         else this.#deps.scheduler.after(slice, request.database);
       } catch (error) {
+        const next = instead ?? (this.#deps.cachedBytes?.() === cachedBytes ? null : restart);
         if (cursor.outOfStep && this.#deps.now() >= until) finish(overdue());
-        else if (instead !== null && cursor.outOfStep && this.#running.delete(finish)) {
+        else if (next !== null && cursor.outOfStep && this.#running.delete(finish)) {
           cursor.close();
-          instead();
+          next();
         } else finish(asQuorliteError(error, 'not-applied'));
       }
     };

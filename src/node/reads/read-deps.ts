@@ -13,6 +13,10 @@ import type { ThreadPool } from './thread-pool.ts';
 export interface ReadDeps {
   readonly limits: NodeLimits;
   readonly electionMs: number;
+  /** Every SQL read arrives in a message, so it need not yield to the event loop before it runs. */
+  readonly isMessageDriven?: boolean | undefined;
+  /** The memory in use by the page cache. If set, a read whose step was too slow restarts while the cache grows. */
+  readonly cachedBytes?: (() => number) | undefined;
   /** The timeout of a quorum round. Default: `electionMs`. */
   readonly timeouts?: { readonly requestMs: number };
   readonly applyWaiters: ApplyWaiters;

@@ -65,8 +65,52 @@ test('a linearizable read also waits for its minIndex', () => {
   expect(ends).toBe(1);
 });
 
+test.each([
+  { isIdle: true, minIndex: 5, isImmediate: true },
+  { isIdle: true, minIndex: 6, isImmediate: false },
+  { isIdle: false, minIndex: 0, isImmediate: false },
+])('a read from a message needs no round on an idle sole voter: %o', (given) => {
+  const { deps } = gateAt(5, { readNow: () => ({ columns: [], rows: [], index: 5 }) }).gate;
+  const gate = new ReadGate({
+    ...deps,
+    isMessageDriven: true,
+    isIdleSoleVoter: () => given.isIdle,
+  });
+  const request = { sql: 'SELECT 1', minIndex: given.minIndex, timeoutMs: 100 };
+  let hasResult = false;
+  gate.query({ ...request, consistency: 'linearizable' }, (_, result) => {
+    hasResult = result !== null;
+  });
+  expect(hasResult).toBe(given.isImmediate);
+});
+
 test('the reported lag is rounded up to whole milliseconds', () => {
   expect(gateAt(0).gate.lagNow()).toBe(2);
+});
+
+test.each([
+  { kind: 'query', coldRuns: 2, code: undefined },
+  { kind: 'query', coldRuns: 1, code: 'SQL_TIMEOUT' },
+  { kind: 'stream', coldRuns: 2, code: undefined },
+  { kind: 'stream', coldRuns: 1, code: 'SQL_TIMEOUT' },
+])('a slow step restarts only while the page cache grows: %o', ({ kind, coldRuns, code }) => {
+  const turns: (() => void)[] = [];
+  let runs = 0;
+  function next(): boolean {
+    if (++runs < 3) throw new QuorliteError('SQL_TIMEOUT', 'too slow');
+    return true;
+  }
+  const cursor = { columns: [], index: 1, outOfStep: true, next, close() {} };
+  const machine = { readNow: () => null, openRead: () => cursor };
+  const { deps } = gateAt(1, machine, (run) => turns.push(run)).gate;
+  const gate = new ReadGate({ ...deps, cachedBytes: () => Math.min(runs, coldRuns) });
+  const codes: unknown[] = [];
+  const done = (error: QuorliteError | null) => void codes.push(error?.code);
+  const request = { sql: 'SELECT 1', timeoutMs: 100, consistency: 'stale' } as const;
+  if (kind === 'query') gate.query(request, done);
+  else gate.stream(request, (_, stream) => stream!.next(1, done));
+  while (turns.length > 0) turns.shift()!();
+  expect(codes).toEqual([code]);
 });
 
 test('cancelling stops a read between two slices, without a callback', () => {

@@ -99,6 +99,8 @@ export function readTimeout(leaderKnown: boolean, slowLink: string = ''): Quorli
 }
 
 export class ReadGate {
+  /** The number of reads that have come to the gate. */
+  requests = 0;
   /** Reads that wait for the next quorum round. */
   nextRound: Waiting[] = [];
   readonly #deps: ReadDeps;
@@ -254,6 +256,7 @@ export class ReadGate {
     method?: Detour['method'],
     done?: Detour['done'],
   ): () => void {
+    this.requests++;
     const { consistency } = request;
     const deps = this.#deps;
     const { firstIndex = 0 } = deps;
@@ -282,6 +285,14 @@ export class ReadGate {
     const leasedIndex = isLinearizable ? (deps.leasedIndex?.(onlyDatabase) ?? null) : null;
     const isLeased = leasedIndex !== null;
     if (isLeased && Math.max(leasedIndex, minIndex) <= deps.applyWaiters.applied) {
+      pass(null);
+      return nothing;
+    }
+
+    // An idle sole voter is its own quorum, and has applied everything.
+    const needsNoRound =
+      isSql && isLinearizable && deps.isMessageDriven && deps.isIdleSoleVoter?.();
+    if (needsNoRound && minIndex <= deps.applyWaiters.applied) {
       pass(null);
       return nothing;
     }

@@ -161,7 +161,7 @@ class RowStream implements QueryStream, Held, RunningRead {
   #pausedMs = 0;
   readonly #deps: LongReadDeps;
   /** Null if the stream has been in a thread from its start. */
-  readonly #cursor: ReadCursor | null;
+  #cursor: ReadCursor | null;
   readonly #request: ReadRequest;
   readonly #closed: () => void;
   /** Null once rows were returned. */
@@ -290,11 +290,14 @@ class RowStream implements QueryStream, Held, RunningRead {
     const sliceMs = this.#deps.sliceMs();
     // Two slices, so that a step that starts late still gets a full one.
     const maxStepMs = this.#canMove ? 2 * sliceMs : undefined;
+    const cachedBytes = this.#deps.cachedBytes?.();
     let done: boolean;
     try {
       done = cursor.next(rows, maxRows - rows.length, sliceMs, maxStepMs);
     } catch (error) {
+      const wasCold = cursor.outOfStep && this.#deps.cachedBytes?.() !== cachedBytes;
       if (cursor.outOfStep === true && this.#canMove) this.#move(maxRows, rows, callback, error);
+      else if (wasCold && this.#sentBytes === 0) this.#restart(maxRows, callback, error);
       else this.#fail(error, callback);
       return;
     }
@@ -305,6 +308,20 @@ class RowStream implements QueryStream, Held, RunningRead {
     } else if (this.#canMove && this.#deps.threads?.isFree === true) {
       this.#move(maxRows, rows, callback, null);
     } else this.#deps.scheduler.after(again, this.query.database);
+  }
+
+  /** Runs the statement again on a warmer cache. It fails with `error` if the announced snapshot is gone. */
+  #restart(maxRows: number, callback: PortionCallback, error: unknown): void {
+    const { stateMachine, scheduler } = this.#deps;
+    const { database } = this.query;
+    try {
+      this.#cursor = stateMachine(database).openRead(this.#request);
+    } catch (failure) {
+      this.#fail(failure, callback);
+      return;
+    }
+    if (this.#cursor.index !== this.index) this.#fail(error, callback);
+    else scheduler.after(() => this.#portion(maxRows, [], callback), database);
   }
 
   get #canMove(): boolean {

@@ -23,6 +23,8 @@ export interface ReplicaOptions {
   readonly timing: Timing;
   readonly timeouts: ProposalsOptions['timeouts'];
   readonly monitor?: Probes | undefined;
+  /** See `PartOptions`. */
+  readonly inTab?: boolean | undefined;
   readonly log: LogStore;
   readonly diskHealth: DiskHealth;
   readonly stateMachine: StateMachine;

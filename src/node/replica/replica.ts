@@ -172,6 +172,10 @@ export class Replica {
       timeouts: options.timeouts,
       applyWaiters: this.applyWaiters,
       threads: options.threads,
+      isMessageDriven: options.inTab,
+      cachedBytes: options.inTab
+        ? () => this.stateMachine.stats()['pageCacheBytes'] ?? 0
+        : undefined,
       stateMachine: (database) => {
         if (database !== undefined) this.proposals.queues.active(database);
         return machineOf(this.stateMachine, database);

@@ -41,6 +41,10 @@ const CPU_SHARE = 1 / 8;
 const WORTH_MS = 300;
 /** The longest time that a shutdown waits for it. */
 const LAST_MS = 5000;
+/** With `inTab`, a pause in the writes takes one if the next startup would replay for this long. */
+const IDLE_WORTH_MS = 20;
+/** A node with more reads between two calls of `consider` is not idle. A checkpoint would slow them down. */
+const IDLE_READS = 10;
 /** Delay after a failed checkpoint on a real disk, because each attempt may take its free space. */
 const RETRY_MS = 5000;
 /** Interval for asking whether the backup has released the log. */
@@ -52,7 +56,7 @@ type CheckpointCallback = Callback<{ index: LogIndex; bytes: number }>;
 interface CheckpointerNode {
   readonly options: Pick<
     PartOptions,
-    'checkpoint' | 'cpuMs' | 'limits' | 'logger' | 'platform' | 'storage'
+    'checkpoint' | 'cpuMs' | 'limits' | 'logger' | 'platform' | 'inTab' | 'storage'
   >;
   readonly replica: Pick<
     Replica,
@@ -63,6 +67,7 @@ interface CheckpointerNode {
     | 'holdApplying'
     | 'installing'
     | 'raft'
+    | 'reads'
     | 'replay'
     | 'stateMachine'
     | 'stopped'
@@ -105,6 +110,8 @@ export class Checkpointer {
   #lastDeltaBytes = 0;
   /** `Replica.appliedMs` at the last attempt. */
   #appliedMsTried = 0;
+  /** The applied index and the number of reads at the last `consider`. */
+  #considered = { index: 0, reads: 0 };
   /** Why the last checkpoint failed, or ''. */
   #problem = '';
 
@@ -138,7 +145,7 @@ export class Checkpointer {
    * periodically.
    */
   consider(): void {
-    const { storage, checkpoint } = this.#node.options;
+    const { storage, checkpoint, inTab } = this.#node.options;
     const { log, snapshots } = storage;
     if (snapshots.failure) {
       this.#node.replica.fail(snapshots.failure);
@@ -146,6 +153,7 @@ export class Checkpointer {
     }
     const { replay, appliedMs, stateMachine, installing } = this.#node.replica;
     const applied = stateMachine.applied.index;
+    const isIdle = inTab && this.#hasBeenIdle(applied);
     if (replay === null) this.upkeep.check();
     // A checkpoint would delay a startup that is about to finish.
     const mostMs = (this.#node.options.cpuMs || Infinity) * CPU_SHARE;
@@ -165,8 +173,17 @@ export class Checkpointer {
     const due = Math.max(checkpoint.bytes, this.#lastDeltaBytes / 2);
     const isOld = this.idleMs >= checkpoint.ms;
     // A short statement may change many rows, so log size alone does not predict the replay time.
-    const costly = appliedMs - this.#appliedMsTried >= Math.min(REPLAY_MS, mostMs);
+    const replayMs = isIdle ? IDLE_WORTH_MS : REPLAY_MS;
+    const costly = appliedMs - this.#appliedMsTried >= Math.min(replayMs, mostMs);
     if (grown >= due || isOld || costly || this.#scratchGrown()) this.take(() => {});
+  }
+
+  /** Whether the node has been idle since the last call. */
+  #hasBeenIdle(index: LogIndex): boolean {
+    const before = this.#considered;
+    const reads = this.#node.replica.reads.requests;
+    this.#considered = { index, reads };
+    return index === before.index && reads - before.reads <= IDLE_READS;
   }
 
   /** Backpressure for the large parts of page commits. If it returns false, it starts the checkpoint that they wait for. */

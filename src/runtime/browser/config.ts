@@ -99,8 +99,11 @@ export function resolveBrowserConfig(config: BrowserNodeConfig): ResolvedBrowser
   }
   const idle = SERVER_KEYS.filter((key) => shared[key] && shared[key] !== 'off');
   const warnings = [...node.warnings, ...idle.map((key) => `${key} has no effect in a browser`)];
+  // With a cache, a start need not load the pages. It may grow as large as they would.
+  const readsInPlace = storage.kind === 'opfs' && node.observe === null;
+  const { pageCacheBytes = readsInPlace ? node.limits.maxPageBytes : 0 } = config.limits ?? {};
   return {
-    node: { ...node, warnings },
+    node: { ...node, limits: { ...node.limits, pageCacheBytes }, warnings },
     storage,
     wasm: engineUrls(config.wasm),
     links: config.links,

@@ -2,6 +2,7 @@
  * Assembles a node in the current web page or worker: storage, core and the server side of the
  * client protocol.
  */
+import { createCrc32c } from '../../../wasm/crc32c/crc32c.ts';
 import type { Engine } from '../../../wasm/engine.ts';
 import { fetchSqliteEngine } from '../../../wasm/load/browser.ts';
 import { download, loading } from '../../../wasm/load/fetch-module.ts';
@@ -20,6 +21,7 @@ import type { Logger } from '../../platform/logger.ts';
 import type { HeldEngines } from '../../state-machine/contract.ts';
 import type { Transport } from '../../transport/contract.ts';
 import { must } from '../../util/assert.ts';
+import { speedUpCrc32c } from '../../util/crc32c.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { loggedService, openLog } from '../logging.ts';
 import { nodeSettings, observerSettings } from '../node-settings.ts';
@@ -63,6 +65,7 @@ export async function runNode(
     write: (line) => globalThis.console.log(line),
   });
   const code = await loadOptionalCode(config);
+  speedUpCrc32c(createCrc32c());
   const storage = await openStorage(config, code, platform);
   const tabs = new TabLinks();
   try {
@@ -72,6 +75,8 @@ export async function runNode(
     return hostedNode(parts, core, code);
   } catch (error) {
     tabs.close();
+    // The cause may be a damaged page, which a full check at the next start finds in time for a fallback.
+    if (checksPages(resolved)) storage.snapshots.doubt?.();
     await storage.close();
     throw error;
   }
@@ -125,10 +130,16 @@ async function openStorage(
     case 'memory':
       return must(code.memory).openMemory(node.sync);
     case 'opfs':
-      return openOpfs(storage.name, node, platform);
+      return openOpfs(storage.name, node, platform, checksPages(node));
     case 'indexeddb':
       return must(code.indexedDb).openIndexedDb(storage.name, node, platform);
   }
+}
+
+/** Whether a member reads checkpoint pages on demand, verifying each against its hash. */
+function checksPages({ limits, observe, engine }: ResolvedBrowserConfig['node']): boolean {
+  const hashesPages = typeof engine === 'string' || engine.pageHash !== undefined;
+  return hashesPages && limits.pageCacheBytes > 0 && observe === null;
 }
 
 /**
@@ -216,6 +227,8 @@ function openMember(parts: CoreParts, code: OptionalCode): Core {
     openPeering: (node) => must(peerCode).openPeering(node),
     transport,
     openThreads,
+    mostlyReads: code.peers === null,
+    inTab: config.storage.kind !== 'memory',
   });
   return {
     service,

@@ -11,6 +11,7 @@ import type { OfflineNode } from '../../offline/contract.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { BrowserNodeConfig } from './config.ts';
 import { withStorage } from './storage/default-storage.ts';
+import { SiteData } from './storage/site-data.ts';
 import { subscribeApplied } from './tabs/applied-channel.ts';
 import { type HostEvents, hostInWorker, isPage, type NodeHost } from './tabs/host-in-worker.ts';
 import { Supervisor } from './tabs/supervisor.ts';
@@ -100,7 +101,10 @@ export async function startNode(config: BrowserNodeConfig = {}): Promise<Browser
   const tab = new Tab(host);
   let offline: OfflineNode | undefined;
   try {
-    const [code] = await Promise.all([offlineCode, host.begin(), begun]);
+    const hosted = host.begin().then(() => {
+      if (inWorker && config.storage?.kind !== 'memory') void SiteData.prepare();
+    });
+    const [code] = await Promise.all([offlineCode, hosted, begun]);
     offline = await code?.openTabClients(tab, config.storage?.kind !== 'memory');
   } catch (error) {
     host.shutdown();

@@ -17,7 +17,7 @@ import type {
   SnapshotReceiver,
   SnapshotStore,
 } from '../contract.ts';
-import { guardFiles, readFully, settle, storageFailed } from '../file-io.ts';
+import { guardFiles, readFully, settle, storageFailed, unlessFileError } from '../file-io.ts';
 import { CHECKPOINT_LEVEL_BYTES, RECLAIM_MIN_BYTES } from '../limits.ts';
 import type { SyncSteps } from '../syncs.ts';
 import { BlockReader } from './block-file.ts';
@@ -54,6 +54,8 @@ export interface SnapshotStoreOptions {
    * read and verified in parts, when they are needed. Readers of pages must check their hashes.
    */
   readonly checksOnRead?: boolean | undefined;
+  /** `doubt` syncs the folder. It is needed where even a clean restart loses unsynced names, as in OPFS. */
+  readonly syncsDoubt?: boolean | undefined;
   /** Whether the syncs of a manifest must not block. Default: never. */
   readonly isSlow?: (() => boolean) | undefined;
 }
@@ -74,6 +76,7 @@ class FileSnapshotStore implements SnapshotStore {
   readonly #retained: RetainedCheckpoints;
   readonly #merger: Merger;
   readonly #levelBytes: number;
+  readonly #syncsDoubt: boolean;
   #receiver: Receiver | null = null;
   #busy = false;
   #waiting: (() => void)[] = [];
@@ -87,6 +90,7 @@ class FileSnapshotStore implements SnapshotStore {
       options.isSlow ?? (() => false),
     );
     this.#levelBytes = options.levelBytes ?? CHECKPOINT_LEVEL_BYTES;
+    this.#syncsDoubt = options.syncsDoubt === true;
     this.#merger = new Merger(this.#files, this.#retained, this.#levelBytes);
   }
 
@@ -230,6 +234,7 @@ class FileSnapshotStore implements SnapshotStore {
 
   doubt(): void {
     this.#files.setSuspectsCorruption(true);
+    if (this.#syncsDoubt) unlessFileError(() => this.#files.folder.syncFolder());
   }
 
   read(check: boolean = false): SnapshotReader | null {

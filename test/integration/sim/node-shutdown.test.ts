@@ -144,14 +144,14 @@ describe('slow commands', () => {
 
 describe('entries that take long to apply', () => {
   /** Each command takes its `ms` on every replica, whatever the bytes that it has in the log. */
-  function costly(seed: string, size = 1): { cluster: VirtualCluster; cost: Cost } {
+  function costly(seed: string, size = 1, inTab = false): { cluster: VirtualCluster; cost: Cost } {
     const cost: Cost = { ms: 0, spent: [] };
     const engine = (real: Engine, id: number, runtime: { work(ms: number): void }): Engine =>
       whenBegun(real, () => {
         runtime.work(cost.ms);
         cost.spent[id] = (cost.spent[id] ?? 0) + cost.ms;
       });
-    return { cluster: founded(seed, { size, engine, checkpoint: NEVER }), cost };
+    return { cluster: founded(seed, { size, engine, inTab, checkpoint: NEVER }), cost };
   }
 
   function end(cluster: VirtualCluster): number {
@@ -187,6 +187,19 @@ describe('entries that take long to apply', () => {
     for (const { process } of cluster.members) process.kill();
     expect(replayed(cluster, cost)).toBeLessThanOrEqual(4000);
     expect(cluster.rows(1, 'SELECT count(*) FROM t')).toEqual([[count]]);
+  });
+
+  test.each([
+    { inTab: true, ms: 50, replays: false },
+    { inTab: true, ms: 5, replays: true },
+    { inTab: false, ms: 50, replays: true },
+  ])('are checkpointed by an idle tab if that is worth it: %o', ({ inTab, ms, replays }) => {
+    const { cluster, cost } = costly('tab', 1, inTab);
+    cost.ms = ms;
+    cluster.execute(1, 'INSERT INTO t (v) VALUES (1)');
+    cluster.world.run(1500);
+    cluster.member(1).process.kill();
+    expect(replayed(cluster, cost) > 0).toBe(replays);
   });
 
   test('do not starve a multi-slice checkpoint, however many are queued', () => {

@@ -11,11 +11,20 @@ export type LinkMessage =
   | { readonly kind: 'ack'; readonly bytes: number }
   | { readonly kind: 'close'; readonly reason: string };
 
+/** The part of a `MessagePort` that a link uses. */
+export interface LinkPort {
+  onmessage: ((event: { readonly data: LinkMessage }) => void) | null;
+  postMessage(message: LinkMessage): void;
+  addEventListener?(type: 'close', listener: () => void): void;
+  close(): void;
+}
+
 /** The receiver acknowledges after this many bytes. The sender does not count them as buffered. */
 export const ACK_BYTES: number = 64 * 1024;
 
 /** One end of a link. The owner of the underlying channel calls `receive` and `lost`. */
 export class MessageLink implements Link {
+  readonly isLocal = true;
   events: LinkEvents | null = null;
   readonly #post: (message: LinkMessage) => void;
   readonly #ended: () => void;
@@ -99,7 +108,7 @@ export class MessageLink implements Link {
  * the other side accepts.
  */
 export function portLink(
-  port: MessagePort,
+  port: LinkPort,
   options: { readonly accepted: boolean; readonly listen: (link: Link) => LinkEvents },
 ): Link {
   const link = new MessageLink({
@@ -108,14 +117,21 @@ export function portLink(
     ended: () => setTimeout(() => port.close(), 0),
   });
   link.events = options.listen(link);
-  port.onmessage = ({ data }: MessageEvent<LinkMessage>) => link.receive(data);
-  port.addEventListener('close', () => link.lost('the port was closed'));
-  if (options.accepted) port.postMessage({ kind: 'opened' } satisfies LinkMessage);
+  port.onmessage = ({ data }) => link.receive(data);
+  port.addEventListener?.('close', () => link.lost('the port was closed'));
+  if (options.accepted) port.postMessage({ kind: 'opened' });
   return link;
 }
 
+/** Creates a channel, passes one port to `serve`, and returns the other. */
+export function connectedPort(serve: (port: MessagePort & LinkPort) => void): LinkPort {
+  const { port1, port2 } = new MessageChannel();
+  serve(port2 as MessagePort & LinkPort);
+  return port1 as LinkPort;
+}
+
 /** Rejects a link that was dialled over `port`. */
-export function refusePort(port: MessagePort): void {
-  port.postMessage({ kind: 'close', reason: 'the node does not run here' } satisfies LinkMessage);
+export function refusePort(port: LinkPort): void {
+  port.postMessage({ kind: 'close', reason: 'the node does not run here' });
   port.close();
 }

@@ -79,6 +79,15 @@ describe('OPFS folder', () => {
     expect(names.map((name) => read(after, name))).toEqual(names.map((name) => `bytes of ${name}`));
   });
 
+  test('a failed opening releases the files that it has opened concurrently', async () => {
+    const disk = new PrivateFiles();
+    (await openOpfsFolder(disk.handle)).unlock();
+    const held = await (await disk.handle.getFileHandle('2')).createSyncAccessHandle();
+    await expect(openOpfsFolder(disk.handle)).rejects.toMatchObject({ kind: 'locked' });
+    held.close();
+    expect((await openOpfsFolder(disk.handle)).list()).toEqual([]);
+  });
+
   test('an open file stays readable after its removal', async () => {
     const folder = await openOpfsFolder(new PrivateFiles().handle, 1);
     write(folder, 'a', 'bytes');

@@ -40,11 +40,12 @@ export async function openOpfsFolder(
   try {
     // The index is opened first, because its exclusive handle is the folder's lock.
     const index = new OpfsIndex(await open(INDEX_FILE), label);
-    const pool = new Map<number, Pooled>();
+    const numbers: number[] = [];
     for await (const name of directory.keys()) {
-      if (!/^\d+$/.test(name)) continue;
-      pool.set(Number(name), { number: Number(name), access: await open(name), opens: 0 });
+      if (/^\d+$/.test(name)) numbers.push(Number(name));
     }
+    const pool = new Map<number, Pooled>();
+    await openAll(numbers, open, (file) => pool.set(file.number, file));
     const folder = new OpfsFolder(label, index, pool, open, spares);
     await folder.grow();
     return folder;
@@ -52,6 +53,19 @@ export async function openOpfsFolder(
     for (const access of opened) access.close();
     throw fileError(label, error);
   }
+}
+
+/** Opens files concurrently. It rejects only after all attempts have finished, so that the caller can close every file. */
+async function openAll(
+  numbers: readonly number[],
+  open: (name: string) => Promise<FileSystemSyncAccessHandle>,
+  add: (file: Pooled) => void,
+): Promise<void> {
+  const attempts = numbers.map(async (number) => {
+    add({ number, access: await open(String(number)), opens: 0 });
+  });
+  await Promise.allSettled(attempts);
+  await Promise.all(attempts);
 }
 
 class OpfsFolder implements FileFolder {
@@ -167,20 +181,24 @@ class OpfsFolder implements FileFolder {
   async #grow(): Promise<void> {
     try {
       while (!this.#closed && this.#spares.length < this.#wanted) {
-        const number = Math.max(0, ...this.#pool.keys()) + 1;
-        const access = await this.#create(String(number));
-        if (this.#closed) {
-          access.close();
-          return;
-        }
-        const file = { number, access, opens: 0 };
-        this.#pool.set(number, file);
-        this.#spares.push(file);
+        const first = Math.max(0, ...this.#pool.keys()) + 1;
+        const length = this.#wanted - this.#spares.length;
+        const numbers = Array.from({ length }, (_, i) => first + i);
+        await openAll(numbers, this.#create, (file) => this.#addSpare(file));
       }
       this.#problem = null;
     } catch (error) {
       this.#problem = error;
     }
+  }
+
+  #addSpare(file: Pooled): void {
+    if (this.#closed) {
+      file.access.close();
+      return;
+    }
+    this.#pool.set(file.number, file);
+    this.#spares.push(file);
   }
 
   #empty(file: Pooled): void {

@@ -12,6 +12,9 @@ import { loadEncryption } from './load-encryption.ts';
 import { FOLDER, hasOpfs } from './locations.ts';
 import { openOpfsFolder } from './opfs-files.ts';
 
+/** Bytes of the newest checkpoint files that a start verifies fully. The rest is verified in the background. */
+const START_CHECK_BYTES = 2 * 1024 * 1024;
+
 /** Only dedicated workers can access OPFS synchronously. */
 function canUseOpfs(): boolean {
   return hasOpfs() && 'createSyncAccessHandle' in FileSystemFileHandle.prototype;
@@ -26,11 +29,12 @@ function opfsRoot(): Promise<FileSystemDirectoryHandle> {
   });
 }
 
-/** Rejects with `CONFIG_INVALID`, `STORAGE_FAILED` or `NOT_SUPPORTED`. */
+/** `checksPages` states that the node verifies each page that it reads. Rejects with `CONFIG_INVALID`, `STORAGE_FAILED` or `NOT_SUPPORTED`. */
 export async function openOpfs(
   name: string,
   options: StorageOptions,
   platform: Platform,
+  checksPages: boolean,
 ): Promise<OpenedStorage> {
   if (!canUseOpfs()) {
     throw new QuorliteError('NOT_SUPPORTED', 'synchronous OPFS access is not available here', {
@@ -54,7 +58,11 @@ export async function openOpfs(
       files: folder,
       identity: createIdentityStore(folder),
       log: createFileLogStore({ folder, sync, clock, timers, entropy }),
-      snapshots: createSnapshotStore({ folder }),
+      snapshots: createSnapshotStore({
+        folder,
+        checkBytes: checksPages ? START_CHECK_BYTES : undefined,
+        syncsDoubt: checksPages,
+      }),
       sync,
       openPages: () => openFileBacking(folder),
       isDirty: () => false,

@@ -21,6 +21,11 @@ export class SiteData {
     return new SiteData(await IdbConnection.open(FOLDER, [STORE], STORE).catch(() => null));
   }
 
+  /** The first use of IndexedDB is slow, so a web page gets it done while its worker is loading. */
+  static async prepare(): Promise<void> {
+    (await SiteData.open()).close();
+  }
+
   private constructor(sentinel: IdbConnection | null) {
     this.#sentinel = sentinel;
     this.cleared = new Promise((resolve) => {

@@ -5,6 +5,8 @@ import { asQuorliteError, QuorliteError } from '../../../util/error.ts';
 import type { TokenFunction } from '../../../wire/access/token-format.ts';
 import type { BrowserNodeConfig, NodeInfo } from '../config.ts';
 import { LinksForWorker, type LinksRequest } from '../links/link-bridge.ts';
+import { connectedPort, type LinkPort } from '../links/message-link.ts';
+import { WorkerPorts } from '../links/worker-ports.ts';
 import type { ContenderEvents } from './takeover.ts';
 import {
   type DatabaseHash,
@@ -22,8 +24,8 @@ export interface HostEvents extends ContenderEvents {
 
 /** Runs a node, inline or in a worker. */
 export interface NodeHost {
-  /** Serves a client over `port`. */
-  serve(port: MessagePort): void;
+  /** Returns a port on which the node serves a client. */
+  connect(): LinkPort;
   databaseHash(): Promise<DatabaseHash>;
   /** Stops the node, then emits `stopped`. */
   shutdown(): void;
@@ -48,6 +50,13 @@ export function hostInWorker(config: BrowserNodeConfig, events: HostEvents): Nod
   const post = (message: ToWorker, transfer: Transferable[] = []): void =>
     worker.postMessage(message, transfer);
   const links = config.links && new LinksForWorker(config.links, post);
+  let ports: WorkerPorts | null = null;
+  function connect(): LinkPort {
+    if (ports === null) return connectedPort((port) => post({ type: 'serve', port }, [port]));
+    const port = ++calls;
+    post({ type: 'serve', port });
+    return ports.open(port);
+  }
   function ask(asked: LinksRequest): void {
     try {
       links?.take(asked);
@@ -66,6 +75,9 @@ export function hostInWorker(config: BrowserNodeConfig, events: HostEvents): Nod
   }
   worker.onmessage = ({ data }: MessageEvent<FromWorker>) => {
     switch (data.type) {
+      case 'port':
+        ports?.receive(data);
+        return;
       case 'hash':
         hashes.get(data.call)?.(data.answer);
         return;
@@ -76,6 +88,7 @@ export function hostInWorker(config: BrowserNodeConfig, events: HostEvents): Nod
         events.stopped(data.error && errorFrom(data.error), data.again);
         return;
       case 'resolved':
+        if (data.hasWorkerPorts) ports = new WorkerPorts((message) => worker.postMessage(message));
         events.resolved(data.about);
         return;
       case 'waiting':
@@ -103,7 +116,7 @@ export function hostInWorker(config: BrowserNodeConfig, events: HostEvents): Nod
     throw new QuorliteError('CONFIG_INVALID', problem, { cause });
   }
   return {
-    serve: (port) => post({ type: 'serve', port }, [port]),
+    connect,
     databaseHash: () =>
       new Promise((resolve, reject) => {
         const call = ++calls;
@@ -118,6 +131,8 @@ export function hostInWorker(config: BrowserNodeConfig, events: HostEvents): Nod
     close: () => {
       links?.close();
       worker.terminate();
+      // Clients dial again, so the caller must finish dropping this host first.
+      setTimeout(() => ports?.lost('the worker has stopped'), 0);
       for (const answer of hashes.values()) answer(notInThisTab());
     },
   };

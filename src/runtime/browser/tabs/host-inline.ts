@@ -1,5 +1,6 @@
 /** Runs the node in the calling page or worker (`inWorker: false`). */
 import { type BrowserNodeConfig, nodeInfo, resolveBrowserConfig } from '../config.ts';
+import { connectedPort } from '../links/message-link.ts';
 import type { HostEvents, NodeHost } from './host-in-worker.ts';
 import { Contender } from './takeover.ts';
 import { notInThisTab } from './worker-messages.ts';
@@ -14,7 +15,7 @@ export function hostInline(config: BrowserNodeConfig, events: HostEvents): NodeH
     stopped: (error) => events.stopped(error, null),
   });
   return {
-    serve: (port) => contender.serve(port),
+    connect: () => connectedPort((port) => contender.serve(port)),
     async databaseHash() {
       if (contender.node === null) throw notInThisTab();
       return contender.node.service.databaseHash();

@@ -30,10 +30,11 @@ export async function openTabClients(tab: Tab, isDurable: boolean): Promise<Offl
    * driver then closes each link, and its calls would retry until their timeout, so it is replaced at the first close.
    */
   function open(): Driver {
-    const { timers, entropy } = tab;
+    const { timers, entropy, keepsTimers } = tab;
     const dial: Tab['dial'] = (url, events) => {
       const link = tab.dial(url, events);
       return {
+        isLocal: true,
         get bufferedBytes() {
           return link.bufferedBytes;
         },
@@ -46,7 +47,7 @@ export async function openTabClients(tab: Tab, isDurable: boolean): Promise<Offl
         },
       };
     };
-    const runtime = { timers, entropy, dial, monotonicMs: () => tab.monotonicMs() };
+    const runtime = { timers, entropy, keepsTimers, dial, monotonicMs: () => tab.monotonicMs() };
     const driver = remoteDriver(NODE_URL, { ...tab.connectOptions, runtime }, openDispatcher);
     return driver;
   }

@@ -4,7 +4,7 @@
  */
 import { asQuorliteError, type QuorliteError } from '../../../util/error.ts';
 import { backoff } from '../../../util/retry.ts';
-import { refusePort } from '../links/message-link.ts';
+import { connectedPort, type LinkPort, refusePort } from '../links/message-link.ts';
 import type { HostEvents, NodeHost } from './host-in-worker.ts';
 import type { RestartReason } from './takeover.ts';
 import { notInThisTab } from './worker-messages.ts';
@@ -63,9 +63,8 @@ export class Supervisor implements Omit<NodeHost, 'close'> {
     if (this.#isShutDown) host.shutdown();
   }
 
-  serve(port: MessagePort): void {
-    if (this.#host === null) refusePort(port);
-    else this.#host.serve(port);
+  connect(): LinkPort {
+    return this.#host?.connect() ?? connectedPort(refusePort);
   }
 
   async databaseHash(): ReturnType<NodeHost['databaseHash']> {

@@ -1,9 +1,9 @@
 /**
- * A tab's connection to its node: a `MessagePort` if this tab runs the node, otherwise a link to
+ * A tab's connection to its node: a port if this tab runs the node, otherwise a link to
  * another tab.
  */
 import type { Client } from '../../../client/contract.ts';
-import type { ClientRuntime } from '../../../client/remote/runtime.ts';
+import type { ClientLink, ClientRuntime } from '../../../client/remote/runtime.ts';
 import type { Link, LinkEvents } from '../../../platform/links.ts';
 import { must } from '../../../util/assert.ts';
 import { type ConnectOptions, connect } from '../../connect.ts';
@@ -18,18 +18,20 @@ export const NODE_URL = 'http://node.tab';
 
 export class Tab implements ClientRuntime {
   isRunning = false;
+  readonly keepsTimers = true;
   readonly timers: ClientRuntime['timers'];
   readonly entropy: ClientRuntime['entropy'];
-  readonly #host: Pick<NodeHost, 'serve'>;
+  readonly #host: Pick<NodeHost, 'connect'>;
   readonly #tabs: TabLinks;
   /** Open links to another tab. */
   readonly #remoteLinks: Map<Link, LinkEvents> = new Map();
   #about: NodeInfo | null = null;
   #client: Client | null = null;
 
-  constructor(host: Pick<NodeHost, 'serve'>) {
+  constructor(host: Pick<NodeHost, 'connect'>) {
     const { timers, entropy } = createBrowserPlatform();
-    this.timers = timers;
+    // A client uses `soon` only to batch its calls, and need not wait for the event loop for that.
+    this.timers = { ...timers, soon: (callback) => queueMicrotask(callback) };
     this.entropy = entropy;
     this.#host = host;
     this.#tabs = new TabLinks();
@@ -63,7 +65,7 @@ export class Tab implements ClientRuntime {
     return performance.now();
   }
 
-  dial(_url: string, events: LinkEvents): Link {
+  dial(_url: string, events: LinkEvents): ClientLink {
     return this.isRunning ? this.#dialLocal(events) : this.#dialRemote(events);
   }
 
@@ -94,10 +96,7 @@ export class Tab implements ClientRuntime {
   }
 
   #dialLocal(events: LinkEvents): Link {
-    const { port1, port2 } = new MessageChannel();
-    const link = portLink(port1, { accepted: false, listen: () => events });
-    this.#host.serve(port2);
-    return link;
+    return portLink(this.#host.connect(), { accepted: false, listen: () => events });
   }
 
   #dialRemote(events: LinkEvents): Link {

@@ -7,7 +7,7 @@ import { FileError } from '../../../platform/files.ts';
 import type { HeldEngines } from '../../../state-machine/contract.ts';
 import { asQuorliteError, QuorliteError } from '../../../util/error.ts';
 import type { ResolvedBrowserConfig } from '../config.ts';
-import { portLink, refusePort } from '../links/message-link.ts';
+import { type LinkPort, portLink, refusePort } from '../links/message-link.ts';
 import { TabLinks } from '../links/tab-links.ts';
 import { type HostedNode, loadEngines, runNode } from '../run-node.ts';
 import { loadEncryption } from '../storage/load-encryption.ts';
@@ -67,7 +67,7 @@ export class Contender {
   }
 
   /** Serves a client over `port`, or closes the port if the node does not run here. */
-  serve(port: MessagePort): void {
+  serve(port: LinkPort): void {
     const { node } = this;
     if (node === null) refusePort(port);
     else portLink(port, { accepted: true, listen: (link) => node.accept(link, 'this tab') });

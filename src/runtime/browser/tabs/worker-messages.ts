@@ -2,6 +2,8 @@
 import { QuorliteError } from '../../../util/error.ts';
 import type { BrowserNodeConfig, NodeInfo } from '../config.ts';
 import type { IncomingLink, LinksRequest } from '../links/link-bridge.ts';
+import type { LinkPort } from '../links/message-link.ts';
+import type { PortMessage } from '../links/worker-ports.ts';
 import type { RestartReason } from './takeover.ts';
 
 export type ToWorker =
@@ -21,15 +23,22 @@ export type ToWorker =
       readonly failure?: string;
     }
   | IncomingLink
-  /** Serves a client over `port`. */
-  | { readonly type: 'serve'; readonly port: MessagePort }
+  | PortMessage
+  /** Serves a client over `port`. A number is an ID in `WorkerPorts`. */
+  | { readonly type: 'serve'; readonly port: LinkPort | number }
   | { readonly type: 'hash'; readonly call: number }
   | { readonly type: 'shutdown' };
 
 export type FromWorker =
   | LinksRequest
+  | PortMessage
   /** The configuration is valid. Precedes `waiting` and `running`. */
-  | { readonly type: 'resolved'; readonly about: NodeInfo }
+  | {
+      readonly type: 'resolved';
+      readonly about: NodeInfo;
+      /** Absent if a cache has served the worker of a release before 0.6. */
+      readonly hasWorkerPorts?: true;
+    }
   | { readonly type: 'token'; readonly call: number; readonly refused: boolean }
   | { readonly type: 'waiting' }
   | { readonly type: 'running' }

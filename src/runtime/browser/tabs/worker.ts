@@ -2,6 +2,7 @@
 import { asQuorliteError } from '../../../util/error.ts';
 import { type BrowserNodeConfig, nodeInfo, resolveBrowserConfig } from '../config.ts';
 import { PageLinks } from '../links/link-bridge.ts';
+import { WorkerPorts } from '../links/worker-ports.ts';
 import { Contender } from './takeover.ts';
 import { errorData, type FromWorker, notInThisTab, type ToWorker } from './worker-messages.ts';
 
@@ -10,6 +11,7 @@ const worker = globalThis as unknown as {
   onmessage: ((event: MessageEvent<ToWorker>) => void) | null;
 };
 
+const ports = new WorkerPorts((message) => worker.postMessage(message));
 let contender: Contender | null = null;
 let pageLinks: PageLinks | null = null;
 
@@ -38,7 +40,7 @@ function start(config: BrowserNodeConfig, suffix: string | null): void {
     pageLinks = new PageLinks(suffix, (asked, transfer) => worker.postMessage(asked, transfer));
   }
   const resolved = resolveBrowserConfig({ ...config, links: pageLinks ?? undefined });
-  worker.postMessage({ type: 'resolved', about: nodeInfo(resolved) });
+  worker.postMessage({ type: 'resolved', about: nodeInfo(resolved), hasWorkerPorts: true });
   contender = new Contender(resolved, {
     waiting: () => worker.postMessage({ type: 'waiting' }),
     running: () => worker.postMessage({ type: 'running' }),
@@ -58,6 +60,9 @@ function hash(call: number): void {
 
 worker.onmessage = ({ data }) => {
   switch (data.type) {
+    case 'port':
+      ports.receive(data);
+      return;
     case 'start':
       try {
         start(data.asksForToken ? { ...data.config, token: askForToken } : data.config, data.links);
@@ -76,7 +81,7 @@ worker.onmessage = ({ data }) => {
       pageLinks?.accept(data);
       return;
     case 'serve':
-      contender?.serve(data.port);
+      contender?.serve(typeof data.port === 'number' ? ports.open(data.port) : data.port);
       return;
     case 'hash':
       hash(data.call);
