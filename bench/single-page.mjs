@@ -50,8 +50,12 @@ async function measure(side) {
     const first = await visit(browser, 'firstVisit', side, Number(flags.megabytes));
     await sleep(IDLE_MS);
     await first.page.close();
-    const second = await visit(browser, 'secondVisit', side);
-    return { ...first.times, ...second.times };
+    const second = await visit(browser, 'laterVisit', side);
+    await sleep(IDLE_MS);
+    await second.page.close();
+    // Chromium stores compiled code at the second visit, and uses it from the third.
+    const third = await visit(browser, 'laterVisit', side);
+    return { ...first.times, ...second.times, 'later reload': third.times.reload };
   } finally {
     await browser.close();
     rmSync(profile, { recursive: true, force: true, maxRetries: 5 });

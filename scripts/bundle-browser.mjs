@@ -21,7 +21,8 @@ const ENGINE_FILES = [
 ];
 
 const PAGE = join(root, 'src/exports/browser.ts');
-const WORKER = join(root, 'src/runtime/browser/tabs/worker.ts');
+const WORKER = join(root, 'src/runtime/browser/tabs/worker-handler.ts');
+const WORKER_LOADER = join(root, 'src/runtime/browser/tabs/worker-loader.ts');
 
 const NAMES_ENGINE_FILES = /(wasm[\\/]load[\\/]browser|exports[\\/]sqljs-fetch)\.ts$/;
 
@@ -49,7 +50,7 @@ function startupChunks() {
     imports ??= [PAGE, WORKER].map((entry) => staticImports(entry, graph));
     const [inPage, inWorker] = imports.map((modules) => modules.has(id));
     if (inPage) return inWorker ? 'common' : 'page';
-    return inWorker ? 'node' : null;
+    return inWorker || id === WORKER ? 'node' : null;
   }
   return { groups: [{ name }], includeDependenciesRecursively: false };
 }
@@ -64,7 +65,7 @@ function staticImports(entry, graph) {
 
 const BUNDLES = [
   // The page and its worker are built together, so that they download their common code once.
-  { input: { quorlite: PAGE, worker: WORKER }, output: { codeSplitting: startupChunks() } },
+  { input: { quorlite: PAGE, worker: WORKER_LOADER }, output: { codeSplitting: startupChunks() } },
   {
     input: { 'reader-thread': 'src/runtime/browser/reader-thread.ts' },
     output: { codeSplitting: true },

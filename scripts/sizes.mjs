@@ -56,7 +56,9 @@ async function measure({ name, code, ...options }) {
 /** The files of `dist/browser` that a web page loads before its first result. */
 function measurePage() {
   const read = (name) => readFileSync(join(root, 'dist', 'browser', name));
-  const scripts = new Set(['quorlite.js', 'worker.js']);
+  // The worker always runs its dynamic import.
+  const [workerCode] = /part-\w+\.js/.exec(read('worker.js'));
+  const scripts = new Set(['quorlite.js', 'worker.js', workerCode]);
   for (const script of scripts) {
     const imports = String(read(script)).matchAll(/(?:from|import)"\.\/(part-\w+\.js)"/g);
     for (const [, name] of imports) scripts.add(name);

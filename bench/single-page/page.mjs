@@ -64,11 +64,14 @@ export async function firstVisit(side, megabytes) {
     index: await timed(1, () => db.write('CREATE INDEX t_a ON t (a)')),
     point: await timed(1000, (i) => db.read(sql.point, [i + 1])),
     range: await timed(30, (i) => db.read(sql.range, [i * 1000])),
-    scan: await timed(3, () => db.read("SELECT count(*) FROM t WHERE b LIKE 'AB%'")),
+    // At most 40 MB, because a web page without reader threads limits the time of one step.
+    scan: await timed(3, () =>
+      db.read("SELECT count(*) FROM t WHERE id <= 180000 AND b LIKE 'AB%'"),
+    ),
   };
 }
 
-export async function secondVisit(side) {
+export async function laterVisit(side) {
   const { ms } = await start(side, 'SELECT * FROM t WHERE id = 1');
   return { reload: ms };
 }

@@ -1,4 +1,6 @@
 /** Counts the work of a read and of a reload in a web page, and tests the checks that a reload defers. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
 import { type FileServer, NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
@@ -67,6 +69,10 @@ describe.skipIf(NO_CHROMIUM !== null)(`steps in Chromium ${NO_CHROMIUM ?? ''}`, 
     })()`);
     expect(counts).toEqual({ worker: 1, channel: 0, timer: 0 });
   }, 120_000);
+
+  test('the worker has no static import, which would bypass the code cache', () => {
+    expect(readFileSync(join(BROWSER_FOLDER, 'worker.js'), 'utf8')).not.toMatch(/import[^(]/);
+  });
 
   test('a start skips the pages, finds their damage later, and the next start recovers', async () => {
     const node = await started();

@@ -94,8 +94,8 @@ export class PrivateFiles {
           files.set(name, file);
           return { createSyncAccessHandle: () => alive(() => this.#access(file)) };
         }),
-      async *keys(): AsyncIterableIterator<string> {
-        yield* [...files.keys()];
+      async *entries(): AsyncIterableIterator<[string, unknown]> {
+        for (const name of [...files.keys()]) yield [name, await this.getFileHandle(name)];
       },
     };
     return directory as unknown as FileSystemDirectoryHandle;

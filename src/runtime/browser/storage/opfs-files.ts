@@ -31,8 +31,9 @@ export async function openOpfsFolder(
 ): Promise<FileFolder> {
   const label = `opfs:${directory.name}`;
   const opened: FileSystemSyncAccessHandle[] = [];
+  const listed = new Map<string, FileSystemFileHandle>();
   const open = async (name: string): Promise<FileSystemSyncAccessHandle> => {
-    const file = await directory.getFileHandle(name, { create: true });
+    const file = listed.get(name) ?? (await directory.getFileHandle(name, { create: true }));
     const access = await openAccess(file, label);
     opened.push(access);
     return access;
@@ -40,12 +41,11 @@ export async function openOpfsFolder(
   try {
     // The index is opened first, because its exclusive handle is the folder's lock.
     const index = new OpfsIndex(await open(INDEX_FILE), label);
-    const numbers: number[] = [];
-    for await (const name of directory.keys()) {
-      if (/^\d+$/.test(name)) numbers.push(Number(name));
+    for await (const [name, file] of directory.entries()) {
+      if (/^\d+$/.test(name)) listed.set(name, file as FileSystemFileHandle);
     }
     const pool = new Map<number, Pooled>();
-    await openAll(numbers, open, (file) => pool.set(file.number, file));
+    await openAll([...listed.keys()].map(Number), open, (file) => pool.set(file.number, file));
     const folder = new OpfsFolder(label, index, pool, open, spares);
     await folder.grow();
     return folder;
