@@ -51,8 +51,9 @@ export function normalizeHeader(page: Uint8Array, pageCount: number): void {
 /** Why replicas could not use a database of `pageCount` pages with this header, or null if they can. */
 export function headerProblem(page: Uint8Array, pageCount: number): string | null {
   const field = (offset: number): number => headerField(page, offset);
-  if ([...SIGNATURE].some((char, at) => page[at] !== char.charCodeAt(0)))
-    return `it is not a SQLite file with pages of ${PAGE_SIZE} bytes and a rollback journal`;
+  for (let at = 0; at < SIGNATURE.length; at++)
+    if (page[at] !== SIGNATURE.charCodeAt(at))
+      return `it is not a SQLite file with pages of ${PAGE_SIZE} bytes and a rollback journal`;
   if (FRACTIONS.some((value, at) => page[HEADER.reservedBytes + 1 + at] !== value))
     return 'its payload fractions are invalid';
   if (field(HEADER.encoding) > UTF8) return 'its encoding is not UTF-8';

@@ -11,9 +11,9 @@ const BATCH = 10_000;
 
 const sent = { bytes: 0, commits: 0 };
 const { postMessage } = Worker.prototype;
-// Quorlite's driver passes each part of a commit to its worker thread.
+// Quorlite's driver passes each part of a commit to its worker thread. For a part in shared memory, it sends the size.
 Worker.prototype.postMessage = function (message, transfer) {
-  sent.bytes += message.request?.operation?.length ?? 0;
+  sent.bytes += typeof message === 'number' ? message : (message.request?.operation?.length ?? 0);
   postMessage.call(this, message, transfer);
 };
 

@@ -81,13 +81,17 @@ export async function commitConnection(
   client: Client,
   operation: Uint8Array,
   given: HeldLock | null,
-  options: CommitOptions & { readonly keepsLock?: boolean },
+  options: CommitOptions & {
+    readonly keepsLock?: boolean;
+    /** The transaction id of a commit without a lock. Default: a random one. */
+    readonly id?: string;
+  },
 ): Promise<{ readonly index: LogIndex }> {
   const driver = driverOf(client);
   const keepsLock =
     options.keepsLock === true && (given?.isExclusive === true || operation[0] === Op.pages);
   given?.moveTo(client);
-  const lockOf = (): Lock => (given instanceof Lock ? given : new Lock(driver));
+  const lockOf = (): Lock => (given instanceof Lock ? given : new Lock(driver, options.id));
   try {
     return await withRetries(driver, options, (limits) =>
       lockOf().commit(operation, keepsLock, limits),
@@ -150,9 +154,9 @@ class Lock implements HeldLock {
   readonly #id: string;
   #ticket = 0;
 
-  constructor(driver: Driver) {
+  constructor(driver: Driver, id?: string) {
     this.#driver = driver;
-    this.#id = [0, 1, 2].map(() => driver.random().toString(36).slice(2, 8)).join('');
+    this.#id = id ?? [0, 1, 2].map(() => driver.random().toString(36).slice(2, 8)).join('');
   }
 
   async acquire(flags: number, limits: CallLimits): Promise<this> {

@@ -128,7 +128,7 @@ export class PageTransaction extends LocalTransaction {
     const { pageCount } = pages;
     const { entryBytes } = file.cluster.latest;
     const writer = new PageCommitWriter(base, pageCount, entryBytes);
-    const changed = Uint32Array.from(pages.written).sort();
+    const changed = new Uint32Array([...pages.written]).sort();
     const { firstNewPage } = writer;
     let after: LogIndex = 0;
     for (let page = firstNewPage; page <= pageCount; page++) {

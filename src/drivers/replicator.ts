@@ -4,6 +4,7 @@
  */
 import type { LocalDatabase } from '../../wasm/local/database.ts';
 import { foldCase, quotedName } from '../sql/names.ts';
+import { CommandEntropy } from '../state-machine/database/entropy.ts';
 import { amendError, asQuorliteError } from '../util/error.ts';
 import { Setting } from '../wire/connection-log.ts';
 import type { BoundValue, SqlValue } from '../wire/value.ts';
@@ -58,6 +59,7 @@ export interface ReplicatorOptions {
 export class Replicator implements TransactionOwner {
   readonly local: LocalDatabase;
   readonly compiler: Compiler;
+  readonly entropy: CommandEntropy = new CommandEntropy();
   /** In SQLite's order. */
   readonly files: ConnectedFile[];
   /** The open transaction. A single write runs in one too. */

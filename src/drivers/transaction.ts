@@ -1,7 +1,7 @@
 /** The local side of one transaction on the cluster's databases: runs its statements, and records them for a replay. */
 import type { LocalDatabase } from '../../wasm/local/database.ts';
 import { SqliteFailure } from '../../wasm/local/errors.ts';
-import { CommandEntropy } from '../state-machine/database/entropy.ts';
+import type { CommandEntropy } from '../state-machine/database/entropy.ts';
 import { isSqliteCode } from '../util/sqlite-codes.ts';
 import { SEED_BYTES } from '../wire/command.ts';
 import type { ConnectionCounters } from '../wire/connection-log.ts';
@@ -38,6 +38,8 @@ export interface TransactionOwner {
   readonly local: LocalDatabase;
   readonly compiler: Compiler;
   readonly files: readonly ConnectedFile[];
+  /** Each transaction seeds it again. */
+  readonly entropy: CommandEntropy;
   /** Reads the open cursors into memory, unless a statement is calling the application. */
   drainCursors(): void;
 }
@@ -48,7 +50,7 @@ export type Send = (file: ConnectedFile, operation: Uint8Array, isLast: boolean)
 /** `PageTransaction` commits its pages, and `StatementTransaction` its statements. */
 export abstract class LocalTransaction {
   readonly seed: Uint8Array = new Uint8Array(SEED_BYTES);
-  readonly entropy: CommandEntropy = new CommandEntropy();
+  readonly entropy: CommandEntropy;
   /** The time of the running statement. */
   wallMs = 0;
   /** Whether it has run anything but row changes and reads, so that the connection's schema may differ from the cluster's. */
@@ -77,7 +79,9 @@ export abstract class LocalTransaction {
     this.#counters = countersOf(local);
     this.#interventions = local.interventions;
     local.linked.host.random(this.seed);
+    this.entropy = owner.entropy;
     this.entropy.seed(this.seed);
+    this.entropy.start(0);
   }
 
   /** Runs a statement that writes to a file. */

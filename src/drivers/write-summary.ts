@@ -145,7 +145,9 @@ export class WriteSummary {
     const written = [...this.#written];
     const folded = written.map(foldCase);
     const isUnknown = this.isUnknown || this.#last === null || folded.includes('sqlite_dbpage');
-    const tables = new Set(folded.flatMap((name) => this.#tables.others.get(name) ?? name));
+    const tables = new Set<string>();
+    for (const name of folded)
+      for (const table of this.#tables.others.get(name) ?? [name]) tables.add(table);
     const changesSchema =
       isUnknown ||
       tables.size > TABLES_MAX ||

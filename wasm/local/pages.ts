@@ -31,7 +31,8 @@ export class LocalPages implements LocalFile {
   /** The change counter that SQLite sees. Another value than its last one empties its page cache. */
   #version = 1;
   /** The start of page 1. SQLite reads it in each transaction. */
-  #header: Uint8Array | null = null;
+  readonly #header = new Uint8Array(HEADER.bytes);
+  #hasHeader = false;
 
   constructor(isReadOnly: boolean, openOverlay: () => LocalFile) {
     this.isReadOnly = isReadOnly;
@@ -56,7 +57,7 @@ export class LocalPages implements LocalFile {
     this.#base = base;
     this.written.clear();
     this.#stored?.truncate(0);
-    this.#header = null;
+    this.#hasHeader = false;
     this.hasFailed = false;
     this.size = base.pageCount * PAGE_SIZE;
   }
@@ -90,10 +91,9 @@ export class LocalPages implements LocalFile {
   }
 
   #readHeader(): Uint8Array {
-    if (this.#header !== null) return this.#header;
-    const header = new Uint8Array(HEADER.bytes);
-    this.read(0, header);
-    return (this.#header = header);
+    if (!this.#hasHeader) this.read(0, this.#header);
+    this.#hasHeader = true;
+    return this.#header;
   }
 
   /** SQLite reads within one page. */
@@ -121,14 +121,14 @@ export class LocalPages implements LocalFile {
     this.written.add(offset / PAGE_SIZE + 1);
     this.size = Math.max(this.size, offset + PAGE_SIZE);
     if (offset > 0) return;
-    this.#header = null;
+    this.#hasHeader = false;
     this.#version = headerField(bytes, HEADER.changeCounter);
   }
 
   truncate(size: number): void {
     for (const page of this.written) if (page * PAGE_SIZE > size) this.written.delete(page);
     this.size = size;
-    this.#header = null;
+    this.#hasHeader = false;
   }
 
   mayFinish(): boolean {

@@ -6,8 +6,9 @@ import type { FileSystem, LocalFile } from './files.ts';
 const BLOCKS = { first: 8, most: 1024 } as const;
 const NOTHING = new Uint8Array(0);
 
-/** The first buffer of a closed file. Each transaction opens a journal. */
-let spare: Uint8Array | null = null;
+/** The first buffers of closed files. A transaction has its written pages, a journal and perhaps a statement journal. */
+const spares: Uint8Array[] = [];
+const MAX_SPARES = 3;
 
 export class SpillFile implements LocalFile {
   size = 0;
@@ -67,8 +68,7 @@ export class SpillFile implements LocalFile {
   #makeSpace(): void {
     const old = this.#buffer;
     if (old.length === 0) {
-      this.#buffer = spare ?? new Uint8Array(BLOCKS.first * PAGE_SIZE);
-      spare = null;
+      this.#buffer = spares.pop() ?? new Uint8Array(BLOCKS.first * PAGE_SIZE);
       return;
     }
     if (old.length >= BLOCKS.most * PAGE_SIZE) this.#disk ??= this.#system.openTemporary();
@@ -104,7 +104,8 @@ export class SpillFile implements LocalFile {
 
   /** Empties it. It can be used again. */
   close(): void {
-    if (this.#buffer.length === BLOCKS.first * PAGE_SIZE) spare = this.#buffer;
+    if (this.#buffer.length === BLOCKS.first * PAGE_SIZE && spares.length < MAX_SPARES)
+      spares.push(this.#buffer);
     this.#buffer = NOTHING;
     this.#offsets.clear();
     this.size = 0;

@@ -120,5 +120,11 @@ export function pinExpired(): QuorliteError {
 
 /** A hash as 16 hex digits, high half first. */
 export function hashText(lo: number, hi: number): string {
-  return (hi >>> 0).toString(16).padStart(8, '0') + (lo >>> 0).toString(16).padStart(8, '0');
+  // `toString(16)` would take V8's slow path for floating-point numbers.
+  const codes: number[] = [];
+  for (let at = 0; at < 16; at++) {
+    const digit = ((at < 8 ? hi : lo) >>> (28 - 4 * (at % 8))) & 15;
+    codes.push('0123456789abcdef'.charCodeAt(digit));
+  }
+  return String.fromCharCode(...codes);
 }

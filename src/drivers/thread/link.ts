@@ -1,6 +1,6 @@
 /**
- * The calling thread's link to its worker. Responses arrive in order on a port that is only polled, so a blocked call
- * also receives those of pending asynchronous calls. The worker enforces the timeouts; the link only watches that it runs.
+ * The calling thread's link to its worker. Responses arrive in order, in a mailbox or on a port. Both are polled, so a
+ * blocked call also receives those of pending asynchronous calls. The worker enforces the timeouts; the link only watches that it runs.
  */
 import { clearInterval, setInterval } from 'node:timers';
 import {
@@ -14,6 +14,7 @@ import { amendError, QuorliteError } from '../../util/error.ts';
 import { driversBuild } from '../package-files.ts';
 import { settingsIn } from '../program.ts';
 import type { Pending } from '../task.ts';
+import { Mailbox } from './mailbox.ts';
 import { OwnNode } from './own-node.ts';
 import {
   type Envelope,
@@ -50,10 +51,13 @@ export class Link {
   readonly ownNode: OwnNode;
   readonly #worker: Worker;
   readonly #port: MessagePort;
+  readonly #mailbox = new Mailbox();
   readonly #words: Int32Array;
   readonly #maxSilenceMs: number;
   readonly #handlesSignals: boolean;
   readonly #calls = new Map<number, Call>();
+  /** The number of received responses. It wraps around like `LINK.responses`. */
+  #received = 0;
   #lastId = 0;
   #lastHandle = 0;
   #promises = 0;
@@ -80,7 +84,7 @@ export class Link {
     this.#maxSilenceMs = Math.max(settings.timeoutMs, MIN_SILENCE_MS);
     this.#handlesSignals =
       Boolean(settings.env['QUORLITE_REPLICATED_FILES']) && !settings.isCommand;
-    this.#worker = startWorker({ settings, shared, port: port2 });
+    this.#worker = startWorker({ settings, shared, mailbox: this.#mailbox.memory, port: port2 });
     this.#worker.on('message', () => this.#receive());
     this.#worker.on('error', (error: Error) => this.#stopped(error.message));
     this.#worker.on('exit', (code) => this.#stopped(`it exited with code ${code}`));
@@ -114,8 +118,10 @@ export class Link {
 
   #post(id: number, isAsync: boolean, request: Request): void {
     const envelope: Envelope = { id, isAsync, sentAt: monotonicMs(), request };
-    const transfer = request.op === 'commit' ? [request.operation.buffer as ArrayBuffer] : [];
-    this.#worker.postMessage(envelope, transfer);
+    const message = this.#mailbox.putRequest(envelope);
+    if (message === envelope && request.op === 'commit')
+      this.#worker.postMessage(message, [request.operation.buffer as ArrayBuffer]);
+    else this.#worker.postMessage(message);
   }
 
   #send(request: Request, isAsync: boolean, settle: Call['settle']): void {
@@ -162,20 +168,24 @@ export class Link {
     });
   }
 
+  /** A response is counted after it was sent. So a counted one that is not in the mailbox is the next on the port. */
   #receive(): void {
-    for (
-      let next = receiveMessageOnPort(this.#port);
-      next;
-      next = receiveMessageOnPort(this.#port)
-    ) {
-      const { id, error, value } = next.message as Response;
-      const failure = error ? new QuorliteError(error.code, error.message, error) : null;
-      if (id === 0) this.#fail(failure!);
-      const call = this.#calls.get(id);
-      this.#calls.delete(id);
-      call?.settle(failure, value);
+    while (this.#received !== Atomics.load(this.#words, LINK.responses)) {
+      if (this.#mailbox.takeUpdate(this.#received, this.#settle)) continue;
+      const next = receiveMessageOnPort(this.#port);
+      if (!next) return;
+      this.#settle(next.message as Response);
     }
   }
+
+  readonly #settle = ({ id, error, value }: Response): void => {
+    this.#received = (this.#received + 1) | 0;
+    const failure = error ? new QuorliteError(error.code, error.message, error) : null;
+    if (id === 0) this.#fail(failure!);
+    const call = this.#calls.get(id);
+    this.#calls.delete(id);
+    call?.settle(failure, value);
+  };
 
   /** Counts intervals instead of reading a clock, so that a pause of the whole process is not silence. */
   #checkHeartbeat(): void {

@@ -23,6 +23,8 @@ export interface WorkerData {
   readonly settings: Settings;
   /** Has the words of `LINK`. */
   readonly shared: SharedArrayBuffer;
+  /** The memory of a `Mailbox`. */
+  readonly mailbox: SharedArrayBuffer;
   /** Carries the responses. Requests are ordinary messages to the worker. */
   readonly port: MessagePort;
 }
@@ -255,12 +257,12 @@ export interface SnapshotUpdate {
   readonly pageCacheBytes?: number;
   /** The pages that differ from the version of the previous update. Null if any may. */
   readonly changed: readonly number[] | null;
-  /** The content of the first of those pages. */
+  /** The content of the first of those pages. The next update reuses its memory. */
   readonly bytes: Uint8Array | null;
-  /** The result of `lock`. */
-  readonly isExclusive?: boolean;
-  /** The result of `commit`. */
-  readonly committedAt?: LogIndex;
+  /** The result of `lock`, and otherwise false. */
+  readonly isExclusive: boolean;
+  /** The result of `commit`, and otherwise 0. */
+  readonly committedAt: LogIndex;
 }
 
 export interface SentError extends ErrorDetails {

@@ -103,9 +103,7 @@ export class ThreadFile implements ClusterFile, PageSource {
 
   *lock(options: LockOptions): Task<WriteLock> {
     const id = this.#link.newHandle();
-    const { isExclusive = false } = yield* waitFor(
-      this.#update({ op: 'lock', lock: id, ...options }),
-    );
+    const { isExclusive } = yield* waitFor(this.#update({ op: 'lock', lock: id, ...options }));
     const lock: WriteLock = {
       snapshot: this.#latest,
       isExclusive,
@@ -121,8 +119,16 @@ export class ThreadFile implements ClusterFile, PageSource {
     const id = (lock && this.#locks.get(lock)) ?? null;
     if (lock !== null && !keepsLock) this.#locks.delete(lock);
     this.isAhead = this.isMirrored;
-    const request = { op: 'commit', lock: id, keepsLock, operation } as const;
-    return (yield* waitFor(this.#update(request))).committedAt!;
+    const released = this.#takeUnused();
+    const request = {
+      op: 'commit',
+      file: this.#id,
+      released,
+      lock: id,
+      keepsLock,
+      operation,
+    } as const;
+    return (yield* waitFor(this.#link.call(request, this.#adopt))).committedAt;
   }
 
   setWorking(isWorking: boolean): void {

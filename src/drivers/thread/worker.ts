@@ -5,22 +5,39 @@ import { fileURLToPath } from 'node:url';
 import { parentPort, workerData } from 'node:worker_threads';
 import { runCachedScript } from './cached-script.ts';
 import { heartbeat } from './heartbeat.ts';
-import { HEARTBEAT_MS, LINK, type Response, type WorkerData } from './protocol.ts';
+import { Mailbox } from './mailbox.ts';
+import {
+  type Envelope,
+  HEARTBEAT_MS,
+  LINK,
+  type Response,
+  type SnapshotUpdate,
+  type WorkerData,
+} from './protocol.ts';
 
 type Implementation = typeof import('./worker/requests.ts');
 type ScriptResult = (require: NodeJS.Require, url: string) => Implementation;
 
-const { settings, shared, port } = workerData as WorkerData;
+const { settings, shared, mailbox: memory, port } = workerData as WorkerData;
 const words = new Int32Array(shared);
+const mailbox = new Mailbox(memory);
 let saveCache: (() => void) | null = null;
 
-function respond(response: Response, isAsync: boolean, transfer: ArrayBuffer[] = []): void {
-  port.postMessage(response, transfer);
+function sendUpdate(id: number, update: SnapshotUpdate): void {
+  if (mailbox.putUpdate(Atomics.load(words, LINK.responses), id, update)) return;
+  const bytes = update.bytes?.slice() ?? null;
+  port.postMessage({ id, value: { ...update, bytes } }, bytes ? [bytes.buffer] : []);
+}
+
+function respond(response: Response, isAsync: boolean, isUpdate: boolean = false): void {
+  const { id, value } = response;
+  if (isUpdate) sendUpdate(id, value as SnapshotUpdate);
+  else port.postMessage(response, value instanceof Uint8Array ? [value.buffer as ArrayBuffer] : []);
   Atomics.add(words, LINK.responses, 1);
   Atomics.notify(words, LINK.responses);
   if (isAsync) parentPort!.postMessage(null);
   // The first result shows that the code of a whole start has been compiled.
-  if (saveCache === null || response.value === undefined) return;
+  if (saveCache === null || value === undefined) return;
   saveCache();
   saveCache = null;
 }
@@ -58,4 +75,7 @@ setInterval(heartbeat, HEARTBEAT_MS);
 
 const serving = load().then(({ Requests }) => new Requests(settings, respond));
 serving.catch(crash);
-parentPort!.on('message', (envelope) => void serving.then((requests) => requests.handle(envelope)));
+parentPort!.on('message', (message: Envelope | number) => {
+  const envelope = mailbox.takeRequest(message);
+  void serving.then((requests) => void requests.handle(envelope));
+});

@@ -39,6 +39,7 @@ const STEP = { patches: 32, pages: 4096 } as const;
 const SQLITE_FULL = 13;
 
 const scratch: Uint8Array = /* @__PURE__ */ new Uint8Array(PAGE_SIZE);
+const scratchHeader: Uint8Array = /* @__PURE__ */ new Uint8Array(HEADER.bytes);
 
 /** The database that commits are applied to. */
 export interface CommitTarget {
@@ -309,8 +310,10 @@ export class PageCommits {
     return new ByteReader(this.#read(offset, 4 + length), 4);
   }
 
+  /** The result is valid until the next call or yield. */
   #header(): Uint8Array {
-    return this.#read(0, HEADER.bytes);
+    this.#target.store.read(Infinity, 0, scratchHeader);
+    return scratchHeader;
   }
 
   #read(offset: number, length: number): Uint8Array {

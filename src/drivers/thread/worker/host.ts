@@ -33,6 +33,7 @@ export interface LocalReplica {
   machine(): StateMachine;
   /** The database that `machine` has. It throws likewise. */
   origin(): Origin;
+  hasApplied(index: LogIndex): boolean;
   /** Resolves when `index` is applied, or with null, every acknowledged write. */
   whenFresh(index: LogIndex | null, timeoutMs: number): Promise<void>;
   release(): void;

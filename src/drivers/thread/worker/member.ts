@@ -123,6 +123,7 @@ export class Member implements Host {
       origin(this: LocalReplica) {
         return { cluster, database: this.machine().database.id };
       },
+      hasApplied: (index) => !replica.stopped && replica.applyWaiters.applied >= index,
       whenFresh: (index, timeoutMs) =>
         new Promise((resolve, reject) => {
           const wanted = index === null ? 'linearizable' : 'session';

@@ -404,10 +404,14 @@ class Observed implements LocalReplica {
     this.#isTrusted = true;
   }
 
+  hasApplied(index: LogIndex): boolean {
+    return this.#inside.hasData && this.#inside.machine.applied.index >= index;
+  }
+
   async whenFresh(index: LogIndex | null, timeoutMs: number): Promise<void> {
     const limits = { timeoutMs, waitForLongWrites: true };
     const minIndex = index ?? (await readIndex(this.client, timeoutMs));
-    if (this.#inside.hasData && this.#inside.machine.applied.index >= minIndex) return;
+    if (this.hasApplied(minIndex)) return;
     await new Promise<void>((resolve, reject) => {
       this.#service.whenFresh({ ...limits, consistency: 'session', minIndex }, (error) =>
         error ? reject(error) : resolve(),

@@ -25,8 +25,14 @@ import { ServedFile } from './served-file.ts';
 const CHECK_MS = 250;
 /** A timer cannot wait much longer. */
 const MAX_WAIT_MS = 2_000_000_000;
+/** The leader keeps no state for a commit without a lock, so all can have one id. No random id has a hyphen. */
+const UNLOCKED_ID = 'no-lock';
 
-export type Respond = (response: Response, isAsync: boolean, transfer?: ArrayBuffer[]) => void;
+/** `isUpdate` is set for the result of a `SnapshotRequest`. */
+export type Respond = (response: Response, isAsync: boolean, isUpdate?: boolean) => void;
+
+type WriteRequest = Extract<Request, { op: 'commit' | 'maintain' }>;
+type ReadRequest = Exclude<SnapshotRequest, { op: WriteRequest['op'] }>;
 
 /** Produces a response. It runs directly before that is sent, so that snapshots arrive in their order. */
 type Finish = () => unknown;
@@ -68,16 +74,24 @@ export class Requests {
     // A message takes time, so each one gives a lower bound.
     this.#offset.ms = Math.max(this.#offset.ms, sentAt - performance.now());
     try {
-      const value = (await this.#run(request))?.();
-      const bytes = value instanceof Uint8Array ? value : (value as Partial<SnapshotUpdate>)?.bytes;
-      const transfer = bytes ? [bytes.buffer as ArrayBuffer] : [];
-      if (id !== 0) this.#respond({ id, value }, isAsync, transfer);
+      const finish = await (isWrite(request) ? this.#write(request) : this.#run(request));
+      const value = finish?.();
+      // A `release` has that field too, but no response.
+      if (id !== 0) this.#respond({ id, value }, isAsync, 'released' in request);
     } catch (error) {
       if (id !== 0) this.#respond({ id, error: sendable(error) }, isAsync);
     }
+    // The caller of a write does not wait for this.
+    if (isWrite(request)) this.#files.get(request.file)?.versions.release(request.released);
   }
 
-  async #run(request: Request): Promise<Finish | undefined> {
+  #fileOf(id: number): ServedFile {
+    const file = this.#files.get(id);
+    if (file === undefined) throw new QuorliteError('BAD_REQUEST', 'the database is closed');
+    return file;
+  }
+
+  async #run(request: Exclude<Request, WriteRequest>): Promise<Finish | undefined> {
     if (isPathRequest(request)) return this.#runOnPath(request);
     switch (request.op) {
       case 'open':
@@ -100,8 +114,7 @@ export class Requests {
         this.#unlock(request.lock);
         return;
     }
-    const file = this.#files.get(request.file);
-    if (file === undefined) throw new QuorliteError('BAD_REQUEST', 'the database is closed');
+    const file = this.#fileOf(request.file);
     if ('released' in request) file.versions.release(request.released);
     switch (request.op) {
       case 'pages':
@@ -192,40 +205,19 @@ export class Requests {
     }
   }
 
-  #advance(file: ServedFile, request: SnapshotRequest): Promise<Finish> {
+  #advance(file: ServedFile, request: ReadRequest): Promise<Finish> {
     const waitMs = request.op === 'lock' ? request.waitMs : 0;
     const timeoutMs = Math.min(Math.max(this.#timeoutMs, waitMs), MAX_WAIT_MS);
-    if ('sql' in request) return this.#tryAdvance(file, request, timeoutMs);
-    if ('operation' in request) {
-      return this.#tryAdvance(file, request, timeoutMs).finally(() => {
-        if (request.lock !== null && !request.keepsLock) this.#unlock(request.lock);
-      });
-    }
     // A replica that stops meanwhile is replaced, as when its database is deleted and created again.
     return withRetries(timeoutMs, (leftMs) => this.#tryAdvance(file, request, leftMs));
   }
 
-  async #tryAdvance(
-    file: ServedFile,
-    request: SnapshotRequest,
-    timeoutMs: number,
-  ): Promise<Finish> {
+  async #tryAdvance(file: ServedFile, request: ReadRequest, timeoutMs: number): Promise<Finish> {
     const replica = await file.replicaOn(await this.#hosts.current());
-    switch (request.op) {
-      case 'latest':
-      case 'refresh':
-        if (request.op === 'refresh') await this.#whenFresh(replica, null, timeoutMs);
-        if (file.mirror?.isOf(replica) === false) await file.mirror.follow(replica);
-        return () => file.update(replica);
-      case 'lock':
-        return this.#lock(file, replica, request, timeoutMs);
-      default: {
-        const index = await this.#write(replica, request, timeoutMs).catch(explainWrite);
-        if (file.mirror !== null) this.#paths.records.written(file.mirror.file);
-        await this.#whenFresh(replica, index).catch(afterWrite);
-        return () => attempt(() => ({ ...file.update(replica), committedAt: index }), afterWrite);
-      }
-    }
+    if (request.op === 'lock') return this.#lock(file, replica, request, timeoutMs);
+    if (request.op === 'refresh') await this.#whenFresh(replica, null, timeoutMs);
+    if (file.mirror?.isOf(replica) === false) await file.mirror.follow(replica);
+    return () => file.update(replica);
   }
 
   async #whenFresh(
@@ -265,19 +257,33 @@ export class Requests {
     this.#locks.delete(id);
   }
 
-  async #write(
-    replica: LocalReplica,
-    request: Extract<SnapshotRequest, { op: 'commit' | 'maintain' }>,
-    timeoutMs: number,
-  ): Promise<LogIndex> {
-    const limits = { timeoutMs, waitForLongWrites: true };
+  async #write(request: WriteRequest): Promise<Finish> {
+    const file = this.#fileOf(request.file);
+    try {
+      const replica = await file.replicaOn(await this.#hosts.current());
+      const { index } = await this.#propose(replica, request).catch(explainWrite);
+      if (file.mirror !== null) this.#paths.records.written(file.mirror.file);
+      if (!replica.hasApplied(index)) await this.#whenFresh(replica, index).catch(afterWrite);
+      return () => attempt(() => file.update(replica, index), afterWrite);
+    } finally {
+      if (request.op === 'commit' && request.lock !== null && !request.keepsLock)
+        this.#unlock(request.lock);
+    }
+  }
+
+  #propose({ client }: LocalReplica, request: WriteRequest): Promise<{ readonly index: LogIndex }> {
+    const timeoutMs = Math.min(this.#timeoutMs, MAX_WAIT_MS);
     if (request.op === 'maintain')
-      return (await replica.client.execute(request.sql, [], limits)).index;
+      return client.execute(request.sql, [], { timeoutMs, waitForLongWrites: true });
     const { operation, keepsLock } = request;
     const lock = this.#locks.get(request.lock ?? 0)?.lock ?? null;
-    return (await commitConnection(replica.client, operation, lock, { ...limits, keepsLock }))
-      .index;
+    const options = { timeoutMs, waitForLongWrites: true, keepsLock, id: UNLOCKED_ID };
+    return commitConnection(client, operation, lock, options);
   }
+}
+
+function isWrite(request: Request): request is WriteRequest {
+  return request.op === 'commit' || request.op === 'maintain';
 }
 
 function attempt<T>(run: () => T, onError: (error: unknown) => never): T {

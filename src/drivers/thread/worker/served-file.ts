@@ -1,5 +1,6 @@
 /** The worker's side of an open file: its replica, its versions, and the memory that it shares with the calling thread. */
 
+import type { LogIndex } from '../../../wire/entry.ts';
 import { FILE, Latest, type SnapshotUpdate } from '../protocol.ts';
 import { fileDeleted } from './files/messages.ts';
 import type { Mirror } from './files/mirror.ts';
@@ -67,14 +68,14 @@ export class ServedFile implements LeaseReader {
   }
 
   /** The current state of the replica, unless the previous one is still ahead. It must be sent before any later one. */
-  update(given: LocalReplica): SnapshotUpdate {
+  update(given: LocalReplica, committedAt: LogIndex = 0): SnapshotUpdate {
     const last = this.#lastRead;
     const isBehind =
       last !== null && last !== given && last.isRunning && indexOf(last) > indexOf(given);
     const replica = (this.#lastRead = isBehind ? last : given);
     const machine = replica.machine();
     if (this.mirror?.isOf(replica) === false) throw fileDeleted(this.mirror.file.path);
-    const version = this.versions.advance(replica, machine);
+    const { version, pageCount, hash, changed, bytes } = this.versions.advance(replica, machine);
     this.#stamp = (this.#stamp % 0x7fffffff) + 1;
     this.withdraw();
     Atomics.store(this.#words, FILE.latest, Latest.unchanged);
@@ -89,7 +90,11 @@ export class ServedFile implements LeaseReader {
     }
     const { entryBytes, changeMs, changeBytes } = machine.settings();
     return {
-      ...version,
+      version,
+      pageCount,
+      hash,
+      changed,
+      bytes,
       entryBytes: entryBytes!,
       feedBytes: changeMs ? changeBytes! : 0,
       stamp: this.#stamp,
@@ -97,6 +102,8 @@ export class ServedFile implements LeaseReader {
       wallMs: machine.wall,
       schemaIndex: machine.tableChangedAt(''),
       changedAt: machine.lastChangedAt(),
+      isExclusive: false,
+      committedAt,
     };
   }
 

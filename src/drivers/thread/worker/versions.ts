@@ -16,6 +16,7 @@ import type { LocalReplica } from './host.ts';
 const MAX_CHANGED = 16_384;
 /** The content of this many changed pages is sent along, which saves the round trips for them. */
 const MAX_SENT = 32;
+const sent = new Uint8Array(MAX_SENT * PAGE_SIZE);
 
 interface Version {
   readonly pin: Pin;
@@ -52,7 +53,7 @@ export class Versions {
     const previous = this.#all.get(this.#newest);
     const isSame = previous?.pin.hash === pin.hash && previous.pin.pageCount === pageCount;
     const changed = isSame ? [] : previous ? this.#changes(previous, pin) : null;
-    const bytes = changed?.length ? read(pin, changed.slice(0, MAX_SENT)) : null;
+    const bytes = changed?.length ? read(pin, changed.slice(0, MAX_SENT), sent) : null;
     if (isSame) previous.pin.release();
     else {
       this.#newest++;
@@ -88,6 +89,7 @@ export class Versions {
     return read(
       found.pin,
       Array.from({ length: count }, (_, offset) => first + offset),
+      new Uint8Array(count * PAGE_SIZE),
     );
   }
 
@@ -109,12 +111,15 @@ function isReadable({ pin, replica, store }: Version): boolean {
   return store === replica.store && !pin.isExpired;
 }
 
-function read(pin: Pin, pages: readonly number[]): Uint8Array {
-  const bytes = new Uint8Array(pages.length * PAGE_SIZE);
-  for (const [at, page] of pages.entries()) {
+/** Returns the part of `out` that it has filled. */
+function read(pin: Pin, pages: readonly number[], out: Uint8Array): Uint8Array {
+  let at = 0;
+  for (const page of pages) {
     // The pages of a scan would only evict others from the replica's cache.
     const content = pin.page(page, pages.length === 1);
-    if (content !== null) bytes.set(content, at * PAGE_SIZE);
+    if (content === null) out.fill(0, at, at + PAGE_SIZE);
+    else out.set(content, at);
+    at += PAGE_SIZE;
   }
-  return bytes;
+  return out.subarray(0, at);
 }
