@@ -28,3 +28,23 @@ test('a page that passed in one database fails in another that reserves its last
   expect(checks.check(first, 0, 2)).toBe(SQLITE.OK);
   expect(checks.check(leaf(), PAGE_SIZE, 2)).toBe(SQLITE.CORRUPT);
 });
+
+test.each([
+  { name: 'short sizes', head: [3, 1], record: [2, 14], payload: 3 },
+  { name: 'sizes of two bytes', head: [0x81, 3, 1], record: [3, 0x82, 12], payload: 131 },
+  { name: 'a rowid of nine bytes', head: [3, ...Array(9).fill(255)], record: [2, 14], payload: 3 },
+  { name: 'a padded size', head: [0x80, 0x80, 3, 1], record: [2, 14], payload: 3 },
+  { name: 'a padded header', head: [4, 1], record: [0x80, 3, 14], payload: 4 },
+  { name: 'a padded type', head: [5, 1], record: [4, 0x80, 0x80, 14], payload: 5 },
+])('a value must fit in a cell with $name', ({ head, record, payload }) => {
+  for (const fragments of [0, 20]) {
+    const cell = PAGE_SIZE - fragments - payload - head.length;
+    const page = new Uint8Array(PAGE_SIZE);
+    page.set([13, 0, 0, 0, 1, cell >> 8, cell, fragments, cell >> 8, cell]);
+    page.set([...head, ...record], cell);
+    expect(new PageChecks().check(page, PAGE_SIZE, 2)).toBe(SQLITE.OK);
+    // The blob becomes one byte longer.
+    page[cell + head.length + record.length - 1]! += 2;
+    expect(new PageChecks().check(page, PAGE_SIZE, 2)).toBe(SQLITE.CORRUPT);
+  }
+});

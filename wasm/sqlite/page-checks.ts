@@ -18,6 +18,8 @@ const KIND = { indexInterior: 2, tableInterior: 5, indexLeaf: 10, tableLeaf: 13 
 const LOCK_PAGE = 2 ** 30 / PAGE_SIZE + 1;
 /** SQLite's largest `SQLITE_LIMIT_LENGTH`. */
 const PAYLOAD_MAX = 2 ** 31;
+/** An offset beyond any page. */
+const MALFORMED = PAGE_SIZE + 1;
 /** Sizes of the serial types that are neither text nor blob. */
 const FIXED_BYTES: Uint8Array = /* @__PURE__ */ Uint8Array.of(0, 1, 2, 3, 4, 6, 8, 8, 0, 0, 0, 0);
 
@@ -110,10 +112,12 @@ export class PageChecks {
     if (pointers + 2 * parts > start || start > usable) return false;
     // Page 1 is always the root of the schema.
     if (isInterior && u32(page, header + 8) < 2) return false;
+    const most = kind === KIND.tableLeaf ? usable - 35 : ((((usable - 12) * 64) / 255) | 0) - 23;
     for (let i = 0; i < parts; i++) {
       const cell = u16(page, pointers + 2 * i);
       if (cell < start || cell > usable - 4 || (isInterior && u32(page, cell) < 2)) return false;
-      const end = this.#endOfCell(page, kind, cell);
+      const quick = isInterior ? 0 : endOfPlainCell(page, kind, cell, most);
+      const end = quick || this.#endOfCell(page, kind, cell, most);
       if (end > usable) return false;
       ends[cell] = Math.max(end, cell + 4);
     }
@@ -135,23 +139,22 @@ export class PageChecks {
     return parts === 0 && fragments === 0;
   }
 
-  /** Infinity for a malformed cell. */
-  #endOfCell(page: Uint8Array, kind: number, cell: number): number {
+  /** `MALFORMED` for a malformed cell. A payload of more than `most` bytes overflows. */
+  #endOfCell(page: Uint8Array, kind: number, cell: number, most: number): number {
     this.#at = kind <= KIND.tableInterior ? cell + 4 : cell;
     const payload = this.#varint(page);
     if (kind === KIND.tableInterior) return this.#at;
     if (kind === KIND.tableLeaf) this.#varint(page);
     const record = this.#at;
     const usable = this.#usable;
-    const most = kind === KIND.tableLeaf ? usable - 35 : ((((usable - 12) * 64) / 255) | 0) - 23;
     let local = payload;
     if (payload > most) {
       const least = ((((usable - 12) * 32) / 255) | 0) - 23;
       local = least + ((payload - least) % (usable - 4));
       if (local > most) local = least;
     }
-    if (payload >= PAYLOAD_MAX || record + local > usable) return Infinity;
-    if (payload > 0 && !this.#fitsRecord(page, local, payload)) return Infinity;
+    if (payload >= PAYLOAD_MAX || record + local > usable) return MALFORMED;
+    if (payload > 0 && !this.#fitsRecord(page, local, payload)) return MALFORMED;
     return record + local + (local < payload ? 4 : 0);
   }
 
@@ -177,6 +180,40 @@ export class PageChecks {
     }
     return value * 256 + (page[this.#at++] ?? 0);
   }
+}
+
+/**
+ * The end of a sound leaf cell without overflow, whose sizes take at most two bytes. Returns 0 for any other cell. A large
+ * statement checks millions of cells, and these need only small integers in local variables.
+ */
+function endOfPlainCell(page: Uint8Array, kind: number, cell: number, most: number): number {
+  // The payload's size and the rowid take up to 11 bytes.
+  if (cell + 11 > page.length) return 0;
+  let at = cell;
+  let payload = page[at++]!;
+  if (payload > 127) {
+    if (page[at]! > 127) return 0;
+    payload = ((payload & 127) << 7) | page[at++]!;
+  }
+  if (kind === KIND.tableLeaf) {
+    const last = at + 8;
+    while (at < last && page[at]! > 127) at++;
+    at++;
+  }
+  const end = at + payload;
+  if (payload > most || end >= page.length) return 0;
+  let bytes = page[at]!;
+  if (bytes > 127 || bytes > payload) return 0;
+  const endOfTypes = at + bytes;
+  for (at++; at < endOfTypes; ) {
+    let type = page[at++]!;
+    if (type > 127) {
+      if (page[at]! > 127) return 0;
+      type = ((type & 127) << 7) | page[at++]!;
+    }
+    bytes += type < 12 ? FIXED_BYTES[type]! : (type - 12) >> 1;
+  }
+  return bytes <= payload ? end : 0;
 }
 
 /** Returns whether a byte changed. */
