@@ -68,6 +68,31 @@ test('a snapshot keeps its pages, and the cache follows every kind of change', a
   expect(cold).toEqual(cached!.slice(-1));
 });
 
+test('small commits clone no message, and responses keep their order when many overlap', async () => {
+  const app = new DriverProcess({ cwd: scratchDirectory() });
+  const result = await app.run(`
+    const file = open('app.db');
+    const { prototype } = process.getBuiltinModule('node:worker_threads').Worker;
+    const { postMessage } = prototype;
+    const commits = [];
+    prototype.postMessage = function (message, transfer) {
+      if ((message.request?.op ?? 'commit') === 'commit') commits.push(typeof message);
+      postMessage.call(this, message, transfer);
+    };
+    increment(file);
+    increment(file);
+    prototype.postMessage = postMessage;
+    const values = [];
+    for (let round = 0; round < 5; round++) {
+      const pending = [1, 2, 3].map(() => runAsync(file.refresh()));
+      increment(file);
+      await Promise.all(pending);
+      values.push(valueIn(file.latest));
+    }
+    return { kinds: [...new Set(commits)], values }`);
+  expect(result).toEqual({ kinds: ['number'], values: [3, 4, 5, 6, 7] });
+});
+
 test('an unchanged database keeps its snapshot, and a stale commit conflicts', async () => {
   const app = new DriverProcess({ cwd: scratchDirectory() });
   const facts = await app.run(`
