@@ -35,6 +35,8 @@ function openSource(cachePages: number) {
       stamp: 0,
       changed: null,
       bytes: null,
+      isExclusive: false,
+      committedAt: 0,
     };
     const snapshot = new ThreadSnapshot(source, update);
     return (page: number) => [...new Int32Array(snapshot.page(page)!.slice(0, 8).buffer)];

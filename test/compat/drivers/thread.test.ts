@@ -159,11 +159,11 @@ test('a blocked caller gets the reason why its node cannot start', async () => {
 test('the worker loads no preloaded module, and its crash fails the blocked call', async () => {
   const cwd = scratchDirectory();
   writeFileSync(join(cwd, 'preload.cjs'), `require('fs').appendFileSync('loads', 'x')`);
-  // Only this name is kept, as Yarn's resolver. It also runs in the sync threads, which have no workerData.
+  // Only this name is kept, as Yarn's resolver. It also runs in the node's own threads, which have no mailbox.
   writeFileSync(
     join(cwd, '.pnp.cjs'),
     `const { parentPort, workerData } = require('worker_threads');
-    if (workerData) setInterval(() => {
+    if (workerData?.mailbox) setInterval(() => {
       if (require('fs').existsSync('crash')) parentPort.removeAllListeners('message').on('message', () => {
         throw new Error('a bug');
       }), require('fs').rmSync('crash');
