@@ -5,7 +5,16 @@
  *     npm ci --prefix test/runtimes && npm run build && node bench/single-node.mjs [bun] [deno] [node] [--rounds 5]
  */
 import { execFileSync } from 'node:child_process';
-import { copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  copyFileSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -25,7 +34,15 @@ const folder = mkdtempSync(join(process.env.BENCH_DIR ?? tmpdir(), 'quorlite-ben
 function createProject(runtime, side) {
   const project = join(folder, runtime, side);
   mkdirSync(join(project, 'node_modules'), { recursive: true });
-  symlinkSync(PACKAGES[side], join(project, 'node_modules/quorlite'));
+  // Deno would treat a linked package as the project's own source, and read all of its files at each start.
+  const installed = join(project, 'node_modules/quorlite');
+  for (const path of ['package.json', 'dist/node', 'dist/wasm'])
+    cpSync(join(PACKAGES[side], path), join(installed, path), { recursive: true });
+  const packages = join(PACKAGES[side], 'node_modules');
+  symlinkSync(
+    existsSync(packages) ? packages : join(ROOT, 'node_modules'),
+    join(installed, 'node_modules'),
+  );
   writeFileSync(join(project, 'package.json'), '{ "dependencies": { "quorlite": "*" } }');
   copyFileSync(join(import.meta.dirname, 'single-node/program.mjs'), join(project, 'program.mjs'));
 }

@@ -3,15 +3,17 @@
  * modules one by one would take a third of a node's startup time. All entry points are built
  * together so that they share classes, and `instanceof` works across them.
  */
-import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { dirname, join, relative, sep } from 'node:path';
+import { dirname, isAbsolute, join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { build, transform } from 'esbuild';
-import { minifySync, parseSync } from 'rolldown/utils';
+import { build as buildChunks } from 'rolldown';
+import { minifySync } from 'rolldown/utils';
 import { withSharedFiles } from './engine-files.mjs';
 import { lineMap } from './line-map.mjs';
+import { chunksByProgram, importsOf } from './startup-chunks.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 
@@ -86,53 +88,30 @@ const REPLACEMENTS = {
  * finds neighbouring files. The fallback URL is for programs that are rebundled as CommonJS, which
  * have no such files.
  */
-const MODULE_URLS = {
-  name: 'places',
-  setup({ onLoad }) {
-    onLoad({ filter: /[\\/](src|wasm)[\\/].*\.ts$/ }, async ({ path }) => {
-      const text = await readFile(path, 'utf8');
-      const module = relative(root, path).replaceAll(sep, '/').replace(/\.ts$/, '.js');
-      const [from, to] = REPLACEMENTS[module] ?? ['', ''];
-      if (!text.includes(from)) throw new Error(`${path} does not say ${from}`);
-      const url = `new URL('../${module}', import.meta.url ?? 'file:///nowhere/').href`;
-      const contents = withSharedFiles(withoutDocs(path, text), module)
-        .replace(from, to)
-        .replaceAll('import.meta.url', url);
-      return { contents, loader: 'ts' };
-    });
-  },
-};
-
-/** Removes doc comments, which esbuild would keep inside classes. Line numbers are preserved. */
-function withoutDocs(path, text) {
-  let result = '';
-  let copied = 0;
-  for (const { start, end } of parseSync(path, text).comments) {
-    if (!text.startsWith('/**', start)) continue;
-    result += text.slice(copied, start) + text.slice(start, end).replace(/.+/g, '');
-    copied = end;
-  }
-  return result + text.slice(copied);
+function readWithUrls(path) {
+  const text = readFileSync(path, 'utf8');
+  const module = relative(root, path).replaceAll(sep, '/').replace(/\.ts$/, '.js');
+  const [from, to] = REPLACEMENTS[module] ?? ['', ''];
+  if (!text.includes(from)) throw new Error(`${path} does not say ${from}`);
+  const url = `new URL('../${module}', import.meta.url ?? 'file:///nowhere/').href`;
+  return withSharedFiles(text, module).replace(from, to).replaceAll('import.meta.url', url);
 }
 
-/** Replaces the text `empty` of a module with the result of `fill`. */
-function filling(filter, empty, fill) {
+/** An esbuild plugin that takes the matching modules from `read`. */
+function loading(filter, read) {
   return {
-    name: 'filling',
-    setup({ onLoad, onEnd }) {
-      let isFilled = false;
-      onEnd(() => {
-        if (!isFilled) throw new Error(`no module matches ${filter}`);
-      });
-      onLoad({ filter }, async ({ path }) => {
-        const text = await readFile(path, 'utf8');
-        if (!text.includes(empty)) throw new Error(`${path} has no place for the files`);
-        const filled = await fill();
-        isFilled = true;
-        return { contents: text.replace(empty, () => filled), loader: 'ts' };
-      });
-    },
+    name: 'sources',
+    setup: ({ onLoad }) =>
+      onLoad({ filter }, ({ path }) => ({ contents: read(path), loader: 'ts' })),
   };
+}
+
+/** Returns the path of a module, and its text with `value` in place of the initializer `empty`. */
+function filled(module, empty, value) {
+  const path = join(root, module);
+  const text = readFileSync(path, 'utf8');
+  if (!text.includes(`= ${empty};`)) throw new Error(`${path} has no place for the files`);
+  return [path, text.replace(`= ${empty};`, () => `= ${value};`)];
 }
 
 function packed(content) {
@@ -141,7 +120,7 @@ function packed(content) {
 
 /**
  * Embeds the engine and the threads' scripts as base64, in modules that single-file bundles use when
- * those files are missing.
+ * those files are missing. Returns the text of these modules by path.
  */
 async function embedding() {
   const sqlite = join(root, 'dist', 'wasm', 'sqlite');
@@ -150,10 +129,10 @@ async function embedding() {
     'trampolines.wasm': packed(await readFile(join(sqlite, 'trampolines.wasm'))),
     'reader-thread.js': packed(await bundleThread(THREAD)),
   });
-  const engine = (value) =>
-    filling(/[\\/]servers[\\/]embedded-files\.ts$/, '} = {};', () => `} = ${value};`);
+  const engine = (value) => filled('src/runtime/servers/embedded-files.ts', '{}', value);
+  const [, inheritedFiles] = engine('globalThis.quorliteFiles');
   const worker = await bundleThread(DRIVER_THREAD, {
-    plugins: [engine('globalThis.quorliteFiles')],
+    plugins: [loading(/[\\/]servers[\\/]embedded-files\.ts$/, () => inheritedFiles)],
     // The script runs from a data: URL, which has no neighbours, and which every stack frame would quote.
     define: { 'import.meta.url': '"file:///nowhere/driver-thread.js"' },
     footer: { js: '//# sourceURL=quorlite-driver-thread.js' },
@@ -163,12 +142,11 @@ async function embedding() {
     external: ['@aws-sdk/credential-providers'],
   });
   const drivers = await readFile(join(root, 'wasm', 'local', 'sqlite3-drivers.wasm'));
-  const string = (filter, content) => filling(filter, "= '';", () => `= '${packed(content)}';`);
-  return [
+  return new Map([
     engine(files),
-    string(/[\\/]drivers[\\/]embedded-worker\.ts$/, worker),
-    string(/[\\/]drivers[\\/]embedded-build\.ts$/, drivers),
-  ];
+    filled('src/drivers/embedded-worker.ts', "''", `'${packed(worker)}'`),
+    filled('src/drivers/embedded-build.ts', "''", `'${packed(drivers)}'`),
+  ]);
 }
 
 async function bundleThread(entry, options = {}) {
@@ -220,7 +198,7 @@ async function bundleDriverScript() {
     external: Object.keys({ ...dependencies, ...peerDependencies }).filter(
       (name) => !SCRIPT_PACKAGES.includes(name),
     ),
-    plugins: [LAZY_ADAPTER, MODULE_URLS],
+    plugins: [LAZY_ADAPTER, loading(/[\\/](src|wasm)[\\/].*\.ts$/, readWithUrls)],
   });
   const shortened = await shortenVariables(Buffer.from(script).toString());
   // esbuild leaves such characters in comments and regular expressions, where an escape has the same meaning.
@@ -241,38 +219,91 @@ async function shortenVariables(script) {
   return (await transform(code, { minifyWhitespace: true, lineLimit: 200, target: 'node20' })).code;
 }
 
-/**
- * esbuild turns top-level constants and classes into `var`, which V8 reloads and checks at each
- * use. This restores `const` for capitalized names, which are never reassigned.
- */
+/** The bundler declares classes with `var`, which V8 reloads and checks at each use. */
 function withConstants(text) {
-  return text.replace(/^var (?=[A-Z]\w* = |\[[A-Z])/gm, 'const ');
+  return text.replace(/^var (?=[A-Z][\w$]* = class\b)/gm, 'const ');
+}
+
+/** The modules that a node's start needs, followed by those of the programs that must not load a whole node. */
+function programModules(graph) {
+  const paths = (names) => names.map((name) => join(root, ENTRIES[name]));
+  const needs = (...names) => importsOf(paths(names), graph);
+  return [
+    needs('index', 'bun', 'deno'),
+    needs('client-sql'),
+    needs('client-http', 'drizzle', 'drizzle-v1', 'kysely', 'prisma', 'd1', 'tracing'),
+    needs('client'),
+    // It loads the rest of the node while SQLite compiles.
+    needs('bun'),
+    needs('deno'),
+    // A client's bundle also contains what the client loads on demand.
+    importsOf(paths(['client']), graph, { dynamic: true }),
+    needs('register'),
+    needs('driver-thread', 'quorlite'),
+    needs(
+      'better-sqlite3',
+      'node-sqlite',
+      'bun-sqlite',
+      'libsql-local',
+      'libsql-local-promise',
+      'sqlite3',
+      'file-calls',
+    ),
+    needs('reader-thread', 'sqljs'),
+  ];
+}
+
+/** Packages stay outside of the bundle. This repository installs Drizzle 1.0 under an alias. */
+function resolveImport(name) {
+  if (/^[.\0]/.test(name) || isAbsolute(name)) return null;
+  const id = name.replace('drizzle-orm-1', 'drizzle-orm');
+  return { id, external: true, moduleSideEffects: false };
+}
+
+async function writeModules(folder) {
+  const embedded = await embedding();
+  const load = (path) => embedded.get(path) ?? (path.endsWith('.ts') ? readWithUrls(path) : null);
+  const { output } = await buildChunks({
+    cwd: root,
+    input: Object.fromEntries(
+      Object.entries(ENTRIES).map(([name, path]) => [name, join(root, path)]),
+    ),
+    platform: 'node',
+    transform: { target: 'node20' },
+    preserveEntrySignatures: 'allow-extension',
+    // It would move shared code into the entry points, and add to their exports.
+    experimental: { chunkOptimization: false, attachDebugInfo: 'none' },
+    optimization: { inlineConst: false },
+    plugins: [{ name: 'sources', resolveId: resolveImport, load }],
+    checks: { pluginTimings: false },
+    write: false,
+    output: {
+      dir: folder,
+      codeSplitting: chunksByProgram(programModules),
+      chunkFileNames: 'part-[hash].js',
+      hashCharacters: 'base36',
+      // One other character would make the runtime decode the whole file, and keep it with two bytes per character.
+      minify: {
+        compress: false,
+        mangle: false,
+        codegen: { asciiOnly: true, removeWhitespace: false },
+      },
+      comments: { legal: true, annotation: true, jsdoc: false },
+      sourcemap: true,
+      sourcemapExcludeSources: true,
+    },
+  });
+  for (const { fileName, code, source } of output)
+    writeFileSync(
+      join(folder, fileName),
+      code === undefined ? lineMap(source) : withConstants(code),
+    );
 }
 
 /** `folder` must be a direct child of `dist`. */
 export async function bundleForNode(folder) {
-  const { outputFiles } = await build({
-    absWorkingDir: root,
-    write: false,
-    entryPoints: ENTRIES,
-    outdir: folder,
-    chunkNames: 'part-[hash]',
-    bundle: true,
-    splitting: true,
-    sourcemap: true,
-    sourcesContent: false,
-    format: 'esm',
-    platform: 'node',
-    target: 'node20',
-    packages: 'external',
-    alias: { 'drizzle-orm-1': 'drizzle-orm' },
-    logLevel: 'error',
-    plugins: [...(await embedding()), MODULE_URLS],
-  });
   mkdirSync(folder, { recursive: true });
-  for (const { path, text } of outputFiles) {
-    writeFileSync(path, path.endsWith('.js') ? withConstants(text) : lineMap(text));
-  }
+  await writeModules(folder);
   writeFileSync(join(folder, 'driver-script.js'), await bundleDriverScript());
   // Child processes load this file on any version of Node.js.
   const inherited = await bundleThread('src/drivers/register/inherited.ts', {

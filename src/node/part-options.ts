@@ -57,6 +57,8 @@ export interface PartOptions extends HeldEngines {
   readonly large?: boolean | undefined;
   /** It runs on Node.js, Deno or Bun, and so has the memory for large values. */
   readonly server?: boolean | undefined;
+  /** A shutdown takes a checkpoint if the next start would replay this many entries, however quickly they were applied. */
+  readonly coldReplayEntries?: number | undefined;
   /**
    * Set for a learner that hibernates when it shuts down: the leader does not wake it for this long
    * (`hibernation.ts`).

@@ -37,6 +37,7 @@ export interface VirtualClusterOptions {
   /** Sync mode by node, as of each start; default `sync`. */
   readonly syncOf?: { readonly [node: number]: SyncMode };
   readonly checkpoint?: { readonly bytes: number; readonly ms: number };
+  readonly coldReplayEntries?: number | undefined;
   readonly limits?: Partial<NodeLimits>;
   readonly foundWith?: readonly number[];
   /** Secret by node; default the same for all. */
@@ -127,6 +128,7 @@ export class VirtualCluster {
       secret: given.secrets?.[id],
       transport: transport && ((link) => transport(link, id)),
       options: {
+        coldReplayEntries: given.coldReplayEntries,
         ...(given.checkpoint && { checkpoint: given.checkpoint }),
         extraEngines,
         sendWebhooks: given.leading,

@@ -2,12 +2,12 @@
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { createRequire as requireFrom } from 'node:module';
 import type { Engine } from '../engine.ts';
 import { instrument } from '../meter/instrument.ts';
 import { createSqliteEngine } from '../sqlite/engine.ts';
 import { withProbed } from '../sqlite/known.ts';
-import { engineHash } from './sqlite-hash.ts';
+import { packageFile } from './package-file.ts';
+import { engineHash, INSTRUMENTED_HASH, SQLITE_HASH } from './sqlite-hash.ts';
 
 let cached: Engine | undefined;
 let unmeteredFast: Promise<WebAssembly.Module | null> | undefined;
@@ -31,6 +31,20 @@ export async function loadAnySqliteEngine(files?: SqliteFiles): Promise<Engine> 
     cached ??= createSqliteEngine(options);
   }
   return cached;
+}
+
+/** Compiles this release's engine on the runtime's compiler threads, and caches it. Never rejects. */
+export async function precompileSqliteEngine(): Promise<void> {
+  if (cached !== undefined || !existsSync(trampolinesPath())) return;
+  try {
+    const files = readSqliteFiles();
+    if (hashOf(files.sqlite) !== INSTRUMENTED_HASH) return;
+    const trampolines = new WebAssembly.Module(files.trampolines);
+    const sqlite = await WebAssembly.compile(files.sqlite);
+    cached ??= createSqliteEngine({ sqlite, trampolines, hash: SQLITE_HASH });
+  } catch {
+    // Loading the engine reports the problem.
+  }
 }
 
 /**
@@ -79,11 +93,16 @@ export function readSqliteModules(files: SqliteFiles = readSqliteFiles()): {
   hash: string;
 } {
   const { sqlite, trampolines } = files;
+  const fileHash = hashOf(sqlite);
   return {
-    sqlite: new WebAssembly.Module(instrument(sqlite)),
+    sqlite: new WebAssembly.Module(fileHash === INSTRUMENTED_HASH ? sqlite : instrument(sqlite)),
     trampolines: new WebAssembly.Module(trampolines),
-    hash: engineHash(createHash('sha256').update(sqlite).digest('hex')),
+    hash: engineHash(fileHash),
   };
+}
+
+function hashOf(file: Uint8Array): string {
+  return createHash('sha256').update(file).digest('hex');
 }
 
 function readSqliteFiles(): SqliteFiles {
@@ -94,5 +113,5 @@ function readSqliteFiles(): SqliteFiles {
 export function sqlitePath(): URL | string {
   const built = new URL('../sqlite/sqlite3.wasm', import.meta.url);
   if (existsSync(built)) return built;
-  return requireFrom(import.meta.url).resolve('@sqlite.org/sqlite-wasm/sqlite3.wasm');
+  return packageFile('@sqlite.org/sqlite-wasm/sqlite3.wasm');
 }

@@ -1,11 +1,11 @@
 /** Loads the sql.js engine from files on Node.js, Deno and Bun. */
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
-import { createRequire as requireFrom } from 'node:module';
 import { assert } from '../../src/util/assert.ts';
 import type { Engine } from '../engine.ts';
 import { createSqljsEngine, type SqljsEngineOptions } from '../sqljs/engine.ts';
 import { SQLJS_HASH } from '../sqljs/names.ts';
+import { packageFile } from './package-file.ts';
 
 let cached: Engine | undefined;
 
@@ -32,5 +32,5 @@ export function readSqljsModules(): SqljsEngineOptions {
 function sqljsPath(): URL | string {
   const built = new URL('../sqljs/sql-wasm.wasm', import.meta.url);
   if (existsSync(built)) return built;
-  return requireFrom(import.meta.url).resolve('sql.js/dist/sql-wasm.wasm');
+  return packageFile('sql.js/dist/sql-wasm.wasm');
 }

@@ -56,7 +56,14 @@ type CheckpointCallback = Callback<{ index: LogIndex; bytes: number }>;
 interface CheckpointerNode {
   readonly options: Pick<
     PartOptions,
-    'checkpoint' | 'cpuMs' | 'limits' | 'logger' | 'platform' | 'inTab' | 'storage'
+    | 'checkpoint'
+    | 'coldReplayEntries'
+    | 'cpuMs'
+    | 'limits'
+    | 'logger'
+    | 'platform'
+    | 'inTab'
+    | 'storage'
   >;
   readonly replica: Pick<
     Replica,
@@ -217,14 +224,17 @@ export class Checkpointer {
    */
   last(done: () => void): void {
     const { replayMs } = this.#priority;
-    if (replayMs < WORTH_MS) {
+    const { storage, coldReplayEntries = Infinity } = this.#node.options;
+    const { applied } = this.#node.replica.stateMachine;
+    const entries = applied.index - (storage.snapshots.newest?.index ?? 0);
+    if (replayMs < WORTH_MS && entries < coldReplayEntries) {
       done();
       return;
     }
     // Write only the changed pages, and stop background merges.
     this.#isLast = true;
     this.upkeep.stop(new QuorliteError('SHUTTING_DOWN', 'this node is shutting down'));
-    this.take(() => done(), Math.min(replayMs, LAST_MS));
+    this.take(() => done(), Math.min(Math.max(replayMs, WORTH_MS), LAST_MS));
   }
 
   /**

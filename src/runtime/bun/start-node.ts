@@ -1,10 +1,11 @@
 /** `startNode` on Bun, with Bun's native server and WebSockets, and Node's file API. */
 
+import { precompileSqliteEngine } from '../../../wasm/load/node.ts';
 import type { OfflineNode } from '../../offline/contract.ts';
 import { createNodePlatform } from '../servers/platform.ts';
 import { openNodeThreads } from '../servers/reader-threads.ts';
-import { runNode } from '../servers/run-node.ts';
 import type { RunningNode, StartOptions } from '../servers/running-node.ts';
+import { startOrReuse } from '../servers/start-or-reuse.ts';
 import { createWebDialer } from '../servers/web-dialer.ts';
 import { listenBun } from './server.ts';
 import { createBunMount } from './upgrade.ts';
@@ -25,12 +26,18 @@ export function startNode(
 /** Starts a node whose writes are acknowledged by a majority of its cluster. */
 export function startNode(config?: StartOptions): Promise<RunningNode>;
 export async function startNode(config: StartOptions = {}): Promise<RunningNode> {
-  return runNode(config, {
-    platform: createNodePlatform(),
-    threads: await openNodeThreads(),
-    loadApiServers: () => import('../servers/api-servers.ts'),
-    createDialer: () => createWebDialer(),
-    listen: listenBun,
-    mount: createBunMount,
+  return startOrReuse(config, async (resolved) => {
+    // Unlike V8, Bun processes every function of SQLite in advance. It does that while this thread parses the node's code.
+    const compiled = resolved.engine === 'sqlite' ? precompileSqliteEngine() : null;
+    const { startUp } = await import('../servers/run-node.ts');
+    await compiled;
+    return startUp(config, resolved, {
+      platform: createNodePlatform(),
+      threads: await openNodeThreads(),
+      loadApiServers: () => import('../servers/api-servers.ts'),
+      createDialer: () => createWebDialer(),
+      listen: listenBun,
+      mount: createBunMount,
+    });
   });
 }

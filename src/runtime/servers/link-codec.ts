@@ -1,6 +1,5 @@
 /** Compression and hashing for links, in short steps on the event loop. The web APIs would wait for the runtime's thread pool. */
 import { createHash } from 'node:crypto';
-import { deflateSync, inflateSync } from 'node:zlib';
 import type { Codec, CodecCallback } from '../../platform/contract.ts';
 import { plainBytes } from '../buffers.ts';
 
@@ -8,11 +7,15 @@ const DIGEST_STEP_BYTES = 1024 * 1024;
 
 /** Links compress at most `BLOCK_BYTES` in one call. */
 export const linkCodec: Codec = {
-  deflate: (bytes, done) => report(() => deflateSync(bytes), done),
+  deflate: (bytes, done) => report(() => zlib().deflateSync(bytes), done),
   inflate: (bytes, maxOutputLength, done) =>
-    report(() => inflateSync(bytes, { maxOutputLength }), done),
+    report(() => zlib().inflateSync(bytes, { maxOutputLength }), done),
   digest,
 };
+
+function zlib(): typeof import('node:zlib') {
+  return process.getBuiltinModule('node:zlib');
+}
 
 function report(work: () => Buffer, done: CodecCallback): void {
   try {

@@ -54,7 +54,8 @@ export class ProcessLog implements Logger {
         ? log
         : createLogger({
             level: log,
-            format: logFormat ?? (process.stderr.isTTY ? 'pretty' : 'json'),
+            // The first use of `process.stderr` loads the runtime's streams.
+            format: logFormat ?? (log !== 'silent' && process.stderr.isTTY ? 'pretty' : 'json'),
             wallMs: () => Date.now(),
             write: (line) => this.#write(`${line}\n`),
             fields: this.#fields,

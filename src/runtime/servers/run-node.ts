@@ -33,7 +33,7 @@ import { heal } from './auto-heal.ts';
 import { allClosed } from './closing.ts';
 import type { ServerDriver } from './driver.ts';
 import { loadEngines } from './engine.ts';
-import { hiddenKeyNotice, resolverFor } from './environment.ts';
+import { hiddenKeyNotice } from './environment.ts';
 import { filesClosed } from './files.ts';
 import { provideFileImporter } from './importer.ts';
 import { LazyApi } from './lazy-api.ts';
@@ -45,19 +45,21 @@ import { ProcessLog } from './process-log.ts';
 import { withScratch } from './reader-threads.ts';
 import { Reloader } from './reload.ts';
 import { environmentOf } from './request-connection.ts';
-import { reuseNode, type StartedNode } from './reuse.ts';
+import type { StartedNode } from './reuse.ts';
 import type { RunningNode, StartOptions } from './running-node.ts';
+import { startOrReuse } from './start-or-reuse.ts';
 import { type OpenStorage, openStorage } from './storage.ts';
 import { addThreadAddress, removeThreadAddresses } from './thread-addresses.ts';
 import type { UpgradeOptions } from './upgrade-rules.ts';
 
-export async function runNode(options: StartOptions, driver: ServerDriver): Promise<RunningNode> {
-  const resolved = resolverFor(options)(options);
-  const start = (): Promise<StartedNode> => startUp(options, resolved, driver);
-  return options.reuse ? reuseNode(options, resolved, start) : (await start()).node;
+/** A new process has compiled no code yet, so it replays small entries several times slower than they were applied. */
+const COLD_REPLAY_ENTRIES = 1000;
+
+export function runNode(options: StartOptions, driver: ServerDriver): Promise<RunningNode> {
+  return startOrReuse(options, (resolved) => startUp(options, resolved, driver));
 }
 
-async function startUp(
+export async function startUp(
   config: StartOptions,
   resolved: ResolvedConfig,
   plain: ServerDriver,
@@ -325,6 +327,7 @@ async function openMemberOn(storage: OpenStorage, parts: Parts, url: string): Pr
     engine,
     extraEngines,
     server: true,
+    coldReplayEntries: storage.disk && COLD_REPLAY_ENTRIES,
     large: storage.openPages !== undefined && resolved.limits.pageCacheBytes > 0,
     storage,
     openPeering,

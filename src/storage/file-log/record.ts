@@ -40,6 +40,8 @@ export const RECORD_ALIGN = 8;
 export const RECORD_OPENS = 1;
 
 const MAGIC = 0x474f4c51;
+/** The same in the processor's byte order. */
+const MAGIC_WORD = new Int32Array(Uint8Array.of(0x51, 0x4c, 0x4f, 0x47).buffer)[0]!;
 const VERSION = 1;
 
 export interface RecordHeader {
@@ -162,6 +164,17 @@ export function readRecordEntries(
   }
   if (digest !== header.digest || alignRecord(position - at) !== header.length) return null;
   return entries;
+}
+
+/** The offsets at which a record may start, in steps of `RECORD_ALIGN` from `from`. */
+export function* magicOffsets(bytes: Uint8Array, from: number): Generator<number> {
+  let rest = bytes.subarray(from);
+  if (rest.byteOffset % 4 !== 0) rest = new Uint8Array(rest);
+  // A start searches megabytes of zeros, and the runtime's own search needs no warm-up.
+  const words = new Int32Array(rest.buffer, rest.byteOffset, rest.length >>> 2);
+  for (let at = words.indexOf(MAGIC_WORD); at >= 0; at = words.indexOf(MAGIC_WORD, at + 1)) {
+    if ((at * 4) % RECORD_ALIGN === 0) yield from + at * 4;
+  }
 }
 
 export function hasMagic(bytes: Uint8Array, at: number): boolean {

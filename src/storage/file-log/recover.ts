@@ -14,7 +14,7 @@ import { corruptFile, readFully } from '../file-io.ts';
 import { LOG_SEGMENT_BYTES_MIN } from '../limits.ts';
 import {
   hasMagic,
-  RECORD_ALIGN,
+  magicOffsets,
   RECORD_OPENS,
   type RecordHeader,
   readHeader,
@@ -221,8 +221,7 @@ function findRecord(
   from: number,
   test: (header: RecordHeader) => boolean,
 ): number | null {
-  for (let at = from; at < content.length; at += RECORD_ALIGN) {
-    if (!hasMagic(content, at)) continue;
+  for (const at of magicOffsets(content, from)) {
     const header = readHeader(content, at);
     if (header !== null && test(header)) return at;
   }

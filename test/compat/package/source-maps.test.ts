@@ -1,4 +1,4 @@
-/** The source maps of the built bundles point at the right source lines, although the build edits esbuild's output. */
+/** The source maps of the built bundles point at the right source lines, although the build edits the bundler's output. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { SourceMap } from 'node:module';
 import { join } from 'node:path';
@@ -21,6 +21,8 @@ test.each(['node', 'browser'])('error codes in dist/%s map to their source lines
     // It only re-exports.
     if (name === 'browser' && file === 'quorlite.js') continue;
     const text = readFileSync(join(folder, file), 'utf8');
+    // So do these.
+    if (/^((import|export) (\{.*\}( from )?)?(".*")?;\n)+$/.test(text)) continue;
     expect(text.trimEnd().split('\n').at(-1)).toBe(`//# sourceMappingURL=${file}.map`);
     const payload = JSON.parse(readFileSync(join(folder, `${file}.map`), 'utf8'));
     const map = new SourceMap(payload);

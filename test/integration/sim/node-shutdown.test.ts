@@ -144,14 +144,22 @@ describe('slow commands', () => {
 
 describe('entries that take long to apply', () => {
   /** Each command takes its `ms` on every replica, whatever the bytes that it has in the log. */
-  function costly(seed: string, size = 1, inTab = false): { cluster: VirtualCluster; cost: Cost } {
+  function costly(
+    seed: string,
+    size = 1,
+    inTab = false,
+    coldReplayEntries?: number,
+  ): { cluster: VirtualCluster; cost: Cost } {
     const cost: Cost = { ms: 0, spent: [] };
     const engine = (real: Engine, id: number, runtime: { work(ms: number): void }): Engine =>
       whenBegun(real, () => {
         runtime.work(cost.ms);
         cost.spent[id] = (cost.spent[id] ?? 0) + cost.ms;
       });
-    return { cluster: founded(seed, { size, engine, inTab, checkpoint: NEVER }), cost };
+    return {
+      cluster: founded(seed, { size, engine, inTab, coldReplayEntries, checkpoint: NEVER }),
+      cost,
+    };
   }
 
   function end(cluster: VirtualCluster): number {
@@ -247,6 +255,18 @@ describe('entries that take long to apply', () => {
     );
     expect(reasons).toContain('replaying the log: N of N entries');
     expect(cluster.rows(1, 'SELECT count(*) FROM t', 'stale')).toEqual([[20]]);
+  });
+
+  test.each([
+    [5, false],
+    [30, true],
+  ])('also get a final checkpoint for their number (%d: %s)', (count, isCovered) => {
+    const { cluster, cost } = costly('cold', 1, false, 30);
+    for (let i = 0; i < count; i++) cluster.execute(1, 'INSERT INTO t (v) VALUES (1)');
+    end(cluster);
+    cost.ms = 1;
+    expect(replayed(cluster, cost) === 0).toBe(isCovered);
+    expect(cluster.rows(1, 'SELECT count(*) FROM t')).toEqual([[count]]);
   });
 
   test('cause no checkpoint at shutdown if it would save little replay time', () => {
