@@ -34,6 +34,8 @@ test.each(['sqlite', 'sqljs'] as const)(
   async (engine) => {
     // Node replaces these getters with values on first access.
     expect([globalThis.atob, globalThis.Headers]).not.toContain(undefined);
+    // The client accesses these only if its link seems slow, as on a busy machine.
+    expect([globalThis.CompressionStream, globalThis.DecompressionStream]).not.toContain(undefined);
     const { Request, Response } = globalThis;
     const before = shared();
     const node = await startNode({
