@@ -6,7 +6,7 @@ import { gzipSync } from 'node:zlib';
 
 const BUDGETS = {
   // Downloads until the first result, with SQLite. The browser tests measure them in Chromium.
-  'web page': 940,
+  'web page': 930,
   'web page with Vite': 1070,
   'web page with configured Vite': 995,
   'web page with esbuild': 995,

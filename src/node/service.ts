@@ -53,7 +53,7 @@ import type { NodeInside } from './inside.ts';
 import { Node } from './node.ts';
 import type { NodeOptions } from './node-options.ts';
 import { AppliedListeners } from './observers/applied-listeners.ts';
-import { NodeFeeds } from './observers/feed.ts';
+import type { NodeFeeds } from './observers/feed.ts';
 import type { FeedSource } from './observers/feed-contract.ts';
 import { PARTS } from './parts.ts';
 import { CacheTouches } from './reads/cache-touches.ts';
@@ -419,7 +419,7 @@ class Service implements NodeService {
   }
 
   feed(database: DatabaseId = MAIN_ID): FeedSource {
-    this.#feeds ??= new NodeFeeds(this.#node);
+    this.#feeds ??= this.#node.options.openFeeds(this.#node);
     return this.#feeds.of(database);
   }
 

@@ -68,6 +68,13 @@ export interface RecoveredLog {
   readonly torn: boolean;
 }
 
+export const EMPTY_LOG: RecoveredLog = {
+  hardState: { term: 0, vote: 0, commit: 0 },
+  compacted: { index: 0, term: 0 },
+  entries: [],
+  torn: false,
+};
+
 /** The readable remains of a corrupt log. */
 export interface SalvagedLog {
   /** The last readable hard state. */

@@ -2,14 +2,7 @@
 import type { StorageWrite } from '../raft/contract.ts';
 import { assert } from '../util/assert.ts';
 import type { LogIndex, Term } from '../wire/entry.ts';
-import type { RecoveredLog } from './contract.ts';
-
-export const EMPTY_LOG: RecoveredLog = {
-  hardState: { term: 0, vote: 0, commit: 0 },
-  compacted: { index: 0, term: 0 },
-  entries: [],
-  torn: false,
-};
+import { EMPTY_LOG, type RecoveredLog } from './contract.ts';
 
 /** Tracks the hard state, the range and the size of a log, and asserts that each change fits them. */
 export class LogExtent {

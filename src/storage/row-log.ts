@@ -17,8 +17,9 @@ import { QuorliteError } from '../util/error.ts';
 import { type Entry, type LogIndex, readEntry, type Term } from '../wire/entry.ts';
 import { concatBytes } from '../wire/stream/frame-splitter.ts';
 import type { Done, LogStore, RecoveredLog } from './contract.ts';
+import { EMPTY_LOG } from './contract.ts';
 import { ROW_PACK_BYTES, ROW_PART_BYTES, ROW_PARTS_MAX } from './limits.ts';
-import { EMPTY_LOG, LogExtent } from './log-extent.ts';
+import { LogExtent } from './log-extent.ts';
 import { decodePack, encodePack, isPack, packBytes } from './row-pack.ts';
 import { blobOf, firstRow, numberOf, type RowStorage } from './row-storage.ts';
 

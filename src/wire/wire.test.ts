@@ -23,7 +23,8 @@ import {
   encodeMembership,
   encodeMembershipEntry,
 } from './membership-encoding.ts';
-import { MessageType, readMessage, writeMessage } from './message.ts';
+import { MessageType } from './message.ts';
+import { readMessage, writeMessage } from './message-encoding.ts';
 import { decodeOperation, type Operation, writeExecute, writeOperation } from './operation.ts';
 import { decodeOutcome, encodeOutcome } from './result.ts';
 import { readParams, readValue, toSqlParams, writeParams, writeValue } from './value.ts';

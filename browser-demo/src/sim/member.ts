@@ -3,6 +3,7 @@
 import { DEFAULT_LIMITS } from '../../../src/config/limits.ts';
 import type { NodeService } from '../../../src/node/contract.ts';
 import type { NodeInside } from '../../../src/node/inside.ts';
+import { openFeeds } from '../../../src/node/observers/feed.ts';
 import { openPeering } from '../../../src/node/peers/peering.ts';
 import { openInspectedNode } from '../../../src/node/service.ts';
 import type { Logger } from '../../../src/platform/logger.ts';
@@ -137,6 +138,7 @@ export class Member {
       logger,
       engine,
       openPeering,
+      openFeeds,
       transport,
       storage: {
         identity: createIdentityStore(folder),

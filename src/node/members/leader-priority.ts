@@ -23,7 +23,7 @@ const MAX_HEALTHY_ELECTIONS = 640;
 const FORGET_ELECTIONS = 2 * MAX_HEALTHY_ELECTIONS;
 
 /** What `LeaderPriority` needs from its node. */
-interface PriorityNode {
+export interface PriorityNode {
   readonly options: Pick<PartOptions, 'leaderPriority' | 'limits' | 'logger'>;
   readonly timing: Timing;
   readonly replica: Pick<

@@ -3,7 +3,6 @@
 import { QuorliteError } from '../../util/error.ts';
 import type { Node } from '../node.ts';
 import type { NodePart } from '../part.ts';
-import { LeaderPriority } from './leader-priority.ts';
 
 export function adminRequests(node: Node): NodePart {
   return {
@@ -115,13 +114,12 @@ export function cpuLimit(node: Node): NodePart {
 }
 
 export function leaderPriority(node: Node): NodePart {
-  const priority = new LeaderPriority(node);
   return {
     maintain(isLeader) {
-      if (isLeader) priority.step();
+      if (isLeader) node.peering?.priority.step();
     },
-    peerDown: ({ hello }) => priority.lost(hello.replica),
-    roleChanged: () => priority.reset(),
+    peerDown: ({ hello }) => node.peering?.priority.lost(hello.replica),
+    roleChanged: () => node.peering?.priority.reset(),
   };
 }
 

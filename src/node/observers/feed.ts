@@ -23,7 +23,7 @@ import type { ConnectedObserver, KnownObservers } from './known-observers.ts';
 const MAX_CACHE_BYTES = 4 * 1024 * 1024;
 
 /** What a feed needs from its node. */
-interface FeedNode {
+export interface FeedNode {
   readonly options: Pick<PartOptions, 'limits'>;
   readonly replica: Pick<Replica, 'applying' | 'installing' | 'raft' | 'stateMachine' | 'stopped'>;
   readonly identity: Identity;
@@ -32,6 +32,10 @@ interface FeedNode {
   readonly pristine: boolean;
   readonly failure: Error | null;
   lagMs(): number | null;
+}
+
+export function openFeeds(node: FeedNode): NodeFeeds {
+  return new NodeFeeds(node);
 }
 
 /** What the feeds of all databases share. */

@@ -11,7 +11,8 @@ import type { LevelRange } from '../../wire/feature-level.ts';
 import { readJsonText } from '../../wire/json-text.ts';
 import { readLongOutcome, type Steps, writeLongOutcome } from '../../wire/long-result.ts';
 import type { MemberInfo } from '../../wire/membership.ts';
-import { type Message, MessageType, readMessage, writeMessage } from '../../wire/message.ts';
+import { type Message, MessageType } from '../../wire/message.ts';
+import { readMessage, writeMessage } from '../../wire/message-encoding.ts';
 import { type CommandOutcome, readOutcome, writeOutcome } from '../../wire/result.ts';
 import { readParams, writeParams } from '../../wire/value.ts';
 import type { BackupRequest, SpoolRequest } from '../backup-contract.ts';
@@ -27,14 +28,12 @@ const Kind = {
   snapshotBegin: 6,
   snapshotChunk: 7,
   snapshotAck: 8,
+  // 9 is `VOLATILE_FRAME` in `volatile/links.ts`.
   call: 10,
 } as const;
 
 /** What a leader's writes are waiting for. */
 const Delay = { longWrite: 1, slowLink: 2 } as const;
-
-/** First byte of the frames of the volatile group (`volatile/links.ts`). */
-export const VOLATILE_FRAME = 9;
 
 /** A frame of outcomes is closed at this size. */
 const OUTCOMES_BYTES = 1024 * 1024;

@@ -32,6 +32,7 @@ import type { DiskGuard } from '../space/disk-guard.ts';
 import type { Reclaimer } from '../space/reclaimer.ts';
 import type { StatementList, StatementsRequest } from '../statements-contract.ts';
 import type { VolatilePart } from '../volatile/contract.ts';
+import { VOLATILE_FRAME } from '../volatile/links.ts';
 import { isPremature } from '../writes/premature.ts';
 import { carriesDate } from '../writes/voter-dates.ts';
 import { failedOutcome } from '../writes/write-errors.ts';
@@ -47,7 +48,6 @@ import {
   readFrame,
   replyFrame,
   requestFrame,
-  VOLATILE_FRAME,
   writesFrame,
 } from './frames.ts';
 import type { LagMeter } from './lag.ts';

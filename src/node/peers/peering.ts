@@ -6,26 +6,32 @@
 import { QuorliteError } from '../../util/error.ts';
 import * as Since from '../../wire/since.ts';
 import type { NodeService } from '../contract.ts';
+import { LeaderPriority, type PriorityNode } from '../members/leader-priority.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { SnapshotExchange } from '../snapshots/exchange.ts';
 import { type InstallerNode, SnapshotInstaller } from '../snapshots/snapshot-installer.ts';
 import { type SenderNode, SnapshotSender } from '../snapshots/snapshot-sender.ts';
+import { type TrafficOptions, type VolatilePeering, VolatileTraffic } from '../volatile/traffic.ts';
 import type { WriteName } from '../writes/pending-write.ts';
 import { EntryPreloads } from './entry-preloads.ts';
 import { tokenDigestOf } from './forwarded-reads.ts';
 import { PeerTraffic, type TrafficNode } from './peer-traffic.ts';
 
-export type PeeringNode = InstallerNode & SenderNode & TrafficNode & { readonly replica: Replica };
+export type PeeringNode = InstallerNode &
+  PriorityNode &
+  SenderNode &
+  TrafficNode & { readonly replica: Replica };
 
 export function openPeering(node: PeeringNode): Peering {
   return new Peering(node);
 }
 
-export class Peering implements SnapshotExchange {
+export class Peering implements SnapshotExchange, VolatilePeering {
   readonly sender: SnapshotSender;
   readonly installer: SnapshotInstaller;
   readonly traffic: PeerTraffic;
   readonly preloads: EntryPreloads;
+  readonly priority: LeaderPriority;
   readonly #node: PeeringNode;
 
   constructor(node: PeeringNode) {
@@ -34,6 +40,11 @@ export class Peering implements SnapshotExchange {
     this.installer = new SnapshotInstaller(node);
     this.traffic = new PeerTraffic(node, this);
     this.preloads = new EntryPreloads(node, () => node.replica.wake());
+    this.priority = new LeaderPriority(node);
+  }
+
+  openVolatileTraffic(options: TrafficOptions): VolatileTraffic {
+    return new VolatileTraffic(this.#node, options);
   }
 
   /** Whether another node leads, and the feature level guarantees that it can read the calls below. */

@@ -12,7 +12,7 @@ import type { ThreadColumns } from '../../../wasm/reader-thread/protocol.ts';
 import type { NodeLimits } from '../../config/limits.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { ReaderThreads } from '../../platform/reader-threads.ts';
-import { threadLost, threadReadError } from '../../state-machine/reads/detached.ts';
+import { threadLost, threadReadError } from '../../state-machine/reads/thread-errors.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import type { Column } from '../../wire/result.ts';
 import { overdue, type PooledHandle, type PooledRead } from './pooled-read.ts';

@@ -11,7 +11,6 @@ import { ByteReader } from '../../wire/bytes.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import { releaseOf } from '../../wire/feature-level.ts';
 import { onlyVoter } from '../../wire/membership.ts';
-import { readMessage } from '../../wire/message.ts';
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 import { EPOCH, RESERVE, RESERVED_VERSIONS, START_EPOCH } from '../../wire/modules/volatile.ts';
 import { writeOperation } from '../../wire/operation.ts';
@@ -27,11 +26,11 @@ import type { NodeSession } from '../writes/node-session.ts';
 import { CatalogWatch } from './catalog-watch.ts';
 import { EpochWatch } from './epochs.ts';
 import { Fence } from './fence.ts';
-import { Forwarded } from './forwarded.ts';
 import { FrameKind, Links, replicaOf } from './links.ts';
 import type { Bounds } from './machine.ts';
 import { nextChange } from './members.ts';
 import { VolatileReplica } from './replica.ts';
+import type { VolatilePeering } from './traffic.ts';
 
 /** What `VolatileGroup` needs from its node. */
 export interface GroupNode {
@@ -54,6 +53,7 @@ export interface GroupNode {
     | 'stateMachine'
   >;
   readonly peers: PeerDirectory;
+  readonly peering: VolatilePeering | null;
   readonly lag: LagMeter;
   readonly timeouts: LinkTimeouts;
   readonly identity: Identity;
@@ -72,7 +72,6 @@ export class VolatileGroup {
   readonly #node: GroupNode;
   readonly #watch: EpochWatch;
   readonly #fence: Fence;
-  readonly #forwarded: Forwarded;
   readonly #catalog: CatalogWatch;
   /**
    * The group runs only after the main group has confirmed the epoch, because the local log may
@@ -105,15 +104,10 @@ export class VolatileGroup {
         this.isMember = membership.members.some(({ replica }) => replica === id);
         node.options.platform.timers.soon(() => node.watchers.changed());
       },
+      refused: (error) => this.#refused(error),
     });
     this.#watch = new EpochWatch(node, this.links, this.replica);
     this.#catalog = new CatalogWatch(node, this.replica);
-    this.#forwarded = new Forwarded({
-      platform: node.options.platform,
-      links: this.links,
-      proposals: this.replica.proposals,
-      refused: (error) => this.#refused(error),
-    });
     this.#start();
   }
 
@@ -198,7 +192,7 @@ export class VolatileGroup {
       lost,
     });
     this.replica.begin(epoch);
-    this.#forwarded.clear();
+    this.replica.traffic?.forwarded.clear();
     this.#watch.reset();
     this.#committed = this.replica.raft.commit;
     if (main.raft.role === 'leader') this.replica.raft.campaign();
@@ -302,23 +296,12 @@ export class VolatileGroup {
   }
 
   #dispatch(from: ReplicaId, input: ByteReader): void {
-    const { transfers } = this.replica;
-    switch (input.u8()) {
-      case FrameKind.raft:
-        this.replica.step(readMessage(input));
-        return;
-      case FrameKind.calls:
-        this.#forwarded.take(from, input.raw(input.remaining));
-        return;
-      case FrameKind.status:
-        this.#watch.heard(from, input.u8());
-        this.#maintain();
-        return;
-      case FrameKind.chunk:
-        transfers.take(from, input);
-        return;
-      case FrameKind.chunkTaken:
-        transfers.taken(from, input);
+    const kind = input.u8();
+    if (kind === FrameKind.status) {
+      this.#watch.heard(from, input.u8());
+      this.#maintain();
+    } else {
+      this.replica.traffic?.receive(from, kind, input);
     }
   }
 
@@ -332,13 +315,13 @@ export class VolatileGroup {
 
   stop(error: QuorliteError): void {
     this.replica.stop(error);
-    this.#forwarded.clear();
+    this.replica.traffic?.forwarded.clear();
   }
 
   lost({ hello }: Peer, reason: string, clean: boolean): void {
     const { raft, proposals } = this.replica;
     const peer = replicaOf(hello);
-    this.#forwarded.lost(peer);
+    this.replica.traffic?.forwarded.lost(peer);
     raft.unreachable(peer);
     if (clean) this.replica.leases.grants.retire(peer);
     if (raft.leader !== peer) return;

@@ -9,8 +9,10 @@ import { Lane } from '../../transport/contract.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import type { PartOptions } from '../part-options.ts';
-import { VOLATILE_FRAME } from '../peers/frames.ts';
 import type { PeerDirectory } from '../peers/peer-directory.ts';
+
+/** The first byte of this group's frames. `peers/frames.ts` has those of the main group. */
+export const VOLATILE_FRAME = 9;
 
 /**
  * The frame kind, which follows the epoch. `calls` are forwarded writes or their outcomes, as in

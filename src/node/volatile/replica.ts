@@ -11,15 +11,13 @@ import { nextMembership } from '../../raft/membership.ts';
 import { createRaft } from '../../raft/raft.ts';
 import { readOnlyRefusal } from '../../state-machine/catalog/availability.ts';
 import { type EpochRow, NO_EPOCH } from '../../state-machine/modules/volatile.ts';
-import { Lane } from '../../transport/contract.ts';
 import type { QuorliteError } from '../../util/error.ts';
 import { ByteWriter, repeated } from '../../wire/bytes.ts';
 import { MAIN_ID } from '../../wire/databases.ts';
 import { type Entry, EntryKind, type LogIndex, type ReplicaId } from '../../wire/entry.ts';
 import { EMPTY_MEMBERSHIP, type Membership } from '../../wire/membership.ts';
-import { type Message, writeMessage } from '../../wire/message.ts';
+import type { Message } from '../../wire/message.ts';
 import type { PartOptions } from '../part-options.ts';
-import { laneOf, writesFrame } from '../peers/frames.ts';
 import type { LagMeter } from '../peers/lag.ts';
 import type { LinkTimeouts } from '../peers/link-timeouts.ts';
 import type { PeerDirectory } from '../peers/peer-directory.ts';
@@ -32,11 +30,12 @@ import type { Replica } from '../replica/replica.ts';
 import type { Timing } from '../replica/timing.ts';
 import { Proposals } from '../writes/proposals.ts';
 import { newStamper } from '../writes/timestamps.ts';
-import { FrameKind, type Links } from './links.ts';
+import type { Links } from './links.ts';
 import { type Bounds, VolatileMachine, writeBounds } from './machine.ts';
 import { VolatileReads } from './reads.ts';
 import { Retention } from './retention.ts';
-import { type TransferReplica, Transfers } from './transfers.ts';
+import type { VolatilePeering, VolatileTraffic } from './traffic.ts';
+import type { TransferReplica } from './transfers.ts';
 
 /** Maximum bytes of entries applied per iteration. */
 const MAX_APPLY_BYTES = 128 * 1024;
@@ -54,6 +53,8 @@ export interface VolatileHooks {
   mayServe(): boolean;
   /** The leader or the membership changed. */
   changed(): void;
+  /** A frame from a peer could not be handled. */
+  refused(error: unknown): void;
 }
 
 /** What `VolatileReplica` needs from its node. */
@@ -66,6 +67,7 @@ interface VolatileReplicaNode {
     'diskHealth' | 'fail' | 'raft' | 'slowLink' | 'start' | 'stateMachine'
   >;
   readonly peers: PeerDirectory;
+  readonly peering: VolatilePeering | null;
   readonly lag: LagMeter;
   readonly timeouts: LinkTimeouts;
   readonly readLeaseMs: number;
@@ -79,7 +81,6 @@ export class VolatileReplica implements TransferReplica {
   readonly proposals: Proposals;
   readonly reads: VolatileReads = new VolatileReads();
   readonly leases: ReadLeases;
-  readonly transfers: Transfers;
   readonly watch: TransferWatch;
   readonly clock: CachedClock;
   evictions = 0;
@@ -89,6 +90,7 @@ export class VolatileReplica implements TransferReplica {
   readonly #hooks: VolatileHooks;
   #waiters = new ApplyWaiters(BOOTSTRAP.index);
   readonly #pacer: Pacer;
+  #traffic: VolatileTraffic | undefined;
   /** Wakes the leader when a cache entry expires before the next tick. */
   #alarm: TimerHandle | null = null;
   #scheduled = false;
@@ -112,7 +114,6 @@ export class VolatileReplica implements TransferReplica {
       raft: () => this.raft,
       wake: () => this.wake(),
     });
-    this.transfers = new Transfers(this, links, node);
     this.watch = new TransferWatch(node, (replica) => links.mainOf(replica));
     this.#pacer = new Pacer({
       limits,
@@ -120,16 +121,13 @@ export class VolatileReplica implements TransferReplica {
       now: () => this.clock.now(),
       membership: () => this.raft.membership,
       isAwaited: () => this.pending > 0 || this.leases.held.isHeld,
-      send: this.#send,
+      send: (message) => this.traffic?.send(message),
     });
     this.proposals = new Proposals({
       limits,
       timeouts: node.timeouts,
       clock: this.clock,
-      forward(leader, writes) {
-        links.begin(FrameKind.calls);
-        return links.send(leader, Lane.bulk, writesFrame(writes));
-      },
+      forward: (leader, writes) => this.traffic?.forward(leader, writes) === true,
       seed() {
         seed.length = 0;
         writeBounds(seed, hooks.bounds());
@@ -152,6 +150,18 @@ export class VolatileReplica implements TransferReplica {
     });
   }
 
+  /** Undefined until the node's first peer connects. No other replica knows this one before that. */
+  get traffic(): VolatileTraffic | undefined {
+    this.#traffic ??= this.#node.peering?.openVolatileTraffic({
+      platform: this.#node.options.platform,
+      replica: this,
+      links: this.#links,
+      proposals: this.proposals,
+      refused: this.#hooks.refused,
+    });
+    return this.#traffic;
+  }
+
   /** Number of calls in progress. */
   get pending(): number {
     return this.proposals.pending + this.reads.pending;
@@ -164,7 +174,7 @@ export class VolatileReplica implements TransferReplica {
   /** Discards the previous epoch and starts an empty one. Writes in doubt are resent. */
   begin(epoch: EpochRow): void {
     const committed = this.#waiters;
-    this.transfers.endAll();
+    this.traffic?.transfers.endAll();
     this.#links.epoch = epoch[0];
     this.raft = this.#coreOf(epoch);
     this.machine = new VolatileMachine(this.#links.self);
@@ -218,7 +228,7 @@ export class VolatileReplica implements TransferReplica {
     this.watch.tick(raft);
     this.leases.tick(this.#node.readLeaseMs, true);
     for (let i = 0; i < count; i++) raft.tick();
-    this.transfers.tick();
+    this.traffic?.transfers.tick();
     const connected = raft.progress().filter(({ replica }) => this.#links.reaches(replica));
     this.retention.compact(raft, Math.min(...connected.map(({ match }) => match)));
     this.wake();
@@ -288,15 +298,8 @@ export class VolatileReplica implements TransferReplica {
       this.reads.granted(grant);
     }
     if (effects.readsDropped.length > 0) this.reads.askAgain();
-    for (const { to } of effects.snapshots) this.transfers.start(to);
+    for (const { to } of effects.snapshots) this.traffic?.transfers.start(to);
   }
-
-  readonly #send = (message: Message): void => {
-    const { to, entries } = message;
-    writeMessage(this.#links.begin(FrameKind.raft), message, { withEntries: false });
-    const records = entries.map(({ bytes }) => bytes);
-    this.#links.send(to, laneOf(message), records, true);
-  };
 
   #roleChanged(): void {
     const { raft } = this;
@@ -304,7 +307,7 @@ export class VolatileReplica implements TransferReplica {
     this.leases.roleChanged();
     this.proposals.leaderChanged();
     this.reads.askAgain();
-    this.transfers.roleChanged();
+    this.traffic?.transfers.roleChanged();
     if (raft.role === 'leader') {
       const last = {
         applied: { index: this.applied, term: 0 },

@@ -50,7 +50,7 @@ interface Incoming {
 }
 
 /** What `Transfers` needs from its node. */
-interface TransfersNode {
+export interface TransfersNode {
   readonly options: Pick<PartOptions, 'limits' | 'transport'>;
   readonly timeouts: LinkTimeouts;
 }

@@ -8,7 +8,7 @@ import { fetchSqliteEngine } from '../../../wasm/load/browser.ts';
 import { download, loading } from '../../../wasm/load/fetch-module.ts';
 import { ApiSecrets } from '../../api/access/credentials/api-secrets.ts';
 import { streamLimits } from '../../api/stream/limits.ts';
-import { createStreamServer } from '../../api/stream/server.ts';
+import { createLinkServer } from '../../api/stream/link-server.ts';
 import { proofsOfSecrets } from '../../api/stream/token-proofs.ts';
 import type { EngineSource } from '../../config/node-config.ts';
 import type { NodeService } from '../../node/contract.ts';
@@ -88,7 +88,7 @@ function hostedNode(parts: CoreParts, core: Core, code: OptionalCode): HostedNod
   const logged = loggedService(core.service, { resolved: config.node, platform, logger });
   const service = core.offline?.extend(logged) ?? logged;
   const stopPublishing = publishApplied(nodeAddress(config.storage), service);
-  const stream = createStreamServer({
+  const stream = createLinkServer({
     service,
     platform,
     logger,
@@ -214,7 +214,9 @@ function openMember(parts: CoreParts, code: OptionalCode): Core {
     peerCode = await loadPeerCode();
     return openTransport();
   }
-  const transport: Transport = peerCode ? openTransport() : lazyTransport(loadTransport, logger);
+  const transport: Transport = peerCode
+    ? openTransport()
+    : lazyTransport(loadTransport, platform.timers, logger);
   const service = openNode({
     ...nodeSettings(resolved),
     url,
@@ -223,6 +225,8 @@ function openMember(parts: CoreParts, code: OptionalCode): Core {
     logger,
     ...engines,
     storage,
+    // Only `createFeedStream` asks for a feed, and it belongs to the same code.
+    openFeeds: (node) => must(peerCode).openFeeds(node),
     // Only a real transport reports a peer, so the code has been loaded by then.
     openPeering: (node) => must(peerCode).openPeering(node),
     transport,

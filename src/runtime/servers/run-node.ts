@@ -11,6 +11,7 @@ import { basePathOf } from '../../config/address.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { OpenBackups } from '../../node/node-options.ts';
+import { openFeeds } from '../../node/observers/feed.ts';
 import { onAppliedOf } from '../../node/observers/on-applied.ts';
 import { openPeering } from '../../node/peers/peering.ts';
 import { threadPoolOver } from '../../node/reads/thread-pool.ts';
@@ -331,6 +332,7 @@ async function openMemberOn(storage: OpenStorage, parts: Parts, url: string): Pr
     large: storage.openPages !== undefined && resolved.limits.pageCacheBytes > 0,
     storage,
     openPeering,
+    openFeeds,
     transport,
     openThreads: threadPoolOver(withScratch(driver.threads, resolved)),
     openApplyThread: applyThreadOver(withScratch(driver.threads, resolved)),

@@ -7,6 +7,7 @@ import type { EngineSource } from '../../config/node-config.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { Monitor } from '../../node/metrics/monitor.ts';
+import { openFeeds } from '../../node/observers/feed.ts';
 import type { TrialJournal } from '../../node/part-options.ts';
 import { openPeering } from '../../node/peers/peering.ts';
 import type { NodeStorage } from '../../node/recovery/recover.ts';
@@ -80,6 +81,7 @@ export function openObjectNode(options: ObjectNodeOptions): ObjectNode {
     wakeMs: mayHibernate ? resolved.wakeMs : undefined,
     mostlyReads: resolved.nodes.length <= 1,
     openPeering,
+    openFeeds,
     transport,
   });
   level = () => inside.replica.stateMachine.level;

@@ -13,7 +13,8 @@ import {
 } from '../../wire/entry.ts';
 import type { MemberInfo, Membership } from '../../wire/membership.ts';
 import { encodeMembershipEntry } from '../../wire/membership-encoding.ts';
-import { type Message, readMessage, writeMessage } from '../../wire/message.ts';
+import type { Message } from '../../wire/message.ts';
+import { readMessage, writeMessage } from '../../wire/message-encoding.ts';
 import { type Checkpoint, type Remains, VirtualDisk } from './disk.ts';
 
 export interface ReplicaEvents {

@@ -94,13 +94,17 @@ test('a node gets the code for peers only from its runtime', () => {
   const forPeers = [...loadedBy('src/node/peers/peering.ts')].filter((path) => !always.has(path));
   expect(forPeers).toEqual(
     expect.arrayContaining([
+      'src/node/members/leader-priority.ts',
       'src/node/peers/entry-preloads.ts',
       'src/node/peers/forwarded-reads.ts',
+      'src/node/peers/frames.ts',
       'src/node/peers/peer-traffic.ts',
       'src/node/snapshots/snapshot-installer.ts',
       'src/node/snapshots/snapshot-sender.ts',
+      'src/node/volatile/transfers.ts',
     ]),
   );
+  expect(always).not.toContain('src/node/observers/feed.ts');
 });
 
 test('the architecture page lists the kernel, the parts in their order, and their hooks', () => {

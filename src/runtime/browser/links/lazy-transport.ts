@@ -2,9 +2,13 @@
  * The transport of a node that has no address. Nobody can dial such a node, so it needs a real transport only if its stored
  * membership or `addNode` names a peer. Until then it behaves like a transport without connections.
  */
+import type { TimerHandle, Timers } from '../../../platform/contract.ts';
 import type { Logger } from '../../../platform/logger.ts';
 import type { Transport, TransportHandler, TransportStats } from '../../../transport/contract.ts';
 import { must } from '../../../util/assert.ts';
+import { type BackoffRange, backoff } from '../../../util/retry.ts';
+
+const RETRY_MS: BackoffRange = [1000, 30_000];
 
 const NO_TRAFFIC: TransportStats = {
   framesSent: 0,
@@ -14,12 +18,27 @@ const NO_TRAFFIC: TransportStats = {
   framesDropped: 0,
 };
 
-/** If `open` fails, the next change of the peers calls it again. */
-export function lazyTransport(open: () => Promise<Transport>, logger: Logger): Transport {
+/**
+ * If `open` fails, it is retried for as long as the node has peers. A browser that caches failed imports needs a reload
+ * instead.
+ */
+export function lazyTransport(
+  open: () => Promise<Transport>,
+  timers: Timers,
+  logger: Logger,
+): Transport {
   let transport: Transport | null = null;
   let handler: TransportHandler | null = null;
   let wanted: Parameters<Transport['setPeers']>[0] = [];
   let state: 'idle' | 'requested' | 'closed' = 'idle';
+  let failures = 0;
+  let retryTimer: TimerHandle | null = null;
+
+  function openIfNeeded(): void {
+    if (state !== 'idle' || wanted.length === 0) return;
+    state = 'requested';
+    open().then(opened, failed);
+  }
 
   function opened(real: Transport): void {
     if (state === 'closed') return;
@@ -30,8 +49,17 @@ export function lazyTransport(open: () => Promise<Transport>, logger: Logger): T
 
   function failed(error: Error): void {
     if (state === 'closed') return;
-    state = 'idle';
-    logger.error('cannot connect to other nodes: reload the page', { error: error.message });
+    failures++;
+    if (failures === 1) {
+      logger.error('cannot connect to other nodes: retrying; reload the page if this persists', {
+        error: error.message,
+      });
+    }
+    retryTimer = timers.after(backoff(RETRY_MS, failures), () => {
+      retryTimer = null;
+      state = 'idle';
+      openIfNeeded();
+    });
   }
 
   return {
@@ -41,9 +69,7 @@ export function lazyTransport(open: () => Promise<Transport>, logger: Logger): T
     setPeers(peers) {
       wanted = peers;
       transport?.setPeers(peers);
-      if (state !== 'idle' || peers.length === 0) return;
-      state = 'requested';
-      open().then(opened, failed);
+      openIfNeeded();
     },
     accept: (link, remote) =>
       must(transport, 'a node that listens has a transport').accept(link, remote),
@@ -58,6 +84,7 @@ export function lazyTransport(open: () => Promise<Transport>, logger: Logger): T
     },
     close() {
       state = 'closed';
+      if (retryTimer !== null) timers.cancel(retryTimer);
       transport?.close();
     },
   };

@@ -6,7 +6,8 @@
 import type { Clock } from '../../../platform/contract.ts';
 import type { HardState, StorageWrite } from '../../../raft/contract.ts';
 import type { Done, LogStore, RecoveredLog } from '../../../storage/contract.ts';
-import { EMPTY_LOG, LogExtent } from '../../../storage/log-extent.ts';
+import { EMPTY_LOG } from '../../../storage/contract.ts';
+import { LogExtent } from '../../../storage/log-extent.ts';
 import { assert } from '../../../util/assert.ts';
 import { QuorliteError } from '../../../util/error.ts';
 import { type LogIndex, readEntry, type Term } from '../../../wire/entry.ts';

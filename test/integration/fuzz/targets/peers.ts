@@ -22,7 +22,7 @@ import { decodeHello, encodeHello } from '../../../../src/transport/hello.ts';
 import { cutFrame, PartCollector } from '../../../../src/transport/parts.ts';
 import { decodeRefusal, encodeRefusal } from '../../../../src/transport/refusal.ts';
 import { ByteReader } from '../../../../src/wire/bytes.ts';
-import { readMessage, writeMessage } from '../../../../src/wire/message.ts';
+import { readMessage, writeMessage } from '../../../../src/wire/message-encoding.ts';
 import * as any from '../../../support/generated-values.ts';
 import { concat, inPlace, mutateBytes } from '../harness/mutate.ts';
 import { agreed, roundTrip, written } from '../harness/oracles.ts';
