@@ -1,7 +1,7 @@
 /** A transaction that commits the changed bytes of its pages (decision 0059). */
 import { PAGE_SIZE } from '../../wasm/page-store.ts';
 import type { LogIndex } from '../wire/entry.ts';
-import { PageCommitWriter } from '../wire/page-commit.ts';
+import { PageCommitWriter } from '../wire/page-commit-writer.ts';
 import type { SqlValue } from '../wire/value.ts';
 import type { Compiled } from './compiler.ts';
 import type { ConnectedFile } from './connected-file.ts';

@@ -35,7 +35,6 @@ import { LinkTimeouts } from './peers/link-timeouts.ts';
 import { PeerDirectory } from './peers/peer-directory.ts';
 import type { Peering } from './peers/peering.ts';
 import { PeerRequests } from './peers/requests.ts';
-import { TransferWatch } from './peers/transfer-watch.ts';
 import { openThreadPool } from './reads/open-thread-pool.ts';
 import { NodeIdentity } from './recovery/node-identity.ts';
 import { intactBoot, recover, removedBefore } from './recovery/recover.ts';
@@ -94,7 +93,6 @@ export class Node implements NodeComponents {
   readonly requests: PeerRequests;
   readonly lag: LagMeter = new LagMeter(() => this.options.platform.clock);
   readonly timeouts: LinkTimeouts;
-  readonly transfers: TransferWatch = new TransferWatch(this);
   readonly catchUp: CatchUp = new CatchUp();
   /** Null until the first peer connects. */
   peering: Peering | null = null;
@@ -371,8 +369,8 @@ export class Node implements NodeComponents {
       send: (message) => this.peering?.traffic.send(message),
       forward: (leader, writes, areRenewals) =>
         this.peering?.traffic.forward(leader, writes, areRenewals) === true,
-      slowLink: () => this.transfers.slowLink || (this.volatile?.slowLink ?? ''),
-      isBehind: () => this.transfers.isBehind,
+      slowLink: () => this.peering?.transfers.slowLink || (this.volatile?.slowLink ?? ''),
+      isBehind: () => this.peering?.transfers.isBehind === true,
       preloads: () => this.peering?.preloads,
       openGate: () =>
         new TransactionGate(this, {

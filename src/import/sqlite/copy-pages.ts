@@ -12,7 +12,7 @@ import type { ImportDeps } from '../../client/importer.ts';
 import { equalBytes } from '../../util/equal-bytes.ts';
 import { amendError, asQuorliteError, badRequest, QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import { PageCommitWriter } from '../../wire/page-commit.ts';
+import { PageCommitWriter } from '../../wire/page-commit-writer.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 import { ROW_OPTIONS } from '../option-specs.ts';
 import { doesNotFit } from '../plan/required-settings.ts';

@@ -33,20 +33,21 @@ export interface PriorityNode {
   readonly peers: Pick<PeerDirectory, 'connected'>;
   readonly lag: LagMeter;
   readonly timeouts: LinkTimeouts;
-  readonly transfers: TransferWatch;
   readonly disk: Pick<DiskGuard, 'isFullAt'>;
   now(): number;
 }
 
 export class LeaderPriority {
   readonly #node: PriorityNode;
+  readonly #transfers: TransferWatch;
   /** Since when each voter with a higher priority than this leader has been healthy. */
   #healthySince = new Map<ReplicaId, number>();
   #attempts = 0;
   #attemptedAt = 0;
 
-  constructor(node: PriorityNode) {
+  constructor(node: PriorityNode, transfers: TransferWatch) {
     this.#node = node;
+    this.#transfers = transfers;
   }
 
   /** Called when this node's role changes. */
@@ -94,7 +95,7 @@ export class LeaderPriority {
   }
 
   #isDue({ replica: id, match }: ProgressView, now: number): boolean {
-    const { replica, options, timing, transfers } = this.#node;
+    const { replica, options, timing } = this.#node;
     const { raft, proposals } = replica;
     if (replica.areWritesDelayed || raft.membership.outgoing.length > 0) return false;
     const elections = backoff([HEALTHY_ELECTIONS, MAX_HEALTHY_ELECTIONS], this.#attempts + 1);
@@ -103,7 +104,8 @@ export class LeaderPriority {
     const [transaction] = proposals.gate?.running() ?? [];
     if (transaction !== undefined) waitMs += options.limits.transactionMs;
     return (
-      now - this.#healthySince.get(id)! >= waitMs && match >= transfers.expectedMatch(raft, id)
+      now - this.#healthySince.get(id)! >= waitMs &&
+      match >= this.#transfers.expectedMatch(raft, id)
     );
   }
 }

@@ -74,7 +74,7 @@ interface ManagerNode {
   readonly peers: Pick<PeerDirectory, 'connected'>;
   readonly lag: LagMeter;
   readonly timeouts: LinkTimeouts;
-  readonly transfers: TransferWatch;
+  readonly peering: { readonly transfers: TransferWatch } | null;
   now(): number;
   readonly sleepers: HibernatingLearners;
   readonly features: Pick<FeatureLevels, 'coming'>;
@@ -508,12 +508,11 @@ function withoutVote(member: MemberInfo): PlannedChange {
   return { changes: [removal(member)] };
 }
 
-function caughtUp({ replica: { raft }, transfers }: ManagerNode, replica: ReplicaId): boolean {
+function caughtUp({ replica: { raft }, peering }: ManagerNode, replica: ReplicaId): boolean {
   const progress = raft.progress().find((one) => one.replica === replica);
-  return (
-    progress?.active === true &&
-    progress.match + PROMOTION_GAP >= transfers.expectedMatch(raft, replica)
-  );
+  if (progress?.active !== true) return false;
+  const expected = peering?.transfers.expectedMatch(raft, replica) ?? raft.commit;
+  return progress.match + PROMOTION_GAP >= expected;
 }
 
 function replaced({ node }: MemberInfo): QuorliteError {

@@ -10,7 +10,7 @@ export function links(node: Node): NodePart {
       node.timeouts.tick();
       const { raft, proposals } = node.replica;
       const preloading = proposals.isPreloading ? node.peering.preloads.missing : null;
-      node.transfers.tick(raft, preloading);
+      node.peering.transfers.tick(raft, preloading);
     },
     roleChanged: () => node.lag.reset(),
   };

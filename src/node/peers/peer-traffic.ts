@@ -89,7 +89,6 @@ export interface TrafficNode {
   >;
   readonly peers: Pick<PeerDirectory, 'connected'>;
   readonly lag: LagMeter;
-  readonly transfers: TransferWatch;
   readonly disk: DiskGuard;
   readonly catchUp: CatchUp;
   readonly requests: PeerRequests;
@@ -121,6 +120,7 @@ export interface TrafficNode {
 export class PeerTraffic {
   readonly #node: TrafficNode;
   readonly #snapshots: SnapshotExchange;
+  readonly #transfers: TransferWatch;
   /** The outcome channel of each peer's current connection. */
   readonly #answers = new Map<ReplicaId, OutcomeChannel>();
   /** The same for the express lane. */
@@ -138,9 +138,10 @@ export class PeerTraffic {
     ),
   );
 
-  constructor(node: TrafficNode, snapshots: SnapshotExchange) {
+  constructor(node: TrafficNode, snapshots: SnapshotExchange, transfers: TransferWatch) {
     this.#node = node;
     this.#snapshots = snapshots;
+    this.#transfers = transfers;
   }
 
   /** Sends a Raft message, with the timestamps that the receiver needs to measure its lag. */
@@ -289,7 +290,7 @@ export class PeerTraffic {
     if (from !== raft.leader) return;
     lostMajority.heardLeader();
     replica.heardLongWrite(frame.hasLongWrite === true);
-    this.#node.transfers.heardLeader(frame.commit, frame.hasSlowLink === true);
+    this.#transfers.heardLeader(frame.commit, frame.hasSlowLink === true);
     if (frame.leaderLag < 0 || frame.echo <= 0) return;
     lag.known(frame.echo - frame.leaderLag, frame.commit, stateMachine.applied.index);
   }

@@ -16,6 +16,7 @@ import type { WriteName } from '../writes/pending-write.ts';
 import { EntryPreloads } from './entry-preloads.ts';
 import { tokenDigestOf } from './forwarded-reads.ts';
 import { PeerTraffic, type TrafficNode } from './peer-traffic.ts';
+import { TransferWatch } from './transfer-watch.ts';
 
 export type PeeringNode = InstallerNode &
   PriorityNode &
@@ -31,6 +32,7 @@ export class Peering implements SnapshotExchange, VolatilePeering {
   readonly installer: SnapshotInstaller;
   readonly traffic: PeerTraffic;
   readonly preloads: EntryPreloads;
+  readonly transfers: TransferWatch;
   readonly priority: LeaderPriority;
   readonly #node: PeeringNode;
 
@@ -38,9 +40,10 @@ export class Peering implements SnapshotExchange, VolatilePeering {
     this.#node = node;
     this.sender = new SnapshotSender(node);
     this.installer = new SnapshotInstaller(node);
-    this.traffic = new PeerTraffic(node, this);
+    this.transfers = new TransferWatch(node);
+    this.traffic = new PeerTraffic(node, this, this.transfers);
     this.preloads = new EntryPreloads(node, () => node.replica.wake());
-    this.priority = new LeaderPriority(node);
+    this.priority = new LeaderPriority(node, this.transfers);
   }
 
   openVolatileTraffic(options: TrafficOptions): VolatileTraffic {

@@ -83,7 +83,7 @@ export class VolatileCaches implements VolatilePart {
   }
 
   get slowLink(): string {
-    return this.group.replica.watch.slowLink;
+    return this.group.replica.traffic?.watch.slowLink ?? '';
   }
 
   get waiting(): string {

@@ -21,7 +21,6 @@ import type { PartOptions } from '../part-options.ts';
 import type { LagMeter } from '../peers/lag.ts';
 import type { LinkTimeouts } from '../peers/link-timeouts.ts';
 import type { PeerDirectory } from '../peers/peer-directory.ts';
-import { TransferWatch } from '../peers/transfer-watch.ts';
 import { ReadLeases } from '../read-leases/read-leases.ts';
 import { ApplyWaiters } from '../replica/apply-waiters.ts';
 import { CachedClock } from '../replica/cached-clock.ts';
@@ -81,7 +80,6 @@ export class VolatileReplica implements TransferReplica {
   readonly proposals: Proposals;
   readonly reads: VolatileReads = new VolatileReads();
   readonly leases: ReadLeases;
-  readonly watch: TransferWatch;
   readonly clock: CachedClock;
   evictions = 0;
   snapshots = 0;
@@ -114,7 +112,6 @@ export class VolatileReplica implements TransferReplica {
       raft: () => this.raft,
       wake: () => this.wake(),
     });
-    this.watch = new TransferWatch(node, (replica) => links.mainOf(replica));
     this.#pacer = new Pacer({
       limits,
       timers: platform.timers,
@@ -225,7 +222,7 @@ export class VolatileReplica implements TransferReplica {
   tick(count: number): void {
     const { raft } = this;
     this.#node.timeouts.adjust(raft, this.#links.mainOf(raft.leader));
-    this.watch.tick(raft);
+    this.traffic?.watch.tick(raft);
     this.leases.tick(this.#node.readLeaseMs, true);
     for (let i = 0; i < count; i++) raft.tick();
     this.traffic?.transfers.tick();

@@ -5,6 +5,8 @@ import type { ReplicaId } from '../../wire/entry.ts';
 import type { Message } from '../../wire/message.ts';
 import { readMessage, writeMessage } from '../../wire/message-encoding.ts';
 import { laneOf, writesFrame } from '../peers/frames.ts';
+import type { LinkedNode } from '../peers/link-timeouts.ts';
+import { TransferWatch } from '../peers/transfer-watch.ts';
 import { Forwarded, type ForwardedOptions } from './forwarded.ts';
 import { FrameKind, type Links } from './links.ts';
 import { type TransferReplica, Transfers, type TransfersNode } from './transfers.ts';
@@ -21,14 +23,16 @@ export interface VolatilePeering {
 export class VolatileTraffic {
   readonly transfers: Transfers;
   readonly forwarded: Forwarded;
+  readonly watch: TransferWatch;
   readonly #replica: TrafficOptions['replica'];
   readonly #links: Links;
 
-  constructor(node: TransfersNode, options: TrafficOptions) {
+  constructor(node: LinkedNode & TransfersNode, options: TrafficOptions) {
     this.#replica = options.replica;
     this.#links = options.links;
     this.transfers = new Transfers(options.replica, options.links, node);
     this.forwarded = new Forwarded(options);
+    this.watch = new TransferWatch(node, (replica) => options.links.mainOf(replica));
   }
 
   send(message: Message): void {

@@ -10,7 +10,7 @@ import type { Client } from '../../../src/client/contract.ts';
 import type { TokenOptions } from '../../../src/client/modules/tokens.ts';
 import { connect } from '../../../src/exports/index.ts';
 import { type LoggedStatement, Setting } from '../../../src/wire/connection-log.ts';
-import { PageCommitWriter } from '../../../src/wire/page-commit.ts';
+import { PageCommitWriter } from '../../../src/wire/page-commit-writer.ts';
 import { connectionLog } from '../../support/connection-logs.ts';
 import { nextEvents } from '../../support/feed-reader.ts';
 import { SUMMARY } from '../../support/page-commits.ts';

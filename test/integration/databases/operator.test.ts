@@ -10,7 +10,7 @@ import type { LogFields } from '../../../src/platform/logger.ts';
 import type { RunningNode } from '../../../src/runtime/servers/running-node.ts';
 import { LIMIT_MINIMUMS } from '../../../src/wire/databases.ts';
 import { UNTRUSTED_LIMITS } from '../../../src/wire/limit-presets.ts';
-import { PageCommitWriter } from '../../../src/wire/page-commit.ts';
+import { PageCommitWriter } from '../../../src/wire/page-commit-writer.ts';
 import { SECRET } from '../../support/access.ts';
 import { collect, expectCode, join } from '../../support/conformance/client-support.ts';
 import { testThreads } from '../../support/reader-threads.ts';

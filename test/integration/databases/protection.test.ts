@@ -14,7 +14,8 @@ import {
   isDatabaseProtected,
 } from '../../../src/wire/databases.ts';
 import { PAUSE, SWITCH } from '../../../src/wire/modules/restore.ts';
-import { PageCommitWriter, zeroingPart } from '../../../src/wire/page-commit.ts';
+import { zeroingPart } from '../../../src/wire/page-commit.ts';
+import { PageCommitWriter } from '../../../src/wire/page-commit-writer.ts';
 import { emptyFirstPage } from '../../../wasm/file-header.ts';
 import { bytes } from '../../support/imports.ts';
 import { SUMMARY } from '../../support/page-commits.ts';

@@ -5,7 +5,7 @@ import { commitConnection } from '../../../src/client/connection-commits.ts';
 import { VolatileCaches } from '../../../src/node/volatile/caches.ts';
 import { QuorliteError } from '../../../src/util/error.ts';
 import { PAUSE } from '../../../src/wire/modules/restore.ts';
-import { PageCommitWriter } from '../../../src/wire/page-commit.ts';
+import { PageCommitWriter } from '../../../src/wire/page-commit-writer.ts';
 import type { CommandOutcome } from '../../../src/wire/result.ts';
 import { connectionLog } from '../../support/connection-logs.ts';
 import { bytes } from '../../support/imports.ts';
