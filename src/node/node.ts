@@ -29,7 +29,7 @@ import { MembershipManager } from './members/membership-manager.ts';
 import type { NodeOptions } from './node-options.ts';
 import { KnownObservers } from './observers/known-observers.ts';
 import type { NodePart } from './part.ts';
-import { ownHello, refusalOf } from './peers/hello.ts';
+import { ownHello } from './peers/hello.ts';
 import { LagMeter } from './peers/lag.ts';
 import { LinkTimeouts } from './peers/link-timeouts.ts';
 import { PeerDirectory } from './peers/peer-directory.ts';
@@ -277,7 +277,7 @@ export class Node implements NodeComponents {
     });
     transport.start({
       hello: () => ownHello(this),
-      admit: (peer) => refusalOf(this, peer),
+      admit: (peer) => this.options.peerCode().refusalOf(this, peer),
       up: (peer) => this.#peerUp(peer),
       changed: (peer) => this.#peerHello(peer),
       down: (peer, reason, clean) => this.#peerDown(peer, reason, clean),
@@ -320,7 +320,7 @@ export class Node implements NodeComponents {
   // Events of the transport.
 
   #peerUp(peer: Peer): void {
-    this.peering ??= this.options.openPeering(this);
+    this.peering ??= this.options.peerCode().openPeering(this);
     const { replica, node, recovering } = peer.hello;
     const wasConnected = this.peers.connected(replica) !== undefined;
     const hasRestarted = this.peers.up(peer);

@@ -419,7 +419,7 @@ class Service implements NodeService {
   }
 
   feed(database: DatabaseId = MAIN_ID): FeedSource {
-    this.#feeds ??= this.#node.options.openFeeds(this.#node);
+    this.#feeds ??= this.#node.options.peerCode().openFeeds(this.#node);
     return this.#feeds.of(database);
   }
 

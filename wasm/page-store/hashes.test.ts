@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { differingPages, HashSum, type PageHashes, pageRange, unpackHashes } from './hashes.ts';
+import { HashSum } from './hash-sum.ts';
+import { differingPages, type PageHashes, pageRange, unpackHashes } from './hashes.ts';
 
 function packed(...halves: number[]): PageHashes {
   return unpackHashes(new Uint8Array(Int32Array.of(9, ...halves).buffer, 4));

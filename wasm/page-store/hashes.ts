@@ -1,9 +1,7 @@
 /** Compares two versions of a database by their page hashes, for observers, restores, moves and the drivers. */
 import type { HashHalves, PageNumber } from '../page-store.ts';
-import { hashText } from './pin.ts';
+import { type HashSum, ZERO_HASH } from './hash-sum.ts';
 
-/** The hash of a page that is all zero, or beyond the end of its database. */
-export const ZERO_HASH: HashHalves = { lo: 0, hi: 0 };
 /** A packed hash is its low half and then its high half, both little-endian. */
 export const HASH_BYTES = 8;
 
@@ -44,27 +42,4 @@ export function unpackHashes(bytes: Uint8Array): PageHashes {
     if (at >= view.byteLength) return ZERO_HASH;
     return { lo: view.getInt32(at, true), hi: view.getInt32(at + 4, true) };
   };
-}
-
-/** The XOR of a set of page hashes. That of all pages is the hash of the database. */
-export class HashSum implements HashHalves {
-  lo = 0;
-  hi = 0;
-
-  /** Starts with the hash `text`, or with no pages. */
-  constructor(text?: string) {
-    if (text === undefined) return;
-    this.hi = Number.parseInt(text.slice(0, 8), 16) | 0;
-    this.lo = Number.parseInt(text.slice(8), 16) | 0;
-  }
-
-  /** Adds or removes a page. */
-  toggle({ lo, hi }: HashHalves): void {
-    this.lo ^= lo;
-    this.hi ^= hi;
-  }
-
-  get text(): string {
-    return hashText(this.lo, this.hi);
-  }
 }

@@ -3,8 +3,7 @@
 import { DEFAULT_LIMITS } from '../../../src/config/limits.ts';
 import type { NodeService } from '../../../src/node/contract.ts';
 import type { NodeInside } from '../../../src/node/inside.ts';
-import { openFeeds } from '../../../src/node/observers/feed.ts';
-import { openPeering } from '../../../src/node/peers/peering.ts';
+import { peerCode } from '../../../src/node/peers/peer-code.ts';
 import { openInspectedNode } from '../../../src/node/service.ts';
 import type { Logger } from '../../../src/platform/logger.ts';
 import type { Raft, StorageWrite } from '../../../src/raft/contract.ts';
@@ -137,8 +136,7 @@ export class Member {
       platform,
       logger,
       engine,
-      openPeering,
-      openFeeds,
+      peerCode,
       transport,
       storage: {
         identity: createIdentityStore(folder),

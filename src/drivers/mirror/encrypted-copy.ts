@@ -9,12 +9,8 @@
  */
 import { randomBytes } from 'node:crypto';
 import { closeSync, fstatSync, ftruncateSync, openSync } from 'node:fs';
-import {
-  differingPages,
-  HashSum,
-  type PageHashes,
-  ZERO_HASH,
-} from '../../../wasm/page-store/hashes.ts';
+import { HashSum, ZERO_HASH } from '../../../wasm/page-store/hash-sum.ts';
+import { differingPages, type PageHashes } from '../../../wasm/page-store/hashes.ts';
 import { hashText } from '../../../wasm/page-store/pin.ts';
 import { type HashHalves, PAGE_SIZE, type Pin, readPages } from '../../../wasm/page-store.ts';
 import type { ImportFile } from '../../client/import-contract.ts';

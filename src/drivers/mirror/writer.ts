@@ -2,13 +2,8 @@
 import { randomInt } from 'node:crypto';
 import { fstatSync, ftruncateSync } from 'node:fs';
 import { emptyFirstPage, HEADER, headerField, setHeaderField } from '../../../wasm/file-header.ts';
-import {
-  differingPages,
-  HashSum,
-  type PageHashes,
-  pageRange,
-  ZERO_HASH,
-} from '../../../wasm/page-store/hashes.ts';
+import { HashSum, ZERO_HASH } from '../../../wasm/page-store/hash-sum.ts';
+import { differingPages, type PageHashes, pageRange } from '../../../wasm/page-store/hashes.ts';
 import { PAGE_SIZE, type PageHasher, type Pin } from '../../../wasm/page-store.ts';
 import { removeEntry } from '../../runtime/servers/directory-entries.ts';
 import { seesAllLocks } from '../foreign-locks.ts';

@@ -54,28 +54,8 @@ export function helloEngines(
   return engines.join() === engine ? { engine } : { engine, engines };
 }
 
-function enginesOf({ engine, engines = [engine] }: Hello): readonly string[] {
+export function enginesOf({ engine, engines = [engine] }: Hello): readonly string[] {
   return engines;
-}
-
-/** What `engineRefusal` needs from its node. */
-interface EngineRefusalNode {
-  readonly replica: Pick<Replica, 'stateMachine'>;
-  readonly pristine: boolean;
-}
-
-/**
- * Why a new node cannot bootstrap a cluster with this one, or join it; otherwise null. A member is never rejected for
- * its engines, because this node may be the one that lags behind a switch.
- */
-export function engineRefusal(node: EngineRefusalNode, hello: Hello): string | null {
-  if (!hello.pristine) return null;
-  const own = node.replica.stateMachine.engineName;
-  const theirs = node.pristine ? [hello.engine] : enginesOf(hello);
-  if (theirs.includes(own)) return null;
-  const isSameName = hello.engine.split('/')[0] === own.split('/')[0];
-  const fix = isSameName ? 'run the same release on all nodes' : 'use the same engine on all nodes';
-  return `ENGINE_MISMATCH: node ${hello.node} runs ${theirs.join(' and ')}, but this node runs ${own}: ${fix}`;
 }
 
 export function cannotSwitch(): QuorliteError {

@@ -74,12 +74,11 @@ interface ManagerNode {
   readonly peers: Pick<PeerDirectory, 'connected'>;
   readonly lag: LagMeter;
   readonly timeouts: LinkTimeouts;
-  readonly peering: { readonly transfers: TransferWatch } | null;
   now(): number;
   readonly sleepers: HibernatingLearners;
   readonly features: Pick<FeatureLevels, 'coming'>;
   readonly engines: Pick<EngineSwitch, 'canReplay' | 'joinRefusal'>;
-  readonly peering: SnapshotExchange | null;
+  readonly peering: (SnapshotExchange & { readonly transfers: TransferWatch }) | null;
 }
 
 export class MembershipManager {

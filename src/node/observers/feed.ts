@@ -23,7 +23,7 @@ import type { ConnectedObserver, KnownObservers } from './known-observers.ts';
 const MAX_CACHE_BYTES = 4 * 1024 * 1024;
 
 /** What a feed needs from its node. */
-export interface FeedNode {
+interface FeedNode {
   readonly options: Pick<PartOptions, 'limits'>;
   readonly replica: Pick<Replica, 'applying' | 'installing' | 'raft' | 'stateMachine' | 'stopped'>;
   readonly identity: Identity;

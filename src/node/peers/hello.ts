@@ -1,20 +1,14 @@
-/**
- * Builds this node's hello, and checks a peer's hello for a duplicate node id, another engine or
- * release, and too little memory.
- */
+/** Builds this node's hello. */
 
 import type { Identity } from '../../storage/contract.ts';
 import type { Hello } from '../../transport/contract.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
-import { memoryRefusal } from '../members/engine-memory.ts';
-import { engineRefusal, helloEngines } from '../members/engine-switch.ts';
-import { type FeatureLevels, levelRefusal, ownLevels } from '../members/feature-levels.ts';
-import { databasesRefusal } from '../members/single-database.ts';
+import { helloEngines } from '../members/engine-switch.ts';
+import { ownLevels } from '../members/feature-levels.ts';
 import type { PartOptions } from '../part-options.ts';
 import type { Replica } from '../replica/replica.ts';
 import type { SnapshotExchange } from '../snapshots/exchange.ts';
 import type { DiskGuard } from '../space/disk-guard.ts';
-import type { PeerDirectory } from './peer-directory.ts';
 
 /** Protocol versions that this release speaks. */
 export const PROTOCOL: readonly [number, number] = [1, 1];
@@ -90,33 +84,4 @@ export function ownNote({ options, peering: company }: NoteNode): string {
   const damage = options.storage.damage?.() ?? '';
   const lost = damage && `restarted without its data: ${damage}`;
   return [lost, company?.installer.problem].filter(Boolean).join('; ').slice(0, NOTE_CHARS);
-}
-
-/** What the admission of a peer needs from its node. */
-interface AdmittingNode extends HelloNode {
-  readonly peers: Pick<PeerDirectory, 'byNode' | 'contradiction'>;
-  readonly features: Pick<FeatureLevels, 'coming'>;
-}
-
-/** The reason to reject an authenticated peer, or null. */
-export function refusalOf(node: AdmittingNode, hello: Hello): string | null {
-  const mismatch = engineRefusal(node, hello);
-  if (mismatch !== null) return mismatch;
-  if (hello.node === node.options.node) {
-    return `CONFIG_INVALID: both nodes have the id ${hello.node}: give one of them another id`;
-  }
-  const twin = node.peers.byNode(hello.node);
-  if (twin && twin.hello.replica !== hello.replica) {
-    return `CONFIG_INVALID: node id ${hello.node} is in use by a running node at ${twin.hello.url}: give the new node another id`;
-  }
-  const level = node.pristine ? null : levelRefusal(node.features.coming, hello.node, hello.levels);
-  return level ?? memoryRefusalOf(node, hello) ?? node.peers.contradiction(hello);
-}
-
-/** Existing members are not rejected. The operator who raised the setting was warned. */
-function memoryRefusalOf(node: HelloNode, hello: Hello): string | null {
-  if (node.pristine || !hello.pristine) return null;
-  const settings = node.replica.stateMachine.settings();
-  const refusal = memoryRefusal(hello.node, hello.engineBytes ?? 0, settings);
-  return databasesRefusal(node, hello) ?? (refusal && `CONFIG_INVALID: ${refusal}`);
 }

@@ -3,7 +3,7 @@
  * detect a member whose disk was restored from an old copy or lost writes (rule D13).
  */
 import type { PeerMemory } from '../../storage/contract.ts';
-import type { Hello, Peer } from '../../transport/contract.ts';
+import type { Peer } from '../../transport/contract.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
 
 /** A connected peer and the timestamps exchanged with it. */
@@ -15,7 +15,7 @@ export interface ConnectedPeer {
   heardAt: number;
 }
 
-type PeerRecord = { -readonly [K in Exclude<keyof PeerMemory, 'replica'>]: PeerMemory[K] };
+export type PeerRecord = { -readonly [K in Exclude<keyof PeerMemory, 'replica'>]: PeerMemory[K] };
 
 export class PeerDirectory {
   readonly #connected = new Map<ReplicaId, ConnectedPeer>();
@@ -37,13 +37,9 @@ export class PeerDirectory {
     return this.all().find((peer) => peer.hello.node === node);
   }
 
-  /** Why a peer's hello contradicts the persisted record of it, or null. */
-  contradiction(hello: Hello): string | null {
-    const known = this.#memory.get(hello.replica);
-    if (!known) return null;
-    const loss = lossOf(hello, known);
-    if (loss === null) return null;
-    return `node ${hello.node} restarted ${loss}: its disk was restored from an old copy or lost writes; empty its data directory and start it with the members in --nodes and --expect-existing, so that it rejoins as a new replica`;
+  /** The persisted record of a replica. */
+  recordOf(replica: ReplicaId): Readonly<PeerRecord> | undefined {
+    return this.#memory.get(replica);
   }
 
   /** Registers a connection. Returns true if the peer has restarted since it was last seen. */
@@ -77,25 +73,4 @@ export class PeerDirectory {
       .filter(([replica]) => members.has(replica))
       .map(([replica, remembered]) => ({ replica, ...remembered }));
   }
-}
-
-/** Describes what the peer's storage has lost compared with the record, or returns null. */
-function lossOf(hello: Hello, known: PeerRecord): string | null {
-  if (!livedThrough(hello, known)) {
-    return `with no record of its last known boot (${known.boot})`;
-  }
-  if (hello.sync === 'durable' && !hello.recovering && hello.index < known.index) {
-    return `with a shorter log (index ${hello.index}) than it had acknowledged (index ${known.index})`;
-  }
-  return null;
-}
-
-/**
- * Whether the peer's boot lineage contains the recorded boot. Missing information counts as a
- * match.
- */
-function livedThrough({ boot, lineage = [] }: Hello, known: PeerRecord): boolean {
-  if (boot < known.boot) return false;
-  const mark = lineage[boot - known.boot];
-  return !mark || !known.mark || mark === known.mark;
 }

@@ -1,7 +1,4 @@
-/**
- * The code that a node needs only once a peer has connected. The runtime passes `openPeering` to the node, which imports
- * only its types, so that a web page with a single node need not download it.
- */
+/** The components that a node creates when its first peer connects. It gets them through `peer-code.ts`. */
 
 import { QuorliteError } from '../../util/error.ts';
 import * as Since from '../../wire/since.ts';
@@ -15,10 +12,12 @@ import { type TrafficOptions, type VolatilePeering, VolatileTraffic } from '../v
 import type { WriteName } from '../writes/pending-write.ts';
 import { EntryPreloads } from './entry-preloads.ts';
 import { tokenDigestOf } from './forwarded-reads.ts';
+import type { LinkedNode } from './link-timeouts.ts';
 import { PeerTraffic, type TrafficNode } from './peer-traffic.ts';
 import { TransferWatch } from './transfer-watch.ts';
 
-export type PeeringNode = InstallerNode &
+type PeeringNode = InstallerNode &
+  LinkedNode &
   PriorityNode &
   SenderNode &
   TrafficNode & { readonly replica: Replica };

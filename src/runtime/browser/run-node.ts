@@ -225,10 +225,8 @@ function openMember(parts: CoreParts, code: OptionalCode): Core {
     logger,
     ...engines,
     storage,
-    // Only `createFeedStream` asks for a feed, and it belongs to the same code.
-    openFeeds: (node) => must(peerCode).openFeeds(node),
-    // Only a real transport reports a peer, so the code has been loaded by then.
-    openPeering: (node) => must(peerCode).openPeering(node),
+    // Peers and feed requests arrive only through this code, so it has been loaded by then.
+    peerCode: () => must(peerCode).peerCode(),
     transport,
     openThreads,
     mostlyReads: code.peers === null,

@@ -11,9 +11,8 @@ import { basePathOf } from '../../config/address.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { OpenBackups } from '../../node/node-options.ts';
-import { openFeeds } from '../../node/observers/feed.ts';
 import { onAppliedOf } from '../../node/observers/on-applied.ts';
-import { openPeering } from '../../node/peers/peering.ts';
+import { peerCode } from '../../node/peers/peer-code.ts';
 import { threadPoolOver } from '../../node/reads/thread-pool.ts';
 import { DamagedStorage } from '../../node/recovery/damaged-storage.ts';
 import { applyThreadOver } from '../../node/replica/apply-thread.ts';
@@ -331,8 +330,7 @@ async function openMemberOn(storage: OpenStorage, parts: Parts, url: string): Pr
     coldReplayEntries: storage.disk && COLD_REPLAY_ENTRIES,
     large: storage.openPages !== undefined && resolved.limits.pageCacheBytes > 0,
     storage,
-    openPeering,
-    openFeeds,
+    peerCode,
     transport,
     openThreads: threadPoolOver(withScratch(driver.threads, resolved)),
     openApplyThread: applyThreadOver(withScratch(driver.threads, resolved)),

@@ -7,9 +7,8 @@ import type { EngineSource } from '../../config/node-config.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { Monitor } from '../../node/metrics/monitor.ts';
-import { openFeeds } from '../../node/observers/feed.ts';
 import type { TrialJournal } from '../../node/part-options.ts';
-import { openPeering } from '../../node/peers/peering.ts';
+import { peerCode } from '../../node/peers/peer-code.ts';
 import type { NodeStorage } from '../../node/recovery/recover.ts';
 import { openInspectedNode } from '../../node/service.ts';
 import type { Platform } from '../../platform/contract.ts';
@@ -80,8 +79,7 @@ export function openObjectNode(options: ObjectNodeOptions): ObjectNode {
     trials: resolved.cpuMs > 0 ? openTrialJournal(storage.sql, resolved.cpuMs) : undefined,
     wakeMs: mayHibernate ? resolved.wakeMs : undefined,
     mostlyReads: resolved.nodes.length <= 1,
-    openPeering,
-    openFeeds,
+    peerCode,
     transport,
   });
   level = () => inside.replica.stateMachine.level;

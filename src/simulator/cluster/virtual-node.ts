@@ -4,8 +4,7 @@ import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { NodeInside } from '../../node/inside.ts';
 import type { NodeOptions } from '../../node/node-options.ts';
-import { openFeeds } from '../../node/observers/feed.ts';
-import { openPeering } from '../../node/peers/peering.ts';
+import { peerCode } from '../../node/peers/peer-code.ts';
 import { openInspectedNode } from '../../node/service.ts';
 import { type Logger, silentLogger } from '../../platform/logger.ts';
 import type { VirtualRuntime } from '../../runtime/virtual/contract.ts';
@@ -109,8 +108,7 @@ export function openVirtualNode(runtime: VirtualRuntime, given: VirtualNodeOptio
     platform,
     logger,
     engine: given.engine,
-    openPeering,
-    openFeeds,
+    peerCode,
     transport: given.transport?.(link) ?? link,
     storage,
     ...given.options,

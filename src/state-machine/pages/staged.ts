@@ -3,7 +3,7 @@
  * hides them. Checkpoints, snapshots and observers carry staged pages like any others.
  */
 
-import { HashSum, ZERO_HASH } from '../../../wasm/page-store/hashes.ts';
+import { HashSum, ZERO_HASH } from '../../../wasm/page-store/hash-sum.ts';
 import type { Pin } from '../../../wasm/page-store.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { RecordModule } from '../modules/contract.ts';

@@ -4,7 +4,6 @@
  */
 
 import { QuorliteError } from '../../util/error.ts';
-import { utf8Length } from '../../util/utf8-length.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
 import type {
   CommandOutcome,
@@ -33,20 +32,6 @@ export function valueBytes(value: SqlValue): number {
 export function rowBytes(row: readonly SqlValue[]): number {
   let bytes = 0;
   for (let i = 0; i < row.length; i++) bytes += valueBytes(row[i]!);
-  return bytes;
-}
-
-/** Like `rowBytes`, with strings in UTF-8. For the limits of tokens, not for replicated state. */
-export function sentRowBytes(row: readonly SqlValue[]): number {
-  let bytes = 0;
-  for (const value of row)
-    bytes += typeof value === 'string' ? 4 + utf8Length(value) : valueBytes(value);
-  return bytes;
-}
-
-export function sentColumnBytes(columns: StatementResult['columns'] = []): number {
-  let bytes = 0;
-  for (const { name, decltype } of columns) bytes += utf8Length(name) + utf8Length(decltype ?? '');
   return bytes;
 }
 

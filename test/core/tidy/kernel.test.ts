@@ -91,10 +91,12 @@ test('the kernel imports no part and no step', () => {
 
 test('a node gets the code for peers only from its runtime', () => {
   const always = loadedBy('src/node/service.ts');
-  const forPeers = [...loadedBy('src/node/peers/peering.ts')].filter((path) => !always.has(path));
+  const forPeers = [...loadedBy('src/node/peers/peer-code.ts')].filter((path) => !always.has(path));
   expect(forPeers).toEqual(
     expect.arrayContaining([
       'src/node/members/leader-priority.ts',
+      'src/node/observers/feed.ts',
+      'src/node/peers/admission.ts',
       'src/node/peers/entry-preloads.ts',
       'src/node/peers/forwarded-reads.ts',
       'src/node/peers/frames.ts',
@@ -104,7 +106,6 @@ test('a node gets the code for peers only from its runtime', () => {
       'src/node/volatile/transfers.ts',
     ]),
   );
-  expect(always).not.toContain('src/node/observers/feed.ts');
 });
 
 test('the architecture page lists the kernel, the parts in their order, and their hooks', () => {

@@ -4,13 +4,13 @@
  * error.
  */
 import { readChange, readLayouts } from '../../../client/modules/changes/decode.ts';
-import { sentRowBytes } from '../../../state-machine/sessions/result-sizes.ts';
 import { QuorliteError } from '../../../util/error.ts';
 import type { TokenLimits } from '../../../wire/access/grant.ts';
 import { ByteReader, ByteWriter } from '../../../wire/bytes.ts';
 import type { Rows } from '../../../wire/live.ts';
 import { LAST_ITEM } from '../../../wire/modules/changes/format.ts';
 import type { BlockRow } from '../../../wire/modules/changes/operations.ts';
+import { sentRowBytes } from './sent-bytes.ts';
 
 const EVERY_TABLE = { wants: () => true, integers: 'auto' } as const;
 

@@ -9,7 +9,6 @@ import { reportedName } from '../../../node/in-database.ts';
 import { ADMIN, Claim, type SharedPool } from '../../../node/pools.ts';
 import { reword } from '../../../state-machine/legacy/rewording.ts';
 import { tokenEnded } from '../../../state-machine/modules/tokens.ts';
-import { sentColumnBytes, sentRowBytes } from '../../../state-machine/sessions/result-sizes.ts';
 import { asQuorliteError, type Outcome, QuorliteError } from '../../../util/error.ts';
 import { hexOf } from '../../../util/hex.ts';
 import type { ShareKey } from '../../../util/shares.ts';
@@ -32,6 +31,7 @@ import { DatabaseAccess } from './databases.ts';
 import type { Job, Queue } from './queue.ts';
 import type { SharedNode } from './quotas.ts';
 import { checkRight } from './rights.ts';
+import { sentColumnBytes, sentRowBytes } from './sent-bytes.ts';
 import type { TokenShare } from './token-share.ts';
 
 export interface GuardContext extends SharedNode {

@@ -5,7 +5,8 @@
  * database. The list is verified against the hash of all pages, which also covers truncations and a replaced replica.
  */
 
-import { differingPages, HashSum, type PageHashes } from '../../../../wasm/page-store/hashes.ts';
+import { HashSum } from '../../../../wasm/page-store/hash-sum.ts';
+import { differingPages, type PageHashes } from '../../../../wasm/page-store/hashes.ts';
 import { pinExpired } from '../../../../wasm/page-store/pin.ts';
 import { PAGE_SIZE, type Pin } from '../../../../wasm/page-store.ts';
 import type { StateMachine } from '../../../state-machine/contract.ts';

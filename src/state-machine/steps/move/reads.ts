@@ -1,6 +1,6 @@
 /** The reads of a move (`wire/modules/moves.ts`). Unlike all others, they also see a hidden database. */
 
-import { HashSum } from '../../../../wasm/page-store/hashes.ts';
+import { HashSum } from '../../../../wasm/page-store/hash-sum.ts';
 import { PAGE_SIZE, type Pin } from '../../../../wasm/page-store.ts';
 import { crc32c } from '../../../util/crc32c.ts';
 import { badRequest, QuorliteError } from '../../../util/error.ts';

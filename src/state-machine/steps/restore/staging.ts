@@ -8,7 +8,7 @@
  * section '' lists page numbers instead, and those pages follow its frame.
  */
 import type { Engine } from '../../../../wasm/engine.ts';
-import { HashSum } from '../../../../wasm/page-store/hashes.ts';
+import { HashSum } from '../../../../wasm/page-store/hash-sum.ts';
 import type { Volume } from '../../../../wasm/page-store/volumes/volume.ts';
 import { type HashHalves, PAGE_SIZE, type Pin } from '../../../../wasm/page-store.ts';
 import { QuorliteError } from '../../../util/error.ts';

@@ -5,7 +5,7 @@ import { CORES, type Mutant, nodes } from '../mutant.ts';
 export const MEMBERSHIP: readonly Mutant[] = [
   {
     name: 'an old copy of a disk is let in',
-    file: 'src/node/peers/peer-directory.ts',
+    file: 'src/node/peers/admission.ts',
     find: 'if (!livedThrough(hello, known)) {',
     put: 'if (hello.boot < known.boot) {',
     runs: nodes({ workloads: ['ids'], faults: ['roll-back'] }),

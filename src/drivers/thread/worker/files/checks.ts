@@ -1,5 +1,6 @@
 /** What `quorlite file` verifies before it reports success. These checks change neither a file nor a database. */
-import { HashSum, pageRange, unpackHashes } from '../../../../../wasm/page-store/hashes.ts';
+import { HashSum } from '../../../../../wasm/page-store/hash-sum.ts';
+import { pageRange, unpackHashes } from '../../../../../wasm/page-store/hashes.ts';
 import type { PageHasher } from '../../../../../wasm/page-store.ts';
 import { grantOf } from '../../../../client/connection-commits.ts';
 import { QuorliteError } from '../../../../util/error.ts';
