@@ -43,6 +43,8 @@ const WORTH_MS = 300;
 const LAST_MS = 5000;
 /** With `inTab`, a pause in the writes takes one if the next startup would replay for this long. */
 const IDLE_WORTH_MS = 20;
+/** Below both sizes, the time of the writes was mostly the engine's warm-up, which a checkpoint does not save. */
+const IDLE_MIN = { entries: 100, pages: 256 } as const;
 /** A node with more reads between two calls of `consider` is not idle. A checkpoint would slow them down. */
 const IDLE_READS = 10;
 /** Delay after a failed checkpoint on a real disk, because each attempt may take its free space. */
@@ -180,9 +182,18 @@ export class Checkpointer {
     const due = Math.max(checkpoint.bytes, this.#lastDeltaBytes / 2);
     const isOld = this.idleMs >= checkpoint.ms;
     // A short statement may change many rows, so log size alone does not predict the replay time.
-    const replayMs = isIdle ? IDLE_WORTH_MS : REPLAY_MS;
+    const replayMs = isIdle && this.#isSubstantial() ? IDLE_WORTH_MS : REPLAY_MS;
     const costly = appliedMs - this.#appliedMsTried >= Math.min(replayMs, mostMs);
     if (grown >= due || isOld || costly || this.#scratchGrown()) this.take(() => {});
+  }
+
+  #isSubstantial(): boolean {
+    const { stateMachine } = this.#node.replica;
+    const { log, snapshots } = this.#node.options.storage;
+    const entries = stateMachine.applied.index - (snapshots.newest?.index ?? 0);
+    // The statistic counts only `main`, but the log has the writes of all databases.
+    const pages = Math.max(stateMachine.stats()['pages'] ?? 0, log.bytes / PAGE_SIZE);
+    return entries >= IDLE_MIN.entries || pages >= IDLE_MIN.pages;
   }
 
   /** Whether the node has been idle since the last call. */

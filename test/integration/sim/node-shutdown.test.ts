@@ -204,7 +204,7 @@ describe('entries that take long to apply', () => {
   ])('are checkpointed by an idle tab if that is worth it: %o', ({ inTab, ms, replays }) => {
     const { cluster, cost } = costly('tab', 1, inTab);
     cost.ms = ms;
-    cluster.execute(1, 'INSERT INTO t (v) VALUES (1)');
+    cluster.execute(1, 'INSERT INTO t (v) VALUES (zeroblob(1200000))');
     cluster.world.run(1500);
     cluster.member(1).process.kill();
     expect(replayed(cluster, cost) > 0).toBe(replays);

@@ -167,6 +167,11 @@ export class Contender {
     if (this.#lifetime.signal.aborted) void node.shutdown();
     else this.#events.running();
     const error = await node.stopped;
+    // A shutdown would block on cleared files, so `#contend` must handle that case.
+    if (error !== null && (await data?.isCleared())) {
+      tabs.close();
+      throw new DataCleared();
+    }
     if (error !== null) await node.shutdown().catch(() => {});
     this.node = null;
     tabs.close();
