@@ -39,10 +39,7 @@ function createProject(runtime, side) {
   for (const path of ['package.json', 'dist/node', 'dist/wasm'])
     cpSync(join(PACKAGES[side], path), join(installed, path), { recursive: true });
   const packages = join(PACKAGES[side], 'node_modules');
-  symlinkSync(
-    existsSync(packages) ? packages : join(ROOT, 'node_modules'),
-    join(installed, 'node_modules'),
-  );
+  if (existsSync(packages)) symlinkSync(packages, join(installed, 'node_modules'));
   writeFileSync(join(project, 'package.json'), '{ "dependencies": { "quorlite": "*" } }');
   copyFileSync(join(import.meta.dirname, 'single-node/program.mjs'), join(project, 'program.mjs'));
 }
@@ -64,6 +61,8 @@ function measure(runtime, side) {
 }
 
 try {
+  // A release has its own packages only if their versions differ.
+  symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
   const sides = Object.keys(PACKAGES);
   for (const runtime of positionals.length > 0 ? positionals : Object.keys(RUNTIME_FLAGS)) {
     for (const side of sides) createProject(runtime, side);
