@@ -1,11 +1,11 @@
 /** Applies a `quorlite file` command to every database file below a directory. */
 import { type Stats, statSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { withoutHooks } from '../../drivers/file-calls/state.ts';
 import { hasDatabaseExtension } from '../../drivers/mirror/file-names.ts';
 import { inspect, isSqliteFile } from '../../drivers/mirror/stamp.ts';
 import { walk } from '../../drivers/mirror/walk.ts';
-import { realPath } from '../../drivers/names.ts';
+import { isWithin, realPath } from '../../drivers/real-path.ts';
 import { runAsync } from '../../drivers/task.ts';
 import type { ThreadFiles } from '../../drivers/thread/files.ts';
 import { hasCode } from '../../drivers/thread/worker/retry.ts';
@@ -27,12 +27,23 @@ export function isDirectory(path: string): boolean {
   return statOf(path)?.isDirectory() ?? /[\\/]$/.test(path);
 }
 
+/** The paths outside the directory to which declared entries lead, through symbolic links in it. */
+function linkTargets(files: ThreadFiles, directory: string): string[] {
+  const reached = new Set([directory]);
+  for (const path of reached)
+    for (const link of files.declared.links) if (isWithin(path, link)) reached.add(realPath(link));
+  return [...reached].filter((path) => !isWithin(directory, path));
+}
+
 /** The mirrors and replicated SQLite files on this machine. It reports what it skips although it may be a database. */
 export function filesOnDisk(files: ThreadFiles, start: string, output: Output): string[] {
   const found: string[] = [];
   const skip = (path: string, why: string): void => output.note(`skipped ${path}: ${why}`, 'warn');
-  const directories = walk([start], {
-    enters: (directory) => !files.isInDataDirectory(directory),
+  // A link's target can also have the files of other applications.
+  const isIncluded = (path: string): boolean =>
+    isWithin(start, path) || files.declared.mayContain(path);
+  const directories = walk([start, ...linkTargets(files, start).filter(isDirectory)], {
+    enters: (directory) => isIncluded(directory) && !files.isInDataDirectory(directory),
     onError(_, error) {
       if (codeOf(error) !== 'ENOENT') throw error;
     },
@@ -50,16 +61,28 @@ export function filesOnDisk(files: ThreadFiles, start: string, output: Output): 
   for (const [directory, entries] of directories) {
     for (const entry of entries) {
       const path = join(directory, entry.name);
+      const isDeclaredLink = files.declared.links.includes(path);
+      if (!isDeclaredLink && !isIncluded(path)) continue;
       const target = entry.isSymbolicLink() ? statOf(path) : entry;
       if (target?.isFile()) add(realPath(path));
-      else if (target?.isDirectory()) skip(path, 'it is a symbolic link to a directory');
+      else if (target?.isDirectory() && !isDeclaredLink)
+        skip(path, 'it is a symbolic link to a directory');
     }
   }
   return found;
 }
 
 /** Includes the files that this machine lacks. Throws `FORBIDDEN` if some may be hidden from the token. */
-export async function filesInCluster(files: ThreadFiles, path: string): Promise<readonly string[]> {
+export async function filesInCluster(files: ThreadFiles, directory: string): Promise<string[]> {
+  const lists = [await list(files, directory)];
+  for (const target of linkTargets(files, directory)) {
+    const paths = await list(files, isDirectory(target) ? target : dirname(target));
+    lists.push(paths.filter((path) => isWithin(target, path) && files.declared.declares(path)));
+  }
+  return lists.flat();
+}
+
+async function list(files: ThreadFiles, path: string): Promise<readonly string[]> {
   await runAsync(files.request({ op: 'expectListable', path }));
   return runAsync(
     files.request({ op: 'list', path, depth: 'names', files: [], seeksDatabases: true }),

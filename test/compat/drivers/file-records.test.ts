@@ -193,6 +193,19 @@ describeFiles('the records of files', () => {
     expect(named.map(({ name }) => name)).toEqual(['data@b.db']);
   });
 
+  test('a command on a directory includes the declared files that its links lead to', async () => {
+    const { env: cluster } = await startCluster();
+    const env = { ...cluster, QUORLITE_REPLICATED_FILES: 'a.db,data/*.db' };
+    const [one, two] = [scratchDirectory(), scratchDirectory()];
+    for (const cwd of [one, two]) symlinkSync(scratchDirectory(), join(cwd, 'data'));
+    symlinkSync(join(scratchDirectory(), 'missing.db'), join(two, 'a.db'));
+    await runOnce(one, cluster, `add('data/undeclared.sqlite', 0)`);
+    await runOnce(one, env, `add('a.db', 1); add('data/b.db', 2)`);
+    const both = { files: [{ released: true }, { released: true }] };
+    expect(await fileCommand(one, env, 'release', '.', '--offline')).toMatchObject(both);
+    expect(await fileCommand(two, env, 'release', '.')).toMatchObject(both);
+  });
+
   test('a driver of release 0.5 cannot destroy a protected database, or its mirrors', async () => {
     const register = join(releasedBuild(RELEASE_0_5), 'dist/node/register.js');
     const { env, node } = await startCluster();
