@@ -1,7 +1,7 @@
 /** Builds `pages` operations from whole files, without a connection. */
 import type { StateMachine } from '../../src/state-machine/contract.ts';
 import type { LogIndex } from '../../src/wire/entry.ts';
-import { type CommitSummary, type PageBase } from '../../src/wire/page-commit.ts';
+import type { CommitSummary, PageBase } from '../../src/wire/page-commit.ts';
 import { PageCommitWriter } from '../../src/wire/page-commit-writer.ts';
 import { HEADER, headerField, setHeaderField } from '../../wasm/file-header.ts';
 import { PAGE_SIZE } from '../../wasm/page-store.ts';

@@ -30,7 +30,7 @@ import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import { MAIN_ID } from '../../wire/databases.ts';
 import { EMPTY_MEMBERSHIP } from '../../wire/membership.ts';
 import { FORK } from '../../wire/modules/databases.ts';
-import { type PageBase } from '../../wire/page-commit.ts';
+import type { PageBase } from '../../wire/page-commit.ts';
 import { PageCommitWriter } from '../../wire/page-commit-writer.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';

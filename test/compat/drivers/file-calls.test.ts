@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { FileStatus } from '../../../src/drivers/thread/protocol.ts';
 import { scratchDirectory } from '../../support/driver-process.ts';
-import { describeFiles,
+import {
+  describeFiles,
   fileCommand,
   NODE_24,
   runOnce,

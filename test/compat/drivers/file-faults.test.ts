@@ -4,7 +4,8 @@ import { expect, onTestFinished, test } from 'vitest';
 import { mirroredMark } from '../../../src/import/sqlite/file-marks.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
 import { scratchDirectory } from '../../support/driver-process.ts';
-import { describeFiles,
+import {
+  describeFiles,
   NODE_24,
   runOnce,
   startApplication,

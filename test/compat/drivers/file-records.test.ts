@@ -20,7 +20,8 @@ import { Sidecar, stateOf } from '../../../src/drivers/mirror/sidecar.ts';
 import { TOMBSTONES } from '../../../src/import/sqlite/file-marks.ts';
 import type { DatabaseInfo } from '../../../src/wire/databases.ts';
 import { DriverProcess, scratchDirectory } from '../../support/driver-process.ts';
-import { describeFiles,
+import {
+  describeFiles,
   fileCommand,
   NODE_24,
   runOnce,

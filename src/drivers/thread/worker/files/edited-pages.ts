@@ -8,7 +8,7 @@ import { schemaOf } from '../../../../import/sqlite/source.ts';
 import type { StateMachine } from '../../../../state-machine/contract.ts';
 import { QuorliteError } from '../../../../util/error.ts';
 import type { LogIndex } from '../../../../wire/entry.ts';
-import { type FeedBlock } from '../../../../wire/page-commit.ts';
+import type { FeedBlock } from '../../../../wire/page-commit.ts';
 import { PageCommitWriter } from '../../../../wire/page-commit-writer.ts';
 import { resetsOfSchema } from '../../../write-summary.ts';
 import type { LocalFile } from '../local-file.ts';
