@@ -2,7 +2,7 @@
 import { chmodSync, mkdirSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { HEADER, headerField } from '../../../wasm/file-header.ts';
-import { codeOf } from '../../runtime/servers/directory-entries.ts';
+import { codeOf, removeEntry } from '../../runtime/servers/directory-entries.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import type { Origin } from '../../wire/position.ts';
 import { paddedMarker } from './encrypted-copy.ts';
@@ -72,7 +72,7 @@ export function placeMarker(
   sidecar: Sidecar,
   file: MirroredFile,
   keeps: boolean | 'nothing',
-  label: string = new Date().toISOString().replace(/\D/g, ''),
+  label: string = timeLabel(),
   isInPlace: boolean = false,
 ): string | null {
   const { path, name, cluster, database } = file;
@@ -94,6 +94,21 @@ export function placeMarker(
     kept: kept || sidecar.readRecord()?.kept,
   });
   return keptName && sidecar.pathOf(keptName);
+}
+
+/** Keeps the file in its sidecar, and leaves nothing at its path. Returns its new path. */
+export function setAsideFile(sidecar: Sidecar): string {
+  const keptName = `original-${timeLabel()}.db`;
+  sidecar.keepFile(keptName);
+  removeEntry(sidecar.file);
+  sidecar.removeRecord();
+  sidecar.markWal(false);
+  sidecar.markTimeline(undefined);
+  return sidecar.pathOf(keptName);
+}
+
+function timeLabel(): string {
+  return new Date().toISOString().replace(/\D/g, '');
 }
 
 /** Gives a mirror or marker to another database with the same content, or tells it its new path. */

@@ -275,11 +275,16 @@ export class Sidecar {
    * must not stay, because SQLite would apply a journal to the replacement and make that writable.
    */
   replaceFile(replacement: string, keptName: string | null): void {
+    this.keepFile(keptName);
+    moveOrCopy(replacement, this.file);
+    removeEntry(replacement);
+  }
+
+  /** With null, it only removes the journals. */
+  keepFile(keptName: string | null): void {
     const { file } = this;
     if (keptName !== null && existsSync(file)) moveOrCopy(file, this.pathOf(keptName));
     this.displaceJournals(keptName);
-    moveOrCopy(replacement, file);
-    removeEntry(replacement);
   }
 
   displaceJournals(keptName: string | null): void {

@@ -199,6 +199,28 @@ describe.skipIf(NODE_24.missing)(`an open ${NODE_24.missing}`, () => {
     await expect.poll(() => app.stderr).toMatch(/a\.db may have writes.*file import/);
   });
 
+  test('keeps lost writes of files that are deleted or renamed after the rollback', async () => {
+    const [cwd, disk, snapshot] = [scratchDirectory(), scratchDirectory(), scratchDirectory()];
+    const serve = (dataDir: string) => startCluster({ storage: 'file', dataDir });
+    const lost = ['deleted.db', 'renamed.db', 'moved.db'];
+    const all = [...lost, 'outdated.db'];
+    for (const names of [all, lost]) {
+      cpSync(disk, snapshot, { recursive: true });
+      const { env, node } = await serve(disk);
+      await runOnce(cwd, env, `for (const name of ${JSON.stringify(names)}) add(name, 1)`);
+      await node.shutdown();
+    }
+    const { env } = await serve(snapshot);
+    const elsewhere = `add('outdated.db', 2); fs.rmSync('outdated.db');
+      fs.rmSync('deleted.db'); fs.renameSync('renamed.db', 'new.db')`;
+    await runOnce(scratchDirectory(), env, elsewhere);
+    const here = `values('new.db'); fs.renameSync('moved.db', 'new.db');
+      return ${JSON.stringify(all)}.map((name) => withFile(name, (db) => db.prepare('SELECT * FROM sqlite_schema').all().length))`;
+    expect(await runOnce(cwd, env, here)).toEqual([0, 0, 0, 0]);
+    const kept = all.map((name) => keptFiles(join(cwd, name)).map((path) => withSqlite(path)));
+    expect(kept).toEqual([[[1, 1]], [[1, 1]], [[1, 1]], []]);
+  });
+
   test('keeps lost writes of a running application, and no file that is only outdated', async () => {
     const [cwd, disk, snapshot] = [scratchDirectory(), scratchDirectory(), scratchDirectory()];
     const first = await startCluster({ storage: 'file', dataDir: disk });

@@ -112,7 +112,14 @@ export class ApplicationFiles {
     if (!this.#accesses.has(host)) {
       const { timeoutMs, undoMs } = this.settings;
       const provisioner = new Provisioner(host, timeoutMs, this.keys);
-      const locator = new Locator(host, this.names, timeoutMs, this.#hosts.encryption, provisioner);
+      const locator = new Locator(
+        host,
+        this.names,
+        timeoutMs,
+        this.#hosts.encryption,
+        provisioner,
+        this.keys,
+      );
       const undoPoints = new UndoPoints(locator, undoMs);
       this.#accesses.set(host, { host, locator, provisioner, undoPoints });
     }

@@ -20,6 +20,7 @@ import { glance, hasData, inspect, isBareMarker, placeOf } from '../../../mirror
 import { isWithin } from '../../../real-path.ts';
 import { openLocalFile } from '../local-file.ts';
 import { hasCode, withRetries } from '../retry.ts';
+import { type ReplicaState, replicaStateOf } from './ancestry.ts';
 import type { Access, ApplicationFiles } from './application-files.ts';
 import { type Location, mirroredFileOf } from './locator.ts';
 import { command } from './messages.ts';
@@ -29,6 +30,8 @@ export class FileChanges {
   readonly #files: ApplicationFiles;
   readonly #access: Access;
   readonly #lookups: Lookups;
+  /** The state of each database whose writers this change has excluded, by name. */
+  readonly #lastStates = new Map<string, ReplicaState | null>();
 
   constructor(files: ApplicationFiles, access: Access, lookups: Lookups = new Map()) {
     this.#files = files;
@@ -131,7 +134,7 @@ export class FileChanges {
 
   async #delete({ path, name, id }: Location): Promise<void> {
     const { host, locator } = this.#access;
-    await locator.markDeleted(id!, name);
+    await locator.markDeleted(id!, { name, last: this.#lastStates.get(name) ?? null });
     await host.client.databases.delete(name, locator.limits);
     await this.#files.forget(path);
     this.#files.vacated.add(path);
@@ -155,9 +158,28 @@ export class FileChanges {
           await lockWrites(locator.database(name), { ...locator.limits, isExclusive: true }),
         );
       }
+      for (const location of locations) {
+        // A failure only makes the other machines keep their mirrors.
+        const state = await this.#readState(location).catch(() => null);
+        this.#lastStates.set(location.name, state);
+      }
       return await work();
     } finally {
       for (const lock of locks) lock.release();
+    }
+  }
+
+  async #readState({ name, path, relation }: Location): Promise<ReplicaState> {
+    const { host, locator } = this.#access;
+    const replica = await host.openReplica(name, relation === 'own' ? path : undefined);
+    try {
+      await withRetries(locator.limits.timeoutMs, (leftMs) => replica.whenFresh(null, leftMs));
+      const machine = replica.machine();
+      const pin = machine.pinPages();
+      pin.release();
+      return replicaStateOf(machine, pin);
+    } finally {
+      replica.release();
     }
   }
 
@@ -200,7 +222,10 @@ export class FileChanges {
       await this.replaceByDatabase(target, source.name);
       await this.#delete(source);
     });
-    await this.#removeFile(source);
+    // This removes an ordinary mirror, and keeps one that may have lost writes.
+    const { found } = await this.#access.locator.locate(source.path);
+    const isHandled = hasData(source.found) && found.kind === 'missing';
+    if (!isHandled) await this.#removeFile(source);
   }
 
   /** Otherwise the restored data would exist only on this machine until the application opens it. */

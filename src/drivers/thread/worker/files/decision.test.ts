@@ -13,7 +13,7 @@ const content = ['equal', 'older', 'imported', 'other'] as const;
 const LOCAL = { file, record, hasJournal: BOTH };
 const COMPARED = { ...LOCAL, owner, content, isAhead: BOTH, hasKey: BOTH, isDurable: BOTH };
 const DOMAINS: readonly Domains<Facts>[] = [
-  { occasion: ['lookup'], ...LOCAL, isCopy: BOTH },
+  { occasion: ['lookup'], ...LOCAL, isCopy: BOTH, mayHaveLostWrites: BOTH },
   {
     occasion: ['open'],
     file,
@@ -66,7 +66,9 @@ function onlyCopies(facts: Facts): Data[] {
   if (facts.occasion === 'open') return ['pages', 'edits', 'journal'];
   const isRestored = facts.record === 'reverted' || ('isCopy' in facts && facts.isCopy);
   if (facts.occasion === 'lookup')
-    return hasPages && (isRestored || facts.record === 'none') ? ['pages'] : [];
+    return hasPages && (isRestored || facts.record === 'none' || facts.mayHaveLostWrites)
+      ? ['pages']
+      : [];
 
   const isAdoption = facts.occasion === 'adopt';
   // A database in memory is no copy, but the application still has the source of a file that it has just written.

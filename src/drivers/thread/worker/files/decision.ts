@@ -49,6 +49,8 @@ export interface LookupFacts extends FileFacts {
   readonly occasion: 'lookup';
   /** Whether it was copied here together with its sidecar. */
   readonly isCopy: boolean;
+  /** Whether the deleted database may have lacked some of its writes, as after a rollback of the disks. */
+  readonly mayHaveLostWrites: boolean;
 }
 
 /** The application opens the path. */
@@ -117,7 +119,7 @@ export type Action =
   | 'update'
   /** Changes only the stamp. */
   | 'restamp'
-  /** Moves the file and its journals into the sidecar, and downloads the database. */
+  /** Moves the file and its journals into the sidecar, and downloads the database if there is one. */
   | 'set-aside'
   /** Discards the file and its journals, and downloads the database. */
   | 'replace'
@@ -145,9 +147,11 @@ function hasData(file: FileKind): boolean {
   return file !== 'none' && file !== 'marker';
 }
 
-function atLookup({ file, record, isCopy }: LookupFacts): Action {
+function atLookup({ file, record, isCopy, mayHaveLostWrites }: LookupFacts): Action {
+  if (!hasData(file)) return 'remove';
   const isBackup = record === 'none' || record === 'reverted' || isCopy;
-  return hasData(file) && isBackup ? 'leave' : 'remove';
+  if (isBackup) return 'leave';
+  return mayHaveLostWrites ? 'set-aside' : 'remove';
 }
 
 function atOpen(facts: OpenFacts): Action {

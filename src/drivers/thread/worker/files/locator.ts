@@ -8,17 +8,22 @@ import { mirroredMark, TOMBSTONES } from '../../../../import/sqlite/file-marks.t
 import { amendError } from '../../../../util/error.ts';
 import { type DatabaseId, type DatabaseInfo, MAIN, MAIN_ID } from '../../../../wire/databases.ts';
 import { endAbandonedEdit } from '../../../mirror/edit-copies.ts';
-import type { MirroredFile } from '../../../mirror/placement.ts';
+import type { CopyKeys } from '../../../mirror/encrypted-copy.ts';
+import { Journal } from '../../../mirror/journal.ts';
+import { withMirrorLock } from '../../../mirror/lock.ts';
+import { type MirroredFile, setAsideFile } from '../../../mirror/placement.ts';
 import { type FileRecord, Sidecar } from '../../../mirror/sidecar.ts';
 import { type Found, glance, inspect, placeOf, shortClusterId } from '../../../mirror/stamp.ts';
 import { type DatabaseNames, realDirectories } from '../../../names.ts';
 import type { Encryption } from '../environment.ts';
 import type { Host } from '../host.ts';
+import { notice } from '../log.ts';
 import type { Provisioner } from '../provision.ts';
 import { hasCode, withRetries } from '../retry.ts';
+import { isAncestor, type ReplicaState } from './ancestry.ts';
 import { decide } from './decision.ts';
-import { factsOf } from './facts.ts';
-import { databaseHidden, keyMissing } from './messages.ts';
+import { factsOf, writtenHash } from './facts.ts';
+import { databaseHidden, keyMissing, lostWritesOfDeleted } from './messages.ts';
 
 /** How long the cluster remembers that the application has deleted a database. */
 const TOMBSTONE_MS = 365 * 86_400_000;
@@ -33,6 +38,13 @@ const UNLISTED_MAIN: DatabaseInfo = {
   bytes: PAGE_SIZE,
   limits: {},
 };
+
+/** Records that the application has deleted a database. */
+interface Tombstone {
+  readonly name: string;
+  /** The database's last state. Null if it could not be read, and absent if release 0.5 has deleted it. */
+  readonly last?: ReplicaState | null;
+}
 
 export interface Location {
   readonly path: string;
@@ -74,6 +86,7 @@ export class Locator {
   readonly encryption: Encryption;
   readonly #names: DatabaseNames;
   readonly #provisioner: Provisioner;
+  readonly #keys: CopyKeys;
   #cluster: string | undefined;
   #spellings!: Promise<ReadonlyMap<string, string>>;
   #spellingsExpireAt = 0;
@@ -84,7 +97,9 @@ export class Locator {
     timeoutMs: number,
     encryption: Encryption,
     provisioner: Provisioner,
+    keys: CopyKeys,
   ) {
+    this.#keys = keys;
     this.#provisioner = provisioner;
     this.host = host;
     this.encryption = encryption;
@@ -127,12 +142,44 @@ export class Locator {
     const base = { path, name, cluster, id, info, isEncrypted, sidecar, record, found };
     if (stamp?.cluster === cluster && stamp.database === id) return { ...base, relation: 'own' };
     if (stamp === undefined || !isHere) return { ...base, relation: 'other' };
-    if (stamp.cluster !== cluster || !(await this.wasDeleted(stamp.database, recordedName(base))))
-      return { ...base, relation: 'orphan' };
-    const action = decide({ occasion: 'lookup', ...factsOf(base), isCopy: sidecar.isCopy });
-    if (action !== 'remove') return { ...base, relation: 'other' };
-    if (inspect(path).stamp?.database === stamp.database) sidecar.removeWithFile();
+    const orphan: Location = { ...base, relation: 'orphan' };
+    if (stamp.cluster !== cluster) return orphan;
+    const tombstone = await this.#tombstoneOf(stamp.database, recordedName(base));
+    if (tombstone === null) return orphan;
+    const action = decide({
+      occasion: 'lookup',
+      ...factsOf(base),
+      isCopy: sidecar.isCopy,
+      mayHaveLostWrites: this.#mayHaveLostWrites(orphan, tombstone),
+    });
+    if (action === 'leave') return { ...base, relation: 'other' };
+    if (action === 'set-aside') await this.#setAside(orphan);
+    else if (inspect(path).stamp?.database === stamp.database) sidecar.removeWithFile();
     return this.locate(path);
+  }
+
+  #mayHaveLostWrites(location: Location, { last }: Tombstone): boolean {
+    if (last === null) return true;
+    // Before feature level 6, lost writes cannot be detected.
+    if (last === undefined || last.timelines === null) return false;
+    const { found, sidecar, record } = location;
+    const hash = writtenHash(location, this.#keys);
+    const { timeline } = sidecar;
+    const file = { index: found.stamp!.index, hash, timeline, wasAhead: record?.wasAhead };
+    // The file may have been stamped between that state and the delete.
+    return hash !== last.hash && !isAncestor(file, { ...last, index: Infinity });
+  }
+
+  /** Moves the mirror of a deleted database into its sidecar, and leaves no file at its path. */
+  async #setAside(location: Location): Promise<void> {
+    const { path, sidecar, found } = location;
+    const { database } = found.stamp!;
+    await withMirrorLock(sidecar, this.limits.timeoutMs, async (lock) => {
+      if (inspect(path).stamp?.database !== database) return;
+      await new Journal(sidecar, lock).recover();
+      const kept = setAsideFile(sidecar);
+      notice(lostWritesOfDeleted(path, kept));
+    });
   }
 
   /**
@@ -278,19 +325,26 @@ export class Locator {
   }
 
   /** Tells the other machines that they may remove their mirrors once the database is gone. */
-  async markDeleted(id: DatabaseId, name: string): Promise<void> {
-    await this.#tombstones().set(`${id}`, name, { ...this.limits, ttlMs: TOMBSTONE_MS });
+  async markDeleted(id: DatabaseId, tombstone: Tombstone): Promise<void> {
+    await this.#tombstones().set(`${id}`, tombstone, { ...this.limits, ttlMs: TOMBSTONE_MS });
+  }
+
+  async wasDeleted(id: DatabaseId, name: string): Promise<boolean> {
+    return (await this.#tombstoneOf(id, name)) !== null;
   }
 
   /** A tombstone precedes its delete, which protection or a crash can prevent. */
-  async wasDeleted(id: DatabaseId, name: string): Promise<boolean> {
-    if ((await this.infoOf(name))?.id === id) return false;
+  async #tombstoneOf(id: DatabaseId, name: string): Promise<Tombstone | null> {
+    if ((await this.infoOf(name))?.id === id) return null;
     try {
-      const deleted = await this.read((options) => this.#tombstones().get(`${id}`, options));
-      // After a rollback of the disks, another database can have had the id. Release 0.5 stores 1 instead of the name.
-      return deleted === name || deleted === 1;
+      const stored = await this.read((options) => this.#tombstones().get(`${id}`, options));
+      // Release 0.5 stores only this number.
+      if (stored === 1) return { name };
+      const tombstone = stored as Tombstone | undefined;
+      // After a rollback of the disks, another database can have had the id.
+      return tombstone?.name === name ? tombstone : null;
     } catch (error) {
-      if (hasCode(error, 'FORBIDDEN')) return false;
+      if (hasCode(error, 'FORBIDDEN')) return null;
       throw error;
     }
   }

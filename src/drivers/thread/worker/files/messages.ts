@@ -90,6 +90,10 @@ export function lostWrites(path: string, name: string, kept: string): string {
   return `${path} may have writes that the database ${name} has lost, as after a rollback of a server's disk. The database was not changed, and is downloaded again. The file is kept as ${kept}. To restore it, copy it to ${path} and run: ${command('file', 'import', path)}`;
 }
 
+export function lostWritesOfDeleted(path: string, kept: string): string {
+  return `the application has deleted or renamed ${path}, but this machine's mirror may have writes that the database had lost, as after a rollback of a server's disk. It is kept as ${kept}`;
+}
+
 /** `isNew` if this process has imported it. */
 export function originalKept(
   { path, name }: NamedFile,

@@ -22,7 +22,14 @@ test('only a first open and a batch of commits change the catalog', async () => 
     const declared = new DeclaredFiles({ QUORLITE_REPLICATED_FILES: 'a.db' }, root);
     const records = new FileRecords({ names, declared, noticeOnce: expect.fail });
     const host = { client } as Host;
-    const locator = new Locator(host, names, 30_000, 'unset', new Provisioner(host, 30_000, []));
+    const locator = new Locator(
+      host,
+      names,
+      30_000,
+      'unset',
+      new Provisioner(host, 30_000, []),
+      [],
+    );
     const location = await locator.locate(`${root}/a.db`);
     await records.add(locator, location);
     return { records, locator, location };
