@@ -20,9 +20,9 @@ export interface SupervisorEvents extends Omit<HostEvents, 'stopped'> {
 
 /**
  * Browsers clear site data gradually. A worker that starts meanwhile would see a mix of old and new
- * state.
+ * state. Other tabs must also have stopped their workers, which takes seconds on a busy machine.
  */
-const CLEARING_MS = 1_000;
+const CLEARING_MS = 3_000;
 /** Backoff between download attempts. */
 const FIRST_PAUSE_MS = 1_000;
 const LONGEST_PAUSE_MS = 30_000;
