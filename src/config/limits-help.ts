@@ -72,5 +72,5 @@ export const LIMIT_HELP = {
   autoAnalyzeBytes:
     'Database size from which the leader refreshes the planner statistics automatically; 0 disables it',
   pageCacheBytes:
-    'Size of the page cache, which lets the database exceed memory; 0 keeps all pages in memory. If unset, a server with a data directory uses a quarter of the memory of its machine or container, and a member on OPFS uses maxPageBytes. The Durable Objects of an isolate share one cache',
+    'Size of the page cache, which lets the database exceed memory; 0 keeps all pages in memory. If unset, a server with a data directory uses a quarter of the memory of its machine or container, and a single node on OPFS uses maxPageBytes. The Durable Objects of an isolate share one cache',
 };

@@ -89,11 +89,9 @@ test('the reported lag is rounded up to whole milliseconds', () => {
 });
 
 test.each([
-  { kind: 'query', coldRuns: 2, code: undefined },
-  { kind: 'query', coldRuns: 1, code: 'SQL_TIMEOUT' },
-  { kind: 'stream', coldRuns: 2, code: undefined },
-  { kind: 'stream', coldRuns: 1, code: 'SQL_TIMEOUT' },
-])('a slow step restarts only while the page cache grows: %o', ({ kind, coldRuns, code }) => {
+  { coldRuns: 2, code: undefined },
+  { coldRuns: 1, code: 'SQL_TIMEOUT' },
+])('a slow step restarts only while the page cache grows: %o', ({ coldRuns, code }) => {
   const turns: (() => void)[] = [];
   let runs = 0;
   function next(): boolean {
@@ -107,10 +105,28 @@ test.each([
   const codes: unknown[] = [];
   const done = (error: QuorliteError | null) => void codes.push(error?.code);
   const request = { sql: 'SELECT 1', timeoutMs: 100, consistency: 'stale' } as const;
-  if (kind === 'query') gate.query(request, done);
-  else gate.stream(request, (_, stream) => stream!.next(1, done));
+  gate.query(request, done);
   while (turns.length > 0) turns.shift()!();
   expect(codes).toEqual([code]);
+});
+
+test("a stream's step has time to load pages only if the cache may be cold", () => {
+  const turns: (() => void)[] = [];
+  const limits: unknown[] = [];
+  const next: ReadCursor['next'] = (_rows, _max, _sliceMs, maxStepMs) => limits.push(maxStepMs) > 0;
+  const machine = {
+    readNow: () => null,
+    openRead: () => ({ columns: [], index: 1, next, close() {} }),
+  };
+  const { deps } = gateAt(1, machine, (run) => turns.push(run)).gate;
+  const request = { sql: 'SELECT 1', timeoutMs: 100, consistency: 'stale' } as const;
+  for (const cachedBytes of [undefined, () => 0]) {
+    new ReadGate({ ...deps, cachedBytes }).stream(request, (_, stream) =>
+      stream!.next(1, () => {}),
+    );
+    while (turns.length > 0) turns.shift()!();
+  }
+  expect(limits).toEqual([undefined, 5 * deps.electionMs]);
 });
 
 test('cancelling stops a read between two slices, without a callback', () => {

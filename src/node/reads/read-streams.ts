@@ -19,6 +19,9 @@ import { overloaded } from '../overloaded.ts';
 import type { LongReadDeps, RunningRead } from './read-deps.ts';
 import type { ThreadRows } from './thread-rows.ts';
 
+/** Allows for a step that loads and verifies its pages, instead of finding them in memory. */
+const COLD_STEP_FACTOR = 20;
+
 /** A registered snapshot pin. */
 export interface Hold {
   release(): void;
@@ -161,7 +164,7 @@ class RowStream implements QueryStream, Held, RunningRead {
   #pausedMs = 0;
   readonly #deps: LongReadDeps;
   /** Null if the stream has been in a thread from its start. */
-  #cursor: ReadCursor | null;
+  readonly #cursor: ReadCursor | null;
   readonly #request: ReadRequest;
   readonly #closed: () => void;
   /** Null once rows were returned. */
@@ -289,15 +292,12 @@ class RowStream implements QueryStream, Held, RunningRead {
     const cursor = this.#cursor!;
     const sliceMs = this.#deps.sliceMs();
     // Two slices, so that a step that starts late still gets a full one.
-    const maxStepMs = this.#canMove ? 2 * sliceMs : undefined;
-    const cachedBytes = this.#deps.cachedBytes?.();
+    const maxStepMs = this.#canMove ? 2 * sliceMs : this.#coldStepMs;
     let done: boolean;
     try {
       done = cursor.next(rows, maxRows - rows.length, sliceMs, maxStepMs);
     } catch (error) {
-      const wasCold = cursor.outOfStep && this.#deps.cachedBytes?.() !== cachedBytes;
       if (cursor.outOfStep === true && this.#canMove) this.#move(maxRows, rows, callback, error);
-      else if (wasCold && this.#sentBytes === 0) this.#restart(maxRows, callback, error);
       else this.#fail(error, callback);
       return;
     }
@@ -310,18 +310,10 @@ class RowStream implements QueryStream, Held, RunningRead {
     } else this.#deps.scheduler.after(again, this.query.database);
   }
 
-  /** Runs the statement again on a warmer cache. It fails with `error` if the announced snapshot is gone. */
-  #restart(maxRows: number, callback: PortionCallback, error: unknown): void {
-    const { stateMachine, scheduler } = this.#deps;
-    const { database } = this.query;
-    try {
-      this.#cursor = stateMachine(database).openRead(this.#request);
-    } catch (failure) {
-      this.#fail(failure, callback);
-      return;
-    }
-    if (this.#cursor.index !== this.index) this.#fail(error, callback);
-    else scheduler.after(() => this.#portion(maxRows, [], callback), database);
+  /** Unlike a query, a stream cannot restart once its pages are loaded, so its steps get time for that. */
+  get #coldStepMs(): number | undefined {
+    const { cachedBytes, stepMs } = this.#deps;
+    return cachedBytes === undefined ? undefined : COLD_STEP_FACTOR * stepMs;
   }
 
   get #canMove(): boolean {

@@ -173,9 +173,10 @@ export class Replica {
       applyWaiters: this.applyWaiters,
       threads: options.threads,
       isMessageDriven: options.inTab,
-      cachedBytes: options.inTab
-        ? () => this.stateMachine.stats()['pageCacheBytes'] ?? 0
-        : undefined,
+      cachedBytes:
+        options.inTab && options.limits.pageCacheBytes > 0
+          ? () => this.stateMachine.stats()['pageCacheBytes'] ?? 0
+          : undefined,
       stateMachine: (database) => {
         if (database !== undefined) this.proposals.queues.active(database);
         return machineOf(this.stateMachine, database);

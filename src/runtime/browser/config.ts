@@ -99,8 +99,9 @@ export function resolveBrowserConfig(config: BrowserNodeConfig): ResolvedBrowser
   }
   const idle = SERVER_KEYS.filter((key) => shared[key] && shared[key] !== 'off');
   const warnings = [...node.warnings, ...idle.map((key) => `${key} has no effect in a browser`)];
-  // With a cache, a start need not load the pages. It may grow as large as they would.
-  const readsInPlace = storage.kind === 'opfs' && node.observe === null;
+  // With a cache, a start need not load the pages. It may grow as large as they would. In a cluster, a read that
+  // loads many pages could cause an election.
+  const readsInPlace = storage.kind === 'opfs' && node.observe === null && node.nodes.length <= 1;
   const { pageCacheBytes = readsInPlace ? node.limits.maxPageBytes : 0 } = config.limits ?? {};
   return {
     node: { ...node, limits: { ...node.limits, pageCacheBytes }, warnings },
