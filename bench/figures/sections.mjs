@@ -29,15 +29,15 @@ export const SECTIONS = {
     prepare: hiqliteProgram,
     command: `peers/run.mjs inserts transactions cache --only ' (1|16|64)$|rows' ${ROUNDS} --warm-ms {6000|50}`,
   },
-  'single-node': { seconds: 70, command: 'single-node.mjs --rounds {5|1}' },
+  'single-node': { seconds: 120, command: 'single-node.mjs --rounds {5|1}' },
   'single-page': {
-    seconds: 100,
+    seconds: 150,
     prepare: installPglite,
     command: 'single-page.mjs --megabytes {40|8} --rounds {3|1}',
   },
   'single-page-large': {
-    seconds: 150,
-    command: 'single-page.mjs --peers sqlite --megabytes {400|10} --rounds {3|1}',
+    seconds: 70,
+    command: 'single-page.mjs --peers sqlite --megabytes {400|10} --rounds 1',
   },
   reads: {
     seconds: 20,

@@ -23,7 +23,7 @@ async function openQuorlite() {
   const { client } = await startNode();
   return {
     read: (sql, params) => client.query(sql, params),
-    write: (sql, params) => client.execute(sql, params),
+    write: (sql, params, options) => client.execute(sql, params, options),
   };
 }
 
@@ -61,7 +61,10 @@ export async function firstVisit(side, megabytes) {
     start: ms,
     insert: await timed(300, (i) => db.write(sql.insert, [i, 'x'.repeat(100)])),
     bulk: await timed(Math.round(megabytes / BULK_MB), () => db.write(sql.bulk)),
-    index: await timed(1, () => db.write('CREATE INDEX t_a ON t (a)')),
+    // With 400 MB, it exceeds the step limit of an ordinary write in a web page.
+    index: await timed(1, () =>
+      db.write('CREATE INDEX t_a ON t (a)', undefined, { slow: megabytes > 40 }),
+    ),
     point: await timed(1000, (i) => db.read(sql.point, [i + 1])),
     range: await timed(30, (i) => db.read(sql.range, [i * 1000])),
     // At most 40 MB, because a web page without reader threads limits the time of one step.
