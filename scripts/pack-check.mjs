@@ -24,7 +24,7 @@ const NEEDED = [
   'dist/src/exports/worker.js',
   'dist/src/exports/index.d.ts',
   'dist/node/index.js',
-  'dist/node/index.js.map',
+  'dist/node/reader-thread.js.map',
   'dist/node/quorlite.js',
   'dist/node/driver-thread.js',
   'dist/node/file-calls.js',
