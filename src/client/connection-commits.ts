@@ -104,12 +104,14 @@ export async function commitConnection(
 
 /** Whether the client's credentials have the `admin` right. */
 export async function isAdmin(client: Client, timeoutMs: number): Promise<boolean> {
-  return (await grantOf(client, timeoutMs))?.rights.includes('admin') ?? true;
+  const rights = await driverOf(client).rights?.({ timeoutMs, signal: undefined });
+  return rights?.includes('admin') ?? true;
 }
 
 /** Whether the client's credentials have the `pages` right. */
 export async function mayCommitPages(client: Client, timeoutMs: number): Promise<boolean> {
-  return (await grantOf(client, timeoutMs))?.rights.includes('pages') ?? true;
+  const rights = await driverOf(client).rights?.({ timeoutMs, signal: undefined });
+  return rights?.includes('pages') ?? true;
 }
 
 /** The permissions of the client's credentials, or null if it has all. */

@@ -55,6 +55,7 @@ export function databaseDriver(shared: Driver, name: string): Driver {
     isSticky: shared.isSticky,
     convertsParams: shared.convertsParams,
     findDatabase: async (limits) => shared.findDatabase?.(named(limits)),
+    rights: async (limits) => (await shared.rights?.(named(limits))) ?? null,
     grant: async (limits) => (await shared.grant?.(named(limits))) ?? null,
     write(operation, limits, done, code) {
       if (isClosed) done({ ok: false, index: 0, error: clientClosed('not-applied') });

@@ -14,7 +14,7 @@ import type {
 import type { StatementList, StatementsRequest } from '../node/statements-contract.ts';
 import type { Deadline } from '../util/deadline.ts';
 import type { QuorliteError } from '../util/error.ts';
-import type { Grant } from '../wire/access/grant.ts';
+import type { Grant, Right } from '../wire/access/grant.ts';
 import type { ByteWriter } from '../wire/bytes.ts';
 import type { DatabaseId } from '../wire/databases.ts';
 import type { ExportForm } from '../wire/export-format.ts';
@@ -93,7 +93,9 @@ export interface Driver extends Pick<NodeService, 'peek'> {
   findMigration?(migration: MigrationRef, limits: CallLimits): Promise<number | null>;
   /** Whether `write` and `query` convert a Date and a `WholeNumber` to the cluster's formats, which saves reading its status. */
   readonly convertsParams?: (() => boolean) | undefined;
-  /** The permissions of its credentials, including implied rights. Absent or null if it has all. */
+  /** The rights of its credentials, including implied ones. Absent or null if it has all. */
+  rights?(limits: CallLimits): Promise<readonly Right[] | null>;
+  /** Those rights, and the databases and tables that they cover. Absent or null if it has all. */
   grant?(limits: CallLimits): Promise<Grant | null>;
   /**
    * Runs a write exactly once. Errors, including those that `operation` throws, are passed to

@@ -135,6 +135,8 @@ export function createRemoteDriver(
     export: exportChunks,
     findDatabase: (limits) => json('database', {}, true, limits),
     findMigration: (migration, limits) => json('migration', { migration }, true, limits),
+    rights: async (limits) =>
+      (await json<Grant | null>('whoami', {}, true, limits))?.rights ?? null,
     grant: (limits) => json<Grant | null>('whoami', {}, true, limits),
     ready: (limits) => json<void>('ready', {}, true, limits).then(() => undefined),
     status: (limits) => json<ClusterStatus>('status', {}, true, limits),

@@ -32,6 +32,7 @@ export function shortLivedClient(
     stream: (query, limits) => transport.connection.stream(query, limits),
     export: (freshness, limits, form) => transport.connection.export(freshness, limits, form),
     findDatabase: (limits) => transport.connection.findDatabase!(limits),
+    rights: (limits) => transport.connection.rights!(limits),
     grant: (limits) => transport.connection.grant!(limits),
     metrics: (limits) => transport.connection.metrics(limits),
     admin: (request, limits) => transport.connection.admin(request, limits),
