@@ -101,13 +101,13 @@ describe.skipIf(NO_CHROMIUM !== null)(`cleared data in Chromium ${NO_CHROMIUM ??
         await run(tabs[0]!, 'CREATE TABLE old (x)');
         await run(tabs[1]!, 'INSERT INTO old VALUES (1)');
         await clearSiteData(profile, tabs[0]!, files.url);
-        if (reloaded === null) {
-          await expectEmptied(tabs);
-        } else {
+        if (reloaded !== null) {
           await tabs[reloaded]!.reload();
           await load(tabs[reloaded]!);
           await start(tabs[reloaded]!, config);
         }
+        // A reload can finish before the other tab notices, which fails that tab's pending calls.
+        await expectEmptied(tabs);
         await expectShared(tabs);
         const running = await Promise.all(tabs.map((tab) => tab.evaluate('node.runsHere')));
         expect(running.filter(Boolean)).toHaveLength(1);

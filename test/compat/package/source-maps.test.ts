@@ -23,6 +23,8 @@ test.each(['node', 'browser'])('error codes in dist/%s map to their source lines
     const text = readFileSync(join(folder, file), 'utf8');
     // So do these.
     if (/^((import|export) (\{.*\}( from )?)?(".*")?;\n)+$/.test(text)) continue;
+    // The bundler's own helpers have no source.
+    if (text.length < 500 && text.includes('Symbol.toStringTag')) continue;
     expect(text.trimEnd().split('\n').at(-1)).toBe(`//# sourceMappingURL=${file}.map`);
     const payload = JSON.parse(readFileSync(join(folder, `${file}.map`), 'utf8'));
     const map = new SourceMap(payload);
