@@ -19,7 +19,7 @@ import { copyPermissions, type Sidecar } from './sidecar.ts';
 import { isMirrorHeader, retireHeader } from './stamp.ts';
 
 /** How long an update waits for running reads. It is shorter than the flush after a signal, and than usual busy timeouts. */
-const READER_WAIT_MS = 1000;
+const READER_WAIT_MS = 1500;
 const POLL_MS = 20;
 
 /**

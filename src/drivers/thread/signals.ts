@@ -3,7 +3,7 @@
  * because libraries such as signal-exit end the process only if they count no other listener.
  */
 const SIGNALS = ['SIGTERM', 'SIGINT'] as const;
-const FLUSH_MS = 2000;
+const FLUSH_MS = 2500;
 /** Reloaded modules and other copies of the package share one listener. */
 const SHARED = Symbol.for('quorlite/signals/1');
 
