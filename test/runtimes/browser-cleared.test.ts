@@ -119,6 +119,24 @@ describe.skipIf(NO_CHROMIUM !== null)(`cleared data in Chromium ${NO_CHROMIUM ??
     }
   }
 
+  test('a new node creates no file after its start, which could coincide with a clearing', async () => {
+    const [tab] = await openTabs(["{ storage: Q.opfs('a'), log: 'warn' }"]);
+    const worker = tab!.workers()[0]!;
+    await worker.evaluate(`{
+      const { prototype } = FileSystemDirectoryHandle;
+      const { getFileHandle } = prototype;
+      globalThis.created = [];
+      prototype.getFileHandle = function (name, options) {
+        created.push(name);
+        return getFileHandle.call(this, name, options);
+      };
+      null;
+    }`);
+    await run(tab!, 'CREATE TABLE old (x)');
+    await tab!.evaluate('node.client.snapshot()');
+    expect(await worker.evaluate('created')).toEqual([]);
+  });
+
   test('a tab that notices first does not reconnect to the old node', async () => {
     const config = "{ storage: Q.indexedDb('a'), log: 'warn' }";
     const tabs = await openTabs([config, config]);

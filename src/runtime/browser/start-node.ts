@@ -102,7 +102,7 @@ export async function startNode(config: BrowserNodeConfig = {}): Promise<Browser
   let offline: OfflineNode | undefined;
   try {
     const hosted = host.begin().then(() => {
-      if (inWorker && config.storage?.kind !== 'memory') void SiteData.prepare();
+      if (inWorker && config.storage?.kind !== 'memory') void checkSiteData(host);
     });
     const [code] = await Promise.all([offlineCode, hosted, begun]);
     offline = await code?.openTabClients(tab, config.storage?.kind !== 'memory');
@@ -204,4 +204,10 @@ function delegateTo<T extends object>(current: () => T): T {
     ];
   });
   return Object.fromEntries(members) as T;
+}
+
+/** Runs while the worker is loading. Chromium stalls if new files are used while those from before a clearing are open. */
+async function checkSiteData(host: Supervisor): Promise<void> {
+  if (await SiteData.isReloadAfterClearing()) host.postponeStart();
+  else await SiteData.prepare();
 }

@@ -20,6 +20,11 @@ interface Pooled {
 const INDEX_FILE = 'index';
 /** The number of files that can be created before the pool must grow, which is asynchronous. */
 const SPARES = 16;
+/**
+ * The files that a new node names in its first seconds. They are created in advance, so that the pool rarely grows while
+ * the node runs: if a file is created just after the site's data was cleared, Chromium's OPFS fails for later workers too.
+ */
+const FIRST_FILES = 12;
 
 /**
  * Opens `directory` exclusively until `unlock`. It must contain no other files. Rejects with
@@ -47,7 +52,7 @@ export async function openOpfsFolder(
     const pool = new Map<number, Pooled>();
     await openAll([...listed.keys()].map(Number), open, (file) => pool.set(file.number, file));
     const folder = new OpfsFolder(label, index, pool, open, spares);
-    await folder.grow();
+    await folder.grow(pool.size === 0 ? spares + FIRST_FILES : spares);
     return folder;
   } catch (error) {
     for (const access of opened) access.close();
@@ -171,18 +176,18 @@ class OpfsFolder implements FileFolder {
   }
 
   /** Refills the spares. A failure is reported only when `open` finds none. */
-  grow(): Promise<void> {
-    this.#growing ??= this.#grow().finally(() => {
+  grow(wanted: number = this.#wanted): Promise<void> {
+    this.#growing ??= this.#grow(wanted).finally(() => {
       this.#growing = null;
     });
     return this.#growing;
   }
 
-  async #grow(): Promise<void> {
+  async #grow(wanted: number): Promise<void> {
     try {
-      while (!this.#closed && this.#spares.length < this.#wanted) {
+      while (!this.#closed && this.#spares.length < wanted) {
         const first = Math.max(0, ...this.#pool.keys()) + 1;
-        const length = this.#wanted - this.#spares.length;
+        const length = wanted - this.#spares.length;
         const numbers = Array.from({ length }, (_, i) => first + i);
         await openAll(numbers, this.#create, (file) => this.#addSpare(file));
       }

@@ -26,6 +26,17 @@ export class SiteData {
     (await SiteData.open()).close();
   }
 
+  /** Whether this web page was reloaded and finds no sentinel. The workers from before a clearing may then still be stopping. */
+  static async isReloadAfterClearing(): Promise<boolean> {
+    try {
+      const [navigation] = performance.getEntriesByType('navigation');
+      if ((navigation as PerformanceNavigationTiming | undefined)?.type !== 'reload') return false;
+      return !(await indexedDB.databases()).some(({ name }) => name === FOLDER);
+    } catch {
+      return false;
+    }
+  }
+
   private constructor(sentinel: IdbConnection | null) {
     this.#sentinel = sentinel;
     this.cleared = new Promise((resolve) => {

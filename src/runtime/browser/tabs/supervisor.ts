@@ -63,6 +63,14 @@ export class Supervisor implements Omit<NodeHost, 'close'> {
     if (this.#isShutDown) host.shutdown();
   }
 
+  /** Replaces a host that is still loading with one that starts when a clearing has finished. */
+  postponeStart(): void {
+    if (this.#hasStarted || this.#host === null) return;
+    this.#host.close();
+    this.#host = null;
+    void this.#stopped(null, 'now');
+  }
+
   connect(): LinkPort {
     return this.#host?.connect() ?? connectedPort(refusePort);
   }
