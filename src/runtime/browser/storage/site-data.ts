@@ -30,7 +30,7 @@ export class SiteData {
   static async isReloadAfterClearing(): Promise<boolean> {
     try {
       const [navigation] = performance.getEntriesByType('navigation');
-      if ((navigation as PerformanceNavigationTiming | undefined)?.type !== 'reload') return false;
+      if ((navigation as { type?: string } | undefined)?.type !== 'reload') return false;
       return !(await indexedDB.databases()).some(({ name }) => name === FOLDER);
     } catch {
       return false;
