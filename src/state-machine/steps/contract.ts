@@ -23,7 +23,7 @@ export interface Step {
   // During admission, for each command. The first error wins.
 
   /**
-   * Refuses a kind of operation for now, by its op code. The command's idempotency key stays free for another attempt.
+   * Temporarily refuses a kind of operation, by its op code. The command's idempotency key stays free for another attempt.
    * The leader also asks before the trial run of a long write.
    */
   refuseOperation?(database: DatabaseState, code: number): QuorliteError | undefined;

@@ -60,7 +60,7 @@ function create(context: WorkloadContext): WorkloadRun {
   async function follow(sql: string, query: LiveQuery<unknown>): Promise<void> {
     for await (const rows of query) {
       shown.set(query, { sql, rows: JSON.stringify(rows) });
-      // Nobody follows the query meanwhile.
+      // The query has no subscriber during this step.
       if (context.random.chance(0.3)) await context.sleep(context.random.below(500));
     }
   }

@@ -1,5 +1,5 @@
 /**
- * The transport of a node that has no address. Nobody can dial such a node, so it needs a real transport only if its stored
+ * The transport of a node that has no address. No peer can dial such a node, so it needs a real transport only if its stored
  * membership or `addNode` names a peer. Until then it behaves like a transport without connections.
  */
 import type { TimerHandle, Timers } from '../../../platform/contract.ts';
