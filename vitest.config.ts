@@ -29,7 +29,8 @@ const V8_FLAGS = [
 ];
 
 // Otherwise each of the hundreds of Node.js processes that tests start would load these certificates.
-delete process.env['NODE_EXTRA_CA_CERTS'];
+// The campaigns keep them, because their tests install packages, possibly from a private mirror.
+if (process.env['CAMPAIGN_SLOT'] === undefined) delete process.env['NODE_EXTRA_CA_CERTS'];
 
 export default defineConfig({
   test: {

@@ -1,6 +1,6 @@
 /**
  * Runs `embedded.mjs` in this checkout and in another built one, in alternating rounds, each in new processes. Prints the
- * medians and their ratio.
+ * medians, their ratio, and the range of that ratio over the rounds.
  *
  *     npm run build && node bench/compare.mjs --against OTHER [rounds]
  */
@@ -31,17 +31,20 @@ function median(values) {
 }
 
 for (let round = 0; round < rounds; round++) {
-  run('other', 'embedded.mjs', against);
-  run('quorlite', 'embedded.mjs');
+  // The order alternates, because a run can inherit disk work from the one before it.
+  const order = round % 2 === 0 ? ['quorlite', 'other'] : ['other', 'quorlite'];
+  for (const name of order) run(name, 'embedded.mjs', name === 'other' ? against : undefined);
 }
 const table = [...runs.quorlite].map(([what, values]) => {
   const other = median(runs.other.get(what));
   const quorlite = median(values);
+  const ratios = values.map((value, round) => value / runs.other.get(what)?.[round]);
   return {
     what,
     other,
     quorlite,
     ratio: other && Math.round((quorlite / other) * 100) / 100,
+    rounds: `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)}`,
   };
 });
 console.table(table);

@@ -1,8 +1,9 @@
 /**
  * Measures failover: repeatedly kills the leader of three nodes and reports the longest gap between
- * the writes of one client.
+ * the writes of one client. With `--freeze`, the leader gets SIGSTOP instead. Like a lost machine, it
+ * then sends nothing and closes no connection.
  *
- *     npm run build && node bench/failover.mjs [--rounds 24]
+ *     npm run build && node bench/failover.mjs [--rounds 24] [--freeze]
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '../dist/node/client.js';
@@ -11,6 +12,7 @@ import { record } from './support/record.mjs';
 
 const at = process.argv.indexOf('--rounds');
 const rounds = at < 0 ? 24 : Number(process.argv[at + 1]);
+const freezes = process.argv.includes('--freeze');
 /** Delay between two writes. */
 const PAUSE_MS = 2;
 const STEADY_MS = 1500;
@@ -46,10 +48,10 @@ async function measureFailover() {
   })();
   await sleep(STEADY_MS);
   killed = performance.now();
-  await cluster.kill(id);
+  process.kill(cluster.pid(id), freezes ? 'SIGSTOP' : 'SIGKILL');
   await sleep(STEADY_MS);
   writes = false;
-  await writer;
+  await writer.finally(() => cluster.kill(id));
   cluster.start(id);
   await sleep(STEADY_MS);
   return Math.round(longest);

@@ -4,14 +4,12 @@
  *
  *     npm run build && node bench/live-scale.mjs [adjacent] [scattered] [few] [scans] [polls] [--subscribers 5000] [--rounds 4]
  */
-import { fork } from 'node:child_process';
-import { once } from 'node:events';
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import { connect } from '../dist/node/client.js';
 import { missedGoal, record } from './support/record.mjs';
 import { releasedRoot } from './support/released.mjs';
+import { startStepProcess } from './support/step-process.mjs';
 
 const INDEXED = 'SELECT id, n, text FROM posts WHERE room = ? ORDER BY id DESC LIMIT 20';
 const SCAN = 'SELECT sum(n) FROM posts NOT INDEXED WHERE room = ?';
@@ -44,19 +42,8 @@ const CASES = {
   scans: { subscribers: 50, writes: [100, 100], sql: SCAN, goals: { update: 1.1 } },
 };
 
-async function start(build) {
-  const entry = pathToFileURL(join(build, 'dist/node/index.js')).href;
-  const child = fork(new URL('live/node.mjs', import.meta.url), [entry]);
-  child.on('exit', (code) => code !== 0 && process.exit(1));
-  await once(child, 'message');
-  return {
-    async call(...step) {
-      child.send(step);
-      const [[result]] = await once(child, 'message');
-      return result;
-    },
-    stop: () => child.disconnect(),
-  };
+function start(build) {
+  return startStepProcess(new URL('live/node.mjs', import.meta.url), build);
 }
 
 function report(name, [ours, base], goal) {
@@ -109,5 +96,5 @@ for (const name of positionals.length > 0 ? positionals : [...Object.keys(CASES)
   const nodes = await Promise.all(BUILDS.map(start));
   if (name === 'polls') report(name, await Promise.all(nodes.map(measurePolls)));
   else await measureWrites(name, nodes);
-  for (const node of nodes) node.stop();
+  for (const node of nodes) await node.stop();
 }

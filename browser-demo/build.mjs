@@ -17,7 +17,7 @@ import { basename, dirname, extname, join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
-import { INSTRUMENTED_SQLITE } from '../scripts/instrumented-sqlite.mjs';
+import { PREVIOUS_SQLITE, WEB_SQLITE } from '../scripts/instrumented-sqlite.mjs';
 import { buildDocs } from './docs.mjs';
 
 const here = dirname(fileURLToPath(import.meta.url));
@@ -41,6 +41,7 @@ const FILES = [
   'tabs.js',
   'tabs-worker.js',
   'sqlite3-hot.wasm',
+  'sqlite3-cold.wasm',
   'trampolines.wasm',
 ];
 const TYPES = {
@@ -81,7 +82,8 @@ async function buildDemo() {
   }
   rmSync(out, { recursive: true, force: true });
   mkdirSync(out, { recursive: true });
-  copyFileSync(INSTRUMENTED_SQLITE, join(out, 'sqlite3-hot.wasm'));
+  copyFileSync(PREVIOUS_SQLITE, join(out, 'sqlite3-cold.wasm'));
+  copyFileSync(WEB_SQLITE, join(out, 'sqlite3-hot.wasm'));
   copyFileSync(join(root, 'wasm', 'sqlite', 'trampolines.wasm'), join(out, 'trampolines.wasm'));
   copyFileSync(join(here, 'src', 'index.html'), join(out, 'index.html'));
   copyFileSync(join(here, 'src', 'tabs', 'tabs.html'), join(out, 'tabs.html'));

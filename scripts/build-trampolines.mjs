@@ -1,7 +1,7 @@
 /**
  * Assembles `wasm/sqlite/trampolines.wat` and `wasm/sqljs/bridge.wat` into the committed `.wasm`
- * files. Run it after changing either; tests check that they match. `wasm/crc32c/crc32c.wat` is
- * embedded in `crc32c.ts` instead.
+ * files. Run it after changing either; tests check that they match. Each other `.wat` file is
+ * embedded in the `.ts` file of the same name instead.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';

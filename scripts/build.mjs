@@ -20,8 +20,8 @@ import { bundleForBrowsers } from './bundle-browser.mjs';
 import { bundleConsole } from './bundle-console.mjs';
 import { bundleForNode } from './bundle-node.mjs';
 import { compileModules } from './compile-modules.mjs';
-import { shareEngineFiles } from './engine-files.mjs';
-import { INSTRUMENTED_SQLITE } from './instrumented-sqlite.mjs';
+import { embedPreviousEngine, shareEngineFiles } from './engine-files.mjs';
+import { INSTRUMENTED_SQLITE, PREVIOUS_SQLITE, WEB_SQLITE } from './instrumented-sqlite.mjs';
 import { writeNpmignore } from './npmignore.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
@@ -42,9 +42,11 @@ const require = createRequire(import.meta.url);
 /** The engines' modules come from pinned npm packages. */
 const VENDORED = [
   [INSTRUMENTED_SQLITE, 'sqlite/sqlite3.wasm'],
+  [WEB_SQLITE, 'load/sqlite3.wasm'],
   ['sql.js/dist/sql-wasm.wasm', 'sqljs/sql-wasm.wasm'],
 ];
 for (const [from, to] of VENDORED) {
+  mkdirSync(dirname(join(dist, 'wasm', to)), { recursive: true });
   copyFileSync(require.resolve(from), join(dist, 'wasm', to));
   copied++;
 }
@@ -67,6 +69,7 @@ for (const extension of check ? ['js', 'd.ts'] : ['js']) {
   writeFileSync(path, readFileSync(path, 'utf8').replaceAll('drizzle-orm-1', 'drizzle-orm'));
 }
 shareEngineFiles(dist);
+embedPreviousEngine(dist, PREVIOUS_SQLITE);
 await bundleForNode(join(dist, 'node'));
 await bundleForBrowsers(join(dist, 'browser'));
 // Bundlers emit it as an asset of `load-encryption.js`.

@@ -8,19 +8,21 @@ import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'rolldown';
 import { readInlined } from './inline-constants.mjs';
-import { INSTRUMENTED_SQLITE } from './instrumented-sqlite.mjs';
+import { PREVIOUS_SQLITE, WEB_SQLITE } from './instrumented-sqlite.mjs';
 import { lineMap } from './line-map.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const require = createRequire(import.meta.url);
 
 const ENGINE_FILES = [
+  PREVIOUS_SQLITE,
   join(root, 'wasm/sqlite/trampolines.wasm'),
   require.resolve('sql.js/dist/sql-wasm.wasm'),
   join(root, 'wasm/sqljs/bridge.wasm'),
 ];
 
 const PAGE = join(root, 'src/exports/browser.ts');
+const OFFLINE_PAGE = join(root, 'src/runtime/browser/tabs/offline-driver.ts');
 const WORKER = join(root, 'src/runtime/browser/tabs/worker-handler.ts');
 const WORKER_LOADER = join(root, 'src/runtime/browser/tabs/worker-loader.ts');
 
@@ -47,9 +49,11 @@ const SOURCES = {
 function startupChunks() {
   let imports;
   function name(id, graph) {
-    imports ??= [PAGE, WORKER].map((entry) => staticImports(entry, graph));
-    const [inPage, inWorker] = imports.map((modules) => modules.has(id));
+    imports ??= [PAGE, WORKER, OFFLINE_PAGE].map((entry) => staticImports(entry, graph));
+    const [inPage, inWorker, inOfflinePage] = imports.map((modules) => modules.has(id));
     if (inPage) return inWorker ? 'common' : 'page';
+    // An offline page would otherwise load the whole node before it starts its worker.
+    if (inWorker && inOfflinePage) return 'common';
     return inWorker || id === WORKER ? 'node' : null;
   }
   return { groups: [{ name }], includeDependenciesRecursively: false };
@@ -118,15 +122,6 @@ async function writeBundle(folder, { input, define = {}, output }) {
 export async function bundleForBrowsers(folder) {
   mkdirSync(folder, { recursive: true });
   await Promise.all(BUNDLES.map((bundle) => writeBundle(folder, bundle)));
-  writeSqlite(folder);
+  copyFileSync(WEB_SQLITE, join(folder, 'sqlite3-hot.wasm'));
   for (const path of ENGINE_FILES) copyFileSync(path, join(folder, basename(path)));
-}
-
-/**
- * Writes SQLite under the two file names of Quorlite 0.1 and 0.2, which applications copy and precache (decision 0020).
- * The first file is the complete module. The second is an empty module that nothing loads.
- */
-function writeSqlite(folder) {
-  copyFileSync(INSTRUMENTED_SQLITE, join(folder, 'sqlite3-hot.wasm'));
-  writeFileSync(join(folder, 'sqlite3-cold.wasm'), '\0asm\x01\0\0\0');
 }

@@ -12,6 +12,7 @@ import { build, transform } from 'esbuild';
 import { build as buildChunks } from 'rolldown';
 import { minifySync } from 'rolldown/utils';
 import { withSharedFiles } from './engine-files.mjs';
+import { PREVIOUS_SQLITE } from './instrumented-sqlite.mjs';
 import { lineMap } from './line-map.mjs';
 import { chunksByProgram, importsOf } from './startup-chunks.mjs';
 
@@ -54,6 +55,7 @@ const ENTRIES = {
   register: 'src/exports/register.ts',
   'register-install': 'src/drivers/register/install.ts',
   sqljs: 'src/exports/sqljs.ts',
+  testing: 'src/exports/testing.ts',
   tracing: 'src/exports/tracing.ts',
   'reader-thread': THREAD,
   'file-calls': 'src/drivers/file-calls/handle.ts',
@@ -126,6 +128,7 @@ async function embedding() {
   const sqlite = join(root, 'dist', 'wasm', 'sqlite');
   const files = JSON.stringify({
     'sqlite3.wasm': packed(await readFile(join(sqlite, 'sqlite3.wasm'))),
+    'sqlite3-cold.wasm': packed(await readFile(PREVIOUS_SQLITE)),
     'trampolines.wasm': packed(await readFile(join(sqlite, 'trampolines.wasm'))),
     'reader-thread.js': packed(await bundleThread(THREAD)),
   });

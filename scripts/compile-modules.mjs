@@ -19,8 +19,8 @@ const COMPRESS = {
   compress: { target: 'es2022', keepNames: { function: true, class: true } },
   codegen: { removeWhitespace: false },
 };
-/** A comment for bundlers, such as `@__PURE__` or `@vite-ignore`. Compression would remove it. */
-const ANNOTATION = /\/\* (@|webpack)/;
+/** A comment for bundlers, such as `@__PURE__` or `@vite-ignore`, or a call that they recognize by its form. Compression would lose it. */
+const ANNOTATION = /\/\* (@|webpack)|new Worker\(/;
 
 export function compileModules(root) {
   for (const folder of ['src', 'wasm']) {

@@ -16,6 +16,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
+import { REPORTER_FLAGS } from './campaigns/skips-reporter.mjs';
 
 /** The packages that the docs install or import without a version, by the directory from which the tests load them. */
 const NEWEST = {
@@ -91,7 +92,7 @@ function nestOwnDependencies(folder) {
 
 function passes(files, ...flags) {
   if (files.length === 0) return true;
-  const args = ['node_modules/vitest/vitest.mjs', 'run', ...files, ...flags];
+  const args = ['node_modules/vitest/vitest.mjs', 'run', ...files, ...flags, ...REPORTER_FLAGS];
   return spawnSync(node, args, { cwd: copy, env, stdio: 'inherit' }).status === 0;
 }
 

@@ -13,10 +13,10 @@ const MODULE = /\.(js|d\.ts)$/;
 
 export function writeNpmignore(root) {
   const dist = join(root, 'dist');
-  const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+  const { exports, imports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const needed = new Set();
   // The bundles in `dist/node` are self-contained. Their paths only record where modules came from.
-  const entries = filesOf(exports).filter((path) => !path.startsWith('./dist/node/'));
+  const entries = filesOf([exports, imports]).filter((path) => !path.startsWith('./dist/node/'));
   for (const path of entries) take(resolve(root, path), needed);
   // One file per directory: npm tests each file against every pattern above it, which takes a minute with a single list.
   const ignored = new Map();

@@ -36,7 +36,9 @@ const NEEDED = [
   'dist/browser/quorlite.js',
   'dist/browser/worker.js.map',
   'dist/browser/sql-wasm.wasm',
+  'dist/browser/sqlite3-cold.wasm',
   'dist/wasm/sqlite/sqlite3.wasm',
+  'dist/wasm/load/sqlite3.wasm',
   'dist/wasm/fast/sqlite3-fast.wasm',
   'dist/wasm/local/LICENSE',
   'dist/wasm/sqlite/trampolines.wasm',
@@ -50,9 +52,11 @@ const UNWANTED = [
   /\.test\./,
   /^(src|wasm|test|node_modules|data|dist\/demo|dist\/src\/cli)\//,
   /\.tgz$/,
+  /^deploy\/.*\.env$/,
   /\.(built|cache)$/,
 ];
-const MAX_UNPACKED_BYTES = budgetBytes('unpacked package');
+const MAX_UNPACKED_BYTES =
+  budgetBytes('unpacked package') + budgetBytes('unpacked previous SQLite');
 /** Modules that are published unbundled, for users' bundlers. */
 const MODULES = /^dist\/(src|wasm)\/.*\.(js|d\.ts)$/;
 
@@ -66,7 +70,8 @@ function pack() {
   const args = ['pack', '--json', '--ignore-scripts', '--pack-destination', scratch];
   const { status, stdout, stderr } = run('npm', args);
   if (status !== 0) throw new Error(`npm pack failed:\n${stderr}`);
-  const [info] = JSON.parse(stdout);
+  // npm 11 prints an array, and npm 12 an object by package name.
+  const [info] = Object.values(JSON.parse(stdout));
   return { tarball: join(scratch, info.filename), files: info.files };
 }
 

@@ -13,6 +13,10 @@ const BUDGETS = {
   // With SQLite.
   Worker: 998,
   'single file for a server': 2250,
+  // The engine of earlier releases. It counts towards no other budget. The package has its file and two embedded copies.
+  'previous SQLite': 405,
+  'previous SQLite in Base64': 520,
+  'unpacked previous SQLite': 2705,
   // Minified, without dynamic imports.
   'SQL client': 16,
   'full client': 82,

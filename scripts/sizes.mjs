@@ -15,13 +15,15 @@ import { budgetBytes, gzippedBytes } from './size-budgets.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 
+const PREVIOUS = 'sqlite3-cold';
+
 const BUNDLES = [
   { name: 'SQL client', code: "export { connectSql } from 'quorlite/client/sql';" },
   { name: 'full client', code: "export * from 'quorlite/client';" },
   {
     name: 'Worker',
     code: "export { default, QuorliteNode } from './worker/index.js';",
-    conditions: ['workerd'],
+    conditions: ['workerd', 'worker'],
     external: ['cloudflare:*'],
     loader: { '.wasm': 'copy' },
   },
@@ -67,6 +69,11 @@ function measurePage() {
   return { name: 'web page', gzip: gzippedBytes(files.map(read)) };
 }
 
+function measurePrevious() {
+  const file = readFileSync(join(root, 'dist', 'browser', `${PREVIOUS}.wasm`));
+  return { name: 'previous SQLite', gzip: gzippedBytes([file]) };
+}
+
 /** The gzipped size of the entries and their static imports, and their largest inputs. */
 function sizeOf({ metafile: { outputs }, outputFiles }, entries) {
   const contents = new Map(outputFiles.map((file) => [relative(root, file.path), file]));
@@ -74,7 +81,7 @@ function sizeOf({ metafile: { outputs }, outputFiles }, entries) {
   for (const [path, { entryPoint }] of Object.entries(outputs)) {
     if (entries.test(entryPoint ?? '')) firstLoad(outputs, path, seen);
   }
-  const loaded = [...seen];
+  const loaded = [...seen].filter((path) => !path.includes(PREVIOUS));
   const largest = loaded
     .flatMap((path) => Object.entries(outputs[path].inputs))
     .map(([path, { bytesInOutput }]) => ({ path, bytes: bytesInOutput }))
@@ -117,7 +124,7 @@ function kilobytes(bytes) {
 
 const sizes = [];
 for (const bundle of BUNDLES) sizes.push(await measure(bundle));
-sizes.push(measurePage(), await measureConsole(), ...measureDemo());
+sizes.push(measurePage(), measurePrevious(), await measureConsole(), ...measureDemo());
 
 const verbose = process.argv.includes('--verbose') || process.argv.includes('--all');
 for (const { name, gzip, largest = [] } of sizes) {

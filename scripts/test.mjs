@@ -1,11 +1,11 @@
 /**
- * Runs test tiers: `node scripts/test.mjs [TIER…] [--verbose] [--record]`. The default tier is `core`, and `all` selects every
- * tier. Installs what the tiers need, builds, runs their checks and tests, lists the skipped tests, and prints
+ * Runs test tiers: `node scripts/test.mjs [TIER…] [--verbose] [--record]`. The default tier is `core`.
+ * Installs what the tiers need, builds, runs their checks and tests, lists the skipped tests, and prints
  * `N passed, N failed, N skipped`. `--verbose` lists every file, and `--record` saves their durations.
  * `--built` skips the build, for a run that directly follows another.
  */
 import { spawn } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism, constants, setPriority, tmpdir } from 'node:os';
 import { join, relative, sep } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -17,6 +17,12 @@ import {
   untried,
   writeSummary,
 } from './support-table.mjs';
+import {
+  COMPAT_PACKAGES,
+  INTEGRATION_PACKAGES,
+  installArguments,
+  isInstalled,
+} from './test-packages.mjs';
 
 /** Scripts that Node.js runs directly, which also works on Windows. */
 const TSC = 'node_modules/typescript/bin/tsc';
@@ -35,25 +41,9 @@ const BACKGROUND_FLAGS = [
   '--testTimeout=900000',
 ];
 
-const INTEGRATION_PACKAGES = [
-  'test/runtimes',
-  'test/integration/engines',
-  'test/integration/operations',
-];
-const COMPAT_PACKAGES = [
-  'test/runtimes',
-  'test/compat/orms',
-  'test/compat/orms/drizzle-1',
-  'test/compat/protocols',
-  'test/compat/sqlite3',
-  'test/compat/drivers',
-  'test/compat/bindings',
-  'test/compat/edge',
-];
-
 /**
- * `packages` are directories with their own lock file. `checks` run concurrently before the tests, and `campaigns` one
- * by one after them; each counts as one test. A tier's tests are in `test/TIER`, and in the paths that contain one of `also`.
+ * `packages` are directories with their own lock file. `checks` run concurrently before the tests, and each counts as one test.
+ * A tier's tests are in `test/TIER`, and in the paths that contain one of `also`.
  * A static tier has no tests and needs no build.
  */
 const TIERS = {
@@ -87,40 +77,11 @@ const TIERS = {
     },
   },
   platforms: { packages: ['test/platforms'] },
-  campaigns: {
-    packages: [
-      // more-seeds.mjs reruns tests of the other tiers.
-      ...INTEGRATION_PACKAGES,
-      ...COMPAT_PACKAGES,
-      'test/compat/orms/oldest',
-      'test/compat/bindings/oldest',
-      'test/campaigns/frameworks',
-      'test/campaigns/release',
-      'test/campaigns/tools',
-      'test/campaigns/vector-stores',
-      'scripts/site',
-    ],
-    checks: { 'types of the vector store tests': [TSC, '-p', 'test/campaigns/vector-stores'] },
-    campaigns: {
-      simulator: ['dist/node/quorlite.js', 'sim', '--minutes', campaignMinutes()],
-      'more seeds': ['scripts/more-seeds.mjs'],
-      'newest packages': ['scripts/newest-packages.mjs'],
-      'released driver tests': ['test/campaigns/released-drivers/run.mjs'],
-      mutants: ['scripts/proof.mjs'],
-      fuzzing: ['scripts/fuzz.mjs', '--minutes', campaignMinutes()],
-      soak: ['scripts/soak.mjs', '--minutes', campaignMinutes()],
-      traffic: ['scripts/traffic.mjs'],
-    },
-  },
 };
 /** Together, these tiers hold every test that the runtime support table is generated from. */
 const SUPPORT_TIERS = ['integration', 'runtimes'];
 
 const totals = { passed: 0, failed: 0, skipped: 0 };
-
-function campaignMinutes() {
-  return process.env.CAMPAIGN_MINUTES ?? '15';
-}
 
 function print(line) {
   process.stdout.write(`${line}\n`);
@@ -167,15 +128,9 @@ async function step(name, args, options) {
 }
 
 async function install(directory) {
-  const changedAt = (path) =>
-    statSync(join(directory, path), { throwIfNoEntry: false })?.mtimeMs ?? 0;
-  if (changedAt('node_modules/.package-lock.json') > changedAt('package-lock.json')) return;
-  // Only the runtimes need their install scripts, which put the binaries in place.
-  const scripts = directory === 'test/runtimes' ? [] : ['--ignore-scripts'];
-  const cpu = directory === 'test/platforms' ? ['--cpu=arm64'] : [];
+  if (isInstalled(directory)) return;
   const npm = { command: 'npm', shell: process.platform === 'win32' };
-  const args = ['ci', '--no-audit', ...scripts, ...cpu, '--prefix', directory];
-  await step(`install ${directory}`, args, npm);
+  await step(`install ${directory}`, installArguments(directory), npm);
 }
 
 /** Returns the results of all files, or null if a report is missing. */
@@ -278,15 +233,14 @@ const { values: flags, positionals } = parseArgs({
   },
   allowPositionals: true,
 });
-const names = positionals.length === 0 ? ['core'] : positionals;
-const selected = names.includes('all') ? Object.keys(TIERS) : names;
+const selected = positionals.length === 0 ? ['core'] : positionals;
 const unknown = selected.find((name) => !Object.hasOwn(TIERS, name));
 if (unknown !== undefined) {
-  print(`Unknown tier "${unknown}". Choose from: ${Object.keys(TIERS).join(', ')}, all.`);
+  print(`Unknown tier "${unknown}". Choose from: ${Object.keys(TIERS).join(', ')}.`);
   process.exit(2);
 }
 const tiers = selected.map((name) => TIERS[name]);
-const stepsOf = (kind) => tiers.flatMap((tier) => Object.entries(tier[kind] ?? {}));
+const checks = tiers.flatMap((tier) => Object.entries(tier.checks ?? {}));
 
 process.chdir(join(import.meta.dirname, '..'));
 const packages = new Set(tiers.flatMap((tier) => tier.packages ?? []));
@@ -294,9 +248,8 @@ const withTests = selected.filter((name) => !TIERS[name].isStatic);
 const hasTests = withTests.length > 0;
 const building = hasTests && !flags.built ? step('build', ['scripts/build.mjs']) : null;
 await Promise.all([building, ...[...packages].map(install)]);
-await Promise.all(stepsOf('checks').map(([name, args]) => step(name, args)));
+await Promise.all(checks.map(([name, args]) => step(name, args)));
 const report = hasTests ? await runTests(withTests) : null;
-for (const [name, args] of stepsOf('campaigns')) await step(name, args, { live: true });
 
 if (report !== null) {
   if (isNodeOfTheTable() && SUPPORT_TIERS.every((name) => selected.includes(name))) {

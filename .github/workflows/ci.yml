@@ -19,12 +19,12 @@ jobs:
       matrix:
         os: [ubuntu-24.04, macos-15, windows-2025]
     runs-on: ${{ matrix.os }}
-    timeout-minutes: 20
+    timeout-minutes: 45
     steps:
-      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
           persist-credentials: false
-      - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
           node-version: 20
       - run: npm ci
@@ -49,14 +49,15 @@ jobs:
             tools: sqlite3
     name: ${{ matrix.tier }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 40
+    # The limit only ends a hang. It leaves room for a runner with two cores.
+    timeout-minutes: 120
     steps:
-      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
           persist-credentials: false
           # The upgrade tests build earlier releases from the history.
           fetch-depth: 0
-      - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
           node-version: 20
       - run: sudo apt-get update && sudo apt-get install --yes ${{ matrix.tools }}
@@ -65,29 +66,16 @@ jobs:
         env:
           # Browser tests save their screenshots here.
           SHOTS: ${{ runner.temp }}/shots
-      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         if: ${{ !cancelled() && matrix.tier == 'runtimes' }}
         with:
           name: shots
           path: ${{ runner.temp }}/shots
+          overwrite: true
           retention-days: 14
 
   campaigns:
     if: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
-    runs-on: ubuntu-24.04
-    timeout-minutes: 360
-    steps:
-      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
-        with:
-          persist-credentials: false
-          fetch-depth: 0
-      - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
-        with:
-          node-version: 20
-      - run: sudo apt-get update && sudo apt-get install --yes sqlite3 prometheus
-      - run: npm ci
-      - run: npm run test:campaigns
-        env:
-          CAMPAIGN_MINUTES: 60
-          # Seconds of client history for Porcupine to check. It needs Go, which the runner has.
-          PORCUPINE: 30
+    uses: ./.github/workflows/campaigns.yml
+    with:
+      minutes: 60

@@ -270,6 +270,7 @@ export function headlines(from) {
   const leased = [1, 2, 3].map(
     (id) => from('leases').get(`regions: node ${id} with leases: read / stale read`).p50,
   );
+  const pause = (section) => duration(from(section).get('pause').median);
   const page = from('browser').get('gzip');
   return `- With 64 clients, ${at64('INSERT')} times the INSERTs, ${at64('point read, linearizable')} times the point reads and ${at64('transaction')} times the simple transactions of
   PostgreSQL with a synchronous standby.
@@ -277,7 +278,7 @@ export function headlines(from) {
   With [sequences](docs/guides/sequences.md), it is ${worstOf(tuned)}.
 - At the leader, the drop-in driver reaches ${driver('point reads')} times better-sqlite3's point reads, and ${driver('single INSERTs')} times its single INSERTs.
 - ${inserts(1)} INSERTs per second from one embedded caller, and ${inserts(64)} from 64.
-- With read leases, an embedded node's linearizable point read takes ${duration(Math.max(...leased))}, also across regions.
-- Writes resume ${duration(from('failover').get('pause').median)} (median) after the leader's process is killed.
+- With [read leases](docs/guides/consistency.md#read-leases), an embedded node's linearizable point read takes ${duration(Math.max(...leased))}, also across regions.
+- Writes resume ${pause('failover')} after the leader's process is killed, and ${pause('failover-frozen')} after its machine is lost (medians).
 - A browser's single node downloads ${number(page.all / 1000)} KB, and returns its first result after ${duration(page.firstMs)} plus network time.`;
 }

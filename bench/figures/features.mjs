@@ -36,6 +36,7 @@ const LIVE_WRITES = {
   'UPDATE, only 10 queries': 'few update',
   'UPDATE, 50 queries that scan the table': 'scans update',
 };
+const FAILURES = { 'Its process is killed': 'failover', 'Its machine is lost': 'failover-frozen' };
 const RESTORES = {
   'Into a new data directory': 'restore into a folder',
   'Into a running node that lacks 1,000 rows': 'running node, 1,000 rows deleted',
@@ -49,6 +50,37 @@ function rowsOf(section, labels, cellsOf) {
 
 function capitalized(text) {
   return text[0].toUpperCase() + text.slice(1);
+}
+
+function vectorTable(section, rows) {
+  const systems = {
+    Quorlite: `quorlite ${rows}`,
+    'PGlite with HNSW': `pglite ${rows}`,
+    'sqlite-vec': `sqlite-vec ${rows}`,
+  };
+  return table(
+    [
+      count(rows, 'row'),
+      'Recall',
+      'Query',
+      'Index build',
+      'Index, MiB',
+      'Exact scan',
+      'Inserts per second',
+    ],
+    rowsOf(section, systems, ({ recall, ms, indexSeconds, indexBytes, scanMs, inserts }) => [
+      ...(recall === undefined
+        ? ['', '', '', '']
+        : [
+            recall.toFixed(3),
+            duration(ms),
+            duration(1000 * indexSeconds),
+            number(indexBytes / 2 ** 20, 2),
+          ]),
+      duration(scanMs),
+      number(inserts),
+    ]),
+  );
 }
 
 export const FEATURES = {
@@ -140,13 +172,15 @@ export const FEATURES = {
       `In addition, the idle polls of 1,000 remote subscribers take ${duration(polls.ms)} of CPU time per second (release 0.5: ${duration(polls.baseMs)}).`,
     ];
   },
-  failover(from) {
-    const { get, option } = from('failover');
-    const { median, longest } = get('pause');
-    return [
-      `After the leader's process is killed, writes pause for ${duration(median)} (median). The longest pause in ${count(option('rounds'), 'failover')} was ${duration(longest)}.`,
-    ];
-  },
+  failover: (from) => [
+    table(
+      ['The leader', 'Median pause of writes', 'Longest'],
+      Object.entries(FAILURES).map(([label, section]) => {
+        const { median, longest } = from(section).get('pause');
+        return [label, duration(median), duration(longest)];
+      }),
+    ),
+  ],
   databases: (from) => [
     table(
       ['Callers', 'INSERTs per second into one database', 'Into 100 databases', 'Ratio'],
@@ -275,40 +309,8 @@ export const FEATURES = {
     ),
   ],
   vectors(from) {
-    const rows = from('vectors').option('rows');
-    const systems = {
-      Quorlite: `quorlite ${rows}`,
-      'PGlite with HNSW': `pglite ${rows}`,
-      'sqlite-vec': `sqlite-vec ${rows}`,
-    };
-    return [
-      table(
-        [
-          count(rows, 'row'),
-          'Recall',
-          'Query',
-          'Index build',
-          'Index, MiB',
-          'Exact scan',
-          'Inserts per second',
-        ],
-        rowsOf(
-          from('vectors'),
-          systems,
-          ({ recall, ms, indexSeconds, indexBytes, scanMs, inserts }) => [
-            ...(recall === undefined
-              ? ['', '', '', '']
-              : [
-                  recall.toFixed(3),
-                  duration(ms),
-                  duration(1000 * indexSeconds),
-                  number(indexBytes / 2 ** 20, 2),
-                ]),
-            duration(scanMs),
-            number(inserts),
-          ],
-        ),
-      ),
-    ];
+    const section = from('vectors');
+    const sizes = new Set(section.names.map((name) => Number(name.split(' ')[1])));
+    return [...sizes].map((rows) => vectorTable(section, rows));
   },
 };

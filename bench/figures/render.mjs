@@ -10,12 +10,13 @@ import { chart } from './chart.mjs';
 import { CHARTS, COMPARISONS, headlines } from './comparisons.mjs';
 import { EDGE } from './edge.mjs';
 import { FEATURES } from './features.mjs';
+import { SHARED_DATA } from './shared-data.mjs';
 import { SINGLE_NODE } from './single-node.mjs';
 
 export const ROOT = join(import.meta.dirname, '../..');
 export const RESULTS = 'bench/figures/results.json';
 const PAGE = 'docs/benchmarks.md';
-const RENDERERS = { ...SINGLE_NODE, ...COMPARISONS, ...FEATURES, ...EDGE };
+const RENDERERS = { ...SINGLE_NODE, ...COMPARISONS, ...FEATURES, ...EDGE, ...SHARED_DATA };
 const NOT_MEASURED = 'Not measured yet.';
 const QUICK_WARNING = '**Some figures are from a `--quick` run, and mean nothing.**';
 

@@ -69,7 +69,13 @@ export const SECTIONS = {
     command: 'leases.mjs reads regions failure --lease-ms 1000 --seconds {2|0.2}',
   },
   live: { seconds: 80, command: 'live-scale.mjs --subscribers {5000|100} --rounds {4|1}' },
+  'shared-data': {
+    seconds: 160,
+    command:
+      'shared-data.mjs --devices {5000|50} --rows {100000|2000} --rounds {3|1} --ms {1000|50}',
+  },
   failover: { seconds: 25, command: 'failover.mjs --rounds {5|1}' },
+  'failover-frozen': { seconds: 25, command: 'failover.mjs --freeze --rounds {5|1}' },
   databases: { seconds: 40, command: 'databases.mjs writes --count {1000|100} --ms {1000|50}' },
   neighbour: {
     seconds: 115,
@@ -92,9 +98,9 @@ export const SECTIONS = {
   'large-statements': { seconds: 35, command: 'large-statements.mjs --rows {1000000|10000}' },
   'slow-link': { seconds: 20, command: 'network.mjs bulk --profile mobile --scale {0.3|0.03}' },
   vectors: {
-    seconds: 60,
+    seconds: 400,
     command:
-      'vectors/run.mjs clustered --systems quorlite,pglite,sqlite-vec --rows {10000|500} --recall 0.95 --build-seconds 300',
+      'vectors/run.mjs clustered --systems quorlite,pglite,sqlite-vec --rows {10000,200000|500,1000} --recall 0.95 --build-seconds 1200',
   },
 };
 

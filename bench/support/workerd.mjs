@@ -5,11 +5,13 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
-import { INSTRUMENTED_SQLITE } from '../../scripts/instrumented-sqlite.mjs';
+import { PREVIOUS_SQLITE, WEB_SQLITE } from '../../scripts/instrumented-sqlite.mjs';
 
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), '../..');
 const WORKERD = join(ROOT, 'test/runtimes/node_modules/workerd/bin/workerd');
-const WASM = [INSTRUMENTED_SQLITE, join(ROOT, 'wasm/sqlite/trampolines.wasm')];
+const WASM = [WEB_SQLITE, PREVIOUS_SQLITE, join(ROOT, 'wasm/sqlite/trampolines.wasm')];
+/** The sources import the previous engine as a module, like a bundle of Wrangler. */
+const PREVIOUS_MODULE = '(name = "sqlite3-cold.wasm", wasm = embed "sqlite3-cold.wasm")';
 
 const wasmAsModules = {
   name: 'wasm as modules',
@@ -36,7 +38,7 @@ export async function prepareWorker({ script, entry = join(ROOT, 'worker/index.j
     minify: true,
     format: 'esm',
     target: 'es2023',
-    conditions: ['workerd'],
+    conditions: ['workerd', 'worker'],
     outfile: join(folder, 'worker.js'),
     logLevel: 'error',
     plugins: [wasmAsModules],
@@ -51,6 +53,7 @@ export function configureWorker(folder, port, variables, edit = (config) => conf
     .join('');
   const config = readFileSync(join(ROOT, 'worker/workerd.capnp'), 'utf8')
     .replace('127.0.0.1:8787', `127.0.0.1:${port}`)
+    .replace('(name = "sqlite3.wasm"', (next) => `${PREVIOUS_MODULE}, ${next}`)
     .replace('bindings = [', `bindings = [${bindings}`);
   writeFileSync(join(folder, 'workerd.capnp'), edit(config));
 }

@@ -2,7 +2,7 @@
  * Compares the vector search of Quorlite, sqlite-vec, PGlite with pgvector, and libSQL. Prints
  * Markdown tables. `README.md` describes the options and the method.
  *
- *     npm run build && node bench/vectors/run.mjs [SECTION…] [--rows N] [--systems a,b]
+ *     npm run build && node bench/vectors/run.mjs [SECTION…] [--rows N,M] [--systems a,b]
  *       [--build-seconds 30] [--max-gib 4] [--queries 50] [--recall 0.95]
  */
 import { execFileSync, fork } from 'node:child_process';
@@ -43,13 +43,14 @@ const { values: flags, positionals } = parseArgs({
 const queryCount = positive('queries');
 const budget = { seconds: positive('build-seconds'), bytes: positive('max-gib') * 2 ** 30 };
 const wantedRecall = positive('recall');
+const askedSizes = flags.rows?.split(',').map((text) => positive('rows', text));
 const systems = known(flags.systems.split(','), SYSTEMS);
 const sections = known(positionals.length > 0 ? positionals : Object.keys(SECTIONS), SECTIONS);
 /** By set, system and size. A peer that stops at the same size in two sections is measured once. */
 const results = new Map();
 
-function positive(flag) {
-  if (Number(flags[flag]) > 0) return Number(flags[flag]);
+function positive(flag, text = flags[flag]) {
+  if (Number(text) > 0) return Number(text);
   throw new Error(`--${flag} takes a positive number`);
 }
 
@@ -112,9 +113,8 @@ async function sizeFor(set, system, wanted) {
   return { rows, needs: excess(wanted) };
 }
 
-async function runSection(name) {
+async function runSection(name, asked) {
   const { set } = SECTIONS[name];
-  const asked = flags.rows === undefined ? SECTIONS[name].rows : positive('rows');
   const { queries, vectors } = loadSet(set, asked + EXTRA_ROWS, queryCount);
   const wanted = vectors.length - EXTRA_ROWS;
   writeVectors([...queries, ...vectors]);
@@ -224,7 +224,9 @@ prepare();
 const scratch = mkdtempSync(join(process.env.BENCH_DIR ?? tmpdir(), 'quorlite-bench-'));
 const file = join(scratch, 'vectors.f32');
 try {
-  for (const name of sections) await runSection(name);
+  for (const name of sections) {
+    for (const rows of askedSizes ?? [SECTIONS[name].rows]) await runSection(name, rows);
+  }
 } finally {
   rmSync(scratch, { recursive: true, force: true });
 }

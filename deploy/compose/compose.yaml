@@ -30,6 +30,8 @@ x-cluster: &cluster
   QUORLITE_EXPECT_EXISTING: ${QUORLITE_EXPECT_EXISTING:-false}
   QUORLITE_SECRET_RAFT: ${QUORLITE_SECRET_RAFT:?set it in .env}
   QUORLITE_SECRET_API: ${QUORLITE_SECRET_API:?set it in .env}
+  QUORLITE_ENCRYPTION_KEY: ${QUORLITE_ENCRYPTION_KEY:?set it in .env, to a key or to none}
+  QUORLITE_PREVIOUS_ENCRYPTION_KEYS: ${QUORLITE_PREVIOUS_ENCRYPTION_KEYS:-}
 
 services:
   node1:
@@ -56,7 +58,7 @@ services:
     volumes: ["node5:/data"]
   proxy:
     <<: *container
-    command: [proxy, --listen, "0.0.0.0:4000"]
+    command: [proxy, --listen, "[::]:4000"]
     environment:
       QUORLITE_URL: https://node1:4001,https://node2:4001,https://node3:4001
       QUORLITE_TLS: ${FINGERPRINT:?set it in .env}

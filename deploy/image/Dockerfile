@@ -13,7 +13,7 @@ COPY --from=build /src/rootfs /
 COPY --from=build --chown=65532:65532 /src/volume /
 USER 65532:65532
 WORKDIR /data
-ENV PATH=/usr/bin QUORLITE_LISTEN=0.0.0.0:4001 QUORLITE_DATA_DIR=/data/node TMPDIR=/data
+ENV PATH=/usr/bin QUORLITE_LISTEN=[::]:4001 QUORLITE_DATA_DIR=/data/node TMPDIR=/data
 VOLUME /data
 EXPOSE 4001
 ENTRYPOINT ["quorlite"]

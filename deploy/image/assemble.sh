@@ -6,7 +6,7 @@ root=${1:?usage: assemble.sh DIRECTORY}
 app=$root/opt/quorlite
 mkdir -p "$app" "$root/usr/bin" "$root/etc"
 
-cp -R --parents package.json LICENSE dist/node dist/wasm dist/console "$app"
+cp -R --parents package.json LICENSE dist/node dist/wasm dist/browser/sqlite3-cold.wasm dist/console "$app"
 packages=$(npm ls --omit=dev --all --parseable)
 echo "$packages" | sed 1d | while read -r package; do
   cp -R --parents "${package#"$(pwd -P)"/}" "$app"
@@ -26,5 +26,6 @@ for licence in "${node%/bin/node}/LICENSE" /usr/share/doc/libc6/copyright /usr/s
 done
 
 echo 'quorlite:x:65532:65532::/data:/sbin/nologin' >"$root/etc/passwd"
+echo 'quorlite:x:65532:' >"$root/etc/group"
 echo 'hosts: files dns' >"$root/etc/nsswitch.conf"
 chmod -R a+rX,go-w "$root"

@@ -3,8 +3,10 @@ kind: StatefulSet
 metadata: { name: quorlite }
 spec:
   serviceName: quorlite
-  replicas: 3 # before scaling down, run quorlite cluster remove N
+  replicas: 3 # must equal the number of voters; before scaling down, run quorlite cluster remove N
   podManagementPolicy: Parallel # no pod is ready until the others are running
+  # A rolling update ignores the disruption budget, and could stop a second pod. rollout.sh replaces the pods instead.
+  updateStrategy: { type: OnDelete, rollingUpdate: null }
   minReadySeconds: 10
   selector: { matchLabels: { app: quorlite } }
   template:
@@ -24,6 +26,8 @@ spec:
           env:
             - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
             - { name: NS, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
+            - name: QUORLITE_ENCRYPTION_KEY # a key, or none; required, so that it cannot be forgotten
+              valueFrom: { secretKeyRef: { name: quorlite, key: QUORLITE_ENCRYPTION_KEY } }
             - { name: QUORLITE_NODE_ID, value: hostname } # quorlite-0 is node 1
             - { name: QUORLITE_TLS, value: "auto=true,hosts=quorlite-api.$(NS).svc" }
             - { name: QUORLITE_ADVERTISE, value: "https://$(POD).quorlite.$(NS).svc:4001" }

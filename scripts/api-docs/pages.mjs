@@ -108,6 +108,12 @@ export const PAGES = [
     entries: ['./sqljs'],
   },
   {
+    name: 'testing',
+    title: 'Testing API',
+    summary: 'Tests of the rules of shared data, in memory.',
+    entries: ['./testing'],
+  },
+  {
     name: 'tracing',
     title: 'Tracing API',
     summary: 'Tracing with OpenTelemetry.',

@@ -5,21 +5,11 @@
  * It runs only in the release workflow, which has the identity for provenance. For a rehearsal,
  * `--loopback NPM_PORT,JSR_PORT` publishes to registries on this machine instead.
  */
-import { spawnSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import {
-  inTemporaryDirectory,
-  main,
-  print,
-  ReleaseError,
-  ROOT,
-  refuse,
-  run,
-  tarballOf,
-} from './command.mjs';
+import { inTemporaryDirectory, main, refuse, tarballOf } from './command.mjs';
 import { denoPublish } from './jsr.mjs';
+import { publishToNpm } from './npm.mjs';
 import { unpack } from './packages.mjs';
 import { releasedCommitProblems } from './readiness.mjs';
 import { readSettings } from './settings.mjs';
@@ -41,32 +31,6 @@ function destination(loopback) {
     deno: ['--token=none', '--no-provenance'],
     env: { JSR_URL: `http://127.0.0.1:${jsrPort}/` },
   };
-}
-
-/** The hash of the version in the registry, or undefined if it has none. */
-function publishedIntegrity(version, flags) {
-  const args = ['view', `quorlite@${version}`, 'dist.integrity', '--json', '--prefer-online'];
-  const { status, stdout, stderr } = spawnSync('npm', [...args, ...flags], {
-    cwd: ROOT,
-    encoding: 'utf8',
-  });
-  if (status === 0) return /sha512-[\w+/=]+/.exec(stdout)?.[0];
-  if (/"code": "E404"/.test(stdout)) return undefined;
-  throw new ReleaseError(`Cannot read the npm registry. Nothing was published.\n${stderr}`);
-}
-
-function publishToNpm(tarball, version, flags) {
-  const integrity = `sha512-${createHash('sha512').update(readFileSync(tarball)).digest('base64')}`;
-  const published = publishedIntegrity(version, flags);
-  if (published === undefined) {
-    run('npm', ['publish', tarball, '--access=public', '--loglevel=warn', ...flags], {
-      stdio: 'inherit',
-    });
-  } else if (published === integrity) {
-    print(`quorlite@${version} is already on npm, with the same contents.`);
-  } else {
-    refuse([`quorlite@${version} is already on npm, with other contents. Release a new version`]);
-  }
 }
 
 main(() => {

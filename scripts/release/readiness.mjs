@@ -1,17 +1,9 @@
 /** Conditions for building and publishing a release. Each function returns a list of problems. */
 import { isDeepStrictEqual } from 'node:util';
 import { read, run } from './command.mjs';
+import { installProblems } from './install-lines.mjs';
 import { manifestLinks, settingProblems } from './settings.mjs';
 import { changelogSections, currentVersion, versionProblems } from './version.mjs';
-
-/** What the owner does once, before the first release. */
-export function setupProblems(settings) {
-  // A published README cannot be corrected without another release.
-  const outdated = ['README.md', 'docs/installation.md']
-    .filter((path) => /not\s+on\s+npm\s+yet/.test(read(path)))
-    .map((path) => `${path} says that the package is not on npm yet. Rewrite that passage`);
-  return [...settingProblems(settings), ...outdated];
-}
 
 export function uncommittedProblems() {
   const changes = run('git', ['status', '--porcelain']).trimEnd();
@@ -20,10 +12,10 @@ export function uncommittedProblems() {
 
 /** Whether this checkout is what the release command produced. In a workflow, also whether the tag names it. */
 export function releasedCommitProblems(settings) {
-  const setup = setupProblems(settings);
+  const setup = settingProblems(settings);
   if (setup.length > 0) return setup;
   const version = currentVersion();
-  const problems = [...versionProblems(), ...uncommittedProblems()];
+  const problems = [...versionProblems(), ...uncommittedProblems(), ...installProblems()];
   if (!/^\d{4}-\d\d-\d\d$/.test(changelogSections()[0].note))
     problems.push(`CHANGELOG.md has no date for ${version}. Run: npm run release -- ${version}`);
   const manifest = JSON.parse(read('package.json'));

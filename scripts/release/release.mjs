@@ -3,10 +3,11 @@ import { appendFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
 import { main, print, ReleaseError, ROOT, read, refuse, run, tarballOf } from './command.mjs';
+import { installProblems, textsInstallingFromNpm } from './install-lines.mjs';
 import { DENO } from './jsr.mjs';
 import { buildPackages } from './packages.mjs';
-import { releasedCommitProblems, setupProblems, uncommittedProblems } from './readiness.mjs';
-import { manifestLinks, readSettings } from './settings.mjs';
+import { releasedCommitProblems, uncommittedProblems } from './readiness.mjs';
+import { manifestLinks, readSettings, settingProblems } from './settings.mjs';
 import {
   changelogSections,
   currentVersion,
@@ -23,7 +24,7 @@ const USAGE = `Usage:
 function release(version) {
   const settings = readSettings();
   const { heading, note } = changelogSections()[0];
-  const problems = [...setupProblems(settings), ...successorProblems(version)];
+  const problems = [...settingProblems(settings), ...successorProblems(version)];
   if (note !== 'unreleased')
     problems.push(`CHANGELOG.md has no unreleased section. Add one with --next VERSION`);
   refuse([...problems, ...versionProblems()]);
@@ -34,6 +35,8 @@ function release(version) {
   texts['package.json'] = `${JSON.stringify(manifest, null, 2)}\n`;
   const today = new Date().toISOString().slice(0, 10);
   texts['CHANGELOG.md'] = read('CHANGELOG.md').replace(heading, `## ${version} (${today})`);
+  Object.assign(texts, textsInstallingFromNpm(texts));
+  refuse(installProblems(texts));
   const before = Object.fromEntries(Object.keys(texts).map((path) => [path, read(path)]));
   write(texts);
   try {
@@ -41,7 +44,7 @@ function release(version) {
   } catch (error) {
     write(before);
     rmSync(tarballOf(version), { force: true });
-    process.stderr.write('The version and the changelog were restored, because a step failed.\n');
+    process.stderr.write('The files were restored, because a step failed.\n');
     throw error;
   }
   print(`

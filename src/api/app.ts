@@ -40,10 +40,12 @@ import { migrateRoutes } from './routes/migrate.ts';
 import { operationsRoutes } from './routes/operations.ts';
 import { restoreRoutes } from './routes/restore.ts';
 import { settingsRoutes } from './routes/settings.ts';
+import { sharingRoutes } from './routes/sharing.ts';
 import { snapshotRoutes } from './routes/snapshot.ts';
 import { sqlRoutes } from './routes/sql.ts';
 import { statementRoutes } from './routes/statements.ts';
 import { streamRoutes } from './routes/stream.ts';
+import { syncRoutes } from './routes/sync.ts';
 import { transactionRoutes } from './routes/transactions.ts';
 import { admitOrigin, type Serve, serveRoute } from './serve-route.ts';
 
@@ -60,6 +62,9 @@ export interface ApiOptions {
    * be relative.
    */
   readonly routed?: boolean | undefined;
+  readonly signals?: ApiContext['signals'];
+  /** Served beside `ROUTES`, and absent from the OpenAPI document. */
+  readonly extraRoutes?: readonly AnyRoute[] | undefined;
   /** Serves the client protocol over HTTP. */
   readonly stream?: ApiContext['stream'];
   /** Default: imports are refused. */
@@ -86,6 +91,8 @@ export const ROUTES: readonly AnyRoute[] = [
   ...transactionRoutes,
   ...liveRoutes,
   ...migrateRoutes,
+  ...syncRoutes,
+  ...sharingRoutes,
   ...clusterRoutes,
   ...settingsRoutes,
   ...snapshotRoutes,
@@ -108,7 +115,7 @@ export function createApi(options: ApiOptions): Api & { readonly hrana: HranaEnd
   const api = createContext(options);
   const router = new RouteTable<Serve>();
   const loadedProtocols = new Set<Protocol>();
-  mount(ROUTES, 'http');
+  mount(ROUTES.concat(options.extraRoutes ?? []), 'http');
 
   function mount(routes: readonly AnyRoute[], name: ProtocolName): void {
     const endpoint = api.monitor.endpoint(name);
@@ -246,8 +253,10 @@ function createContext(options: ApiOptions): ApiContext {
   const monotonicMs = options.monotonicMs ?? (() => performance.now());
   return {
     service,
+    member: service.inside,
     gate,
     about,
+    signals: options.signals,
     console: options.console,
     stream: options.stream,
     client: options.client,

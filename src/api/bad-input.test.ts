@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { type AskedApi, createAskedApi } from '../../test/support/api-by-path.ts';
+import { gateWith } from '../../test/support/gates.ts';
 import { createRecorder, post, type Recorder } from '../../test/support/recorder-service.ts';
 import { DEFAULT_LIMITS } from '../config/limits.ts';
 import { ROUTES } from './app.ts';
@@ -145,10 +146,12 @@ describe('media types', () => {
     'multipart/form-data; boundary=x',
     'Text/Plain;charset=UTF-8',
   ])('%s is refused on every route', async (type) => {
-    for (const { method, path } of ROUTES) {
+    const gate = gateWith(service, 'sync');
+    const ofUser = createAskedApi({ service, about: { version: '1' }, gate });
+    for (const { method, path, access } of ROUTES) {
       if (method === 'GET') continue;
       const init = { method, headers: { 'content-type': type }, body: '{"sql":"x"}' };
-      const response = await app.request(path, init);
+      const response = await (access === 'sync' ? ofUser : app).request(path, init);
       expect([path, response.status]).toEqual([path, 400]);
       await refused(response, 'BAD_REQUEST', 'is not supported');
     }

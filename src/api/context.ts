@@ -53,6 +53,8 @@ export interface OpenResource {
 export interface ApiContext {
   /** In an authenticated call, the caller's guarded service, bound to the selected database. */
   readonly service: NodeService;
+  /** Without access checks, so only for routes that need the `admin` right. */
+  readonly member: NodeService['inside'];
   readonly gate: Gate;
   readonly origins: OriginPolicy;
   readonly limits: NodeLimits;
@@ -61,11 +63,13 @@ export interface ApiContext {
   readonly basePath: string;
   /** Prefix of links in pages; '' if they must be relative. */
   readonly linkBase: string;
+  /** Devices wait on the runtime's WebSocket `/v1/sync/signal`, so pulls return immediately. */
+  readonly signals: boolean | undefined;
   readonly about: About;
   readonly console: ConsoleSource | undefined;
   /** Serves the client protocol over HTTP. */
   readonly stream: Pick<StreamServer, 'exchange' | 'serveSingle' | 'stats'> | undefined;
-  /** Creates an embedded client, for imports. */
+  /** Creates an embedded client, for imports and the check of a sharing definition. */
   readonly client: ((service: NodeService) => Client) | undefined;
   readonly resources: Set<OpenResource>;
   readonly bodies: BodyReader;

@@ -94,6 +94,7 @@ function operationJson(operation: DecodedOperation, values: boolean): string {
     case 'batch':
       return `${sqlJson(operation.sql)},"atomic":${operation.atomic}`;
     case 'txn':
+    case 'action':
     case 'upload': {
       const { statements } = operation;
       const shown = statements.slice(0, MAX_PARTS).map((one) => statementJson(one, values));
@@ -105,6 +106,8 @@ function operationJson(operation: DecodedOperation, values: boolean): string {
         .map(({ id, name, sql }) => `{"id":${id},"name":${JSON.stringify(name)}${sqlJson(sql)}}`);
       return `,"migrations":[${shown.join(',')}]`;
     }
+    case 'share':
+      return sqlJson(`share ${operation.definition}`);
     case 'settings':
       return `,"patch":${JSON.stringify(operation.patch)}`;
     case 'call':

@@ -97,6 +97,8 @@ function* textsOf(operation: Operation): Iterable<unknown> {
     case 'call':
       yield* valuesOf(operation.params);
       return;
+    case 'action':
+    case 'share':
     case 'upload':
     case 'openSession':
     case 'closeSession':

@@ -18,6 +18,8 @@ export interface RouteDescription<B = unknown> {
    * the required role.
    */
   readonly access: 'open' | 'page' | Right;
+  /** The `sync` right is enough too, because the handler checks each part of the request. */
+  readonly admitsSync?: boolean | undefined;
   /** Extracts the token from a request. Default: `Authorization: Bearer`. */
   token?(request: ApiRequest): string | null;
   /**

@@ -61,9 +61,11 @@ export function serveRoute(api: ApiContext, route: AnyRoute, endpoint: MeteredEn
       if (route.access !== 'open') origin = admitOrigin(api, request);
       const admitted = role && admit(api, route, served);
       const caller = admitted instanceof Promise ? await admitted : admitted;
-      caller?.needs(route.hrana1 ? 'read' : role!, name, database);
+      if (caller?.isSyncOnly && route.admitsSync) caller.needs('sync', name, database);
+      else caller?.needs(route.hrana1 ? 'read' : role!, name, database);
       const parent = endpoint.traces ? traceOf(request) : null;
       call = openCall(caller ? apiOf(api, caller, endpoint, parent) : api, route, served, caller);
+      if (caller?.isSyncOnly) call.claim.add(api.gate.pools.syncRequests, 1);
       const reading = route.body && readJson(call);
       const json = reading instanceof Promise ? await reading : reading;
       const hrana1 =

@@ -16,6 +16,7 @@ const OFFLINE: SyncStatus = {
   uploadProgress: null,
   slowLink: false,
   lastError: null,
+  shared: undefined,
 };
 export const STATUS_FIELDS = Object.keys(OFFLINE) as readonly (keyof SyncStatus)[];
 /** A live query that reads no table. It costs one idle long poll, and is stale exactly when the cluster is unreachable. */

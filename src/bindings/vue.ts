@@ -34,7 +34,7 @@ import type { Readable } from './store.ts';
 
 /** A read-only ref for each field of `S`, so that the object can be destructured. Functions are not wrapped. */
 export type StateRefs<S> = {
-  readonly [K in keyof S]: S[K] extends () => void ? S[K] : ComputedRef<S[K]>;
+  readonly [K in keyof S]-?: S[K] extends () => void ? S[K] : ComputedRef<S[K]>;
 };
 
 const KEY: InjectionKey<Readable<QuorliteState>> = Symbol('quorlite');

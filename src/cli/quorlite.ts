@@ -89,6 +89,11 @@ export const quorliteCommand: Command = {
       load: async () => (await import('./token.ts')).tokenCommand,
     },
     {
+      name: 'sharing',
+      summary: "Show and apply the rules of shared data, preview a user's rows, and try actions",
+      load: async () => (await import('./sharing.ts')).sharingCommand,
+    },
+    {
       name: 'sequences',
       summary: 'List, enable and disable the sequences of tables',
       load: async () => (await import('./sequences.ts')).sequencesCommand,

@@ -1,7 +1,7 @@
 /** `quorlite sequences`: lists, enables and disables the sequences of tables. */
 
 import type { Definition, Invocation } from './command.ts';
-import { DATABASE_FLAGS, targetOf, URL_DETAILS, withClient } from './connection.ts';
+import { DATABASE_FLAGS, databaseTargetOf, URL_DETAILS, withClient } from './connection.ts';
 import { printTable, rightAligned } from './table.ts';
 import { UsageError } from './usage.ts';
 
@@ -41,8 +41,9 @@ ${URL_DETAILS}`,
 
 async function list(invocation: Invocation): Promise<void> {
   const { positionals, output } = invocation;
-  const sequences = await withClient(targetOf(invocation, positionals), (db, { timeoutMs }) =>
-    db.sequences.list({ timeoutMs }),
+  const sequences = await withClient(
+    databaseTargetOf(invocation, positionals),
+    (db, { timeoutMs }) => db.sequences.list({ timeoutMs }),
   );
   output.result(sequences, () => {
     const rows = sequences.map(({ table, next }) => [table, String(next)]);
@@ -54,7 +55,7 @@ async function change(invocation: Invocation, verb: 'enable' | 'disable'): Promi
   const { positionals, output } = invocation;
   const [table, ...urls] = positionals;
   if (table === undefined || table.includes('://')) throw new UsageError('TABLE is missing');
-  const { index } = await withClient(targetOf(invocation, urls), (db, { timeoutMs }) =>
+  const { index } = await withClient(databaseTargetOf(invocation, urls), (db, { timeoutMs }) =>
     db.sequences[verb](table, { timeoutMs }),
   );
   output.result({ table, index }, () => output.line(`${verb}d the sequence of ${table}`));

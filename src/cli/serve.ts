@@ -8,6 +8,8 @@ import type { NodeConfig } from '../config/node-config.ts';
 import type { Logger } from '../platform/logger.ts';
 import { ProcessLog } from '../runtime/servers/process-log.ts';
 import type { RunningNode } from '../runtime/servers/running-node.ts';
+import { loadStartNode } from '../runtime/servers/select-runtime.ts';
+import { SIGN_IN } from '../runtime/sign-in.ts';
 import { QuorliteError } from '../util/error.ts';
 import { MAIN } from '../wire/databases.ts';
 import { type Definition, ExitCode, type Invocation } from './command.ts';
@@ -15,7 +17,6 @@ import { runBelowInit } from './init-process.ts';
 import { type LoadedConfig, loadConfig, NODE_FLAGS } from './node-flags.ts';
 import type { Output } from './output.ts';
 import { queuedStderr } from './queued-stderr.ts';
-import { loadStartNode } from './runtime.ts';
 import { StopRequest } from './stop-request.ts';
 import { flushTracing, loadTracing, type TracingModule } from './tracing-module.ts';
 import { exitWhenPossible, Watchdog } from './watchdog.ts';
@@ -24,6 +25,11 @@ export const serveCommand: Definition = {
   flags: {
     ...NODE_FLAGS,
     'exit-with-parent': { type: 'boolean', hidden: true, help: 'Stop when standard input closes' },
+    'insecure-dev-sign-in': {
+      type: 'boolean',
+      hidden: true,
+      help: 'Set by quorlite dev --test-users',
+    },
   },
   details: `Prints "ready URL node=N role=ROLE term=T" when the node can serve requests. Logs go to stderr.
 
@@ -136,7 +142,10 @@ async function start(
     const isLoaded = loaded.config.tracing === first.config.tracing;
     return { ...loaded.config, ...serverListen(loaded), ...(isLoaded && { tracing }) };
   }
-  const node = await startNode({ ...configOf(first), log });
+  const signIn = flags.on('insecure-dev-sign-in') && {
+    [SIGN_IN]: (await import('./dev/test-users.ts')).testUsers(first.resolved),
+  };
+  const node = await startNode({ ...configOf(first), ...signIn, log });
   node.reloadFrom(() => {
     const loaded = loadConfig(flags, env);
     // The file may be empty because it is being written.

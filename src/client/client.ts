@@ -41,10 +41,13 @@ import { createTransactions } from './optimistic-transaction.ts';
 import { createReads, createStreams, routeQueries } from './reads.ts';
 import { createRun } from './run.ts';
 import { createSequences } from './sequences.ts';
+import type { share } from './sharing/share.ts';
 import { createWrites } from './writes.ts';
 
 /** Default timeout of creating, verifying and restoring a backup. */
 const BACKUP_TIMEOUT_MS = 3_600_000;
+
+export type Share = typeof share;
 
 export interface ClientDefaults {
   readonly integers: IntegerMode;
@@ -58,6 +61,7 @@ interface Shared {
   readonly callLimits: FillLimits;
   readonly dates: Dates;
   readonly cache: CachedReads;
+  readonly share: Share;
   readonly published: { index: number };
 }
 
@@ -68,14 +72,22 @@ interface Root {
   transactions(): ClientTransactions;
 }
 
-/** Throws `BAD_REQUEST` for invalid defaults. */
-export function createClient(transport: Driver, { integers, timeoutMs }: ClientDefaults): Client {
+/**
+ * Throws `BAD_REQUEST` for invalid defaults. The caller chooses between `share` and `lazyShare`. A Worker is one file, in
+ * which `import()` only adds bytes: esbuild wraps each dependency in an initializer that all its importers call.
+ */
+export function createClient(
+  transport: Driver,
+  { integers, timeoutMs }: ClientDefaults,
+  share: Share,
+): Client {
   return assemble(transport, {
     transport,
     integers,
     callLimits: createCallLimits(timeoutMs),
     dates: new Dates(transport),
     cache: new CachedReads(transport),
+    share,
     published: { index: 0 },
   });
 }
@@ -99,7 +111,7 @@ function assemble(transport: Driver, shared: Shared, root?: Root): Client {
     },
   };
   const reads = createReads(driver, integers, callLimits);
-  const { execute, txn, batch, migrate, setSettings } = createWrites(
+  const { execute, txn, batch, migrate, act, setSettings } = createWrites(
     transport,
     dates,
     cache,
@@ -107,12 +119,9 @@ function assemble(transport: Driver, shared: Shared, root?: Root): Client {
     callLimits,
   );
   const calls = createModuleCalls(transport, integers, callLimits);
-  // A change of the catalog counts as a write for the query cache.
-  const catalogCalls = createModuleCalls(
-    { ...transport, write: driver.write },
-    integers,
-    callLimits,
-  );
+  // A change of the catalog or of the sharing definition counts as a write for the query cache.
+  const uncached: Driver = { ...transport, write: driver.write };
+  const catalogCalls = createModuleCalls(uncached, integers, callLimits);
   const { lock, close, holder, ...locks } = createLocks(calls, transport, root?.holder);
   async function changeMember(
     request: MemberRequest,
@@ -150,6 +159,8 @@ function assemble(transport: Driver, shared: Shared, root?: Root): Client {
         : transactions().run(body, options)) as Client['transaction'],
     batch,
     migrate,
+    act,
+    share: async (definition, options) => shared.share(uncached, definition, callLimits(options)),
     counter: createCounters(calls),
     counters: createCounterList(calls),
     cache: createCaches(calls, lock, transport),

@@ -23,6 +23,7 @@ import type { HeldLock } from '../wire/modules/locks/fencing.ts';
 import type { ModulePart } from '../wire/modules/transaction-parts.ts';
 import type { Guard, Migration, Statement } from '../wire/operation.ts';
 import type { Column } from '../wire/result.ts';
+import type { SharingDefinition } from '../wire/sharing/definition.ts';
 import type { Params, SqlValue } from '../wire/value.ts';
 import type { ImportInput, ImportOptions, ImportResult } from './import-contract.ts';
 import type { BeginOptions, InteractiveTransaction } from './interactive/contract.ts';
@@ -36,6 +37,7 @@ import type { Tokens } from './modules/tokens.ts';
 import type { Topics } from './modules/topics/client.ts';
 import type { Webhooks } from './modules/webhooks.ts';
 import type { Sequences } from './sequences.ts';
+import type { SharingCalls } from './sharing/contract.ts';
 import type {
   AsArrays,
   CallOptions,
@@ -141,7 +143,10 @@ export interface Transaction {
  * await db.execute('INSERT INTO users (name) VALUES (?)', ['ada']);
  * const users = await db.query<User>('SELECT * FROM users');
  */
-export interface Client extends ChangeFeed, Topics {
+export interface Client<S extends SharingDefinition = SharingDefinition>
+  extends ChangeFeed,
+    Topics,
+    SharingCalls<S> {
   /** Runs one write, and returns the rows of `RETURNING` as arrays. */
   execute(
     sql: string | Sql,
@@ -388,7 +393,7 @@ export interface Client extends ChangeFeed, Topics {
    * @example
    * const orders = await db.database('acme').query('SELECT * FROM orders');
    */
-  database(name: string): Client;
+  database(name: string): Client<S>;
   /** Creates, forks, lists and deletes the databases of the cluster. */
   readonly databases: Databases;
   /** Enables, disables and lists sequences, which generate ids that cause no conflicts. */

@@ -10,6 +10,7 @@ import type { CallLimits, Driver } from './driver.ts';
 export function databaseDriver(shared: Driver, name: string): Driver {
   const database: DatabaseRef = { name };
   const polls = new Set<AbortController>();
+  const pace = shared.pace ?? ((respond: () => void): void => respond());
   let isClosed = false;
 
   function named(limits: CallLimits): CallLimits {
@@ -58,11 +59,11 @@ export function databaseDriver(shared: Driver, name: string): Driver {
     rights: async (limits) => (await shared.rights?.(named(limits))) ?? null,
     grant: async (limits) => (await shared.grant?.(named(limits))) ?? null,
     write(operation, limits, done, code) {
-      if (isClosed) done({ ok: false, index: 0, error: clientClosed('not-applied') });
+      if (isClosed) pace(() => done({ ok: false, index: 0, error: clientClosed('not-applied') }));
       else shared.write(operation, named(limits), done, code);
     },
     query(query, limits, done) {
-      if (isClosed) done(clientClosed('not-applied'), null);
+      if (isClosed) pace(() => done(clientClosed('not-applied'), null));
       else (query.listens && !limits.signal?.aborted ? poll : read)(query, limits, done);
     },
     stream: async (query, limits) => shared.stream(query, named(limits)),

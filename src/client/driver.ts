@@ -125,6 +125,8 @@ export interface Driver extends Pick<NodeService, 'peek'> {
   snapshot(limits: CallLimits): Promise<{ readonly index: number }>;
   /** Sleeps, for example between two attempts. */
   pause(ms: number, signal: AbortSignal | undefined): Promise<void>;
+  /** Calls `respond` now, or sometimes in the next event-loop iteration, so that a loop of refused calls cannot block it. */
+  readonly pace?: ((respond: () => void) => void) | undefined;
   /** Monotonic time in milliseconds. */
   monotonicMs(): number;
   /** A number from 0 (inclusive) to 1 (exclusive), for jitter. */

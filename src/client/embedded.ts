@@ -26,6 +26,7 @@ import type {
   DriverStream,
   Freshness,
 } from './driver.ts';
+import { share } from './sharing/share.ts';
 
 /** Rows per batch of a stream. */
 const STREAM_ROWS = 256;
@@ -47,7 +48,11 @@ type Callback<T> = (error: QuorliteError | null, value: T | null) => void;
 /** `close` closes only this client, never the node. */
 export function createEmbeddedClient(service: NodeService, options: EmbeddedClientOptions): Client {
   const { platform, integers = 'auto', timeoutMs, mayReadNow } = options;
-  return createClient(createEmbeddedDriver(service, platform, mayReadNow), { integers, timeoutMs });
+  return createClient(
+    createEmbeddedDriver(service, platform, mayReadNow),
+    { integers, timeoutMs },
+    share,
+  );
 }
 
 export function createEmbeddedDriver(

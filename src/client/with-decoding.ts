@@ -8,6 +8,7 @@ const CALLS: readonly (readonly string[])[] = [
   ['txn', 'batch', 'transaction'],
   [
     'execute',
+    'act',
     'run',
     'query',
     'queryOne',

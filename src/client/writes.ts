@@ -18,6 +18,7 @@ import {
 } from '../wire/operation.ts';
 import { errorAtStatement } from '../wire/parameter-input.ts';
 import type { CommandOutcome, OperationResult } from '../wire/result.ts';
+import * as Since from '../wire/since.ts';
 import { holdsDate, type Params } from '../wire/value.ts';
 import { type FillLimits, statementText } from './call-options.ts';
 import type {
@@ -35,6 +36,7 @@ import type { Dates } from './dates.ts';
 import type { Driver, WriteOutcome } from './driver.ts';
 import type { CachedReads } from './live/query-cache.ts';
 import { driverTarget, needsLevel, requireMigrationLevel } from './migration-level.ts';
+import { explainOldNode } from './module-calls.ts';
 import {
   migratedOf,
   settingsOf,
@@ -43,8 +45,9 @@ import {
   toExecuteResult,
   wantsArrays,
 } from './results.ts';
+import { actionArguments } from './sharing/arguments.ts';
 
-type Writes = Pick<Client, 'execute' | 'txn' | 'batch' | 'migrate'> & {
+type Writes = Pick<Client, 'execute' | 'txn' | 'batch' | 'migrate' | 'act'> & {
   setSettings: Client['settings']['set'];
 };
 
@@ -182,6 +185,17 @@ export function createWrites(
       return submitOperation({ op: 'migrate', migrations: checked }, options, (result) => {
         const { applied, current } = migratedOf(result);
         return { applied, current };
+      });
+    },
+    async act(name, given, options) {
+      const args = actionArguments(name, given);
+      return submitOperation(
+        { op: 'action', subject: '', name, version: 0, args },
+        options,
+        (result, index) =>
+          toExecuteResult<Row>(statementOf(result), index, integers, false, options?.decode),
+      ).catch((error: QuorliteError) => {
+        throw explainOldNode(error, 'act', Since.sharing);
       });
     },
     async setSettings(patch, options) {

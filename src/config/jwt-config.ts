@@ -22,7 +22,7 @@ export interface JwtConfig {
   readonly staleKeysMs?: number | string | undefined;
   /** Name of the claim that holds the rights, scopes and limits. Default: `quorlite`. */
   readonly claim?: string | undefined;
-  /** The most that a JWT may grant. Default: `read` and `write`. */
+  /** The most that a JWT may grant. Here `write` also admits `sync`. Default: `read` and `write`. */
   readonly rights?: readonly Right[] | undefined;
 }
 

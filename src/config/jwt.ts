@@ -1,7 +1,7 @@
 /** Validation and defaults of the `jwt` option. */
 
 import { didYouMean } from '../util/did-you-mean.ts';
-import { RIGHTS, type Right } from '../wire/access/grant.ts';
+import { JWT_RIGHTS, type Right } from '../wire/access/grant.ts';
 import { isLoopback } from './address.ts';
 import { configError } from './config-error.ts';
 import type { JwtConfig, ResolvedJwt, VerifyJwt } from './jwt-config.ts';
@@ -44,8 +44,8 @@ function problemOf(config: Omit<ResolvedJwt, 'verify'>): string | null {
   if (unknown !== undefined) return `has no option "${unknown}"${didYouMean(unknown, NAMES)}`;
   const missing = TEXTS.find((name) => typeof config[name] !== 'string' || config[name] === '');
   if (missing !== undefined) return `.${missing} is required and must be a string`;
-  if (!config.rights.every((right) => RIGHTS.includes(right))) {
-    return `.rights must be a subset of ${RIGHTS.join(', ')}`;
+  if (!config.rights.every((right) => JWT_RIGHTS.includes(right))) {
+    return `.rights must be a subset of ${JWT_RIGHTS.join(', ')}`;
   }
   if (!AUDIENCE_CLAIMS.includes(config.audienceClaim ?? 'aud')) {
     return `.audienceClaim must be one of ${AUDIENCE_CLAIMS.join(', ')}`;

@@ -115,8 +115,17 @@ export function resolveConfig(config: NodeConfig, context: ResolveContext = {}):
   return { ...resolved, warnings: [...findWarnings(config, resolved), ...spaced] };
 }
 
-/** Validates the `offline` option of `startNode`. It is not a configuration key, because it changes the node's client. */
-export function checkOffline(offline: unknown, { observe, wakeMs }: NodeConfig): void {
+/** Validates the options `offline`, `shared` and `user` of `startNode`. They are not configuration keys, because they change the node's client. */
+export function checkOffline(
+  offline: unknown,
+  shared: unknown,
+  user: unknown,
+  { observe, wakeMs, token }: NodeConfig,
+): void {
+  if (typeof shared !== 'boolean') throw configError('shared', 'must be true or false');
+  if (shared && !(offline && token)) throw configError('shared', 'requires offline and token');
+  if (user !== undefined && !(shared && user && typeof user === 'string'))
+    throw configError('user', 'must be a non-empty string, and requires shared');
   if (typeof offline !== 'boolean') throw configError('offline', 'must be true or false');
   if (offline && (observe === undefined || wakeMs)) {
     throw configError('offline', 'requires observe, without wakeMs', {

@@ -54,6 +54,8 @@ export interface ClusterFile {
   readonly scope?: object;
   /** Whether the cluster and the token allowed commits of pages when it was opened. */
   readonly commitsPages: boolean;
+  /** The cluster's engine when it was opened. */
+  readonly engineName?: string;
   /** What `PRAGMA journal_mode` reports to the connections of this thread. */
   isWal?: boolean;
   /** The newest snapshot that this thread has. It may be stale. */

@@ -91,7 +91,8 @@ function* open(fileName: string, given: DriverOptions): Task<Connection> {
   readsTransactionMode();
   const file = yield* openFile(path, options);
   // The replicas repeat the statements of a connection that does not commit pages.
-  const build = file.commitsPages || options.readOnly ? driversBuild() : officialBuild();
+  const build =
+    file.commitsPages || options.readOnly ? driversBuild() : officialBuild(file.engineName);
   return new DriverConnection({ ...build, dialect }, HOST, { file, path: resolve(path) }, options);
 }
 

@@ -9,6 +9,7 @@ import { withoutColumnOption } from '../sql/vector-index-syntax.ts';
 import { rowidName } from '../state-machine/staging/rowid-name.ts';
 import { didYouMean } from '../util/did-you-mean.ts';
 import { QuorliteError } from '../util/error.ts';
+import { USAGE_TABLE } from '../wire/sharing/action-tables.ts';
 import { UPLOADS_TABLE } from '../wire/upload.ts';
 import type { Snapshot } from './snapshot.ts';
 
@@ -34,7 +35,7 @@ export function readSchema(snapshot: Snapshot, tables?: readonly string[]): Sche
   const rows = snapshot.all<SchemaRow>(
     `SELECT type, name, tbl_name, rootpage, sql FROM sqlite_schema
      WHERE tbl_name NOT LIKE 'sqlite\\_%' ESCAPE '\\' AND tbl_name NOT GLOB 'quorlite_import*'
-       AND tbl_name <> '${UPLOADS_TABLE}'
+       AND tbl_name NOT IN ('${UPLOADS_TABLE}', '${USAGE_TABLE}')
      ORDER BY rowid`,
   );
   const special = rows.some(([type, , , root]) => type === 'table' && root === 0)

@@ -26,6 +26,7 @@ export type {
   Provisional,
   QueuedWrite,
   RejectedWrite,
+  SharedDataStatus,
   Sync,
   SyncStatus,
 } from '../offline/contract.ts';

@@ -20,6 +20,7 @@ import type { Params, SqlInput, SqlValue } from '../wire/value.ts';
 import type { WriteOrder } from '../wire/write-order.ts';
 import type { BackupPart, BackupStatus } from './backup-contract.ts';
 import type { FeedSource } from './observers/feed-contract.ts';
+import type { PullServer } from './sharing/contract.ts';
 import type { CompactionReport, CompactRequest, EncryptionStatus } from './space/contract.ts';
 import type { StatementList, StatementsRequest } from './statements-contract.ts';
 import type { Watchers } from './watchers.ts';
@@ -400,6 +401,8 @@ export type Callback<T> = (error: QuorliteError | null, value: T | null) => void
 export interface MemberState {
   readonly replica: { readonly stateMachine: StateMachine; readonly slowLink?: string };
   readonly watchers: Watchers;
+  /** Absent if the runtime serves no shared data. */
+  readonly pulls?: PullServer | undefined;
   readonly timeouts?: { readonly quorumRttMs: number; readonly storeMs?: number };
   /**
    * While the node receives or applies a long entry, asks the leader whether the local tokens are current. Otherwise returns false

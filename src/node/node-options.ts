@@ -2,16 +2,25 @@
 
 import type { BackupPart } from './backup-contract.ts';
 import type { NodeComponents } from './components.ts';
+import type { NodePart } from './part.ts';
 import type { PartOptions } from './part-options.ts';
 import type { NodePeerCode } from './peers/peer-code.ts';
+import type { Numbers } from './reports/machine-metrics.ts';
+import type { PullServer } from './sharing/contract.ts';
 
 /** Starts the backups of a node, before it has applied any entry. */
 export type OpenBackups = (node: NodeComponents) => BackupPart;
+
+export interface PullPart extends PullServer, NodePart {
+  numbers(): Numbers;
+}
 
 export interface NodeOptions extends PartOptions {
   /** From `peers/peer-code.ts`. Not called until the transport reports a peer, or a feed is requested. */
   readonly peerCode: () => NodePeerCode;
   readonly openBackups?: OpenBackups | undefined;
+  /** From `sharing/pulls.ts`. Absent if the runtime serves no shared data. */
+  readonly openPulls?: ((node: NodeComponents) => PullPart) | undefined;
   /** Called periodically while the node leads. Absent if the runtime does not send webhooks. */
   readonly sendWebhooks?: ((node: NodeComponents) => void) | undefined;
 }

@@ -18,6 +18,7 @@ import type { BackupPart } from './backup-contract.ts';
 import type { NodeComponents } from './components.ts';
 import type { ClusterStatus, NodeService } from './contract.ts';
 import { Cleaner } from './erasure/cleaner.ts';
+import { adoptEngine } from './members/adopt-engine.ts';
 import { CpuLimit } from './members/cpu-limit.ts';
 import { EngineSwitch } from './members/engine-switch.ts';
 import { FeatureLevels } from './members/feature-levels.ts';
@@ -26,7 +27,7 @@ import { Invitations } from './members/invitations.ts';
 import { Joining } from './members/joining.ts';
 import { LostMajority } from './members/lost-majority.ts';
 import { MembershipManager } from './members/membership-manager.ts';
-import type { NodeOptions } from './node-options.ts';
+import type { NodeOptions, PullPart } from './node-options.ts';
 import { KnownObservers } from './observers/known-observers.ts';
 import type { NodePart } from './part.ts';
 import { ownHello } from './peers/hello.ts';
@@ -87,6 +88,8 @@ export class Node implements NodeComponents {
   readonly observers: KnownObservers = new KnownObservers();
   /** Null until volatile caches are first used. */
   volatile: VolatilePart | null = null;
+  /** Undefined if the runtime serves no shared data. */
+  pulls: PullPart | undefined;
 
   // Shared components for peers.
   readonly peers: PeerDirectory;
@@ -277,7 +280,10 @@ export class Node implements NodeComponents {
     });
     transport.start({
       hello: () => ownHello(this),
-      admit: (peer) => this.options.peerCode().refusalOf(this, peer),
+      admit: (peer) => {
+        adoptEngine(this, peer.engine);
+        return this.options.peerCode().refusalOf(this, peer);
+      },
       up: (peer) => this.#peerUp(peer),
       changed: (peer) => this.#peerHello(peer),
       down: (peer, reason, clean) => this.#peerDown(peer, reason, clean),
@@ -285,6 +291,7 @@ export class Node implements NodeComponents {
       refused: (url, reason) => {
         if (this.replica.raft.leader === 0) this.#refusal = reason;
         logger.warn('connection refused', { url, reason });
+        adoptEngine(this, reason);
       },
     });
     this.updatePeers();

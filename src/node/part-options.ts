@@ -22,6 +22,8 @@ export interface TrialJournal {
 }
 
 export interface PartOptions extends HeldEngines {
+  /** In a browser, adds the engine of earlier releases to `extraEngines`. Rejects with `NOT_READY`. */
+  readonly downloadPrevious?: (() => Promise<void>) | undefined;
   readonly node: number;
   /** The URL at which peers reach this node. */
   readonly url: string;

@@ -68,6 +68,7 @@ export const PARTS: readonly OpenPart[] = [
   reclaiming,
   plannerStatistics,
   erasure,
+  pulls,
 ];
 
 // These three parts pass the node's ticks to the kernel.
@@ -94,7 +95,7 @@ function nodeSession({ session, replica, options }: Node): NodePart {
   };
 }
 
-// The runtime supplies the code of these two, which belongs to higher layers.
+// The runtime supplies the code of these three, which web pages do not need.
 
 function webhooks(node: Node): NodePart {
   return {
@@ -102,6 +103,11 @@ function webhooks(node: Node): NodePart {
       if (isLeader) node.options.sendWebhooks?.(node);
     },
   };
+}
+
+function pulls(node: Node): NodePart {
+  node.pulls = node.options.openPulls?.(node);
+  return node.pulls ?? {};
 }
 
 function backups(node: Node): NodePart {

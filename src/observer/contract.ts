@@ -34,12 +34,16 @@ export interface ObserverOptions {
   readonly urls: readonly string[];
   /** Null if the cluster requires no token. */
   readonly token: string | TokenFunction | null;
+  /** The subject that the tokens of a shared device must have. */
+  readonly user?: string | undefined;
   readonly platform: Platform;
   /** Opens connections to the nodes. */
   readonly runtime: ClientRuntime;
   /** This or one of `extraEngines` must be the cluster's engine. */
   readonly engine: Engine;
   readonly extraEngines?: readonly Engine[] | undefined;
+  /** See `PartOptions`. */
+  readonly downloadPrevious?: (() => Promise<void>) | undefined;
   readonly storage: ObserverStorage;
   /** For empty storage. The first snapshot then transfers only the pages that differ. */
   readonly seed?: PageSeed | undefined;
@@ -97,6 +101,10 @@ export interface ObserverCounters {
   feeders: number;
   /** The number of times that the local database differed from the cluster's and a repair was started. */
   repairs: number;
+}
+
+export function newCounters(): ObserverCounters {
+  return { snapshots: 0, snapshotPages: 0, feedBytes: 0, entries: 0, feeders: 0, repairs: 0 };
 }
 
 /** Builds on an observer's state, as offline mode does. */

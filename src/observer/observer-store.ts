@@ -9,7 +9,12 @@ import { randomId } from '../platform/contract.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
 import { engineOf } from '../state-machine/database/engines.ts';
 import type { CheckpointContent, Identity } from '../storage/contract.ts';
-import { OBSERVER_MARKER, observedDatabase, observerMarker } from '../storage/observer-marker.ts';
+import {
+  isSharedMarker,
+  OBSERVER_MARKER,
+  observedDatabase,
+  observerMarker,
+} from '../storage/observer-marker.ts';
 import { asQuorliteError, QuorliteError } from '../util/error.ts';
 import { type DatabaseId, MAIN_ID } from '../wire/databases.ts';
 import type { LogIndex } from '../wire/entry.ts';
@@ -25,11 +30,13 @@ export class ObserverStore {
   /** The error message of the last checkpoint; '' if it succeeded. */
   problem = '';
   readonly #options: ObserverOptions;
+  readonly #isShared: boolean;
   #running: Done[] | null = null;
   #stopped = false;
 
-  /** Throws `CONFIG_INVALID` for the storage of a member. */
-  constructor(options: ObserverOptions) {
+  /** Throws `CONFIG_INVALID` for the storage of a member, or if `isShared` differs from that of the stored data. */
+  constructor(options: ObserverOptions, isShared: boolean = false) {
+    this.#isShared = isShared;
     this.#options = options;
     const { identity: store } = options.storage;
     const known = store.load();
@@ -38,6 +45,12 @@ export class ObserverStore {
     if (stored === null) {
       throw new QuorliteError('CONFIG_INVALID', 'this storage belongs to a cluster member', {
         hint: 'give the observer its own data directory or storage',
+      });
+    }
+    if (known && isSharedMarker(known.promise) !== isShared) {
+      const message = `this storage was created ${isShared ? 'without' : 'with'} shared: true`;
+      throw new QuorliteError('CONFIG_INVALID', message, {
+        hint: 'use another data directory or storage; open this one as before to send its pending writes',
       });
     }
     this.identity = { ...(known ?? this.#newIdentity()), boot: (known?.boot ?? 0) + 1 };
@@ -67,7 +80,7 @@ export class ObserverStore {
       lineage: [],
       osBootId: '',
       relaxed: false,
-      promise: OBSERVER_MARKER,
+      promise: observerMarker({ id: MAIN_ID }, this.#isShared),
       peers: [],
       engine: engineOf(engine),
     };
@@ -103,7 +116,7 @@ export class ObserverStore {
    * restart.
    */
   setCluster(cluster: number, database: DatabaseId = MAIN_ID): void {
-    const promise = observerMarker({ id: database, name: this.databaseName });
+    const promise = observerMarker({ id: database, name: this.databaseName }, this.#isShared);
     if (this.identity.cluster === cluster && this.identity.promise === promise) return;
     this.identity = { ...this.identity, cluster, promise };
     this.#options.storage.identity.save(this.identity);

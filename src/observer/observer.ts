@@ -3,12 +3,13 @@
  * when entries are compacted or the database differs. It grants credit only for applied entries,
  * which bounds its memory. `service.ts` handles reads and writes.
  */
+import { namesPrevious } from '../../wasm/load/sqlite-hash.ts';
 import { PAGE_SIZE } from '../../wasm/page-store.ts';
 import { Eraser } from '../node/erasure/eraser.ts';
 import { LagMeter } from '../node/peers/lag.ts';
 import { ApplyWaiters } from '../node/replica/apply-waiters.ts';
 import { formatId } from '../node/reports/format-id.ts';
-import type { Platform, TimerHandle } from '../platform/contract.ts';
+import type { Platform } from '../platform/contract.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
 import { engineNames, engineOf, needsEngine } from '../state-machine/database/engines.ts';
@@ -31,7 +32,8 @@ import {
 } from '../wire/stream/observe.ts';
 import { Applier, type ApplierDeps } from './applier.ts';
 import { CatchUp } from './catch-up.ts';
-import type { ObserverCounters, ObserverOptions } from './contract.ts';
+import { CheckpointSchedule } from './checkpoint-schedule.ts';
+import { newCounters, type ObserverCounters, type ObserverOptions } from './contract.ts';
 import { CreditWindow } from './credit-window.ts';
 import { Download } from './download.ts';
 import { Feeders, type FeedersEvents, type FeedersOptions } from './feeders.ts';
@@ -67,14 +69,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
   readonly store: ObserverStore;
   readonly feeders: Feeders;
   readonly download: Download;
-  readonly counters: ObserverCounters = {
-    snapshots: 0,
-    snapshotPages: 0,
-    feedBytes: 0,
-    entries: 0,
-    feeders: 0,
-    repairs: 0,
-  };
+  readonly counters: ObserverCounters = newCounters();
   /** The latest leader and members that the feeder reported. */
   members: LeaderHint | null = null;
   readonly #options: ObserverOptions;
@@ -231,7 +226,19 @@ export class Observer implements FeedersEvents, ApplierDeps {
     this.#expected = null;
     this.#resync.interrupt();
     if (code === 'ENGINE_MISMATCH') this.#offerNextEngine();
+    if (namesPrevious(reason)) this.#downloadPrevious();
     this.#deps.changed();
+  }
+
+  /** If the download fails, the next refused feed repeats it. */
+  #downloadPrevious(): void {
+    this.#options.downloadPrevious?.().then(
+      () =>
+        this.machine.betweenEntries((isOpen) => {
+          if (isOpen) this.machine.setEngine(this.machine.engineName);
+        }),
+      (error: Error) => this.logger.error(error.message),
+    );
   }
 
   /** A node before release 0.3 accepts only an observer that names its engine. */
@@ -589,63 +596,5 @@ export class Observer implements FeedersEvents, ApplierDeps {
     this.catchUp.stop();
     this.feeders.close();
     this.#resync.fail(new QuorliteError('SHUTTING_DOWN', 'this observer is shutting down'));
-  }
-}
-
-/**
- * Schedules an observer's checkpoints by log growth and elapsed time (the `checkpoint` option). Under a CPU limit, one is
- * also due after an eighth of it, so that catching up makes progress across resets.
- */
-class CheckpointSchedule {
-  readonly #platform: Platform;
-  readonly #limits: ObserverOptions['checkpoint'];
-  /** Bytes applied since the last checkpoint, and the time of that checkpoint. */
-  #bytes = 0;
-  #since: number;
-  /** The time spent applying since then, and the most that may be. */
-  #appliedMs = 0;
-  readonly #mostMs: number;
-  #timer: TimerHandle | null = null;
-
-  constructor({
-    platform,
-    checkpoint,
-    cpuMs,
-  }: Pick<ObserverOptions, 'platform' | 'checkpoint' | 'cpuMs'>) {
-    this.#mostMs = (cpuMs || Infinity) / 8;
-    this.#platform = platform;
-    this.#limits = checkpoint;
-    this.#since = platform.clock.monotonicMs();
-  }
-
-  applied(bytes: number, ms: number): void {
-    this.#appliedMs += ms;
-    this.#bytes += bytes;
-  }
-
-  /** Called when a checkpoint starts or a snapshot was installed. */
-  restart(): void {
-    this.#bytes = 0;
-    this.#appliedMs = 0;
-    this.#since = this.#platform.clock.monotonicMs();
-  }
-
-  /** Whether a checkpoint is due now. If not, schedules `take` for when one is. */
-  isDue(take: () => void): boolean {
-    const { bytes, ms } = this.#limits;
-    const { clock, timers } = this.#platform;
-    // Gaps alone are not worth a checkpoint.
-    if (this.#bytes === 0) return false;
-    if (this.#appliedMs >= this.#mostMs) return true;
-    if (this.#bytes >= bytes || clock.monotonicMs() - this.#since >= ms) return true;
-    this.#timer ??= timers.after(ms, () => {
-      this.#timer = null;
-      if (this.#bytes > 0) take();
-    });
-    return false;
-  }
-
-  stop(): void {
-    if (this.#timer !== null) this.#platform.timers.cancel(this.#timer);
   }
 }

@@ -10,7 +10,14 @@ import type { ObserverCounters } from './contract.ts';
 import type { Observer } from './observer.ts';
 
 /** The cluster status from an observer's view, based on the feeder's list of members. */
-export function observerStatus(observer: Observer): ClusterStatus {
+export function observerStatus(
+  observer: Pick<
+    Observer,
+    'members' | 'machine' | 'store' | 'keyChange' | 'history' | 'waiting'
+  > & {
+    readonly feeders: Pick<Observer['feeders'], 'current'>;
+  },
+): ClusterStatus {
   const { members, machine, feeders, store } = observer;
   const leader = members?.members.find(({ id }) => id === members.leader);
   const feeder = feeders.current;

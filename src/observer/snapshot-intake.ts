@@ -116,6 +116,8 @@ export class SnapshotIntake {
   #cut(): CheckpointCut {
     const { base, staged, sections } = this.#options;
     const { index, term, pageCount, pageHash, engine, wall, elapsed } = this.snapshot;
+    // After the cluster has lost writes, the base may have a section that the snapshot lacks.
+    const names = new Set([...sections.keys(), ...(base?.keys.keys() ?? [])]);
     return {
       meta: {
         index,
@@ -136,12 +138,13 @@ export class SnapshotIntake {
         this.#check(image);
         return image;
       },
-      sections: Array.from(sections.values(), (section) => this.#delta(section)),
+      sections: Array.from(names, (section) => this.#delta(section)),
       release: () => {},
     };
   }
 
-  #delta({ section, pairs }: FeedSection): SectionDelta {
+  #delta(section: string): SectionDelta {
+    const pairs = this.#options.sections.get(section)?.pairs ?? [];
     const gone = this.#options.base?.keys.get(section) ?? [];
     return {
       section,

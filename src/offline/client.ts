@@ -5,10 +5,11 @@ import type { Client } from '../client/contract.ts';
 import type { Driver, DriverQuery } from '../client/driver.ts';
 import { isOrmQuery } from '../client/live/orm-query.ts';
 import { createRun } from '../client/run.ts';
+import { lazyShare } from '../client/sharing/lazy.ts';
 import type { QueryOptions } from '../client/statements.ts';
 import { QuorliteError } from '../util/error.ts';
 import type { OfflineClient, OfflineNode } from './contract.ts';
-import { needsConnection, READ_PREFIX } from './protocol.ts';
+import { needsConnection, onlyActions, READ_PREFIX } from './protocol.ts';
 import { SyncClient, type SyncClientOptions } from './sync-client.ts';
 
 const DEFAULTS = { integers: 'auto', timeoutMs: undefined } as const;
@@ -31,7 +32,7 @@ export async function openOfflineClients(
 ): Promise<OfflineNode> {
   const syncClient = new SyncClient(driver, createCallLimits(undefined), options);
   const { sync } = syncClient;
-  const ordinary = createClient(driver, DEFAULTS);
+  const ordinary = createClient(driver, DEFAULTS, lazyShare);
   const local = createClient(
     {
       ...driver,
@@ -41,6 +42,7 @@ export async function openOfflineClients(
       close: async () => {},
     },
     DEFAULTS,
+    lazyShare,
   );
 
   async function close(): Promise<void> {
@@ -69,6 +71,7 @@ export async function openOfflineClients(
     (typeof QUERIES)[number]
   >;
   const refuse = (what: string, alternative?: string) => async (): Promise<never> => {
+    if (sync.status().shared) throw onlyActions();
     throw needsConnection(what, alternative);
   };
   const transaction = refuse('an interactive transaction', 'send its statements with txn');
@@ -79,6 +82,7 @@ export async function openOfflineClients(
     execute: local.execute,
     txn: local.txn,
     batch: local.batch,
+    act: local.act,
     run: createRun(reads.queryRaw, local.execute, DEFAULTS.integers),
     live: ((query: never, second?: never, third?: never) =>
       clientFor((isOrmQuery(query) && second) || third).live(

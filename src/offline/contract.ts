@@ -1,5 +1,6 @@
 /** The public API of offline mode: `startNode({ observe, offline: true })`. */
 import type { BatchOptions, BatchResult, Client, TxnOptions } from '../client/contract.ts';
+import type { ActOptions } from '../client/sharing/contract.ts';
 import type {
   AsArrays,
   CallOptions,
@@ -11,6 +12,8 @@ import type {
 } from '../client/statements.ts';
 import type { QuorliteError } from '../util/error.ts';
 import type { Statement } from '../wire/operation.ts';
+import type { SharingDefinition } from '../wire/sharing/definition.ts';
+import type { ActionArgs, ActionName, WithCall } from '../wire/sharing/definition-calls.ts';
 import type { Params, SqlValue } from '../wire/value.ts';
 
 /**
@@ -50,16 +53,32 @@ export interface SyncStatus {
   readonly slowLink: boolean;
   /** The reason why the device is offline, why its pending writes are stuck, or why its last upload or checkpoint failed. Null when there is none. */
   readonly lastError: QuorliteError | null;
+  /** Present on a device with `shared: true`. */
+  readonly shared?: SharedDataStatus | undefined;
 }
 
-/** One call of `execute`, `txn` or `batch` in the outbox. */
+/** What a device with `shared: true` reports about its copy of the user's rows. */
+export interface SharedDataStatus {
+  /** The number of groups that the device lacks because of its limits. Private rows and everyone's rows count as one each. */
+  readonly omitted: number;
+  /** The keys of those groups. The list is incomplete if there are thousands. */
+  readonly omittedGroups: readonly string[];
+  /** Whether the latest daily comparison found rows that differed from the cluster's. The device has replaced them. */
+  readonly comparisonFailed: boolean;
+}
+
+/** One call of `execute`, `txn`, `batch` or `act` in the outbox. */
 export interface QueuedWrite {
   /** Identifies the write on this device. Later writes have larger ids. */
   readonly id: number;
   /** When it was made, in milliseconds since 1970 by the device's clock. */
   readonly time: number;
-  /** Its statements and their parameters. A batch is one statement with the whole script. */
+  /** Its statements and their parameters. A batch is one statement with the whole script, and an action has none. */
   readonly statements: readonly Statement[];
+  /** The name of the action, for a call of `act`. */
+  readonly action?: string;
+  /** The arguments of that call, including `group`. */
+  readonly args?: ActionArgs;
 }
 
 /** A write that the cluster rejected, or that `discard` removed. */
@@ -85,7 +104,7 @@ export interface ConflictingWrite extends QueuedWrite {
  *   await node.sync.dismiss(id);
  * });
  */
-export interface Sync {
+export interface Sync<S extends SharingDefinition = SharingDefinition> {
   /** Returns the current status. */
   status(): SyncStatus;
   /** Calls `listener` whenever the status changes. Returns a function that removes the listener. */
@@ -94,19 +113,19 @@ export interface Sync {
    * Calls `listener` for each rejected write that has not been dismissed, including those from before a restart.
    * Returns a function that removes the listener.
    */
-  onRejected(listener: (write: RejectedWrite) => void): () => void;
+  onRejected(listener: (write: WithCall<RejectedWrite, S>) => void): () => void;
   /**
    * Calls `listener` for each write that changed another number of rows in the cluster, such as an UPDATE of a row that
    * was deleted meanwhile. It includes the writes of the last minute. Returns a function that removes the listener.
    */
   onConflict(listener: (write: ConflictingWrite) => void): () => void;
   /** Lists the writes that wait for the cluster, oldest first. */
-  pending(options?: CallOptions): Promise<QueuedWrite[]>;
+  pending(options?: CallOptions): Promise<WithCall<QueuedWrite, S>[]>;
   /** Lists the rejected writes that have not been dismissed, oldest first. */
-  rejected(options?: CallOptions): Promise<RejectedWrite[]>;
+  rejected(options?: CallOptions): Promise<WithCall<RejectedWrite, S>[]>;
   /** Deletes a rejected write from the outbox. Does nothing if there is none with this id. */
   dismiss(id: number, options?: CallOptions): Promise<void>;
-  /** Sends the writes of a held outbox to the current cluster, as the current user. Does nothing unless it is held. A change of user needs a connection. */
+  /** Sends the writes of a held outbox to the current cluster, as the current user. Does nothing unless it is held. A change of user needs a connection, and fails with `FORBIDDEN` on a shared device. */
   resume(options?: CallOptions): Promise<void>;
   /** Gives up all pending writes. They become rejected writes with the code `ABORTED`. */
   discard(options?: CallOptions): Promise<void>;
@@ -122,7 +141,7 @@ export type Provisional<R> = R & {
 };
 
 /** The calls of an `OfflineClient` that differ from those of a `Client`. */
-export interface OfflineCalls {
+export interface OfflineCalls<S extends SharingDefinition = SharingDefinition> {
   /** Runs a statement on the device, and queues it for the cluster. Returns the rows as arrays. */
   execute(
     sql: string | Sql,
@@ -152,25 +171,32 @@ export interface OfflineCalls {
   ): Promise<Provisional<BatchResult<SqlValue[]>>>;
   /** Runs a script atomically on the device, and queues it for the cluster. */
   batch(sql: string, options?: BatchOptions): Promise<Provisional<BatchResult>>;
+  /** Runs an action on a device with `shared: true`, and queues it. A call that fails on the device is not queued. */
+  act<N extends ActionName<S>>(
+    name: N,
+    args: ActionArgs<S, N>,
+    options?: ActOptions,
+  ): Promise<Provisional<ExecuteResult>>;
   /** The same object as the node's `sync`. */
-  readonly sync: Sync;
+  readonly sync: Sync<S>;
 }
 
 /**
  * The client of a node in offline mode. Its writes are queued. Its SQL reads default to the consistency `stale`, which
  * includes pending writes.
  */
-export type OfflineClient = OfflineCalls & Client;
+export type OfflineClient<S extends SharingDefinition = SharingDefinition> = OfflineCalls<S> &
+  Client<S>;
 
 /** What `startNode` adds to a node with `offline: true`. */
-export interface OfflineNode {
+export interface OfflineNode<S extends SharingDefinition = SharingDefinition> {
   /** Queues writes, and reads them back, without a connection to the cluster. */
-  readonly client: OfflineClient;
+  readonly client: OfflineClient<S>;
   /**
    * An ordinary client, for what cannot be queued: schema changes, generated integer ids, interactive transactions and
    * locks. It needs a connection, and does not wait for pending writes or see them.
    */
-  readonly online: Client;
+  readonly online: Client<S>;
   /** The status and contents of the outbox. */
-  readonly sync: Sync;
+  readonly sync: Sync<S>;
 }

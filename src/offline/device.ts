@@ -25,14 +25,13 @@ import { Op } from '../wire/operation.ts';
 import { decodeOutcome, encodeOutcome } from '../wire/result.ts';
 import * as Since from '../wire/since.ts';
 import {
-  epochPrefix,
   NO_POSITION,
   seedEachStatement,
-  startOfEpoch,
   WRITE_SEED_BYTES,
   type WritePosition,
 } from '../wire/upload.ts';
-import type { HoldReason } from './contract.ts';
+import { epochPrefix, startOfEpoch } from '../wire/upload-epochs.ts';
+import type { HoldReason, SharedDataStatus } from './contract.ts';
 import { LocalReads } from './local-reads.ts';
 import { Outbox, UNKNOWN_USER, type Write } from './outbox.ts';
 import { Overlay } from './overlay.ts';
@@ -62,6 +61,8 @@ const REBASE_PAUSE_FACTOR = 9;
 /** Pending writes count as stuck after this time without progress, plus the round trips of a new connection. */
 const STUCK = { ms: 3_000, roundTrips: 8 } as const;
 
+const OTHER_USER_HINT = 'sign in as their user to send them, or call sync.discard()';
+
 export type DeviceOptions = Pick<
   ObserverOptions,
   'platform' | 'limits' | 'logger' | 'functions'
@@ -71,9 +72,29 @@ export type DeviceOptions = Pick<
 };
 type Done = (error: QuorliteError | null) => void;
 
+export interface Runner extends Pick<WriteRunner, 'rebase' | 'runFirst'> {
+  readonly ids?: WriteRunner['ids'];
+}
+
+/** What a replica with only one user's rows adds to `ObserverInside` (`shared/replica.ts`). */
+export interface DeviceSharing {
+  /** The user of the rows, also while there is no connection. */
+  readonly user: string | null;
+  /** The origins that the database had before it was moved. */
+  readonly origins: readonly string[];
+  readonly status: SharedDataStatus;
+  /** The user whose calls `sync` shows. Undefined while the login is unknown, and null until its first pull. */
+  viewer(): string | null | undefined;
+  /** Starts the replica, whose requests depend on the outbox. */
+  start(overlay: Overlay, outbox: Outbox): Runner;
+}
+
+export type DeviceReplica = ObserverInside & { readonly sharing?: DeviceSharing };
+
 export class Device implements ObserverFollower {
   readonly outbox: Outbox;
   readonly reads: LocalReads;
+  readonly sharing: DeviceSharing | undefined;
   /** Notified when the status may have changed. */
   readonly watchers: Watchers = new Watchers();
   /** The date minus the monotonic time, at the last tick. */
@@ -87,10 +108,10 @@ export class Device implements ObserverFollower {
   readonly #options: DeviceOptions;
   readonly #observer: ObserverInside;
   readonly #overlay: Overlay;
-  readonly #runner: WriteRunner;
+  readonly #runner: Runner;
   readonly #uploader: Uploader;
   #epoch: { readonly id: string; readonly startedAt: number; sequence: number } | null = null;
-  /** The user of the latest connection in this run. */
+  /** The user of the latest connection in this run, or of a shared replica's rows. */
   #user: string | null = null;
   #isOnline = false;
   /** Reports a restore that needed no hold, until the next upload. */
@@ -109,7 +130,7 @@ export class Device implements ObserverFollower {
   #pausedUntil = 0;
 
   /** Throws `CORRUPT` or `STORAGE_FAILED`. */
-  constructor(observer: ObserverInside, folder: FileFolder, options: DeviceOptions) {
+  constructor(observer: DeviceReplica, folder: FileFolder, options: DeviceOptions) {
     const { clock, entropy, timers } = options.platform;
     const host = {
       wallMs: () => clock.wallMs(),
@@ -120,9 +141,12 @@ export class Device implements ObserverFollower {
     this.#observer = observer;
     this.outbox = new Outbox(folder);
     this.#overlay = new Overlay(host, options.limits, options.functions);
-    this.#runner = new WriteRunner(this.#overlay, this.outbox);
+    this.sharing = observer.sharing;
+    this.#runner =
+      this.sharing?.start(this.#overlay, this.outbox) ??
+      new WriteRunner(this.#overlay, this.outbox);
     this.reads = new LocalReads(this.#overlay, options, observer.threads, (sql, result) =>
-      this.#runner.ids.queried(sql, result),
+      this.#runner.ids?.queried(sql, result),
     );
     this.#uploader = new Uploader({
       outbox: this.outbox,
@@ -256,7 +280,10 @@ export class Device implements ObserverFollower {
         `the write was not queued, because the outbox is held: ${this.held}`,
         {
           retryable: false,
-          hint: 'call sync.resume() to send the pending writes anyway, or sync.discard() to give them up',
+          hint:
+            this.sharing && this.#isOtherUser
+              ? OTHER_USER_HINT
+              : 'call sync.resume() to send the pending writes anyway, or sync.discard() to give them up',
         },
       );
     }
@@ -354,6 +381,7 @@ export class Device implements ObserverFollower {
   /** Like `whenReady`. Before the outbox changes its user, the replica must show what the previous one has sent. */
   whenResumable(deadline: Deadline, run: Done): () => void {
     if (this.held === null || !this.#isOtherUser) return this.whenReady(deadline, run);
+    if (this.sharing) return this.whenReady(deadline, run);
     let leave: (() => void) | undefined;
     const request = { consistency: 'linearizable', ...deadlineOf(deadline) } as const;
     const stop = this.#observer.whenFresh(request, (error) => {
@@ -373,6 +401,11 @@ export class Device implements ObserverFollower {
   /** See `Sync.resume`. Call it from `whenResumable`. */
   resume(): void {
     if (this.held === null) return;
+    if (this.sharing && this.#isOtherUser) {
+      throw new QuorliteError('FORBIDDEN', 'the pending actions belong to another user', {
+        hint: OTHER_USER_HINT,
+      });
+    }
     const { outbox } = this;
     const { machine } = this.#observer;
     const progress = new UploadProgress(machine, outbox.owner.user);
@@ -428,8 +461,9 @@ export class Device implements ObserverFollower {
   changed(): void {
     if (this.failure !== null) return;
     const { user, machine, hasData } = this.#observer;
-    if (user !== null && user !== this.#user) {
-      this.#user = user;
+    const knownUser = this.sharing?.user ?? user;
+    if (knownUser !== null && knownUser !== this.#user) {
+      this.#user = knownUser;
       this.#isDirty = true;
       this.#pausedUntil = 0;
     }
@@ -521,7 +555,8 @@ export class Device implements ObserverFollower {
   #followMove({ modules }: StateMachine): void {
     const { outbox } = this;
     const { cluster } = this.#observer;
-    const origins = modules?.recordsIfAny(arrival)?.committed('', 0)?.origins;
+    const origins =
+      this.sharing?.origins ?? modules?.recordsIfAny(arrival)?.committed('', 0)?.origins;
     if (cluster === outbox.owner.cluster || !origins?.includes(outbox.owner.cluster)) return;
     // Their log indexes mean nothing here, and the replica contains them.
     for (const id of [...outbox.applied.keys()]) outbox.remove(id);

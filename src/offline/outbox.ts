@@ -45,6 +45,8 @@ export interface Settlement {
 export interface SettledWrite {
   readonly write: Write;
   readonly settlement: Settlement;
+  /** The owner's user when it was settled. A rejected write outlasts that owner. */
+  readonly user: string;
 }
 
 /** What the pending writes were made for. */
@@ -88,6 +90,8 @@ export class Outbox {
   readonly pending: Map<number, Write> = new Map();
   readonly applied: Map<number, SettledWrite> = new Map();
   readonly rejected: Map<number, SettledWrite> = new Map();
+  /** The number of rejected writes of each user. */
+  readonly rejectedByUser: Map<string, number> = new Map();
   readonly idByKey: Map<string, number> = new Map();
   /** The largest ids of all writes, of the applied ones and of the rejected ones. */
   lastId = 0;
@@ -177,9 +181,14 @@ export class Outbox {
     if (this.pending.size === 0) this.#failed.clear();
     else if (!isApplied) this.#failed.add(id);
     this.pendingBytes -= write.operation.length;
-    (isApplied ? this.applied : this.rejected).set(id, { write, settlement });
+    (isApplied ? this.applied : this.rejected).set(id, {
+      write,
+      settlement,
+      user: this.owner.user,
+    });
     this.liveBytes += outcome.length;
     if (isApplied) this.appliedBytes += bytesOf(write) + outcome.length;
+    else this.#countRejected(this.owner.user, 1);
     this[isApplied ? 'lastApplied' : 'lastRejected'] = id;
     return isApplied;
   }
@@ -192,13 +201,17 @@ export class Outbox {
   }
 
   #remove(id: number): void {
-    const { write, settlement } = this.settled(id)!;
+    const { write, settlement, user } = this.settled(id)!;
     const bytes = bytesOf(write) + settlement.outcome.length;
     if (this.applied.delete(id)) this.appliedBytes -= bytes;
-    this.rejected.delete(id);
+    if (this.rejected.delete(id)) this.#countRejected(user, -1);
     this.idByKey.delete(write.key);
     this.liveBytes -= bytes;
     this.hasRemoved = true;
+  }
+
+  #countRejected(user: string, change: number): void {
+    this.rejectedByUser.set(user, (this.rejectedByUser.get(user) ?? 0) + change);
   }
 
   /** Makes the next flush erase the removed writes from the file. */
@@ -212,11 +225,16 @@ export class Outbox {
   }
 
   writeAll(out: ByteWriter): void {
+    const settled = [...this.rejected.values(), ...this.applied.values()];
+    let current = this.owner.user;
     writeOwner(out, this.owner);
-    for (const { write, settlement } of [...this.rejected.values(), ...this.applied.values()]) {
+    for (const { write, settlement, user } of settled) {
+      if (user !== current) writeOwner(out, { ...this.owner, user });
+      current = user;
       writeWrite(out, write);
       writeSettlement(out, settlement);
     }
+    if (current !== this.owner.user) writeOwner(out, this.owner);
     for (const write of this.pending.values()) this.#writePending(out, write);
   }
 

@@ -33,7 +33,8 @@ import { SEED_BYTES } from '../wire/command.ts';
 import type { LogIndex } from '../wire/entry.ts';
 import { writeOperation } from '../wire/operation.ts';
 import { type CommandOutcome, encodeOutcome } from '../wire/result.ts';
-import { NO_POSITION, OUTCOMES, resultBlob } from '../wire/upload.ts';
+import { NO_POSITION, OUTCOMES } from '../wire/upload.ts';
+import { resultBlob } from '../wire/upload-results.ts';
 import type { Write } from './outbox.ts';
 import { decode } from './protocol.ts';
 import { Schema } from './schema.ts';
@@ -61,6 +62,8 @@ export class Overlay implements ReadableState {
   baseIndex: LogIndex = 0;
   level = 1;
   schema: Schema = new Schema(this);
+  /** Does to an upload what the receiving node does. */
+  bind: (upload: Uint8Array) => Uint8Array = (upload) => upload;
   readonly #host: EngineHost;
   readonly #limits: NodeLimits;
   readonly #functions: ReadFunctions | undefined;
@@ -176,7 +179,7 @@ export class Overlay implements ReadableState {
       body,
     }));
     writeOperation(out, { op: 'upload', head: HEAD, writes });
-    const entry = loneEntry(out.view(), { wall: wallMs, seed: NO_SEED });
+    const entry = loneEntry(this.bind(out.view()), { wall: wallMs, seed: NO_SEED });
     const version = ++this.#version;
     trace.listener = listener ?? null;
     try {

@@ -67,7 +67,7 @@ const TRANSFER = record<TransferStatus>({
   slowLink: BOOLEAN,
 });
 
-const STATUS = record<Omit<NodeStatus, keyof TransferStatus>>({
+const STATUS = record<Omit<NodeStatus, keyof TransferStatus | 'shared'>>({
   online: BOOLEAN,
   pending: UINT,
   rejected: UINT,
@@ -93,6 +93,7 @@ export function isSameStatus(a: SharedStatus, b: SharedStatus): boolean {
     a.downloadProgress === b.downloadProgress &&
     a.uploadProgress === b.uploadProgress &&
     a.slowLink === b.slowLink &&
+    (a.shared === b.shared || JSON.stringify(a.shared) === JSON.stringify(b.shared)) &&
     a.lastError?.message === b.lastError?.message
   );
 }
@@ -155,19 +156,21 @@ export interface Reply<T> {
 
 const NOTHING = record<object>({});
 
-/** The transfer's status is last, because a tab of release 0.3 neither sends nor reads it. */
+/** The transfer's status and `shared` are last, because tabs of earlier releases neither send nor read them. */
 function reply<T>(layout: Layout<T>): Layout<Reply<T>> {
   return {
     write(out, { status, value }) {
       STATUS.write(out, status);
       layout.write(out, value);
       TRANSFER.write(out, status);
+      if (status.shared) out.text(JSON.stringify(status.shared));
     },
     read(input) {
       const status = STATUS.read(input);
       const value = layout.read(input);
       const transfer = input.remaining > 0 ? TRANSFER.read(input) : NO_TRANSFER;
-      return { status: { ...status, ...transfer }, value };
+      const shared = input.remaining > 0 ? JSON.parse(input.text()) : undefined;
+      return { status: { ...status, ...transfer, shared }, value };
     },
   };
 }
@@ -212,4 +215,15 @@ export function needsConnection(what: string, alternative: string = ''): Quorlit
   return new QuorliteError('NOT_SUPPORTED', `${what} cannot be queued in offline mode`, {
     hint: `${alternative && `${alternative}, or `}use node.online, which needs a connection to the cluster`,
   });
+}
+
+/** The error for any other write on a shared device. */
+export function onlyActions(): QuorliteError {
+  return new QuorliteError(
+    'NOT_SUPPORTED',
+    'a shared device can write only by calling actions; nothing was applied',
+    {
+      hint: 'add an action to the sharing definition, and call it with client.act(name, args)',
+    },
+  );
 }

@@ -4,11 +4,11 @@ import type { ReadableState } from '../state-machine/contract.ts';
 import {
   HAS_UPLOADS,
   LAST_UPLOAD,
-  resultNotKept,
   UPLOAD_HORIZON,
   UPLOAD_REJECTION,
   type WritePosition,
 } from '../wire/upload.ts';
+import { resultNotKept } from '../wire/upload-results.ts';
 
 const UNLIMITED = { deadlineMs: Infinity, maxRows: Infinity, maxBytes: Infinity };
 
@@ -43,6 +43,8 @@ export class UploadProgress {
 
   /** The sequence number of the last write of `epoch` that the replica contains; 0 if there is none. */
   lastOf(epoch: string): number {
+    // Some rows of the epoch at the horizon may be left, without its rejections.
+    if (epoch <= this.horizon) return 0;
     let last = this.#last.get(epoch);
     if (last === undefined) {
       last = Number(

@@ -158,6 +158,23 @@ export class Schema {
     );
   }
 
+  /** The columns of each foreign key from `child` to a key of `table`, in the order of that key. */
+  foreignKeysTo(child: string, table: string, key: readonly string[]): string[][] {
+    const isPrimary = key.every((name) => this.table(table).primaryKey.includes(name));
+    const references = this.table(child).references.filter(({ parent }) => parent === table);
+    const found: string[][] = [];
+    // The columns of one foreign key are adjacent. A match that spans two keys is possible, and only adds a check.
+    for (let at = 0; at + key.length <= references.length; at++) {
+      const adjacent = references.slice(at, at + key.length);
+      const isImplied = isPrimary && adjacent.every(({ to }) => to === '');
+      const matching = isImplied
+        ? adjacent
+        : key.flatMap((name) => adjacent.find(({ to }) => to === name) ?? []);
+      if (matching.length === key.length) found.push(matching.map(({ from }) => from));
+    }
+    return found;
+  }
+
   /** The position of the rowid among the values of an INSERT, or -1. */
   rowidPlace({ table, columns }: Insert): number {
     const { rowidNames, columns: all } = this.table(table);

@@ -142,10 +142,16 @@ export class OfflineService {
   readonly #handlers: Handlers = {
     queue: (argument, done, { timeoutMs }) => this.#queue(argument, done, timeoutMs),
     watch: (argument, done, { timeoutMs }) => this.#watch(argument, done, timeoutMs),
-    list: ({ list, after }, done) => void done(null, this.#list(list, after)),
+    list: ({ list, after }, done, deadline) => {
+      const { sharing } = this.#device;
+      if (!sharing || sharing.viewer() !== undefined)
+        return void done(null, this.#list(list, after));
+      return this.#device.whenReady(deadline, (error) => done(error, this.#list(list, after)));
+    },
     dismiss: ({ id }, done) => {
       const { outbox } = this.#device;
-      if (outbox.rejected.has(id)) outbox.remove(id);
+      const found = outbox.rejected.get(id);
+      if (found && this.#shows(found.user)) outbox.remove(id);
       this.#device.flush((error) => done(error, {}));
       return undefined;
     },
@@ -241,14 +247,20 @@ export class OfflineService {
     );
   }
 
+  /** A shared device hides the calls of its other users. */
+  #shows(user: string): boolean {
+    const { sharing } = this.#device;
+    return !sharing || sharing.viewer() === user;
+  }
+
   #list(list: string, after: number): ListedWrite[] {
-    const { pending, rejected, applied } = this.#device.outbox;
+    const { pending, rejected, applied, owner } = this.#device.outbox;
     const page: ListedWrite[] = [];
     let bytes = 0;
     const all: Map<number, Write | SettledWrite> =
       list === 'pending' ? pending : list === 'rejected' ? rejected : applied;
     for (const [id, one] of all) {
-      if (id <= after) continue;
+      if (id <= after || !this.#shows('write' in one ? one.user : owner.user)) continue;
       const { time, operation, provisional } = 'write' in one ? one.write : one;
       const outcome = 'write' in one ? one.settlement.outcome : NO_OUTCOME;
       if (all === applied && !isConflict(provisional, outcome)) continue;
@@ -260,14 +272,18 @@ export class OfflineService {
   }
 
   #currentStatus(): NodeStatus {
-    const { isOnline: online, held, lastError, index, outbox } = this.#device;
-    const { lastId, lastRejected, lastApplied } = outbox;
+    const { isOnline: online, held, lastError, index, outbox, sharing } = this.#device;
+    const viewer = sharing?.viewer();
+    const { lastId } = outbox;
+    // A listener would otherwise move past the calls that are still hidden.
+    const { lastRejected = 0, lastApplied = 0 } = sharing && !viewer ? {} : outbox;
     const next = {
       online,
       pending: outbox.pending.size,
-      rejected: outbox.rejected.size,
+      rejected: sharing ? (outbox.rejectedByUser.get(viewer ?? '') ?? 0) : outbox.rejected.size,
       held,
       ...this.#device.transfer,
+      shared: sharing?.status,
       lastError,
       lastId,
       lastRejected,

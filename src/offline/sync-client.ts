@@ -17,8 +17,11 @@ import { Fifo } from '../util/fifo.ts';
 import { parseSqliteError } from '../util/sqlite-error-details.ts';
 import { ByteWriter } from '../wire/bytes.ts';
 import { encode, type Layout } from '../wire/layout.ts';
-import { decodeOperation, type Statement, statementsIn } from '../wire/operation.ts';
+import { Op, type Statement } from '../wire/operation.ts';
+import { decodeOperation, statementsIn } from '../wire/operation-reader.ts';
 import { type CommandOutcome, decodeOutcome } from '../wire/result.ts';
+import { decodeAction } from '../wire/sharing/action.ts';
+import type { ActionArgs } from '../wire/sharing/definition-calls.ts';
 import { MAX_UPLOAD_WRITES } from '../wire/upload.ts';
 import type { ConflictingWrite, QueuedWrite, RejectedWrite, Sync, SyncStatus } from './contract.ts';
 import {
@@ -356,8 +359,8 @@ export class SyncClient {
 
   #takeStatus(node: NodeStatus): void {
     const { online, pending, rejected, held, lastError } = node;
-    const { downloadProgress, uploadProgress, slowLink } = node;
-    const transfer = { downloadProgress, uploadProgress, slowLink };
+    const { downloadProgress, uploadProgress, slowLink, shared } = node;
+    const transfer = { downloadProgress, uploadProgress, slowLink, ...(shared && { shared }) };
     this.#node = node;
     this.#hasData ||= node.index > 0;
     this.#setStatus({ ...this.#status, ...transfer, online, pending, rejected, held, lastError });
@@ -457,6 +460,10 @@ function resultGone(): QuorliteError {
 }
 
 function asQueued({ id, time, operation }: ListedWrite): QueuedWrite {
+  if (operation[0] === Op.action) {
+    const { name, args } = decodeAction(operation);
+    return { id, time, statements: [], action: name, args: { ...args } as ActionArgs };
+  }
   const statements = statementsIn(decodeOperation(operation)).map(
     ({ sql, params, many, expect }) => ({
       sql,

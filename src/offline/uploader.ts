@@ -12,12 +12,8 @@ import { ByteWriter } from '../wire/bytes.ts';
 import { writeOperation } from '../wire/operation.ts';
 import { type CommandOutcome, encodeOutcome } from '../wire/result.ts';
 import * as Since from '../wire/since.ts';
-import {
-  MAX_LARGE_UPLOAD_WRITES,
-  MAX_UPLOAD_WRITES,
-  OUTCOMES,
-  resultBlob,
-} from '../wire/upload.ts';
+import { MAX_LARGE_UPLOAD_WRITES, MAX_UPLOAD_WRITES, OUTCOMES } from '../wire/upload.ts';
+import { resultBlob } from '../wire/upload-results.ts';
 import { neededWriteRejected } from './keys/given-keys.ts';
 import type { Outbox, Write } from './outbox.ts';
 import { decode } from './protocol.ts';

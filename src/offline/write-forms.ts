@@ -4,14 +4,8 @@ import { splitStatements } from '../sql/statements.ts';
 import { tokensOf } from '../sql/tokenizer.ts';
 import { amendError, QuorliteError } from '../util/error.ts';
 import { ByteWriter } from '../wire/bytes.ts';
-import {
-  decodeOperation,
-  FLAG_ATOMIC,
-  Op,
-  type Statement,
-  statementsIn,
-  writeOperation,
-} from '../wire/operation.ts';
+import { FLAG_ATOMIC, Op, type Statement, writeOperation } from '../wire/operation.ts';
+import { decodeOperation, statementsIn } from '../wire/operation-reader.ts';
 import { decodeOutcome, encodeOutcome, type StatementResult } from '../wire/result.ts';
 import type { Write } from './outbox.ts';
 

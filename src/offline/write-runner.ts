@@ -193,6 +193,8 @@ export class WriteRunner {
 /** Throws `NOT_SUPPORTED`. */
 function queueableStatements(operation: Uint8Array): readonly Statement[] {
   if (!isQueueable(operation)) {
+    if (operation[0] === Op.action)
+      throw needsConnection('an action', 'start the node with shared: true');
     if (operation[0] === Op.batch) throw needsConnection('a batch that is not atomic');
     throw needsConnection('a transaction with a guard, a lock or a module operation');
   }

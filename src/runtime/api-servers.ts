@@ -1,6 +1,7 @@
 /** Builds a node's API servers, for every runtime: HTTP, the client protocol and Hrana. */
 
 import { NodeGate } from '../api/access/authentication.ts';
+import type { Gate } from '../api/access/contract.ts';
 import { ApiSecrets } from '../api/access/credentials/api-secrets.ts';
 import { Audit } from '../api/access/guard/audit.ts';
 import type { OriginPolicy } from '../api/access/origins.ts';
@@ -20,10 +21,12 @@ import type { Monitor } from '../node/metrics/monitor.ts';
 import type { Platform } from '../platform/contract.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { Stretch } from '../wire/access/token-proof.ts';
+import type { SignIn } from './sign-in.ts';
 import { VERSION } from './version.ts';
 
 export interface ApiServers {
   readonly app: Api;
+  readonly gate: Gate;
   readonly stream: StreamServer;
   readonly hrana: HranaEndpoint;
 }
@@ -41,11 +44,14 @@ export interface ApiServersOptions {
   readonly basePath: string;
   /** The base path belongs to a router in front of the node, as in `ApiOptions`. */
   readonly routed?: boolean;
+  /** As in `ApiContext`. */
+  readonly signals?: boolean;
   /** The runtime's maximum WebSocket message size, if it has one. */
   readonly messageBytes: number | undefined;
   readonly console: ConsoleSource | undefined;
   /** A native PBKDF2, faster than WebCrypto's. */
   readonly stretch?: Stretch;
+  readonly signIn?: SignIn | undefined;
   /** As in `GateOptions`. */
   readonly maxCredentials?: number;
 }
@@ -62,7 +68,10 @@ export function openApiServers(parts: ApiServersOptions): ApiServers {
     service,
     platform,
     logger,
-    proofs: proofsOfSecrets(secrets, platform.entropy, parts.stretch, (one) => gate.ownerOf(one)),
+    proofs:
+      proofsOfSecrets(secrets, platform.entropy, parts.stretch, (one) => gate.ownerOf(one)) ??
+      parts.signIn?.proofs ??
+      null,
     gate,
     limits: streamLimits(limits, parts.messageBytes),
     endpoint: parts.monitor?.endpoint('stream'),
@@ -80,6 +89,8 @@ export function openApiServers(parts: ApiServersOptions): ApiServers {
     origins: parts.originPolicy,
     basePath: parts.basePath,
     routed: parts.routed,
+    signals: parts.signals,
+    extraRoutes: parts.signIn?.routes,
     stream,
     client: (guarded) => createEmbeddedClient(guarded, { platform }),
     console: parts.console,
@@ -89,14 +100,15 @@ export function openApiServers(parts: ApiServersOptions): ApiServers {
     logger,
     monotonicMs,
   });
-  return { app, stream, hrana: app.hrana };
+  return { app, gate, stream, hrana: app.hrana };
 }
 
 function openGate(
-  { resolved, platform, logger, service, stretch, maxCredentials }: ApiServersOptions,
+  { resolved, platform, logger, service, stretch, maxCredentials, signIn }: ApiServersOptions,
   secret: ApiSecrets,
 ): NodeGate {
-  const { secretRaft, jwt, limits, audit: level, auditValues: values } = resolved;
+  const { secretRaft, limits, audit: level, auditValues: values } = resolved;
+  const jwt = resolved.jwt ?? signIn?.jwt ?? null;
   // Audit lines are written even if the log level is above `info`.
   const auditLevel = ({ log }: ResolvedConfig) =>
     log === 'warn' || log === 'error' ? log : 'info';

@@ -4,6 +4,8 @@ import type { Client } from '../client/contract.ts';
 import { provideImporter } from '../client/importer.ts';
 import { openDispatcher } from '../client/remote/open-dispatcher.ts';
 import { type ConnectOptions, remoteClient } from '../client/remote/remote-client.ts';
+import { lazyShare } from '../client/sharing/lazy.ts';
+import type { SharingDefinition } from '../wire/sharing/definition.ts';
 
 export type { ConnectOptions } from '../client/remote/remote-client.ts';
 
@@ -19,7 +21,10 @@ export type { ConnectOptions } from '../client/remote/remote-client.ts';
  * const users = await db.query('SELECT * FROM users');
  * await db.close();
  */
-export function connect(urls: string | readonly string[], options: ConnectOptions = {}): Client {
+export function connect<S extends SharingDefinition = SharingDefinition>(
+  urls: string | readonly string[],
+  options: ConnectOptions = {},
+): Client<S> {
   provideImporter(() => import('../import/import.ts'));
-  return remoteClient(urls, options, openDispatcher);
+  return remoteClient(urls, options, lazyShare, openDispatcher) as Client<S>;
 }

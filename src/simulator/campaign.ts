@@ -2,6 +2,9 @@
 import type { Counts, RunKind, RunResult } from './result.ts';
 import { type SimulateOptions, simulate } from './simulate.ts';
 
+/** A campaign of all kinds also runs the multiples of this seed with shared devices. */
+const SHARING_EVERY = 20;
+
 export interface Tally {
   readonly runs: number;
   /** Sorted by name. */
@@ -26,16 +29,25 @@ export async function runCampaign(
   plan: CampaignPlan,
   options: SimulateOptions,
 ): Promise<CampaignResult> {
-  const sums = { node: new Sums(), core: new Sums() };
+  const sums = { node: new Sums(), core: new Sums(), sharing: new Sums() };
   const failures: RunResult[] = [];
   let seeds = 0;
   for (; plan.shouldContinue({ seeds, failures: failures.length }); seeds++) {
-    const result = await simulate(plan.from + seeds, options);
-    sums[result.kind].add(result.counts);
-    if (result.failure !== null) failures.push(result);
-    plan.ran?.(result);
+    const seed = plan.from + seeds;
+    const kinds = [options.kind];
+    if (options.kind === undefined && seed % SHARING_EVERY === 0) kinds.push('sharing');
+    for (const kind of kinds) {
+      const result = await simulate(seed, { ...options, kind });
+      sums[result.kind].add(result.counts);
+      if (result.failure !== null) failures.push(result);
+      plan.ran?.(result);
+    }
   }
-  const tallies = { node: sums.node.tally(), core: sums.core.tally() };
+  const tallies = {
+    node: sums.node.tally(),
+    core: sums.core.tally(),
+    sharing: sums.sharing.tally(),
+  };
   return { from: plan.from, seeds, tallies, failures };
 }
 

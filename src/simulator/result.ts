@@ -14,8 +14,8 @@ export interface Failure {
 
 export type Counts = { readonly [what: string]: number };
 
-/** `node`: whole nodes with SQL, files and clients. `core`: bare Raft cores. */
-export type RunKind = 'node' | 'core';
+/** `node`: whole nodes with SQL, files and clients. `core`: bare Raft cores. `sharing`: whole nodes with shared devices. */
+export type RunKind = 'node' | 'core' | 'sharing';
 
 export interface RunResult {
   readonly seed: number;

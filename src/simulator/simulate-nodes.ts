@@ -52,6 +52,8 @@ export interface NodeRunOptions {
   /** The workloads and faults to draw from. Default: all. */
   readonly workloads?: readonly Workload[] | undefined;
   readonly faults?: readonly Fault[] | undefined;
+  /** Adds a workload that needs the machines, and not only clients. */
+  readonly clusterWorkload?: ((cluster: Cluster) => Workload) | undefined;
   /** Overrides the options drawn from the seed. */
   readonly swarm?: Partial<Swarm> | undefined;
   /**
@@ -202,7 +204,8 @@ class Scenario {
       await this.#withTimeout('no database is created', this.#load.createDatabase());
       this.#load.observer = this.#openObserver();
     }
-    const workloads = this.#options.workloads.filter(({ level }) => isNew(level));
+    const added = this.#options.clusterWorkload?.(this.#cluster) ?? [];
+    const workloads = this.#options.workloads.concat(added).filter(({ level }) => isNew(level));
     await this.#withTimeout('the setup does not finish', this.#load.begin(workloads));
   }
 

@@ -1,6 +1,7 @@
 /** The simulator's entry point. */
 import { simulateCore } from './core/simulate-core.ts';
 import type { RunKind, RunResult } from './result.ts';
+import { simulateSharing } from './sharing/simulate-sharing.ts';
 import { type NodeRunOptions, simulateNodes } from './simulate-nodes.ts';
 
 export interface SimulateOptions extends NodeRunOptions {
@@ -17,5 +18,6 @@ export interface SimulateOptions extends NodeRunOptions {
  */
 export async function simulate(seed: number, options: SimulateOptions): Promise<RunResult> {
   const kind = options.kind ?? (seed % 2 === 1 ? 'node' : 'core');
+  if (kind === 'sharing') return simulateSharing(seed, options);
   return kind === 'node' ? simulateNodes(seed, options) : { seed, kind, ...simulateCore(seed) };
 }

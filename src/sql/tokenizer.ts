@@ -120,7 +120,7 @@ function endOfMatch(pattern: RegExp, sql: string, at: number): number {
 }
 
 function endOfWord(sql: string, at: number, until: number = sql.length): number {
-  const last = until < sql.length ? until : sql.length;
+  const last = Math.min(until, sql.length);
   while (at < last && isWordChar(sql.charCodeAt(at))) at++;
   return at;
 }

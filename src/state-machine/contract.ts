@@ -14,6 +14,7 @@ import type {
 import type { Frames } from '../../wasm/page-store/cached/frames.ts';
 import type { ScratchPages } from '../../wasm/page-store/scratch.ts';
 import type { CommitListener } from '../../wasm/page-store/volumes/committed-pages.ts';
+import type { Volume } from '../../wasm/page-store/volumes/volume.ts';
 import type { HashHalves, PageBacking, Pin, PinKind } from '../../wasm/page-store.ts';
 import type { UncheckedRead } from '../../wasm/reader-thread/protocol.ts';
 import type {
@@ -32,6 +33,7 @@ import type { Column, StatementResult } from '../wire/result.ts';
 import type { BoundValue, Params, SqlValue } from '../wire/value.ts';
 import type { EntryDirectory } from './catalog/entry-directory.ts';
 import type { EntryThread } from './database/offload.ts';
+import type { TableMarks } from './database/table-marks.ts';
 import type { TrialEnd, TrialRequest } from './database/trial.ts';
 import type { TrialThreadOptions } from './database/trial-threads.ts';
 import type { DateCorrections } from './date-corrections.ts';
@@ -40,6 +42,7 @@ import type { Modules } from './modules/dispatch.ts';
 import type { PendingRead } from './modules/pending-read.ts';
 import type { DatabaseExport } from './reads/export.ts';
 import type { OutcomeListener } from './sessions/admission.ts';
+import type { Keys } from './sessions/idempotency-keys.ts';
 import type { SessionsView } from './sessions/sessions.ts';
 import type { ClusterSettings } from './settings/settings.ts';
 import type { StateModule } from './state-module.ts';
@@ -205,6 +208,19 @@ export type ReadableState = Pick<
 > &
   Partial<Pick<StateMachine, 'onCommittedPages' | 'engineName'>>;
 
+/** Write access to `main`, for a replica that receives no log entries. */
+export interface DirectAccess {
+  /** Reads and checkpoints do not see its open transaction. */
+  readonly store: Volume;
+  readonly tables: TableMarks;
+  /** Makes the committed pages the state at `end`, which may be before `applied`. */
+  moveTo(
+    end: Pick<CheckpointMeta, 'index' | 'term' | 'wall'>,
+    level: number,
+    settings: ClusterSettings,
+  ): void;
+}
+
 /** The databases of a state machine. */
 export interface Databases {
   /** Their number, including `main`. */
@@ -296,6 +312,8 @@ export interface StateMachine {
   apply(entry: Entry, listener: OutcomeListener | null, done: (error: Error | null) => void): void;
   /** For observers: passes over entries of other databases. The clocks never go back, and no record is removed. */
   skipTo(end: Pick<CheckpointMeta, 'index' | 'term' | 'wall' | 'elapsed'>): void;
+  /** It takes the place of `apply`, which must not be called afterwards. */
+  openDirect(): DirectAccess;
   /**
    * Calls `run(true)` as soon as no entry is being applied, or `run(false)` if the state machine
    * fails or closes first.
@@ -317,6 +335,7 @@ export interface StateMachine {
   validate(body: Uint8Array): void;
   /** The next time (in `elapsed`) at which something expires, or Infinity: the leader proposes a tick then. */
   nextExpiry(): number;
+  readonly keys: Pick<Keys, 'has' | 'countOf' | 'countOfScope'>;
   readonly sessions: SessionsView;
   hasSession(id: number): boolean;
 
@@ -330,7 +349,7 @@ export interface StateMachine {
   /** The feature modules, for the node's own use; null until one is used. */
   readonly modules?: Pick<
     Modules,
-    'numbering' | 'recordsIfAny' | 'admitScope' | 'peek' | 'section' | 'nextExpiry'
+    'numbering' | 'recordsIfAny' | 'feedBytes' | 'admitScope' | 'peek' | 'section' | 'nextExpiry'
   > | null;
   /** The state of a module, which is created if it was never used. For changing a replayed backup. */
   section(name: string): StateModule | undefined;
@@ -373,6 +392,11 @@ export interface StateMachine {
     /** The index of each table's last change. '' is the schema. */
     readonly tables: readonly (readonly [name: string, index: LogIndex])[];
   };
+  /**
+   * Sets the listener for the work of this database's actions, including failed ones. It gets the steps of each attempt, or its
+   * fuel in steps if that is more, plus the work of the fence and the quota. The numbers differ between replicas.
+   */
+  meterUsers(listener: (user: string, steps: number) => void): void;
   /** Index of the last entry that may have changed `table`. */
   tableChangedAt(table: string): LogIndex;
   /** From feature level 4: index of the last entry that may have changed any SQL data. */

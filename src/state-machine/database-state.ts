@@ -84,6 +84,8 @@ interface Connections {
 }
 
 export class DatabaseState implements AdmissionTarget, OpenDatabase, ModulesHost, CommitTarget {
+  /** See `StateMachine.meterUsers`. */
+  meterUser: ((user: string, steps: number) => void) | undefined;
   record: DatabaseRecord;
   readonly store: Volume;
   readonly tables: TableMarks = new TableMarks();
@@ -205,6 +207,7 @@ export class DatabaseState implements AdmissionTarget, OpenDatabase, ModulesHost
   commit(index: LogIndex, hasSchemaChanged: boolean): void {
     const { wall, settings } = this.#host.cluster;
     this.modules?.commit(wall);
+    if (this.modules?.isCaptureOutdated) this.useSettings(index);
     const hasObsoleteMarks = this.tables.schemaChangedAt === index;
     if (hasObsoleteMarks && settings.level >= Since.boundedNames) this.tables.prune();
     if (hasSchemaChanged) this.retireReaders();
@@ -393,6 +396,7 @@ export class DatabaseState implements AdmissionTarget, OpenDatabase, ModulesHost
       modules,
       options.thread,
     );
+    sql.context.meterUser = (user, steps) => this.meterUser?.(user, steps);
     sql.setSettings(settings(), this.settings.level, this.capture);
     const readMs = () => this.record.limits.readMs;
     const reads = new Reads(

@@ -29,6 +29,7 @@ import type { Checkpoints } from './checkpoint.ts';
 import type {
   Databases,
   DetachedRead,
+  DirectAccess,
   FrozenState,
   OutcomeListener,
   ReadCursor,
@@ -63,6 +64,7 @@ export interface MachineCore
       | 'setEngine'
       | 'apply'
       | 'skipTo'
+      | 'openDirect'
       | 'betweenEntries'
       | 'cut'
       | 'checkpointed'
@@ -365,6 +367,10 @@ class DatabaseView implements StateMachine {
     return this.#state.tables.lastChangedAt;
   }
 
+  meterUsers(listener: (user: string, steps: number) => void): void {
+    this.#state.meterUser = listener;
+  }
+
   tableChangedAt(table: string): LogIndex {
     return this.#state.tables.changedAt(table);
   }
@@ -472,12 +478,20 @@ class DatabaseView implements StateMachine {
     this.#core.skipTo(end);
   }
 
+  openDirect(): DirectAccess {
+    return this.#core.openDirect();
+  }
+
   betweenEntries(run: (open: boolean) => void): void {
     this.#core.betweenEntries(run);
   }
 
   expectEntry(bytes: number): void {
     if (bytes >= LONG_ENTRY_BYTES && this.hasThread) this.#core.options.thread!.prepare?.();
+  }
+
+  get keys(): StateMachine['keys'] {
+    return this.#core.cluster.keys;
   }
 
   get sessions(): StateMachine['sessions'] {

@@ -30,6 +30,7 @@ import { OpenDatabases } from './catalog/open-databases.ts';
 import { Checkpoints, freezeState } from './checkpoint.ts';
 import { ClusterState } from './cluster-state.ts';
 import type {
+  DirectAccess,
   FrozenState,
   OutcomeListener,
   StateMachine,
@@ -226,6 +227,28 @@ class ReplicatedStateMachine implements MachineCore, StepHost {
     this.appliedAt = this.cluster.elapsed;
   }
 
+  openDirect(): DirectAccess {
+    const { main } = this.catalog;
+    const { settings } = this.cluster;
+    return {
+      store: main.store,
+      // This opens the connections, which would abort the caller's transaction later.
+      tables: main.sql.tables,
+      moveTo: ({ index, term, wall }, level, next) => {
+        const hasNewRules = level > settings.level || next !== settings.current;
+        this.index = index;
+        this.term = term;
+        this.cluster.wall = wall;
+        settings.raise({ level, isBootstrap: false });
+        settings.next = next;
+        if (hasNewRules) this.#useSettings(index);
+        if (main.tables.schemaChangedAt !== index) return;
+        main.closeWriter();
+        main.retireReaders();
+      },
+    };
+  }
+
   betweenEntries(run: (open: boolean) => void): void {
     if (this.slicer.busy) this.#waiters.push(run);
     else run(true);
@@ -257,7 +280,7 @@ class ReplicatedStateMachine implements MachineCore, StepHost {
   }
 
   setEngine(name: string): void {
-    if (name === this.engineName) return;
+    if (name === this.engineName && !this.lacksEngine) return;
     const engine = findEngine(this.options, name);
     this.engineName = name;
     this.lacksEngine = engine === undefined;

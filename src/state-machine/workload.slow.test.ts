@@ -5,6 +5,7 @@ import { applyNext, execute, MemoryCheckpoint, raiseLevel } from '../../test/sup
 import { open, overriding, sameThread, seededChooser, Trio } from '../../test/support/trio.ts';
 import type { Engine } from '../../wasm/engine.ts';
 import { FUEL_PER_STEP } from '../../wasm/limits.ts';
+import { loadPreviousEngine } from '../../wasm/load/previous-node.ts';
 import { EMPTY_MEMBERSHIP } from '../wire/membership.ts';
 import type { Operation } from '../wire/operation.ts';
 import { DEFAULT_SETTINGS } from './settings/settings.ts';
@@ -132,8 +133,11 @@ describe('three replicas under a random workload', { timeout: 900_000 }, () => {
 
 describe.runIf(engineUnderTest().id.name === 'sqlite')('fuel', { timeout: 900_000 }, () => {
   /** An engine that records the fuel of each attempt in `used`. With `isFresh`, only fresh runs get any. */
-  function recording(used: { fuel: number; saved: number }[], isFresh: boolean): Engine {
-    const engine = engineUnderTest();
+  function recording(
+    engine: Engine,
+    used: { fuel: number; saved: number }[],
+    isFresh: boolean,
+  ): Engine {
     return {
       id: engine.id,
       capabilities: engine.capabilities,
@@ -157,18 +161,20 @@ describe.runIf(engineUnderTest().id.name === 'sqlite')('fuel', { timeout: 900_00
     };
   }
 
-  // The totals are part of their feature levels: others could change which writes of a stored log are deferred.
+  // The totals are part of their feature levels and engines: others could change which writes of a stored log are deferred.
   it.each([
     [4, 0, 928_986_283],
     [4, 1e9, 1_473_173_769],
     [5, 0, 929_036_847],
     [5, 1e9, 1_473_315_755],
+    [6, 1e9, 1_473_674_898],
   ])(
     'is exact in fresh runs, and bounded in others (level %i, changeMs %i)',
     (level, changeMs, total) => {
       const choose = seededChooser(changeMs + 5);
       const used: { fuel: number; saved: number }[][] = [[], [], [], []];
-      const engines = used.map((list, i) => recording(list, i < 3));
+      const engine = level < 6 ? loadPreviousEngine() : engineUnderTest();
+      const engines = used.map((list, i) => recording(engine, list, i < 3));
       const machines = engines.map((one, i) =>
         open(one, null, i === 1 ? sameThread(one) : undefined),
       );

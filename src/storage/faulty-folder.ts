@@ -10,14 +10,7 @@ import {
 } from '../platform/files.ts';
 
 export type FileOperationKind =
-  | 'open'
-  | 'read'
-  | 'write'
-  | 'truncate'
-  | 'sync'
-  | 'rename'
-  | 'remove'
-  | 'syncFolder';
+  'open' | 'read' | 'write' | 'truncate' | 'sync' | 'rename' | 'remove' | 'syncFolder';
 
 export interface FileOperation {
   readonly kind: FileOperationKind;

@@ -250,9 +250,10 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
       handler.down(old.peer, REPLACED, false);
     }
     this.#logger.debug('peer connected', { peer: hello.node, by: origin.side, at: origin.label });
-    // This node may have bootstrapped or joined a cluster during the handshake.
+    // This node may have bootstrapped or joined a cluster, or adopted an engine, during the handshake.
     const now = this.hello();
-    if (now.cluster !== self.cluster || now.pristine !== self.pristine) peer.sendHello(now);
+    const hasJoined = now.cluster !== self.cluster || now.pristine !== self.pristine;
+    if (hasJoined || now.engine !== self.engine) peer.sendHello(now);
     if (!this.#closed) handler.up(peer.peer);
     return peer;
   }

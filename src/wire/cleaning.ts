@@ -6,10 +6,12 @@ import { ByteReader, malformed } from './bytes.ts';
 import { encode, TEXT } from './layout.ts';
 import type { Operation } from './operation.ts';
 import type { OperationResult } from './result.ts';
-import { ERASING_HEAD, OUTCOMES, resultBlob, type UploadHead } from './upload.ts';
+import { ERASING_HEAD, OUTCOMES, type UploadHead } from './upload.ts';
+import { resultBlob } from './upload-results.ts';
 
 export interface CleaningStep {
-  readonly kind: 'fts5' | 'rtree' | 'geopoly' | 'samples' | 'uploads';
+  /** `usage` needs feature level 6. */
+  readonly kind: 'fts5' | 'rtree' | 'geopoly' | 'samples' | 'uploads' | 'usage';
   readonly table: string;
   /** From the result of the previous step. */
   readonly after?: readonly (string | number)[] | undefined;

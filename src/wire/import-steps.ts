@@ -15,13 +15,16 @@ export const JOURNAL = 'quorlite_import';
 export const STAGED_SCHEMA = '"quorlite_import:schema"';
 /** Name prefix of staged tables and indexes. */
 export const STAGED = 'quorlite_import_';
-/** System tables that an import may fill, with their columns. */
+/** System tables that an import may fill, with the layout in which a SQLite file stores their rows. */
 export const SYSTEM_TABLES: ReadonlyMap<string, string> = new Map([
-  ['sqlite_sequence', 'name, seq'],
-  ['sqlite_stat1', 'tbl, idx, stat'],
-  ['quorlite_migrations', 'id INTEGER PRIMARY KEY, name, hash, applied_at'],
+  ['sqlite_sequence', '(name, seq)'],
+  ['sqlite_stat1', '(tbl, idx, stat)'],
+  ['quorlite_migrations', '(id INTEGER PRIMARY KEY, name, hash, applied_at)'],
   // From feature level 5.
-  ['quorlite_sequences', 'name, next'],
+  ['quorlite_sequences', '(name, next)'],
+  // From feature level 6.
+  ['quorlite_sharing', '(version, definition)'],
+  ['quorlite_groups', '(hash PRIMARY KEY) WITHOUT ROWID'],
 ]);
 /** Conflict clauses of an INSERT. Append only. */
 export const CONFLICTS: readonly string[] = ['', 'OR IGNORE', 'OR REPLACE', 'OR ABORT'];

@@ -5,28 +5,14 @@
  */
 
 import { badRequest } from '../util/error.ts';
-import { ByteReader, type ByteWriter, malformed, readCounted, SQL_TEXT } from './bytes.ts';
+import { type ByteWriter, SQL_TEXT } from './bytes.ts';
 import { EXPECTATION, type Expectation } from './expectation.ts';
 import { BLOB, flagged, type Layout, list, NAMED_NUMBERS, record, TEXT, UINT } from './layout.ts';
-import { readLoggedStatements } from './logged-statements.ts';
-import { readCommitPart } from './page-commit.ts';
 import { errorAtStatement } from './parameter-input.ts';
+import { ACTION, type ActionRequest, SHARE, type ShareRequest } from './sharing/action.ts';
 import * as Since from './since.ts';
-import {
-  readUploadedWrite,
-  UPLOAD_HEAD,
-  UPLOADED_WRITES,
-  type UploadedWrite,
-  type UploadHead,
-} from './upload.ts';
-import {
-  type BoundValue,
-  type Params,
-  type Ref,
-  readParams,
-  type SqlInput,
-  writeParams,
-} from './value.ts';
+import { UPLOAD_HEAD, UPLOADED_WRITES, type UploadedWrite, type UploadHead } from './upload.ts';
+import { type BoundValue, type Params, type Ref, type SqlInput, writeParams } from './value.ts';
 
 /** Codes of operations, grouped by the module that owns them. Append only. */
 export const Op = {
@@ -40,6 +26,12 @@ export const Op = {
   connection: 6,
   /** Changed bytes of the database file (`page-commit.ts`). It requires feature level 5, and decodes as a `txn`. */
   pages: 7,
+  /** A user's call of a named action (`sharing/action.ts`). This and the next two require feature level 6. */
+  action: 8,
+  /** Stores a sharing definition. */
+  share: 9,
+  /** An upload of actions that a node has bound to its user. No client may send it. It decodes as an `upload`. */
+  userUpload: 10,
   openSession: 16,
   closeSession: 17,
   /**
@@ -69,8 +61,14 @@ export function isStep(code: number | undefined): boolean {
   return code === STEP_CODE || code === COMMIT_CODE;
 }
 
-/** Whether the operation writes SQL data. Below their feature levels, `upload`, `connection` and `pages` are unknown codes. */
+/** Whether the operation comes from a user who sends no SQL. It never gets more than the ordinary budget. */
+export function isUserWrite(code: number | undefined): boolean {
+  return code === Op.action || code === Op.userUpload;
+}
+
+/** Whether the operation writes SQL data. Below its feature level, a code is unknown. */
 export function runsSql(code: number, level: number = Infinity): boolean {
+  if (code > Op.pages) return code <= Op.userUpload && level >= Since.sharing;
   if (code === Op.pages) return level >= Since.pageCommits;
   if (code === Op.connection) return level >= Since.connectionLogs;
   return code <= Op.migrate || (code === Op.upload && level >= Since.offlineWrites);
@@ -149,6 +147,8 @@ export type Operation =
     }
   | { readonly op: 'migrate'; readonly migrations: readonly Migration[] }
   | { readonly op: 'upload'; readonly head: UploadHead; readonly writes: readonly UploadedWrite[] }
+  | ({ readonly op: 'action' } & ActionRequest)
+  | ({ readonly op: 'share' } & ShareRequest)
   | { readonly op: 'openSession'; readonly session: number }
   | { readonly op: 'closeSession'; readonly session: number }
   | { readonly op: 'evictSession'; readonly session: number }
@@ -163,7 +163,7 @@ export type Operation =
 export const FLAG_SLOW = 1;
 /** The `batch` runs as one transaction. */
 export const FLAG_ATOMIC = 2;
-const FLAG_GUARD = 4;
+export const FLAG_GUARD = 4;
 /**
  * Only in log entries: this `execute` omits its SQL, which equals the last SQL before it in the
  * entry.
@@ -194,7 +194,7 @@ export const STATEMENT_MANY = 1;
 /** An `Expectation` follows. */
 export const STATEMENT_EXPECT = 2;
 /** The statement is a module operation. */
-const STATEMENT_CALL = 4;
+export const STATEMENT_CALL = 4;
 
 /** A SQL string. `whose` names it in encoding errors. */
 function sqlText<Whole>(whose: (whole: Whole) => string): Layout<string, Whole> {
@@ -213,7 +213,10 @@ export const MIGRATIONS: Layout<readonly Migration[]> = list(
     sql: MIGRATION_TEXT,
   }),
 );
-const GUARD = record<Omit<Guard, 'history'>>({ index: UINT, tables: list(TEXT) });
+export const GUARD: Layout<Omit<Guard, 'history'>> = record<Omit<Guard, 'history'>>({
+  index: UINT,
+  tables: list(TEXT),
+});
 const COMMON_FLAGS = { slow: FLAG_SLOW, distinct: FLAG_DISTINCT };
 
 type Body<K> = Omit<Extract<Operation, { readonly op: K }>, 'op' | 'statements'>;
@@ -223,7 +226,7 @@ type Described = Exclude<Operation['op'], 'execute' | 'call' | 'upload'>;
  * The body of each operation, after its code. Statements and their parameters are the hot path, so
  * they have hand-written functions instead.
  */
-const LAYOUTS: { readonly [K in Described]: Layout<Body<K>> } = {
+export const LAYOUTS: { readonly [K in Described]: Layout<Body<K>> } = {
   txn: flagged<Body<'txn'>>(
     {
       ...COMMON_FLAGS,
@@ -239,13 +242,15 @@ const LAYOUTS: { readonly [K in Described]: Layout<Body<K>> } = {
     { sql: sqlText(() => SQL_TEXT) },
   ),
   migrate: record({ migrations: MIGRATIONS }),
+  action: ACTION,
+  share: SHARE,
   openSession: record({ session: UINT }),
   closeSession: record({ session: UINT }),
   evictSession: record({ session: UINT }),
   tick: record({}),
   settings: record({ patch: NAMED_NUMBERS }),
 };
-const NAMES = new Map(
+export const NAMES: ReadonlyMap<number, keyof typeof Op> = new Map(
   Object.entries(Op).map(([name, code]) => [code as number, name as keyof typeof Op]),
 );
 
@@ -380,110 +385,15 @@ export type DecodedOperation =
     }
   /** The statements of all its writes. A batch counts as one. */
   | { readonly op: 'upload'; readonly statements: readonly DecodedStatement[] }
-  | Exclude<Operation, { op: 'execute' | 'txn' | 'call' | 'upload' }>;
-
-/**
- * Decodes all of `input` as one operation. `previousSql` is the last SQL before it in its entry.
- * Throws `BAD_REQUEST` if it is malformed.
- */
-export function readOperation(
-  input: ByteReader,
-  previousSql: string | null = null,
-): DecodedOperation {
-  const operation = readBody(input, input.u8(), previousSql);
-  input.finish();
-  return operation;
-}
-
-function readBody(input: ByteReader, code: number, previousSql: string | null): DecodedOperation {
-  if (code >= FIRST_MODULE_CODE) return { op: 'call', code, params: readParams(input) };
-  const op = NAMES.get(code);
-  switch (op) {
-    case undefined:
-      throw malformed(`operation ${code}`);
-    case 'execute': {
-      const flags = input.u8();
-      const sql = flags & FLAG_REPEATS_SQL ? previousSql : input.text(SQL_TEXT);
-      // A client's operation has no previous SQL, and must never refer to another client's.
-      if (sql === null) throw malformed('a text that stands elsewhere');
-      return { op: 'execute', slow: (flags & FLAG_SLOW) !== 0, sql, params: readParams(input) };
-    }
-    case 'txn':
-      return readTransaction(input);
-    case 'connection':
-      return { op: 'txn', slow: false, guard: undefined, statements: readLoggedStatements(input) };
-    case 'pages': {
-      const statements = (readCommitPart(input).summary?.sql ?? []).map((sql) => statementOf(sql));
-      return { op: 'txn', slow: false, guard: undefined, statements };
-    }
-    case 'upload':
-      return { op, statements: readUpload(input) };
-    case 'batch': {
-      const { sql, slow = false, atomic = false } = LAYOUTS.batch.read(input);
-      return { op, slow, atomic, sql };
-    }
-    default:
-      return { op, ...LAYOUTS[op].read(input) } as DecodedOperation;
-  }
-}
-
-function readUpload(input: ByteReader): DecodedStatement[] {
-  UPLOAD_HEAD.read(input);
-  return readCounted(input, () => {
-    const { isRejected, body } = readUploadedWrite(input);
-    if (isRejected) return [];
-    if (!isQueueable(body)) throw malformed('a write of an upload');
-    const end = input.at;
-    input.at -= body.length;
-    const statements = statementsIn(readBody(input, input.u8(), null));
-    if (input.at !== end) throw malformed('a write of an upload');
-    return statements;
-  }).flat();
-}
-
-/** The SQL of an `execute`, `txn` or `batch`. A batch counts as one statement. */
-export function statementsIn(operation: DecodedOperation): readonly DecodedStatement[] {
-  if ('statements' in operation) return operation.statements;
-  if (!('sql' in operation)) return [];
-  return [statementOf(operation.sql, 'params' in operation ? operation.params : undefined)];
-}
-
-function statementOf(sql: string, params?: DecodedStatement['params']): DecodedStatement {
-  return { sql, params, many: undefined, expect: undefined, call: undefined };
-}
+  /** One statement that describes the call. */
+  | { readonly op: 'action'; readonly statements: readonly DecodedStatement[] }
+  | Exclude<Operation, { op: 'execute' | 'txn' | 'call' | 'upload' | 'action' }>;
 
 /** Whether an encoded operation can be part of an upload: it is atomic, and contains only SQL. */
 export function isQueueable([op, flags = 0]: Uint8Array): boolean {
   const special = flags & ~(FLAG_SLOW | FLAG_DISTINCT);
   if (op === Op.batch) return special === FLAG_ATOMIC;
   return (op === Op.execute || op === Op.txn) && special === 0;
-}
-
-/** Reads a transaction after its code, using `read` for each statement. */
-export function readTransaction(
-  input: ByteReader,
-  read: typeof readStatement = readStatement,
-): DecodedOperation & { readonly op: 'txn' } {
-  const { slow = false, guard } = LAYOUTS.txn.read(input);
-  return { op: 'txn', slow, guard, statements: readCounted(input, () => read(input)) };
-}
-
-/** Reads a statement of a transaction, using `readList` for each list of `many`. */
-export function readStatement(
-  input: ByteReader,
-  readList: typeof readParams = readParams,
-): DecodedStatement {
-  const sql = input.text(SQL_TEXT);
-  const shape = input.u8();
-  const expect = shape & STATEMENT_EXPECT ? EXPECTATION.read(input) : undefined;
-  const many = shape & STATEMENT_MANY ? readCounted(input, () => readList(input)) : undefined;
-  const call = shape & STATEMENT_CALL ? (true as const) : undefined;
-  return { sql, expect, many, params: many ? undefined : readParams(input), call };
-}
-
-/** Reads the guard that follows a transaction's flags, if there is one. */
-export function readGuard(input: ByteReader, flags: number): Guard | undefined {
-  return flags & FLAG_GUARD ? GUARD.read(input) : undefined;
 }
 
 /** Whether the operation at `at` is a module operation, or a transaction that contains one. */
@@ -508,8 +418,4 @@ export function operationIsSlow(bytes: Uint8Array, at: number = 0): boolean {
   return (
     (op === Op.execute || op === Op.txn || op === Op.batch) && (bytes[at + 1]! & FLAG_SLOW) !== 0
   );
-}
-
-export function decodeOperation(bytes: Uint8Array): DecodedOperation {
-  return readOperation(new ByteReader(bytes));
 }

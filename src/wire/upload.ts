@@ -9,10 +9,8 @@
  * first writes.
  */
 
-import { QuorliteError } from '../util/error.ts';
-import { type ByteReader, malformed } from './bytes.ts';
+import type { ByteReader } from './bytes.ts';
 import { BLOB, type Layout, list, record, TEXT, UINT } from './layout.ts';
-import { encodeOutcome, type OperationResult } from './result.ts';
 import * as Since from './since.ts';
 
 export const WRITE_SEED_BYTES = 16;
@@ -132,16 +130,6 @@ export function readUploadedWrite(input: ByteReader, level: number = Infinity): 
   return { sequence, time, seed, isRejected, isDependent, body: input.blob() };
 }
 
-/** The prefix of the epochs that start at `wallMs`. Epochs sort by time. */
-export function epochPrefix(wallMs: number): string {
-  return Math.max(0, Math.floor(wallMs)).toString(16).padStart(12, '0');
-}
-
-/** 0 for ''. */
-export function startOfEpoch(epoch: string): number {
-  return Number.parseInt(epoch.slice(0, 12), 16) || 0;
-}
-
 export const OUTCOMES: Layout<readonly Uint8Array[]> = /* @__PURE__ */ list(BLOB);
 
 export interface Settled {
@@ -153,20 +141,3 @@ export interface Settled {
 export const RESULTS: Layout<readonly Settled[]> = /* @__PURE__ */ list(
   /* @__PURE__ */ record<Settled>({ sequence: UINT, outcome: BLOB }),
 );
-
-/** The encoded outcome of an applied write whose result is gone. */
-export function resultNotKept(): Uint8Array {
-  const error = new QuorliteError(
-    'RESULT_NOT_KEPT',
-    'the write was applied, but its result is no longer available',
-    { outcome: 'applied' },
-  );
-  return encodeOutcome({ ok: false, index: 0, error });
-}
-
-/** The blob in the result of an upload. */
-export function resultBlob(result: OperationResult): Uint8Array {
-  const blob = result.type === 'statement' ? result.result.rows?.[0]?.[0] : null;
-  if (blob instanceof Uint8Array) return blob;
-  throw malformed('the result of an upload');
-}

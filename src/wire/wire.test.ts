@@ -25,7 +25,8 @@ import {
 } from './membership-encoding.ts';
 import { MessageType } from './message.ts';
 import { readMessage, writeMessage } from './message-encoding.ts';
-import { decodeOperation, type Operation, writeExecute, writeOperation } from './operation.ts';
+import { type Operation, writeExecute, writeOperation } from './operation.ts';
+import { decodeOperation } from './operation-reader.ts';
 import { decodeOutcome, encodeOutcome } from './result.ts';
 import { readParams, readValue, toSqlParams, writeParams, writeValue } from './value.ts';
 

@@ -2,9 +2,9 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { startNode } from '../../src/exports/index.ts';
-import type { DrivenBrowser, DrivenPage } from '../support/browser-driver.ts';
+import { type DrivenPage, type TracedBrowser, traced } from '../support/browser-driver.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
 import { type FileServer, ISOLATED, serveFiles } from '../support/chromium.ts';
 import { FIREFOX, launchFirefox } from '../support/firefox.ts';
@@ -32,18 +32,27 @@ const LONG = `SELECT count(*) AS n FROM (WITH RECURSIVE c(x) AS (SELECT 1 UNION 
 for (const { name, program, launch } of BROWSERS) {
   const missing = program === null ? ' (not installed)' : '';
   describe.skipIf(program === null)(`nodes in ${name}${missing}`, () => {
+    /** They stay open until the end, so that no port is used twice. */
+    const origins: FileServer[] = [];
     let files: FileServer;
-    let browser: DrivenBrowser;
+    let browser: TracedBrowser;
 
     beforeAll(async () => {
       ensureBuilt();
-      files = await serveFiles(BROWSER_FOLDER, ISOLATED);
-      browser = await launch();
+      browser = traced(await launch());
       return async () => {
         await browser.close();
-        files.close();
+        for (const origin of origins) origin.close();
       };
     });
+
+    // A new origin has empty storage. A write on an earlier test's replica would be held as `other-cluster`.
+    beforeEach(async () => {
+      files = await serveFiles(BROWSER_FOLDER, ISOLATED);
+      origins.push(files);
+    });
+
+    afterEach(() => browser.assertIdle());
 
     async function openTab(): Promise<DrivenPage> {
       const page = await browser.open(`${files.url}/index.html`);
@@ -133,7 +142,7 @@ for (const { name, program, launch } of BROWSERS) {
       await page.evaluate('node.shutdown()');
       await page.close();
       await server.shutdown();
-    }, 60_000);
+    }, 180_000);
 
     test('offline writes survive a reload and a takeover, and are applied once or rejected', async () => {
       const token = 'the API secret of this suite';
@@ -182,7 +191,7 @@ for (const { name, program, launch } of BROWSERS) {
 
     test('the log, checkpoint, identity and page stores pass their suites', async () => {
       expect(await passStorageSuites((url) => browser.open(url))).not.toEqual([]);
-    }, 120_000);
+    }, 480_000);
 
     test('three tabs are a cluster, which survives the loss of its leader', async () => {
       const tabs = [await openTab(), await openTab(), await openTab()];

@@ -12,7 +12,7 @@ const SUITES = [
   'src/runtime/servers/directory-entries',
   'src/storage/log-store',
   'src/storage/snapshot-store',
-  'src/storage/page-backing/file',
+  'src/storage/page-backing/file.slow',
   'src/runtime/node/start-node',
   'test/integration/offline/node',
   'test/integration/faults/kill',

@@ -58,6 +58,7 @@ export class Wine {
     NO_COLOR: '1',
     NODE_COMPILE_CACHE: `Z:${join(this.#scratch, 'cache')}`,
     VITEST_POOL_ID: process.env['VITEST_POOL_ID'],
+    CAMPAIGN_SLOT: process.env['CAMPAIGN_SLOT'],
     WINEPREFIX: join(this.#scratch, 'prefix'),
     WINEDEBUG: '-all',
     // Otherwise Wine offers to download Mono and Gecko, and adds desktop menus.

@@ -12,7 +12,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { INSTRUMENTED_HASH } from '../../wasm/load/sqlite-hash.ts';
+import { WEB_HASH } from '../../wasm/load/sqlite-hash.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
 import {
   type BrowserPage,
@@ -89,7 +89,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`engine files in Chromium ${NO_CHROMIUM ??
 
   test('the published file has the engine hash of the other runtimes', () => {
     const hash = createHash('sha256').update(readFileSync(join(folder, URLS.hot)));
-    expect(hash.digest('hex')).toBe(INSTRUMENTED_HASH);
+    expect(hash.digest('hex')).toBe(WEB_HASH);
   });
 
   test('a missing file fails the start with its URL', async () => {

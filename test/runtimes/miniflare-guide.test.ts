@@ -1,6 +1,6 @@
 /**
- * Tests the Workers in the guide. The first must equal the package's files, and the others run
- * unmodified.
+ * Tests the Workers in the guide and the README. The first must equal the package's files, and the
+ * others run unmodified.
  */
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,8 +11,8 @@ import { ROOT } from '../support/source.ts';
 import { MISSING_MINIFLARE, MiniflareWorker } from './miniflare-kit.ts';
 
 const SECONDS = 1000;
-const blocks = ['docs/guides/workers.md', 'docs/migrating-from-d1.md'].flatMap((page) =>
-  fencedBlocks(page),
+const blocks = ['docs/guides/workers.md', 'docs/migrating-from-d1.md', 'README.md'].flatMap(
+  (page) => fencedBlocks(page),
 );
 
 /** The one block of the guide that has `part` in it. */
@@ -41,6 +41,7 @@ describe.skipIf(MISSING_MINIFLARE !== '')(`miniflare ${MISSING_MINIFLARE}`, () =
   });
 
   test.each([
+    ["the README's Worker", 'INTO views', 'QuorliteNode', '/', /^\{"views":1\}$/],
     ['a client in a Worker', 'INTO hit', 'QuorliteNode', '/', /^1 hits$/],
     ['a database for each user', 'name: user', 'Tenant', '/ada', /^visit 1 of \/ada$/],
     ['the D1 adapter', 'd1(client).prepare', 'QuorliteNode', '/', /^\{"name":"ADA"\}$/],

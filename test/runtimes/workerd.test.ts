@@ -1,24 +1,21 @@
 /** A database in one Durable Object, on plain workerd with its storage on disk. */
 
-import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { copyFileSync, mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import { loadSqliteEngine } from '../../wasm/load/node.ts';
-import { ensureBuilt } from '../support/build.ts';
-import { fencedBlocks } from '../support/doc-blocks.ts';
 import { patientClient } from '../support/process-cluster.ts';
 import { proves } from '../support/proves.ts';
 import { expectWithinBudget } from '../support/size-budgets.ts';
-import { ROOT } from '../support/source.ts';
 import {
   BUNDLE_FILES,
   MISSING_WORKERD,
   WorkerdProcess,
   type WorkerOptions,
 } from '../support/workerd-kit.ts';
+import { bundleAsInGuide } from '../support/workerd-recipe.ts';
 
 const SECONDS = 1000;
 
@@ -180,7 +177,6 @@ describe.skipIf(MISSING_WORKERD !== '')(`workerd ${MISSING_WORKERD}`, () => {
     const paths = BUNDLE_FILES.map((name) => join(folder, name));
     for (const path of paths) rmSync(path);
     bundleAsInGuide(folder);
-    expectWithinBudget('Worker', paths);
     await deployed.start();
     const response = await fetch(`${deployed.url}/v1/execute`, {
       method: 'POST',
@@ -190,23 +186,17 @@ describe.skipIf(MISSING_WORKERD !== '')(`workerd ${MISSING_WORKERD}`, () => {
     expect(response.status, await response.text()).toBe(200);
     // One other character makes V8 decode the whole script, and store it with two bytes per character.
     // Bundlers escape them in strings, but not in regular expressions.
-    expect(readFileSync(join(folder, 'worker.js'), 'utf8').match(/\P{ASCII}+/gu)).toBeNull();
+    const script = readFileSync(join(folder, 'worker.js'), 'utf8');
+    expect(script.match(/\P{ASCII}+/gu)).toBeNull();
+
+    expectWithinBudget('Worker', paths, 'previous SQLite in Base64');
+    // With Wrangler's condition, the previous engine is a separate file.
+    await deployed.kill();
+    bundleAsInGuide(folder, '--conditions=workerd,worker');
+    expectWithinBudget('previous SQLite', [join(folder, 'sqlite3-cold.wasm')]);
+    expectWithinBudget('Worker', paths);
   });
 });
-
-/** Bundles the built package with the esbuild command of the Workers guide. */
-function bundleAsInGuide(folder: string): void {
-  ensureBuilt();
-  mkdirSync(join(folder, 'node_modules'));
-  symlinkSync(ROOT, join(folder, 'node_modules', 'quorlite'));
-  copyFileSync(join(ROOT, 'worker', 'index.js'), join(folder, 'index.js'));
-  const recipe = fencedBlocks('docs/guides/workers.md').find(({ code }) =>
-    code.includes('npx esbuild'),
-  )!;
-  const [command] = /(?<=npx )esbuild(\\\n|.)+/.exec(recipe.code)!;
-  const bin = join(ROOT, 'node_modules', '.bin');
-  execFileSync('sh', ['-ec', `PATH=${bin}:$PATH; ${command}`], { cwd: folder, stdio: 'pipe' });
-}
 
 /** Resolves when the Worker returns any response. */
 async function untilSaid(it: WorkerdProcess): Promise<void> {

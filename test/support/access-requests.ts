@@ -21,6 +21,7 @@ export type Need =
   | 'write'
   | 'write+'
   | 'observe'
+  | 'sync'
   | 'admin';
 
 export const SELECT = 'SELECT * FROM NAME';
@@ -86,6 +87,10 @@ export const HTTP: readonly Row[] = [
   ...rows('admin', 'GET /v1/statements, DELETE /v1/statements/1-00000000'),
   ['admin', 'POST /v1/compact', { vacuum: false, backup: false }],
   ...rows('admin', 'GET /v1/compact'),
+  ...rows('admin', 'GET /v1/sharing, POST /v1/sharing/preview, POST /v1/sharing/dry-run'),
+  ['admin', 'PUT /v1/sharing', {}],
+  ...rows('sync', 'POST /v1/sync/pull, POST /v1/sync/upload'),
+  ['sync', 'POST /v1/actions/x', { args: [] }],
   ...rows('read', 'GET /v1/databases'),
   ...rows('admin', 'POST /v1/databases, PATCH /v1/databases/x, DELETE /v1/databases/x'),
   ...rows('admin', 'PUT /v1/databases/x/read-only'),

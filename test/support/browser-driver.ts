@@ -19,6 +19,45 @@ export interface DrivenPage {
   close(): Promise<void>;
 }
 
+export interface TracedBrowser extends DrivenBrowser {
+  /** Throws an error that names the commands that have not returned. Each is reported once. */
+  assertIdle(): void;
+}
+
+/** Records the running commands, because the timeout of a test does not say what it was waiting for. */
+export function traced(browser: DrivenBrowser): TracedBrowser {
+  const running = new Set<{ readonly command: string; readonly startedAt: number }>();
+  let tabs = 0;
+
+  function trace<T>(command: string, result: Promise<T>): Promise<T> {
+    const entry = { command, startedAt: performance.now() };
+    running.add(entry);
+    return result.finally(() => running.delete(entry));
+  }
+
+  return {
+    async open(url) {
+      const tab = `tab ${++tabs}`;
+      const page = await trace(`${tab}: open ${url}`, browser.open(url));
+      return {
+        evaluate: <T>(expression: string) =>
+          trace(`${tab}: evaluate ${expression}`, page.evaluate<T>(expression)),
+        reload: () => trace(`${tab}: reload`, page.reload()),
+        close: () => trace(`${tab}: close`, page.close()),
+      };
+    },
+    close: () => browser.close(),
+    assertIdle() {
+      const lines = [...running].map(({ command, startedAt }) => {
+        const seconds = Math.round((performance.now() - startedAt) / 1000);
+        return `no response after ${seconds} s from ${command}`;
+      });
+      running.clear();
+      if (lines.length > 0) throw new Error(lines.join('\n'));
+    },
+  };
+}
+
 /** The first of these programs that is installed, else null. */
 export function findProgram(...names: string[]): string | null {
   return names.find((name) => spawnSync('which', [name]).status === 0) ?? null;

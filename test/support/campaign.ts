@@ -1,5 +1,5 @@
 /**
- * Keeps repetitions out of CI. scripts/more-seeds.mjs sets `CAMPAIGN_SEEDS` and reruns every test
+ * Keeps repetitions out of CI. The campaign `more-seeds` sets `CAMPAIGN_SEEDS` and reruns every test
  * file that imports this module.
  */
 const SEEDS = process.env['CAMPAIGN_SEEDS'];

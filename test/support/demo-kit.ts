@@ -40,6 +40,7 @@ export interface Page {
   reload(): Promise<unknown>;
   locator(selector: string): Locator;
   evaluate<T>(script: string): Promise<T>;
+  workers(): Pick<Page, 'evaluate'>[];
   waitForFunction(script: string, argument?: unknown): Promise<unknown>;
   waitForEvent(event: 'download'): Promise<{
     path(): Promise<string>;

@@ -93,6 +93,7 @@ export function execute(
 }
 
 export interface TestMachineOptions {
+  readonly engine?: Engine | undefined;
   readonly extraEngines?: readonly Engine[] | undefined;
   readonly checkpoint?: CheckpointContent | null | undefined;
   readonly maxOpenDatabases?: number | undefined;
@@ -104,7 +105,7 @@ export interface TestMachineOptions {
 /** A state machine on the default engine whose reads see a fixed clock. */
 export function openTestMachine(options: TestMachineOptions = {}): StateMachine {
   return openStateMachine({
-    engine: engineUnderTest(),
+    engine: options.engine ?? engineUnderTest(),
     extraEngines: options.extraEngines,
     checkpoint: options.checkpoint ?? null,
     maxPageBytes: options.maxPageBytes ?? 512 * 1024 * 1024,

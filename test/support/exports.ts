@@ -22,6 +22,11 @@ export function sqlite3(file: string, input: string | Uint8Array): string {
   return ended.stdout.trim();
 }
 
+/** From SQLite 3.55, an FTS5 rebuild raises a counter in these four bytes. The change is never committed. */
+const WITHOUT_COOKIE = `
+.dbconfig defensive off
+BEGIN; UPDATE search_data SET block = substr(block, 5) WHERE id = 10;`;
+
 /**
  * Returns the schema, the counters, and a hash of each table's values and types. Fails for a
  * corrupt file.
@@ -29,8 +34,10 @@ export function sqlite3(file: string, input: string | Uint8Array): string {
 export function contentOf(file: string): string[] {
   expect(sqlite3(file, 'PRAGMA integrity_check')).toBe('ok');
   const counts = sqlite3(file, "SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_sequence'");
+  const search = sqlite3(file, "SELECT 1 FROM sqlite_schema WHERE name = 'search_data'");
   const script = `SELECT type, name, sql FROM sqlite_schema WHERE tbl_name NOT GLOB 'sqlite_*' ORDER BY 2, 1;
-    ${counts && 'SELECT * FROM sqlite_sequence ORDER BY name;'} PRAGMA user_version;\n.sha3sum %`;
+    ${counts && 'SELECT * FROM sqlite_sequence ORDER BY name;'} PRAGMA user_version;
+    ${search && WITHOUT_COOKIE}\n.sha3sum %`;
   return sqlite3(file, script).split(/\r?\n/);
 }
 

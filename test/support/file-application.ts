@@ -16,6 +16,11 @@ const program = join(import.meta.dirname, 'file-program.mjs');
 const REGISTER = join(ROOT, 'dist/node/register.js');
 
 export const NODE_24: ServerRuntime = serverRuntime('node 24');
+/** Its programs can call `crashAt`. */
+export const WITH_CRASH_POINTS: ServerRuntime = {
+  ...NODE_24,
+  command: [...NODE_24.command, '--require', join(import.meta.dirname, 'crash-points.cjs')],
+};
 
 /** A suite that runs applications on the built package. It also sets the timeout of its file. */
 export function describeFiles(name: string, tests: () => void): void {
@@ -68,7 +73,8 @@ export function fileOutput(
   env: Variables,
   ...words: string[]
 ): Promise<{ stdout: string; stderr: string }> {
-  const options = { cwd, env: { ...process.env, ...env } };
+  // By default, `release` takes a cluster for absent after five seconds.
+  const options = { cwd, env: { ...process.env, QUORLITE_TIMEOUT_MS: '30000', ...env } };
   return promisify(execFile)(NODE_24.command[0]!, [MAIN, 'file', ...words], options);
 }
 

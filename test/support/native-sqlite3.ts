@@ -3,6 +3,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
+import { acquire } from './lock.ts';
 
 export const MODULES = join(import.meta.dirname, '../compat/sqlite3/node_modules');
 export const load = createRequire(new URL('../compat/sqlite3/', import.meta.url));
@@ -17,8 +18,19 @@ export const NO_ADDON =
     ? ''
     : '(needs Linux, g++ and the headers of Node.js)';
 
-/** The first call compiles it without optimisation, which takes a tenth of the time that node-gyp needs. */
+/** The first call compiles the addon, and concurrent test files wait for it. */
 export function realSqlite3() {
+  const release = acquire('sqlite3');
+  try {
+    compileIfMissing();
+  } finally {
+    release();
+  }
+  return load('sqlite3');
+}
+
+/** Compiles without optimisation, which takes a tenth of the time that node-gyp needs. */
+function compileIfMissing(): void {
   const root = join(MODULES, 'sqlite3');
   const cwd = join(root, 'build');
   if (!existsSync(join(cwd, 'node_sqlite3.node'))) {
@@ -33,5 +45,4 @@ export function realSqlite3() {
     const sources = [...filesOf('src', '.cc'), '-DSQLITE_ENABLE_FTS4', '-x', 'c', 'sqlite3.c'];
     execFileSync('g++', [...flags, ...includes, '-o', 'node_sqlite3.node', ...sources], { cwd });
   }
-  return load('sqlite3');
 }

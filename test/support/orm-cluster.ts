@@ -76,7 +76,7 @@ export function useProject(nodes: number = 3): Project {
 }
 
 /** Runs `count` calls concurrently. */
-export function together<T>(count: number, call: (i: number) => PromiseLike<T>): Promise<T[]> {
+export function together<T>(count: number, call: (i: number) => T): Promise<Awaited<T>[]> {
   return Promise.all(Array.from({ length: count }, (_, i) => call(i)));
 }
 

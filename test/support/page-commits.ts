@@ -54,7 +54,7 @@ export function commitOfHeader(
 
 /** The file that `machine` would have after `sql`. */
 export function fileAfter(machine: StateMachine, sql: string): Uint8Array {
-  const copy = openTestMachine({ checkpoint: checkpointOf(machine) });
+  const copy = openTestMachine({ engine: machine.engine, checkpoint: checkpointOf(machine) });
   resultOf(applyNext(copy, { op: 'batch', sql, atomic: true })[0]);
   const file = fileOf(copy);
   copy.close();

@@ -32,8 +32,10 @@ const FIRST_PORT = 11_000;
 /** Each test worker process has its own port range. */
 const PORTS_PER_WORKER = 2_000;
 const WORKERS = 10;
-const firstPort =
-  FIRST_PORT + (Number(process.env['VITEST_POOL_ID'] ?? 0) % WORKERS) * PORTS_PER_WORKER;
+/** Concurrent jobs of the campaigns each have one worker, with the same id. */
+const worker =
+  Number(process.env['VITEST_POOL_ID'] ?? 0) + Number(process.env['CAMPAIGN_SLOT'] ?? 0);
+const firstPort = FIRST_PORT + (worker % WORKERS) * PORTS_PER_WORKER;
 let portsTaken = process.pid % PORTS_PER_WORKER;
 
 export async function freePorts(count: number): Promise<number[]> {
@@ -115,6 +117,8 @@ export class NodeProcess {
   readonly #listeners = new Set<() => void>();
   /** Standard output and standard error since the last start. */
   output = '';
+  /** Receives all output, whereas `output` retains only the end. */
+  onOutput: ((text: string) => void) | null = null;
 
   constructor(
     id: number,
@@ -190,6 +194,7 @@ export class NodeProcess {
 
   #note(text: string): void {
     this.output = (this.output + text).slice(-OUTPUT_CHARS);
+    this.onOutput?.(text);
     for (const listener of [...this.#listeners]) listener();
   }
 

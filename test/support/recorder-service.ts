@@ -14,7 +14,8 @@ import type {
 import { DEFAULT_SETTINGS } from '../../src/state-machine/settings/settings.ts';
 import type { QuorliteError } from '../../src/util/error.ts';
 import { ByteWriter } from '../../src/wire/bytes.ts';
-import { type DecodedOperation, decodeOperation } from '../../src/wire/operation.ts';
+import type { DecodedOperation } from '../../src/wire/operation.ts';
+import { decodeOperation } from '../../src/wire/operation-reader.ts';
 import type { CommandOutcome } from '../../src/wire/result.ts';
 
 export const STATUS: ClusterStatus = {

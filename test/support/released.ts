@@ -55,6 +55,14 @@ export function releasedBuild(commit: string): string {
   return folder;
 }
 
+/** Writes the release's `dist/browser` to `folder`. */
+export function bundleReleaseForBrowsers(commit: string, folder: string): void {
+  const code = `
+    import { bundleForBrowsers } from './scripts/bundle-browser.mjs';
+    await bundleForBrowsers(process.argv[1]);`;
+  run(process.execPath, ['--input-type=module', '--eval', code, folder], releasedBuild(commit));
+}
+
 /** Installs and builds the whole release in a new directory, which takes about a minute. */
 export function buildWholeRelease(commit: string, folder: string): void {
   checkOut(commit, folder, []);

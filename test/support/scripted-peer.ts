@@ -13,8 +13,7 @@ import { TRANSPORT_LIMITS } from './connection-limits.ts';
 
 /** The result of a handshake: the first refusal, or the hello of the node that accepted it. */
 export type Reception =
-  | { readonly refused: string; readonly by: null }
-  | { readonly refused: null; readonly by: Hello };
+  { readonly refused: string; readonly by: null } | { readonly refused: null; readonly by: Hello };
 
 /** A scripted peer connected to one node. */
 export interface Stranger {

@@ -3,9 +3,11 @@ import { readFileSync } from 'node:fs';
 import { expect } from 'vitest';
 import { budgetBytes, gzippedBytes } from '../../scripts/size-budgets.mjs';
 
-export function expectWithinBudget(name: string, paths: Iterable<string>): void {
+/** `included` names a part of the files that has its own budget. */
+export function expectWithinBudget(name: string, paths: Iterable<string>, included?: string): void {
   const bytes = gzippedBytes([...paths].map((path) => readFileSync(path)));
   if (process.env['QUORLITE_TEST_LOG']) process.stderr.write(`${name}: ${bytes} bytes gzipped\n`);
-  expect(bytes, name).toBeLessThanOrEqual(budgetBytes(name));
+  const budget = budgetBytes(name) + (included ? budgetBytes(included) : 0);
+  expect(bytes, name).toBeLessThanOrEqual(budget);
   expect(bytes, `${name}: files are missing`).toBeGreaterThan(budgetBytes(name) / 2);
 }

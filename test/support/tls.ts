@@ -58,11 +58,13 @@ commonName = supplied
 
 /** An operator's own certificate authority. */
 export class OwnAuthority {
-  readonly #folder = scratch();
-  readonly ca: string = join(this.#folder, 'ca.pem');
+  readonly #folder: string;
+  readonly ca: string;
   #issued = 0;
 
-  constructor(name: string) {
+  constructor(name: string, folder: string = scratch()) {
+    this.#folder = folder;
+    this.ca = join(folder, 'ca.pem');
     writeFileSync(join(this.#folder, 'index'), '');
     writeFileSync(join(this.#folder, 'config'), CA_CONFIG);
     this.#openssl(`req -x509 ${NEW_KEY} -keyout ca.key -out ca.pem -subj`, `/CN=${name}`);

@@ -19,7 +19,7 @@ import { tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { build } from 'esbuild';
-import { INSTRUMENTED_SQLITE } from '../../scripts/instrumented-sqlite.mjs';
+import { PREVIOUS_SQLITE, WEB_SQLITE } from '../../scripts/instrumented-sqlite.mjs';
 import { eventually, freePorts } from './process-cluster.ts';
 import { ROOT } from './source.ts';
 import { STRICT_PATH, type StrictReport, type StrictSettings } from './strict-contract.ts';
@@ -32,13 +32,14 @@ export const MISSING_WORKERD: string = existsSync(WORKERD)
   ? ''
   : 'workerd is not installed: npm ci --prefix test/runtimes';
 
-/** Modules of the bundle. */
+/** Modules of the bundle, without the previous engine. */
 export const BUNDLE_FILES = ['worker.js', 'sqlite3.wasm', 'trampolines.wasm'] as const;
 
 /** Where the .wasm modules of all engines come from. */
 const { resolve: find } = createRequire(join(ROOT, 'package.json'));
 const WASM = [
-  INSTRUMENTED_SQLITE,
+  WEB_SQLITE,
+  PREVIOUS_SQLITE,
   join(ROOT, 'wasm/sqlite/trampolines.wasm'),
   find('sql.js/dist/sql-wasm.wasm'),
   join(ROOT, 'wasm/sqljs/bridge.wasm'),
@@ -110,8 +111,10 @@ async function bundleScript(contents: string): Promise<Uint8Array> {
       {
         name: 'wasm as modules',
         setup(context) {
-          context.onResolve({ filter: /\.wasm$/ }, ({ path }) => {
-            return { path: `./${basename(path)}`, external: true };
+          context.onResolve({ filter: /\.wasm$/ }, ({ path, importer }) => {
+            // The code of an earlier release gets its own SQLite.
+            const isReleased = importer.includes('.released') && basename(path) === 'sqlite3.wasm';
+            return { path: `./${basename(isReleased ? PREVIOUS_SQLITE : path)}`, external: true };
           });
         },
       },

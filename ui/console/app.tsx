@@ -35,6 +35,7 @@ const NAMES: { readonly [view in View]: readonly [name: string, icon: IconName] 
   export: ['Export', 'export'],
   live: ['Live', 'pulse'],
   changes: ['Changes', 'swap'],
+  sharing: ['Sharing', 'link'],
   caches: ['Caches', 'bolt'],
   counters: ['Counters', 'plus'],
   locks: ['Locks', 'lock'],
@@ -123,6 +124,7 @@ function CurrentView({ view }: { readonly view: View }): JSX.Element {
       {view === 'counters' && <LazyView name="CountersView" />}
       {view === 'live' && <LazyView name="LiveView" />}
       {view === 'changes' && <LazyView name="ChangesView" />}
+      {view === 'sharing' && <LazyView name="SharingView" />}
       {view === 'caches' && <LazyView name="CachesView" />}
       {view === 'locks' && <LazyView name="LocksView" />}
       {view === 'topics' && <LazyView name="TopicsView" />}

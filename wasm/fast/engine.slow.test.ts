@@ -5,6 +5,7 @@ import { ReaderPool } from '../../src/state-machine/reads/pool.ts';
 import { testEngineReaders } from '../../test/support/conformance/engine-readers.ts';
 import { all, CommandHost, limits } from '../../test/support/conformance/engine-support.ts';
 import { fastPath, loadFastModule, loadSqliteEngine } from '../load/node.ts';
+import { loadPreviousEngine } from '../load/previous-node.ts';
 import { loadSqljsEngine } from '../load/sqljs-node.ts';
 import { createMemoryPageStore, restoreMemoryPageStore } from '../page-store/memory.ts';
 import { type LoadFast, withFastReads, withFastReadsWhenWarm } from './engine.ts';
@@ -38,8 +39,8 @@ describe('fast build', () => {
   test("replaces only this release's official build", async () => {
     expect(engine).not.toBe(official);
     expect(engine.id).toBe(official.id);
-    const sqljs = loadSqljsEngine();
-    expect(await withFastReads(sqljs, loadFastModule)).toBe(sqljs);
+    for (const other of [loadSqljsEngine(), loadPreviousEngine()])
+      expect(await withFastReads(other, loadFastModule)).toBe(other);
   });
 
   test('reads more pages than it caches, under a memory limit below its cache', () => {

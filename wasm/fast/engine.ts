@@ -8,8 +8,8 @@ import { type Engine, type EngineHost, type ReaderHost, wrapEngine } from '../en
 import type { PageStore } from '../page-store.ts';
 import { openFastReaders } from './readers.ts';
 
-/** SHA-256 of the official build whose results the fast build reproduces. */
-const OFFICIAL_HASH = 'b8a92a19f441a90ff2339fe988fbe317c4adf3ed844096f12aee04aa72d58257';
+/** SHA-256 of the patched official build whose results the fast build reproduces. */
+const OFFICIAL_HASH = '9caf4c681085c5bfa0b402325f4195911bad5f8822e5901720158f3f169ef306';
 
 /**
  * The number of clock reads after which reads switch. A query reads the clock once per 1,000

@@ -1,7 +1,6 @@
 /**
  * Readers on the fast build of SQLite. It differs from the official build in the stack that
- * compiling uses, and in the error for `UPDATE … LIMIT`. In those cases the official build
- * validates the statement.
+ * compiling uses, so the official build validates a deeply nested statement.
  */
 import {
   type CompileMode,
@@ -105,17 +104,15 @@ class FastReader extends ReaderConnection implements Reader {
     try {
       return super.prepare(sql);
     } catch (error) {
-      if (!(error instanceof SqlError) || !this.#mayDiffer(error, sql)) throw error;
+      if (!isTooDeep(error)) throw error;
     } finally {
       this.instance.setWord(WORD.stackLimit, this.#stack - STACK.ample);
     }
     this.#validate(sql, this.compileMode);
     return super.prepare(sql);
   }
+}
 
-  #mayDiffer({ kind, message }: SqlError, sql: string): boolean {
-    if (kind === 'crash' || kind === 'memory') return false;
-    if (kind === 'not-allowed' && message === TOO_DEEP) return true;
-    return /\b(update|delete)\b/i.test(sql) && /\b(limit|order)\b/i.test(sql);
-  }
+function isTooDeep(error: unknown): boolean {
+  return error instanceof SqlError && error.kind === 'not-allowed' && error.message === TOO_DEEP;
 }

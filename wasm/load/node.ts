@@ -7,6 +7,7 @@ import { instrument } from '../meter/instrument.ts';
 import { createSqliteEngine } from '../sqlite/engine.ts';
 import { withProbed } from '../sqlite/known.ts';
 import { packageFile } from './package-file.ts';
+import { patch } from './patch.ts';
 import { engineHash, INSTRUMENTED_HASH, SQLITE_HASH } from './sqlite-hash.ts';
 
 let cached: Engine | undefined;
@@ -86,7 +87,7 @@ export function trampolinesPath(): URL {
   return new URL('../sqlite/trampolines.wasm', import.meta.url);
 }
 
-/** Compiles the default engine's modules. `hash` is the SHA-256 of the official `sqlite3.wasm`. */
+/** Compiles the default engine's modules. `hash` identifies the engine. */
 export function readSqliteModules(files: SqliteFiles = readSqliteFiles()): {
   sqlite: WebAssembly.Module;
   trampolines: WebAssembly.Module;
@@ -106,7 +107,14 @@ function hashOf(file: Uint8Array): string {
 }
 
 function readSqliteFiles(): SqliteFiles {
-  return { sqlite: readFileSync(sqlitePath()), trampolines: readFileSync(trampolinesPath()) };
+  return { sqlite: readSqlite(), trampolines: readFileSync(trampolinesPath()) };
+}
+
+/** Reads this release's `sqlite3.wasm`. The build's copy, whose path is a URL, is already patched. */
+export function readSqlite(): Uint8Array<ArrayBuffer> {
+  const path = sqlitePath();
+  const file = readFileSync(path);
+  return typeof path === 'string' ? patch(file) : file;
 }
 
 /** The build has an instrumented copy of `sqlite3.wasm`. The sources use the file from its npm package. */

@@ -4,7 +4,6 @@ import { must } from '../../src/util/assert.ts';
 import { QuorliteError } from '../../src/util/error.ts';
 import { hexOf } from '../../src/util/hex.ts';
 import type { Engine } from '../engine.ts';
-import { instrument } from '../meter/instrument.ts';
 import { createSqliteEngine } from '../sqlite/engine.ts';
 import { withProbed } from '../sqlite/known.ts';
 import { engineHash } from './sqlite-hash.ts';
@@ -14,6 +13,7 @@ export async function loadOtherBuild(
   base: Engine,
   place: string,
   read: () => Promise<Uint8Array<ArrayBuffer>>,
+  instrument: typeof import('../meter/instrument.ts').instrument,
 ): Promise<Engine> {
   try {
     const bytes = await read();

@@ -3,6 +3,7 @@ import { WORD } from '../sqlite/control.ts';
 import type { Pointer, SqliteExports } from '../sqlite/exports.ts';
 import type { Instance } from '../sqlite/instance.ts';
 import { SQLITE_PLACES } from '../sqlite/places.ts';
+import { PREVIOUS_PLACES } from '../sqlite/previous-places.ts';
 import { pointerTo } from './host-functions.ts';
 
 /** The 64-bit counters of a connection. */
@@ -44,16 +45,21 @@ interface DriverExports extends SqliteExports {
 /** The stack of the drivers' build ends at address 0. Allocations fail below this address. */
 const STACK_FLOOR = 128 * 1024;
 
-const OFFICIAL: Build = {
-  isOfficial: true,
-  counterAddress: (db, counter) => db + SQLITE_PLACES.probed.counters[counter],
-  setDialect() {},
-  loadSqliteVec: null,
-};
+function officialBuild(instance: Instance): Build {
+  const isPrevious =
+    instance.text(instance.x.sqlite3_libversion()) === PREVIOUS_PLACES.probed.version;
+  const { counters } = (isPrevious ? PREVIOUS_PLACES : SQLITE_PLACES).probed;
+  return {
+    isOfficial: true,
+    counterAddress: (db, counter) => db + counters[counter],
+    setDialect() {},
+    loadSqliteVec: null,
+  };
+}
 
 /** Finishes the start of an instance whose VFS is registered. The official build has no shared memory databases to check. */
 export function startBuild(instance: Instance, mayAttach: (name: string) => boolean): Build {
-  if (!('useHost' in instance.x)) return OFFICIAL;
+  if (!('useHost' in instance.x)) return officialBuild(instance);
   const x = (): DriverExports => instance.x as DriverExports;
   instance.setWord(WORD.stackFloor, STACK_FLOOR);
   x().useHost(

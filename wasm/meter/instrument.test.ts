@@ -3,7 +3,8 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import loadWabt from 'wabt';
 import { readSqliteModules, sqlitePath, trampolinesPath } from '../load/node.ts';
-import { INSTRUMENTED_HASH, SQLITE_HASH } from '../load/sqlite-hash.ts';
+import { previousPath } from '../load/previous-node.ts';
+import { PREVIOUS_HASH, RELEASE_5_HASH } from '../load/sqlite-hash.ts';
 import { createSqliteEngine } from '../sqlite/engine.ts';
 import { type FuelExports, instrument } from './instrument.ts';
 
@@ -47,12 +48,12 @@ test('an unknown instruction is refused', () => {
   expect(() => instantiate('(func (export "run") (drop (ref.null func)))')).toThrow(/0xd0/);
 });
 
-test('the instrumented SQLite is frozen, and is the same engine as the official one', () => {
-  const sqlite = instrument(official);
-  expect(createHash('sha256').update(sqlite).digest('hex')).toBe(INSTRUMENTED_HASH);
+test('the previous instrumented SQLite is frozen, and is the same engine as the official one', () => {
+  const sqlite = instrument(readFileSync(previousPath()));
+  expect(createHash('sha256').update(sqlite).digest('hex')).toBe(RELEASE_5_HASH);
   expect(instrument(sqlite)).toBe(sqlite);
   expect(readSqliteModules({ sqlite, trampolines: readFileSync(trampolinesPath()) }).hash).toBe(
-    SQLITE_HASH,
+    PREVIOUS_HASH,
   );
 });
 

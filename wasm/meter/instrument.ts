@@ -7,6 +7,19 @@
  *
  * It also adds the hook with which sequences choose rowids (decision 0066). The hook uses no fuel.
  */
+import {
+  type Bytes,
+  join,
+  KIND,
+  OP,
+  Reader,
+  readImportKind,
+  readInstruction,
+  SECTION,
+  Sections,
+  TYPE,
+  uint,
+} from './binary.ts';
 
 /** The export that `instrument` adds to a build in which it finds `NEW_ROWID`. */
 export interface RowidExports {
@@ -34,97 +47,67 @@ const ALLOCATOR: ReadonlyMap<string, number> = new Map([
   ['free', 1],
 ]);
 
-const HEADER_BYTES = 8;
-const SECTION = { type: 1, import: 2, function: 3, global: 6, export: 7, code: 10 } as const;
-const KIND = { function: 0, table: 1, memory: 2, global: 3 } as const;
-const TYPE = { i32: 0x7f, i64: 0x7e, f64: 0x7c, none: 0x40, function: 0x60 } as const;
-const OP = {
-  unreachable: 0x00,
-  block: 0x02,
-  loop: 0x03,
-  if: 0x04,
-  end: 0x0b,
-  brIf: 0x0d,
-  brTable: 0x0e,
-  call: 0x10,
-  callIndirect: 0x11,
-  localGet: 0x20,
-  localSet: 0x21,
-  globalGet: 0x23,
-  globalSet: 0x24,
-  i64Load: 0x29,
-  i32Const: 0x41,
-  i64Const: 0x42,
-  f32Const: 0x43,
-  f64Const: 0x44,
-  i64Unequal: 0x52,
-  i64Less: 0x53,
-  i32ShiftRight: 0x76,
-  i64Subtract: 0x7d,
-  i64FromU32: 0xad,
-  f64FromI64: 0xb9,
-  /** The second byte of these is in the low bits. */
-  memoryCopy: 0xfc0a,
-  memoryFill: 0xfc0b,
-} as const;
 const I64_FROM_F64 = [0xfc, 0x06];
 const I64_MAX = [OP.i64Const, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x00];
 
 /**
- * The opcode `OP_NewRowid` in the official build: the code up to where it has its cursor and its register in these
+ * The opcode `OP_NewRowid` in an official build: the code up to where it has its cursor and its register in these
  * locals, and the code with which it ends, which branches to the next opcode.
  */
-const NEW_ROWID = {
-  start:
-    '20 00 20 05 10 d6 07 21 0a 02 40 20 00 28 02 60 20 05 28 02 04 41 02 74 6a 28 02 00 22 08',
-  end: '20 08 41 00 36 02 18 20 08 41 00 3a 00 03 20 0a 20 2e 37 03 00 0c 32',
-  cursor: 8,
-  register: 10,
-  depth: 50,
-} as const;
+interface NewRowid {
+  readonly start: string;
+  readonly end: string;
+  readonly cursor: number;
+  readonly register: number;
+  readonly depth: number;
+}
+
+/** For SQLite 3.55.0 and 3.54.1. */
+const NEW_ROWID: readonly NewRowid[] = [
+  {
+    start:
+      '20 00 20 05 10 e1 07 21 0b 02 40 20 00 28 02 60 20 05 28 02 04 41 02 74 6a 28 02 00 22 09',
+    end: '20 09 42 00 37 03 18 20 09 41 00 3a 00 03 20 0b 20 08 37 03 00 0c 32',
+    cursor: 9,
+    register: 11,
+    depth: 50,
+  },
+  {
+    start:
+      '20 00 20 05 10 d6 07 21 0a 02 40 20 00 28 02 60 20 05 28 02 04 41 02 74 6a 28 02 00 22 08',
+    end: '20 08 41 00 36 02 18 20 08 41 00 3a 00 03 20 0a 20 2e 37 03 00 0c 32',
+    cursor: 8,
+    register: 10,
+    depth: 50,
+  },
+];
 
 /** Only a few functions are larger, and the virtual machine is one of them. */
 const LARGE_BYTES = 16_384;
-
-type Bytes = ArrayLike<number>;
 
 /**
  * Returns the instrumented copy of a module, or the module itself if it is such a copy. The copy of release 0.4 gets
  * the rowid hook. Throws if the module has an instruction that no build of SQLite uses.
  */
 export function instrument(module: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuffer> {
-  if (String.fromCharCode(...module.subarray(0, 4)) !== '\0asm')
-    throw new Error('it is not a WebAssembly module');
-  const input = new Reader(module.subarray(HEADER_BYTES));
-  const sections: { id: number; content: Uint8Array }[] = [];
-  while (!input.isDone) sections.push({ id: input.byte(), content: input.sized() });
-  function section(id: number): { content: Uint8Array } {
-    const found = sections.find((one) => one.id === id);
-    if (found === undefined) throw new Error('it is not a complete build of SQLite');
-    return found;
-  }
-  const read = (id: number): Reader => new Reader(section(id).content);
+  const sections = new Sections(module);
   /** Returns the position of the new item. */
   function append(id: number, item: Bytes): number {
-    const items = read(id);
+    const items = sections.read(id);
     const count = items.uint();
-    section(id).content = join([uint(count + 1), items.rest(), item]);
+    sections.write(id, [uint(count + 1), items.rest(), item]);
     return count;
   }
 
-  const exports = read(SECTION.export).list((item) => ({
-    name: String.fromCharCode(...item.sized()),
-    kind: item.byte(),
-    index: item.uint(),
-  }));
+  const exports = sections.readExports();
   if (exports.some(({ name }) => name === 'setRowidHook')) return module;
 
-  const imports = read(SECTION.import).list(readImportKind);
+  const imports = sections.read(SECTION.import).list(readImportKind);
   const imported = (kind: number): number => imports.filter((one) => one === kind).length;
   const addGlobal = (type: number, value: number[]): number =>
     imported(KIND.global) + append(SECTION.global, [type, 1, ...value, OP.end]);
-  const types = read(SECTION.function).list((item) => item.uint());
-  const bodies = read(SECTION.code).list((item) => item.sized());
+  const types = sections.read(SECTION.function).list((item) => item.uint());
+  const bodies = sections.read(SECTION.code).list((item) => item.sized());
   function addFunction(type: number, body: number[]): number {
     bodies.push(Uint8Array.from([...body, OP.end]));
     return imported(KIND.function) + append(SECTION.function, uint(type));
@@ -157,15 +140,18 @@ export function instrument(module: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuf
     addExport('useFuel', [1, TYPE.f64, 0], fuel.use(amount));
   }
 
-  function addRowidHook(): void {
-    const body = bodies.find(
-      (one) => one.length > LARGE_BYTES && offsetAfter(one, NEW_ROWID.end) > 0,
-    );
-    const at = body === undefined ? -1 : offsetAfter(body, NEW_ROWID.start);
+  function addRowidHook(opcode: NewRowid): void {
+    const body = bodies.find((one) => one.length > LARGE_BYTES && offsetAfter(one, opcode.end) > 0);
+    const at = body === undefined ? -1 : offsetAfter(body, opcode.start);
     if (body === undefined || at < 0) return;
     const pointer = uint(addGlobal(TYPE.i32, [OP.i32Const, 0]));
     const argument = uint(addGlobal(TYPE.i32, [OP.i32Const, 0]));
-    const call = rowidHookCall(pointer, argument, addType([3, TYPE.i32, TYPE.i32, TYPE.i32, 0]));
+    const call = rowidHookCall(
+      opcode,
+      pointer,
+      argument,
+      addType([3, TYPE.i32, TYPE.i32, TYPE.i32, 0]),
+    );
     bodies[bodies.indexOf(body)] = join([body.subarray(0, at), call, body.subarray(at)]);
     const store = [OP.localGet, 0, OP.globalSet, ...pointer, OP.localGet, 1, OP.globalSet];
     addExport('setRowidHook', [2, TYPE.i32, TYPE.i32, 0], [...store, ...argument]);
@@ -173,19 +159,10 @@ export function instrument(module: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuf
 
   const exportCount = exports.length;
   if (!exports.some(({ name }) => name === 'useFuel')) addFuel();
-  addRowidHook();
+  for (const opcode of NEW_ROWID) addRowidHook(opcode);
   if (exports.length === exportCount) return module;
 
-  section(SECTION.code).content = join([uint(bodies.length), ...bodies.flatMap(sized)]);
-  section(SECTION.export).content = join([
-    uint(exports.length),
-    ...exports.flatMap(({ name, kind, index }) => [
-      ...sized(Array.from(name, (character) => character.charCodeAt(0))),
-      [kind, ...uint(index)],
-    ]),
-  ]);
-  const encoded = sections.flatMap(({ id, content }) => [[id], ...sized(content)]);
-  return join([module.subarray(0, HEADER_BYTES), ...encoded]);
+  return sections.encode(bodies, exports);
 }
 
 /** The offset after the first occurrence of these hexadecimal bytes, or -1. */
@@ -197,8 +174,13 @@ function offsetAfter(body: Uint8Array, hex: string): number {
 }
 
 /** Calls the hook if one is set. If it leaves a rowid other than 0 in the register, the rest of the opcode is skipped. */
-function rowidHookCall(pointer: number[], argument: number[], type: number): number[] {
-  const { cursor, register, depth } = NEW_ROWID;
+function rowidHookCall(
+  opcode: NewRowid,
+  pointer: number[],
+  argument: number[],
+  type: number,
+): number[] {
+  const { cursor, register, depth } = opcode;
   return [
     [OP.globalGet, ...pointer, OP.if, TYPE.none],
     [OP.globalGet, ...argument, OP.localGet, cursor, OP.localGet, register],
@@ -283,120 +265,4 @@ function instrumentBody(body: Uint8Array, fuel: FuelCode): Uint8Array {
     copied = at;
   }
   return join([...pieces, body.subarray(copied)]);
-}
-
-/** Returns the opcode and skips the immediates. The ranges are those of the WebAssembly 2.0 binary format. */
-function readInstruction(input: Reader): number {
-  const op = input.byte();
-  const isIn = (first: number, last: number): boolean => op >= first && op <= last;
-  // Variables, memory size, integer constants, blocks, branches and direct calls.
-  if (
-    isIn(0x20, 0x24) ||
-    isIn(0x3f, 0x42) ||
-    isIn(0x02, 0x04) ||
-    isIn(0x0c, 0x0d) ||
-    op === OP.call
-  )
-    input.skipNumbers(1);
-  // Loads and stores.
-  else if (isIn(0x28, 0x3e) || op === OP.callIndirect) input.skipNumbers(2);
-  else if (op === OP.brTable) input.skipNumbers(input.uint() + 1);
-  else if (op === OP.f32Const) input.at += 4;
-  else if (op === OP.f64Const) input.at += 8;
-  else if (op === 0xfc) return readExtended(input);
-  else if (op === 0xfd) skipVector(input);
-  // Arithmetic, and control instructions without immediates.
-  else if (!isIn(0x45, 0xc4) && !isIn(0x1a, 0x1b) && op > 0x05 && op !== OP.end && op !== 0x0f)
-    throw unsupported(op);
-  return op;
-}
-
-/** Saturating conversions and bulk memory instructions. */
-function readExtended(input: Reader): number {
-  const op = 0xfc00 + input.uint();
-  if (op === OP.memoryCopy) input.skipNumbers(2);
-  else if (op === OP.memoryFill) input.skipNumbers(1);
-  else if (op > 0xfc07) throw unsupported(op);
-  return op;
-}
-
-/** A SIMD instruction may have a memory operand, a lane, or 16 bytes. */
-function skipVector(input: Reader): void {
-  const op = input.uint();
-  if (op <= 11 || (op >= 84 && op <= 93)) input.skipNumbers(2);
-  if ((op >= 21 && op <= 34) || (op >= 84 && op <= 91)) input.at++;
-  if (op === 12 || op === 13) input.at += 16;
-}
-
-function unsupported(op: number): Error {
-  return new Error(`its instruction 0x${op.toString(16)} cannot be metered`);
-}
-
-function readImportKind(input: Reader): number {
-  input.sized();
-  input.sized();
-  const kind = input.byte();
-  if (kind === KIND.table) input.byte();
-  if (kind === KIND.table || kind === KIND.memory) input.skipNumbers(1 + (input.byte() & 1));
-  else input.skipNumbers(kind === KIND.function ? 1 : 2);
-  return kind;
-}
-
-/** Numbers are in LEB128, which a linker may pad. */
-class Reader {
-  readonly #bytes: Uint8Array;
-  at = 0;
-
-  constructor(bytes: Uint8Array) {
-    this.#bytes = bytes;
-  }
-
-  get isDone(): boolean {
-    return this.at >= this.#bytes.length;
-  }
-
-  byte(): number {
-    return this.#bytes[this.at++]!;
-  }
-
-  uint(): number {
-    const byte = this.byte();
-    return byte > 0x7f ? byte - 0x80 + 0x80 * this.uint() : byte;
-  }
-
-  skipNumbers(count: number): void {
-    for (let i = 0; i < count; i++) this.uint();
-  }
-
-  sized(): Uint8Array {
-    const length = this.uint();
-    this.at += length;
-    return this.#bytes.subarray(this.at - length, this.at);
-  }
-
-  list<T>(readItem: (input: Reader) => T): T[] {
-    return Array.from({ length: this.uint() }, () => readItem(this));
-  }
-
-  rest(): Uint8Array {
-    return this.#bytes.subarray(this.at);
-  }
-}
-
-function uint(value: number): number[] {
-  return value < 0x80 ? [value] : [(value & 0x7f) | 0x80, ...uint(value >>> 7)];
-}
-
-function sized(content: Bytes): Bytes[] {
-  return [uint(content.length), content];
-}
-
-function join(pieces: readonly Bytes[]): Uint8Array<ArrayBuffer> {
-  const joined = new Uint8Array(pieces.reduce((sum, { length }) => sum + length, 0));
-  let at = 0;
-  for (const piece of pieces) {
-    joined.set(piece, at);
-    at += piece.length;
-  }
-  return joined;
 }

@@ -58,6 +58,17 @@ export class Meter {
     this.#limit = undefined;
   }
 
+  /** Runs SQL between two statements of a command, without charging it. */
+  unmetered<T>(run: () => T): T {
+    const limit = this.#limit;
+    this.#limit = undefined;
+    try {
+      return run();
+    } finally {
+      this.#limit = limit;
+    }
+  }
+
   /** Lowers the limit of each statement that `run` compiles or steps. */
   withStatementLimit(limit: number, run: () => void): void {
     const before = this.#statementLimit;

@@ -36,8 +36,9 @@ export class WriteBatch {
     write: (page: PageNumber, bytes: Uint8Array, hashLo: number, hashHi: number) => void,
   ): void {
     for (let i = 0; i < count; i++) {
-      const [page, lo, hi] = this.#words.subarray(WORDS * i);
-      write(page!, this.#bytes.subarray(PAGE_SIZE * i, PAGE_SIZE * (i + 1)), lo!, hi!);
+      const at = WORDS * i;
+      const bytes = this.#bytes.subarray(PAGE_SIZE * i, PAGE_SIZE * (i + 1));
+      write(this.#words[at]!, bytes, this.#words[at + 1]!, this.#words[at + 2]!);
     }
   }
 }

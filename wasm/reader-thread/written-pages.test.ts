@@ -1,7 +1,7 @@
 /** The thread and the owner both see the thread's writes, however small its cache is. */
 
 import fc from 'fast-check';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { storePages } from '../../src/node/reads/page-slot.ts';
 import { ciOrCampaign } from '../../test/support/campaign.ts';
 import {
@@ -144,6 +144,32 @@ test.each([
       }
     }),
     { numRuns: ciOrCampaign(5, 15) },
+  );
+});
+
+test.each<[string, (thread: WrittenPages) => void, number[]]>([
+  ['a commit', () => {}, [1, 9]],
+  ['an eviction', (thread) => fillPage(thread, 2, 1), [1, 9]],
+  ['a truncation', (thread) => thread.truncate(0), [1]],
+  [
+    'a rollback',
+    (thread) => {
+      thread.abort();
+      fillPage(thread, 2, 1);
+    },
+    [],
+  ],
+])('no intermediate version of a page is sent before or after %s', (_, end, versions) => {
+  const { owner, thread, begin } = new Joined(1);
+  const write = vi.spyOn(owner, 'write');
+  begin();
+  for (let version = 1; version <= 9; version++)
+    thread.write(1, new Uint8Array(PAGE_SIZE).fill(version), version, -version);
+  end(thread);
+  thread.commit();
+  const sent = write.mock.calls.filter(([page]) => page === 1);
+  expect(sent.map(([, bytes, lo, hi]) => [bytes[0], lo, hi])).toEqual(
+    versions.map((version) => [version, version, -version]),
   );
 });
 

@@ -2,6 +2,9 @@
  * The page store of a thread that applies a log entry. Writes are sent in batches to the owner,
  * which publishes all or none of them. The thread caches its latest writes, and reads all other
  * pages in the owner's memory.
+ *
+ * An update of a large index writes the same pages many times. A page that is written again while it
+ * is cached is therefore sent only when it is evicted or committed.
  */
 import { assert } from '../../src/util/assert.ts';
 import { Frames } from '../page-store/cached/frames.ts';
@@ -25,6 +28,8 @@ export class WrittenPages extends RemotePages {
   readonly #frames: Frames;
   /** The frames of the cached writes. */
   readonly #written = new Map<PageNumber, number>();
+  /** The hashes of the cached pages that are newer than the owner's. */
+  readonly #unsent = new Map<PageNumber, { lo: number; hi: number }>();
   #segments: PageSnapshot['segments'];
   #batch: WriteBatch | null = null;
   /** The number of pages in `#batch`. */
@@ -95,12 +100,25 @@ export class WrittenPages extends RemotePages {
   }
 
   override write(page: PageNumber, bytes: Uint8Array, hashLo: number, hashHi: number): void {
+    this.#begin();
+    const frame = this.#written.get(page);
+    this.#frames.view(frame ?? this.#frameFor(page)).set(bytes);
+    if (page > this.pageCount) this.pageCount = page;
+    if (frame === undefined) this.#send(page, bytes, hashLo, hashHi);
+    else this.#unsent.set(page, { lo: hashLo, hi: hashHi });
+  }
+
+  #sendIfUnsent(page: PageNumber): void {
+    const hash = this.#unsent.get(page);
+    if (hash === undefined) return;
+    this.#unsent.delete(page);
+    this.#send(page, this.#frames.view(this.#written.get(page)!), hash.lo, hash.hi);
+  }
+
+  #send(page: PageNumber, bytes: Uint8Array, hashLo: number, hashHi: number): void {
     // A response that arrived later would be older than this write.
     if (this.isRequested(page)) this.receive();
-    this.#begin();
     this.forget(page);
-    this.#frames.view(this.#written.get(page) ?? this.#frameFor(page)).set(bytes);
-    if (page > this.pageCount) this.pageCount = page;
     this.#batch ??= this.#sender.open();
     this.#batch.put(this.#gathered++, page, bytes, hashLo, hashHi);
     if (this.#gathered === BATCH_PAGES) this.flush();
@@ -109,7 +127,9 @@ export class WrittenPages extends RemotePages {
   #frameFor(page: PageNumber): number {
     const frames = this.#frames;
     const frame = frames.takeFree() || frames.victim();
-    this.#written.delete(frames.slotOf[frame]!);
+    const evicted = frames.slotOf[frame]!;
+    this.#sendIfUnsent(evicted);
+    this.#written.delete(evicted);
     frames.slotOf[frame] = page;
     this.#written.set(page, frame);
     return frame;
@@ -119,6 +139,7 @@ export class WrittenPages extends RemotePages {
     for (const [page, frame] of this.#written) {
       if (page <= last) continue;
       this.#written.delete(page);
+      this.#unsent.delete(page);
       this.#frames.give(frame);
     }
   }
@@ -144,6 +165,7 @@ export class WrittenPages extends RemotePages {
 
   override commit(): void {
     if (!this.#isOpen) return;
+    for (const page of this.#unsent.keys()) this.#sendIfUnsent(page);
     this.flush();
     this.#isOpen = false;
     this.epoch++;

@@ -244,6 +244,7 @@ export function refuse(
     case ACTION.UPDATE:
     case ACTION.DELETE:
       if (featureLevel >= Since.sequenceWrites && first === 'sqlite_sequence') return null;
+      if (featureLevel >= Since.sharing && first === 'quorlite_usage') return null;
       if (connection.editsSchema && first === 'sqlite_master') return null;
       return refuseWrite(rights, first, tempRefusal);
     case ACTION.CREATE_VTABLE:

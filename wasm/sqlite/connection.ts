@@ -50,6 +50,8 @@ export abstract class Connection extends Compiler implements Contract {
   readonly linked: LinkedInstance;
   /** Set while internal SQL runs, which no limit may stop. */
   protected unlimited = false;
+  /** Whether a temporary pre-update hook is installed. SQLite compiles a DELETE differently then. */
+  isWatched = false;
   readonly #id: number;
   readonly #cache = new StatementCache();
   /** Internal statements such as BEGIN, COMMIT and savepoints. */
@@ -143,7 +145,8 @@ export abstract class Connection extends Compiler implements Contract {
     const cached = this.#cache.take(sql);
     // After a schema change, compile again here. A refusal must not come from SQLite's automatic
     // recompilation during a step.
-    if (cached !== undefined && cached.generation === this.schemaGeneration) return cached;
+    const isCurrent = cached !== undefined && cached.generation === this.schemaGeneration;
+    if (isCurrent && cached.isWatched === this.isWatched) return cached;
     this.#limitCompileTime(sql, 0);
     const script = new Script(this.instance, sql);
     let compiled: Compiled | null = null;
@@ -168,6 +171,7 @@ export abstract class Connection extends Compiler implements Contract {
         next,
       );
     }
+    statement.isWatched = this.isWatched;
     // After a rollback SQLite recompiles a statement by itself, but a rewrite would still fit the undone schema.
     const isTransient =
       statement.rights.unchecked ||

@@ -19,9 +19,9 @@ import { installWrapped } from './charged-functions.ts';
 import { installRowidFunction } from './functions.ts';
 import { compileOptions } from './idle-instance.ts';
 import type { EngineModules } from './instance.ts';
+import { recordedProbe } from './known.ts';
 import { LinkedInstance, type OnRelease } from './linked-instance.ts';
 import { createPageHasher } from './page-hash.ts';
-import { SQLITE_PLACES } from './places.ts';
 import type { Probed } from './probe.ts';
 import { ReaderConnection, Readers } from './readers.ts';
 import { WriterConnection } from './writer.ts';
@@ -35,7 +35,7 @@ const REUSES = 16;
 
 /** The runtime's loader compiles the modules. */
 export interface SqliteEngineOptions extends EngineModules {
-  /** SHA-256 of the official `sqlite3.wasm`, lower-case hex. */
+  /** SHA-256 of `sqlite3.wasm` before it is instrumented, lower-case hex. */
   readonly hash: string;
   /** Probe results for a build other than this release's; see `withProbed`. */
   readonly probed?: Probed | undefined;
@@ -62,12 +62,13 @@ export const SQLITE_CAPABILITIES: EngineCapabilities = {
  */
 export function createSqliteEngine(options: SqliteEngineOptions): Engine {
   const { sqlite, trampolines, hash, start } = options;
+  const recorded = recordedProbe(hash);
   // Such a node would apply writes that the others defer, or refuse those that they apply.
-  if (!isInstrumented(sqlite) || (hash === SQLITE_PLACES.hash && !hasRowidHook(sqlite)))
+  if (!isInstrumented(sqlite) || (recorded && !hasRowidHook(sqlite)))
     throw outdatedFile('sqlite3.wasm');
   if (!WebAssembly.Module.exports(trampolines).some(({ name }) => name === 'newRowid'))
     throw outdatedFile('trampolines.wasm');
-  const probed = hash === SQLITE_PLACES.hash ? SQLITE_PLACES.probed : options.probed;
+  const probed = recorded ?? options.probed;
   return new HostedEngine(
     { name: 'sqlite', hash, modules: { sqlite, trampolines } },
     { sqlite, trampolines, start },

@@ -68,6 +68,11 @@ export class Inspector {
     return rows;
   }
 
+  /** Like `rows`, and uses no fuel either. No other statement may be running. */
+  unmeteredRows(sql: string): SqlValue[][] {
+    return this.#connection.instance.meter.unmetered(() => this.rows(sql));
+  }
+
   /** The single value of an internal query. */
   value(sql: string): SqlValue {
     let value: SqlValue = null;

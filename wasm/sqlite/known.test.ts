@@ -37,7 +37,7 @@ describe('recorded addresses', () => {
     if (UPDATE) {
       const path = new URL(`${folder}/places.ts`, import.meta.url).pathname;
       writeFileSync(path, fileOf(name, folder, found));
-      execFileSync('npx', ['biome', 'check', '--write', path]);
+      execFileSync('npx', ['biome', 'format', '--write', path]);
     } else {
       expect(it.known).toEqual(found);
     }

@@ -1,8 +1,13 @@
-/** Probes a SQLite build unless it is this release's, whose probe results are recorded by hash. */
+/** Probes a SQLite build unless the package ships it. Those probe results are recorded by hash. */
 import { idleInstance } from './idle-instance.ts';
 import type { EngineModules } from './instance.ts';
 import { SQLITE_PLACES } from './places.ts';
+import { PREVIOUS_PLACES } from './previous-places.ts';
 import type { Probed } from './probe.ts';
+
+export function recordedProbe(hash: string): Probed | undefined {
+  return [SQLITE_PLACES, PREVIOUS_PLACES].find((known) => known.hash === hash)?.probed;
+}
 
 /**
  * Adds `probed` to `options` for an unknown build. For a known one, `installWrapped` verifies every
@@ -11,7 +16,7 @@ import type { Probed } from './probe.ts';
 export async function withProbed<T extends EngineModules & { readonly hash: string }>(
   options: T,
 ): Promise<T & { readonly probed?: Probed }> {
-  if (options.hash === SQLITE_PLACES.hash) return options;
+  if (recordedProbe(options.hash) !== undefined) return options;
   const { probe } = await import('./probe.ts');
   return { ...options, probed: probe(idleInstance(options)) };
 }

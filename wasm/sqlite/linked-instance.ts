@@ -13,6 +13,7 @@ import { ASK, WORD } from './control.ts';
 import type { Pointer } from './exports.ts';
 import { type Callbacks, type EngineModules, Instance } from './instance.ts';
 import type { ReadTimer } from './read-timer.ts';
+import { keepTriggers } from './reader-triggers.ts';
 import type { TableFunctions } from './table-functions.ts';
 import { isShadowTable, type TableCollector } from './tables.ts';
 import { PageFiles } from './vfs.ts';
@@ -106,6 +107,7 @@ export class LinkedInstance {
       },
     };
     this.instance = new Instance(modules, host, callbacks, used);
+    if (!writable) keepTriggers(this.instance);
     this.files = new PageFiles(this.instance, store, writable, options?.spill === true);
     this.instance.onDeath = () => this.files.detach();
   }

@@ -33,6 +33,16 @@ let ends: Uint16Array | undefined;
 const soundPages: (Int32Array | undefined)[] = [];
 const SOUND_PAGES = 127;
 
+/** Returns true only for a leaf that is sound in a database without reserved bytes. False decides nothing. */
+export type LeafFilter = (page: Uint8Array, hasRowids: boolean) => boolean;
+
+let leafFilter: LeafFilter | undefined;
+
+/** Makes this thread try `filter` first. No result changes. */
+export function speedUpPageChecks(filter: LeafFilter | undefined): void {
+  leafFilter = filter;
+}
+
 export class PageChecks {
   /** Bytes of a page without those that the header reserves. */
   #usable: number = PAGE_SIZE;
@@ -56,6 +66,8 @@ export class PageChecks {
   /** Without reserved bytes, the result depends only on the page. */
   #isSoundCached(page: Uint8Array, position: number): boolean {
     if (this.#usable !== PAGE_SIZE || page.byteOffset % 4 !== 0) return this.#isSound(page, 0);
+    const kind = page[0]!;
+    if (kind >= KIND.indexLeaf && leafFilter?.(page, kind === KIND.tableLeaf)) return true;
     const words = new Int32Array(page.buffer, page.byteOffset, PAGE_SIZE / 4);
     const known = (soundPages[position % SOUND_PAGES] ??= new Int32Array(PAGE_SIZE / 4));
     let same = 0;

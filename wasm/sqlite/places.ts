@@ -6,57 +6,57 @@ import type { KnownModule } from './probe.ts';
 
 /** What probing finds in this release's file. */
 export const SQLITE_PLACES: KnownModule = {
-  hash: 'b8a92a19f441a90ff2339fe988fbe317c4adf3ed844096f12aee04aa72d58257',
+  hash: '9caf4c681085c5bfa0b402325f4195911bad5f8822e5901720158f3f169ef306',
   probed: {
-    version: '3.54.1',
+    version: '3.55.0',
     counters: {
       changes: 104,
       totalChanges: 112,
       lastInsertRowid: 40,
-      deferred: 528,
-      deferredImmediate: 536,
+      deferred: 536,
+      deferredImmediate: 544,
     },
     wrapped: [
       {
         trampoline: 'like',
-        original: 78,
-        calls: [98712, 98752, 98672],
+        original: 80,
+        calls: [100040, 100080, 100000],
       },
       {
         trampoline: 'wrapped0',
-        original: 332,
-        calls: [96752],
+        original: 335,
+        calls: [98080],
       },
       {
         trampoline: 'wrapped1',
-        original: 358,
-        calls: [98032, 98072, 98112, 98152],
+        original: 361,
+        calls: [99360, 99400, 99440, 99480],
       },
       {
         trampoline: 'wrapped2',
-        original: 452,
-        calls: [101976, 102056, 102096],
+        original: 456,
+        calls: [103336, 103416, 103456],
       },
       {
         trampoline: 'wrapped3',
-        original: 458,
-        calls: [102736, 102776],
+        original: 462,
+        calls: [104096, 104136],
       },
       {
         trampoline: 'wrapped4',
-        original: 450,
-        calls: [101856, 101896],
+        original: 454,
+        calls: [103216, 103256],
       },
       {
         trampoline: 'wrapped5',
-        original: 459,
-        calls: [102816, 102856],
+        original: 463,
+        calls: [104176, 104216],
       },
     ],
     rowid: {
-      data: 97824,
-      call: 97832,
-      original: 353,
+      data: 99152,
+      call: 99160,
+      original: 356,
     },
   },
 };

@@ -52,6 +52,20 @@ export class PreUpdate {
     );
   }
 
+  /** For the listener: the size of the strings and blobs in these columns, before or after the change. */
+  valueBytes(columns: readonly number[], isAfter: boolean): number {
+    const { x } = this.instance;
+    const read = isAfter ? x.sqlite3_preupdate_new : x.sqlite3_preupdate_old;
+    const at = this.#block + BLOCK.value;
+    let bytes = 0;
+    for (const id of columns) {
+      if (read(this.#db, id, at) !== SQLITE.OK) continue;
+      const value = this.instance.i32[at >> 2]!;
+      if (x.sqlite3_value_type(value) > VALUE_TYPE.REAL) bytes += x.sqlite3_value_bytes(value);
+    }
+    return bytes;
+  }
+
   /** Rounded beyond 2^53. */
   protected get newRowid(): number {
     return this.#numberAt(this.#block + BLOCK.newRowid);

@@ -16,7 +16,7 @@ import type { WriterConnection } from './writer.ts';
  * `Vdbe.aMem` and `Table.iPKey`. A `PreUpdate` begins with its `Vdbe`, which begins with its
  * connection.
  */
-const PRE_UPDATE = 70;
+const PRE_UPDATE = { before355: 70, since355: 73 } as const;
 const NEW_REGISTER = 7;
 const TABLE = 25;
 const REGISTERS = 22;
@@ -25,30 +25,64 @@ const ROWID_ALIAS = 8;
 const CURSOR = { word: 1, database: 1 } as const;
 const TEMP_DATABASE = 1;
 
+/** SQLite has one hook for each connection. */
+const hooks = new WeakMap<Writer, RowHook>();
+
 export class RowHook extends PreUpdate implements RowSource {
   /** False for a build of SQLite without the hook. The listener is then never called. */
   readonly reportsRows: boolean;
   readonly #writer: WriterConnection;
+  /** Without a listener, the hook is installed only during `watch`. */
+  readonly #isTemporary: boolean;
+  /** The word that holds `sqlite3.pPreUpdate`. */
+  readonly #pendingAt: number = 0;
+  #watcher: RowListener | null = null;
 
   /**
    * `writer` must not have compiled anything yet: without a hook, SQLite empties a table without
    * visiting its rows.
    */
-  constructor(writer: Writer, listener: RowListener) {
+  constructor(writer: Writer, listener?: RowListener) {
     const { linked, db } = writer as WriterConnection;
     super(linked, db);
     this.#writer = writer as WriterConnection;
     this.reportsRows = 'sqlite3_preupdate_hook' in this.instance.x;
+    this.#isTemporary = listener === undefined;
+    hooks.set(writer, this);
     if (!this.reportsRows) return;
+    const version = this.instance.text(this.instance.x.sqlite3_libversion())!;
+    this.#pendingAt = (db >> 2) + (version < '3.55' ? PRE_UPDATE.before355 : PRE_UPDATE.since355);
     this.onRow((action, table) => {
       if (this.hasTemp && this.#isTempRow()) return;
-      listener(this.nameAt(table), action !== ACTION.INSERT, action !== ACTION.DELETE);
+      const name = this.nameAt(table);
+      const hasBefore = action !== ACTION.INSERT;
+      const hasAfter = action !== ACTION.DELETE;
+      listener?.(name, hasBefore, hasAfter);
+      this.#watcher?.(name, hasBefore, hasAfter);
     });
     try {
       this.setInstalled(true);
     } catch (error) {
       throw this.instance.crash(error);
     }
+  }
+
+  /** Until `unwatch`, also reports to `watcher` every row of the statements that are prepared from now on. */
+  static watch(writer: Writer, watcher: RowListener): RowHook {
+    const hook = hooks.get(writer) ?? new RowHook(writer);
+    hook.#setWatcher(watcher);
+    return hook;
+  }
+
+  unwatch(): void {
+    this.#setWatcher(null);
+  }
+
+  #setWatcher(watcher: RowListener | null): void {
+    this.#watcher = watcher;
+    if (!this.#isTemporary || this.instance.dead) return;
+    this.#writer.isWatched = watcher !== null;
+    this.setInstalled(watcher !== null);
   }
 
   /** Whether TEMP objects may exist. Their rows are not reported. */
@@ -58,7 +92,7 @@ export class RowHook extends PreUpdate implements RowSource {
 
   #isTempRow(): boolean {
     const { i32, u8 } = this.instance;
-    const pending = i32[(this.#writer.db >> 2) + PRE_UPDATE]! >> 2;
+    const pending = i32[this.#pendingAt]! >> 2;
     return u8[i32[pending + CURSOR.word]! + CURSOR.database] === TEMP_DATABASE;
   }
 
@@ -77,6 +111,10 @@ export class RowHook extends PreUpdate implements RowSource {
     if (!hasBefore && shape.hasRowid && this.#readInserted(out, shape.columns)) return true;
     out.length = length;
     return this.#unlimited(() => super.writeRows(out, shape, hasBefore, hasAfter));
+  }
+
+  override valueBytes(columns: readonly number[], isAfter: boolean): number {
+    return this.#unlimited(() => super.valueBytes(columns, isAfter));
   }
 
   /**
@@ -116,7 +154,7 @@ export class RowHook extends PreUpdate implements RowSource {
   #readInserted(out: ByteWriter, columns: readonly StoredColumn[]): boolean {
     const { i32, u8 } = this.instance;
     const { db } = this.#writer;
-    const pending = i32[(db >> 2) + PRE_UPDATE]! >> 2;
+    const pending = i32[this.#pendingAt]! >> 2;
     const program = i32[pending]! >> 2;
     const record = i32[program + REGISTERS]! + i32[pending + NEW_REGISTER]! * VALUE.size;
     const flags = i32[(record + VALUE.flags) >> 2]! & FLAGS.types;

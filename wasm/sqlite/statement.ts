@@ -18,7 +18,7 @@ const TYPE_INTEGER = 1;
 const TYPE_REAL = 2;
 const TYPE_TEXT = 3;
 const TYPE_BLOB = 4;
-const TYPE_BIG_INTEGER = 6;
+export const TYPE_BIG_INTEGER = 6;
 
 /** SQL that is compiled in place of the caller's. The statement reports the caller's text and names. */
 export interface Rewritten {
@@ -69,6 +69,8 @@ export class CompiledStatement implements Statement {
   readonly compileBytes: number;
   /** The connection's schema generation when it was compiled. */
   readonly generation: number;
+  /** `Connection.isWatched` when it was cached. */
+  isWatched = false;
   columnCount: number;
   /** Between its first step and reset. */
   running = false;
@@ -295,14 +297,15 @@ export class CompiledStatement implements Statement {
 
   column(index: number): SqlValue {
     this.wholeReals = undefined;
-    return this.#value(this.#cell(index), index);
+    return this.#value(this.cell(index), index);
   }
 
   isReal(index: number): boolean {
-    return this.#instance.i32[this.#cell(index) >> 2] === TYPE_REAL;
+    return this.#instance.i32[this.cell(index) >> 2] === TYPE_REAL;
   }
 
-  #cell(index: number): Pointer {
+  /** Describes a column of the current row in the scratch space. */
+  cell(index: number): Pointer {
     const instance = this.#instance;
     try {
       instance.t.cell(this.#pointer, index, instance.scratch);

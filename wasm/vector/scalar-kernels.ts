@@ -105,6 +105,7 @@ function lowerBound(view: DataView, query: number, code: number): number {
     if (cosineFactor > 0) return gap * cosineFactor;
     const apart = norm - queryNorm;
     const distance = sqrt(apart * apart + 2 * norm * queryNorm * gap) - 1e-6 * (norm + queryNorm);
+    // biome-ignore lint/complexity/useMathMinMax: NaN must give 0
     return distance > 0 ? distance : 0;
   }
 

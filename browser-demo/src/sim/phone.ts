@@ -12,7 +12,8 @@ import { openVirtualObserver } from '../../../src/simulator/cluster/observer.ts'
 import { serveClients } from '../../../src/simulator/cluster/virtual-clients.ts';
 import { DATA_FOLDER } from '../../../src/simulator/cluster/virtual-node.ts';
 import { ByteWriter } from '../../../src/wire/bytes.ts';
-import { decodeOperation, statementsIn, writeOperation } from '../../../src/wire/operation.ts';
+import { writeOperation } from '../../../src/wire/operation.ts';
+import { decodeOperation, statementsIn } from '../../../src/wire/operation-reader.ts';
 import { decodeOutcome } from '../../../src/wire/result.ts';
 import type { SqlValue } from '../../../src/wire/value.ts';
 import type { Engine } from '../../../wasm/engine.ts';

@@ -41,13 +41,7 @@ export interface Run {
 
 export type NodeState = 'running' | 'paused' | 'dead' | 'failed';
 export type NodeRole =
-  | 'leader'
-  | 'follower'
-  | 'pre-vote'
-  | 'candidate'
-  | 'learner'
-  | 'joining'
-  | 'removed';
+  'leader' | 'follower' | 'pre-vote' | 'candidate' | 'learner' | 'joining' | 'removed';
 
 export interface NodeView {
   readonly id: number;
@@ -155,13 +149,7 @@ export interface Frame {
 
 /** Determines a message's shape and size. */
 export type MessageKind =
-  | 'append'
-  | 'heartbeat'
-  | 'vote'
-  | 'reply'
-  | 'client'
-  | 'snapshot'
-  | 'link';
+  'append' | 'heartbeat' | 'vote' | 'reply' | 'client' | 'snapshot' | 'link';
 
 export interface MessageView {
   readonly id: number;

@@ -18,23 +18,14 @@ export type Callback<This, Result extends unknown[] = []> = (
 
 /** A value that can be bound. */
 export type Value =
-  | string
-  | number
-  | bigint
-  | boolean
-  | null
-  | undefined
-  | Date
-  | RegExp
-  | ArrayBufferView;
+  string | number | bigint | boolean | null | undefined | Date | RegExp | ArrayBufferView;
 
 /** Parameter values: separate arguments, one array, or one object whose keys include the prefix, such as `$id`. */
 export type Values = Value[] | [readonly unknown[] | { readonly [name: string]: unknown }];
 
 /** The arguments of a method: parameter values, then optionally a callback. */
 export type Args<Result extends unknown[] = []> =
-  | Values
-  | [...Values, Callback<Statement, Result> | undefined];
+  Values | [...Values, Callback<Statement, Result> | undefined];
 
 /** The last arguments of `each`: a callback for each row, then optionally one for the number of rows. */
 export type EachArgs<T> = [

@@ -11,6 +11,7 @@ import { reword } from '../../state-machine/legacy/rewording.ts';
 import type { StoredToken } from '../../state-machine/modules/tokens.ts';
 import { equalBytes } from '../../util/equal-bytes.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
+import { isSyncOnly } from '../../wire/access/grant.ts';
 import { isJwt, tokenId } from '../../wire/access/token-format.ts';
 import {
   keysOfRandomToken,
@@ -32,11 +33,13 @@ import { TokenTable } from './credentials/token-table.ts';
 import { VerificationQueue } from './credentials/verification-queue.ts';
 import type { GuardContext } from './guard/guard.ts';
 import { guardedCaller } from './guard/guarded-service.ts';
+import { checkRight } from './guard/rights.ts';
 import { TokenContention } from './guard/token-contention.ts';
 import { TokenShare } from './guard/token-share.ts';
 import { ApiPools } from './pools.ts';
 import { RefusalThrottle } from './rate-limit-delay.ts';
 import { RateLimiter } from './rate-limiter.ts';
+import { limitsOf } from './sync-limits.ts';
 
 /** Burst and rate of failures that are reported and logged individually. */
 const FAILURE_BURST = 50;
@@ -159,8 +162,9 @@ export class NodeGate implements Gate {
       holder,
       poolOwner: ADMIN,
       service: this.#options.service,
-      needs() {
+      needs(right) {
         if (lifetime.hasEnded()) throw secretWithdrawn();
+        checkRight(holder.grant, right);
       },
       audit() {},
       connect: () => () => {},
@@ -170,7 +174,8 @@ export class NodeGate implements Gate {
 
   admit(token: string | null, connection?: object): Caller | Promise<Caller> {
     const { jwt } = this.#options;
-    if (!this.required) return this.owner;
+    // Without a secret, only the test users of `quorlite dev` have a provider.
+    if (!this.required && !(jwt && isJwt(token ?? ''))) return this.owner;
     if (token === null)
       throw this.#failure('a token is required: send Authorization: Bearer TOKEN');
     if (token === '') throw this.#failure('the Authorization header must be: Bearer TOKEN');
@@ -206,7 +211,8 @@ export class NodeGate implements Gate {
     const { accepted } = this.#secrets;
     // A ticket for a secret is signed with that secret, so that it is withdrawn with it.
     const signer = accepted.find((one) => this.#owners.get(one) === caller) ?? accepted[0];
-    if (holder.kind === 'secret') caller.needs('read');
+    // Releases before 0.6 would give the holder of any ticket the `read` right.
+    if (holder.kind === 'secret' || caller.isSyncOnly) caller.needs('read');
     const expiresAt = Math.floor(this.#options.platform.clock.wallMs()) + TICKET_MS;
     return { token: this.#tickets(signer ?? NO_SECRET).issue(named, expiresAt), expiresAt };
   }
@@ -331,13 +337,16 @@ export class NodeGate implements Gate {
   }
 
   #createCaller(holder: Holder): CachedCaller {
-    const known = this.#shares.get(holder.id);
-    const share =
-      known?.share ?? new TokenShare(holder.grant.limits ?? {}, this.#options, this.#contention);
+    const isUser = isSyncOnly(holder.grant);
+    const limits = limitsOf(holder.grant);
+    // A user's JWTs for different databases have one share.
+    const key = isUser ? JSON.stringify([holder.name, limits]) : holder.id;
+    const known = this.#shares.get(key);
+    const share = known?.share ?? new TokenShare(limits, this.#options, this.#contention, isUser);
     const lifetime = this.#lifetimes.of(holder);
     const own = { lifetime, expiresAt: holder.expiresAt ?? Infinity };
     const longest = known && known.longest.expiresAt > own.expiresAt ? known.longest : own;
-    this.#shares.put(holder.id, { share, longest, until: this.#now() + JWT_TTL_MS });
+    this.#shares.put(key, { share, longest, until: this.#now() + JWT_TTL_MS });
     return { caller: guardedCaller(this.#options, holder, lifetime, share), lifetime };
   }
 

@@ -3,7 +3,8 @@
  * reaches the node through that caller.
  */
 
-import type { NodeService } from '../../node/contract.ts';
+import type { Callback, NodeService } from '../../node/contract.ts';
+import type { PullCall } from '../../node/sharing/contract.ts';
 import type { QuorliteError } from '../../util/error.ts';
 import type { Grant, Right } from '../../wire/access/grant.ts';
 import type { TokenVerifier } from '../../wire/access/token-proof.ts';
@@ -35,6 +36,8 @@ export interface Caller {
   readonly holder: Holder;
   /** The name under which shared pools charge it: `id`, or `ADMIN`. */
   readonly poolOwner: string;
+  /** It has the `sync` right and no other, so it lacks `read`. */
+  readonly isSyncOnly?: boolean;
   /**
    * The node service, with this caller's rights, scopes, limits and auditing applied to every call.
    */
@@ -44,13 +47,15 @@ export interface Caller {
    * `what` and `database` name the operation in the audit log.
    */
   needs(right: Right, what?: string, database?: string): void;
+  /** Pulls as the subject of its JWT, and returns a cancel function. Every caller with the `sync` right has it. */
+  pull?(call: Omit<PullCall, 'subject' | 'user'>, done: Callback<Uint8Array>): () => void;
   /** Audits an admin operation that does not go through `service`. */
   audit(what: string): void;
   /**
    * Counts a WebSocket against the token's quota, and the share of the database in its URL. Returns a release
-   * function. Throws `RATE_LIMITED` or `OVERLOADED`.
+   * function. Throws `RATE_LIMITED` or `OVERLOADED`, and `FORBIDDEN` without `right`, which defaults to `read`.
    */
-  connect(database?: string): () => void;
+  connect(database?: string, right?: Right): () => void;
   /**
    * Calls `listener` once, never synchronously, when the token is revoked or expires. Returns an
    * unsubscribe function.

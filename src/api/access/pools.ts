@@ -5,6 +5,7 @@ import type { Link } from '../../platform/links.ts';
 import { coversDatabase, type Grant } from '../../wire/access/grant.ts';
 import { MAIN } from '../../wire/databases.ts';
 import { SessionShares } from './session-shares.ts';
+import { SYNC_REQUESTS } from './sync-limits.ts';
 
 /** Unread responses of a socket up to this size are not charged. The connection limit bounds them. */
 export const SMALL_BACKLOG_BYTES: number = 16 * 1024;
@@ -51,6 +52,8 @@ export class ApiPools {
   /** The node enforces the totals of these two. Only tokens are counted here, which leaves a reserve. */
   readonly connections: SharedPool;
   readonly rowStreams: SharedPool;
+  /** HTTP requests of tokens that have only the `sync` right. */
+  readonly syncRequests: SharedPool;
   readonly sessions: SessionShares = new SessionShares();
   /** Sockets with a charge in `responses`. */
   readonly backlogs: Set<SocketClaim> = new Set();
@@ -89,6 +92,11 @@ export class ApiPools {
       share: Infinity,
       // The node's total has no reserve, because every connection takes a file descriptor.
       reserve: Math.floor((7 / 64) * maxConnections),
+    });
+    this.syncRequests = new SharedPool({
+      what: 'concurrent requests',
+      size: maxConnections,
+      share: SYNC_REQUESTS,
     });
     this.rowStreams = pool('row streams and exports', 'maxOpenStreams', {
       size: Math.ceil((7 / 8) * maxOpenStreams),

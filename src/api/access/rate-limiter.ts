@@ -13,10 +13,16 @@ export class RateLimiter {
 
   /** Counts one event at `now`, in monotonic milliseconds. Returns false if it exceeds the rate. */
   take(now: number): boolean {
-    this.#left = Math.min(this.#burst, this.#left + (now - this.#countedAt) * this.#perMs);
-    this.#countedAt = now;
+    this.charge(0, now);
     if (this.#left < 1) return false;
     this.#left--;
     return true;
+  }
+
+  /** Counts events without a check. Later ones are refused until the rate has made up for them. */
+  charge(events: number, now: number): void {
+    this.#left = Math.min(this.#burst, this.#left + (now - this.#countedAt) * this.#perMs);
+    this.#countedAt = now;
+    this.#left -= events;
   }
 }

@@ -5,7 +5,7 @@ import {
   editsOnly,
   hasRight,
   isRestricted,
-  RIGHTS,
+  JWT_RIGHTS,
 } from '../../wire/access/grant.ts';
 import { MAIN } from '../../wire/databases.ts';
 import type { Caller, Gate } from './contract.ts';
@@ -13,7 +13,7 @@ import type { Caller, Gate } from './contract.ts';
 /** `rights` includes implied rights, but not `edit` beside `write`. `audited` means that reads are audited too. */
 export function whoAmI({ auditsReads: audited }: Gate, { holder }: Caller): object {
   const { name, kind, grant, expiresAt } = holder;
-  const rights = RIGHTS.filter((right) =>
+  const rights = JWT_RIGHTS.filter((right) =>
     right === 'edit' ? editsOnly(grant) : hasRight(grant, right),
   );
   // Proxies before release 0.4 serve their replica of `main` to every caller that is not `narrowed`.

@@ -6,6 +6,7 @@ import { badRequest, QuorliteError } from '../../util/error.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import type { Caller } from '../access/contract.ts';
 import { type ApiPools, maxParsedBytes } from '../access/pools.ts';
+import { syncBodyBytes } from '../access/sync-limits.ts';
 import type { ApiRequest, RequestHeaders } from '../http-types.ts';
 import { type Clock, runInSlices, TimeSlice } from '../time-slice.ts';
 import { parseLongJson } from './long-bodies.ts';
@@ -84,16 +85,19 @@ export function createBodyReader(
 ): BodyReader {
   const { maxBodyBytes, maxNesting } = limits;
 
-  async function read(source: BodySource, maxBytes: number): Promise<Uint8Array> {
-    const { request, claim } = source;
+  async function read(source: BodySource, ofRoute: number): Promise<Uint8Array> {
+    const { request, claim, caller } = source;
+    const maxBytes = caller?.isSyncOnly
+      ? Math.min(ofRoute, syncBodyBytes(caller.holder.grant))
+      : ofRoute;
     const declared = declaredLength(request.headers.get('content-length'));
-    if (declared > maxBytes) throw tooLarge(maxBytes);
+    if (declared > maxBytes) throw tooLarge(maxBytes, caller);
     if (declared === 0) return new Uint8Array(0);
     const bytes =
       declared <= SHORT_BYTES
         ? new Uint8Array(await request.arrayBuffer().catch(interrupted))
         : await readChunks(source, uploads, declared, maxBytes);
-    if (bytes.length > maxBytes) throw tooLarge(maxBytes);
+    if (bytes.length > maxBytes) throw tooLarge(maxBytes, caller);
     if (bytes.length > TINY_BYTES) claim.set(requests, bytes.length);
     return bytes;
   }
@@ -192,7 +196,7 @@ async function readChunks(
       if (ended) throw ended;
       if (done) return bytes.subarray(0, length);
       const end = length + value.length;
-      if (end > maxBytes) throw tooLarge(maxBytes);
+      if (end > maxBytes) throw tooLarge(maxBytes, caller);
       if (end > bytes.length) {
         const capacity = Math.max(end, Math.min(2 * bytes.length, declared || maxBytes));
         claim.set(uploads, capacity);
@@ -230,9 +234,10 @@ function interrupted(cause: unknown): never {
   throw new QuorliteError('ABORTED', 'the request body is incomplete', { cause });
 }
 
-function tooLarge(limit: number): QuorliteError {
+function tooLarge(limit: number, caller: BodySource['caller']): QuorliteError {
+  const forOperators = caller?.isSyncOnly ? '' : ', or raise limits.maxBodyBytes';
   return new QuorliteError('ENTRY_TOO_LARGE', `the body exceeds ${limit} bytes`, {
-    hint: 'send it in several requests, or raise limits.maxBodyBytes',
+    hint: `send it in several requests${forOperators}`,
   });
 }
 

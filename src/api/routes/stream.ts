@@ -51,6 +51,7 @@ export const streamRoutes: readonly AnyRoute[] = [
     path: STREAM_PATH,
     summary: 'Exchange frames of the binary client protocol without a WebSocket',
     access: 'read',
+    admitsSync: true,
     unbound: true,
     query: { node: 'The node that a proxy should choose, to resume an export' },
     response: STREAM_MEDIA_TYPE,

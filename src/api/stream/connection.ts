@@ -299,7 +299,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   #accept({ caller = this.context.gate?.owner, signature }: Proved): void {
     if (this.#state !== 'handshake') return;
     const { platform, logger } = this.context;
-    this.#disconnect = caller?.connect(this.context.database);
+    this.#disconnect = caller?.connect(this.context.database, caller.isSyncOnly ? 'sync' : 'read');
     this.#open(caller);
     this.#link.limitIncoming?.(null);
     platform.timers.cancel(this.#deadline);
@@ -325,7 +325,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   }
 
   #grants(): Omit<StreamWelcome, 'signature'> {
-    const { service, limits, endpoint } = this.context;
+    const { unguarded: service, limits, endpoint } = this.context;
     return {
       traces: endpoint?.traces,
       waits: true,
@@ -382,6 +382,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
 
   sendLeader(hint: LeaderHint): void {
     if (this.#state !== 'open' || this.#single !== null) return;
+    if (this.context.caller?.isSyncOnly) hint = { ...hint, members: [] };
     this.frames.begin(StreamFrame.leader, 0);
     // The clients of an observer may fail over to the members too.
     const { service, database = service.databaseName } = this.context;

@@ -19,7 +19,7 @@ import {
 } from '../../wire/long-result.ts';
 import { MeteredReader, STATEMENT_OVERHEAD_BYTES } from '../../wire/metered-reader.ts';
 import { LIST } from '../../wire/modules/databases.ts';
-import { FLAG_TRANSCRIPT, isStep, Op } from '../../wire/operation.ts';
+import { FLAG_TRANSCRIPT, isStep, isUserWrite, Op } from '../../wire/operation.ts';
 import { type CommandOutcome, writeOutcome } from '../../wire/result.ts';
 import { writeConstraintTrailer } from '../../wire/stream/constraint-trailer.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
@@ -65,6 +65,9 @@ const SMALL_BYTES = 256;
 
 /** An `observe` frame has no timeout of its own. */
 const OBSERVE_WAIT: Deadline = { timeoutMs: 10_000 };
+
+/** The calls that clients and proxies need to send actions. */
+const SYNC_CALLS: readonly string[] = ['ready', 'database', 'status', 'whoami'];
 
 /** A placeholder until the service has returned the cancel function. */
 function nothing(): void {}
@@ -113,6 +116,7 @@ export class Requests implements OpenRequests {
     if (request === 0 || this.#running.has(request)) throw malformed(`request id ${request}`);
     const bytes = end - input.at;
     try {
+      if (type !== StreamFrame.write && type !== StreamFrame.call) this.#refuseSync('read');
       if (bytes > SMALL_BYTES && type !== StreamFrame.write) this.#charge(request, bytes);
       if (type === StreamFrame.write) this.#write(request, bytes, input, end);
       else if (type === StreamFrame.query)
@@ -122,6 +126,12 @@ export class Requests implements OpenRequests {
     } catch (error) {
       this.#refuse(request, asQuorliteError(error));
     }
+  }
+
+  /** Throws `FORBIDDEN` for a caller that has only the `sync` right. */
+  #refuseSync(what: string): void {
+    const { caller, database } = this.context;
+    if (caller?.isSyncOnly) caller.needs('read', what, database);
   }
 
   #refuse(request: number, failure: QuorliteError): void {
@@ -242,6 +252,8 @@ export class Requests implements OpenRequests {
     if (operation[0] === Op.tick) throw malformed('ticks are for nodes only');
     if (operation[0] === Op.evictSession) throw malformed('evictions are for nodes only');
     if (operation[0] === Op.txn && operation[1]! & FLAG_TRANSCRIPT) throw malformed('a transcript');
+    // The API secret's service has no guard.
+    if (isUserWrite(operation[0])) this.context.caller?.needs('sync', 'action');
     if (id !== 0 && sequence === 0) throw malformed('sequence 0');
     const { key } = this.#connection;
     if (key && (id !== 0 || !isSingleWrite(operation[0]!)))
@@ -403,6 +415,7 @@ export class Requests implements OpenRequests {
 
   #call(request: number, bytes: number, input: ByteReader, end: number): void {
     const decoded = readCall(input, end);
+    if (!SYNC_CALLS.includes(decoded.method)) this.#refuseSync('call');
     const call = { ...decoded, ...this.#deadline(decoded.timeoutMs) };
     const database = this.#databaseOf(call.database);
     this.#admit(bytes);

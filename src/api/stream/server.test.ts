@@ -8,7 +8,7 @@ import type { Link, LinkEvents } from '../../platform/links.ts';
 import { silentLogger } from '../../platform/logger.ts';
 import { createVirtualWorld, type VirtualWorld } from '../../runtime/virtual/world.ts';
 import type { QuorliteError } from '../../util/error.ts';
-import { createTokenVerifier } from '../../wire/access/token-proof.ts';
+import { createTokenVerifier } from '../../wire/access/token-verifier.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import type { Role } from '../../wire/module-operation.ts';
 import { Op } from '../../wire/operation.ts';

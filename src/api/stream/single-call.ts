@@ -93,6 +93,7 @@ export async function admitSingleCall(
     if (formats & head.excludedFormats) return decide('other-formats');
   }
   if (head.migration !== undefined) {
+    caller.needs('read', 'migration');
     const name = head.database ? databaseNameIn(head.database) : context.database;
     const database = await resolveName(caller.service, name, deadline.timeoutMs);
     const index = await migrationIndex(context, head.migration, database, deadline);

@@ -3,15 +3,17 @@
 import type { Entropy } from '../../platform/contract.ts';
 import { QuorliteError } from '../../util/error.ts';
 import {
-  checkTokenProof,
-  createTokenVerifier,
   proofTranscript,
   SALT_BYTES,
   type Stretch,
-  serverSignature,
   type TokenVerifier,
   UNSTRETCHED,
 } from '../../wire/access/token-proof.ts';
+import {
+  checkTokenProof,
+  createTokenVerifier,
+  serverSignature,
+} from '../../wire/access/token-verifier.ts';
 import type { Caller, Gate } from '../access/contract.ts';
 import type { ApiSecret, ApiSecrets } from '../access/credentials/api-secrets.ts';
 import { RateLimiter } from '../access/rate-limiter.ts';

@@ -13,7 +13,7 @@ import type { RequestContext } from './contract.ts';
 const USER_BYTES = 12;
 
 /** A hash of a token's name or a JWT's subject, which stays the same when it is renewed; '' for the API secret. */
-export function userOf(caller: Caller | undefined): string {
+export function userOf(caller: Pick<Caller, 'holder'> | undefined): string {
   const { kind, name } = caller?.holder ?? {};
   if (kind !== 'token' && kind !== 'jwt') return '';
   return hexOf(sha256(new TextEncoder().encode(`${kind}:${name}`)).subarray(0, USER_BYTES));
@@ -22,7 +22,10 @@ export function userOf(caller: Caller | undefined): string {
 /** Throws `FORBIDDEN`, `CLUSTER_MISMATCH` or `BAD_REQUEST`. */
 export function checkUpload(
   operation: Uint8Array,
-  { caller, service }: RequestContext,
+  {
+    caller,
+    service,
+  }: Pick<RequestContext, 'service'> & { readonly caller?: Pick<Caller, 'holder'> },
   database: DatabaseId = MAIN_ID,
 ): void {
   const { cluster, user } = UPLOAD_HEAD.read(new ByteReader(operation, 1));

@@ -13,7 +13,7 @@ import { databaseOfRecord, readBatchHeader, readCommand } from '../../wire/comma
 import { MAIN } from '../../wire/databases.ts';
 import { type Entry, EntryKind, entryPayload } from '../../wire/entry.ts';
 import { changesCatalog } from '../../wire/modules/databases.ts';
-import { readOperation } from '../../wire/operation.ts';
+import { readOperation } from '../../wire/operation-reader.ts';
 import { type Base, requireKey } from '../format/base.ts';
 import { type Chain, listChains } from '../format/catalog.ts';
 import { readLog } from '../format/log.ts';

@@ -3,12 +3,12 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { NodeConfig } from '../../config/node-config.ts';
 import type { RunningNode } from '../../runtime/servers/running-node.ts';
+import { loadStartNode } from '../../runtime/servers/select-runtime.ts';
 import { temporaryDirectory } from '../../runtime/servers/system.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { type ChildNode, startChild } from '../dev/child.ts';
 import { freePorts } from '../dev/ports.ts';
 import type { Output } from '../output.ts';
-import { loadStartNode } from '../runtime.ts';
 
 const EMBEDDED_ID = 1;
 const NODES = 3;

@@ -6,11 +6,12 @@ import { allVariables } from '../../runtime/servers/system.ts';
 import type { Output, Tone } from '../output.ts';
 import { quoted, shellWord } from '../usage.ts';
 
-/** The fields of a node's ready line. */
+/** The fields of a node's ready line, and its process id. */
 export interface ReadyNode {
   readonly id: number;
   readonly url: string;
   readonly role: string;
+  readonly pid: number;
 }
 
 export interface ChildNode {
@@ -56,7 +57,7 @@ export function startChild(
     createInterface({ input: child.stdout }).on('line', (line) => {
       const match = /^ready (\S+) node=\d+ role=(\S+)/.exec(line);
       if (match === null) output.note(`${prefix} ${line}`);
-      else resolve({ id, url: match[1]!, role: match[2]! });
+      else resolve({ id, url: match[1]!, role: match[2]!, pid: child.pid! });
     });
   });
   createInterface({ input: child.stderr }).on('line', (line) => output.note(`${prefix} ${line}`));

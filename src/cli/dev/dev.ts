@@ -55,6 +55,7 @@ interface DevPlan {
   readonly port: number;
   readonly dataDir: string;
   readonly urls: readonly string[];
+  readonly hasTestUsers: boolean;
   readonly tls?: DevTls | undefined;
 }
 
@@ -103,6 +104,10 @@ export const devCommand: Definition = {
       help: 'Log level and format of the nodes',
       defaultText: 'warn,pretty',
     },
+    'test-users': {
+      type: 'boolean',
+      help: 'Issue a sync token for any user at POST /v1/dev/token?user=NAME',
+    },
     tls: AUTO_TLS_FLAG,
     ...SHARED_FLAGS,
     ...ENCRYPTION_FLAGS,
@@ -113,6 +118,7 @@ to restart it is printed, without any encryption keys.`,
     'quorlite dev',
     'quorlite dev --nodes 5 --port 5001 --data-dir /tmp/five',
     'quorlite dev --origins http://localhost:5173',
+    'quorlite dev --test-users --origins http://localhost:5173',
   ],
   run: dev,
 };
@@ -125,10 +131,11 @@ async function dev(invocation: Invocation): Promise<number> {
     bounded('--nodes', flags.integer('nodes') ?? 3, 1, 99),
     bounded('--port', flags.integer('port') ?? 4001, 1, 65_535),
     flags.text('data-dir') ?? join('data', 'dev'),
-    wantsAutoTls(flags),
+    { secure: wantsAutoTls(flags), hasTestUsers: flags.on('test-users') },
   );
   const shared = ['--log', flags.text('log') ?? 'warn,pretty', ...sharedArguments(flags)];
   if (plan.tls) shared.push(...plan.tls.args);
+  if (plan.hasTestUsers) shared.push('--insecure-dev-sign-in');
   const unused = unusedVariables(env);
   if (unused !== null) output.note(unused, 'warn');
   const busy = await busyPort(plan.port, plan.count);
@@ -193,13 +200,13 @@ async function makePlan(
   count: number,
   port: number,
   dataDir: string,
-  secure: boolean,
+  { secure, hasTestUsers }: { readonly secure: boolean; readonly hasTestUsers: boolean },
 ): Promise<DevPlan> {
   if (port + count - 1 > 65_535) throw new UsageError(`port ${port + count - 1} is out of range`);
   const tls = secure ? await (await import('./tls.ts')).prepareTls(dataDir) : undefined;
   const scheme = secure ? 'https' : 'http';
   const urls = Array.from({ length: count }, (_, i) => `${scheme}://127.0.0.1:${port + i}`);
-  return { count, port, dataDir, urls, tls };
+  return { count, port, dataDir, urls, tls, hasTestUsers };
 }
 
 function serveArguments(plan: DevPlan, id: number, shared: readonly string[]): string[] {
@@ -223,8 +230,9 @@ async function printWelcome(
   const { tls, dataDir } = plan;
   const fingerprint = tls?.fingerprint;
   const console = await consoleUrl(url, await fetchOf(tls && { fingerprint }));
+  const signIn = plan.hasTestUsers ? `${url}/v1/dev/token` : undefined;
   if (output.json) {
-    output.line(JSON.stringify({ ready: { nodes, console, dataDir, fingerprint } }));
+    output.line(JSON.stringify({ ready: { nodes, console, dataDir, fingerprint, signIn } }));
     return;
   }
   output.line();
@@ -235,6 +243,7 @@ async function printWelcome(
     );
   }
   if (console !== null) output.line(`  ${pad('console', 8)} ${output.paint('accent', console)}`);
+  if (signIn) output.line(`  ${pad('sign-in', 8)} POST ${signIn}?user=NAME`);
   output.line(`  ${pad('data', 8)} ${dataDir}`);
   if (tls) output.line(`  ${pad('tls', 8)} ${fingerprint}`);
   output.line();

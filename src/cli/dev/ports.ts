@@ -16,6 +16,7 @@ export function isFree(port: number, host = '127.0.0.1'): Promise<boolean> {
     const server = createServer();
     server.once('error', (error: NodeJS.ErrnoException) => {
       if (error.code === 'EADDRINUSE') resolve(false);
+      else if (host === '::' && error.code === 'EAFNOSUPPORT') resolve(isFree(port, '0.0.0.0'));
       else reject(new UsageError(`port ${port} at ${host} cannot be bound: ${error.message}`));
     });
     server.listen({ port, host, exclusive: true }, () => server.close(() => resolve(true)));

@@ -25,6 +25,7 @@ import {
   checkPorts,
   checkRuntime,
 } from './machine.ts';
+import { checkSharing } from './sharing.ts';
 
 export const doctorCommand: Definition = {
   argumentSyntax: '[URL…]',
@@ -78,7 +79,11 @@ async function examineCluster(invocation: Invocation): Promise<Finding[]> {
   const target = targetOf(invocation, positionals);
   try {
     const cluster = await survey(await createNodeRequest(target), target.urls);
-    return [...checkCluster(cluster), ...(await checkDatabases(cluster, target))];
+    return [
+      ...checkCluster(cluster),
+      ...(await checkDatabases(cluster, target)),
+      ...(await checkSharing(cluster, target)),
+    ];
   } catch (error) {
     if (!(error instanceof QuorliteError)) throw error;
     return [finding('cluster', 'fail', error.message, connectionFix(error))];

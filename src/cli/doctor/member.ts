@@ -295,7 +295,9 @@ export function slowQueries({
   return [
     'warn',
     detail,
-    /^\s*SCAN (?!CONSTANT ROW|\d+ CONSTANT ROWS|\d+-ROW VALUES)/m.test(worst.plan)
+    /^\s*SCAN (?!sqlite_(schema|master)\b|CONSTANT ROW|\d+ CONSTANT ROWS|\d+-ROW VALUES)/m.test(
+      worst.plan,
+    )
       ? `its query plan has a SCAN, which an index may avoid: quorlite top ${url}`
       : `to see the load and the disk sync times: quorlite top ${url}`,
   ];

@@ -9,6 +9,7 @@ import { removeEntry } from '../../runtime/servers/directory-entries.ts';
 import { generateEncryptionKey } from '../../runtime/servers/encryption.ts';
 import { migrateFiles } from '../../runtime/servers/migration-folder.ts';
 import { type MigrationFile, readMigrations } from '../../runtime/servers/read-migrations.ts';
+import { loadStartNode } from '../../runtime/servers/select-runtime.ts';
 import { temporaryDirectory } from '../../runtime/servers/system.ts';
 import { whyUnreadable } from '../../runtime/servers/text-file.ts';
 import { BASELINE } from '../../sql/migration-sections.ts';
@@ -34,7 +35,6 @@ import {
   withClient,
   withoutDatabase,
 } from '../connection.ts';
-import { loadStartNode } from '../runtime.ts';
 import { interruptibly } from '../stop-request.ts';
 import { selectedDatabase } from '../survey/node-request.ts';
 import { printTable } from '../table.ts';
@@ -49,6 +49,7 @@ import {
 } from './compare.ts';
 import { migrateMany } from './many.ts';
 import { type Cluster, rehearse, sweepForks } from './rehearse.ts';
+import { requireValidSharing } from './sharing.ts';
 import { statusOfMany } from './status-many.ts';
 
 const DEFAULT_FOLDER = 'migrations';
@@ -316,6 +317,7 @@ async function check(job: Job, client: Client | null, target?: Target): Promise<
       query: (sql) => client.queryRaw(sql),
     });
   }
+  if (client !== null && pending.length === 0) await requireValidSharing(client, callOptions(job));
   const name = target ? await selectedDatabase(target) : MAIN;
   const ms = pending.length > 0 ? await dryRun(pending, client, name, callOptions(job)) : 0;
   const text =
@@ -401,7 +403,9 @@ async function dryRun(
     }
     const begun = performance.now();
     await migrateFiles(node.client.database(database), files, options);
-    return Math.round(performance.now() - begun);
+    const ms = Math.round(performance.now() - begun);
+    await requireValidSharing(node.client.database(database), options);
+    return ms;
   } catch (error) {
     if (!(error instanceof QuorliteError)) throw error;
     throw amendError(error, {

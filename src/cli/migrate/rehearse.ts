@@ -1,4 +1,5 @@
 /** Rehearses migrations on a temporary fork, and removes the forks that killed rehearsals left. */
+
 import { randomBytes } from 'node:crypto';
 import type { CallOptions, Client } from '../../client/contract.ts';
 import { migrateFiles } from '../../runtime/servers/migration-folder.ts';
@@ -7,6 +8,7 @@ import { amendError, asQuorliteError } from '../../util/error.ts';
 import { REHEARSAL_PREFIX } from '../../wire/databases.ts';
 import { reasonOf } from '../errors.ts';
 import type { Output } from '../output.ts';
+import { requireValidSharing } from './sharing.ts';
 
 /** A younger fork may belong to a rehearsal that is still running. */
 const ABANDONED_MS = 24 * 3_600_000;
@@ -40,7 +42,9 @@ export async function rehearse(
   const elapsed = (): number => Math.round(performance.now() - begun);
   try {
     await migrateFiles(fork, files, options);
-    return elapsed();
+    const ms = elapsed();
+    await requireValidSharing(fork, options);
+    return ms;
   } catch (error) {
     throw amendError(asQuorliteError(error), {
       outcome: 'not-applied',

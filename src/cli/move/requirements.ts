@@ -12,7 +12,7 @@ export function requireFit(source: MoveFacts, target: MoveFacts): void {
   if (source.engine !== target.engine) {
     const what = `the source runs the engine ${source.engine}, but the target ${target.engine}`;
     throw new QuorliteError('NOT_SUPPORTED', what, {
-      hint: 'switch one of them to the other engine',
+      hint: 'upgrade the cluster with the older release, or switch one of them to the other engine',
     });
   }
   if (source.hasShortKeys && (target.level ?? Since.moves) < Since.shortKeys) {

@@ -20,6 +20,7 @@ const NARROWING = ['kind', 'workloads', 'faults'] as const;
 const KINDS: { readonly [K in RunKind]: string } = {
   node: 'full nodes',
   core: 'Raft cores',
+  sharing: 'shared devices',
 };
 const LINE = 110;
 
@@ -36,8 +37,8 @@ export const simCommand: Definition = {
     from: { type: 'integer', placeholder: 'N', help: 'First seed of a campaign', defaultText: '1' },
     kind: {
       type: 'text',
-      choices: ['node', 'core'],
-      help: 'Simulate only full nodes or only Raft cores',
+      choices: ['node', 'core', 'sharing'],
+      help: 'Simulate only full nodes, Raft cores, or full nodes with shared devices',
       defaultText: 'node for odd seeds, core for even seeds',
     },
     workloads: { type: 'text', placeholder: 'A,B', help: 'Use only these workloads' },
@@ -49,7 +50,8 @@ export const simCommand: Definition = {
   },
   details: `Runs in virtual time and uses no cluster, disk or network. The seed determines the cluster size, limits, workloads,
 faults and timing. Within one release, a seed produces the same trace hash on every runtime.
---workloads and --faults apply to full nodes and imply --kind node.
+--workloads and --faults apply to full nodes and imply --kind node. --faults also works with --kind sharing.
+A campaign without these flags also runs every twentieth seed with --kind sharing.
 
 Workloads: ${WORKLOADS.map(({ name }) => name).join(', ')}.
 
@@ -89,7 +91,7 @@ async function runSeed(
 ): Promise<RunResult> {
   const log = flags.on('log') ? (line: string) => output.note(line) : undefined;
   const result = await simulate(seed, { ...options, log });
-  const repeat = reproCommand(seed, flags);
+  const repeat = reproCommand(result, flags);
   output.result({ ...result, repeat }, () => printRun(result, repeat, output));
   return result;
 }
@@ -111,7 +113,7 @@ async function campaign(
       shouldContinue: ({ seeds, failures }) =>
         seeds < maxSeeds && failures < MAX_FAILURES && performance.now() < end,
       ran(run) {
-        if (run.failure && !output.json) printFailure(run, reproCommand(run.seed, flags), output);
+        if (run.failure && !output.json) printFailure(run, reproCommand(run, flags), output);
         if (performance.now() - reportedAt < PROGRESS_MS) return;
         reportedAt = performance.now();
         output.note(`at seed ${run.seed} after ${Math.round((reportedAt - began) / 1000)} s`);
@@ -122,7 +124,7 @@ async function campaign(
   const seconds = Math.round((performance.now() - began) / 1000);
   const failures = result.failures.map((run) => ({
     ...run,
-    repeat: reproCommand(run.seed, flags),
+    repeat: reproCommand(run, flags),
   }));
   output.result({ ...result, failures, seconds }, () => printCampaign(result, seconds, output));
   return result.failures[0];
@@ -140,7 +142,9 @@ function narrowing(flags: Flags): Omit<SimulateOptions, 'engine'> {
   if (workloads === undefined && faults === undefined) return { kind };
   if (kind === 'core')
     throw new UsageError('--workloads and --faults cannot be combined with --kind core');
-  return { kind: 'node', workloads, faults };
+  if (kind === 'sharing' && workloads !== undefined)
+    throw new UsageError('--workloads cannot be combined with --kind sharing');
+  return { kind: kind ?? 'node', workloads, faults };
 }
 
 function chosen<T extends { readonly name: string }>(
@@ -159,8 +163,9 @@ function chosen<T extends { readonly name: string }>(
   );
 }
 
-function reproCommand(seed: number, flags: Flags): string {
+function reproCommand({ seed, kind }: RunResult, flags: Flags): string {
   const given = NARROWING.filter((name) => flags.text(name) !== undefined);
+  if (kind === 'sharing' && given.length === 0) return `quorlite sim --seed ${seed} --kind sharing`;
   return `quorlite sim --seed ${seed}${given.map((name) => ` --${name} ${flags.text(name)}`).join('')}`;
 }
 
@@ -188,7 +193,7 @@ function printFailure({ seed, failure }: RunResult, repeat: string, output: Outp
 
 function printCampaign(result: CampaignResult, seconds: number, output: Output): void {
   const { from, seeds, tallies, failures } = result;
-  for (const kind of ['node', 'core'] as const) {
+  for (const kind of ['node', 'core', 'sharing'] as const) {
     if (tallies[kind].runs === 0) continue;
     output.line(output.paint('strong', `${tallies[kind].runs} runs of ${KINDS[kind]}`));
     printCounts(tallies[kind].counts, output);

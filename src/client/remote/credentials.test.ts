@@ -1,11 +1,11 @@
 /** Token proofs from WebCrypto and from JavaScript, checked as a node checks them. */
 import { describe, expect, test } from 'vitest';
+import { proofTranscript } from '../../wire/access/token-proof.ts';
 import {
   checkTokenProof,
   createTokenVerifier,
-  proofTranscript,
   serverSignature,
-} from '../../wire/access/token-proof.ts';
+} from '../../wire/access/token-verifier.ts';
 import { Credentials } from './credentials.ts';
 import { findHashing, plainHashing } from './hashing.ts';
 

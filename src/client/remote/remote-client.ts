@@ -6,7 +6,7 @@ import { badRequest } from '../../util/error.ts';
 import { shownArgument } from '../../util/redact-url.ts';
 import type { TokenFunction } from '../../wire/access/token-format.ts';
 import { isMigrationRef } from '../../wire/required-migration.ts';
-import { createClient } from '../client.ts';
+import { createClient, type Share } from '../client.ts';
 import type { Client, DecodeOptions, IntegerMode } from '../contract.ts';
 import { databaseOfUrls, urlList } from '../database-url.ts';
 import type { Driver } from '../driver.ts';
@@ -113,14 +113,19 @@ export interface ConnectTarget {
 export function remoteClient(
   urls: string | readonly string[],
   options: ConnectOptions,
+  share: Share,
   open: (target: ConnectTarget) => Dispatching,
 ): Client {
-  return clientOnDriver(remoteDriver(urls, options, open), options);
+  return clientOnDriver(remoteDriver(urls, options, open), options, share);
 }
 
-export function clientOnDriver(driver: Driver, options: ConnectOptions): Client {
+export function clientOnDriver(driver: Driver, options: ConnectOptions, share: Share): Client {
   const { integers = 'auto', timeoutMs } = options;
-  const client = createClient(options.tracing?.client(driver) ?? driver, { integers, timeoutMs });
+  const client = createClient(
+    options.tracing?.client(driver) ?? driver,
+    { integers, timeoutMs },
+    share,
+  );
   return options.decode ? withDecoding(client, options.decode) : client;
 }
 

@@ -9,6 +9,7 @@ import type { TokenFunction } from '../../wire/access/token-format.ts';
 import { refuseForeignLock } from '../../wire/modules/locks/fencing.ts';
 import type { Statement } from '../../wire/operation.ts';
 import type { StatementFailure, StatementResult } from '../../wire/result.ts';
+import type { SharingDefinition } from '../../wire/sharing/definition.ts';
 import type { Params } from '../../wire/value.ts';
 import { createCallLimits, statementText } from '../call-options.ts';
 import type {
@@ -26,6 +27,7 @@ import { Dates } from '../dates.ts';
 import type { CallLimits, Driver, DriverQuery, DriverResult } from '../driver.ts';
 import { createReads } from '../reads.ts';
 import { toExecuteResult, wantsArrays } from '../results.ts';
+import { actionArguments } from '../sharing/arguments.ts';
 import { requireApis } from '../web-apis.ts';
 import {
   columnsFromJson,
@@ -39,8 +41,8 @@ import { WriteKey } from './sql-client-key.ts';
 import { HttpExchange, type ResponseBody } from './sql-client-requests.ts';
 
 /** The subset of {@link Client} that `connectSql` implements. */
-export type SqlClient = Pick<
-  Client,
+export type SqlClient<S extends SharingDefinition = SharingDefinition> = Pick<
+  Client<S>,
   | 'execute'
   | 'query'
   | 'queryOne'
@@ -50,6 +52,7 @@ export type SqlClient = Pick<
   | 'queryRaw'
   | 'txn'
   | 'batch'
+  | 'act'
   | 'status'
   | 'close'
 >;
@@ -83,10 +86,10 @@ const EMPTY_SCRIPT = ';';
  * const db = connectSql('https://db.example.com', { token });
  * const users = await db.query('SELECT * FROM users');
  */
-export function connectSql(
+export function connectSql<S extends SharingDefinition = SharingDefinition>(
   urls: string | readonly string[],
   options: SqlClientOptions = {},
-): SqlClient {
+): SqlClient<S> {
   requireApis(['URL', 'performance.now', 'setTimeout', 'setInterval']);
   const { token, integers = 'auto', timeoutMs, fetch } = options;
   const nodes = urlList(urls).map((url) => withoutCredentials(url).replace(/\/+$/, ''));
@@ -200,6 +203,12 @@ export function connectSql(
           'error' in one ? { error: one.error } : executed<T>(one, index, options),
         ),
       }));
+    },
+    async act(name, given, options) {
+      const args = jsonParams(actionArguments(name, given));
+      return write(`/v1/actions/${encodeURIComponent(name)}`, [], { args }, options, (response) =>
+        executed<Row>(statementFromJson(response), response.index, options),
+      );
     },
     status: async (options) => driver.status(callLimits(options)),
     async close() {

@@ -80,6 +80,11 @@ export class TokenSource {
     return this.#user ?? null;
   }
 
+  /** Call it before the first token, if the subject is known in advance. */
+  set user(subject: string | null) {
+    this.#user = subject ?? undefined;
+  }
+
   /** The reason why there is no usable token, or null if there is one. */
   get problem(): QuorliteError | null {
     if (this.#usable !== null) return null;

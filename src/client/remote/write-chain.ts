@@ -10,7 +10,7 @@ const LAST_ORDERED_CODE = 64;
 
 /** Null for an operation that may overtake others, or that bypasses the log. */
 export function chainKindOf(code: number): ChainKind | null {
-  if (code <= Op.migrate) return 'sql';
+  if (code <= Op.migrate || code === Op.action) return 'sql';
   const isOfModule = code >= FIRST_MODULE_CODE && code <= LAST_ORDERED_CODE;
   return isOfModule && !isRenewal(code) ? 'modules' : null;
 }

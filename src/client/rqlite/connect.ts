@@ -10,6 +10,7 @@ import { checkOptions } from '../call-options.ts';
 import type { Client } from '../contract.ts';
 import type { Driver, DriverQuery } from '../driver.ts';
 import { remoteClient } from '../remote/remote-client.ts';
+import { lazyShare } from '../sharing/lazy.ts';
 import { requireApis } from '../web-apis.ts';
 import { type Address, parseAddress } from './address.ts';
 import { OPTIONS, type RqliteOptions } from './options.ts';
@@ -36,7 +37,9 @@ export function connectRqlite(
   const { fetch: _, ...shared } = options;
   const address = parseAddress([urls].flat());
   const http = (): Driver => driverOf(address, options);
-  return sqlOnly(remoteClient(address.urls, { ...shared, webSocket: false, http }, refuse));
+  return sqlOnly(
+    remoteClient(address.urls, { ...shared, webSocket: false, http }, lazyShare, refuse),
+  );
 }
 
 function sqlOnly(client: Client): Client {
@@ -49,6 +52,8 @@ function sqlOnly(client: Client): Client {
     begin: reject,
     transaction: reject,
     import: reject,
+    share: reject,
+    act: reject,
   };
 }
 

@@ -3,7 +3,8 @@
 import { statementsOf } from '../../sql/statements.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import { MAIN } from '../../wire/databases.ts';
-import { type DecodedStatement, decodeOperation } from '../../wire/operation.ts';
+import type { DecodedStatement } from '../../wire/operation.ts';
+import { decodeOperation } from '../../wire/operation-reader.ts';
 import type { CommandOutcome, StatementResult } from '../../wire/result.ts';
 import type { CallLimits, DriverQuery, DriverResult } from '../driver.ts';
 import type { Address } from './address.ts';

@@ -301,7 +301,9 @@ export class Sidecar {
     if (this.names().every(isUnused)) this.remove();
   }
 
+  /** The tag is removed last. Without it, what a crash leaves would count as another program's directory. */
   remove(): void {
+    for (const name of this.names()) if (name !== SIDECAR_TAG) removeEntry(this.pathOf(name));
     if (this.exists) removeEntry(this.directory);
   }
 

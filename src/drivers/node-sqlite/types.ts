@@ -12,14 +12,7 @@ export type Authorizer = (
 
 /** A parameter. Every `number` binds as a REAL, and `undefined` as NULL. */
 export type SQLInputValue =
-  | null
-  | undefined
-  | number
-  | bigint
-  | string
-  | boolean
-  | ArrayBufferView
-  | ArrayBufferLike;
+  null | undefined | number | bigint | string | boolean | ArrayBufferView | ArrayBufferLike;
 
 /** A value in a result. */
 export type SQLOutputValue = null | number | bigint | string | Uint8Array;

@@ -254,6 +254,7 @@ export interface SnapshotUpdate {
   readonly isEncrypted?: boolean;
   readonly isWal?: boolean;
   readonly commitsPages?: boolean;
+  readonly engineName?: string;
   readonly pageCacheBytes?: number;
   /** The pages that differ from the version of the previous update. Null if any may. */
   readonly changed: readonly number[] | null;

@@ -26,6 +26,7 @@ export class ThreadFile implements ClusterFile, PageSource {
   readonly cache: PageCache;
   cached: CachedPages = new Map();
   commitsPages = false;
+  engineName = '';
   isMirrored = false;
   isWal = false;
   /** Whether it has commits that the mirror may lack. */
@@ -218,6 +219,7 @@ export class ThreadFile implements ClusterFile, PageSource {
     if (update.isWal !== undefined) this.isWal = this.#isWalInCluster = update.isWal;
     if (update.isEncrypted) encryptTemporaryFiles();
     this.commitsPages = update.commitsPages ?? this.commitsPages;
+    this.engineName = update.engineName ?? this.engineName;
     if (update.pageCacheBytes) this.cache.limit(update.pageCacheBytes);
     this.#stamp = update.stamp;
     this.#readExpiry(monotonicMs());

@@ -27,7 +27,8 @@ async function load(rttMs: number, sliceMs: number, refused: number = 0) {
   }
   const cluster = { send, monotonicMs: () => Date.now() };
   const sending = sendSlices(cluster, slices(), { slices: 0, checksum: 0 }, () => {});
-  await vi.runAllTimersAsync();
+  // Running all timers would never end if an earlier test file had left a periodic one.
+  while (loaded < COUNT) await Promise.race([sending, vi.advanceTimersToNextTimerAsync()]);
   await sending;
   expect(loaded).toBe(COUNT);
   return { requests, mostQueued, utilization: (COUNT * sliceMs) / (Date.now() - startedAt) };

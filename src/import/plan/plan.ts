@@ -10,6 +10,7 @@ import { definitionIn } from '../../sql/vector-index.ts';
 import { didYouMean } from '../../util/did-you-mean.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import { objectKey, SYSTEM_TABLES } from '../../wire/import-steps.ts';
+import { SHARING_TABLE } from '../../wire/sharing/action-tables.ts';
 import { namesIn, type SchemaName } from '../sql/statements.ts';
 import { errorAt } from '../table/grid.ts';
 import { libsqlShadowTables } from '../vector-indexes.ts';
@@ -24,7 +25,8 @@ import {
 } from './survey.ts';
 import { isOfExtension, shadowOwners } from './virtual-tables.ts';
 
-const MIGRATIONS = 'quorlite_migrations';
+/** The system tables to which the options `only`, `skip` and `existing` apply. */
+const SELECTABLE: readonly string[] = ['quorlite_migrations', SHARING_TABLE];
 /** Maximum number of objects listed in a message. */
 const NAMED_MAX = 8;
 
@@ -82,7 +84,7 @@ export class Plan {
   /** Whether the options include a table or view. */
   takesTable(table: string): boolean {
     const name = this.#owners.get(foldCase(table)) ?? foldCase(table);
-    if (isSystem(name) && name !== MIGRATIONS) return SYSTEM_TABLES.has(name);
+    if (isSystem(name) && !SELECTABLE.includes(name)) return SYSTEM_TABLES.has(name);
     const isChosen = this.#only?.has(name) !== false || this.survey.temporary.has(name);
     return isChosen && !this.#skipped.has(name);
   }
@@ -185,7 +187,7 @@ export class Plan {
     const names = [...objects.values(), ...createdLater.values(), ...tallies.values()].map(
       ({ name }) => name,
     );
-    const known = new Set([...names.map(foldCase), MIGRATIONS]);
+    const known = new Set([...names.map(foldCase), ...SELECTABLE]);
     const { only = [], skip = [], name: file } = this.#options;
     const unknown = [...only, ...skip].find((name) => !known.has(foldCase(name)));
     if (unknown === undefined) return;
@@ -254,8 +256,8 @@ export class Plan {
     const created = this.schema
       .map(({ type, name }) => objectKey(type, name))
       .filter((key) => live.has(key));
-    if (survey.tallies.has(MIGRATIONS))
-      created.push(...[objectKey('table', MIGRATIONS)].filter(isTaken));
+    const filled = SELECTABLE.filter((table) => survey.tallies.has(table));
+    created.push(...filled.map((table) => objectKey('table', table)).filter(isTaken));
     const dropped = survey.dropped.flatMap(({ type, name }) =>
       [objectKey(type, name)].filter((key) => isTaken(key) && live.get(key)!.type === type),
     );

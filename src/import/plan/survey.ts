@@ -15,6 +15,7 @@ import { lookalikeIn } from '../../util/lookalikes.ts';
 import { utf8Length } from '../../util/utf8-length.ts';
 import { CONFLICTS, JOURNAL, objectKey, SYSTEM_TABLES } from '../../wire/import-steps.ts';
 import { isSequencePragma } from '../../wire/sequences.ts';
+import { USAGE_TABLE } from '../../wire/sharing/action-tables.ts';
 import { UPLOADS_TABLE } from '../../wire/upload.ts';
 import type { Part, RowBlock } from '../blocks.ts';
 import type { SourceStatement } from '../source.ts';
@@ -65,7 +66,7 @@ const TIME_ZONE = /,\s*['"](?:localtime|utc)['"]/i;
 /** Whether a table belongs to SQLite, to migrations, to offline devices, or to an unfinished import. */
 export function isSystem(table: string): boolean {
   const name = foldCase(table);
-  if (name === UPLOADS_TABLE) return true;
+  if (name === UPLOADS_TABLE || name === USAGE_TABLE) return true;
   return name.startsWith('sqlite_') || name.startsWith(JOURNAL) || SYSTEM_TABLES.has(name);
 }
 

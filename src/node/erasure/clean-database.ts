@@ -9,6 +9,7 @@ import { decodeChangedPages } from '../../wire/control-results.ts';
 import { writeOperation } from '../../wire/operation.ts';
 import { zeroingPart } from '../../wire/page-commit.ts';
 import type { CommandOutcome, OperationResult } from '../../wire/result.ts';
+import { USAGE_TABLE } from '../../wire/sharing/action-tables.ts';
 import { UPLOADS_TABLE } from '../../wire/upload.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { WriteRequest } from '../contract.ts';
@@ -26,7 +27,12 @@ export type Cleaning<T> = Generator<
 const STEP_PAGES = 256;
 const PASSES_MAX = 16;
 const TABLES = `SELECT name, sql FROM sqlite_schema
-  WHERE type = 'table' AND (rootpage = 0 OR name IN ('sqlite_stat4', '${UPLOADS_TABLE}'))`;
+  WHERE type = 'table' AND (rootpage = 0 OR name IN ('sqlite_stat4', '${UPLOADS_TABLE}', '${USAGE_TABLE}'))`;
+const KINDS = new Map<string, CleaningStep['kind']>([
+  ['sqlite_stat4', 'samples'],
+  [UPLOADS_TABLE, 'uploads'],
+  [USAGE_TABLE, 'usage'],
+]);
 
 interface Cleaned {
   /** Whether it has data that expires later. */
@@ -70,8 +76,7 @@ function* write(operation: WriteRequest['operation']): Cleaning<OperationResult>
 /** Returns whether the table has data that expires later. */
 function* cleanTable(machine: StateMachine, table: string, sql: string): Cleaning<boolean> {
   const module = moduleOf(sql);
-  const kind =
-    table === UPLOADS_TABLE ? 'uploads' : table === 'sqlite_stat4' ? 'samples' : stepKindOf(module);
+  const kind = KINDS.get(table) ?? stepKindOf(module);
   if (kind === undefined) {
     const error = yield* checkDriverTable(machine, table, module);
     if (error !== null) throw error;

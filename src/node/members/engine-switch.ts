@@ -3,6 +3,7 @@
  * member, including learners, has that engine and it can use the schema. An operator asks for it, except for an upgrade to
  * the engine that all members are configured with.
  */
+import { namesPrevious } from '../../../wasm/load/sqlite-hash.ts';
 import type { HeldEngines } from '../../state-machine/contract.ts';
 import {
   engineNames,
@@ -210,6 +211,10 @@ export class EngineSwitch {
     const known = this.#known();
     const selected = known.filter((name) => selectsEngine(selector, name));
     if (selected.length === 1) return selected[0]!;
+    // The name `sqlite` includes the previous engine, but means it only at the levels of earlier releases.
+    const meansPrevious = this.#node.replica.stateMachine.level < Since.currentSqlite;
+    const meant = selected.filter((name) => namesPrevious(name) === meansPrevious);
+    if (meant.length === 1) return meant[0]!;
     const [code, what] =
       selected.length === 0
         ? (['NOT_FOUND', 'no reachable member has that engine'] as const)
@@ -315,7 +320,8 @@ export class EngineSwitch {
 
   status(): EngineStatus {
     const current = this.#node.replica.stateMachine.engineName;
-    const available = this.#known().map((name) => ({
+    const listed = this.#known().filter((name) => name === current || !namesPrevious(name));
+    const available = listed.map((name) => ({
       name,
       missingOn: this.#membersWithout((engines) => engines.includes(name)).map(({ node }) => node),
     }));

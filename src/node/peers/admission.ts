@@ -19,8 +19,9 @@ interface AdmittingNode {
 
 /** The reason to reject an authenticated peer, or null. */
 export function refusalOf(node: AdmittingNode, hello: Hello): string | null {
+  const level = node.pristine ? null : levelRefusal(node.features.coming, hello.node, hello.levels);
   const mismatch = engineRefusal(node, hello);
-  if (mismatch !== null) return mismatch;
+  if (mismatch !== null) return level ?? mismatch;
   if (hello.node === node.options.node) {
     return `CONFIG_INVALID: both nodes have the id ${hello.node}: give one of them another id`;
   }
@@ -28,7 +29,6 @@ export function refusalOf(node: AdmittingNode, hello: Hello): string | null {
   if (twin && twin.hello.replica !== hello.replica) {
     return `CONFIG_INVALID: node id ${hello.node} is in use by a running node at ${twin.hello.url}: give the new node another id`;
   }
-  const level = node.pristine ? null : levelRefusal(node.features.coming, hello.node, hello.levels);
   return level ?? memoryRefusalOf(node, hello) ?? contradiction(node, hello);
 }
 

@@ -9,7 +9,9 @@ import { isUnknownPosition } from '../../state-machine/history/numbering.ts';
 import type { PendingRead } from '../../state-machine/modules/pending-read.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { type DatabaseId, MAIN_ID } from '../../wire/databases.ts';
+import { CHANGES } from '../../wire/modules/changes/operations.ts';
 import { moduleOperation } from '../../wire/modules/operations.ts';
+import { EVENTS } from '../../wire/modules/topics/operations.ts';
 import type { Callback, QueryRequest, QueryResult } from '../contract.ts';
 import { type QueryDeps, stateIfExists } from '../live/query-deps.ts';
 import { TrackedReads } from '../live/tracked-reads.ts';
@@ -136,9 +138,10 @@ export class ModuleReads {
     return this.#tracked.run(request, done);
   }
 
-  /** Only listeners are throttled. */
-  #throttled({ sql, database }: QueryRequest, serve: () => void): (() => void) | undefined {
-    if (moduleOperation(sql)?.listens) return this.#throttle.take(serve, 1, database);
+  /** Only listeners are throttled. A new one is not, because it would miss the writes that overtake it. */
+  #throttled(request: QueryRequest, serve: () => void): (() => void) | undefined {
+    if (moduleOperation(request.sql)?.listens && !asksForStart(request))
+      return this.#throttle.take(serve, 1, request.database);
     serve();
     return undefined;
   }
@@ -253,6 +256,13 @@ export class ModuleReads {
     this.#deps.platform.timers.cancel(waiting.timer);
     this.#leave(waiting);
   }
+}
+
+/** Whether a listener without a position asks for the end of the log. */
+function asksForStart({ sql, params }: QueryRequest): boolean {
+  if (!Array.isArray(params)) return false;
+  if (sql === EVENTS.name) return params[1] === null;
+  return sql === CHANGES.name && params[0] === null;
 }
 
 function readsOf({ groups }: Watched): Waiting[] {

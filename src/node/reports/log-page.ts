@@ -9,7 +9,7 @@ import { type Entry, EntryKind, entryIsSlow, entryPayload } from '../../wire/ent
 import { decodeLevelChange } from '../../wire/feature-level.ts';
 import { decodeMembershipEntry } from '../../wire/membership-encoding.ts';
 import { holdsSecrets } from '../../wire/modules/operations.ts';
-import { readOperation } from '../../wire/operation.ts';
+import { readOperation } from '../../wire/operation-reader.ts';
 import type { LogCommand, LogEntry, LogPage, LogRequest } from '../contract.ts';
 import { reportedName } from '../in-database.ts';
 

@@ -89,12 +89,15 @@ function statementsOf({ operation, failed }: LogCommand): readonly Statement[] {
     case 'batch':
       return [operation];
     case 'txn':
+    case 'action':
     case 'upload':
       return operation.statements;
     case 'migrate':
       return operation.migrations;
     case 'call':
       return [{ sql: callText(operation.code, operation.params), params: operation.params }];
+    case 'share':
+      return [{ sql: `share ${operation.definition}` }];
     case 'settings':
       return [{ sql: `settings ${JSON.stringify(operation.patch)}` }];
     default:

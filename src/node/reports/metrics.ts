@@ -34,6 +34,7 @@ interface MetricsNode {
   readonly reclaimer: Pick<Reclaimer, 'eraser'>;
   readonly volatile: VolatilePart | null;
   readonly backups: BackupPart | undefined;
+  readonly pulls: { numbers(): Numbers } | undefined;
   readonly failure: Error | null;
   readonly elections: number;
   lagMs(): number | null;
@@ -51,6 +52,7 @@ export function nodeMetrics(node: MetricsNode): Metric[] {
     ...machineNumbers(node.replica.stateMachine),
     ...node.volatile?.stats(),
     ...node.backups?.numbers(),
+    ...node.pulls?.numbers(),
   });
 }
 

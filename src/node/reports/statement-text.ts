@@ -4,13 +4,8 @@
  */
 
 import { ByteReader, ByteWriter, SQL_TEXT } from '../../wire/bytes.ts';
-import {
-  decodeOperation,
-  FIRST_MODULE_CODE,
-  isStep,
-  Op,
-  readOperation,
-} from '../../wire/operation.ts';
+import { FIRST_MODULE_CODE, isStep, Op, runsSql } from '../../wire/operation.ts';
+import { decodeOperation, readOperation } from '../../wire/operation-reader.ts';
 import { decodeStep } from '../../wire/transaction-steps.ts';
 import type { WriteRequest } from '../contract.ts';
 
@@ -19,12 +14,9 @@ export const MAX_SQL_LENGTH = 2000;
 /** Maximum bytes of an operation that are encoded and read. */
 const MAX_BYTES = 64 * 1024;
 
-/** Names of the operations that contain SQL, by code. */
+/** Names of the operations that run SQL, by code. */
 const NAMES: ReadonlyMap<number, string> = new Map(
-  (['execute', 'txn', 'batch', 'migrate', 'upload', 'connection', 'pages'] as const).map((name) => [
-    Op[name],
-    name,
-  ]),
+  Object.entries(Op).flatMap(([name, code]) => (runsSql(code) ? [[code, name] as const] : [])),
 );
 
 export interface LoggedStatement {

@@ -9,6 +9,7 @@ import { topics } from '../../state-machine/modules/topics/state.ts';
 import type { CleaningStep } from '../../wire/cleaning.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
 import { JOURNAL } from '../../wire/import-steps.ts';
+import { USAGE_TABLE } from '../../wire/sharing/action-tables.ts';
 import * as Since from '../../wire/since.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { Retained } from './contract.ts';
@@ -20,7 +21,7 @@ const MODULE = /\bUSING\s+["'`[]?(\w+)["'`\]]?\s*(?:\(|$)/i;
 
 /** Finds the tables that may keep parts of deleted rows. */
 export const SPECIAL_TABLES: string = `SELECT name, sql FROM sqlite_schema
-  WHERE type = 'table' AND (rootpage = 0 OR name IN ('sqlite_stat4', '${JOURNAL}'))`;
+  WHERE type = 'table' AND (rootpage = 0 OR name IN ('sqlite_stat4', '${JOURNAL}', '${USAGE_TABLE}'))`;
 
 /** The lower-case module of a virtual table's definition. */
 export function moduleOf(sql: string): string | undefined {
@@ -53,6 +54,11 @@ export function cleanupOf(
     return {
       sql: `DROP TABLE ${name}`,
       retained: retained(`${name} holds samples of index keys`),
+    };
+  if (table === USAGE_TABLE)
+    return {
+      step: { kind: 'usage', table },
+      retained: retained(`${name} may hold keys of deleted rows`),
     };
   const module = moduleOf(String(sql));
   const left = retained(`the virtual table ${name} may hold parts of deleted rows; rebuild it`);
@@ -96,7 +102,8 @@ export function retainedInState(main: StateMachine, id: DatabaseId): Retained[] 
   }
   const modules = databases.get(id)?.modules;
   const segments = [...(modules?.recordsIfAny(changes)?.all() ?? [])];
-  if (segments.some(([, { length }]) => length > 0)) {
+  // The erasure has emptied an internal feed.
+  if (main.settings()['changeMs'] && segments.some(([, { length }]) => length > 0)) {
     const message = 'the change feed holds old and deleted rows until they expire (changeMs)';
     found.push({ kind: 'change-feed', message });
   }

@@ -5,7 +5,8 @@ import { ByteReader } from '../../wire/bytes.ts';
 import { CREATE, FORK } from '../../wire/modules/databases.ts';
 import { RECEIVE, WRITE_PAGES, WRITE_RECORDS } from '../../wire/modules/moves.ts';
 import { moduleOperation } from '../../wire/modules/operations.ts';
-import { decodeOperation, isStep, Op } from '../../wire/operation.ts';
+import { isStep, Op } from '../../wire/operation.ts';
+import { decodeOperation } from '../../wire/operation-reader.ts';
 import { readCommitPart } from '../../wire/page-commit.ts';
 import { carriedOperation, decodeStep } from '../../wire/transaction-steps.ts';
 
@@ -52,6 +53,7 @@ function effectOfOperation(bytes: Uint8Array): SizeEffect {
       );
     case 'call':
       return effectOfCall(operation.code);
+    case 'action':
     case 'migrate':
       return 'grows';
     default:

@@ -30,7 +30,7 @@ import {
   SEED_BYTES,
 } from '../../wire/command.ts';
 import { type DatabaseId, MAIN_ID } from '../../wire/databases.ts';
-import { isImportRequest, Op, operationIsSlow } from '../../wire/operation.ts';
+import { isImportRequest, isUserWrite, Op, operationIsSlow } from '../../wire/operation.ts';
 import { reportedName } from '../in-database.ts';
 import { lowestCpuMs } from '../members/cpu-limit.ts';
 import { statementOf } from '../reports/statement-text.ts';
@@ -302,12 +302,14 @@ export class LongWrites {
     const progress = (steps: number): void => {
       status.steps = steps;
     };
+    // An action gets little more fuel than it would alone in an entry.
+    const fuelSteps = isUserWrite(body[0]) ? run.steps / 2 : run.steps;
     // The trial may end in the middle of an entry, or before it has been returned.
     this.#discard = this.#machine.trial(
       {
         ...run,
         pages: cpu?.pages,
-        fuel: longFuel(run.steps, this.#cpuMs),
+        fuel: longFuel(fuelSteps, this.#cpuMs),
         body,
         scope,
         isMaintenance,
@@ -323,7 +325,7 @@ export class LongWrites {
     const isOfOperator = ofToken === MAINTENANCE_STEPS || isImportRequest(body);
     const { writeSteps = Infinity } = machine.database.limits;
     const maxSteps = isOfOperator ? ofToken : Math.min(ofToken, writeSteps);
-    if (machine.hasThread)
+    if (machine.hasThread && !isUserWrite(body[0]))
       return Math.min(maxSteps, longWriteSteps(settings, machine.stats()['pages'] ?? 0));
     return Math.min(
       maxSteps,
@@ -355,6 +357,7 @@ export class LongWrites {
 
   /** Replaces the advice to use `slow` where that would not help. */
   #explain(error: QuorliteError, steps: number, { command, status }: Job): QuorliteError {
+    if (isUserWrite(command.body[0])) return error;
     const { maxSteps } = status!;
     const isTokenLimit = maxSteps === command.maxSteps;
     const cpuMs = this.#cpuMs;

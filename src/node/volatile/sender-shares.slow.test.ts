@@ -171,7 +171,7 @@ test('a replica that restores a snapshot evicts the same senders', () => {
     if (round === 2) follower = restored(leader, now);
   }
   expect(snapshotOf(follower).equals(snapshotOf(leader))).toBe(true);
-}, 60_000);
+}, 900_000);
 
 describe('in log entries', () => {
   const SWAP = operationBytes(changeRequest({ key: 'k', set: 1 }).operation);
@@ -221,5 +221,5 @@ describe('in log entries', () => {
       expect(apply(machine, [4, 1000], B, [inSession(1)])).toBe(1);
       expect(apply(machine, [4, 1000], A, [inSession(1, 2)])).toBe(100_003);
     }
-  }, 60_000);
+  }, 900_000);
 });

@@ -286,6 +286,8 @@ export class Proposals {
     if (hasCalls(writer.bytes, bodyAt)) return true;
     const options = this.#options;
     const code = writer.bytes[bodyAt];
+    const isTooNew = runsSql(code!) && !runsSql(code!, options.level());
+    if (isTooNew) return true;
     const isScript = code === Op.batch || isStep(code);
     if (isScript && options.level() < Since.emulatedPragmas) return true;
     const isLong = writer.length - bodyAt >= NAME_WORK_MIN_LENGTH && textBytes === 0;

@@ -22,11 +22,13 @@ interface Key {
 export class GivenKeys {
   readonly #keys = new Map<string, Key>();
 
+  /** Keys that consist only of `fixed` values are ignored. */
   add(
     schema: Schema,
     write: number,
     { sql, changes, usedRandom }: TracedStatement,
     passed: PassedValues,
+    fixed: readonly string[] = [],
   ): void {
     const inserted = schema.insert(sql)?.table;
     if (changes === null && inserted !== undefined) {
@@ -39,6 +41,7 @@ export class GivenKeys {
       for (const columns of after ? keys : []) {
         const text = textOf(after, columns);
         if (text === null || text === textOf(before, columns)) continue;
+        if (text.split('\0').every((part) => fixed.includes(part))) continue;
         // No other row has a random key, and `ProvisionalIds` has the ids from triggers.
         if (
           usedRandom &&
@@ -50,11 +53,21 @@ export class GivenKeys {
     }
   }
 
-  /** The writes whose keys a write uses. One that changes their rows without naming them, such as all rows, uses none. */
-  usedBy(schema: Schema, trace: readonly TracedStatement[], passed: PassedValues): number[] {
+  /**
+   * The writes whose keys a write uses. One that changes their rows without naming them, such as all rows, uses none.
+   * `implicit` are values that its statements receive from elsewhere.
+   */
+  usedBy(
+    schema: Schema,
+    trace: readonly TracedStatement[],
+    passed: PassedValues,
+    implicit: readonly string[] = [],
+  ): number[] {
     const used = new Set<number>();
     for (const key of this.#keys.values()) {
-      for (const text of usedTexts(schema, key, trace, passed)) {
+      const named = textsFrom(key, new Set([...passed.all, ...implicit]));
+      const lookedUp = named.length > 0 && isLookedUp(schema, key, trace) ? named : [];
+      for (const text of [...lookedUp, ...usedTexts(schema, key, trace, passed)]) {
         const write = text === null ? undefined : key.writes.get(text);
         if (write !== undefined) used.add(write);
       }
@@ -76,6 +89,30 @@ export class GivenKeys {
   }
 }
 
+/** The hook does not report the rows that a statement only reads. */
+function isLookedUp(
+  schema: Schema,
+  { table, columns }: Key,
+  trace: readonly TracedStatement[],
+): boolean {
+  const hasRows = trace.every(({ changes }) => changes !== null);
+  return trace.some(
+    ({ sql, written }) =>
+      (!hasRows || written[0] !== table) &&
+      columns.every((name) => schema.selectsBy(sql, table, name)),
+  );
+}
+
+/** The pending keys that consist of these values. It searches the combinations or the pending keys, whichever are fewer. */
+function textsFrom({ columns, writes }: Key, values: ReadonlySet<string>): string[] {
+  if (columns.length > 1 && values.size ** columns.length > writes.size)
+    return [...writes.keys()].filter((text) => text.split('\0').every((part) => values.has(part)));
+  let texts = [...values];
+  for (let length = 1; length < columns.length; length++)
+    texts = texts.flatMap((start) => [...values].map((part) => `${start}\0${part}`));
+  return texts.filter((text) => writes.has(text));
+}
+
 function* usedTexts(
   schema: Schema,
   { table, columns, writes }: Key,
@@ -85,14 +122,9 @@ function* usedTexts(
   const selects = (sql: string): boolean =>
     columns.every((name) => schema.selectsBy(sql, table, name));
   const equal = [...passed.all].filter((text) => writes.has(text));
-  const hasRows = trace.every(({ changes }) => changes !== null);
-  // The hook does not report the rows that a statement only reads.
-  const isLookedUp =
-    equal.length > 0 &&
-    trace.some(({ sql, written }) => (!hasRows || written[0] !== table) && selects(sql));
   const hasEffect = (): boolean =>
     trace.some(({ sql, changes }) => changes?.length || selects(sql));
-  yield* equal.filter((text) => isLookedUp || (!COMMON.test(text) && hasEffect()));
+  yield* equal.filter((text) => !COMMON.test(text) && hasEffect());
   for (const { sql, changes } of trace) {
     const own = changes?.filter((change) => change.table === table && change.before) ?? [];
     for (const { before } of own) {
@@ -101,10 +133,7 @@ function* usedTexts(
         yield text;
     }
     for (const change of changes ?? []) {
-      const references = [
-        ...new Set(columns.flatMap((name) => schema.referencesTo(change.table, table, name))),
-      ];
-      for (const from of columns.length === 1 ? references.map((name) => [name]) : [references]) {
+      for (const from of schema.foreignKeysTo(change.table, table, columns)) {
         const text = textOf(change.after, from);
         if (text !== textOf(change.before, from)) yield text;
       }

@@ -15,7 +15,7 @@ import type { PendingRequest, Upstream } from '../upstream/upstream.ts';
 import { type BufferedBody, bufferBody } from './body.ts';
 import { forwardedHeaders } from './headers.ts';
 import { type Refusal, refuse, relayRefusal, relayResponse } from './response.ts';
-import { isForMain, type Routing, routingOf } from './routing.ts';
+import { isForMain, PULL_PATH, pathOf, type Routing, routingOf } from './routing.ts';
 
 export async function forward(
   context: ProxyContext,
@@ -24,9 +24,13 @@ export async function forward(
 ): Promise<void> {
   const startedAt = performance.now();
   const body = await bufferBody(request, context);
+  // A waiting pull would delay a shutdown, and its device repeats it.
+  const cut = (): void => void response.destroy();
+  if (pathOf(request) === PULL_PATH) context.onShutdown.add(cut);
   try {
     await new Exchange(context, request, response, body).run();
   } finally {
+    context.onShutdown.delete(cut);
     context.bufferedBytes -= body.bytes.length;
     context.traffic.recordResponse(
       response.headersSent ? response.statusCode : 0,

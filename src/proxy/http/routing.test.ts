@@ -11,7 +11,8 @@ function route(method: string, url: string, body: string | Uint8Array = ''): Rou
 test('only routes that honour idempotency keys count as keyed, and only reads count as reads', () => {
   const wrong = ROUTES.filter(({ method, path, keyed, access }) => {
     const { effect } = route(method, path);
-    return effect === 'keyed' ? !keyed : effect === 'read' && method !== 'GET' && access !== 'read';
+    const isRead = method === 'GET' || access === 'read' || path === '/v1/sync/pull';
+    return effect === 'keyed' ? !keyed : effect === 'read' && !isRead;
   });
   expect(wrong.map(({ method, path }) => `${method} ${path}`)).toEqual([]);
   for (const path of ['/db/execute', '/db/request', '/v2/pipeline', '/v1/stream']) {

@@ -19,8 +19,11 @@ export interface Routing {
   readonly effect: 'read' | 'keyed' | 'write';
 }
 
+export const PULL_PATH = '/v1/sync/pull';
+
 /** Routes that honour `Idempotency-Key` in every release that has them. */
-const KEYED = /^\/v1\/(execute|txn|batch|migrate|settings|(counters|topics)\/[^/]+|cache\/.+)$/;
+const KEYED =
+  /^\/v1\/(execute|txn|batch|migrate|settings|(counters|topics|actions)\/[^/]+|cache\/.+)$/;
 const SAFE_METHODS: ReadonlySet<string | undefined> = new Set(['GET', 'HEAD', 'OPTIONS']);
 const DATABASE_PATH = /^\/databases\/[^/?]+/;
 const HRANA = /^\/v\d\/(pipeline|cursor)$/;
@@ -68,6 +71,7 @@ export function routingOf(
     const preference = preferenceOfMessage(body.bytes);
     if (preference !== 'leader') return read(preference);
   }
+  if (path === PULL_PATH) return read('follower');
   if (path === '/db/query') {
     return read(parametersOf(request)['level'] === 'none' ? 'follower' : 'leader');
   }

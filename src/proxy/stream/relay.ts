@@ -139,7 +139,8 @@ export class Relay implements PeerEvents {
       return;
     }
     const onHint = ({ leader, members }: LeaderHint): void => {
-      this.#context.watch.learn(node, members);
+      // A node lists no members to a token that has only the `sync` right.
+      if (members.length > 0) this.#context.watch.learn(node, members);
       this.#context.watch.heard(node, leader);
     };
     const peer: Peer = Peer.dial(node, this.#upgrade, hello, {

@@ -36,6 +36,16 @@ export interface BrowserNodeConfig
    * The node then also has `sync` and `online`. Default: `false`.
    */
   readonly offline?: boolean | undefined;
+  /**
+   * With `offline`: the device holds only the groups of the user in `token`, and writes with `act`. The database needs a
+   * definition from `share`. Default: `false`.
+   */
+  readonly shared?: boolean | undefined;
+  /**
+   * With `shared`: the `sub` of the user's JWTs. A device shows no rows until it knows its user, so set this to start
+   * while a `token` function cannot return. Default: the `sub` of the first token.
+   */
+  readonly user?: string | undefined;
 }
 
 /**
@@ -55,9 +65,20 @@ export interface ResolvedBrowserConfig {
   readonly wasm: SqliteUrls | undefined;
   readonly links: BroughtLinks | undefined;
   readonly offline: boolean;
+  readonly shared: boolean;
+  readonly user: string | undefined;
 }
 
-const BROWSER_KEYS = new Set(['storage', 'wasm', 'worker', 'inWorker', 'links', 'offline']);
+const BROWSER_KEYS = new Set([
+  'storage',
+  'wasm',
+  'worker',
+  'inWorker',
+  'links',
+  'offline',
+  'shared',
+  'user',
+]);
 /** Security settings of the HTTP API and of ports, which a browser does not have. */
 const SERVER_KEYS = ['audit', 'auditValues', 'origins', 'console', 'listenRaft'];
 const KINDS = ['opfs', 'indexeddb', 'memory'];
@@ -70,15 +91,15 @@ const MAX_OPEN_DATABASES = 8;
 
 /** Checks `config` and fills in defaults. Throws `CONFIG_INVALID`. */
 export function resolveBrowserConfig(config: BrowserNodeConfig): ResolvedBrowserConfig {
-  const shared = Object.fromEntries(
+  const common = Object.fromEntries(
     Object.entries(config).filter(([key]) => !BROWSER_KEYS.has(key)),
   );
-  const { storage: given, offline = false } = config;
-  checkOffline(offline, shared);
+  const { storage: given, offline = false, shared = false, user } = config;
+  checkOffline(offline, shared, user, common);
   const inMemory = given?.kind === 'memory';
   const ms = offline ? DEVICE_CHECKPOINT_MS : OBSERVER_CHECKPOINT_MS;
   const node = resolveConfig({
-    ...shared,
+    ...common,
     limits: withDefaultLimits(config.limits),
     listen: false,
     log: config.log ?? 'warn',
@@ -97,7 +118,7 @@ export function resolveBrowserConfig(config: BrowserNodeConfig): ResolvedBrowser
       hint: 'a name has at most 64 letters, digits, dots, dashes and underscores',
     });
   }
-  const idle = SERVER_KEYS.filter((key) => shared[key] && shared[key] !== 'off');
+  const idle = SERVER_KEYS.filter((key) => common[key] && common[key] !== 'off');
   const warnings = [...node.warnings, ...idle.map((key) => `${key} has no effect in a browser`)];
   // With a cache, a start need not load the pages. It may grow as large as they would. In a cluster, a read that
   // loads many pages could cause an election.
@@ -109,6 +130,8 @@ export function resolveBrowserConfig(config: BrowserNodeConfig): ResolvedBrowser
     wasm: engineUrls(config.wasm),
     links: config.links,
     offline,
+    shared,
+    user,
   };
 }
 

@@ -2,6 +2,7 @@
 
 import type { Client } from '../../client/contract.ts';
 import { databaseOfUrls } from '../../client/database-url.ts';
+import type { SharingDefinition } from '../../wire/sharing/definition.ts';
 import { type ConnectOptions, connect as connectRemote } from '../connect.ts';
 import { browserClientRuntime, isTabUrl } from './links/dialer.ts';
 import { TabLinks } from './links/tab-links.ts';
@@ -18,7 +19,10 @@ import { createBrowserPlatform } from './platform.ts';
  * const db = connect(['http://1.tab', 'http://2.tab', 'http://3.tab']);
  * const notes = await db.query('SELECT * FROM notes');
  */
-export function connect(urls: string | readonly string[], options: ConnectOptions = {}): Client {
+export function connect<S extends SharingDefinition = SharingDefinition>(
+  urls: string | readonly string[],
+  options: ConnectOptions = {},
+): Client<S> {
   const all = typeof urls === 'string' ? [urls] : urls;
   if (options.runtime !== undefined || !all.some(isTabUrl)) return connectRemote(urls, options);
   // A link between tabs has no path, so each call names the database.
@@ -26,7 +30,7 @@ export function connect(urls: string | readonly string[], options: ConnectOption
   const roots = database ? all.map((url) => url.replace(/\/databases\/[^/]+\/*$/, '')) : all;
   const platform = createBrowserPlatform();
   const tabs = new TabLinks();
-  const client = connectRemote(roots, {
+  const client = connectRemote<S>(roots, {
     ...options,
     runtime: browserClientRuntime(tabs, platform),
   });

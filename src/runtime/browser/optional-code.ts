@@ -16,10 +16,9 @@ export interface OptionalCode {
 
 /** Rejects with `NOT_READY`. */
 export async function loadOptionalCode(config: ResolvedBrowserConfig): Promise<OptionalCode> {
-  const isObserver = config.node.observe !== null;
   const { kind } = config.storage;
   const [observer, offline, peers, threads, indexedDb, memory] = await Promise.all([
-    isObserver ? codeFor('a read replica', import('../../observer/service.ts')) : null,
+    loadObserverCode(config),
     config.offline ? codeFor('offline writes', import('../../offline/service.ts')) : null,
     expectsPeers(config) ? loadPeerCode() : null,
     globalThis.crossOriginIsolated
@@ -29,6 +28,14 @@ export async function loadOptionalCode(config: ResolvedBrowserConfig): Promise<O
     kind === 'memory' ? codeFor('memory storage', import('./storage/memory-storage.ts')) : null,
   ]);
   return { observer, offline, peers, threads, indexedDb, memory };
+}
+
+function loadObserverCode({
+  node,
+  shared,
+}: ResolvedBrowserConfig): Promise<OptionalCode['observer']> | null {
+  if (shared) return codeFor('shared data', import('./shared-device.ts'));
+  return node.observe && codeFor('a read replica', import('../../observer/service.ts'));
 }
 
 /** The option `nodes` also sets `advertise`. */

@@ -1,7 +1,8 @@
 /** The `Platform` of web pages and workers. */
 import { webCodec } from '../../flow/web-codec.ts';
-import type { Platform, Timers } from '../../platform/contract.ts';
+import type { Platform } from '../../platform/contract.ts';
 import { createSystemEntropy } from '../entropy.ts';
+import { createBrowserTimers } from './timers.ts';
 
 export function createBrowserPlatform(): Platform {
   return {
@@ -11,21 +12,6 @@ export function createBrowserPlatform(): Platform {
     entropy: createSystemEntropy(),
     codec: webCodec,
     osBootId: '',
-  };
-}
-
-/** `soon` uses a `MessageChannel`, because browsers throttle `setTimeout` in background tabs. */
-function createBrowserTimers(): Timers {
-  const channel = new MessageChannel();
-  const queue: (() => void)[] = [];
-  channel.port1.onmessage = () => queue.shift()?.();
-  return {
-    after: (ms, callback) => setTimeout(callback, ms) as unknown as number,
-    cancel: (timer) => clearTimeout(timer as number),
-    soon(callback) {
-      queue.push(callback);
-      channel.port2.postMessage(null);
-    },
   };
 }
 

@@ -4,14 +4,17 @@
  */
 import { createCrc32c } from '../../../wasm/crc32c/crc32c.ts';
 import type { Engine } from '../../../wasm/engine.ts';
-import { fetchSqliteEngine } from '../../../wasm/load/browser.ts';
+import { fetchPreviousEngine, fetchSqliteEngine } from '../../../wasm/load/browser.ts';
 import { download, loading } from '../../../wasm/load/fetch-module.ts';
+import { loadOtherBuild } from '../../../wasm/load/other-build.ts';
+import { namesPrevious } from '../../../wasm/load/sqlite-hash.ts';
 import { ApiSecrets } from '../../api/access/credentials/api-secrets.ts';
 import { streamLimits } from '../../api/stream/limits.ts';
 import { createLinkServer } from '../../api/stream/link-server.ts';
 import { proofsOfSecrets } from '../../api/stream/token-proofs.ts';
 import type { EngineSource } from '../../config/node-config.ts';
 import type { NodeService } from '../../node/contract.ts';
+import type { PartOptions } from '../../node/part-options.ts';
 import type { OpenThreads } from '../../node/reads/thread-pool.ts';
 import { openNode } from '../../node/service.ts';
 import type { OfflineService } from '../../offline/service.ts';
@@ -25,6 +28,7 @@ import { speedUpCrc32c } from '../../util/crc32c.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { loggedService, openLog } from '../logging.ts';
 import { nodeSettings, observerSettings } from '../node-settings.ts';
+import { includesPrevious, staysOnPrevious, withPrevious } from '../previous-engine.ts';
 import { createLifecycle, type Lifecycle } from '../shutdown.ts';
 import type { ResolvedBrowserConfig } from './config.ts';
 import {
@@ -43,6 +47,8 @@ import { nodeAddress } from './storage/locations.ts';
 import { openOpfs } from './storage/opfs-storage.ts';
 import { publishApplied } from './tabs/applied-channel.ts';
 
+export type BrowserEngines = HeldEngines & Pick<PartOptions, 'downloadPrevious'>;
+
 export interface HostedNode extends Lifecycle {
   readonly id: number;
   readonly service: NodeService;
@@ -56,7 +62,24 @@ export interface HostedNode extends Lifecycle {
  */
 export async function runNode(
   config: ResolvedBrowserConfig,
-  engines: HeldEngines,
+  engines: BrowserEngines,
+): Promise<HostedNode> {
+  try {
+    return await openHostedNode(config, engines);
+  } catch (error) {
+    if (!engines.downloadPrevious || !needsPrevious(error)) throw error;
+    await engines.downloadPrevious();
+    return openHostedNode(config, engines);
+  }
+}
+
+function needsPrevious(error: unknown): boolean {
+  return error instanceof QuorliteError && namesPrevious(error.message);
+}
+
+async function openHostedNode(
+  config: ResolvedBrowserConfig,
+  engines: BrowserEngines,
 ): Promise<HostedNode> {
   const resolved = config.node;
   const platform = createBrowserPlatform();
@@ -76,7 +99,7 @@ export async function runNode(
   } catch (error) {
     tabs.close();
     // The cause may be a damaged page, which a full check at the next start finds in time for a fallback.
-    if (checksPages(resolved)) storage.snapshots.doubt?.();
+    if (checksPages(resolved) && !needsPrevious(error)) storage.snapshots.doubt?.();
     await storage.close();
     throw error;
   }
@@ -146,26 +169,40 @@ function checksPages({ limits, observe, engine }: ResolvedBrowserConfig['node'])
  * It also downloads the optional code, because a tab may take over the node after it has lost its network. Rejects with
  * `NOT_READY` if a download fails, or with `NOT_SUPPORTED`.
  */
-export async function loadEngines(config: ResolvedBrowserConfig): Promise<HeldEngines> {
+export async function loadEngines(config: ResolvedBrowserConfig): Promise<BrowserEngines> {
   const { node, wasm } = config;
   let official: Promise<Engine> | undefined;
   const load = (source: EngineSource): Promise<Engine> =>
     loadEngine(source, () => (official ??= fetchSqliteEngine(wasm)));
   const engines = Promise.all([node.engine, ...node.extraEngines].map(load));
   const [[engine, ...extraEngines]] = await Promise.all([engines, loadOptionalCode(config)]);
-  return { engine: engine!, extraEngines };
+  const held = { engine: engine!, extraEngines };
+  if (!includesPrevious(node)) return held;
+  const current = await load('sqlite');
+  if (staysOnPrevious(node))
+    return withPrevious(node, held, await fetchPreviousEngine(current, wasm));
+  let adding: Promise<void> | undefined;
+  async function addPrevious(): Promise<void> {
+    try {
+      extraEngines.push(await fetchPreviousEngine(current, wasm));
+    } catch (error) {
+      adding = undefined;
+      throw error;
+    }
+  }
+  return { ...held, downloadPrevious: () => (adding ??= addPrevious()) };
 }
 
 async function loadEngine(engine: EngineSource, official: () => Promise<Engine>): Promise<Engine> {
   if (typeof engine === 'object') return engine;
   if (engine === 'sqlite') return official();
   if (engine !== 'sqljs') {
-    const [base, bytes, { loadOtherBuild }] = await Promise.all([
+    const [base, bytes, { instrument }] = await Promise.all([
       official(),
       loading(engine, () => download(engine)),
-      codeFor('another SQLite build', import('../../../wasm/load/other-build.ts')),
+      codeFor('another SQLite build', import('../../../wasm/meter/instrument.ts')),
     ]);
-    return loadOtherBuild(base, engine, async () => new Uint8Array(bytes));
+    return loadOtherBuild(base, engine, async () => new Uint8Array(bytes), instrument);
   }
   throw new QuorliteError('NOT_SUPPORTED', `the engine "${engine}" cannot be loaded by name`, {
     hint: "pass the engine object: import { sqljs } from 'quorlite/sqljs'",
@@ -176,7 +213,7 @@ interface CoreParts {
   readonly config: ResolvedBrowserConfig;
   readonly platform: Platform;
   readonly logger: Logger;
-  readonly engines: HeldEngines;
+  readonly engines: BrowserEngines;
   readonly openThreads: OpenThreads | undefined;
   readonly storage: OpenedStorage;
   /** Closed by the caller. */
@@ -243,6 +280,7 @@ function openObserverCore(parts: CoreParts, code: OptionalCode): Core {
   const { config, platform, tabs, engines, storage, logger, openThreads } = parts;
   const service = must(code.observer).openObserver({
     ...observerSettings(config.node),
+    user: config.user,
     platform,
     runtime: browserClientRuntime(tabs, platform),
     ...engines,

@@ -9,6 +9,7 @@ import { parseWatchedTables } from '../../node/observers/on-applied.ts';
 import type { Observing } from '../../observer/observing.ts';
 import type { OfflineNode } from '../../offline/contract.ts';
 import { QuorliteError } from '../../util/error.ts';
+import type { SharingDefinition } from '../../wire/sharing/definition.ts';
 import type { BrowserNodeConfig } from './config.ts';
 import { withStorage } from './storage/default-storage.ts';
 import { SiteData } from './storage/site-data.ts';
@@ -19,11 +20,11 @@ import { Tab } from './tabs/tab.ts';
 import type { DatabaseHash } from './tabs/worker-messages.ts';
 
 /** A node in a browser, as returned by `startNode`. Tabs that use the same storage share one node. */
-export interface BrowserNode {
+export interface BrowserNode<S extends SharingDefinition = SharingDefinition> {
   /** The node's ID in `nodes`; 0 for an observer. */
   readonly id: number;
   /** A client of the node, in whichever tab it runs. Calls in progress survive the closing of that tab. */
-  readonly client: Client;
+  readonly client: Client<S>;
   /** Whether this tab runs the node. If false, another tab runs it, and this tab can take over when that one closes. */
   readonly runsHere: boolean;
   /**
@@ -59,17 +60,20 @@ export interface BrowserNode {
  * storage. Resolves when the node is running in either tab.
  *
  * Rejects with `CONFIG_INVALID`, `CORRUPT`, `ENCRYPTION_KEY`, `STORAGE_FAILED` or `NOT_SUPPORTED`, or with `NOT_READY` if a script or
- * `.wasm` file cannot be loaded.
+ * `.wasm` file cannot be loaded. With `shared`, it rejects with `FORBIDDEN` while another user's tab has the storage, and with
+ * `UNAUTHENTICATED` if there is neither a `user` nor a token.
  *
  * @example
  * const node = await startNode();
  * await node.client.execute('CREATE TABLE IF NOT EXISTS notes (id INTEGER PRIMARY KEY, text TEXT)');
  */
-export function startNode(
+export function startNode<S extends SharingDefinition = SharingDefinition>(
   config: BrowserNodeConfig & { readonly offline: true },
-): Promise<OfflineNode & BrowserNode>;
+): Promise<OfflineNode<S> & BrowserNode<S>>;
 /** Starts a node whose writes are acknowledged by a majority of its cluster. */
-export function startNode(config?: BrowserNodeConfig): Promise<BrowserNode>;
+export function startNode<S extends SharingDefinition = SharingDefinition>(
+  config?: BrowserNodeConfig,
+): Promise<BrowserNode<S>>;
 export async function startNode(config: BrowserNodeConfig = {}): Promise<BrowserNode> {
   const inWorker = config.inWorker ?? isPage();
   // The download runs while the node starts.
@@ -84,7 +88,8 @@ export async function startNode(config: BrowserNodeConfig = {}): Promise<Browser
   const stopped = new Promise<QuorliteError | null>((resolve) => {
     settle = resolve;
   });
-  const host = new Supervisor((events) => startHost(config, inWorker, events), {
+  let hostConfig = config;
+  const host = new Supervisor((events) => startHost(hostConfig, inWorker, events), {
     resolved: (about) => tab.setNode(about),
     waiting: () => started(),
     running() {
@@ -101,14 +106,19 @@ export async function startNode(config: BrowserNodeConfig = {}): Promise<Browser
   const tab = new Tab(host);
   let offline: OfflineNode | undefined;
   try {
+    if (config.shared && offlineCode) {
+      const { withSameUser } = await offlineCode;
+      hostConfig = await withSameUser(await withStorage(config, inWorker), tab, stopped);
+    }
     const hosted = host.begin().then(() => {
       if (inWorker && config.storage?.kind !== 'memory') void checkSiteData(host);
     });
     const [code] = await Promise.all([offlineCode, hosted, begun]);
-    offline = await code?.openTabClients(tab, config.storage?.kind !== 'memory');
+    offline = await code?.openTabClients(tab, config);
   } catch (error) {
     host.shutdown();
     tab.close();
+    settle(null);
     throw error;
   }
   const client = offline?.client ?? followingClient(() => tab.client);

@@ -2,6 +2,7 @@
 
 import { precompileSqliteEngine } from '../../../wasm/load/node.ts';
 import type { OfflineNode } from '../../offline/contract.ts';
+import type { SharingDefinition } from '../../wire/sharing/definition.ts';
 import { createNodePlatform } from '../servers/platform.ts';
 import { openNodeThreads } from '../servers/reader-threads.ts';
 import type { RunningNode, StartOptions } from '../servers/running-node.ts';
@@ -20,11 +21,13 @@ import { createBunMount } from './upgrade.ts';
  * const node = await startNode({ dataDir: './data' });
  * Bun.serve({ fetch: (request, server) => node.fetch(request, server), websocket: node.websocket });
  */
-export function startNode(
+export function startNode<S extends SharingDefinition = SharingDefinition>(
   config: StartOptions & { readonly offline: true },
-): Promise<OfflineNode & RunningNode>;
+): Promise<OfflineNode<S> & RunningNode<S>>;
 /** Starts a node whose writes are acknowledged by a majority of its cluster. */
-export function startNode(config?: StartOptions): Promise<RunningNode>;
+export function startNode<S extends SharingDefinition = SharingDefinition>(
+  config?: StartOptions,
+): Promise<RunningNode<S>>;
 export async function startNode(config: StartOptions = {}): Promise<RunningNode> {
   return startOrReuse(config, async (resolved) => {
     // Unlike V8, Bun processes every function of SQLite in advance. It does that while this thread parses the node's code.

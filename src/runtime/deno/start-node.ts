@@ -1,6 +1,7 @@
 /** `startNode` on Deno, with Deno's native server and Node's file API. */
 
 import type { OfflineNode } from '../../offline/contract.ts';
+import type { SharingDefinition } from '../../wire/sharing/definition.ts';
 import { createWebSocketDialer } from '../node/links.ts';
 import { createNodePlatform } from '../servers/platform.ts';
 import { openNodeThreads } from '../servers/reader-threads.ts';
@@ -19,11 +20,13 @@ import { createDenoMount, MESSAGE_BYTES } from './upgrade.ts';
  * const node = await startNode({ dataDir: './data' });
  * Deno.serve((request, info) => node.fetch(request, info));
  */
-export function startNode(
+export function startNode<S extends SharingDefinition = SharingDefinition>(
   config: StartOptions & { readonly offline: true },
-): Promise<OfflineNode & RunningNode>;
+): Promise<OfflineNode<S> & RunningNode<S>>;
 /** Starts a node whose writes are acknowledged by a majority of its cluster. */
-export function startNode(config?: StartOptions): Promise<RunningNode>;
+export function startNode<S extends SharingDefinition = SharingDefinition>(
+  config?: StartOptions,
+): Promise<RunningNode<S>>;
 export async function startNode(config: StartOptions = {}): Promise<RunningNode> {
   return runNode(config, {
     platform: createNodePlatform(),

@@ -225,7 +225,7 @@ function shortFrame(bytes: Uint8Array, isBinary: boolean, isMasked: boolean): Bu
   const header = (length < 126 ? 2 : 4) + (isMasked ? 4 : 0);
   const frame = Buffer.allocUnsafe(header + length);
   frame[0] = isBinary ? 0x82 : 0x81;
-  frame[1] = (isMasked ? 0x80 : 0) | (length < 126 ? length : 126);
+  frame[1] = (isMasked ? 0x80 : 0) | Math.min(length, 126);
   if (length >= 126) frame.writeUInt16BE(length, 2);
   if (isMasked) frame.writeUInt32BE(0, header - 4);
   frame.set(bytes, header);

@@ -9,16 +9,21 @@ test('while a lookup hangs, dials use the previous address and start no other lo
   const server = new WebSocketServer({ host: '127.0.0.1', port: 0 });
   await once(server, 'listening');
   onTestFinished(() => server.close());
-  const url = `http://localhost:${(server.address() as AddressInfo).port}`;
+  // Its lookup never ends in this process, so no other test may use this name.
+  const url = `http://hanging.localhost:${(server.address() as AddressInfo).port}`;
   function dial(): Promise<void> {
     return new Promise((opened, closed) => {
       const link = createWebSocketDialer().dial(url, { opened, closed, message() {} });
       onTestFinished(() => link.close());
     });
   }
-  await dial();
-  const lookup = vi.spyOn(dns, 'lookup').mockImplementation(() => {});
+  const original = dns.lookup;
+  const lookup = vi
+    .spyOn(dns, 'lookup')
+    .mockImplementation((_host, ...rest) => Reflect.apply(original, dns, ['127.0.0.1', ...rest]));
   onTestFinished(() => lookup.mockRestore());
+  await dial();
+  lookup.mockClear().mockImplementation(() => {});
   await dial();
   await dial();
   expect(lookup).toHaveBeenCalledOnce();

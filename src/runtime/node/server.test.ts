@@ -1,6 +1,6 @@
 import { createServer } from 'node:http';
-import { type AddressInfo, connect, type Socket } from 'node:net';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { type AddressInfo, connect, Server, type Socket } from 'node:net';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { WebSocket } from 'ws';
 import { MESSAGE_LIMITS } from '../../../test/support/connection-limits.ts';
 import { gateOf } from '../../../test/support/gates.ts';
@@ -119,6 +119,30 @@ describe('binding', () => {
     const server = await listen({ host: '0.0.0.0', secrets: { raft: true, api: true } });
     expect(server.url).toBe(`http://127.0.0.1:${server.port}`);
     expect((await fetch(`${server.url}/livez`)).status).toBe(200);
+  });
+});
+
+describe('the address ::', () => {
+  const everywhere = { host: '::', secrets: { raft: true, api: true } };
+
+  test('serves an IPv4 health check that has no Host header', async () => {
+    const { port } = await listen(everywhere);
+    const socket = connect(port, '127.0.0.1');
+    socket.write('GET /livez HTTP/1.0\r\n\r\n');
+    expect((await socket.toArray()).join('')).toMatch(/^HTTP\/1\.1 200/);
+  });
+
+  test('works on a kernel without IPv6', async () => {
+    const error = Object.assign(new Error('no IPv6'), { code: 'EAFNOSUPPORT' });
+    const bind = vi.spyOn(Server.prototype, 'listen');
+    onTestFinished(() => bind.mockRestore());
+    bind.mockImplementationOnce(function (this: Server) {
+      process.nextTick(() => this.emit('error', error));
+      return this;
+    });
+    const { url } = await listen(everywhere);
+    expect(bind.mock.lastCall?.[0]).toMatchObject({ host: '0.0.0.0' });
+    expect((await fetch(`${url}/livez`)).status).toBe(200);
   });
 });
 

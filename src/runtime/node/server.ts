@@ -51,8 +51,9 @@ const NO_API: Api = {
 export async function listenNode(options: ListenOptions & TlsOption): Promise<NodeServer> {
   const { host, app = NO_API, secrets } = options;
   requireSecrets(host, secrets);
+  const hostname = host.includes(':') ? `[${host}]` : host;
   return listenHttp(options, createUpgradeHandler(options), (clientOf) =>
-    serveRequests(app, host, (incoming) => ({ client: clientOf(incoming) })),
+    serveRequests(app, hostname, (incoming) => ({ client: clientOf(incoming) })),
   );
 }
 
@@ -134,7 +135,9 @@ function limitConnections(server: Listener, max: number, onFull?: () => void): v
 function bind(server: Listener, host: string, port: number): Promise<void> {
   return new Promise((resolve, reject) => {
     function failed(error: NodeJS.ErrnoException): void {
-      reject(explainBind(error, formatHostPort({ host, port })));
+      // `::` means every address, also on a kernel without IPv6.
+      if (host === '::' && error.code === 'EAFNOSUPPORT') resolve(bind(server, '0.0.0.0', port));
+      else reject(explainBind(error, formatHostPort({ host, port })));
     }
     server.once('error', failed);
     // The clients of a failed node reconnect all together, and a dropped SYN is retried only after

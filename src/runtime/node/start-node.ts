@@ -1,6 +1,7 @@
 /** `startNode` on Node.js. */
 
 import type { OfflineNode } from '../../offline/contract.ts';
+import type { SharingDefinition } from '../../wire/sharing/definition.ts';
 import { createNodePlatform } from '../servers/platform.ts';
 import { openNodeThreads } from '../servers/reader-threads.ts';
 import { runNode } from '../servers/run-node.ts';
@@ -19,11 +20,13 @@ import { createUpgradeHandler } from './upgrade.ts';
  * await node.client.execute('CREATE TABLE IF NOT EXISTS users (id INTEGER PRIMARY KEY, name TEXT)');
  * await node.shutdown();
  */
-export function startNode(
+export function startNode<S extends SharingDefinition = SharingDefinition>(
   config: StartOptions & { readonly offline: true },
-): Promise<OfflineNode & RunningNode>;
+): Promise<OfflineNode<S> & RunningNode<S>>;
 /** Starts a node whose writes are acknowledged by a majority of its cluster. */
-export function startNode(config?: StartOptions): Promise<RunningNode>;
+export function startNode<S extends SharingDefinition = SharingDefinition>(
+  config?: StartOptions,
+): Promise<RunningNode<S>>;
 export async function startNode(config: StartOptions = {}): Promise<RunningNode> {
   requireNode();
   return runNode(config, {

@@ -1,9 +1,11 @@
 /** The apply thread: runs the state machine's database on pages that the main thread holds. */
 import { engineOfParts } from '../../../wasm/reader-thread/engine-of-parts.ts';
+import { createLeafFilter } from '../../../wasm/reader-thread/plain-leaves.ts';
 import type { PageRequest } from '../../../wasm/reader-thread/protocol.ts';
 import { Sleeper } from '../../../wasm/reader-thread/sleep.ts';
 import { WriteBatch } from '../../../wasm/reader-thread/write-batch.ts';
 import { WrittenPages } from '../../../wasm/reader-thread/written-pages.ts';
+import { speedUpPageChecks } from '../../../wasm/sqlite/page-checks.ts';
 import type { FromApplier, ToApplier } from '../../node/replica/apply-protocol.ts';
 import { applyWork } from '../../state-machine/database/offload-worker.ts';
 import { openThreadView } from '../../state-machine/interactive/view-thread.ts';
@@ -21,6 +23,7 @@ export async function openApplier(
   send: (message: FromApplier, moved?: ArrayBuffer[]) => void,
 ): Promise<(message: Apply) => void> {
   const engine = await engineOfParts(parts);
+  speedUpPageChecks(createLeafFilter());
   const sleeper = new Sleeper(control, () => performance.now());
   let batches = 0;
   const ask = (request: PageRequest): void => {

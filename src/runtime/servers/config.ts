@@ -33,11 +33,11 @@ export interface NodeResolveOptions {
  * cache defaults to a share of the machine's memory.
  */
 export function resolveNodeConfig(
-  { reuse = false, offline = false, ...config }: StartOptions,
+  { reuse = false, offline = false, shared = false, user, ...config }: StartOptions,
   options: NodeResolveOptions = {},
 ): ResolvedConfig {
   if (typeof reuse !== 'boolean') throw configError('reuse', 'must be true or false');
-  checkOffline(offline, config);
+  checkOffline(offline, shared, user, config);
   const context: ResolveContext = {
     origins: options.origins,
     hostname: hostName,

@@ -5,10 +5,12 @@ import { DeferredDispatcher } from '../../client/remote/deferred-dispatcher.ts';
 import { type ConnectOptions, remoteClient } from '../../client/remote/remote-client.ts';
 import { connectRqlite, isRqlite } from '../../client/rqlite/connect.ts';
 import type { RqliteOptions } from '../../client/rqlite/options.ts';
+import { lazyShare } from '../../client/sharing/lazy.ts';
 import { resolveTls } from '../../config/tls.ts';
 import type { ResolvedTls } from '../../config/tls-config.ts';
 import { badRequest } from '../../util/error.ts';
 import { withoutCredentials } from '../../util/redact-url.ts';
+import type { SharingDefinition } from '../../wire/sharing/definition.ts';
 import type { Tls } from '../tls/tls.ts';
 import { findWebSocket } from './find-websocket.ts';
 import { provideFileImporter } from './importer.ts';
@@ -28,19 +30,23 @@ import { openWithSharedLogins } from './shared-logins.ts';
  * const users = await db.query('SELECT * FROM users');
  * await db.close();
  */
-export function connect(urls: string | readonly string[], options: ConnectOptions = {}): Client {
-  if (isRqlite(urls)) return connectRqlite(urls, rqliteOptions([urls].flat(), options));
+export function connect<S extends SharingDefinition = SharingDefinition>(
+  urls: string | readonly string[],
+  options: ConnectOptions = {},
+): Client<S> {
+  if (isRqlite(urls))
+    return connectRqlite(urls, rqliteOptions([urls].flat(), options)) as Client<S>;
   provideFileImporter();
   const { tls, ...given } = { ...options, webSocket: options?.webSocket ?? findWebSocket() };
   const trust = tls === undefined ? null : checkTls([urls].flat(), options);
-  const client = remoteClient(urls, given, (reached) => {
+  const client = remoteClient(urls, given, lazyShare, (reached) => {
     if (trust === null) return openWithSharedLogins(reached);
     return new DeferredDispatcher(async () => {
       const { secureRuntime } = await import('../tls/client.ts');
       return openWithSharedLogins(reached, await secureRuntime(trust, options));
     });
   });
-  return withMigrationFolders(client);
+  return withMigrationFolders(client) as Client<S>;
 }
 
 /** Replaces the `tls` option with a `fetch` that applies it. */

@@ -2,6 +2,7 @@
  * The interface for the differences between Node, Deno and Bun. All three share Node's file API.
  */
 import type { ClientRuntime } from '../../client/remote/runtime.ts';
+import type { SyncNetwork } from '../../offline/shared/http-link.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { Dialer } from '../../platform/links.ts';
 import type { ReaderThreads } from '../../platform/reader-threads.ts';
@@ -20,6 +21,8 @@ export interface ServerDriver {
   createDialer(options: { readonly maxPayload: number }): Dialer | Promise<Dialer>;
   /** An observer's dialer. Defaults to the runtime's WebSocket. */
   readonly dialCluster?: ClientRuntime['dial'] | undefined;
+  /** The network of a shared device that has `tls`. */
+  readonly secureNetwork?: SyncNetwork | undefined;
   /** Set if the node has `tls`. `expiresAt` is in Unix milliseconds. */
   readonly certificates?:
     | { readonly expiresAt: number | null; reload(): Promise<void> }

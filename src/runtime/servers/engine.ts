@@ -9,10 +9,13 @@ import {
   type SqliteFiles,
   trampolinesPath,
 } from '../../../wasm/load/node.ts';
+import { loadOtherBuild } from '../../../wasm/load/other-build.ts';
+import { loadPreviousEngine } from '../../../wasm/load/previous-node.ts';
+import { instrument } from '../../../wasm/meter/instrument.ts';
 import type { EngineSource } from '../../config/node-config.ts';
-import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { HeldEngines } from '../../state-machine/contract.ts';
 import { QuorliteError } from '../../util/error.ts';
+import { type EngineConfig, includesPrevious, withPrevious } from '../previous-engine.ts';
 
 /**
  * Returns an engine object as is, or loads an engine by name. sql.js is imported by a computed URL
@@ -22,12 +25,16 @@ import { QuorliteError } from '../../util/error.ts';
 export async function loadEngine(engine: EngineSource): Promise<Engine> {
   if (typeof engine === 'object') return engine;
   if (engine === 'sqlite') {
-    const files = existsSync(trampolinesPath()) ? undefined : await embeddedSqlite();
-    return withFastReadsWhenWarm(await loadAnySqliteEngine(files), loadFastModule);
+    const unpack = await embeddedSqlite('sqlite3.wasm');
+    return withFastReadsWhenWarm(await loadAnySqliteEngine(unpack?.()), loadFastModule);
   }
   if (engine !== 'sqljs') {
-    const { loadOtherBuild } = await import('../../../wasm/load/other-build.ts');
-    const build = await loadOtherBuild(await loadEngine('sqlite'), engine, () => readFile(engine));
+    const build = await loadOtherBuild(
+      await loadEngine('sqlite'),
+      engine,
+      () => readFile(engine),
+      instrument,
+    );
     return withFastReadsWhenWarm(build, loadFastModule);
   }
   const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js';
@@ -45,17 +52,19 @@ export async function loadEngine(engine: EngineSource): Promise<Engine> {
   }
 }
 
-export async function loadEngines(config: ResolvedConfig): Promise<HeldEngines> {
+export async function loadEngines(config: EngineConfig): Promise<HeldEngines> {
   const engine = await loadEngine(config.engine);
-  return { engine, extraEngines: await Promise.all(config.extraEngines.map(loadEngine)) };
+  const held = { engine, extraEngines: await Promise.all(config.extraEngines.map(loadEngine)) };
+  if (!includesPrevious(config)) return held;
+  return withPrevious(config, held, loadPreviousEngine(await embeddedSqlite('sqlite3-cold.wasm')));
 }
 
-/** A single-file bundle has SQLite embedded. */
-async function embeddedSqlite(): Promise<SqliteFiles> {
+/** In a single-file bundle, which has SQLite embedded, returns a function that unpacks it. */
+async function embeddedSqlite(name: string): Promise<(() => SqliteFiles) | undefined> {
+  if (existsSync(trampolinesPath())) return undefined;
   const { embeddedFile } = await import('./embedded-files.ts');
-  const sqlite = embeddedFile('sqlite3.wasm');
   const trampolines = embeddedFile('trampolines.wasm');
-  if (sqlite !== null && trampolines !== null) return { sqlite, trampolines };
+  if (trampolines !== null) return () => ({ sqlite: embeddedFile(name)!, trampolines });
   throw new QuorliteError('NOT_READY', `a file of the package is missing: ${trampolinesPath()}`, {
     hint: 'reinstall the package',
   });

@@ -12,11 +12,11 @@ const PROXY_VARIABLES = ['HTTP_PROXY', 'HTTPS_PROXY', 'http_proxy', 'https_proxy
  * the first is acknowledged, which costs 40 ms. That of Node.js cannot be terminated, so a frozen server would keep the
  * process from exiting. It is used only with a configured proxy, which `ws` would bypass.
  */
-export function findWebSocket(): WebSocketConstructor {
+export function findWebSocket(protocols: string[] = []): WebSocketConstructor {
   const { bun, deno } = process.versions;
   const isNative = bun !== undefined || (deno === undefined && PROXY_VARIABLES.some(variable));
   const Base = (isNative && globalThis.WebSocket) || WebSocket;
-  return managedWebSocket((url) => new Base(url) as WebSocket);
+  return managedWebSocket((url) => new Base(url, protocols) as WebSocket);
 }
 
 /** A class whose sockets come from `open`. It needs Deno's permission first, and `allClosed` waits for its sockets. */

@@ -118,10 +118,9 @@ export async function closeWithin(
   }
 }
 
-/** Maps a wildcard address to loopback. */
+/** Maps a wildcard address to loopback. `::` accepts IPv4 too, and can be bound on a machine that has no `::1`. */
 function reachable(host: string): string {
-  if (host === '0.0.0.0') return '127.0.0.1';
-  return host === '::' ? '::1' : host;
+  return host === '0.0.0.0' || host === '::' ? '127.0.0.1' : host;
 }
 
 /** The response of a Raft-only listener to HTTP requests. */

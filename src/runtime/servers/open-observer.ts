@@ -16,8 +16,9 @@ import type { HeldEngines } from '../../state-machine/contract.ts';
 import { observerSettings } from '../node-settings.ts';
 import type { ServerDriver } from './driver.ts';
 import { findWebSocket } from './find-websocket.ts';
-import type { ServerOffline } from './open-offline.ts';
+import { convertStorage, openServerOffline, type ServerOffline } from './open-offline.ts';
 import { withScratch } from './reader-threads.ts';
+import { openSharedDevice } from './shared-device.ts';
 
 export interface ObserverParts extends HeldEngines {
   readonly resolved: ResolvedConfig;
@@ -26,7 +27,9 @@ export interface ObserverParts extends HeldEngines {
 
   readonly storage: ObserverStorage & { readonly folder?: FileFolder | undefined };
   readonly offline?: boolean | undefined;
-  readonly driver: Pick<ServerDriver, 'threads' | 'dialCluster'>;
+  readonly shared?: boolean | undefined;
+  readonly user?: string | undefined;
+  readonly driver: Pick<ServerDriver, 'threads' | 'dialCluster' | 'secureNetwork'>;
 }
 
 /** With WebCrypto, a login would wait for the runtime's thread pool. */
@@ -40,11 +43,10 @@ export async function openNodeObserver(parts: ObserverParts): Promise<{
   readonly observing: Observing;
   readonly offline?: ServerOffline | undefined;
 }> {
-  const offlineCode = parts.offline ? await import('./open-offline.ts') : null;
   const { driver, resolved, platform, logger, engine, extraEngines, storage } = parts;
-  offlineCode?.convertStorage(storage.folder!);
+  if (parts.offline) convertStorage(storage.folder!);
   const runtime = observerRuntime(platform, findWebSocket());
-  const core = openObserver({
+  const options = {
     ...observerSettings(resolved),
     platform,
     runtime: { ...runtime, findHashing, dial: driver.dialCluster ?? runtime.dial },
@@ -54,10 +56,12 @@ export async function openNodeObserver(parts: ObserverParts): Promise<{
     logger,
     openThreads: threadPoolOver(withScratch(driver.threads, resolved)),
     openApplyThread: applyThreadOver(withScratch(driver.threads, resolved)),
-  });
+    user: parts.user,
+  };
+  const core = parts.shared ? openSharedDevice(options, driver) : openObserver(options);
   return {
     core,
     observing: observingOf(core),
-    offline: offlineCode?.openServerOffline(core, storage.folder!, parts),
+    offline: parts.offline ? openServerOffline(core, storage.folder!, parts) : undefined,
   };
 }

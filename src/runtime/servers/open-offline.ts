@@ -1,4 +1,4 @@
-/** Offline mode on a server runtime. Loaded on demand. */
+/** Offline mode on a server runtime. */
 import { createEmbeddedDriver } from '../../client/embedded.ts';
 import type { NodeService } from '../../node/contract.ts';
 import type { ObserverService } from '../../observer/contract.ts';

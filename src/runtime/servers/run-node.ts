@@ -6,7 +6,9 @@
 import type { Engine } from '../../../wasm/engine.ts';
 import { sendWebhooks } from '../../api/modules/webhooks/delivery.ts';
 import type { BackupSetup } from '../../backup/setup.ts';
-import { createEmbeddedClient } from '../../client/embedded.ts';
+import { createClient } from '../../client/client.ts';
+import { createEmbeddedDriver } from '../../client/embedded.ts';
+import { share } from '../../client/sharing/share.ts';
 import { basePathOf } from '../../config/address.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { NodeService } from '../../node/contract.ts';
@@ -17,6 +19,7 @@ import { threadPoolOver } from '../../node/reads/thread-pool.ts';
 import { DamagedStorage } from '../../node/recovery/damaged-storage.ts';
 import { applyThreadOver } from '../../node/replica/apply-thread.ts';
 import { openNode } from '../../node/service.ts';
+import { openPulls } from '../../node/sharing/pulls.ts';
 import type { Observing } from '../../observer/observing.ts';
 import type { OfflineNode } from '../../offline/contract.ts';
 import type { Dialer, Link } from '../../platform/links.ts';
@@ -29,6 +32,7 @@ import { TimerScope } from '../../util/timer-scope.ts';
 import { openMonitor } from '../monitoring.ts';
 import { acceptsPeers, nodeSettings } from '../node-settings.ts';
 import { createLifecycle } from '../shutdown.ts';
+import { SIGN_IN, type SignIn } from '../sign-in.ts';
 import { heal } from './auto-heal.ts';
 import { allClosed } from './closing.ts';
 import type { ServerDriver } from './driver.ts';
@@ -51,6 +55,7 @@ import { startOrReuse } from './start-or-reuse.ts';
 import { type OpenStorage, openStorage } from './storage.ts';
 import { addThreadAddress, removeThreadAddresses } from './thread-addresses.ts';
 import type { UpgradeOptions } from './upgrade-rules.ts';
+import { yieldingDriver } from './yielding-driver.ts';
 
 /** A new process has compiled no code yet, so it replays small entries several times slower than they were applied. */
 const COLD_REPLAY_ENTRIES = 1000;
@@ -60,7 +65,7 @@ export function runNode(options: StartOptions, driver: ServerDriver): Promise<Ru
 }
 
 export async function startUp(
-  config: StartOptions,
+  config: StartOptions & { readonly [SIGN_IN]?: SignIn },
   resolved: ResolvedConfig,
   plain: ServerDriver,
 ): Promise<StartedNode> {
@@ -76,9 +81,10 @@ export async function startUp(
     ? await (await import('../tls/secure-driver.ts')).secureDriver(plain, resolved, logger)
     : plain;
   const reloader = new Reloader(config, resolved, logger, driver.certificates);
-  const common = { resolved, platform, logger, monitor, reloader, offline: config.offline };
+  const { offline, shared, user, [SIGN_IN]: signIn } = config;
+  const common = { resolved, platform, logger, monitor, reloader, offline, shared, user, signIn };
   const backups =
-    resolved.backup && (await (await import('./backup-setup.ts')).setUpBackups(resolved.backup));
+    resolved.backup && (await (await import('./optional-code.ts')).setUpBackups(resolved.backup));
   const engines = await loadEngines(resolved);
   const storage = await openStorage(
     resolved,
@@ -117,6 +123,9 @@ interface Parts extends OperationsOptions, HeldEngines {
   readonly storage: OpenStorage;
   readonly servers: NodeServer[];
   readonly offline: boolean | undefined;
+  readonly shared: boolean | undefined;
+  readonly user: string | undefined;
+  readonly signIn: SignIn | undefined;
   readonly backups: (BackupSetup & { readonly open: OpenBackups }) | null;
 }
 
@@ -160,10 +169,20 @@ async function compose(parts: Parts): Promise<StartedNode> {
   provideFileImporter();
   const local = offline?.extend(embedded) ?? embedded;
   async function openClients(): Promise<Pick<RunningNode, 'client'>> {
-    // A JavaScript function may start a read, which cannot run inside the one that has called it.
-    const options = { platform, mayReadNow: !resolved.functions };
-    if (offline === undefined)
-      return { client: withMigrationFolders(createEmbeddedClient(local, options)) };
+    if (offline === undefined) {
+      // A JavaScript function may start a read, which cannot run inside the one that has called it.
+      const mayReadNow = !resolved.functions;
+      const direct = createEmbeddedDriver(local, platform, mayReadNow);
+      const client = createClient(
+        yieldingDriver(direct, platform.timers),
+        {
+          integers: 'auto',
+          timeoutMs: undefined,
+        },
+        share,
+      );
+      return { client: withMigrationFolders(client) };
+    }
     const clients = await offline.openClients(local);
     return { ...clients, online: withMigrationFolders(clients.online) } as OfflineNode;
   }
@@ -216,13 +235,13 @@ async function compose(parts: Parts): Promise<StartedNode> {
 async function openCore(given: Parts, url: string): Promise<Core> {
   let parts = given;
   if (given.backups?.config.restoreIfEmpty) {
-    const { restoreAtStart } = await import('./restore-folder.ts');
+    const { restoreAtStart } = await import('./optional-code.ts');
     const connect = () => openTransport(given);
     parts = { ...given, storage: await restoreAtStart({ ...given, url }, given.backups, connect) };
   }
   await verifyCheckpoints(parts);
   if (parts.resolved.observe === null) return openMember(parts, url);
-  const { openNodeObserver } = await import('./open-observer.ts');
+  const { openNodeObserver } = await import('./optional-code.ts');
   return { ...(await openNodeObserver(parts)), transport: null };
 }
 
@@ -331,6 +350,7 @@ async function openMemberOn(storage: OpenStorage, parts: Parts, url: string): Pr
     large: storage.openPages !== undefined && resolved.limits.pageCacheBytes > 0,
     storage,
     peerCode,
+    openPulls,
     transport,
     openThreads: threadPoolOver(withScratch(driver.threads, resolved)),
     openApplyThread: applyThreadOver(withScratch(driver.threads, resolved)),

@@ -6,6 +6,7 @@ import type { Reloaded } from '../../config/reload.ts';
 import type { NodeService, OnApplied } from '../../node/contract.ts';
 import type { Observing } from '../../observer/observing.ts';
 import type { QuorliteError } from '../../util/error.ts';
+import type { SharingDefinition } from '../../wire/sharing/definition.ts';
 import type { BunWebSockets, UpgradeRequest, UpgradeSocket } from './driver.ts';
 
 /** Options of `startNode` on Node.js, Deno and Bun: the node's configuration, and `reuse`. */
@@ -29,16 +30,26 @@ export interface StartOptions extends NodeConfig {
    * The node then also has `sync` and `online`. Default: `false`.
    */
   readonly offline?: boolean | undefined;
+  /**
+   * With `offline`: the device holds only the groups of the user in `token`, and writes with `act`. The database needs a
+   * definition from `share`. Default: `false`.
+   */
+  readonly shared?: boolean | undefined;
+  /**
+   * With `shared`: the `sub` of the user's JWTs. A device shows no rows until it knows its user, so set this to start
+   * while a `token` function cannot return. Default: the `sub` of the first token.
+   */
+  readonly user?: string | undefined;
 }
 
 /** A node that runs in this process, as returned by `startNode` on Node.js, Deno and Bun. */
-export interface RunningNode {
+export interface RunningNode<S extends SharingDefinition = SharingDefinition> {
   /** The node's ID in `nodes`; 0 for an observer. */
   readonly id: number;
   /** The URL at which the node can be reached, or '' if it has none. */
   readonly url: string;
   /** An embedded client, which calls this node without a network round trip. */
-  readonly client: Client;
+  readonly client: Client<S>;
   /** The low-level interface of the node, which `client` is built on. Applications rarely need it. */
   readonly service: NodeService;
   /**

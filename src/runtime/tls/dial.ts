@@ -7,6 +7,7 @@ import type {
   NodeProblem,
 } from '../../client/remote/runtime.ts';
 import type { WebSocketConstructor } from '../../client/remote/websocket.ts';
+import type { SyncNetwork } from '../../offline/shared/http-link.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { managedWebSocket } from '../servers/find-websocket.ts';
 import type { DialOptions, Tls } from './tls.ts';
@@ -78,6 +79,23 @@ export function secureDial(tls: Tls, dialWith: (options: DialOptions) => Dial): 
   };
 }
 
+/** Applies the TLS options to the requests and the signal socket of a shared device. */
+export function secureNetwork(tls: Tls): SyncNetwork {
+  return {
+    fetch: (url, init) =>
+      tls.fetch(url, init).catch((error: Error) => {
+        const problem = handshakeProblem(String(url), error.message);
+        if (problem === null) throw error;
+        throw new QuorliteError(problem.code, problem.detail, { hint: problem.hint });
+      }),
+    async openSocket(url, protocols, signal) {
+      const options = socketOptions(await tls.optionsFor(url, signal));
+      const Socket = managedWebSocket((secure) => new WebSocket(secure, protocols, options));
+      return new Socket(tls.secureUrl(url));
+    },
+  };
+}
+
 /**
  * A WebSocket class that uses the current TLS options. The native classes have no common way to
  * pass them.
@@ -110,13 +128,17 @@ function withHandshakeErrors(url: string, events: ClientLinkEvents): ClientLinkE
     ...(events.receiving && { receiving: (bytes) => events.receiving!(bytes) }),
     refused,
     closed(reason) {
-      const hint = hasReceived
-        ? undefined
-        : REMEDIES.find(([pattern]) => pattern.test(reason))?.[1];
-      if (hint === undefined) return events.closed(reason);
-      const short = /SSL routines:\w*:([^:]+)/.exec(reason)?.[1] ?? reason.split(';')[0];
-      const detail = `TLS connection to ${new URL(url).host} failed: ${short}`;
-      refused({ code: 'CONFIG_INVALID', detail, hint });
+      const problem = hasReceived ? null : handshakeProblem(url, reason);
+      if (problem === null) events.closed(reason);
+      else refused(problem);
     },
   };
+}
+
+function handshakeProblem(url: string, reason: string): NodeProblem | null {
+  const hint = REMEDIES.find(([pattern]) => pattern.test(reason))?.[1];
+  if (hint === undefined) return null;
+  const short = /SSL routines:\w*:([^:]+)/.exec(reason)?.[1] ?? reason.split(';')[0];
+  const detail = `TLS connection to ${new URL(url).host} failed: ${short}`;
+  return { code: 'CONFIG_INVALID', detail, hint };
 }

@@ -106,6 +106,8 @@ export function createTlsListener(
   }
 
   const server = createServer({ noDelay: true }, accept);
+  // Deno destroys a connection after each response unless its HTTP server is listening.
+  Object.defineProperty(http, 'listening', { get: () => server.listening });
   const timer = setInterval(() => {
     for (const [name, one] of handshakes) if (one.ticks++ * TICK_MS >= limits.headersMs) drop(name);
   }, TICK_MS);

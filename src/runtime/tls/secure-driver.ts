@@ -13,7 +13,7 @@ import { listenNode } from '../node/server.ts';
 import type { ServerDriver } from '../servers/driver.ts';
 import { createWebDialer } from '../servers/web-dialer.ts';
 import { needsCertificate } from './client-auth.ts';
-import { secureDial, socketOptions, webSocketWith } from './dial.ts';
+import { secureDial, secureNetwork, socketOptions, webSocketWith } from './dial.ts';
 import { type DialOptions, openTls, type Tls } from './tls.ts';
 
 /** Rejects with `CONFIG_INVALID`. */
@@ -36,6 +36,7 @@ export async function secureDriver(
     createDialer: ({ maxPayload }) => ({
       dial: secureDial(tls, (options) => peerDialer(options, maxPayload).dial),
     }),
+    secureNetwork: secureNetwork(tls),
     dialCluster: secureDial(tls, (options) => {
       const webSocket = webSocketWith(() => options);
       return (url, events) => dialWebSocket(webSocket, url, events);

@@ -1,4 +1,5 @@
 /** `connect` in a Worker, through a Durable Object binding or to a remote cluster. */
+
 import type { Client } from '../../client/contract.ts';
 import { shortLivedClient } from '../../client/remote/short-lived/client.ts';
 import { webRuntime } from '../../client/remote/web-runtime.ts';
@@ -7,6 +8,7 @@ import {
   connect as connectRemote,
 } from '../../client/remote/worker-connect.ts';
 import { badRequest } from '../../util/error.ts';
+import type { SharingDefinition } from '../../wire/sharing/definition.ts';
 import {
   type Fetcher,
   nodePath,
@@ -50,10 +52,10 @@ const ORIGIN = 'http://localhost';
  * const rows = await db.query('SELECT * FROM users');
  * ctx.waitUntil(db.close());
  */
-export function connect(
+export function connect<S extends SharingDefinition = SharingDefinition>(
   target: ObjectNamespace | ObjectStub | (() => ObjectStub | Fetcher) | string | readonly string[],
   options: WorkerConnectOptions = {},
-): Client {
+): Client<S> {
   const { node = 1, name, shortLived = false, ...rest } = options;
   if (typeof shortLived !== 'boolean') throw badRequest('shortLived must be true or false');
   if (typeof target === 'string' || isList(target)) {
@@ -71,7 +73,9 @@ export function connect(
   const runtime = webRuntime({ webSocket: undefined, fetch: fetchThere });
   const url = ORIGIN + nodePath(isStandalone ? STANDALONE : node);
   const bound = { ...rest, followLeader: false, runtime };
-  return shortLived ? shortLivedClient(url, fetchThere, bound) : connectRemote(url, bound);
+  return shortLived
+    ? (shortLivedClient(url, fetchThere, bound) as Client<S>)
+    : connectRemote(url, bound);
 }
 
 /** Returns a function that gets a stub for the target object. */

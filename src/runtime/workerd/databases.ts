@@ -2,8 +2,9 @@
 
 import { type Problem, refusalOf } from '../../api/problem.ts';
 import { asQuorliteError, badRequest, QuorliteError } from '../../util/error.ts';
-import { type Grant, readGrant } from '../../wire/access/grant.ts';
+import { type Grant, isSyncOnly, readGrant } from '../../wire/access/grant.ts';
 import { bearerHeader, type TokenFunction } from '../../wire/access/token-format.ts';
+import { STREAM_MEDIA_TYPE, STREAM_PATH } from '../../wire/stream/stream.ts';
 import { type Fetcher, nodePath, type ObjectNamespace, STANDALONE } from './contract.ts';
 import { forwardToObject, pathBelow } from './forward.ts';
 import { INCARNATION_HEADER } from './incarnation.ts';
@@ -84,7 +85,7 @@ export async function deleteDatabase(
 export interface IssueTokenOptions extends Omit<Grant, 'databases'> {
   /** The database's API secret, usually `env.QUORLITE_SECRET_API`. */
   readonly secret: string;
-  /** The token's subject. It identifies the user across renewals, and in the audit log. Default: the database's name. */
+  /** The token's subject. It identifies the user across renewals, and in the audit log. Default: the database's name, but the `sync` right requires it. */
   readonly user?: string | undefined;
   /** The token's lifetime in milliseconds. It cannot be revoked earlier. Default: 15 minutes. */
   readonly ttlMs?: number | undefined;
@@ -116,6 +117,9 @@ export async function issueToken(
     throw badRequest('ttlMs must be an integer of at least 1000');
   if (readGrant(grant).rights.includes('admin'))
     throw badRequest('an issued token cannot have the admin right');
+  // With the default, all users would share one identity.
+  if (grant.rights.includes('sync') && !options.user)
+    throw badRequest('a token with the sync right needs a user');
   if (readGrant(grant).databases)
     throw badRequest('an issued token opens only the database of its name; remove databases');
   const objectId = String(namespace.idFromName(name));
@@ -123,7 +127,9 @@ export async function issueToken(
   const iat = Date.now() / 1000;
   const claims = { sub: user, iat, exp: iat + ttlMs / 1000, quorlite: grant };
   const token = await signToken(secret, { objectId, incarnation }, claims);
-  await callDatabase(database, 'GET', '/v1/whoami', token);
+  // Either request only checks the token. The `sync` right does not reach the second.
+  if (isSyncOnly(grant)) await callDatabase(database, 'POST', STREAM_PATH, token);
+  else await callDatabase(database, 'GET', '/v1/whoami', token);
   return token;
 }
 
@@ -147,7 +153,10 @@ async function callDatabase(
 ): Promise<Headers> {
   const response = await callObject(database, `http://localhost${nodePath(STANDALONE)}${path}`, {
     method,
-    headers: token === undefined ? {} : { authorization: bearerHeader(token) },
+    headers: {
+      ...(token !== undefined && { authorization: bearerHeader(token) }),
+      ...(path === STREAM_PATH && { 'content-type': STREAM_MEDIA_TYPE }),
+    },
   });
   const body = await response.text();
   if (response.ok) return response.headers;

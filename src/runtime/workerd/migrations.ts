@@ -1,4 +1,4 @@
-/** Applies the migrations of a standalone database when its node starts. */
+/** Applies the migrations and the sharing definition of a standalone database when its node starts. */
 import { createEmbeddedClient } from '../../client/embedded.ts';
 import {
   type MigrationTarget,
@@ -7,9 +7,12 @@ import {
 } from '../../client/migration-level.ts';
 import { checkMigrations } from '../../client/writes.ts';
 import type { NodeService } from '../../node/contract.ts';
+import { canonicalJson } from '../../sharing/definition/versions.ts';
 import { restarting } from '../../util/deadline.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { type Migration, writeOperation } from '../../wire/operation.ts';
+import { HAS_SHARING, READ_SHARING } from '../../wire/sharing/action-tables.ts';
+import type { SharingDefinition } from '../../wire/sharing/definition.ts';
 import { applyDrizzle, type DrizzleMigrations, readDrizzle } from '../migrators/drizzle.ts';
 import type { ObjectNode } from './object-server.ts';
 
@@ -49,14 +52,23 @@ export function migratorOf(given: readonly Migration[] | DrizzleMigrations): Mig
  * Never rejects. After a failure the database serves with the schema that it has, so that its data can be repaired or
  * exported, and the next start tries again.
  */
-export async function migrateAtStart(node: ObjectNode, migrator: Migrator): Promise<void> {
+export async function migrateAtStart(
+  node: ObjectNode,
+  migrator: Migrator | null,
+  sharing?: SharingDefinition,
+): Promise<void> {
   const { service, logger } = node;
+  let failure = 'migration failed: serving the previous schema';
+  // Devices get signals only for the writes after that.
+  await node.waking;
   try {
-    await migrator(node);
+    await migrator?.(node);
+    failure = 'sharing failed: serving the previous definition';
+    if (sharing) await applySharing(node, sharing);
   } catch (error) {
     const { code, message, hint } = asQuorliteError(error);
     const database = service.status().clusterId;
-    logger.error('migration failed: serving the previous schema', {
+    logger.error(failure, {
       database,
       code,
       error: message,
@@ -76,6 +88,19 @@ async function applyList(service: NodeService, migrations: readonly Migration[])
       (outcome) => (outcome.ok ? resolve() : reject(outcome.error)),
     );
   });
+}
+
+async function applySharing(
+  { service, platform }: ObjectNode,
+  sharing: SharingDefinition,
+): Promise<void> {
+  const target = targetOf(service);
+  const exists = (await target.query(HAS_SHARING)).rows.length > 0;
+  const stored = exists && (await target.query(READ_SHARING)).rows[0]?.[1];
+  // `share` would not write either, but its checks would slow every wake.
+  if (stored === canonicalJson(sharing)) return;
+  const client = createEmbeddedClient(service, { platform });
+  await client.share(sharing).finally(() => client.close());
 }
 
 async function appliedIds(target: MigrationTarget): Promise<Set<unknown>> {

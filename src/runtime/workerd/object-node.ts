@@ -1,7 +1,7 @@
 /** Opens a member in a Durable Object, with row storage and the platform's WebSockets. */
 
 import type { Engine } from '../../../wasm/engine.ts';
-import { loadModuleEngine } from '../../../wasm/load/worker.ts';
+import { loadModuleEngine, loadPreviousModuleEngine } from '../../../wasm/load/worker.ts';
 import { sendWebhooks } from '../../api/modules/webhooks/delivery.ts';
 import type { EngineSource } from '../../config/node-config.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
@@ -11,6 +11,7 @@ import type { TrialJournal } from '../../node/part-options.ts';
 import { peerCode } from '../../node/peers/peer-code.ts';
 import type { NodeStorage } from '../../node/recovery/recover.ts';
 import { openInspectedNode } from '../../node/service.ts';
+import { openPulls } from '../../node/sharing/pulls.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { Logger } from '../../platform/logger.ts';
 import type { HeldEngines } from '../../state-machine/contract.ts';
@@ -27,12 +28,14 @@ import * as Since from '../../wire/since.ts';
 import { openLog } from '../logging.ts';
 import { openMonitor } from '../monitoring.ts';
 import { nodeSettings } from '../node-settings.ts';
+import { includesPrevious, withPrevious } from '../previous-engine.ts';
 import { ENGINE_BYTES, MESSAGE_BYTES, type ObjectBackup } from './config.ts';
 import { nodeOfPath, type ObjectNamespace, type ObjectStorage, objectOf } from './contract.ts';
 import { logShare, pooledEngine, sharedPageCache } from './isolate.ts';
 import { createFetchDialer } from './links.ts';
 import { type ObjectNode, serveInObject } from './object-server.ts';
 import { createWorkerdPlatform } from './platform.ts';
+import type { SocketContext } from './signals.ts';
 
 /** The maximum lag of a member that counts as caught up. */
 const CAUGHT_UP_MS = 5000;
@@ -50,6 +53,8 @@ export interface ObjectNodeOptions {
   readonly namespace?: ObjectNamespace | undefined;
   /** Whether the node may set the object's alarm, which an application's own object may need for itself. */
   readonly ownsAlarm?: boolean | undefined;
+  /** Set if the node may use the object's hibernating WebSockets. */
+  readonly sockets?: SocketContext | undefined;
 }
 
 /** Starts a node synchronously. Throws `CONFIG_INVALID`, `CORRUPT` or `STORAGE_FAILED`. */
@@ -80,6 +85,7 @@ export function openObjectNode(options: ObjectNodeOptions): ObjectNode {
     wakeMs: mayHibernate ? resolved.wakeMs : undefined,
     mostlyReads: resolved.nodes.length <= 1,
     peerCode,
+    openPulls,
     transport,
   });
   level = () => inside.replica.stateMachine.level;
@@ -90,6 +96,8 @@ export function openObjectNode(options: ObjectNodeOptions): ObjectNode {
     core,
     raft: transport,
     wakeConsistency: mayHibernate ? 'linearizable' : null,
+    // A hibernating learner would signal late, so waiting pulls keep it awake.
+    sockets: mayHibernate ? undefined : options.sockets,
     isCurrent: () => isCurrent(core),
     runningStatements: () => inside.statements.handle({}).statements.length,
     entriesToReplay: () => core.status().index - (parts.storage.snapshots.newest?.index ?? 0),
@@ -118,15 +126,17 @@ export function openObject(
   const load = (source: EngineSource): Engine =>
     pooledEngine(platform.clock.countEngine(engineOf(source)), platform.clock.activity);
   const engine = load(resolved.engine);
-  const extraEngines = resolved.extraEngines.map(load);
+  const held = { engine, extraEngines: resolved.extraEngines.map(load) };
+  const engines = includesPrevious(resolved)
+    ? withPrevious(resolved, held, load(loadPreviousModuleEngine()))
+    : held;
   const monitor = openMonitor(resolved, platform);
   const rows = platform.clock.countStorage(storage.sql);
   return {
     platform,
     logger,
     monitor,
-    engine,
-    extraEngines,
+    ...engines,
     storage: openObjectStorage(rows, resolved, engine, level),
   };
 }

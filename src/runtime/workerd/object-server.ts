@@ -20,6 +20,9 @@ import type { Logger } from '../../platform/logger.ts';
 import type { Transport } from '../../transport/contract.ts';
 import { must } from '../../util/assert.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
+import { coversDatabase } from '../../wire/access/grant.ts';
+import { MAIN, noSuchDatabase } from '../../wire/databases.ts';
+import { SIGNAL_PATH, SIGNAL_PROTOCOL } from '../../wire/sharing/signal.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
 import { SINGLE_CALL_MEDIA_TYPE } from '../../wire/stream/single-call.ts';
 import { STREAM_PATH } from '../../wire/stream/stream.ts';
@@ -32,6 +35,7 @@ import { RAFT_PATH } from '../websocket.ts';
 import { MESSAGE_BYTES } from './config.ts';
 import { nodePath, STANDALONE } from './contract.ts';
 import { acceptSocket } from './links.ts';
+import { DeviceSignals, type SocketContext } from './signals.ts';
 
 /** The longest that a woken node delays requests to catch up. */
 const CATCH_UP_MS = 5000;
@@ -90,6 +94,8 @@ export interface ObjectServerOptions {
    * after waking. Null if it hibernates only as the sole member.
    */
   readonly wakeConsistency: Consistency | null;
+  /** Holds the signal sockets of shared devices. Without it, their pulls wait as on a server. */
+  readonly sockets?: SocketContext | undefined;
   /** Whether its state is recent. */
   isCurrent(): boolean;
   /** The number of long statements and open transactions. An observer's transactions are in its cluster. */
@@ -102,7 +108,7 @@ export function serveInObject(parts: ObjectServerOptions): ObjectNode {
   return new ObjectServer(parts);
 }
 
-type Endpoint = typeof RAFT_PATH | typeof STREAM_PATH | HranaOffer;
+type Endpoint = typeof RAFT_PATH | typeof STREAM_PATH | typeof SIGNAL_PATH | HranaOffer;
 
 class ObjectServer implements ObjectNode {
   readonly service: NodeService;
@@ -120,7 +126,7 @@ class ObjectServer implements ObjectNode {
   readonly #options: ObjectServerOptions;
   readonly #links = new Set<Link>();
   readonly #api: ApiServers;
-
+  readonly #signals: DeviceSignals | undefined;
   readonly #lifecycle: Lifecycle;
   #isStopping = false;
   #client: Client | undefined;
@@ -142,12 +148,14 @@ class ObjectServer implements ObjectNode {
       url: resolved.advertise,
       authenticated: resolved.secretApi !== null,
     });
+    this.#signals = parts.sockets && new DeviceSignals(parts.sockets, this);
     this.#api = openApiServers({
       ...parts,
       service,
       originPolicy: this.#origins,
       basePath: this.#basePath,
       routed: true,
+      signals: this.#signals !== undefined,
       messageBytes: MESSAGE_BYTES,
       maxCredentials: MAX_CREDENTIALS,
       console: typeof files === 'object' ? () => Promise.resolve(files) : undefined,
@@ -159,6 +167,7 @@ class ObjectServer implements ObjectNode {
     // A stale read waits for the log of a standalone database, and not at all on a cluster's voter.
     this.waking = this.#catchUp(wakeConsistency ?? 'stale').then(() => {
       this.waking = null;
+      this.#signals?.resume();
     });
   }
 
@@ -172,7 +181,7 @@ class ObjectServer implements ObjectNode {
     this.lastUse = Date.now();
     try {
       if (this.waking !== null) await this.waking;
-      if (path !== null) return this.#upgrade(request, path);
+      if (path !== null) return await this.#upgrade(request, path);
       const { app } = this.#api;
       const response = await (isSingle
         ? app.handle(withoutStandalonePath(request))
@@ -199,20 +208,23 @@ class ObjectServer implements ObjectNode {
     return new Request(url, request);
   }
 
+  #belowBase(path: string): string {
+    return path.startsWith(`${this.#basePath}/`) ? path.slice(this.#basePath.length) : path;
+  }
+
   #upgradePath({ headers, url }: Request): Endpoint | null {
     if (headers.get('upgrade')?.toLowerCase() !== 'websocket') return null;
     const { pathname } = new URL(url);
-    const path = pathname.startsWith(`${this.#basePath}/`)
-      ? pathname.slice(this.#basePath.length)
-      : pathname;
+    const path = this.#belowBase(pathname);
     const offer = hranaOffer(pathname, (name) => headers.get(name));
     if (offer?.basePath === this.#basePath || offer?.basePath === '') return offer;
     if (splitPath(path)[0] === STREAM_PATH) return STREAM_PATH;
+    if (this.#signals && splitPath(path)[0] === SIGNAL_PATH) return SIGNAL_PATH;
     const { raft, resolved } = this.#options;
     return path === RAFT_PATH && raft !== null && acceptsPeers(resolved) ? path : null;
   }
 
-  #upgrade({ headers, url }: Request, path: Endpoint): Response {
+  async #upgrade({ headers, url }: Request, path: Endpoint): Promise<Response> {
     let database: string | undefined;
     try {
       this.#origins.admit({
@@ -221,8 +233,9 @@ class ObjectServer implements ObjectNode {
         site: headers.get('sec-fetch-site'),
         mode: headers.get('sec-fetch-mode'),
       });
-      if (this.#isStopping) throw new QuorliteError('SHUTTING_DOWN', 'the node is shutting down');
+      this.#requireRunning();
       if (typeof path === 'object') return this.#acceptHrana(path);
+      if (path === SIGNAL_PATH) return await this.#acceptDevice(headers, url);
       database = selectedName(splitStreamPath(new URL(url).pathname)[1], headers.get(NAMESPACE));
     } catch (error) {
       return problemResponse(asQuorliteError(error, 'not-applied'));
@@ -241,6 +254,22 @@ class ObjectServer implements ObjectNode {
       (link) => must(this.#options.raft).accept(link, remote),
       () => this.peers--,
     );
+  }
+
+  async #acceptDevice(headers: Headers, url: string): Promise<Response> {
+    const [, named] = splitPath(this.#belowBase(new URL(url).pathname));
+    const name = selectedName(named, headers.get(NAMESPACE)) ?? MAIN;
+    const [protocol, token = null] = headers.get('sec-websocket-protocol')?.split(/, */) ?? [];
+    const caller = await this.#api.gate.admit(protocol === SIGNAL_PROTOCOL ? token : null);
+    caller.needs('sync', `GET ${SIGNAL_PATH}`, name);
+    // An object holds only one database.
+    if (name !== MAIN || !coversDatabase(caller.holder.grant, name)) throw noSuchDatabase(name);
+    this.#requireRunning();
+    return this.#signals!.accept(caller);
+  }
+
+  #requireRunning(): void {
+    if (this.#isStopping) throw new QuorliteError('SHUTTING_DOWN', 'the node is shutting down');
   }
 
   #acceptHrana(offer: HranaOffer): Response {
@@ -308,6 +337,7 @@ class ObjectServer implements ObjectNode {
 
   shutdown(): Promise<void> {
     this.#isStopping = true;
+    this.#signals?.stop();
     return this.#lifecycle.shutdown();
   }
 

@@ -8,6 +8,7 @@ import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import type { Grant } from '../../wire/access/grant.ts';
 import { databaseProtected, MAIN } from '../../wire/databases.ts';
 import type { Migration } from '../../wire/operation.ts';
+import type { SharingDefinition } from '../../wire/sharing/definition.ts';
 import type { DrizzleMigrations } from '../migrators/drizzle.ts';
 import { configOfEnvironment, resolveObjectConfig } from './config.ts';
 import {
@@ -26,11 +27,14 @@ import { withIssuedTokens } from './issued-tokens.ts';
 import { type Migrator, migrateAtStart, migratorOf } from './migrations.ts';
 import { openObjectNode } from './object-node.ts';
 import type { ObjectNode } from './object-server.ts';
+import { closeSocket, closeSockets, type SocketContext } from './signals.ts';
 
 /** Interval of the alarm that restarts an evicted voter, or a database whose backup may be incomplete. */
 const WATCHDOG_MS = 30_000;
 /** How long a deletion waits for the node to apply its log. */
 const REPLAY_MS = 30_000;
+/** Devices send only pings, to which the platform responds. So both events close the socket, and start no node. */
+const SOCKET_HANDLERS = ['webSocketMessage', 'webSocketClose'];
 
 /**
  * The Durable Object class that runs a cluster node or a standalone database. Export it from your Worker, and bind it
@@ -64,6 +68,12 @@ export class QuorliteNode {
    * }
    */
   declare protected readonly migrations: readonly Migration[] | DrizzleMigrations;
+  /**
+   * The sharing definition of named standalone databases, from `defineSharing`. Each database stores it like `db.share`
+   * when it starts, after its `migrations`. If that fails, the error is logged, the previous definition stays in force,
+   * and the next start tries again. Cluster nodes and observers ignore this property. Default: none.
+   */
+  declare protected readonly sharing: SharingDefinition | undefined;
   readonly #hibernation = new Hibernation();
   #migrating: Promise<void> | null = null;
   #hasAutomaticBackups = false;
@@ -74,6 +84,9 @@ export class QuorliteNode {
     this.env = env as WorkerEnvironment;
     // A field would hide a subclass's getter or method of this name.
     if (!Reflect.has(this, 'migrations')) this.migrations = [];
+    // Declared methods would break the types of a subclass that has its own.
+    if (!SOCKET_HANDLERS.some((name) => name in this))
+      for (const name of SOCKET_HANDLERS) Reflect.set(this, name, closeSocket);
   }
 
   /**
@@ -127,6 +140,7 @@ export class QuorliteNode {
     }
     // Concurrent requests wait, and then start a node on the empty storage.
     await this.#hibernation.close(async () => {
+      closeSockets(this.#sockets);
       await storage.deleteAlarm();
       await storage.deleteAll!();
     });
@@ -196,7 +210,9 @@ export class QuorliteNode {
     const node = this.openNode(id);
     // The platform may stop the object without notice, so the alarm must precede the first write.
     if (this.#watchesBackups(node)) void this.#armWatchdog();
-    if (migrator !== null && !node.mayHibernate) this.#migrate(node, migrator);
+    const sharing = id === STANDALONE ? this.sharing : undefined;
+    if ((migrator || sharing) && !node.mayHibernate) this.#migrate(node, migrator, sharing);
+    node.service.whenFailed?.(() => closeSockets(this.#sockets));
     this.#hibernation.watch(node, {
       sleepMs: this.sleepMs,
       staysAwake: () => void this.#armWatchdog(),
@@ -205,9 +221,9 @@ export class QuorliteNode {
     return node;
   }
 
-  #migrate(node: ObjectNode, migrator: Migrator): void {
+  #migrate(node: ObjectNode, migrator: Migrator | null, sharing?: SharingDefinition): void {
     const release = this.#hibernation.hold();
-    const migrating = migrateAtStart(node, migrator).then(() => {
+    const migrating = migrateAtStart(node, migrator, sharing).then(() => {
       release();
       if (this.#migrating === migrating) this.#migrating = null;
     });
@@ -226,7 +242,14 @@ export class QuorliteNode {
       storage: this.ctx.storage,
       namespace: this.env[BINDING] as ObjectNamespace | undefined,
       ownsAlarm: true,
+      sockets: this.#sockets,
     });
+  }
+
+  /** Undefined if a subclass has WebSockets of its own, because its broadcasts would reach the devices. */
+  get #sockets(): SocketContext | undefined {
+    const isFree = SOCKET_HANDLERS.every((name) => Reflect.get(this, name) === closeSocket);
+    return isFree ? (this.ctx as ObjectContext & SocketContext) : undefined;
   }
 
   #writesBackups(node: ObjectNode): boolean {

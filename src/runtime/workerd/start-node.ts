@@ -2,6 +2,7 @@
 import { refusalOf } from '../../api/problem.ts';
 import { createClient } from '../../client/client.ts';
 import type { Client } from '../../client/contract.ts';
+import { share } from '../../client/sharing/share.ts';
 import { configError } from '../../config/config-error.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
 import type { OnApplied } from '../../node/contract.ts';
@@ -153,7 +154,7 @@ export async function startNode(config: WorkerNodeConfig): Promise<WorkerNode> {
   running();
   taken.add(storage);
   const driver = createWakingDriver(hibernation, running);
-  const client = createClient(driver, { integers: 'auto', timeoutMs: undefined });
+  const client = createClient(driver, { integers: 'auto', timeoutMs: undefined }, share);
   return {
     id,
     client,

@@ -25,8 +25,7 @@ export interface OpenCall<Output> {
 
 /** `undecided` means that the checker exhausted its budget. It is never a pass. */
 export type Verdict =
-  | { readonly status: 'good' }
-  | { readonly status: 'bad' | 'undecided'; readonly why: string };
+  { readonly status: 'good' } | { readonly status: 'bad' | 'undecided'; readonly why: string };
 
 export const GOOD: Verdict = { status: 'good' };
 

@@ -39,10 +39,11 @@ export function atObserver(runtime: ClientRuntime): ClientRuntime {
 export function openVirtualObserver(
   runtime: VirtualRuntime,
   given: Pick<ObserverOptions, 'urls' | 'engine'> & Partial<ObserverOptions>,
+  open: typeof openObserver = openObserver,
 ): ObserverService {
   const folder = runtime.folder(DATA_FOLDER);
   folder.lock();
-  return openObserver({
+  return open({
     token: null,
     platform: runtime.platform,
     runtime: clientRuntime(runtime),

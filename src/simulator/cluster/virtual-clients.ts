@@ -13,11 +13,8 @@ import type { NodeService } from '../../node/contract.ts';
 import { withStatementLog } from '../../node/reports/statement-log.ts';
 import { silentLogger } from '../../platform/logger.ts';
 import type { VirtualRuntime } from '../../runtime/virtual/contract.ts';
-import {
-  createTokenVerifier,
-  SALT_BYTES,
-  type TokenVerifier,
-} from '../../wire/access/token-proof.ts';
+import { SALT_BYTES, type TokenVerifier } from '../../wire/access/token-proof.ts';
+import { createTokenVerifier } from '../../wire/access/token-verifier.ts';
 import { MAIN } from '../../wire/databases.ts';
 import { MANAGED_DATABASES, TENANT } from '../contract.ts';
 import { databaseUrl } from './virtual-node.ts';

@@ -6,6 +6,7 @@ import type { NodeInside } from '../../node/inside.ts';
 import type { NodeOptions } from '../../node/node-options.ts';
 import { peerCode } from '../../node/peers/peer-code.ts';
 import { openInspectedNode } from '../../node/service.ts';
+import { openPulls } from '../../node/sharing/pulls.ts';
 import { type Logger, silentLogger } from '../../platform/logger.ts';
 import type { VirtualRuntime } from '../../runtime/virtual/contract.ts';
 import { createSnapshotStore } from '../../storage/checkpoint/snapshot-store.ts';
@@ -109,6 +110,7 @@ export function openVirtualNode(runtime: VirtualRuntime, given: VirtualNodeOptio
     logger,
     engine: given.engine,
     peerCode,
+    openPulls,
     transport: given.transport?.(link) ?? link,
     storage,
     ...given.options,

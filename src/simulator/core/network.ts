@@ -10,8 +10,7 @@ import type { CoreSwarm } from './swarm.ts';
 
 /** A message, or an entire snapshot stream. */
 export type Packet =
-  | Message
-  | { readonly from: ReplicaId; readonly to: ReplicaId; readonly checkpoint: Checkpoint };
+  Message | { readonly from: ReplicaId; readonly to: ReplicaId; readonly checkpoint: Checkpoint };
 
 /** The response type for each request type. */
 const RESPONSES: ReadonlyMap<MessageType, MessageType> = new Map([

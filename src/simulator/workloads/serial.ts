@@ -3,7 +3,7 @@
  * replay on SQLite. Each transaction appends its number to `serial_order`, which gives the commit order even if its outcome
  * is unknown. In half of the runs, some tables have a sequence; see `../checkers/sequence-ids.ts`.
  */
-import { SQLITE_HASH } from '../../../wasm/load/sqlite-hash.ts';
+import { PREVIOUS_HASH, SQLITE_HASH } from '../../../wasm/load/sqlite-hash.ts';
 import type { ExecuteResult } from '../../client/contract.ts';
 import type { InteractiveTransaction } from '../../client/interactive/contract.ts';
 import { must } from '../../util/assert.ts';
@@ -62,7 +62,8 @@ function drawSequences(
   tables: readonly LedgerTable[],
 ): string[] {
   const choice = random.split('sequences');
-  const isPossible = conditions.firstLevel >= Since.sequences && engine?.id.hash === SQLITE_HASH;
+  const hasHook = [SQLITE_HASH, PREVIOUS_HASH].includes(engine?.id.hash ?? '');
+  const isPossible = conditions.firstLevel >= Since.sequences && hasHook;
   if (!isPossible || choice.chance(0.5)) return [];
   return tables.filter(({ hasKey }) => hasKey && choice.chance(0.8)).map(({ name }) => name);
 }

@@ -42,6 +42,9 @@ export type KeepBlock = (block: Block) => void;
 export class Items {
   /** Callers write an item's body here, after `add`. */
   out: ByteWriter = new ByteWriter();
+  readonly feedBytes: number;
+  /** For the current transaction: the only scope in which it can change a table, if there is one. */
+  scopeOf: ((table: string) => string | undefined) | undefined;
   readonly #maxBytes: number;
   count = 0;
   /** Per item. The arrays are reused across entries, so they may be longer than `count`. */
@@ -60,6 +63,7 @@ export class Items {
   readonly #reset = new Set<string>();
 
   constructor(changeBytes: number) {
+    this.feedBytes = changeBytes;
     this.#maxBytes = Math.min(changeBytes * SHARE, MAX_TRANSACTION_BYTES);
     this.#limit = this.#maxBytes;
   }
@@ -76,7 +80,8 @@ export class Items {
   reset(name: string, isRepeated: boolean = false): void {
     if (this.#reset.has(name) && !isRepeated) return;
     this.#reset.add(name);
-    this.#push(Item.reset, feedTable([name]));
+    const scope = this.scopeOf?.(name);
+    this.#push(Item.reset, feedTable(scope ? [name, [], [], false, scope] : [name]));
   }
 
   /** Discards all but the first `count` items. */
@@ -91,7 +96,11 @@ export class Items {
 
   /** Ends the current transaction and begins the next. */
   next(): void {
-    if (this.count === this.begun) return;
+    if (this.count !== this.begun) this.#end();
+    this.scopeOf = undefined;
+  }
+
+  #end(): void {
     if (this.#reset.size > 0 || this.#starts[this.count - 1]! > this.#limit) this.#settleResets();
     this.out.bytes[this.#starts[this.count - 1]!]! += LAST_ITEM;
     this.begun = this.count;
@@ -105,6 +114,7 @@ export class Items {
   }
 
   clear(): void {
+    this.scopeOf = undefined;
     if (this.out.bytes.length > REUSED_BYTES) {
       this.out = new ByteWriter();
       [this.#tables, this.#starts, this.#ends] = [[], [], []];

@@ -16,7 +16,7 @@ import {
 } from '../../../test/support/poison.ts';
 import { Trio } from '../../../test/support/trio.ts';
 import { Setting } from '../../wire/connection-log.ts';
-import { decodeOperation } from '../../wire/operation.ts';
+import { decodeOperation } from '../../wire/operation-reader.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 
 const { foreignKeys, doubleQuotedStrings, trustedSchema } = Setting;

@@ -159,11 +159,12 @@ function checkTable(
     if (!hasRow(index) && !(isWithoutRowid && origin === 'pk'))
       throw refusal(`a new constraint of ${name} needs an index`);
   }
+  const partial = indexes.filter(([, , , , isPartial]) => isPartial).map(([, index]) => index);
   const [[verdict]] = trusted.run(`PRAGMA main.integrity_check(${quotedText(name)})`) as [[string]];
-  if (verdict !== 'ok') throw refusal(verdict);
-  // That check overlooks surplus entries in a partial index.
-  for (const [, index, , , isPartial] of indexes)
-    if (isPartial) trusted.run(`REINDEX main.${quotedName(index)}`);
+  // A partial index may have surplus entries. SQLite reports them from version 3.55, after all other faults.
+  const hasSurplus = partial.some((index) => verdict === `wrong # of entries in index ${index}`);
+  if (verdict !== 'ok' && !hasSurplus) throw refusal(verdict);
+  for (const index of partial) trusted.run(`REINDEX main.${quotedName(index)}`);
 }
 
 /** Reports the errors of SQLite as a refusal of the edit. */

@@ -5,6 +5,7 @@ import { quotedName } from '../../sql/names.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { malformed } from '../../wire/bytes.ts';
 import type { CleaningResult, CleaningStep } from '../../wire/cleaning.ts';
+import * as Since from '../../wire/since.ts';
 import { deferred } from '../sessions/deferral.ts';
 import { expireUploads } from './erase-uploads.ts';
 import { damagedTable } from './errors.ts';
@@ -28,6 +29,8 @@ export function clean(
   { kind, table, after }: CleaningStep,
 ): CleaningResult {
   const sql = new Trusted(context.writer);
+  if (kind === 'usage' && context.level >= Since.sharing)
+    return context.cleaners.usage(context, after);
   switch (kind) {
     case 'uploads':
       return expireUploads(context, after);

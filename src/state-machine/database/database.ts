@@ -17,10 +17,11 @@ import {
   SqlError,
   type StatementWatch,
 } from '../../../wasm/engine.ts';
+import { FUEL_PER_STEP } from '../../../wasm/limits.ts';
 import type { PageStore } from '../../../wasm/page-store.ts';
-import type { QuorliteError } from '../../util/error.ts';
+import { amendError, type QuorliteError } from '../../util/error.ts';
 import { malformed } from '../../wire/bytes.ts';
-import { Op } from '../../wire/operation.ts';
+import { isUserWrite, Op } from '../../wire/operation.ts';
 import type { CommandOutcome, OperationResult } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
 import type { Capture } from '../capture/capture.ts';
@@ -28,6 +29,7 @@ import { runConnectionLog } from '../connection/run-log.ts';
 import { type AdmittedEntry, Verdict } from '../sessions/admission.ts';
 import { deferred, isDeferral, postponed } from '../sessions/deferral.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
+import { CLEANERS, OPERATIONS } from '../steps/operations.ts';
 import type { Sliced, TimeSlicer } from '../time-slicing.ts';
 import { runBatch } from './batch.ts';
 import { Budgets, LOOP_STEPS } from './budgets.ts';
@@ -128,6 +130,7 @@ export class Database {
     this.tables = tables;
     this.context = new CommandContext(this.tables, slicer, modules);
     this.context.settings = settings;
+    this.context.cleaners = CLEANERS;
     this.#transaction = new EntryTransaction(engine, store, this.context, settings, (past) =>
       this.#runAgain(past),
     );
@@ -284,7 +287,7 @@ export class Database {
       budget: (canonical) => this.#budgets.ofCommand(admission, 0, canonical, this.watch),
       run: () => this.#run(0),
       endCommand: () => this.#endCommand(),
-      failureOf: (error) => this.#failureOf(error),
+      failureOf: (error) => this.#failureOf(0, error),
     });
     if (hasRun) this.#schemaChanged = true;
     this.#retainsSchemaChange = admission.outcomes[0]!.ok;
@@ -461,6 +464,14 @@ export class Database {
     fuel.used += writer.usedFuel;
     const fuelAsSteps = Math.ceil(fuel.used / LONG_FUEL_PER_STEP);
     this.mostSteps = Math.max(this.mostSteps, steps, fuelAsSteps);
+    this.#meterUser(steps);
+  }
+
+  /** Reports the work of the last attempt. SQLite's part is its fuel, or `steps` if that is more. */
+  #meterUser(steps: number): void {
+    const { user, meterUser, writer, hostSteps } = this.context;
+    if (user !== '')
+      meterUser?.(user, hostSteps + Math.max(steps, writer.usedFuel / FUEL_PER_STEP));
   }
 
   /** Reruns a command during a redo. It is known to terminate. */
@@ -521,7 +532,7 @@ export class Database {
       case Op.settings:
         throw malformed(`operation ${op}, which runs no SQL`);
       default:
-        op satisfies never;
+        if (op in OPERATIONS) return yield* OPERATIONS[op]!(this.context);
         throw malformed(`operation ${op}`);
     }
   }
@@ -551,7 +562,7 @@ export class Database {
     const transaction = this.#transaction;
     const { error, canonical } = attempt;
     if (error instanceof OffloadRequired) throw error;
-    if (isOutOfFuel(error)) return yield* this.#failOutOfFuel(error);
+    if (isOutOfFuel(error)) return yield* this.#failOutOfFuel(ordinal, error);
     if (transaction.isSharedDamage(error) && transaction.fuel.isFreshRun)
       return yield* this.#recoverFromDamage(ordinal, error, skipped);
 
@@ -579,7 +590,9 @@ export class Database {
     }
 
     // The error is the command's result.
-    const failure = skipped.mayRerun ? this.#failureOf(error) : tooManyRollbacks(skipped.count);
+    const failure = skipped.mayRerun
+      ? this.#failureOf(ordinal, error)
+      : tooManyRollbacks(skipped.count);
     const mustUndo =
       isLimit(error) || this.#leftChanges(attempt) || this.#leftTriggerRows(ordinal, failure);
     if (mustUndo) {
@@ -592,12 +605,12 @@ export class Database {
   }
 
   /** Only a fresh run uses the same fuel on every replica, so any other run starts the entry again. */
-  *#failOutOfFuel(error: unknown): Sliced<QuorliteError> {
+  *#failOutOfFuel(ordinal: number, error: unknown): Sliced<QuorliteError> {
     this.#endCommand();
     if (!this.#transaction.fuel.isFreshRun) throw new OffloadRequired();
     const failure = exceedsSchemaLimit(error)
       ? schemaTooLarge(this.context.settings.schemaSteps)
-      : this.#failureOf(interruptedError('steps'));
+      : this.#failureOf(ordinal, error);
     yield* this.#undo(true);
     this.#transaction.omit();
     return failure;
@@ -622,7 +635,16 @@ export class Database {
   }
 
   /** The result of a final attempt that threw `error`. */
-  #failureOf(error: unknown): QuorliteError {
+  #failureOf(ordinal: number, thrown: unknown): QuorliteError {
+    const error = isOutOfFuel(thrown) ? interruptedError('steps') : thrown;
+    if (isLimit(error) && isUserWrite(this.#opOf(ordinal))) {
+      // The commands of an entry share fuel, memory and growth. If another one may have used them up, this one is
+      // deferred, and runs alone with the same number of steps.
+      const isOwnLimit = this.#admission!.count === 1 || (thrown as SqlError).kind === 'steps';
+      if (isOwnLimit) return amendError(publicError(error), { hint: undefined });
+      // Only the leader would see that run fail, so every replica charges for it in advance.
+      this.#meterUser(0);
+    }
     const mustDefer = isLimit(error) && this.context.mayDefer;
     const failure = mustDefer ? deferred(publicError(error)) : publicError(error);
     if (isDeferral(failure)) this.#hasDeferred = true;
@@ -672,8 +694,11 @@ export class Database {
 
   /** Meters the work that the commands have left to COMMIT. Deleting one row of an FTS5 table can leave minutes. */
   #flush(): void {
+    // The last command has been charged for these.
+    this.context.hostSteps = 0;
     const { writer, fuel } = this.#transaction;
     fuel.endPass();
+    if (this.#admission!.count > 1) this.context.user = '';
     writer.beginCommand(this.#budgets.ofCommit(this.#admission!));
     try {
       flushVirtualTables(writer);

@@ -3,6 +3,7 @@
  * by the engine that was in force when it was written (rule C8).
  */
 import { type Engine, type EngineHost, SqlError, type Writer } from '../../../wasm/engine.ts';
+import { Inspector } from '../../../wasm/sqlite/inspector.ts';
 import { RowidHook } from '../../../wasm/sqlite/rowid-hook.ts';
 import { quotedName, quotedText } from '../../sql/names.ts';
 import { QuorliteError } from '../../util/error.ts';
@@ -12,6 +13,7 @@ import { type Entry, EntryKind, entryPayload } from '../../wire/entry.ts';
 import { FEATURE_LEVELS } from '../../wire/feature-level.ts';
 import { Op } from '../../wire/operation.ts';
 import { SEQUENCES_TABLE } from '../../wire/sequences.ts';
+import { SHARING_TABLE } from '../../wire/sharing/action-tables.ts';
 import type { HeldEngines, StateMachine } from '../contract.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
 import { engineLimits } from '../settings/state.ts';
@@ -144,6 +146,8 @@ function compileSchema(machine: StateMachine, engine: Engine): Map<string, strin
       failures.delete(SEQUENCES);
       if (name !== undefined) failures.set(SEQUENCES, `the sequence of ${quotedName(name)}`);
     }
+    const isShared = objects?.some(([, name]) => name === SHARING_TABLE);
+    if (isShared && !new Inspector(writer!).reportsRows) failures.set(SHARING_TABLE, 'shared data');
     for (const [type, name] of objects ?? []) {
       const [table, what] = [quotedName(name!), `${type} ${quotedName(name!)}`];
       const compile = (sql: string) =>

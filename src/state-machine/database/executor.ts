@@ -12,6 +12,7 @@
 import { type EngineHost, SqlError, type Statement, type Writer } from '../../../wasm/engine.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
+import type { CleaningResult, CleaningStep } from '../../wire/cleaning.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { FLAG_DISTINCT } from '../../wire/operation.ts';
 import {
@@ -214,8 +215,12 @@ export class CommandContext {
   readonly modules: () => CommandModules;
   readonly slicer: TimeSlicer;
   writer!: Writer;
+  /** The cleaning steps of features outside the kernel. */
+  cleaners!: { usage(context: CommandContext, after: CleaningStep['after']): CleaningResult };
   /** Set while the change feed is on. */
   capture: Capture | undefined;
+  /** See `StateMachine.meterUsers`. */
+  meterUser: ((user: string, steps: number) => void) | undefined;
   settings: ClusterSettings = DEFAULT_SETTINGS;
   /** The feature level in force. Every change of behaviour is conditional on it. */
   level = 1;
@@ -252,6 +257,10 @@ export class CommandContext {
   textAt = 0;
   /** The tables that the command may touch (`wire/access/scope.ts`); '' for all. */
   scope = '';
+  /** The user of shared data who is charged for the command's work, or ''. */
+  user = '';
+  /** Work for that user which no budget counts. */
+  hostSteps = 0;
   /** Results of this transaction's module operations, by position. */
   answers: readonly (StatementResult | undefined)[] = NO_ANSWERS;
   /** Called before each statement of a write from a device. */
@@ -340,6 +349,8 @@ export class CommandContext {
   /** Begins a command. */
   start(): void {
     this.startResult(0);
+    this.user = '';
+    this.hostSteps = 0;
     this.capture?.next();
     this.sequences.start();
     this.#wholeReals = null;

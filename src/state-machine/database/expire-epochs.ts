@@ -6,7 +6,8 @@
 import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { isPlausibleDate } from '../../util/plausible-date.ts';
 import * as Since from '../../wire/since.ts';
-import { epochPrefix, startOfEpoch, UPLOAD_HORIZON, UPLOADS_TABLE } from '../../wire/upload.ts';
+import { UPLOAD_HORIZON, UPLOADS_TABLE } from '../../wire/upload.ts';
+import { epochPrefix, startOfEpoch } from '../../wire/upload-epochs.ts';
 import type { CommandContext } from './executor.ts';
 
 /** How long the rows of an epoch are retained, counted from its start. */
@@ -16,6 +17,11 @@ const EXPIRED_ROWS = 100;
 /** Elapsed time omits outages, so the table's date may run this much faster to catch up. */
 const CATCH_UP = 1.0625;
 
+const DELETE_ALL = `DELETE FROM ${UPLOADS_TABLE} WHERE epoch <= ?`;
+/** One user's huge epoch must not exhaust the budget of another's upload. The rest is at the horizon, and is deleted later. */
+const DELETE_SOME = `DELETE FROM ${UPLOADS_TABLE} WHERE (epoch, user, sequence) IN (
+  SELECT epoch, user, sequence FROM ${UPLOADS_TABLE} WHERE epoch <= ? ORDER BY 1, 2, 3 LIMIT 500)`;
+
 /** Called before the first row of `epoch` is inserted. */
 export function expireEpochs(
   { level, wall, elapsed }: CommandContext,
@@ -24,12 +30,12 @@ export function expireEpochs(
   isNewTable: boolean,
 ): void {
   if (level < Since.dateCorrections) {
-    if (!isNewTable) deleteExpired(sql, wall, epoch);
+    if (!isNewTable) deleteExpired(sql, wall, epoch, DELETE_ALL);
     return;
   }
   if (elapsed === null) return;
   const date = Math.floor(tableDate(sql, wall, elapsed));
-  deleteExpired(sql, Math.min(date, wall), epoch);
+  deleteExpired(sql, Math.min(date, wall), epoch, DELETE_SOME);
   const horizon = sql.run<[string]>(UPLOAD_HORIZON)[0]?.[0] ?? '';
   sql.run(`DELETE FROM ${UPLOADS_TABLE} WHERE epoch = ''`);
   sql.run(`INSERT INTO ${UPLOADS_TABLE} VALUES ('', ?, ?, ?, NULL, NULL)`, horizon, date, elapsed);
@@ -48,7 +54,7 @@ function tableDate(sql: Trusted, wall: number, elapsed: number): number {
 }
 
 /** The newest deleted epoch becomes the horizon, so that a late upload is refused instead of applied twice. */
-function deleteExpired(sql: Trusted, date: number, epoch: string): void {
+function deleteExpired(sql: Trusted, date: number, epoch: string, deletion: string): void {
   const [[newest]] = sql.run<[string | null]>(
     `SELECT max(epoch) FROM (SELECT epoch FROM ${UPLOADS_TABLE} WHERE epoch > '' AND epoch < min(?, ?)
        ORDER BY epoch LIMIT ${EXPIRED_ROWS})`,
@@ -56,6 +62,6 @@ function deleteExpired(sql: Trusted, date: number, epoch: string): void {
     epoch,
   ) as [[string | null]];
   if (newest === null) return;
-  sql.run(`DELETE FROM ${UPLOADS_TABLE} WHERE epoch <= ?`, newest);
+  sql.run(deletion, newest);
   sql.run(`INSERT INTO ${UPLOADS_TABLE} VALUES ('', ?, 0, 0, NULL, NULL)`, newest);
 }

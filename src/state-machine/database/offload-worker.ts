@@ -101,7 +101,8 @@ function openDatabase(
   for (const [name, changedAt] of work.tables) tables.changed([name], changedAt);
   const modules = forecastModules(work.forecast);
   const database = new Database(engine, store, tables, settings, slicer, () => modules);
-  const capture = settings.changeMs > 0 ? new Capture(settings.changeBytes) : undefined;
+  const feedBytes = settings.changeMs > 0 ? settings.changeBytes : work.feedBytes;
+  const capture = feedBytes ? new Capture(feedBytes) : undefined;
   database.setSettings(settings, level, capture);
   if (work.long !== null && progress) database.watch = watchOf(progress);
   return database;
@@ -120,6 +121,8 @@ function watchOf(progress: (steps: number) => void): StatementWatch {
 
 function* runWork(database: Database, work: EntryWork): Sliced<EntryResult> {
   const entry = entryOf(work);
+  const userSteps: [string, number][] = [];
+  database.context.meterUser = (user, steps) => userSteps.push([user, steps]);
   const schemaChanged = yield* database.apply(entry, work.index, 'fresh');
   const blocks: Block[] = [];
   database.context.capture?.drain((block) => blocks.push({ ...block, items: block.items.slice() }));
@@ -128,6 +131,7 @@ function* runWork(database: Database, work: EntryWork): Sliced<EntryResult> {
     changedTables: database.tables.changedIn(work.index),
     schemaChanged,
     steps: database.mostSteps,
+    userSteps,
     blocks,
   };
 }

@@ -27,6 +27,8 @@ export interface EntryWork
   readonly forecast: Forecast;
   readonly level: number;
   readonly settings: ClusterSettings;
+  /** The size of an internal change feed, which `settings` do not show. */
+  readonly feedBytes?: number | undefined;
   /** The entry's record, in its own buffer. */
   readonly bytes: Uint8Array;
   /** The index of each table's last change. */
@@ -41,6 +43,8 @@ export interface EntryResult {
   readonly schemaChanged: boolean;
   /** The largest number of steps that an attempt took. */
   readonly steps: number;
+  /** The arguments of each call of `CommandContext.meterUser`. */
+  readonly userSteps?: readonly (readonly [user: string, steps: number])[] | undefined;
   /** For the change feed, if it is on. */
   readonly blocks?: readonly Block[] | undefined;
 }
@@ -135,6 +139,7 @@ function* commit(
   }
   const succeeded = (ordinal: number): boolean => entry.outcomes[ordinal]!.ok;
   if (![...forecast.answers.keys()].every(succeeded)) yield* runModules(context, entry, succeeded);
+  for (const [user, steps] of result.userSteps ?? []) context.meterUser?.(user, steps);
   tables.changed(result.changedTables, index);
   if (context.capture) context.capture.fromThread = result.blocks;
   if (result.schemaChanged) context.schema++;
@@ -152,7 +157,7 @@ function* copied(bytes: Uint8Array, slicer: TimeSlicer): Sliced<Uint8Array> {
 }
 
 export function workOf(
-  { index, level, settings, tables }: CommandContext,
+  { index, level, settings, tables, capture }: CommandContext,
   entry: AdmittedEntry,
   forecast: Forecast,
   bytes: Uint8Array,
@@ -163,6 +168,7 @@ export function workOf(
     index,
     level,
     settings,
+    feedBytes: capture?.feedBytes,
     bytes,
     tables: tables.all(),
     long,

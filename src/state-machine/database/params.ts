@@ -168,7 +168,11 @@ export function bindValues(
   return bytes;
 }
 
-function bindValue(statement: Pick<Statement, 'bind'>, index: number, value: BoundValue): number {
+export function bindValue(
+  statement: Pick<Statement, 'bind'>,
+  index: number,
+  value: BoundValue,
+): number {
   if (typeof value === 'number' && Number.isNaN(value)) throw notANumber();
   statement.bind(index, value);
   return typeof value === 'string' || value instanceof Uint8Array ? value.length : 8;

@@ -14,10 +14,10 @@ import {
   FLAG_TRANSCRIPT,
   type Guard,
   isImport,
-  readGuard,
   STATEMENT_EXPECT,
   STATEMENT_MANY,
 } from '../../wire/operation.ts';
+import { readGuard } from '../../wire/operation-reader.ts';
 import type { OperationResult, StatementResult } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
 import { type Ref, readParams, type SqlValue } from '../../wire/value.ts';
@@ -205,7 +205,10 @@ function* runMany(
   return expected({ rowsAffected, lastInsertRowid, ...(columns && { columns, rows }) }, expect);
 }
 
-function expected(result: StatementResult, expect: Expectation | undefined): StatementResult {
+export function expected(
+  result: StatementResult,
+  expect: Expectation | undefined,
+): StatementResult {
   if (expect === undefined) return result;
   const rows = result.rows?.length ?? 0;
   const { rowsAffected } = result;

@@ -27,7 +27,6 @@ import {
   OUTCOMES,
   RESULTS,
   readUploadedWrite,
-  resultNotKept,
   type Settled,
   seedsEachStatement,
   UPLOAD_HEAD,
@@ -37,6 +36,7 @@ import {
   type UploadedWrite,
   type UploadHead,
 } from '../../wire/upload.ts';
+import { resultNotKept } from '../../wire/upload-results.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { runBatch } from './batch.ts';
 import { clean } from './cleaning.ts';
@@ -54,20 +54,44 @@ const MAX_REJECTION_BYTES = 8 * 1024;
 /** An upload stops after the write whose result exceeds this total. The device sends the rest again. */
 const MAX_RESULT_BYTES = 1024 * 1024;
 
-const CREATE_TABLE = `CREATE TABLE ${UPLOADS_TABLE} (
+export const CREATE_UPLOADS: string = `CREATE TABLE ${UPLOADS_TABLE} (
   epoch TEXT, user TEXT, sequence INTEGER, earlier INTEGER, rejection BLOB, results BLOB,
   PRIMARY KEY (epoch, user, sequence)) WITHOUT ROWID`;
 const OF_EPOCH = 'WHERE epoch = ? AND user = ?';
 
 const COLUMNS = [{ name: 'outcomes', decltype: 'BLOB' }] as const;
 
+/** The size of a row apart from its blobs. */
+const ROW_BYTES = 80;
+/** Under a policy, a rejection that the device sends keeps its code and this much of its message. */
+const MESSAGE_UNITS = 200;
+
+/** Restricts the upload of a sender that may not run SQL. */
+export interface UploadPolicy {
+  /** The only operation that the writes may have. */
+  readonly code: number;
+  /** Whether a write chooses its random values and the time in its ids. Otherwise they are the entry's. */
+  readonly trustsSeeds: boolean;
+  /** Runs the write at `context.input`, in a savepoint. */
+  run(): Sliced<OperationResult>;
+  /** Whether an error fails the whole upload, instead of rejecting its write. */
+  delays(error: unknown): boolean;
+  /** Precedes the first new write if `quorlite_uploads` exists. It throws to refuse the upload. */
+  admit(): void;
+  /** Receives the bytes by which that table has grown, or a negative number. */
+  charge(bytes: number): void;
+}
+
 /** `context.input` is positioned after the op code. */
-export function* runUpload(context: CommandContext): Sliced<OperationResult> {
+export function* runUpload(
+  context: CommandContext,
+  policy?: UploadPolicy,
+): Sliced<OperationResult> {
   const { host, end } = context;
   const { entropy } = host;
-  host.entropy = new CommandEntropy();
+  if (policy?.trustsSeeds !== false) host.entropy = new CommandEntropy();
   try {
-    const rows = [[encode(OUTCOMES, yield* runWrites(context))]];
+    const rows = [[encode(OUTCOMES, yield* runWrites(context, policy))]];
     return {
       type: 'statement',
       result: { rowsAffected: 0, lastInsertRowid: 0, columns: COLUMNS, rows },
@@ -82,10 +106,10 @@ export function* runUpload(context: CommandContext): Sliced<OperationResult> {
   }
 }
 
-function* runWrites(context: CommandContext): Sliced<Uint8Array[]> {
+function* runWrites(context: CommandContext, policy?: UploadPolicy): Sliced<Uint8Array[]> {
   const input = new ByteReader(context.input.bytes, context.input.at, context.end);
   const head = UPLOAD_HEAD.read(input);
-  if (head.cluster === ERASING_HEAD.cluster && context.level >= Since.erasure) {
+  if (!policy && head.cluster === ERASING_HEAD.cluster && context.level >= Since.erasure) {
     if (head.user !== '') return [encodeCleaningResult(clean(context, readCleaningStep(head)))];
     yield* eraseUploads(context);
     return [];
@@ -106,15 +130,20 @@ function* runWrites(context: CommandContext): Sliced<Uint8Array[]> {
     let outcome = progress?.outcomeOf(write);
     if (outcome === undefined) {
       if (write.isDependent && hasFailure) break;
-      outcome = yield* runWrite(context, write, input.at, outcomes.length, isOptimistic);
+      if (settled.length === 0 && progress?.hasTable) policy?.admit();
+      outcome = yield* runWrite(context, write, input.at, outcomes.length, isOptimistic, policy);
       settled.push({ sequence, outcome });
     }
     outcomes.push(outcome);
     hasFailure ||= !isApplied(outcome);
     bytes += outcome.length;
+    // Each write that rolls the transaction back makes the whole entry run again, so such a sender gets only one.
+    const hasRolledBack = context.skip?.has(outcomes.length - 1);
+    if (policy && (hasRolledBack || outcomes.length === MAX_UPLOAD_WRITES)) break;
     if (context.slicer.due()) yield;
   }
-  progress?.record(settled);
+  const growth = progress?.record(settled);
+  if (growth) policy?.charge(growth);
   return outcomes;
 }
 
@@ -125,22 +154,30 @@ function* runWrite(
   end: number,
   position: number,
   isOptimistic: boolean,
+  policy?: UploadPolicy,
 ): Sliced<Uint8Array> {
   if (isRejected) {
-    if (body.length > MAX_REJECTION_BYTES || decodeOutcome(body).ok) throw malformed('a rejection');
-    return body;
+    const outcome = body.length > MAX_REJECTION_BYTES ? null : decodeOutcome(body);
+    if (outcome?.ok !== false) throw malformed('a rejection');
+    if (!policy) return body;
+    const { code, message } = outcome.error;
+    const error = new QuorliteError(code, message.slice(0, MESSAGE_UNITS).toWellFormed());
+    return encodeOutcome({ ok: false, index: 0, error });
   }
-  if (!isQueueable(body)) throw malformed('a write of an upload');
+  const isAllowed = policy ? body[0] === policy.code : isQueueable(body);
+  if (!isAllowed) throw malformed('a write of an upload');
   const { host, writer, input } = context;
   const skipped = context.skip?.get(position);
   if (skipped !== undefined) return encodeOutcome({ ok: false, index: 0, error: skipped });
-  const padded = new Uint8Array(SEED_BYTES);
-  padded.set(seed);
-  host.entropy.seed(padded);
-  host.entropy.start(0);
-  host.idTime = time;
-  const isSplit = context.level >= Since.statementSeeds && seedsEachStatement(seed);
-  context.beforeStatement = isSplit ? statementSeeder(context) : null;
+  if (policy?.trustsSeeds !== false) {
+    const padded = new Uint8Array(SEED_BYTES);
+    padded.set(seed);
+    host.entropy.seed(padded);
+    host.entropy.start(0);
+    host.idTime = time;
+    const isSplit = context.level >= Since.statementSeeds && seedsEachStatement(seed);
+    context.beforeStatement = isSplit ? statementSeeder(context) : null;
+  }
   // A write must not depend on the writes that it shares an upload with.
   forgetHistory(writer, 0);
   writer.setCounters(0n, 0, 0);
@@ -152,11 +189,13 @@ function* runWrite(
   context.textAt = input.at + 1;
   const isUnprotected = isOptimistic && op === Op.execute;
   try {
-    const result = isUnprotected ? runExecute(context) : yield* runInSavepoint(context, op);
+    const result = isUnprotected
+      ? runExecute(context)
+      : yield* policy?.run() ?? runInSavepoint(context, op);
     return encodeOutcome({ ok: true, index: 0, result });
   } catch (thrown) {
     if (isCrash(thrown)) context.crashedPart = position;
-    if (isCrash(thrown) || isLimit(thrown)) throw thrown;
+    if (isCrash(thrown) || isLimit(thrown) || policy?.delays(thrown)) throw thrown;
     const error = publicError(thrown);
     if (isUnprotected || writer.autocommit()) throw new PartFailed(position, error);
     return encodeOutcome({ ok: false, index: 0, error });
@@ -187,7 +226,7 @@ class Progress {
   readonly #context: CommandContext;
   readonly #sql: Trusted;
   readonly #key: readonly [epoch: string, user: string];
-  readonly #hasTable: boolean;
+  readonly hasTable: boolean;
   readonly #last: number;
   readonly #results: Uint8Array | null;
   #retained: ReadonlyMap<number, Uint8Array> | undefined;
@@ -199,8 +238,8 @@ class Progress {
     this.#context = context;
     this.#sql = sql;
     this.#key = [epoch, user];
-    this.#hasTable = sql.run(HAS_UPLOADS).length > 0;
-    const horizon = (this.#hasTable && sql.run<[string]>(UPLOAD_HORIZON)[0]?.[0]) || '';
+    this.hasTable = sql.run(HAS_UPLOADS).length > 0;
+    const horizon = (this.hasTable && sql.run<[string]>(UPLOAD_HORIZON)[0]?.[0]) || '';
     if (epoch <= horizon) {
       throw new QuorliteError(
         'INDEX_GONE',
@@ -208,7 +247,7 @@ class Progress {
       );
     }
     const lastOf = (of: string) =>
-      this.#hasTable ? sql.run<[number, Uint8Array | null]>(LAST_UPLOAD, of, user)[0] : undefined;
+      this.hasTable ? sql.run<[number, Uint8Array | null]>(LAST_UPLOAD, of, user)[0] : undefined;
     [this.#last, this.#results] = lastOf(epoch) ?? [0, null];
     this.#expect(Number.isSafeInteger(this.#last) && isBlobOrNull(this.#results));
     const reached = after.epoch === epoch ? this.#last : (lastOf(after.epoch)?.[0] ?? 0);
@@ -239,25 +278,31 @@ class Progress {
     return !outcome || (isRejected && isApplied(outcome)) ? resultNotKept() : outcome;
   }
 
-  record(settled: readonly Settled[]): void {
-    if (settled.length === 0) return;
+  /** Returns the approximate growth of the table in bytes. */
+  record(settled: readonly Settled[]): number {
+    if (settled.length === 0) return 0;
+    let growth = -(this.#results?.length ?? 0);
     const sql = this.#sql;
-    if (!this.#hasTable) {
-      this.#context.writer.exec(CREATE_TABLE);
+    if (!this.hasTable) {
+      this.#context.writer.exec(CREATE_UPLOADS);
       this.#context.schema++;
     }
-    if (this.#last === 0) expireEpochs(this.#context, sql, this.#key[0], !this.#hasTable);
+    if (this.#last === 0) expireEpochs(this.#context, sql, this.#key[0], !this.hasTable);
     else {
       const previous = `${OF_EPOCH} AND sequence = ${this.#last}`;
       sql.run(`DELETE FROM ${UPLOADS_TABLE} ${previous} AND rejection IS NULL`, ...this.#key);
       if (this.#context.writer.changes() === 0) this.#dropResults(previous);
+      else growth -= ROW_BYTES;
     }
     const applied = settled.filter(({ outcome }) => isApplied(outcome));
     const results = encode(RESULTS, applied);
     const most = RETAINED_RESULT_BYTES * Math.ceil(settled.length / MAX_UPLOAD_WRITES);
     const limit = Math.min(most, this.#context.settings.valueBytes / 2);
-    const insert = (...values: [number, number, Uint8Array | null, Uint8Array | null]) =>
+    const insert = (...values: [number, number, Uint8Array | null, Uint8Array | null]) => {
       sql.run(`INSERT INTO ${UPLOADS_TABLE} VALUES (?, ?, ?, ?, ?, ?)`, ...this.#key, ...values);
+      const [, , rejection, retained] = values;
+      growth += ROW_BYTES + (rejection?.length ?? 0) + (retained?.length ?? 0);
+    };
     for (const [at, { sequence, outcome }] of settled.entries()) {
       // A copy of the device may still send the writes that this one has skipped, and must not take them for applied.
       const skipped = sequence - 1 - (settled[at - 1]?.sequence ?? this.#last);
@@ -267,6 +312,7 @@ class Progress {
       const retained = isLast && results.length <= limit ? results : null;
       insert(sequence, 0, isApplied(outcome) ? null : outcome, retained);
     }
+    return growth;
   }
 
   /** The row has a rejection, whose retention must not start again. */

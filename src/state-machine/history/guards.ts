@@ -4,7 +4,8 @@
  */
 import { type Outcome, QuorliteError } from '../../util/error.ts';
 import { ByteReader } from '../../wire/bytes.ts';
-import { type Guard, HISTORY_PREFIX, Op, readGuard } from '../../wire/operation.ts';
+import { type Guard, HISTORY_PREFIX, Op } from '../../wire/operation.ts';
+import { readGuard } from '../../wire/operation-reader.ts';
 import type { TableMarks } from '../database/table-marks.ts';
 import { mayBeForeign, type Numbering, UNMOVED } from './numbering.ts';
 

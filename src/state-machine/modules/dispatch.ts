@@ -23,11 +23,13 @@ import { publicError } from '../database/errors.ts';
 import { arrival, arrivalIn } from '../history/arrival.ts';
 import type { Numbering } from '../history/numbering.ts';
 import { type StagedCommit, stagedCommit } from '../pages/staged.ts';
+import type { ClusterSettings } from '../settings/settings.ts';
 import { type ImportAllowance, importAllowance } from '../staging/allowance.ts';
 import type { ModuleState, StateModule } from '../state-module.ts';
 import { callsOf } from '../validation/well-formed.ts';
 import { cache } from './cache/state.ts';
 import { FeedWriter } from './changes/feed-writer.ts';
+import { INTERNAL_FEED_MS, internalFeed } from './changes/internal-feed.ts';
 import { HEAD } from './changes/segments.ts';
 import { changes } from './changes/state.ts';
 import type {
@@ -144,6 +146,8 @@ export class Modules {
   readonly #records = new Map<string, ModuleState>();
   /** Absent until the change feed is turned on. */
   #feed: FeedWriter | undefined;
+  /** The record of `internalFeed` that is in force, and the settings that follow from it. */
+  #internal: { readonly bytes: number; readonly settings: ClusterSettings } | undefined;
   #elapsed = 0;
   #wall = 0;
   #seed = 0;
@@ -197,13 +201,37 @@ export class Modules {
 
   /** The change capture for the entries after `index`; undefined while the feed is off. */
   capture(index: LogIndex): Capture | undefined {
-    const { current } = this.#host.settings;
+    let { current } = this.#host.settings;
+    // The public feed replaces the internal one, so that turning it off always drops its rows.
+    if (current.changeMs > 0 && this.#internalBytes) this.recordsOf(internalFeed).put('', null);
+    const bytes = this.#internalBytes;
+    if (bytes)
+      current = {
+        ...current,
+        changeMs: INTERNAL_FEED_MS,
+        changeBytes: Math.min(bytes, current.changeBytes),
+      };
+    this.#internal = bytes ? { bytes, settings: current } : undefined;
     // A move brings a feed without its writer.
     const wasOn = this.#feed !== undefined || Boolean(this.recordsIfAny(changes)?.get(HEAD)?.index);
     if (current.changeMs > 0 || wasOn) {
       this.#feed = new FeedWriter(this.recordsOf(changes), current, this.#offset + index);
     }
     return this.#feed?.capture;
+  }
+
+  get #internalBytes(): number | undefined {
+    return this.recordsIfAny(internalFeed)?.get('');
+  }
+
+  /** Whether `capture` must be called again, because the entry has switched the internal feed. */
+  get isCaptureOutdated(): boolean {
+    return this.#internalBytes !== this.#internal?.bytes;
+  }
+
+  /** The size limit of the public or internal change feed; 0 while both are off. */
+  get feedBytes(): number {
+    return this.#feed?.capture?.feedBytes ?? 0;
   }
 
   // The lifecycle of an entry.
@@ -298,7 +326,8 @@ export class Modules {
     this.#feed?.append(this.#offset + this.#index, wall, this.#elapsed);
     if (this.#answers.size > 0) this.#answers.clear();
     this.committedAt = this.#elapsed;
-    for (const records of this.#records.values()) records.commit(this.#host.settings.current);
+    const settings = this.#internal?.settings ?? this.#host.settings.current;
+    for (const records of this.#records.values()) records.commit(settings);
   }
 
   nextExpiry(): number {

@@ -7,6 +7,7 @@ import { erasures } from '../steps/erasure/state.ts';
 import { MOVE_OPERATIONS } from '../steps/move/operations.ts';
 import { restore } from '../steps/restore/state.ts';
 import { cache } from './cache/state.ts';
+import { internalFeed } from './changes/internal-feed.ts';
 import { changes } from './changes/state.ts';
 import type { AnyModule } from './contract.ts';
 import { counters } from './counters.ts';
@@ -38,4 +39,5 @@ export const MODULES: readonly AnyModule[] = [
   movedKeys,
   importAllowance,
   timelines,
+  internalFeed,
 ] as unknown as AnyModule[];

@@ -25,13 +25,13 @@ import { ENTRY_HEADER_BYTES, type Entry, type LogIndex } from '../../wire/entry.
 import { changesCatalog } from '../../wire/modules/databases.ts';
 import { isClusterOperation } from '../../wire/modules/operations.ts';
 import {
-  decodeOperation,
   FIRST_MODULE_CODE,
   FLAG_REPEATS_SQL,
   hasCalls,
   Op,
   runsSql,
 } from '../../wire/operation.ts';
+import { decodeOperation } from '../../wire/operation-reader.ts';
 import type { CommandOutcome, OperationResult } from '../../wire/result.ts';
 import { dateOfShortKey } from '../../wire/short-key.ts';
 import * as Since from '../../wire/since.ts';
@@ -506,6 +506,8 @@ export class Admission implements AdmittedEntry {
       case 'batch':
       case 'migrate':
       case 'upload':
+      case 'action':
+      case 'share':
       case 'call':
         throw new Error(`${operation.op} is not performed here`);
     }

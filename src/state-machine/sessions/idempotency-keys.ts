@@ -92,6 +92,14 @@ export class Keys extends MapSection<string, KeyRecord> implements StateModule {
     return undefined;
   }
 
+  has(database: DatabaseId, scope: string, key: string): boolean {
+    return this.map.has(mapKey(database, scope, key));
+  }
+
+  countOfScope(scope: string): number {
+    return this.#perScope.get(scope) ?? 0;
+  }
+
   countOf(database: DatabaseId): number {
     return this.#perDatabase.get(database)?.size ?? 0;
   }

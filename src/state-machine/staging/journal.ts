@@ -2,6 +2,7 @@
  * The journal of an unfinished import. It is stored in tables, so it survives failovers and
  * restarts.
  */
+
 import { SqlError } from '../../../wasm/engine.ts';
 import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { QuorliteError } from '../../util/error.ts';
@@ -14,6 +15,7 @@ import {
   SYSTEM_TABLES,
 } from '../../wire/import-steps.ts';
 import { SEQUENCES_TABLE } from '../../wire/sequences.ts';
+import { GROUPS_TABLE, SHARING_TABLE } from '../../wire/sharing/action-tables.ts';
 import * as Since from '../../wire/since.ts';
 import type { CommandContext } from '../database/executor.ts';
 
@@ -23,6 +25,13 @@ export const DEFERRED = '"quorlite_import:deferred"';
 export const REPLACED = 'quorlite_import:replaced:';
 /** Adds a `SchemaRow`. */
 export const ADD_TO_SCHEMA = 'INSERT INTO sqlite_schema VALUES (?, ?, ?, ?, ?)';
+
+/** The feature levels from which an import stages these system tables. */
+const STAGED_SINCE: { readonly [table: string]: number } = {
+  [SEQUENCES_TABLE]: Since.sequences,
+  [SHARING_TABLE]: Since.sharing,
+  [GROUPS_TABLE]: Since.sharing,
+};
 
 export interface Journal {
   readonly id: string;
@@ -59,9 +68,8 @@ export function createJournal(sql: Trusted, { id, name, checksum }: Begin, level
   sql.run(`INSERT INTO ${JOURNAL} VALUES (?, ?, 'loading', 0, ?, NULL)`, id, name, checksum);
   sql.run(`CREATE TABLE ${STAGED_SCHEMA} (type, name, tbl_name, sql, keys)`);
   sql.run(`CREATE TABLE ${DEFERRED} (slice, piece, bytes, PRIMARY KEY (slice, piece))`);
-  for (const [table, columns] of SYSTEM_TABLES)
-    if (table !== SEQUENCES_TABLE || level >= Since.sequences)
-      sql.run(`CREATE TABLE ${STAGED}${table} (${columns})`);
+  for (const [table, layout] of SYSTEM_TABLES)
+    if (level >= (STAGED_SINCE[table] ?? 0)) sql.run(`CREATE TABLE ${STAGED}${table} ${layout}`);
 }
 
 /**

@@ -22,6 +22,7 @@ import {
   raiseCounters,
   stageCounter,
   takeSequences,
+  takeSharing,
   takeSystemRows,
 } from './system-rows.ts';
 
@@ -62,6 +63,7 @@ export function* publish(
     const replaced = new Set(outgoing);
     takeSequences(context, sql, tablesIn(live.filter((row) => !replaced.has(row))));
   }
+  if (context.level >= Since.sharing) takeSharing(sql, request);
   sql.run(`UPDATE ${JOURNAL} SET state = 'published', counts = ?`, JSON.stringify([...counts]));
   return counts;
 }

@@ -4,7 +4,7 @@
 import { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
 import { IMPORT_REQUEST, type ImportRequest, JOURNAL } from '../../wire/import-steps.ts';
-import { readStatement } from '../../wire/operation.ts';
+import { readStatement } from '../../wire/operation-reader.ts';
 import type { CommandOutcome, OperationResult } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
 import type { SqlValue } from '../../wire/value.ts';

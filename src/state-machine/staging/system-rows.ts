@@ -1,11 +1,18 @@
 /**
  * Imports into the system tables: AUTOINCREMENT counters, planner statistics, applied
- * migrations and sequences.
+ * migrations, sequences and shared data.
  */
+
 import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { foldCase, quotedName } from '../../sql/names.ts';
 import { objectKey, type Publish, STAGED } from '../../wire/import-steps.ts';
 import { SEQUENCES_TABLE } from '../../wire/sequences.ts';
+import {
+  CREATE_GROUPS,
+  GROUPS_TABLE,
+  SHARING_TABLE,
+  sharingStatements,
+} from '../../wire/sharing/action-tables.ts';
 import type { CommandContext } from '../database/executor.ts';
 import { CREATE_MIGRATIONS } from '../database/migrations.ts';
 import { type SchemaRow, Tokens } from './hidden-schema.ts';
@@ -63,6 +70,22 @@ export function takeSequences(
   );
   for (const [table, next] of rows)
     if (!isKept.has(foldCase(table))) sequences.adopt(table, BigInt(next));
+}
+
+/** Takes the input's sharing definition, unless the database keeps its own. Used group keys are only ever added. */
+export function takeSharing(sql: Trusted, { replaced }: Publish): void {
+  // The import may have begun at an earlier feature level.
+  if (!hasTable(sql, STAGED + SHARING_TABLE)) return;
+  const [row] = sql.run<[number, string]>(
+    `SELECT version, definition FROM ${STAGED}${SHARING_TABLE} WHERE typeof(version) = 'integer' AND typeof(definition) = 'text'
+      AND definition ->> 'version' = version AND definition ->> 'device' ISNULL LIMIT 1`,
+  );
+  const isKept =
+    hasTable(sql, SHARING_TABLE) && !replaced.includes(objectKey('table', SHARING_TABLE));
+  if (row && !isKept) for (const statement of sharingStatements(...row)) sql.run(...statement);
+  if (!hasRows(sql, GROUPS_TABLE)) return;
+  sql.run(CREATE_GROUPS);
+  sql.run(`INSERT OR IGNORE INTO ${GROUPS_TABLE} SELECT hash FROM ${STAGED}${GROUPS_TABLE}`);
 }
 
 /** Never lowers a counter. */

@@ -18,9 +18,10 @@ const decoder = new TextDecoder();
  */
 export function needsOwnEntry(bytes: Uint8Array, start: number, end: number): boolean {
   const op = bytes[start];
-  if (op === Op.migrate || op === Op.pages) return true;
+  if (op === Op.migrate || op === Op.pages || op === Op.share) return true;
   // A large one should not share the memory allowance of its entry.
-  if (op === Op.upload || op === Op.connection) return end - start > LARGE_UPLOAD_BYTES;
+  if (op === Op.upload || op === Op.userUpload || op === Op.connection)
+    return end - start > LARGE_UPLOAD_BYTES;
   if (op !== Op.execute && op !== Op.txn && op !== Op.batch) return changesCatalog(op!);
   if (operationIsSlow(bytes, start)) return true;
   // SQL that refers to an earlier command has already been allowed into a batch.

@@ -8,7 +8,8 @@ import { QuorliteError } from '../../util/error.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import { releaseOf } from '../../wire/feature-level.ts';
 import { SET } from '../../wire/modules/cache.ts';
-import { decodeOperation, hasCalls, isStep, Op } from '../../wire/operation.ts';
+import { hasCalls, isStep, Op, runsSql } from '../../wire/operation.ts';
+import { decodeOperation } from '../../wire/operation-reader.ts';
 import * as Since from '../../wire/since.ts';
 import { carriedOperation } from '../../wire/transaction-steps.ts';
 import { refuseLoosened, refuseManyNames } from '../legacy/validation.ts';
@@ -53,6 +54,11 @@ export function validateOperation(
       'NOT_SUPPORTED',
       `a commit of pages needs ${releaseOf(Since.pageCommits)} on all nodes`,
       { hint: 'finish the upgrade, so that the cluster reaches feature level 5' },
+    );
+  if (runsSql(body[0]!) && !runsSql(body[0]!, level))
+    throw new QuorliteError(
+      'NOT_SUPPORTED',
+      `shared data needs ${releaseOf(Since.sharing)} on all nodes`,
     );
   if (isStep(body[0])) {
     if (level < Since.interactiveTransactions)

@@ -1,7 +1,8 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { ByteWriter } from '../../wire/bytes.ts';
-import { decodeOperation, type Operation, writeOperation } from '../../wire/operation.ts';
+import { type Operation, writeOperation } from '../../wire/operation.ts';
+import { decodeOperation } from '../../wire/operation-reader.ts';
 import { refuseMalformed } from './well-formed.ts';
 
 const params = ['text', 'ä€', 'x'.repeat(2000), 5, null, new Uint8Array([200])];

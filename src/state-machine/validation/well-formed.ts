@@ -4,14 +4,8 @@
  */
 import { ByteReader, refuseInvalidUtf8, SQL_TEXT } from '../../wire/bytes.ts';
 import { readLoggedStatements } from '../../wire/logged-statements.ts';
-import {
-  type DecodedStatement,
-  isStep,
-  Op,
-  readOperation,
-  readStatement,
-  readTransaction,
-} from '../../wire/operation.ts';
+import { type DecodedStatement, isStep, Op } from '../../wire/operation.ts';
+import { readOperation, readStatement, readTransaction } from '../../wire/operation-reader.ts';
 import { decodeStep } from '../../wire/transaction-steps.ts';
 import { readParams } from '../../wire/value.ts';
 

@@ -8,13 +8,18 @@ import type { Role } from '../module-operation.ts';
 import * as Since from '../since.ts';
 
 /**
- * A right of a token. Every right includes `read`, and `admin` includes all rights. `edit` inserts, updates and deletes rows,
+ * A right of a token. Apart from `sync`, every right includes `read`, and `admin` includes all rights. `edit` inserts, updates and deletes rows,
  * and is part of `write`. `observe` lets an observer replicate the whole database. `pages` lets a drop-in driver commit changed
  * pages, which no constraint or step limit checks. It includes `write` and `observe`.
+ *
+ * `sync` lets the subject of a JWT pull its shared rows and call actions. It includes no other right, and no other includes it.
  */
-export type Right = Role | 'edit' | 'observe' | 'pages';
+export type Right = Role | 'edit' | 'observe' | 'pages' | 'sync';
 
+/** The rights of stored tokens. */
 export const RIGHTS: readonly Right[] = ['read', 'edit', 'write', 'observe', 'pages', 'admin'];
+
+export const JWT_RIGHTS: readonly Right[] = /* @__PURE__ */ RIGHTS.concat('sync');
 
 const RIGHT_LEVELS: { readonly [right in Right]?: number } = {
   edit: Since.editRight,
@@ -80,10 +85,16 @@ export const SCOPE_NAMES: readonly ScopeName[] = Object.keys(SCOPES) as ScopeNam
 /** Maximum JSON length of a grant. Its tables are written to the log with every write. */
 const MAX_GRANT_LENGTH = 4096;
 
-export function hasRight({ rights }: Grant, right: Right): boolean {
+export function hasRight(grant: Grant, right: Right): boolean {
+  const { rights } = grant;
+  if (right === 'sync' || isSyncOnly(grant)) return rights.includes(right);
   if (right === 'edit' && rights.includes('write')) return true;
   if (right !== 'admin' && rights.includes('pages')) return true;
   return right === 'read' || rights.includes(right) || rights.includes('admin');
+}
+
+export function isSyncOnly({ rights }: Grant): boolean {
+  return rights[0] === 'sync' && rights.every((right) => right === 'sync');
 }
 
 /** Whether the grant may write rows, but not change the schema or use modules that write. */
@@ -118,8 +129,9 @@ export function coversByPrefix({ databases = [] }: Grant, name: string): boolean
   return isReserved ? databases.includes('*') : coversAll(databases, name);
 }
 
-/** Validates an untrusted grant, for a log entry of this feature level. Throws `BAD_REQUEST`. */
-export function readGrant(given: unknown, level: number = Infinity): Grant {
+/** Validates an untrusted grant, for a log entry of this feature level, or else for a JWT. Throws `BAD_REQUEST`. */
+export function readGrant(given: unknown, entryLevel?: number): Grant {
+  const level = entryLevel ?? Infinity;
   const fields = [
     'rights',
     ...SCOPE_NAMES,
@@ -129,7 +141,8 @@ export function readGrant(given: unknown, level: number = Infinity): Grant {
   ];
   const grant = withFields<Grant>(given, 'a token', fields);
   const { rights, limits = {} } = grant;
-  const known = RIGHTS.filter((right) => level >= (RIGHT_LEVELS[right] ?? 0));
+  const all = entryLevel === undefined ? JWT_RIGHTS : RIGHTS;
+  const known = all.filter((right) => level >= (RIGHT_LEVELS[right] ?? 0));
   if (
     !Array.isArray(rights) ||
     rights.length === 0 ||
@@ -147,6 +160,8 @@ export function readGrant(given: unknown, level: number = Infinity): Grant {
       'admin and observe reach the whole database: they cannot be narrowed, nor limited in rows or bytes',
     );
   }
+  if (hasRight(grant, 'sync') && (isRestricted(grant) || limits.rows))
+    throw badRequest('sync cannot be combined with lists or limits.rows');
   if (JSON.stringify(grant).length > MAX_GRANT_LENGTH)
     throw badRequest(`the lists of a token have up to ${MAX_GRANT_LENGTH} characters: use PREFIX*`);
   checkReadTables(grant);

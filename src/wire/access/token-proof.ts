@@ -5,8 +5,6 @@
 import { hmac } from '@noble/hashes/hmac.js';
 import { pbkdf2 } from '@noble/hashes/pbkdf2.js';
 import { sha256 } from '@noble/hashes/sha2.js';
-import { equalBytes } from '../../util/equal-bytes.ts';
-import { PROOF_ITERATIONS } from './token-limits.ts';
 
 export const SALT_BYTES = 16;
 /** Bytes of proofs and signatures. */
@@ -62,15 +60,6 @@ export function keysOfRandomToken(token: string): TokenKeys {
   return deriveTokenKeys(token, UNSTRETCHED.salt, UNSTRETCHED.iterations);
 }
 
-export function createTokenVerifier(
-  token: string,
-  salt: Uint8Array,
-  stretch?: Stretch,
-): TokenVerifier {
-  const { clientKey: _, ...verifier } = deriveTokenKeys(token, salt, PROOF_ITERATIONS, stretch);
-  return verifier;
-}
-
 /** The hash that both sides sign, over the lengths and bodies of the hello and the challenge. */
 export function proofTranscript(hello: Uint8Array, challenge: Uint8Array): Uint8Array {
   const lengths = new Uint8Array(8);
@@ -85,22 +74,6 @@ export function tokenProof(keys: TokenKeys, transcript: Uint8Array): Uint8Array 
   return xor(keys.clientKey, hmac(sha256, keys.storedKey, transcript));
 }
 
-/** Whether `proof` was made with the token of `verifier`. */
-export function checkTokenProof(
-  verifier: TokenVerifier,
-  transcript: Uint8Array,
-  proof: Uint8Array,
-): boolean {
-  if (proof.length !== PROOF_BYTES) return false;
-  const clientKey = xor(proof, hmac(sha256, verifier.storedKey, transcript));
-  return equalBytes(sha256(clientKey), verifier.storedKey);
-}
-
-/** The server's proof that it holds the verifier. */
-export function serverSignature(verifier: TokenVerifier, transcript: Uint8Array): Uint8Array {
-  return hmac(sha256, verifier.serverKey, transcript);
-}
-
-function xor(a: Uint8Array, b: Uint8Array): Uint8Array {
+export function xor(a: Uint8Array, b: Uint8Array): Uint8Array {
   return a.map((byte, i) => byte ^ b[i]!);
 }

@@ -3,7 +3,7 @@
 import type { ModuleOperation } from '../module-operation.ts';
 import { Op } from '../operation.ts';
 import { CACHE_OPERATIONS, VOLATILE_OPERATIONS } from './cache.ts';
-import { CHANGES } from './changes/operations.ts';
+import { CHANGES, RETAIN_CHANGES } from './changes/operations.ts';
 import { COUNTER_OPERATIONS } from './counters.ts';
 import { DATABASE_OPERATIONS } from './databases.ts';
 import { ERASE } from './erasures.ts';
@@ -28,6 +28,7 @@ const MODULE_OPERATIONS: readonly ModuleOperation[] = [
   ...TOPIC_OPERATIONS,
   ...GROUP_OPERATIONS,
   CHANGES,
+  RETAIN_CHANGES,
   ...WEBHOOK_OPERATIONS,
   ...TOKEN_OPERATIONS,
   ...RESTORE_OPERATIONS,

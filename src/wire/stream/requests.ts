@@ -74,10 +74,7 @@ export const TRACE_MARK = 0;
 
 /** The consistency level of a read, as in the client API. */
 export type StreamConsistency =
-  | 'linearizable'
-  | 'session'
-  | 'stale'
-  | { readonly maxLagMs: number };
+  'linearizable' | 'session' | 'stale' | { readonly maxLagMs: number };
 
 /** Consistency levels, indexed by wire code. */
 export const LEVELS = ['linearizable', 'session', 'stale'] as const;

@@ -27,7 +27,8 @@ const MODULE_WRITES = [
 
 /** Whether a single call may carry the operation. Volatile caches have their own log, which does not know short keys. */
 export function isSingleWrite(code: number): boolean {
-  if (code === Op.execute || code === Op.txn || code === Op.batch) return true;
+  if (code === Op.execute || code === Op.txn || code === Op.batch || code === Op.action)
+    return true;
   return MODULE_WRITES.some((operation) => operation.code === code);
 }
 

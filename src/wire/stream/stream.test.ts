@@ -2,14 +2,8 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { QuorliteError } from '../../util/error.ts';
-import {
-  checkTokenProof,
-  createTokenVerifier,
-  deriveTokenKeys,
-  proofTranscript,
-  serverSignature,
-  tokenProof,
-} from '../access/token-proof.ts';
+import { deriveTokenKeys, proofTranscript, tokenProof } from '../access/token-proof.ts';
+import { checkTokenProof, createTokenVerifier, serverSignature } from '../access/token-verifier.ts';
 import { ByteReader, ByteWriter } from '../bytes.ts';
 import type { SqlValue } from '../value.ts';
 import * as StreamFrame from './frames.ts';

@@ -1,5 +1,5 @@
 /** A Next.js project that is built once. Each instance serves that build from its own working directory. */
-import { existsSync, rmSync } from 'node:fs';
+import { rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import {
   DRIVERS,
@@ -29,14 +29,15 @@ export class NextProject {
     this.config = JSON.stringify({ turbopack: { root }, outputFileTracingRoot: root });
   }
 
-  /** Runs the commands `before` and `next build` under the preload, unless an earlier run has finished. */
+  /** Runs the commands `before` and `next build` under the preload, unless they have run since Quorlite was built. */
   build(
     files: Readonly<Record<string, string>>,
     settings: Environment = {},
     ...before: (readonly string[])[]
   ): void {
     const { directory } = this;
-    if (existsSync(join(directory, 'built'))) return;
+    const builtAt = statSync(join(directory, 'built'), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+    if (builtAt > statSync(new URL(DRIVERS.quorlite)).mtimeMs) return;
     rmSync(directory, { recursive: true, force: true });
     writeFiles(directory, { 'package.json': '{ "type": "module" }', ...files });
     const env = {

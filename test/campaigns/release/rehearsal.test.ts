@@ -24,6 +24,7 @@ import { writeFiles } from '../../support/doc-samples.ts';
 import { outputMismatch } from '../../support/expected-output.ts';
 import { ROOT } from '../../support/source.ts';
 import { CAN_ISOLATE, IsolatedNetwork, type Variables } from './network.ts';
+import { NPM_VERSIONS, pathWithNpm } from './npm-versions.ts';
 import { NPM_PORT, REGISTRY, setUpVerdaccio } from './verdaccio.ts';
 
 const VERSION = '98.7.6';
@@ -44,8 +45,6 @@ const PUBLISH = `node scripts/release/publish.mjs --loopback ${NPM_PORT},${JSR_P
 const COMMIT =
   'git add --all; git -c user.name=Test -c user.email=test@example.invalid commit -qm Test';
 const TOOLS = join(import.meta.dirname, 'node_modules', '.bin');
-/** Node.js 24 as in the workflow, Deno and Bun. */
-const RUNTIMES = join(ROOT, 'test', 'runtimes', 'node_modules', '.bin');
 
 const README = fencedBlocks('README.md');
 const PROGRAMS = README.filter(({ run, language }) => run && language === 'js');
@@ -81,8 +80,6 @@ async function createClone(): Promise<void> {
     if (path !== '' && existsSync(join(ROOT, path))) cpSync(join(ROOT, path), join(clone, path));
   }
   writeFileSync(join(clone, 'scripts/release/settings.json'), JSON.stringify(SETTINGS));
-  for (const path of ['README.md', 'docs/installation.md'])
-    writeFileSync(join(clone, path), read(clone, path).replace(/not\s+on\s+npm\s+yet/, 'on npm'));
   await network.run('git init -q; echo /node_modules >> .git/info/exclude', clone);
   symlinkSync(join(ROOT, 'node_modules'), join(clone, 'node_modules'));
   await network.run(`npm run release -- --next 98.0.0; ${COMMIT}`, clone);
@@ -110,7 +107,9 @@ async function expectPrograms(directory: string, runtime: string): Promise<void>
   }
 }
 
-describe.skipIf(!CAN_ISOLATE)('a release', { timeout: 900_000 }, () => {
+const withEachNpm = describe.skipIf(!CAN_ISOLATE).each(NPM_VERSIONS);
+
+withEachNpm('a release with npm %s', { timeout: 900_000 }, (npm) => {
   beforeAll(async () => {
     scratch = mkdtempSync(join(tmpdir(), 'quorlite-rehearsal-'));
     clone = join(scratch, 'clone');
@@ -118,7 +117,7 @@ describe.skipIf(!CAN_ISOLATE)('a release', { timeout: 900_000 }, () => {
     const home = project('home', { '.npmrc': `registry=${REGISTRY}\n` });
     mkdirSync(join(scratch, 'tmp'));
     network = await IsolatedNetwork.create({
-      PATH: [TOOLS, RUNTIMES, process.env['PATH']].join(':'),
+      PATH: [TOOLS, pathWithNpm(npm, join(scratch, 'npm-cli'))].join(':'),
       HOME: home,
       TMPDIR: join(scratch, 'tmp'),
       NO_COLOR: '1',
@@ -166,6 +165,7 @@ describe.skipIf(!CAN_ISOLATE)('a release', { timeout: 900_000 }, () => {
     for (const name of ['overrides/better-sqlite3', 'overrides/libsql', 'overrides/sqlite3', 'JSR'])
       expect(output).toContain(`ok     ${name}`);
     expect(read(clone, 'CHANGELOG.md')).toMatch(/^## 98\.7\.6 \(\d{4}-\d\d-\d\d\)$/m);
+    expect(read(clone, 'docs/installation.md')).toContain('npm install quorlite\n');
     expect(await network.run('git tag', clone)).toBe('');
     await network.run(COMMIT, clone);
   });
@@ -197,7 +197,9 @@ describe.skipIf(!CAN_ISOLATE)('a release', { timeout: 900_000 }, () => {
     await network.run('git clone -q clone publisher', scratch);
     cpSync(join(clone, 'dist/release'), join(publisher, 'dist/release'), { recursive: true });
     await network.run(PUBLISH, publisher, WORKFLOW);
-    expect(JSON.parse(await network.run('npm view quorlite --json', scratch))).toMatchObject({
+    // npm 12 prints an array.
+    const [listed] = [JSON.parse(await network.run('npm view quorlite --json', scratch))].flat();
+    expect(listed).toMatchObject({
       version: VERSION,
       homepage: SETTINGS.siteUrl,
       repository: { url: `git+https://github.com/${SETTINGS.repository}.git` },

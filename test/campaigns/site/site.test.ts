@@ -80,7 +80,7 @@ describe.skipIf(!isInstalled)('the documentation site', { timeout: 3 * WAIT_MS }
 
   test('the front page shows a sample, and leads to the tutorial and the demo', async () => {
     await open('index');
-    await until(`document.querySelector('.VPHome pre').textContent.includes('startNode')`);
+    await until(`document.querySelector('.VPHome pre').textContent.includes('quorlite/worker')`);
     await page.locator('.VPHero a[href$="/guides/tutorial.html"]').click();
     await until(`document.querySelector('.VPSidebar a[href$="/installation.html"]') !== null`);
     await open('index');

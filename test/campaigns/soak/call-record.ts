@@ -6,6 +6,8 @@ import { inspect } from 'node:util';
 
 /** Methods whose results take further calls. */
 const HANDLES: readonly unknown[] = ['begin', 'cache', 'counter'];
+/** Beyond this number, the older half of the calls is dropped. */
+const MAX_CALLS = 200_000;
 const SHOWN = { depth: 5, breakLength: Infinity, maxArrayLength: 1000, maxStringLength: 500 };
 
 interface Call {
@@ -44,6 +46,7 @@ export class CallRecord {
   /** Records one call; returns its `answer`. */
   note<T>(client: string, method: string, args: unknown[], answer: Promise<T>): Promise<T> {
     const call: Call = { client, method, args, begunAt: Date.now() };
+    if (this.#calls.length === MAX_CALLS) this.#calls.splice(0, MAX_CALLS / 2);
     this.#calls.push(call);
     const end = (heard: unknown): void => void Object.assign(call, { endedAt: Date.now(), heard });
     answer.then(end, ({ code, outcome, message }) => end({ code, outcome, message }));

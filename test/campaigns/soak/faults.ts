@@ -6,7 +6,6 @@ import { appendFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
-import { patientClient } from '../../support/process-cluster.ts';
 import { canMount } from '../../support/small-disk.ts';
 import type { Machine } from './machine.ts';
 import type { Site } from './site.ts';
@@ -78,7 +77,7 @@ async function endure({ random, progress }: Scene): Promise<void> {
 /** Sometimes once more, while it starts or catches up. */
 async function kill(scene: Scene): Promise<void> {
   const { site, random } = scene;
-  const victim = victimOf(scene);
+  const victim = victimOf(scene, site.restartable);
   await victim.node.stop('SIGKILL');
   await endure(scene);
   site.launch(victim);
@@ -89,8 +88,8 @@ async function kill(scene: Scene): Promise<void> {
 }
 
 async function killAll({ site }: Scene): Promise<void> {
-  await Promise.all(site.machines.map(({ node }) => node.stop('SIGKILL')));
-  for (const machine of site.machines) site.launch(machine);
+  await Promise.all(site.restartable.map(({ node }) => node.stop('SIGKILL')));
+  for (const machine of site.restartable) site.launch(machine);
 }
 
 async function pause(scene: Scene): Promise<void> {
@@ -114,7 +113,7 @@ async function cut(scene: Scene, ways: readonly ('from' | 'to')[]): Promise<void
   }
   await untilMissed(scene, victim);
   await endure(scene);
-  if (random.chance(0.25)) {
+  if (random.chance(0.25) && victim !== site.survivor) {
     await victim.node.stop('SIGKILL');
     site.launch(victim);
   }
@@ -200,7 +199,7 @@ async function expectEnd({ id, node }: Machine, cause: RegExp): Promise<void> {
  */
 async function rollBack(scene: Scene): Promise<void> {
   const { site, random, progress } = scene;
-  const victim = victimOf(scene);
+  const victim = victimOf(scene, site.restartable);
   const { node } = victim;
   node.signal('SIGSTOP');
   // A signal takes a moment to arrive.
@@ -247,7 +246,7 @@ async function shiftClock(scene: Scene): Promise<void> {
   const shiftMs = random.pick([-1, 1]) * random.pick([1, 24 * 400]) * HOUR_MS;
   site.note(`its clock is off by ${shiftMs / HOUR_MS} hours`);
   victim.shiftClock(shiftMs);
-  const db = patientClient(victim.node.url, { followLeader: false });
+  const db = site.connect(victim.node);
   try {
     await site.until(`SQL at node ${victim.id} sees the shift`, async () => {
       const seconds = await db.queryValue<number>('SELECT unixepoch()', [], {

@@ -5,6 +5,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../../../src/client/contract.ts';
+import type { ConnectOptions } from '../../../src/runtime/connect.ts';
 import { connect } from '../../../src/runtime/servers/connect.ts';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
 import type { PostedWrite, WorkloadContext } from '../../../src/simulator/contract.ts';
@@ -22,15 +23,17 @@ export class Load {
   running = true;
   readonly #urls: readonly string[];
   readonly #clients: Client[] = [];
+  readonly #defaults: ConnectOptions;
   #stamp = 0;
 
-  /** `urls` are those of the nodes from 1 on. */
-  constructor(urls: readonly string[]) {
+  /** `urls` are those of the nodes from 1 on. `defaults` apply to every client. */
+  constructor(urls: readonly string[], defaults: ConnectOptions = {}) {
+    this.#defaults = defaults;
     this.#urls = urls;
   }
 
-  /** The context of one workload. */
-  contextOf(name: string, random: Random): WorkloadContext {
+  /** The context of one workload. `slowdown` multiplies its pauses. */
+  contextOf(name: string, random: Random, slowdown: number = 1): WorkloadContext {
     const load = this;
     const nodes = this.#urls.map((_, at) => at + 1);
     return {
@@ -48,11 +51,11 @@ export class Load {
       },
       nowMs: () => performance.now(),
       stamp: () => ++this.#stamp,
-      sleep: (ms) => sleep(ms),
+      sleep: (ms) => sleep(ms * slowdown),
       connect: ({ nodes: known = random.shuffle(nodes), ...options } = {}) => {
         const client = connect(
           known.map((node) => this.#urls[node - 1]!),
-          options,
+          { ...this.#defaults, ...options },
         );
         return this.record.watch(client, `${name} ${this.#clients.push(client)}`);
       },

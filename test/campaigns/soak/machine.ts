@@ -23,7 +23,8 @@ export class Machine {
   readonly disk: SmallDisk | null;
   readonly #folder: string;
   /** The data folder, as this process finds it. */
-  readonly #data: string;
+  readonly data: string;
+  readonly logFile: string;
   /** The runtime of the latest start. */
   runtime: ServerRuntime | null = null;
 
@@ -33,7 +34,9 @@ export class Machine {
     this.disk = disk;
     this.node = new NodeProcess(id, url, dataDir, [...args, '--data-dir', dataDir]);
     this.#folder = folder;
-    this.#data = disk === null ? dataDir : join(disk.outside, 'data');
+    this.data = disk === null ? dataDir : join(disk.outside, 'data');
+    this.logFile = join(folder, 'node.log');
+    this.node.onOutput = (text) => appendFileSync(this.logFile, text);
     mkdirSync(folder, { recursive: true });
     this.shiftClock(0);
   }
@@ -42,15 +45,13 @@ export class Machine {
   launch(runtime: ServerRuntime): void {
     const { node } = this;
     this.runtime = runtime;
+    appendFileSync(this.logFile, `--- on ${runtime.name}\n`);
     node.launch({
       command: [...runtime.command, PROGRAM],
       through: this.disk?.through,
       env: { SOAK_CLOCK: join(this.#folder, 'clock') },
     });
-    void node.ended.then((ending) => {
-      const text = `--- on ${runtime.name}\n${node.output}--- ended: ${ending}\n`;
-      appendFileSync(join(this.#folder, 'node.log'), text);
-    });
+    void node.ended.then((ending) => appendFileSync(this.logFile, `--- ended: ${ending}\n`));
   }
 
   /** Its wall clock is off by so much from now on, across restarts. */
@@ -63,12 +64,12 @@ export class Machine {
   copyData(name: string): void {
     const copy = join(this.#folder, name);
     rmSync(copy, { recursive: true, force: true });
-    cpSync(this.#data, copy, { recursive: true });
+    cpSync(this.data, copy, { recursive: true });
   }
 
   /** Replaces the data of a stopped node by the copy `name`, or by nothing. */
   replaceData(name: string | null): void {
-    rmSync(this.#data, { recursive: true, force: true });
-    if (name !== null) cpSync(join(this.#folder, name), this.#data, { recursive: true });
+    rmSync(this.data, { recursive: true, force: true });
+    if (name !== null) cpSync(join(this.#folder, name), this.data, { recursive: true });
   }
 }

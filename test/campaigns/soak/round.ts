@@ -1,20 +1,24 @@
 /** One round of a soak: a new cluster, load, each fault once, then the verdict. A seed decides all but the timing. */
-import { createHash } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createRandom, type Random } from '../../../src/runtime/virtual/random.ts';
 import type { Workload } from '../../../src/simulator/contract.ts';
-import { patientClient } from '../../support/process-cluster.ts';
 import type { Fault } from './faults.ts';
 import { Load } from './load.ts';
-import { Site } from './site.ts';
-import { steadyWrites } from './steady-writes.ts';
+import { compareReplicas } from './replicas.ts';
+import { Site, type SiteOptions } from './site.ts';
+import { steadyWrites, untilProgress } from './steady-writes.ts';
 
 /** Workloads of a round, beside the steady writes. */
 const WORKLOADS_AT_ONCE = 3;
-/** This many acknowledged writes count as progress. */
-const PROGRESS_WRITES = 20;
+const SITE: SiteOptions = {
+  patienceMs: 120_000,
+  // Enough for the log, its spare segment and the checkpoints of a round.
+  volumeMegabytes: 128,
+  // Checkpoints are so frequent that a node needs a snapshot after a few seconds offline.
+  argsOf: () => ['--checkpoint', 'bytes=256KiB,ms=2000', '--limits', 'minFreeBytes=16MiB'],
+};
 
 export interface RoundOptions {
   readonly faults: readonly Fault[];
@@ -40,14 +44,14 @@ export async function runRound(seed: number, options: RoundOptions): Promise<Rou
   const drawn = random.split('workloads').shuffle(options.workloads).slice(0, WORKLOADS_AT_ONCE);
   const workloads = [steadyWrites, ...drawn];
   const folder = mkdtempSync(join(tmpdir(), `quorlite-soak-${seed}-`));
-  const site = new Site(folder, random.split('site'));
+  const site = new Site(folder, random.split('site'), SITE);
   let load: Load | null = null;
   try {
     site.note(`seed ${seed}: ${size} nodes under ${names(workloads).join(', ')}`);
     await site.found(size);
     load = new Load(site.machines.map(({ node }) => node.url));
     await suffer(site, load, { faults, workloads }, random);
-    await compareReplicas(site);
+    await compareReplicas(site, 'main');
   } catch (cause) {
     site.note(`failed: ${(cause as Error).stack}`);
     writeFileSync(join(folder, 'history.log'), load?.record.text() ?? '');
@@ -82,14 +86,9 @@ async function suffer(
     create(load.contextOf(name, random.split(name))),
   );
   for (const run of runs) await run.setup();
-  const acknowledged = (): number => load.counts.get(`${steadyWrites.name} acknowledged`) ?? 0;
+  const progress = (): Promise<void> => untilProgress(site, load);
   const actors = runs.flatMap((run) => run.actors);
   let acting = actors.length;
-
-  async function progress(): Promise<void> {
-    const wanted = acknowledged() + PROGRESS_WRITES;
-    await site.until('writes are acknowledged', () => acknowledged() >= wanted);
-  }
 
   async function inflictAll(): Promise<void> {
     for (const { name, inflict } of faults) {
@@ -107,21 +106,4 @@ async function suffer(
 
   await Promise.all([inflictAll(), ...actors.map((act) => act().then(() => acting--))]);
   for (const run of runs) await run.check();
-}
-
-/** All nodes are still there, and export the same bytes. */
-async function compareReplicas(site: Site): Promise<void> {
-  await site.whole();
-  const hashes: string[] = [];
-  for (const { node } of site.machines) {
-    const db = patientClient(node.url, { followLeader: false });
-    const hash = createHash('sha256');
-    try {
-      for await (const chunk of db.export()) hash.update(chunk);
-    } finally {
-      await db.close();
-    }
-    hashes.push(hash.digest('hex'));
-  }
-  if (new Set(hashes).size > 1) throw new Error(`replicas differ: ${hashes.join(', ')}`);
 }

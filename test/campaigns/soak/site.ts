@@ -2,23 +2,29 @@
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Client } from '../../../src/client/contract.ts';
 import type { ClusterStatus } from '../../../src/node/contract.ts';
 import type { Random } from '../../../src/runtime/virtual/random.ts';
-import { freePorts } from '../../support/process-cluster.ts';
+import { freePorts, patientClient } from '../../support/process-cluster.ts';
 import { SERVER_RUNTIMES, type ServerRuntime } from '../../support/runtimes.ts';
 import { canMount, mountSmallDisk } from '../../support/small-disk.ts';
 import { Machine } from './machine.ts';
 import { RelayedNetwork } from './network.ts';
 
-/** The timeout of a wait, long enough for a very busy machine. */
-const PATIENCE_MS = 120_000;
 const POLL_MS = 100;
 /** A request to a node is retried after this time. */
 const ASK_MS = 5000;
-/** Enough for the log, its spare segment and the checkpoints of a round. */
-const VOLUME_MEGABYTES = 128;
-/** Frequent enough that a node needs a snapshot after a few seconds offline. */
-const CHECKPOINTS = 'bytes=256KiB,ms=2000';
+
+export interface SiteOptions {
+  /** The timeout of a wait, long enough for a very busy machine. */
+  readonly patienceMs: number;
+  readonly volumeMegabytes: number;
+  /** Further flags of a node. */
+  argsOf(id: number): readonly string[];
+  readonly secretApi?: string;
+  /** Whether one node is never restarted. */
+  readonly hasSurvivor?: boolean;
+}
 
 /** The runtimes that are installed. */
 export const RUNTIMES: readonly ServerRuntime[] = SERVER_RUNTIMES.filter(({ missing }) => !missing);
@@ -29,20 +35,30 @@ export class Site {
   /** Names of the runtimes on which a node has served. */
   readonly served = new Set<string>();
   readonly folder: string;
+  /** The machine that no fault restarts. It runs on the Node.js of the tests. */
+  survivor: Machine | null = null;
+  readonly #options: SiteOptions;
   readonly #random: Random;
   /** Each start takes the next runtime, so that data and connections meet all of them. */
   readonly #runtimes: readonly ServerRuntime[];
   #starts = 0;
   #isClosed = false;
 
-  constructor(folder: string, random: Random) {
+  constructor(folder: string, random: Random, options: SiteOptions) {
+    this.#options = options;
     this.folder = folder;
     this.#random = random;
     this.#runtimes = random.shuffle(RUNTIMES);
   }
 
+  /** The machines that a fault may stop. */
+  get restartable(): Machine[] {
+    return this.machines.filter((machine) => machine !== this.survivor);
+  }
+
   /** Makes and starts `size` machines. One of them writes to the real disk, where a sync takes time. */
   async found(size: number): Promise<void> {
+    const { volumeMegabytes, argsOf, secretApi, hasSurvivor } = this.#options;
     const ports = await freePorts(size);
     const mounts = canMount();
     const unmounted = this.#random.between(1, size);
@@ -54,13 +70,12 @@ export class Site {
       }
       const folder = join(this.folder, `node-${id}`);
       const isMounted = mounts && id !== unmounted;
-      const disk = isMounted
-        ? await mountSmallDisk(join(folder, 'volume'), VOLUME_MEGABYTES)
-        : null;
-      const args = ['--id', `${id}`, '--nodes', nodes.join(), '--checkpoint', CHECKPOINTS];
-      args.push('--limits', 'minFreeBytes=16MiB');
+      const disk = isMounted ? await mountSmallDisk(join(folder, 'volume'), volumeMegabytes) : null;
+      const args = ['--id', `${id}`, '--nodes', nodes.join(), ...argsOf(id)];
+      if (secretApi) args.push('--secret-api', secretApi);
       this.machines.push(new Machine({ id, url, folder, disk, args }));
     }
+    if (hasSurvivor) this.survivor = this.machines[unmounted - 1]!;
     for (const machine of this.machines) this.launch(machine);
     await this.whole();
   }
@@ -77,7 +92,8 @@ export class Site {
     const isUntried = (one: ServerRuntime): boolean =>
       !this.served.has(one.name) && this.machines.every(({ runtime }) => runtime !== one);
     const next = this.#runtimes[this.#starts++ % this.#runtimes.length]!;
-    const runtime = this.#runtimes.find(isUntried) ?? next;
+    const rotated = this.#runtimes.find(isUntried) ?? next;
+    const runtime = machine === this.survivor ? RUNTIMES[0]! : rotated;
     this.note(`node ${machine.id} starts on ${runtime.name}`);
     machine.launch(runtime);
   }
@@ -89,14 +105,20 @@ export class Site {
       const found = await look();
       if (found) return found;
       waited += performance.now() - began + POLL_MS;
-      if (waited > PATIENCE_MS) break;
+      if (waited > this.#options.patienceMs) break;
     }
     throw new Error(`waited in vain until ${what}`);
   }
 
+  /** A client that stays with one node. The caller closes it. */
+  connect({ url }: { readonly url: string }): Client {
+    const { secretApi: token, patienceMs: timeoutMs } = this.#options;
+    return patientClient(url, { followLeader: false, token, timeoutMs });
+  }
+
   /** The node's view of the cluster, or null if it does not respond. */
   async status({ node }: Machine): Promise<ClusterStatus | null> {
-    return (await ask(`${node.url}/v1/cluster`)) as ClusterStatus | null;
+    return (await ask(`${node.url}/v1/cluster`, this.#options.secretApi)) as ClusterStatus | null;
   }
 
   async isReady({ node }: Machine): Promise<boolean> {
@@ -140,9 +162,10 @@ export class Site {
 }
 
 /** The JSON of a successful response, otherwise null. */
-async function ask(url: string): Promise<unknown> {
+async function ask(url: string, token?: string): Promise<unknown> {
   try {
-    const response = await fetch(url, { signal: AbortSignal.timeout(ASK_MS) });
+    const headers = token ? { authorization: `Bearer ${token}` } : {};
+    const response = await fetch(url, { headers, signal: AbortSignal.timeout(ASK_MS) });
     const body: unknown = await response.json();
     return response.ok ? body : null;
   } catch {

@@ -6,6 +6,7 @@ import { beforeAll, expect, test } from 'vitest';
 import { WORKLOADS } from '../../../src/simulator/workloads/registry.ts';
 import { ensureBuilt } from '../../support/build.ts';
 import { SERVER_RUNTIMES } from '../../support/runtimes.ts';
+import { chosen } from './chosen.ts';
 import { FAULTS } from './faults.ts';
 import { type RoundSummary, runRound } from './round.ts';
 
@@ -33,16 +34,6 @@ const workloads = chosen(
 );
 /** Faults and runtimes that were part of a round. */
 const seen = new Set<string>();
-
-function chosen<T extends { readonly name: string }>(
-  all: readonly T[],
-  names?: readonly string[],
-): readonly T[] {
-  const known = all.map(({ name }) => name);
-  const unknown = names?.find((name) => !known.includes(name));
-  if (unknown !== undefined) throw new Error(`${unknown} is none of ${known.join(', ')}`);
-  return all.filter(({ name }) => names?.includes(name) ?? true);
-}
 
 function tell(seed: number, { size, workloads, faults, counts }: RoundSummary): void {
   const sum = (pattern: RegExp): number =>

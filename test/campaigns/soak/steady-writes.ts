@@ -6,7 +6,11 @@ import type { Workload, WorkloadContext, WorkloadRun } from '../../../src/simula
 import { clientsAtEachNode } from '../../../src/simulator/workloads/kit/actor.ts';
 import { attempt, eventually } from '../../../src/simulator/workloads/kit/attempt.ts';
 import { Ledger } from '../../../src/simulator/workloads/kit/oracles.ts';
+import type { Load } from './load.ts';
+import type { Site } from './site.ts';
 
+/** This many acknowledged writes count as progress. */
+const PROGRESS_WRITES = 20;
 const WRITERS = 4;
 const TIMEOUTS_MS = [500, 3000, 20_000];
 /** Rows of ballast that are overwritten in turn: the log grows, the database does not. */
@@ -14,6 +18,13 @@ const BALLAST_ROWS = 100;
 
 /** Counts `acknowledged`. */
 export const steadyWrites: Workload = { name: 'steady', level: 1, create };
+
+/** Resolves when further steady writes have been acknowledged. */
+export async function untilProgress(site: Site, load: Load): Promise<void> {
+  const acknowledged = (): number => load.counts.get(`${steadyWrites.name} acknowledged`) ?? 0;
+  const wanted = acknowledged() + PROGRESS_WRITES;
+  await site.until('writes are acknowledged', () => acknowledged() >= wanted);
+}
 
 function create(context: WorkloadContext): WorkloadRun {
   const ledger = new Ledger();

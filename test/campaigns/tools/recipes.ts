@@ -52,6 +52,7 @@ function withoutInstalls(commands: string): string {
     ...Object.entries(dependencies).map(([name, version]) => `${name}@${version}`),
     ...readFileSync(join(HERE, 'requirements.txt'), 'utf8').split('\n'),
     '/path/to/quorlite.tgz',
+    'quorlite',
     'kysely',
   ];
   return commands.replace(INSTALL, (_, packages: string) => {

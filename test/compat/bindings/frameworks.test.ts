@@ -6,7 +6,17 @@ import { gt } from 'drizzle-orm';
 import { integer, sqliteTable, text } from 'drizzle-orm/sqlite-core';
 import { Window } from 'happy-dom';
 import { Kysely } from 'kysely';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
+import {
+  afterAll,
+  afterEach,
+  beforeAll,
+  beforeEach,
+  describe,
+  expect,
+  onTestFinished,
+  test,
+  vi,
+} from 'vitest';
 import { drizzle } from '../../../src/adapters/drizzle/database.ts';
 import { QuorliteDialect } from '../../../src/adapters/kysely/dialect.ts';
 import type { QuorliteSource, SyncStatus } from '../../../src/bindings/contract.ts';
@@ -15,6 +25,8 @@ import { sql } from '../../../src/client/sql.ts';
 import { startNode } from '../../../src/runtime/node/start-node.ts';
 import { QuorliteError } from '../../../src/util/error.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
+import { startSharingServer } from '../../support/shared-device-server.ts';
+import { groupKey } from '../../support/sharing.ts';
 import type { BrowserApp, Props, ServerApp } from './apps/contract.ts';
 import { bundle, VERSIONS } from './bundle.ts';
 import { spyOn } from './spy.ts';
@@ -270,6 +282,22 @@ describe.each(TESTED)('$file $versions $member', (which) => {
       },
       'status',
     );
+  });
+
+  test('a shared device shows pulled rows, pending actions and its status', async () => {
+    const cluster = await startSharingServer();
+    const device = await startNode({ ...cluster.optionsOf('ada'), storage: 'memory' });
+    onTestFinished(device.shutdown);
+    mount(device, { query: () => 'SELECT name FROM lists ORDER BY name', showsStatus: true });
+    await shows({ rows: [], ...LOADED });
+    await cluster.server.client.batch(
+      "INSERT INTO lists VALUES ('a', 'A'), ('b', 'B'); INSERT INTO members VALUES ('a', 'ada', 'owner')",
+    );
+    await shows({ rows: [{ name: 'A' }] });
+    await cluster.server.shutdown();
+    await device.client.act('create', { group: groupKey('ada'), name: 'C' });
+    await shows({ rows: [{ name: 'A' }, { name: 'C' }], ...LOADED });
+    await shows({ online: false, pending: 1, shared: { omitted: 0 } }, 'status');
   });
 
   test('a server renders the initial rows and opens nothing, and hydration matches', async () => {

@@ -1,7 +1,7 @@
 /**
  * Runs a workload as a container engine would: as process 1 and the image's user, on the image's
  * read-only files.
- * It has no network namespace: a loopback address replaces `0.0.0.0` and `localhost`.
+ * It has no network namespace: a loopback address replaces `[::]` and `localhost`.
  */
 import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -69,7 +69,7 @@ export class Container {
   start(image: Image, workload: Workload): void {
     this.#image = image;
     this.output = '';
-    this.#workload = JSON.parse(JSON.stringify(workload).replaceAll('0.0.0.0', this.address));
+    this.#workload = JSON.parse(JSON.stringify(workload).replaceAll('[::]', this.address));
     for (const [name, text] of Object.entries(this.#workload.files ?? {})) {
       writeFileSync(join(this.#folder, 'config', name), text);
     }

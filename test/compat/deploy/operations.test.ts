@@ -22,6 +22,7 @@ import { buildImage, type Environment, type Image } from './image.ts';
 import {
   compose,
   composeService,
+  fly,
   kubernetes,
   MANIFEST,
   type Platform,
@@ -176,6 +177,7 @@ describe.skipIf(!CAN_CONTAIN)('in the image', () => {
     { name: 'kubernetes', platform: kubernetes, steps: all },
     { name: 'compose', platform: compose, steps: repeated },
     { name: 'systemd', platform: systemd, steps: repeated },
+    ...ciOrCampaign([], [{ name: 'fly', platform: fly, steps: [upgrade, replaceLostNode] }]),
   ])(
     '$name: no write fails during the operations',
     async ({ platform, steps }) => {
@@ -199,6 +201,7 @@ describe.skipIf(!CAN_CONTAIN)('in the image', () => {
           JSON.stringify(kubernetes(id, from)).replace(/(http)s/gi, '$1'),
         );
         delete workload.env.QUORLITE_TLS;
+        delete workload.env.QUORLITE_ENCRYPTION_KEY;
         return workload;
       };
       const checkout = join(folder, 'checkout');

@@ -1,7 +1,8 @@
 /**
  * Derives commands, variables, volumes and probes from the files in `deploy`, as Kubernetes,
- * Compose and systemd would.
+ * Compose, Fly.io and systemd would.
  */
+import { parse as parseToml } from 'smol-toml';
 import { parse, parseAllDocuments } from 'yaml';
 import { deployFile, type Environment, type Image } from './image.ts';
 
@@ -34,6 +35,9 @@ export const SECRETS = {
   QUORLITE_SECRET_API: 'c47a90e3d15b48f2a6e80d3b79c1f5a2',
 };
 
+/** The secrets of the platforms that require an encryption key. */
+const SECRETS_WITH_KEY: Environment = { ...SECRETS, QUORLITE_ENCRYPTION_KEY: '5e'.repeat(32) };
+
 /** The objects of the manifest. */
 export const MANIFEST = parseAllDocuments(deployFile('kubernetes/quorlite.yaml')).map((one) =>
   one.toJS(),
@@ -48,7 +52,7 @@ export const kubernetes: Platform = (id, image) => {
   const env: Record<string, string> = { ...image.env, ...(container.envFrom && SECRETS) };
   for (const { name, value, valueFrom } of container.env) {
     env[name] = valueFrom
-      ? fields[valueFrom.fieldRef.fieldPath]!
+      ? (fields[valueFrom.fieldRef?.fieldPath] ?? SECRETS_WITH_KEY[valueFrom.secretKeyRef.key]!)
       : String(value).replace(/\$\((\w+)\)/g, (whole, earlier) => env[earlier] ?? whole);
   }
   return {
@@ -86,7 +90,32 @@ export function composeService(name: string, image: Image, dotEnv: Environment):
 }
 
 /** A node of the Compose file. */
-export const compose: Platform = (id, image) => composeService(`node${id}`, image, SECRETS);
+export const compose: Platform = (id, image) =>
+  composeService(`node${id}`, image, SECRETS_WITH_KEY);
+
+interface FlyConfig {
+  readonly env: Environment;
+  readonly kill_timeout: number;
+  readonly mounts: readonly [{ destination: string }];
+  readonly checks: { ready: { protocol: string; port: number; path: string } };
+}
+
+/** An app on Fly.io, with the secrets from the guide. */
+export const fly: Platform = (id, image) => {
+  const config = parseToml(deployFile('fly/fly.toml')) as unknown as FlyConfig;
+  const { protocol, port, path } = config.checks.ready;
+  const [, nodes] = /^nodes=(.*)/m.exec(deployFile('../docs/guides/containers.md'))!;
+  const place = { QUORLITE_NODE_ID: String(id), QUORLITE_NODES: nodes! };
+  return {
+    name: `shop-db-${id}.internal`,
+    command: [...image.entrypoint, ...image.cmd],
+    env: { ...image.env, ...config.env, ...SECRETS_WITH_KEY, ...place },
+    workdir: image.workdir,
+    volume: config.mounts[0].destination,
+    probes: [{ scheme: protocol.toUpperCase(), port, path }],
+    graceSeconds: config.kill_timeout,
+  };
+};
 
 /** A setting of the systemd unit. */
 export function unitSetting(name: string): string {

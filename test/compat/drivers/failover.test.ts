@@ -6,6 +6,7 @@ import { createInterface } from 'node:readline';
 import { expect, onTestFinished, test } from 'vitest';
 import { ciOrCampaign } from '../../support/campaign.ts';
 import { ProcessCluster, patientClient } from '../../support/process-cluster.ts';
+import { LISTS, LISTS_SCHEMA } from '../../support/sharing.ts';
 
 const DRIVER = join(import.meta.dirname, '../../../dist/node/better-sqlite3.js');
 /** Runs each line as a statement, and prints its result or error. */
@@ -156,4 +157,13 @@ test('running nodes notice when a driver edits the list of sequences', async () 
   expect(await add()).toBe(-4);
   await run("INSERT INTO quorlite_sequences VALUES ('t', 100)");
   expect(await add()).toBe(100);
+}, 120_000);
+
+test('a driver writes shared tables, and share repairs a definition that it has overwritten', async () => {
+  const { run, other } = await open(60_000, SIZE_WITHOUT_FAULTS);
+  await other.batch(LISTS_SCHEMA);
+  await other.share(LISTS);
+  expect(await run("INSERT INTO lists VALUES ('any', 'Trip')")).toMatchObject({ changes: 1 });
+  expect(await run("UPDATE quorlite_sharing SET definition = '?'")).toMatchObject({ changes: 1 });
+  expect((await other.share({ ...LISTS, version: 2 })).changed).toBe(true);
 }, 120_000);

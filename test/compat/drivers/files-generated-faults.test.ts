@@ -2,12 +2,14 @@
  * Random sequences of file operations during outages, on full disks and on new machines. Any step may fail, so no step depends
  * on the short timeout. With declared files, no step loses a row. Without them, only a deliberate delete, rename or overwrite
  * takes rows from a file, and an undo point keeps those. `files-generated.test.ts` compares the results without faults.
+ *
+ * The seed fixes the calls and the faults, and processes are killed only between calls. Time decides which calls time out.
  */
 import { once } from 'node:events';
 import { copyFileSync, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { describe, expect, onTestFailed, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
 import { createRandom, type Random } from '../../../src/runtime/virtual/random.ts';
 import { ensureBuilt } from '../../support/build.ts';
@@ -26,6 +28,7 @@ import {
 } from '../../support/file-application.ts';
 import { freePorts } from '../../support/process-cluster.ts';
 import { canMount, mountSmallDisk, type SmallDisk } from '../../support/small-disk.ts';
+import { withHistory } from './history.ts';
 
 ensureBuilt();
 
@@ -109,6 +112,7 @@ async function startRelay(port: number): Promise<Relay> {
 }
 
 interface Setup {
+  readonly history: string[];
   readonly random: Random;
   readonly isDeclared: boolean;
   readonly client: Client;
@@ -120,7 +124,7 @@ interface Setup {
 }
 
 class Sequence {
-  readonly history: string[] = [];
+  readonly history: string[];
   /** The acknowledged rows that each file must have. */
   readonly rows = new Map<string, string[]>(FILES.map((file) => [file, []]));
   readonly #setup: Setup;
@@ -131,6 +135,7 @@ class Sequence {
   #app!: DriverProcess;
 
   constructor(setup: Setup) {
+    this.history = setup.history;
     this.#setup = setup;
   }
 
@@ -160,6 +165,7 @@ class Sequence {
 
   async kill(): Promise<void> {
     const { client, relay } = this.#setup;
+    this.history.push('is killed');
     await this.#app.kill();
     relay.setCut(true);
     // This write is applied after all that the node has received.
@@ -275,7 +281,7 @@ class Sequence {
   }
 }
 
-async function runSequence(seed: number, isDeclared: boolean): Promise<void> {
+async function runSequence(seed: number, isDeclared: boolean, history: string[]): Promise<void> {
   const [port] = await freePorts(1);
   const relay = await startRelay(port!);
   const { node } = await startCluster({ listen: `127.0.0.1:${port}`, advertise: relay.url });
@@ -285,6 +291,7 @@ async function runSequence(seed: number, isDeclared: boolean): Promise<void> {
   onTestFinished(() => disk.close());
   const random = createRandom(`${seed} ${isDeclared}`);
   const sequence = new Sequence({
+    history,
     random,
     isDeclared,
     client: node.client,
@@ -292,7 +299,6 @@ async function runSequence(seed: number, isDeclared: boolean): Promise<void> {
     directory,
     disk,
   });
-  onTestFailed(() => void process.stderr.write(`${sequence.history.join('\n')}\n`));
   const env = { QUORLITE_URL: relay.url, ...(isDeclared && DECLARED) };
 
   sequence.replaceMachine();
@@ -324,6 +330,7 @@ async function runSequence(seed: number, isDeclared: boolean): Promise<void> {
     await sequence.tryEveryChange();
     await sequence.kill();
   }
+  history.push('a new machine reads all files');
   const expected = [...sequence.rows].filter(([, rows]) => rows.length > 0);
   const files = JSON.stringify(expected.map(([file]) => file));
   const read = `return ${files}.map((file) => fs.existsSync(file) && values(file))`;
@@ -337,11 +344,11 @@ describe.skipIf(NODE_24.missing || !canMount())(
   { timeout: 300_000 },
   () => {
     test.for(seeds(1))('no file call loses a row of a declared file: seed %i', (seed) =>
-      runSequence(seed, true),
+      withHistory((history) => runSequence(seed, true, history)),
     );
     test.for(seeds(1))(
       'only a deliberate change takes rows from an undeclared file: seed %i',
-      (seed) => runSequence(seed, false),
+      (seed) => withHistory((history) => runSequence(seed, false, history)),
     );
   },
 );

@@ -1,7 +1,7 @@
 /**
  * Follows the README of each project in `examples/`. Only the ports and the tarball's path are replaced. The campaigns
  * install the packed package with the oldest versions that an example admits, and scripts/newest-packages.mjs with the
- * newest. CI links this checkout's packages instead, and opens no browser.
+ * newest. CI links this checkout's packages instead, and opens a browser only for shared-lists.
  */
 
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
@@ -17,6 +17,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { keepPicture } from '../../support/accessibility.ts';
@@ -34,19 +35,24 @@ import { outputMismatch } from '../../support/expected-output.ts';
 import { eventually, freePorts } from '../../support/process-cluster.ts';
 import { serverRuntime, WRANGLER_PATH } from '../../support/runtimes.ts';
 import { ROOT } from '../../support/source.ts';
+import { shareLists } from './shared-lists.ts';
 
 const exec = promisify(execFile);
 const timeout = 240_000;
 const PORTS = /\b[34]00[0-3]\b/g;
 const IS_NEWEST = process.env['NEWEST_PACKAGES'] !== undefined;
 const INSTALLS = ciOrCampaign(IS_NEWEST, true);
-const INSTALL = 'npm install /path/to/quorlite.tgz';
+const INSTALL = /npm install (?:\/path\/to\/quorlite\.tgz|quorlite)/;
 const LINKS = {
   quorlite: '.',
   '.bin/quorlite': 'dist/node/quorlite.js',
   hono: 'node_modules/hono',
   '@hono': 'node_modules/@hono',
   'drizzle-orm': 'node_modules/drizzle-orm',
+  react: 'test/compat/bindings/node_modules/react',
+  'react-dom': 'test/compat/bindings/node_modules/react-dom',
+  vite: 'node_modules/vite',
+  '.bin/vite': 'node_modules/.bin/vite',
   '@types/react': 'node_modules/@types/react',
   '@types/react-dom': 'test/compat/bindings/node_modules/@types/react-dom',
   '.bin/wrangler': 'test/runtimes/node_modules/.bin/wrangler',
@@ -56,6 +62,7 @@ const env = {
   npm_config_prefer_offline: String(!IS_NEWEST),
   npm_config_offline: String(!INSTALLS),
   npm_config_audit: 'false',
+  npm_config_update_notifier: 'false',
   DENO_NO_UPDATE_CHECK: '1',
   WRANGLER_SEND_METRICS: 'false',
   CLOUDFLARE_CF_FETCH_ENABLED: 'false',
@@ -82,12 +89,15 @@ afterAll(() => rmSync(scratch, { recursive: true, force: true }));
 /** A long-running command in its own process group. */
 class App {
   output = '';
+  /** Resolves when the processes that share the command's output have also exited. */
+  readonly closed: Promise<unknown>;
   readonly #child: ChildProcess;
   readonly #exit: Promise<number | null>;
 
   constructor(command: string, options: { cwd: string; env: NodeJS.ProcessEnv }) {
     this.#child = spawn('sh', ['-c', `exec ${command}`], { ...options, detached: true });
     this.#exit = new Promise((resolve) => this.#child.once('exit', resolve));
+    this.closed = new Promise((resolve) => this.#child.once('close', resolve));
     for (const stream of [this.#child.stdout!, this.#child.stderr!]) {
       stream.on('data', (chunk) => (this.output += chunk));
     }
@@ -130,15 +140,22 @@ async function expectNewestVersions(cwd: string): Promise<void> {
   expect(stdout, "widen the ranges in the example's package.json").toBe('');
 }
 
+/** `quorlite dev` needs consecutive ports. */
+async function consecutivePorts(count: number): Promise<number[]> {
+  const ports = await freePorts(count);
+  return ports.at(-1)! - ports[0]! === count - 1 ? ports : consecutivePorts(count);
+}
+
 async function openExample(name: string, PATH: string = env.PATH) {
-  const cwd = join(scratch, 'package/examples', name);
+  const cwd = mkdtempSync(join(scratch, `${name}-`));
+  cpSync(join(scratch, 'package/examples', name), cwd, { recursive: true });
   if (IS_NEWEST) onTestFinished(() => expectNewestVersions(cwd));
   else if (INSTALLS) pinOldestVersions(cwd);
   else linkPackages(cwd);
-  const free = await freePorts(8);
+  const free = await consecutivePorts(8);
   const withPorts = (text: string) =>
     text.replace(PORTS, (port) => String(free[(port[0] === '4' ? 4 : 0) + Number(port[3])]));
-  for (const file of readdirSync(cwd).filter((one) => /\.[jt]sx?$/.test(one))) {
+  for (const file of readdirSync(cwd).filter((one) => /\.([jt]sx?|jsonc)$/.test(one))) {
     writeFileSync(join(cwd, file), withPorts(readFileSync(join(cwd, file), 'utf8')));
   }
   const options = { cwd, env: { ...env, PATH } };
@@ -337,7 +354,7 @@ if (INSTALLS) {
     { timeout },
     async () => {
       const example = await openExample('offline-todos');
-      // Vite is not installed.
+      // Vite's plugin is not installed.
       const tsc = `rm vite.config.ts; ${join(ROOT, 'node_modules/.bin/tsc')} || echo failed`;
       expect(await example.shell(tsc)).toBe('');
     },
@@ -431,6 +448,66 @@ async function useOfflineTodos(): Promise<void> {
   await textsOf(bob, '[role=alert]').toEqual([expect.stringMatching(/^Not saved.*Discarded/)]);
   expect((await example.unignored()).filter((name) => name.endsWith('/'))).toEqual(['migrations/']);
 }
+
+async function installSharedLists(PATH?: string) {
+  const example = await openExample('shared-lists', PATH);
+  await example.shell(example.blocks[0]!.split('\n')[0]!);
+  return example;
+}
+
+/** Runs the last command of one of the README's blocks. */
+async function startSharedLists(block: number, port: number, PATH?: string) {
+  const example = await installSharedLists(PATH);
+  // Vitest's NODE_ENV would select React's development build.
+  const command = `env -u NODE_ENV ${example.blocks[block]!.split('\n').at(-1)}`;
+  let app = example.start(command);
+  await app.listening();
+  return {
+    url: example.url(port),
+    output: app.output,
+    async stop() {
+      await app.stop('SIGINT');
+      await app.closed;
+    },
+    start() {
+      app = example.start(command);
+      return app.listening();
+    },
+  };
+}
+
+const browserTest = test.skipIf(NO_CHROMIUM !== null);
+
+browserTest(`shared-lists on three servers ${NO_CHROMIUM ?? ''}`, { timeout }, async () => {
+  const backend = await startSharedLists(0, 3000);
+  const pid = Number(/Server 1: .* process (\d+)/.exec(backend.output)![1]);
+  await shareLists({ ...backend, killServer: () => process.kill(pid, 'SIGKILL') });
+});
+
+browserTest(`shared-lists on a Durable Object ${NO_CHROMIUM ?? ''}`, { timeout }, async () => {
+  await shareLists(await startSharedLists(1, 3001, WRANGLER_PATH));
+});
+
+test('shared-lists passes its rule tests', { timeout }, async () => {
+  const example = await installSharedLists();
+  expect(await example.shell('npm test')).toContain('The rules hold.');
+});
+
+test('shared-lists has no test users when it is deployed', async () => {
+  const folder = join(ROOT, 'examples/shared-lists');
+  const { signedInUser } = await import(pathToFileURL(join(folder, 'worker-auth.js')).href);
+  const userAt = (host: string, vars: object) =>
+    signedInUser({ url: `http://${host}/token?user=Ada` }, vars);
+  expect(await userAt('127.0.0.1:3001', { TEST_USERS: 'on' })).toBe('Ada');
+  expect(await userAt('127.0.0.1:3001', {})).toBe(null);
+  expect(await userAt('localhost.example.com', { TEST_USERS: 'on' })).toBe(null);
+  expect(readFileSync(join(folder, 'wrangler.jsonc'), 'utf8')).not.toMatch(/TEST_USERS|SECRET/);
+});
+
+test.skipIf(!isBuiltWithTypes())('shared-lists passes the type checker', { timeout }, async () => {
+  const example = await installSharedLists();
+  expect(await example.shell(`${join(ROOT, 'node_modules/.bin/tsc')} || echo failed`)).toBe('');
+});
 
 test('embedded-cluster', { timeout }, async () => {
   const example = await openExample('embedded-cluster');

@@ -224,19 +224,21 @@ describe('installed by npm in another folder', () => {
       target: 'es2022',
     });
     expect(page.outputFiles[0]!.text).toContain('sqlite3-hot.wasm');
-    const worker = await build({
-      ...options,
-      stdin: {
-        contents: "export * from 'quorlite/worker'; export { sqljs } from 'quorlite/sqljs';",
-        resolveDir: user,
-      },
-      conditions: ['workerd'],
-      external: ['cloudflare:*'],
-      loader: { '.wasm': 'copy' },
-      outdir: 'worker',
-    });
-    const modules = worker.outputFiles.filter(({ path }) => path.endsWith('.wasm'));
-    expect(modules.length).toBe(4);
+    for (const conditions of [['workerd'], ['workerd', 'worker']]) {
+      const worker = await build({
+        ...options,
+        stdin: {
+          contents: "export * from 'quorlite/worker'; export { sqljs } from 'quorlite/sqljs';",
+          resolveDir: user,
+        },
+        conditions,
+        external: ['cloudflare:*'],
+        loader: { '.wasm': 'copy' },
+        outdir: 'worker',
+      });
+      const modules = worker.outputFiles.filter(({ path }) => path.endsWith('.wasm'));
+      expect(modules.length).toBe(conditions.includes('worker') ? 5 : 4);
+    }
   });
 
   test("a strict program with only Node's types resolves the package's types", async () => {

@@ -63,7 +63,7 @@ export function testSingleFiles(user: () => string, run: Run): void {
     copyFileSync(join(user(), file), join(target, file));
     // Most of an executable is Bun itself, so it has no budget.
     if (guide === 'bun') return run(join(target, file), [], target);
-    expectWithinBudget('single file for a server', [join(target, file)]);
+    expectWithinBudget('single file for a server', [join(target, file)], 'previous SQLite');
     const [runtime, ...flags] = serverRuntime(guide).command;
     return run(runtime!, [...flags, file], target);
   }

@@ -8,6 +8,7 @@ import { createRowLogStore } from '../../../src/storage/row-log.ts';
 import * as Since from '../../../src/wire/since.ts';
 import { entries, write as logWrite, wait } from '../../support/conformance/log-store.ts';
 import { checkpoint, expectHolds, World } from '../../support/conformance/snapshot-store.ts';
+import { CURRENT_VERSION } from '../../support/engine-builds.ts';
 import {
   NEWEST_RELEASE,
   RELEASED_LEVELS,
@@ -17,6 +18,7 @@ import {
 import { releasedModule } from '../../support/released-node.ts';
 import { RowDatabase } from '../../support/row-storage.ts';
 import { bundleWorker, MISSING_WORKERD, WorkerdProcess } from '../../support/workerd-kit.ts';
+import { bundleAsInGuide } from '../../support/workerd-recipe.ts';
 
 const SUM = 'SELECT count(*), sum(n), sum(length(v)) FROM t';
 
@@ -53,17 +55,57 @@ test.skipIf(MISSING_WORKERD !== '').each(RELEASES)(
     await write(`WITH c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c WHERE i < 3000)
       INSERT INTO t SELECT i, 0, randomblob(1000) FROM c`);
     await write('UPDATE t SET n = 1 WHERE id % 100 = 0');
-    // This write is only in the log.
-    await worker.post('/v1/execute', { sql: 'UPDATE t SET n = 1 WHERE id = 1' });
+    // This write is only in the log, and has another effect on the current engine.
+    await worker.post('/v1/execute', {
+      sql: "UPDATE t SET n = sqlite_version() = '3.54.1' WHERE id = 1",
+    });
     await worker.kill();
 
     await bundleWorker(worker.folder);
     await worker.start();
+    await expect
+      .poll(() => worker.post('/v1/query', { sql: 'SELECT sqlite_version()' }))
+      .toMatchObject({ rows: [[CURRENT_VERSION]] });
     await write('UPDATE t SET n = n + 1 WHERE id = 2000');
     await worker.kill();
     // The checkpoint now has files of both releases.
     await worker.start();
     expect((await worker.post('/v1/query', { sql: SUM })).rows).toEqual([[3000, 32, 3_000_000]]);
+  },
+  300_000,
+);
+
+test.skipIf(MISSING_WORKERD !== '').each([
+  ['the released compatibility date', '"2026-04-01"'],
+  [
+    'an older date and the flag',
+    '"2025-05-31", compatibilityFlags = ["allow_eval_during_startup"]',
+  ],
+])(
+  "workerd replays a release's log with the released modules and %s",
+  async (_, date) => {
+    const worker = await WorkerdProcess.create();
+    onTestFinished(() => worker.destroy());
+    await deployRelease(worker, NEWEST_RELEASE);
+    await worker.start();
+    await worker.post('/v1/execute', { sql: 'CREATE TABLE t AS SELECT sqlite_version()' });
+    await worker.kill();
+
+    const file = join(worker.folder, 'workerd.capnp');
+    const modules = `modules = [
+      (name = "worker.js", esModule = embed "worker.js"),
+      (name = "sqlite3.wasm", wasm = embed "sqlite3.wasm"),
+      (name = "trampolines.wasm", wasm = embed "trampolines.wasm"),
+    ]`;
+    const config = readFileSync(file, 'utf8')
+      .replace(/modules = \[.*?\]/s, modules)
+      .replace(/(?<=compatibilityDate = )".*"/, date);
+    writeFileSync(file, config);
+    bundleAsInGuide(worker.folder);
+    await worker.start();
+    await expect
+      .poll(() => worker.post('/v1/query', { sql: 'SELECT *, sqlite_version() FROM t' }))
+      .toMatchObject({ rows: [['3.54.1', CURRENT_VERSION]] });
   },
   300_000,
 );

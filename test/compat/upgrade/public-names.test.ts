@@ -12,7 +12,7 @@ import {
   type Type,
   TypeFlags,
   type UnionType,
-} from 'typescript/unstable/sync';
+} from 'typescript/sync';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { startNode } from '../../../src/exports/index.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
@@ -190,7 +190,9 @@ describe.each(ciOrCampaign([NEWEST_RELEASE], RELEASES))('release %s', (release) 
       config,
       JSON.stringify({ extends: join(ROOT, 'tsconfig.json'), compilerOptions, files, include: [] }),
     );
-    const { checker, program } = api.updateSnapshot({ openProjects: [config] }).getProject(config)!;
+    const { checker, program } = api
+      .createSnapshot({ openProjects: [config] })
+      .getConfiguredProject(config)!;
     const exportsOf = (file: string) =>
       checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(file)!)!);
     const comparison = new Comparison(checker);

@@ -16,6 +16,7 @@ import type { Operation } from '../../../src/wire/operation.ts';
 import { shortKey } from '../../../src/wire/short-key.ts';
 import type { SqlValue } from '../../../src/wire/value.ts';
 import { hardStepLimit } from '../../../wasm/limits.ts';
+import { loadPreviousEngine } from '../../../wasm/load/previous-node.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
 import { connectionLog } from '../../support/connection-logs.ts';
 import {
@@ -202,7 +203,7 @@ test.each(CASES)(
   'a log at level %i has the effects that it had in %s',
   async (level, release) => {
     const openReleased = await releasedMachines(release);
-    const [released, current] = [openReleased(), openTestMachine()];
+    const [released, current] = [openReleased(), openTestMachine({ engine: loadPreviousEngine() })];
     onTestFinished(() => {
       released.close();
       current.close();
@@ -247,7 +248,7 @@ test.each(CASES)(
 
 /** Applies each command to release 0.5 and to this one, and compares the effects and the checkpoints. */
 class Level5Replay {
-  readonly current: StateMachine = openTestMachine();
+  readonly current: StateMachine = openTestMachine({ engine: loadPreviousEngine() });
   readonly #released: StateMachine;
   readonly #checkpoints: readonly MemoryCheckpoint[] = [
     new MemoryCheckpoint(),

@@ -8,6 +8,7 @@ import { afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vi
 import { type Client, startNode } from '../../../src/exports/index.ts';
 import { FEATURE_LEVELS } from '../../../src/wire/feature-level.ts';
 import * as Since from '../../../src/wire/since.ts';
+import { SQLITE_HASH } from '../../../wasm/load/sqlite-hash.ts';
 import { ensureBuilt } from '../../support/build.ts';
 import { ciOrCampaign, LOAD_PAUSE_MS } from '../../support/campaign.ts';
 import {
@@ -191,6 +192,7 @@ describe.each(ciOrCampaign([NEWEST_RELEASE], RELEASES))('from %s', (release) => 
     await exchange(first, OWN_RUNTIME);
     await exchange(third, OWN_RUNTIME);
     await eventually(async () => (await third.status())?.features?.level === FEATURE_LEVELS[1]);
+    await eventually(async () => (await third.status())?.engines?.current.endsWith(SQLITE_HASH));
     // Clients of 0.1 have no modules.
     const oldest = level === 1 ? clients.new : clients.old;
     await expectModules('upgraded', oldest, clients.new);

@@ -10,6 +10,7 @@ import type { Client } from '../../../src/client/contract.ts';
 import { type NodeConfig, startNode } from '../../../src/exports/index.ts';
 import { FEATURE_LEVELS } from '../../../src/wire/feature-level.ts';
 import type { SqlValue } from '../../../src/wire/value.ts';
+import { SQLITE_HASH } from '../../../wasm/load/sqlite-hash.ts';
 import { ensureBuilt } from '../../support/build.ts';
 import { startBuiltCluster } from '../../support/built-cluster.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
@@ -119,10 +120,13 @@ async function upgradedClient(urls: readonly string[]): Promise<Client> {
   await eventually(
     async () => (await client.cluster.status()).features?.level === FEATURE_LEVELS[1],
   );
+  await eventually(async () =>
+    (await client.cluster.status()).engines?.current.endsWith(SQLITE_HASH),
+  );
   return client;
 }
 
-/** Starts a process on a copy of each data directory, and waits for the newest feature level. */
+/** Starts a process on a copy of each data directory, and waits for the newest feature level and engine. */
 async function startProcessesOn(
   directories: readonly string[],
 ): Promise<[Client, readonly string[], ProcessCluster]> {
@@ -188,6 +192,19 @@ async function runDriver(cwd: string, code: string, variables: object = {}): Pro
   const { stdout } = await promisify(execFile)(process.execPath, ['program.mjs'], { cwd, env });
   return JSON.parse(stdout);
 }
+
+test("a driver that commits statements runs the cluster's SQLite", {
+  timeout: 120_000,
+}, async () => {
+  const { urls, dispose } = await startBuiltCluster([{ featureLevel: 4, storage: 'memory' }]);
+  onTestFinished(dispose);
+  const cwd = mkdtempSync(join(tmpdir(), 'quorlite-stored-'));
+  onTestFinished(() => rmSync(cwd, { recursive: true, force: true }));
+  const code = `
+    db.exec('CREATE TABLE t (v)');
+    console.log(JSON.stringify(db.prepare('INSERT INTO t VALUES (sqlite_version()) RETURNING v').all()));`;
+  expect(await runDriver(cwd, code, { QUORLITE_URL: urls[0] })).toEqual([{ v: '3.54.1' }]);
+});
 
 /** Release 0.4 has directories and a backup of its own below, which CI opens. */
 const IN_CI = RELEASES.filter((release) => RELEASED_LEVELS[release] !== 4);

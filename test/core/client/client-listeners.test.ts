@@ -5,6 +5,7 @@ import { plainHashing } from '../../../src/client/remote/hashing.ts';
 import { setLenientTimeout } from '../../../src/client/remote/lenient-timeout.ts';
 import { webClock } from '../../../src/client/remote/web-clock.ts';
 import { ListenerThrottle } from '../../../src/node/reads/listener-throttle.ts';
+import { startNode } from '../../../src/runtime/node/start-node.ts';
 import { clientRuntime, drive, keepDriving, ServedCluster } from '../../support/virtual-clients.ts';
 
 function founded(seed: string) {
@@ -65,6 +66,23 @@ test('a client follows the leader when it does more than listen', async () => {
   await drive(nodes.world, Promise.all([client.notify('t', 1), first]));
   await pass(500);
   expect(nodes.servers.get(leader)!.stats().connections).toBe(1);
+});
+
+test('many new listeners all receive the write that follows them', async () => {
+  const node = await startNode({ storage: 'memory', log: 'error' });
+  onTestFinished(() => node.shutdown());
+  const { client } = node;
+  await client.settings.set({ changeMs: 60_000 });
+  await client.execute('CREATE TABLE started (n)');
+  const listeners = Array.from({ length: 50 }, () => [client.listen('t'), client.changes()]);
+  const firsts = Promise.all(listeners.flat().map((listener) => listener.next()));
+  const write = [{ topic: 't', notify: 1 }, { sql: 'INSERT INTO started VALUES (1)' }];
+  const [result] = await client.txn(write);
+  // Served after the others have started. One that missed the first write then reports the second.
+  await client.listen('t', { after: 0 }).next();
+  await client.txn(write);
+  const indexes = (await firsts).map(({ value }) => value.index);
+  expect(new Set(indexes)).toEqual(new Set([result!.index]));
 });
 
 test('a listener leaves a node that is cut off from the others', async () => {

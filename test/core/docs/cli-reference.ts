@@ -5,7 +5,7 @@ import {
   type FlagSpecs,
   loadCommand,
 } from '../../../src/cli/command.ts';
-import { CONNECTION_FLAGS, URL_DETAILS } from '../../../src/cli/connection.ts';
+import { CONNECTION_FLAGS, DATABASE_FLAGS, URL_DETAILS } from '../../../src/cli/connection.ts';
 import { usageLine, wrap } from '../../../src/cli/help.ts';
 import { NODE_FLAGS } from '../../../src/cli/node-flags.ts';
 import { quorliteCommand } from '../../../src/cli/quorlite.ts';
@@ -61,15 +61,27 @@ function commandBlocks(command: Command, path: string): string[] {
 
 /** Lists the command's own flags, and links to the groups of flags that many commands share. */
 function flagBlocks(flags: FlagSpecs, path: string): string[] {
+  const { config: _, ...keyFlags } = NODE_FLAGS;
+  const nodeGroup =
+    path === 'quorlite serve'
+      ? {
+          specs: keyFlags,
+          text: 'a flag for each [configuration key](configuration.md#node-configuration)',
+        }
+      : { specs: NODE_FLAGS, text: `the flags of ${link('quorlite serve')}` };
   const groups = [
     { specs: CONNECTION_FLAGS, text: 'the [connection flags](#connection-flags)' },
-    { specs: NODE_FLAGS, text: `the flags of ${link('quorlite serve')}` },
-  ].filter(({ specs }) => path !== 'quorlite serve' && Object.keys(specs).every((n) => n in flags));
+    nodeGroup,
+  ].filter(({ specs }) => Object.keys(specs).every((n) => n in flags));
+  if (flags['database'] === DATABASE_FLAGS['database']) {
+    groups.unshift({ specs: DATABASE_FLAGS, text: '[`--database`](#database-flag)' });
+  }
   const isShared = (name: string, spec: FlagSpec): boolean =>
     groups.some(({ specs }) => specs[name] === spec);
   const own = Object.entries(flags).filter(([name, spec]) => !spec.hidden && !isShared(name, spec));
   const blocks = own.length > 0 ? [markdown(flagRows(Object.fromEntries(own)))] : [];
-  if (groups.length > 0) blocks.push(`Accepts ${groups.map(({ text }) => text).join(' and ')}.`);
+  const list = new Intl.ListFormat('en-GB').format(groups.map(({ text }) => text));
+  if (groups.length > 0) blocks.push(`Accepts ${list}.`);
   return blocks;
 }
 

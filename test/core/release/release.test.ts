@@ -1,10 +1,12 @@
 /** The version, and what the release scripts do without a build. `test/campaigns/release` rehearses a whole release. */
 import { spawnSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
+import { installingFromNpm } from '../../../scripts/release/install-lines.mjs';
 import { VERSIONED_FILES, versionProblems } from '../../../scripts/release/version.mjs';
 import { VERSION } from '../../../src/runtime/version.ts';
 import { works } from '../../support/small-disk.ts';
@@ -92,9 +94,45 @@ describe('the release command refuses', () => {
   });
 });
 
+test.each(['installation', 'guides/containers', 'guides/bun', 'guides/kysely'])(
+  'after a release, docs/%s.md installs from npm',
+  (name) => {
+    const page = installingFromNpm(read(`docs/${name}.md`));
+    expect(page).toMatch(/(install|add) (-g )?quorlite\b/);
+    expect(page).not.toMatch(/tarball|\.tgz|not on npm/);
+    expect(installingFromNpm(page)).toBe(page);
+  },
+);
+
+describe.skipIf(process.platform === 'win32')('while npm scans a version', () => {
+  test.each([
+    ['the first run waits', 'true', 'ours', /Waiting.*same contents/s],
+    ['a second run waits', 'echo E409; false', 'ours', /Waiting.*same contents/s],
+    ['other contents are refused', 'echo E409; false', 'theirs', /Waiting.*other contents/s],
+    ['another failure ends the run', 'echo ENEEDAUTH; false', 'ours', /^npm publish.*ENEEDAUTH/s],
+  ])('%s', (_, publish, listed, expected) => {
+    const root = checkout();
+    const npm = `#!/bin/sh
+      if [ "$1" = publish ]; then ${publish}; exit; fi
+      printf x >>views
+      read -r views <views
+      if [ "$views" != xxx ]; then echo '"code": "E404"'; exit 1; fi
+      echo '["sha512-${createHash('sha512').update(listed).digest('base64')}"]'`;
+    writeFileSync(join(root, 'npm'), npm, { mode: 0o755 });
+    writeFileSync(join(root, 'tarball'), 'ours');
+    const program = `
+      import { main } from './scripts/release/command.mjs';
+      import { publishToNpm } from './scripts/release/npm.mjs';
+      main(() => publishToNpm('tarball', '1.0.0', [], 0));`;
+    const options = { cwd: root, env: { PATH: root } };
+    const result = spawnSync(process.execPath, ['--input-type=module', '-e', program], options);
+    expect(`${result.stdout}${result.stderr}`).toMatch(expected);
+  });
+});
+
 describe('the workflows', () => {
   test('pin each action to a commit', () => {
-    const actions = WORKFLOWS.flatMap((path) => read(path).match(/(?<=uses: )\S+/g) ?? []);
+    const actions = WORKFLOWS.flatMap((path) => read(path).match(/(?<=uses: )(?!\.\/)\S+/g) ?? []);
     expect(actions).not.toEqual([]);
     expect(actions.filter((action) => !/@[\da-f]{40}$/.test(action))).toEqual([]);
   });

@@ -66,7 +66,7 @@ function sources(folders: readonly string[]): Source[] {
 
 /** The only places that know Node. */
 function knowsNode(path: string): boolean {
-  return /^(src\/(adapters\/sqlite3\/files|cli|drivers|proxy)\/|src\/runtime\/(node|tls|servers)\/|wasm\/load\/(sqljs-)?node\.ts)/.test(
+  return /^(src\/(adapters\/sqlite3\/files|cli|drivers|proxy)\/|src\/runtime\/(node|tls|servers)\/|wasm\/load\/((sqljs-|previous-)?node|patch)\.ts)/.test(
     path,
   );
 }
@@ -175,6 +175,8 @@ describe('nothing makes Deno prompt for a permission', () => {
       'src/client/remote/diagnose-url.ts',
       // It passes the environment that it was given.
       'src/drivers/thread/start.ts',
+      // Only browsers use its `WEB_NETWORK`.
+      'src/offline/shared/http-link.ts',
       // `Tls.optionsFor` has queried it.
       'src/runtime/tls/dial.ts',
       'src/runtime/tls/pins.ts',

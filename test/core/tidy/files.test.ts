@@ -133,7 +133,7 @@ test('pins are exact', () => {
     readonly devDependencies: { readonly [name: string]: string };
   };
   const pins = Object.entries({ ...info.dependencies, ...info.devDependencies });
-  const exact = /^(npm:[\w-]+@)?\d+\.\d+\.\d+(-[\w.]+)?$/;
+  const exact = /^(npm:(@[\w.-]+\/)?[\w-]+@)?\d+\.\d+\.\d+(-[\w.]+)?$/;
   expect(pins.filter(([, version]) => !exact.test(version))).toEqual([]);
 });
 

@@ -9,7 +9,7 @@ const ROWS = [
   ['util'],
   ['sql'],
   ['wire'],
-  ['wasm', 'raft', 'platform'],
+  ['sharing', 'wasm', 'raft', 'platform'],
   ['flow', 'storage'],
   ['config'],
   ['transport', 'state-machine'],
@@ -66,7 +66,7 @@ test('the architecture page lists the layers in this order', () => {
 });
 
 test('the remote client, the adapters and the bindings load no node', () => {
-  expect(loadedBy('client/remote')).toEqual(['client', 'flow', 'sql', 'util', 'wire']);
+  expect(loadedBy('client/remote')).toEqual(['client', 'flow', 'sharing', 'sql', 'util', 'wire']);
   expect([...loadedBy('adapters'), ...loadedBy('bindings')]).not.toContain('node');
 });
 

@@ -21,7 +21,11 @@ const FEATURES = [
   /^src\/node\/writes\/schema-functions\.ts$/,
 ];
 /** The lists through which every state machine gets its steps and modules. */
-const REGISTRIES = ['src/state-machine/steps/list.ts', 'src/state-machine/modules/states.ts'];
+const REGISTRIES = [
+  'src/state-machine/steps/list.ts',
+  'src/state-machine/steps/operations.ts',
+  'src/state-machine/modules/states.ts',
+];
 /** Helpers that the kernel shares with the parts. They follow the kernel's rule. */
 const HELPERS = [
   'src/node/in-database.ts',

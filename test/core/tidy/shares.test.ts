@@ -143,6 +143,7 @@ test('places that refuse a request for lack of capacity', () => {
       'api/access/guard/quotas:1',
       'api/access/guard/queue:1',
       'api/routes/export:1',
+      'node/sharing/queue:1',
       'api/stream/feed:1',
       'api/stream/requests:3',
       'client/remote/dispatcher:1',
@@ -156,14 +157,15 @@ test('places that refuse a request for lack of capacity', () => {
     'applies to each database, or to a client of one request': 'client/remote/held-calls:1',
     'applies to each database': `state-machine/modules/topics/groups:1 state-machine/modules/locks:3
       state-machine/modules/counters:1 state-machine/steps/restore/state:1 state-machine/sessions/deferral:1
-      api/hrana/socket/streams:1 offline/sync-client:1 offline/device:1`,
+      api/hrana/socket/streams:1 offline/sync-client:1 offline/device:1 state-machine/steps/sharing/user-upload:1`,
     'enforces a limit or setting that is classified above': `state-machine/sessions/sessions:3 node/space/disk-guard:1
       state-machine/sessions/idempotency-keys:3 api/stream/link-server:1`,
     'waits for the log, whatever a database holds': 'node/volatile/machine:1',
     "is a rate that a token's grant sets": 'api/access/guard/token-share:1',
     'fills before the caller is known': 'api/access/credentials/verification-queue:1',
     'is for administration': 'backup/downloads:1 node/moves/admission:1',
+    'applies to the users of each database': 'api/access/guard/user-writes:1',
     'is a limit of Durable Objects, which hold one database each': `runtime/workerd/platform-errors:1
-      state-machine/reads/pool:1`,
+      runtime/workerd/signals:1 state-machine/reads/pool:1`,
   });
 });

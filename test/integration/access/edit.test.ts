@@ -11,11 +11,11 @@ import { type CommandOutcome, decodeOutcome } from '../../../src/wire/result.ts'
 import {
   NO_POSITION,
   OUTCOMES,
-  resultBlob,
   UPLOAD_HEAD,
   UPLOADED_WRITES,
   WRITE_SEED_BYTES,
 } from '../../../src/wire/upload.ts';
+import { resultBlob } from '../../../src/wire/upload-results.ts';
 import { codeOf, inTransaction, SECRET, secured } from '../../support/access.ts';
 import { engineUnderTest } from '../../support/engine.ts';
 import { Provider } from '../../support/jwt-provider.ts';

@@ -59,6 +59,7 @@ const KINDS = {
   narrowEdit: ['read', 'edit'],
   narrowWrite: ['read', 'edit', 'write'],
   narrowJwt: ['read', 'edit', 'write'],
+  sync: ['sync'],
   jwt: READER,
   read: READER,
   observe: [...READER, 'observe'],
@@ -164,6 +165,7 @@ beforeAll(async () => {
     narrowEdit: await make('narrowEdit', { rights: ['edit'], ...narrow }),
     narrowWrite: await make('narrowWrite', { rights: ['write'], ...narrow }),
     narrowJwt: provider.issue({ quorlite: { rights: ['write'], ...narrow } }),
+    sync: provider.issue({ scope: 'quorlite:sync' }),
     jwt: provider.issue(),
     read: await make('read', { rights: ['read'] }),
     observe: await make('observe', { rights: ['observe'] }),
@@ -190,6 +192,8 @@ async function hold(
   run: (name: string) => Promise<string>,
 ): Promise<void> {
   const passes: readonly string[] = KINDS[kind as keyof typeof KINDS];
+  // Actions use the client protocol, which checks each frame.
+  if (kind === 'sync' && ['POST /v1/stream', 'a single call'].includes(what)) need = 'sync';
   for (const name of isNamed ? ['mine', 'other'] : ['mine']) {
     const isAllowed = need === 'nothing' || passes.includes(name === 'mine' ? need : `${need}+`);
     const wanted = isAllowed ? 'passes' : passes.length > 0 ? 'forbidden' : 'not let in';

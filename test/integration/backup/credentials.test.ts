@@ -237,8 +237,9 @@ test('credentials are renewed before they expire, and outlast a provider that ha
   expect([await idAfter(99_000), calls]).toEqual(['id1', 1]);
   expect([await idAfter(2000), await idAfter(1), calls]).toEqual(['id1', 'id2', 2]);
   expect([await idAfter(200_000), await idAfter(1000), calls]).toEqual(['id2', 'id2', 3]);
-  const expired = expect(idAfter(200_000)).rejects.toThrow('no result');
-  await vi.waitUntil(() => calls === 4);
+  await vi.advanceTimersByTimeAsync(200_000);
+  const expired = expect(cache.get()).rejects.toThrow('no result');
+  expect(calls).toBe(4);
   await vi.advanceTimersByTimeAsync(15_000);
   await expired;
 });

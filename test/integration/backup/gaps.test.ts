@@ -1,14 +1,6 @@
 /** The spool and the gap records on a real disk, and through the command line. */
 
-import {
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { readdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, type TestContext, test, vi } from 'vitest';
@@ -24,19 +16,30 @@ const QUIET = { listen: '127.0.0.1:0', log: 'silent' } as const;
 
 vi.setConfig({ testTimeout: 90_000 });
 
+/** Replaces a link in one step. A background check that found no directory in between would end the chain. */
+function link(path: string, target: string): void {
+  symlinkSync(target, `${path}-next`);
+  renameSync(`${path}-next`, path);
+}
+
+/** Points a link at a file, so that every operation below it fails. */
+function obstruct(path: string): void {
+  writeFileSync(`${path}-file`, '');
+  link(path, `${path}-file`);
+}
+
 test('the spool is encrypted, and is uploaded after a restart with another key', async (t) => {
-  const [dataDir, mount] = [scratch(t), join(scratch(t), 'mount')];
+  const [dataDir, volume, mount] = [scratch(t), scratch(t), join(scratch(t), 'mount')];
   const [oldKey, newKey] = ['1a'.repeat(32), '2b'.repeat(32)];
   const to = join(mount, 'backups');
   const options = { ...QUIET, dataDir, backup: { to } };
   const spooled = (): string[] => readdirSync(dataDir).filter((name) => name.endsWith('.spool'));
-  mkdirSync(mount);
+  link(mount, volume);
   const node = await startNode({ ...options, encryptionKey: oldKey });
   t.onTestFinished(() => node.shutdown());
   await node.client.execute(CREATE);
   const { name } = await node.client.backups.flush();
-  renameSync(mount, `${mount}-away`);
-  writeFileSync(mount, '');
+  obstruct(mount);
   await node.client.execute(INSERT, ['confidential']);
   expect(await runHere(['compact', '--skip-backup', node.url])).toMatchObject({ code: 0 });
   await node.shutdown();
@@ -44,8 +47,7 @@ test('the spool is encrypted, and is uploaded after a restart with another key',
   for (const file of spooled())
     expect(readFileSync(join(dataDir, file)).includes('confidential')).toBe(false);
 
-  rmSync(mount);
-  renameSync(`${mount}-away`, mount);
+  link(mount, volume);
   const again = await startNode({
     ...options,
     encryptionKey: newKey,
@@ -97,11 +99,11 @@ test('a node that verifies its backup finds that the newest log object is missin
 
 test.for(['spool', 'log'])('cluster recover warns of what waits in the %s', async (place) => {
   const site = new Site();
+  link(site.backups, scratch());
   const node = await site.begin({}, QUIET);
   await insert(node.client, 1);
   const { index: uploaded } = await node.client.backups.flush();
-  renameSync(site.backups, site.path('away'));
-  writeFileSync(site.backups, '');
+  obstruct(site.backups);
   await node.client.execute('DELETE FROM t');
   if (place === 'spool') await runHere(['compact', '--skip-backup', node.url]);
   await node.shutdown();
@@ -115,11 +117,7 @@ test.for(['spool', 'log'])('cluster recover warns of what waits in the %s', asyn
 /** Backs up the values 1 and 2 to a volume. Unmounting it leaves an empty, writable directory. */
 async function onVolume(t: TestContext) {
   const [volume, empty, to] = [scratch(t), scratch(t), join(scratch(t), 'mount')];
-  function show(directory: string): void {
-    symlinkSync(directory, `${to}-next`);
-    renameSync(`${to}-next`, to);
-  }
-  show(volume);
+  link(to, volume);
   const { client: db } = await nodeWith({ to, interval: 10, cron: 'off' }, scratch(t), t);
   await db.backups.flush();
   for (const value of [1, 2]) {
@@ -127,7 +125,7 @@ async function onVolume(t: TestContext) {
     await eventually(async () => (await db.status()).backup!.index >= index);
   }
   await db.backups.flush();
-  return { db, to, mount: () => show(volume), unmount: () => show(empty) };
+  return { db, to, mount: () => link(to, volume), unmount: () => link(to, empty) };
 }
 
 test('a volume that is briefly unmounted gets no hole in its log', async (t) => {

@@ -16,7 +16,8 @@ import {
 import { MARKERS, TENANTS, type Tenant, Tenants } from './access-kit.ts';
 
 const tenants = new Tenants();
-const ROWS = named(HTTP, 'mine');
+/** `access/sync.test.ts` covers the routes of users. */
+const ROWS = named(HTTP, 'mine').filter(([need]) => need !== 'sync');
 const OWNER = 'SELECT a FROM owner';
 /** Requests whose response contains the marker. The bodies of event streams are not read. */
 const RETURNS_DATA = /^(?!.*live).*(SELECT|export|backup|dump|mine\/k)/;

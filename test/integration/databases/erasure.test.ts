@@ -69,7 +69,7 @@ test.each(['main', 'shop'])(
     );
 
     await cli('compact', '--skip-vacuum', '--skip-backup', url);
-    expect(found(site.path('data'), 'x')).toEqual(expect.arrayContaining(['row', 'word']));
+    expect(found(site.path('data'), 'x')).toContain('word');
     const { retained } = JSON.parse(await cli('compact', '--json', url));
     expect(retained.map(({ kind }: { kind: string }) => kind)).toEqual([
       ...(name === 'main' ? [] : ['other-databases']),

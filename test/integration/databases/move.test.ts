@@ -33,7 +33,14 @@ test('every module either moves, or is known to stay', () => {
   );
   const ofCluster = ['databases', 'tokens', 'volatile', 'write-locks', 'erasures'];
   expect(staying.sort()).toEqual(
-    [...ofCluster, 'restore', 'staged-commit', 'import-allowance', 'timelines'].sort(),
+    [
+      ...ofCluster,
+      'restore',
+      'staged-commit',
+      'import-allowance',
+      'internal-feed',
+      'timelines',
+    ].sort(),
   );
 });
 

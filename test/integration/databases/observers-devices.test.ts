@@ -1,6 +1,7 @@
 /** A device's replica and outbox belong to one database. */
 import { expect, test } from 'vitest';
-import { epochPrefix, NO_POSITION } from '../../../src/wire/upload.ts';
+import { NO_POSITION } from '../../../src/wire/upload.ts';
+import { epochPrefix } from '../../../src/wire/upload-epochs.ts';
 import { operationBytes } from '../../support/entries.ts';
 import { withDevice } from '../../support/offline.ts';
 import { VirtualDevice } from '../../support/virtual-devices.ts';

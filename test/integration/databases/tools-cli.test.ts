@@ -254,6 +254,16 @@ describe('the limits of a database', { timeout: 90_000 }, () => {
 });
 
 // Its last tests kill the nodes, so nothing that needs the cluster may follow.
+test('sequences acts on the selected database', async () => {
+  await create('numbered');
+  await db.database('numbered').execute('CREATE TABLE invoices (id INTEGER PRIMARY KEY)');
+  await ok('sequences enable invoices --database numbered');
+  const listed = await json('sequences list', { QUORLITE_DATABASE: 'numbered' });
+  expect(listed).toMatchObject([{ table: 'invoices' }]);
+  expect(await json('sequences list')).toEqual([]);
+  await db.databases.delete('numbered');
+});
+
 describe('migrate --prefix', { timeout: 90_000 }, () => {
   const migrated = (name: string) =>
     eventually(async () => (await tablesOf(name)).includes('runs'));

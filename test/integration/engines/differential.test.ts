@@ -2,11 +2,11 @@
  * Runs the same SQL on both engines. For features that both have, rows, errors (code, message and
  * offset) and table contents must be equal. Pages may differ: SQLite's official build has hooks,
  * and so replaces a row of a WITHOUT ROWID table by deleting it first. That is why a cluster runs
- * only one engine.
+ * only one engine. The official build is the one with the SQLite version of sql.js.
  */
 import { describe, expect, test } from 'vitest';
 import { SqlError, type SqlValue, type Writer } from '../../../wasm/engine.ts';
-import { loadSqliteEngine } from '../../../wasm/load/node.ts';
+import { loadPreviousEngine } from '../../../wasm/load/previous-node.ts';
 import { loadSqljsEngine } from '../../../wasm/load/sqljs-node.ts';
 import { createMemoryPageStore, restoreMemoryPageStore } from '../../../wasm/page-store/memory.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
@@ -21,7 +21,7 @@ import { play, workload } from '../../support/conformance/engine-workload.ts';
 import { PARAMETERS, RandomSql, type SqlFunctionInfo, TABLES } from './random-sql.ts';
 
 const ROOM = { maxBytes: 256 * 1024 * 1024 };
-const FACTORIES: readonly EngineFactory[] = [loadSqliteEngine(), loadSqljsEngine()].map(
+const FACTORIES: readonly EngineFactory[] = [loadPreviousEngine(), loadSqljsEngine()].map(
   (engine) => ({
     engine,
     createStore: () => createMemoryPageStore(ROOM),

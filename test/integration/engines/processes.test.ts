@@ -38,7 +38,7 @@ describe('a cluster on sqljs', proves('The sql.js engine', 'Node 20'), () => {
     const other = cluster.guest(2, '', folder, args);
     other.launch({ args: ['--engine', 'sqlite'] });
     const refusal =
-      /ENGINE_MISMATCH: node (1|2) runs \w+\/[\w.]+\/\w+, but this node runs \w+\/[\w.]+\/\w+: use the same engine on all nodes/;
+      /ENGINE_MISMATCH: node (1|2) runs sqlite\/[\w.]+\/\w+ and sqlite\/3\.54\.1\/\w+, but this node runs \w+\/[\w.]+\/\w+: use the same engine on all nodes/;
     await Promise.race([other.says(refusal), one!.says(refusal)]);
     await other.stop();
   });

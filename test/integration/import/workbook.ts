@@ -3,10 +3,7 @@ import { Uint8ArrayReader, Uint8ArrayWriter, ZipWriter } from '@zip.js/zip.js';
 
 /** An empty cell, text, a stored number with its format code, or the XML inside an inline string cell. */
 export type Cell =
-  | null
-  | string
-  | readonly [stored: string, code?: string]
-  | { readonly xml: string };
+  null | string | readonly [stored: string, code?: string] | { readonly xml: string };
 
 export type Parts = { [path: string]: string | Uint8Array };
 

@@ -10,6 +10,7 @@ import { TRACED_PAGES_MAX } from '../../../wasm/limits.ts';
 import { loadFastModule, loadSqliteEngine } from '../../../wasm/load/node.ts';
 import { loadOtherBuild } from '../../../wasm/load/other-build.ts';
 import { loadSqljsEngine } from '../../../wasm/load/sqljs-node.ts';
+import { instrument } from '../../../wasm/meter/instrument.ts';
 import { Volume } from '../../../wasm/page-store/volumes/volume.ts';
 import { ciOrCampaign, seeds } from '../../support/campaign.ts';
 import { EARLIER_FILE, MARK } from '../../support/engine-builds.ts';
@@ -31,7 +32,7 @@ const ENGINES = {
   official,
   fast: await withFastReads(official, loadFastModule),
   sqljs: loadSqljsEngine(),
-  earlier: await loadOtherBuild(official, EARLIER_FILE, () => readFile(EARLIER_FILE)),
+  earlier: await loadOtherBuild(official, EARLIER_FILE, () => readFile(EARLIER_FILE), instrument),
 };
 const SLOW = { timeout: 120_000 };
 

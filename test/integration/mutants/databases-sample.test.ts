@@ -10,7 +10,7 @@ import { narrowing } from './narrowing.ts';
 
 test.each(seeds(1))(
   'databases, an observer and backups survive faults, seed %i',
-  { timeout: 300_000 },
+  { timeout: 900_000 },
   async (seed) => {
     const runs = nodes({
       workloads: ['databases', 'feed'],

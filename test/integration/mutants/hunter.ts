@@ -7,7 +7,7 @@ import type { Mutant, Runs } from './mutant.ts';
 import { type Failure, SimulatorThread } from './simulator-thread.ts';
 
 /** A mutant that passes so many seeds has survived. */
-const MOST_SEEDS = { core: 5000, node: 300 } as const;
+const MOST_SEEDS = { core: 5000, node: 300, sharing: 100 } as const;
 /** A hunt ends when so many of its seeds fail without the mutant: the tree itself is broken. */
 const MOST_UNSOUND = 3;
 /** A run takes a second or less; after so long it hangs, however busy the machine is. */
@@ -65,6 +65,19 @@ export class Hunter {
     } finally {
       await mutated.close();
     }
+  }
+
+  /** Like `hunt`, but first tries a seed that has killed the mutant before. */
+  async huntFrom(
+    mutant: Mutant,
+    firstSeed: number,
+    likelySeed: number = firstSeed,
+  ): Promise<Verdict> {
+    if (likelySeed !== firstSeed) {
+      const verdict = await this.hunt(mutant, likelySeed, 1);
+      if (verdict.death !== null || verdict.unsound.length > 0) return verdict;
+    }
+    return this.hunt(mutant, firstSeed);
   }
 
   async #runWithout(seed: number, runs: Runs): Promise<Failure | null> {

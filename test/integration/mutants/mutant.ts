@@ -1,9 +1,10 @@
 /** What a mutant is: a mistake in one line of the product, which the simulator has to find. */
+import type { RunKind } from '../../../src/simulator/result.ts';
 import type { Swarm } from '../../../src/simulator/swarm.ts';
 
 /** Which of the simulator's runs concern a mutant. It spares time; seeds are never named. */
 export interface Runs {
-  readonly kind: 'core' | 'node';
+  readonly kind: RunKind;
   /** Those that a run draws from; default all. */
   readonly workloads?: readonly string[];
   /** The same. */

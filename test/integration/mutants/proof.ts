@@ -2,21 +2,25 @@
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { Hunter, type Verdict } from './hunter.ts';
+import { Journal } from './journal.ts';
 import type { Mutant } from './mutant.ts';
 import { EXTRA_WORKLOADS } from './narrowing.ts';
 import { describeVerdict, summarize } from './report.ts';
 import { MUTANTS } from './table.ts';
 
-const USAGE = `npm run proof -- [--only TEXT]... [--jobs N] [--seed N] [--wide]
-  --only TEXT  mutants whose name has this in it, such as "lease" or "core:"
-  --jobs N     how many are hunted at a time; default one for each processor
-  --seed N     the first seed that each is run with; default 1
-  --wide       with all workloads, faults and options, not only those that concern a mutant`;
+const USAGE = `npm run proof -- [OPTION]...
+  --only TEXT     mutants whose name has this in it, such as "lease"; may be repeated
+  --field NAME    the mutants of one file in test/integration/mutants/fields, such as "read-leases"
+  --jobs N        how many are hunted at a time; default one for each processor
+  --seed N        the first seed that each is run with; default 1
+  --wide          with all workloads, faults and options, not only those that concern a mutant
+  --journal FILE  records the seed of each kill, and tries it first in the next run`;
 
 interface Asked {
   readonly mutants: readonly Mutant[];
   readonly jobs: number;
   readonly firstSeed: number;
+  readonly journal: Journal | null;
 }
 
 /** Returns the exit code: 0 when all mutants died and no run failed without one, 2 for a mistake in `args`. */
@@ -39,6 +43,8 @@ function readArguments(args: string[]): Asked {
     args,
     options: {
       only: { type: 'string', multiple: true, default: [''] },
+      field: { type: 'string' },
+      journal: { type: 'string' },
       jobs: { type: 'string', default: String(availableParallelism()) },
       seed: { type: 'string', default: '1' },
       wide: { type: 'boolean', default: false },
@@ -46,9 +52,21 @@ function readArguments(args: string[]): Asked {
   });
   const unknown = values.only.find((text) => !MUTANTS.some(({ name }) => name.includes(text)));
   if (unknown !== undefined) throw new Error(`no mutant has "${unknown}" in its name`);
-  const chosen = MUTANTS.filter(({ name }) => values.only.some((text) => name.includes(text)));
+  const inField = MUTANTS.filter((mutant) => !values.field || fieldOf(mutant) === values.field);
+  const chosen = inField.filter(({ name }) => values.only.some((text) => name.includes(text)));
+  if (chosen.length === 0) throw new Error(`the field "${values.field}" has no such mutant`);
+  const journal = values.journal ? new Journal(values.journal, process.env['CAMPAIGN_CODE']) : null;
   const mutants = values.wide ? chosen.map(widened) : chosen;
-  return { mutants, jobs: positive('jobs', values.jobs), firstSeed: positive('seed', values.seed) };
+  return {
+    mutants,
+    journal,
+    jobs: positive('jobs', values.jobs),
+    firstSeed: positive('seed', values.seed),
+  };
+}
+
+function fieldOf({ name }: Mutant): string {
+  return name.slice(0, name.indexOf(':')).replaceAll(' ', '-');
 }
 
 /** A mutant keeps its workloads if the simulator's own list lacks them. */
@@ -63,14 +81,20 @@ function positive(flag: string, text: string): number {
   throw new Error(`--${flag} takes a whole number above 0, not "${text}"`);
 }
 
-async function huntAll(root: string, { mutants, jobs, firstSeed }: Asked): Promise<Verdict[]> {
+async function huntAll(
+  root: string,
+  { mutants, jobs, firstSeed, journal }: Asked,
+): Promise<Verdict[]> {
   const left = [...mutants];
   const verdicts: Verdict[] = [];
   async function work(): Promise<void> {
     const hunter = new Hunter(root);
     try {
-      for (let mutant = left.shift(); mutant !== undefined; mutant = left.shift()) {
-        const verdict = await hunter.hunt(mutant, firstSeed);
+      while (left.length > 0) {
+        const mutant = left.shift()!;
+        const hunt = (likelySeed?: number): Promise<Verdict> =>
+          hunter.huntFrom(mutant, firstSeed, likelySeed);
+        const verdict = await (journal?.verdictOf(mutant, hunt) ?? hunt());
         console.log(describeVerdict(verdict));
         verdicts.push(verdict);
       }

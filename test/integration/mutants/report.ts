@@ -26,6 +26,7 @@ export function summarize(verdicts: readonly Verdict[]): string {
     ...seedsLine('all', dead),
     ...seedsLine('in runs of bare cores', of('core')),
     ...seedsLine('in runs of whole nodes', of('node')),
+    ...seedsLine('in runs of shared devices', of('sharing')),
     ...verdicts.flatMap(({ mutant, death }) => (death === null ? `survived: ${mutant.name}` : [])),
   ].join('\n');
 }

@@ -14,6 +14,7 @@ import { OFFLINE } from './fields/offline.ts';
 import { READ_LEASES } from './fields/read-leases.ts';
 import { READS } from './fields/reads.ts';
 import { SESSIONS } from './fields/sessions.ts';
+import { SHARING } from './fields/sharing.ts';
 import { SHORT_KEYS } from './fields/short-keys.ts';
 import { SNAPSHOTS } from './fields/snapshots.ts';
 import { SUCCESSORS } from './fields/successors.ts';
@@ -39,6 +40,7 @@ export const FIELDS: { readonly [field: string]: readonly Mutant[] } = {
   tokens: TOKENS,
   observers: OBSERVERS,
   offline: OFFLINE,
+  sharing: SHARING,
   upgrades: UPGRADES,
   links: LINKS,
   disks: DISKS,

@@ -195,3 +195,20 @@ test('writes that need each other share their uploads', async () => {
   expect(await upload()).toEqual([]);
   expect((await server.execute(INCREMENT)).index - index).toBeLessThan(10);
 });
+
+test.each([
+  'INSERT INTO notes SELECT title FROM visits WHERE site = 7 AND id = ?',
+  'INSERT INTO named VALUES (3 + 4, 1, 3 + 4, ?)',
+  'INSERT INTO implied VALUES (3 + 4, 1, 3 + 4, ?)',
+])('a composite key of a rejected write rejects its use in: %s', async (sql) => {
+  const { server, db, upload } = await offlineWith(`CREATE TABLE notes (about);
+    CREATE TABLE visits (site, id, title, PRIMARY KEY (site, id)); INSERT INTO visits VALUES (7, 1, 'visit 1');
+    CREATE TABLE named (a, b, c, d,
+      FOREIGN KEY (a, b) REFERENCES visits (site, id), FOREIGN KEY (d, c) REFERENCES visits (id, site));
+    CREATE TABLE implied (a, b, c, d, FOREIGN KEY (a, b) REFERENCES visits, FOREIGN KEY (c, d) REFERENCES visits)`);
+  await db.execute("INSERT INTO visits VALUES (7, 2, 'mine')");
+  await db.execute(sql, [2]);
+  await db.execute(sql, [1]);
+  await server.execute("INSERT INTO visits VALUES (7, 2, 'theirs')");
+  expect(await upload()).toMatchObject([DUPLICATE, CONFLICT]);
+});

@@ -134,6 +134,9 @@ test('the hints for a single node can be followed, and BEGIN makes -c atomic', a
   });
   onTestFinished(() => node.shutdown());
   const { url, client } = node;
+  // The schema table cannot have an index, and doctor scans it too.
+  await client.query('SELECT name FROM sqlite_schema');
+  expect((await check('node 1', url))[0]!.fix ?? '').not.toContain('index');
   await client.execute('CREATE TABLE t (a UNIQUE)');
   await expect
     .poll(async () => (await check('node 1', url))[0]!.detail, POLL)

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { importer } from '../../../src/client/importer.ts';
 import { enableImport } from '../../../src/exports/import.ts';
 import type { NodeInside } from '../../../src/node/inside.ts';
 import { emptyFirstPage, normalizeHeader } from '../../../wasm/file-header.ts';
@@ -8,7 +9,7 @@ const MIB = 2 ** 20;
 
 enableImport();
 // Otherwise virtual time would pass while the importer loads.
-await import('../../../src/import/import.ts');
+await importer();
 
 test('a large page commit waits for checkpoints, so that the log in memory stays small', async () => {
   const cluster = new ServedCluster(1, { size: 1, checkpoint: { bytes: 8 * MIB, ms: 60_000 } });

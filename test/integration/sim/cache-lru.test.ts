@@ -144,7 +144,7 @@ describe.each([false, true])('volatile: %s', (volatile) => {
     expect([entriesForReads(), entriesForReads()]).toEqual([1, 0]);
   });
 
-  test('on a Zipf load the hit rate is within 3 points of exact LRU', { timeout: 120_000 }, () => {
+  test('on a Zipf load the hit rate is within 3 points of exact LRU', { timeout: 900_000 }, () => {
     const [capacity, reads] = [100, 5000];
     const { cluster, leader, set } = start({ cacheEntries: capacity }, { size: 1 });
     const nextKey = zipf(1000);

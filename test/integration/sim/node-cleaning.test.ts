@@ -8,8 +8,13 @@ import { retainedInState } from '../../../src/node/space/retained.ts';
 import type { VirtualProcess } from '../../../src/runtime/virtual/process.ts';
 import { DATA_FOLDER } from '../../../src/simulator/cluster/virtual-node.ts';
 import { entryIsSlow } from '../../../src/wire/entry.ts';
+import type { Operation } from '../../../src/wire/operation.ts';
+import { loadPreviousEngine } from '../../../wasm/load/previous-node.ts';
+import { act, script, share } from '../../support/actions.ts';
+import { resultOf } from '../../support/entries.ts';
 import { ADD, deafen, INCREMENT, TALLY, withCluster, withDevice } from '../../support/offline.ts';
-import type { VirtualCluster } from '../../support/virtual-cluster.ts';
+import { LISTS, LISTS_SCHEMA } from '../../support/sharing.ts';
+import { VirtualCluster } from '../../support/virtual-cluster.ts';
 
 const ERASE_MS = 20_000;
 /** The stated bound, and the duration of a cleaning and a rewrite. */
@@ -99,9 +104,55 @@ test('parts of deleted rows leave all files within two intervals, and the cluste
   expect([lastChanges(cluster), cluster.converge().index]).toEqual([changes, index]);
 });
 
+test.each(['cleaning', 'compaction'])(
+  'a %s erases the keys of deleted rows from the quota records',
+  (way) => {
+    const cluster = new VirtualCluster(way, { size: 1, limits: way === 'cleaning' ? LIMITS : {} });
+    const { service } = cluster.elect();
+    const fill = (table: string, prefix: string) => ({
+      allow: 'self',
+      unfenced: [table],
+      run: [
+        `INSERT INTO ${table} SELECT lower('${prefix}') || :user || value FROM generate_series(1, 400)`,
+      ],
+    });
+    const actions = {
+      keep: fill('tags', 'stays'),
+      tag: fill('tags', 'ZQXKEYQZ'),
+      mark: fill('marks', 'ZQXDROPPEDQZ'),
+    };
+    const write = (operation: Operation) => resultOf(cluster.write(1, operation));
+    const usage = () =>
+      write({
+        op: 'execute',
+        sql: 'SELECT user, count(*), sum(bytes) FROM quorlite_usage GROUP BY 1',
+      });
+    write(script(LISTS_SCHEMA));
+    for (const table of ['tags', 'marks'])
+      write(script(`CREATE TABLE ${table} (id TEXT NOT NULL PRIMARY KEY)`));
+    write(share({ ...LISTS, actions }));
+    write(act('ada', 'keep'));
+    const before = usage();
+    for (const user of ['ada', 'bob']) for (const name of ['tag', 'mark']) write(act(user, name));
+    // Without items, the definition is invalid.
+    write(script("DELETE FROM tags WHERE id > 'z'; DROP TABLE marks; DROP TABLE items"));
+    if (way === 'compaction')
+      service.compact!({ start: { vacuum: true, backup: false }, waitMs: 0 }, () => {});
+    cluster.world.run(BOUND_MS);
+    expect(found(cluster.members)).toEqual([]);
+    expect(usage()).toEqual(before);
+  },
+);
+
 test('below feature level 5 they stay, and leave after the upgrade', async () => {
   const featureLevel = { 1: 4, 2: 4, 3: 4 };
-  const { cluster, server, pass } = await withCluster({ limits: LIMITS, featureLevel });
+  // Those levels run on the previous SQLite, and only that leaves copies of these rows.
+  const engine = loadPreviousEngine();
+  const { cluster, server, pass } = await withCluster({
+    limits: LIMITS,
+    featureLevel,
+    engine: () => engine,
+  });
   await fillAndDelete(server);
   const changes = lastChanges(cluster);
   await pass(BOUND_MS);

@@ -88,6 +88,31 @@ test('a loop of awaited reads does not starve timers and sockets', async () => {
   expect(turns).toBeGreaterThan(3);
 });
 
+/** Whether the event loop runs during a loop of awaited calls. */
+async function yields(call: () => Promise<unknown>): Promise<boolean> {
+  let hasYielded = false;
+  setImmediate(() => {
+    hasYielded = true;
+  });
+  for (let calls = 0; calls < 1000 && !hasYielded; calls++) await call().catch(() => {});
+  return hasYielded;
+}
+
+test('polling the status does not starve the event loop', async () => {
+  expect(await yields(() => node.client.status())).toBe(true);
+});
+
+test('retrying the calls that a shutdown refuses does not starve the event loop', async () => {
+  const stopped = await startNode({ storage: 'memory', log: 'silent' });
+  const clients = [stopped.client, stopped.client.database('other')];
+  await stopped.shutdown();
+  for (const db of clients) {
+    await expect(db.query('SELECT 1')).rejects.toMatchObject({ code: 'SHUTTING_DOWN' });
+    expect(await yields(() => db.query('SELECT 1'))).toBe(true);
+    expect(await yields(() => db.execute('DELETE FROM notes'))).toBe(true);
+  }
+});
+
 test('long reads over the client protocol do not starve other clients', async () => {
   const greedy = connect(node.url, { timeoutMs: 60_000 });
   await greedy.ready();

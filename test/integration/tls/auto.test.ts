@@ -79,6 +79,16 @@ test(
   },
 );
 
+test.for(MIXED)('$name keeps a connection open for the next request', LONG, async (runtime) => {
+  const { all, urls, nodes } = await secureNodes([runtime]);
+  await all[0]!.start({ args: [...nodes, ...AUTO] });
+  const url = `${urls[0]}/livez`;
+  const countConnects = ['--write-out', '%{stderr}%{num_connects},'];
+  const { err } = await run(['curl', '-sSk', '--noproxy', '*', ...countConnects, url, url, url]);
+  expect(err).toBe('1,0,0,');
+  expect(await all[0]!.stop()).toBe(0);
+});
+
 test(
   'a certificate from a clock one year off is accepted; two years off or another secret is rejected and logged',
   LONG,

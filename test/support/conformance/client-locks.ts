@@ -39,8 +39,9 @@ export function testClientLocks(fixture: ClientFixture): void {
         inside--;
         await lock.release();
       };
+      // A minute of virtual time can pass during the real pauses of this test.
       const working = Array.from({ length: 8 }, (_, i) => {
-        return clients[i % 2]!.lock(key, { owner: `${i}`, waitMs: 60_000 }).then(work);
+        return clients[i % 2]!.lock(key, { owner: `${i}`, waitMs: Infinity }).then(work);
       });
       await expect
         .poll(async () => (await fixture.client.locks({ prefix: key }))[0]?.waiting)

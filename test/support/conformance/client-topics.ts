@@ -89,7 +89,8 @@ export function testClientTopics(fixture: ClientFixture): void {
 
     test('a waiting listener receives events immediately, until its signal aborts', async () => {
       const listening = new AbortController();
-      const events = fixture.client.listen('waits', { signal: listening.signal });
+      // Without `after`, the other client's event could overtake the subscription.
+      const events = fixture.client.listen('waits', { after: 0, signal: listening.signal });
       const next = events.next();
       await fixture.second.notify('waits', null);
       expect(await next).toMatchObject({ done: false, value: { value: null } });

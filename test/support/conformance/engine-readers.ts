@@ -42,6 +42,13 @@ export function testEngineReaders(factory: EngineFactory): void {
       }
     });
 
+    test('a reader compiles a write with its triggers', () => {
+      writer.exec(`CREATE TABLE t(a); CREATE VIEW v AS SELECT 1;
+        CREATE TRIGGER g INSTEAD OF DELETE ON v BEGIN INSERT INTO t VALUES ('from the trigger'); END`);
+      const program = all(readers.openReader(), 'EXPLAIN DELETE FROM v');
+      expect(program.flat()).toContain('from the trigger');
+    });
+
     test('an open transaction is not seen before its commit', () => {
       const reader = readers.openReader();
       writer.exec('CREATE TABLE t(a)');

@@ -90,6 +90,7 @@ export function isOffered(view: View): boolean {
     case 'export':
       return hasTables && !isBounded;
     case 'import':
+    case 'sharing':
     case 'backup':
     case 'statements':
     case 'tokens':

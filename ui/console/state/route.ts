@@ -11,6 +11,7 @@ export const VIEWS = [
   'export',
   'live',
   'changes',
+  'sharing',
   'caches',
   'counters',
   'locks',

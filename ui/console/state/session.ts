@@ -206,7 +206,7 @@ export async function get<T>(path: string, signal: AbortSignal | null = null): P
 }
 
 export interface SendOptions {
-  readonly method?: 'POST' | 'DELETE';
+  readonly method?: 'POST' | 'PUT' | 'DELETE';
   readonly signal?: AbortSignal;
   /** The idempotency key. */
   readonly key?: string;

@@ -1,6 +1,6 @@
 /**
  * Compiles `../sqlite3-fast.wasm`. The file is committed, so this script is needed only to change
- * it. The build is reproducible on Debian 12 with the packages in `TOOLS` of `toolchain.mjs`:
+ * it. The build is reproducible on Debian 12 with Cargo and the packages in `TOOLS` of `toolchain.mjs`:
  *
  *     apt-get install --no-install-recommends clang-22 lld-22 libclang-rt-22-dev-wasm32 wasi-libc
  *     node wasm/fast/build/build.mjs --check    # compares with the committed file
@@ -137,7 +137,7 @@ const LINKER = [
 buildModule({
   committed: beside('../sqlite3-fast.wasm'),
   downloads: [MATH],
-  edits: EDITS,
+  edits: () => EDITS,
   commands,
   sources: readdirSync(beside('.'))
     .filter((name) => /\.(c|h|mjs)$/.test(name))

@@ -32,6 +32,6 @@
 #undef __clang_major__
 #undef __clang_minor__
 #undef __clang_patchlevel__
-#define __clang_major__ 23
+#define __clang_major__ 24
 #define __clang_minor__ 0
 #define __clang_patchlevel__ 0

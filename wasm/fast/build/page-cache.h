@@ -29,7 +29,9 @@ static int advancesLongScan(unsigned page) {
 static void evictIfUnpinned(PCache1 *cache, unsigned page) {
   PgHdr1 *entry = cache->apHash[page % cache->nHash];
   while (entry && entry->iKey != page) entry = entry->pNext;
-  if (entry && PAGE_IS_UNPINNED(entry)) pcache1RemoveFromHash(pcache1PinPage(entry), 1);
+  if (entry == 0 || PAGE_IS_PINNED(entry)) return;
+  pcache1PinPage(entry);
+  pcache1RemoveFromHash(entry, 1);
 }
 
 static sqlite3_pcache_page *fetchPage(sqlite3_pcache *cache, unsigned page, int create) {

@@ -9,21 +9,23 @@ import { parseArgs } from 'node:util';
 const TOOLS =
   'clang-22, lld-22 and libclang-rt-22-dev-wasm32 1:22.1.8-1~deb12u1, wasi-libc 0.0~git20220510.9886d3d-2';
 
-/** SQLite 3.54.1, check-in 555e07ef33f69a09, as in the official build. */
+/** The unchanged amalgamation of SQLite 3.55.0, check-in c63252be05c68d55, as in the official build. */
 export const SQLITE = {
-  fetch: ['npm', 'pack', '--silent', 'better-sqlite3@13.2.0'],
-  file: 'better-sqlite3-13.2.0.tgz',
-  sha256: '40487589df3496f2ee0079d22b73c63fccebe7db0e8ee9a2c42421861e321e0b',
-  unpack: (file) => ['tar', 'xzf', file],
-  folder: 'package/deps/sqlite3',
+  ...crate('libsqlite3-sys', '0.41.0'),
+  sha256: '7afda52a0fe64b054cb7027592478e1121f85e3a81cb767e9920eeb4578572aa',
+  folder: 'libsqlite3-sys-0.41.0/sqlite3',
 };
+
+/** The change that `../../load/patch.ts` makes in the official build. */
+const NEGATIVE_ZERO = ['&& (ix || !signbit(pMem->u.r))', ''];
 
 export const CLANG = ['clang-22', '--target=wasm32-wasi', '-O2', '-w'];
 
 /**
  * Builds the module `committed` as the command line says.
  *
- * - `downloads` are unpacked beside SQLite's source, and `edits` are replacements in that source.
+ * - `downloads` are unpacked beside SQLite's source.
+ * - `edits(read)` returns replacements in that source. `read(path)` returns the text of an unpacked file.
  * - `commands(flags)` returns the commands that make `built.wasm`.
  * - `sources` are the paths, relative to the module, whose hashes are recorded.
  */
@@ -36,7 +38,8 @@ export function buildModule({ committed, downloads, edits, commands, sources }) 
   const work = mkdtempSync(join(tmpdir(), 'quorlite-engine-'));
   try {
     for (const download of [SQLITE, ...downloads]) take(work, download);
-    edit(join(work, SQLITE.folder, 'sqlite3.c'), edits);
+    const read = (path) => readFileSync(join(work, path), 'utf8');
+    edit(join(work, SQLITE.folder, 'sqlite3.c'), [NEGATIVE_ZERO, ...edits(read)]);
     for (const command of commands(positionals)) run(work, command);
     const built = join(work, 'built.wasm');
     if (!values.check) copyFileSync(built, target);
@@ -48,6 +51,17 @@ export function buildModule({ committed, downloads, edits, commands, sources }) 
   } finally {
     rmSync(work, { recursive: true, force: true });
   }
+}
+
+/** Downloads a crate with Cargo 1.82 or later. */
+export function crate(name, version) {
+  const file = `${name}-${version}.crate`;
+  const cached = `"$(ls "\${CARGO_HOME:-$HOME/.cargo}"/registry/cache/*/${file} | head -n 1)"`;
+  return {
+    fetch: ['sh', '-c', `cargo info --quiet ${name}@${version} && cp -f ${cached} .`],
+    file,
+    unpack: () => ['tar', 'xzf', file],
+  };
 }
 
 /** In the format of `sha256sum`. A test compares them, so an edit without a rebuild fails it. */

@@ -1,6 +1,6 @@
 /**
  * Compiles `../sqlite3-drivers.wasm`. The file is committed, so this script is needed only to change it. It needs the
- * packages that `../../fast/build/build.mjs` lists, and Cargo 1.82 or later to download sqlite-vec.
+ * tools that `../../fast/build/build.mjs` lists.
  *
  *     node wasm/local/build/build.mjs --check    # compares with the committed file
  *     node wasm/local/build/build.mjs            # writes the file, and the SHA-256 of it and its sources
@@ -8,20 +8,15 @@
  * `--out FILE -- -O0` compiles in seconds.
  */
 import { fileURLToPath } from 'node:url';
-import { buildModule, CLANG, requiredExports, SQLITE } from '../../fast/build/toolchain.mjs';
+import { buildModule, CLANG, crate, requiredExports, SQLITE } from '../../fast/build/toolchain.mjs';
+import { LIMIT_PARSER, parserEdits } from './parser.mjs';
 
 const CRATE = 'sqlite-vec-0.1.9';
 
 /** The crate of sqlite-vec's authors. `../LICENSE` has its licence, which the crate only names. */
 const SQLITE_VEC = {
-  fetch: [
-    'sh',
-    '-c',
-    `cargo info --quiet sqlite-vec@0.1.9 && cp -f "$(ls "\${CARGO_HOME:-$HOME/.cargo}"/registry/cache/*/${CRATE}.crate | head -n 1)" .`,
-  ],
-  file: `${CRATE}.crate`,
+  ...crate('sqlite-vec', '0.1.9'),
   sha256: 'd0ba424237a9a5db2f6071f193319e2b6a32f7f3961debb2fbbfe67067abce3f',
-  unpack: (file) => ['tar', 'xzf', file],
 };
 
 const VEC_FLAGS = [
@@ -82,13 +77,14 @@ const LINKER = [
 
 buildModule({
   committed: beside('../sqlite3-drivers.wasm'),
-  downloads: [SQLITE_VEC],
-  edits: EDITS,
+  downloads: [SQLITE_VEC, LIMIT_PARSER],
+  edits: (read) => [...parserEdits(read), ...EDITS],
   commands,
   sources: [
     'build/build.mjs',
     'build/drivers.c',
     'build/options.h',
+    'build/parser.mjs',
     '../fast/build/bytes.h',
     '../fast/build/host.c',
     '../fast/build/toolchain.mjs',

@@ -1,12 +1,12 @@
 /** The constants of the `sqlite3` package that only matter for file names. */
 
 /** The version of SQLite. */
-export const VERSION = '3.54.1';
+export const VERSION = '3.55.0';
 /** `VERSION` as a number. */
-export const VERSION_NUMBER = 3_054_001;
+export const VERSION_NUMBER = 3_055_000;
 /** The check-in of SQLite. */
 export const SOURCE_ID =
-  '2026-10-16 14:45:20 555e07ef33f69a0957d24d8e555b702464a131d6f1607f4c3c1e4551e8e6ca76';
+  '2026-12-07 14:18:39 c63252be05c68d554991a6c822b67595ea358916c16f2c27d1c611000e56a985';
 
 /** `SQLITE_LIMIT_LENGTH`, for `configure`. */
 export const LIMIT_LENGTH = 0;

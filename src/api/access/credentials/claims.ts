@@ -6,8 +6,13 @@ import { sha256 } from '@noble/hashes/sha2.js';
 import type { JwtClaims, ResolvedJwt } from '../../../config/jwt-config.ts';
 import { badRequest } from '../../../util/error.ts';
 import { hexOf } from '../../../util/hex.ts';
-import { hasRight, RIGHTS, readGrant } from '../../../wire/access/grant.ts';
+import { hasRight, JWT_RIGHTS, readGrant } from '../../../wire/access/grant.ts';
 import type { Holder } from '../contract.ts';
+
+/** UTF-8 would give malformed subjects the same bytes, and SQL functions stop at a NUL. */
+export function isUserSubject(sub: string): boolean {
+  return sub !== '' && sub.length <= 255 && sub.isWellFormed() && !sub.includes('\0');
+}
 
 /** Throws `BAD_REQUEST` if the claims grant nothing or too much. */
 export function holderOfClaims(claims: JwtClaims, config: ResolvedJwt): Holder {
@@ -20,7 +25,7 @@ export function holderOfClaims(claims: JwtClaims, config: ResolvedJwt): Holder {
   // Cognito names a scope after its resource server, with a slash.
   const prefixes =
     config.audienceClaim === 'client_id' ? ['quorlite:', 'quorlite/'] : ['quorlite:'];
-  const rights = RIGHTS.filter((right) =>
+  const rights = JWT_RIGHTS.filter((right) =>
     prefixes.some((prefix) => scopes.includes(prefix + right)),
   );
   if (given === undefined && rights.length === 0) {
@@ -29,11 +34,21 @@ export function holderOfClaims(claims: JwtClaims, config: ResolvedJwt): Holder {
     );
   }
   const grant = readGrant(given === undefined ? { rights } : given);
-  const surplus = grant.rights.find((right) => !hasRight(config, right));
+  if (hasRight(grant, 'sync') && !isUserSubject(sub))
+    throw badRequest(
+      'the sync right requires a sub that is not empty, and is valid Unicode without NUL',
+    );
+  // An action can do nothing that SQL with the `write` right cannot.
+  const surplus = grant.rights.find(
+    (right) => !hasRight(config, right) && !(right === 'sync' && hasRight(config, 'write')),
+  );
   if (surplus !== undefined)
     throw badRequest(`jwt.rights of this node does not include ${surplus}`);
   // The id includes the grant, so that a narrower JWT cannot read results retained for a wider one.
-  const hash = sha256(new TextEncoder().encode(JSON.stringify([sub, grant])));
+  // Releases before 0.6 ignore the scope of `sync`, and must find the same sessions and keys.
+  const hashed =
+    given === undefined ? { rights: rights.filter((right) => right !== 'sync') } : grant;
+  const hash = sha256(new TextEncoder().encode(JSON.stringify([sub, hashed])));
   const id = `jwt:${hexOf(hash.subarray(0, 16))}`;
   return { kind: 'jwt', name: sub, id, grant, expiresAt: Math.floor(Number(exp) * 1000) };
 }

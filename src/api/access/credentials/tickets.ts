@@ -7,7 +7,8 @@ import { hmac } from '@noble/hashes/hmac.js';
 import { sha256 } from '@noble/hashes/sha2.js';
 import { decodeBase64, encodeBase64 } from '../../../util/base64.ts';
 import { hexOf } from '../../../util/hex.ts';
-import { createTokenVerifier, type Stretch } from '../../../wire/access/token-proof.ts';
+import type { Stretch } from '../../../wire/access/token-proof.ts';
+import { createTokenVerifier } from '../../../wire/access/token-verifier.ts';
 import type { Holder } from '../contract.ts';
 import { equalsSecret } from './bearer.ts';
 

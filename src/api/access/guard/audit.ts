@@ -15,13 +15,8 @@ import { CACHED, LIVE } from '../../../wire/live.ts';
 import { FORK } from '../../../wire/modules/databases.ts';
 import { callName, holdsSecrets } from '../../../wire/modules/operations.ts';
 import { CREATE } from '../../../wire/modules/tokens.ts';
-import {
-  decodeOperation,
-  isStep,
-  Op,
-  readOperation,
-  readStatement,
-} from '../../../wire/operation.ts';
+import { isStep, Op } from '../../../wire/operation.ts';
+import { decodeOperation, readOperation, readStatement } from '../../../wire/operation-reader.ts';
 import {
   carriedOperation,
   decodeStep,

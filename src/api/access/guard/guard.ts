@@ -16,6 +16,7 @@ import {
   type Grant,
   hasRight,
   isRestricted,
+  isSyncOnly,
   type Right,
   type TokenLimits,
 } from '../../../wire/access/grant.ts';
@@ -26,6 +27,7 @@ import * as Since from '../../../wire/since.ts';
 import type { ResultTable } from '../../json/response-budget.ts';
 import type { Holder, Lifetime } from '../contract.ts';
 import type { ApiPools } from '../pools.ts';
+import { limitsOf } from '../sync-limits.ts';
 import type { Audit, AuditAction, AuditLevel, WriteDetails } from './audit.ts';
 import { DatabaseAccess } from './databases.ts';
 import type { Job, Queue } from './queue.ts';
@@ -50,6 +52,7 @@ export class Guard {
   readonly limits: TokenLimits;
   readonly databases: DatabaseAccess;
   readonly isNarrowed: boolean;
+  readonly isSyncOnly: boolean;
   /** Null allows all tables. */
   readonly tables: TableScope | null;
   /** The encoded scopes attached to reads and writes (`wire/access/scope.ts`). */
@@ -63,7 +66,8 @@ export class Guard {
     this.share = share;
     this.poolOwner = hasRight(holder.grant, 'admin') ? ADMIN : holder.id;
     this.grant = holder.grant;
-    this.limits = holder.grant.limits ?? {};
+    this.limits = limitsOf(holder.grant);
+    this.isSyncOnly = isSyncOnly(holder.grant);
     this.databases = new DatabaseAccess(context.service, holder);
     this.isNarrowed = isRestricted(holder.grant);
     this.tables = tableScopeOf(holder.grant);

@@ -24,8 +24,10 @@ import type { Caller, Holder, Lifetime } from '../contract.ts';
 import { payerOf } from '../pools.ts';
 import type { AuditAction, AuditLevel } from './audit.ts';
 import { Guard, type GuardContext } from './guard.ts';
+import { guardedPull } from './pulls.ts';
 import { guardedQuery, guardedStream } from './reads.ts';
 import { forbiddenWhenRestricted } from './rights.ts';
+import { syncService } from './sync-service.ts';
 import type { TokenShare } from './token-share.ts';
 import { guardedWrite } from './writes.ts';
 
@@ -38,17 +40,20 @@ export function guardedCaller(
   share: TokenShare | null,
 ): Caller {
   const guard = new Guard(context, holder, lifetime, share);
+  const service = guardedService(guard) as NodeService;
   return {
     name: holder.name,
     id: holder.id,
     holder,
     poolOwner: guard.poolOwner,
-    service: guardedService(guard) as NodeService,
+    isSyncOnly: guard.isSyncOnly,
+    service: guard.isSyncOnly ? syncService(guard, service) : service,
+    pull: guardedPull(guard),
     needs: (right, op = right, database) =>
       guard.runChecked(right, null, { op }, () => {}, database),
     audit: (op) => guard.audit('admin', { op }, null),
-    connect: (database) =>
-      guard.runChecked('read', null, { op: 'connect' }, () => connect(guard, database)),
+    connect: (database, right = 'read') =>
+      guard.runChecked(right, null, { op: 'connect' }, () => connect(guard, database)),
     onEnd: lifetime.onEnd,
   };
 }
@@ -131,10 +136,11 @@ function guardedService(guard: Guard): EveryCall {
       throw new QuorliteError('FORBIDDEN', `metrics require a token that opens "${MAIN}"`);
     },
     whenFresh(request, done) {
+      const right = guard.isSyncOnly ? 'sync' : 'read';
       let isWanted = true;
       const leave = service.whenFresh(request, (error) => {
         if (error) done(error);
-        else guard.whenAllowed('read', (refusal) => isWanted && done(refusal));
+        else guard.whenAllowed(right, (refusal) => isWanted && done(refusal));
       });
       return () => {
         isWanted = false;
@@ -170,7 +176,7 @@ function guardedService(guard: Guard): EveryCall {
         )),
     backups: service.backups && guardedBackups(guard, service.backups),
 
-    // Node information, available to every caller.
+    // Node information, available to every caller with the `read` right.
     id: service.id,
     url: service.url,
     get replica() {

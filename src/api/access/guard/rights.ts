@@ -17,13 +17,8 @@ import {
 import { tableScopeOf } from '../../../wire/access/scope.ts';
 import { changesOwnRecord, LIST as LIST_DATABASES } from '../../../wire/modules/databases.ts';
 import { moduleOperation } from '../../../wire/modules/operations.ts';
-import {
-  decodeOperation,
-  FIRST_MODULE_CODE,
-  hasCalls,
-  isImport,
-  Op,
-} from '../../../wire/operation.ts';
+import { FIRST_MODULE_CODE, hasCalls, isImport, isUserWrite, Op } from '../../../wire/operation.ts';
+import { decodeOperation } from '../../../wire/operation-reader.ts';
 import { isUnlimitedPart } from '../../../wire/page-commit.ts';
 
 /** The scope list that must cover the first argument of each module's operations. */
@@ -52,6 +47,7 @@ export function checkRight(grant: Grant, right: Right): void {
   throw new QuorliteError(
     'FORBIDDEN',
     `this operation requires the ${needed}; the token has ${grant.rights.join(', ')}`,
+    { hint: right === 'sync' ? "use a user's JWT with the scope quorlite:sync" : undefined },
   );
 }
 
@@ -64,7 +60,8 @@ export function forbiddenWhenRestricted(what: string, hint?: string): QuorliteEr
 export function rightFor(operation: Uint8Array): Right {
   const [code = 0, flags = 0] = operation;
   if (code >= FIRST_MODULE_CODE) return rightForCall(code);
-  if (code === Op.migrate) return 'write';
+  if (code === Op.migrate || code === Op.share) return 'write';
+  if (isUserWrite(code)) return 'sync';
   if (code === Op.pages) return isUnlimitedPart(operation) ? 'admin' : 'pages';
   return EDIT_OPS.includes(code) && !(code === Op.txn && isImport(flags)) ? 'edit' : 'admin';
 }
@@ -77,6 +74,7 @@ export function checkWrite(grant: Grant, operation: Uint8Array): void {
   if (operation[0] === Op.upload) checkRight(grant, 'observe');
   if (operation[0] === Op.migrate && tableScopeOf(grant))
     throw forbiddenWhenRestricted('a migration');
+  if (operation[0] === Op.share && isRestricted(grant)) throw forbiddenWhenRestricted('share');
   const narrowed = hasCalls(operation, 0) && isRestricted(grant);
   for (const [name, params] of callsIn(operation)) {
     checkRight(grant, rightForCall(name));

@@ -5,7 +5,8 @@
  */
 import { sha256 } from '@noble/hashes/sha2.js';
 import { operationBytes } from '../../../node/writes/encode-command.ts';
-import { decodeOperation, Op, writeOperation } from '../../../wire/operation.ts';
+import { Op, writeOperation } from '../../../wire/operation.ts';
+import { decodeOperation } from '../../../wire/operation-reader.ts';
 
 const CACHE_SIZE = 256;
 

@@ -7,6 +7,11 @@ import type { Platform } from '../../../platform/contract.ts';
 import { QuorliteError } from '../../../util/error.ts';
 import type { TokenLimits } from '../../../wire/access/grant.ts';
 import { RateLimiter } from '../rate-limiter.ts';
+import {
+  SYNC_BURST_SECONDS,
+  SYNC_SESSIONS_PER_SECOND,
+  SYNC_STEPS_PER_WRITE,
+} from '../sync-limits.ts';
 import { PaidWrites } from './paid-writes.ts';
 import { Queue } from './queue.ts';
 import { Quotas, reserveAbove, type SharedNode } from './quotas.ts';
@@ -16,8 +21,8 @@ const CONCURRENCY = 64;
 /** The fraction of `maxPendingBytes` at which a token's further requests wait in its queue. */
 const PENDING_SHARE = 3 / 8;
 
-/** Sessions have their own rate, because clients open and close them implicitly. */
-export type Work = 'reads' | 'writes' | 'calls' | 'sessions';
+/** Sessions have their own rate, because clients open and close them implicitly. Only actions count steps. */
+export type Work = 'reads' | 'writes' | 'calls' | 'sessions' | 'steps';
 
 /** The node's read scheduler treats a share as one client. */
 export class TokenShare implements ReadClient {
@@ -29,9 +34,15 @@ export class TokenShare implements ReadClient {
   readonly reading: Set<{ readonly client?: ReadClient | undefined }> = new Set();
 
   readonly #clock: Platform['clock'];
+  readonly #burstSeconds: number;
   readonly #rates = new Map<Work, { readonly rate: RateLimiter; readonly error: QuorliteError }>();
 
-  constructor(limits: TokenLimits, context: SharedNode, contention: TokenContention) {
+  constructor(
+    limits: TokenLimits,
+    context: SharedNode,
+    contention: TokenContention,
+    isSyncOnly: boolean = false,
+  ) {
     const { platform } = context;
     const { concurrency = CONCURRENCY, readsPerSecond, writesPerSecond, callsPerSecond } = limits;
     const bytes = PENDING_SHARE * context.limits.maxPendingBytes;
@@ -41,10 +52,13 @@ export class TokenShare implements ReadClient {
     this.quotas = new Quotas(context, limits);
     this.paid = writesPerSecond || callsPerSecond ? new PaidWrites() : undefined;
     this.#clock = platform.clock;
+    this.#burstSeconds = isSyncOnly ? SYNC_BURST_SECONDS : 1;
     this.#limit('reads', readsPerSecond);
     this.#limit('writes', writesPerSecond);
+    this.#limit('steps', SYNC_STEPS_PER_WRITE * (writesPerSecond ?? 0));
     this.#limit('calls', callsPerSecond);
-    this.#limit('sessions', 2 * ((writesPerSecond ?? 0) + (callsPerSecond ?? 0)));
+    const sessionsPerSecond = 2 * ((writesPerSecond ?? 0) + (callsPerSecond ?? 0));
+    this.#limit('sessions', isSyncOnly ? SYNC_SESSIONS_PER_SECOND : sessionsPerSecond);
   }
 
   /**
@@ -67,10 +81,18 @@ export class TokenShare implements ReadClient {
     return this.#rates.get(work)?.rate.take(this.#clock.monotonicMs()) ?? true;
   }
 
+  /** Counts more for a request that was admitted. */
+  charge(work: Work, requests: number): void {
+    this.#rates.get(work)?.rate.charge(requests, this.#clock.monotonicMs());
+  }
+
   #limit(work: Work, perSecond: number | undefined): void {
     if (!perSecond) return;
     const message = `this token is limited to ${perSecond} ${work} per second`;
     const error = new QuorliteError('RATE_LIMITED', message, { hint: 'try again in a second' });
-    this.#rates.set(work, { rate: new RateLimiter(perSecond), error });
+    this.#rates.set(work, {
+      rate: new RateLimiter(perSecond, this.#burstSeconds * perSecond),
+      error,
+    });
   }
 }

@@ -25,12 +25,11 @@ import {
   FLAG_SLOW,
   hasCalls,
   isStep,
+  isUserWrite,
   Op,
   operationIsSlow,
-  readOperation,
-  readStatement,
-  readTransaction,
 } from '../../../wire/operation.ts';
+import { readOperation, readStatement, readTransaction } from '../../../wire/operation-reader.ts';
 import { type CommandOutcome, failureOf, type OperationResult } from '../../../wire/result.ts';
 import * as Since from '../../../wire/since.ts';
 import {
@@ -55,6 +54,14 @@ import { checkWrite, rightFor } from './rights.ts';
 import { countOpening, countWrite } from './session-limits.ts';
 import { isAboutSession, sessionOpenedBy, TokenSessions } from './sessions.ts';
 import type { TokenShare } from './token-share.ts';
+import {
+  boundToUser,
+  checkUploader,
+  checkUserKey,
+  isSentAsUser,
+  meterWork,
+  withoutSchema,
+} from './user-writes.ts';
 
 /**
  * Above this size, an operation that was encoded here is passed as a function, which skips a slow
@@ -103,7 +110,7 @@ export function guardedWrite(guard: Guard): NodeService['write'] {
     let paidAttempts = 0;
     function finish(error: QuorliteError | null, given: CommandOutcome | null): void {
       const outcome: CommandOutcome = given
-        ? bounded(guard, given)
+        ? shown(guard, bytes, given)
         : { ok: false, index: 0, error: error! };
       if (!outcome.ok && request.session && isOutOfOrder(outcome.error))
         share?.paid?.add(request.session, bytes, (paidAttempts || PAID_ATTEMPTS) - 1);
@@ -115,11 +122,20 @@ export function guardedWrite(guard: Guard): NodeService['write'] {
     const refusal = thrownBy(() => {
       bytes = operationBytes(operation);
       paidAttempts = share?.paid?.take(request.session, bytes) ?? 0;
-      if (isStep(bytes[0]!)) bytes = admitStep(guard, bytes);
+      const isOfUser = isSentAsUser(guard, bytes);
+      if (isOfUser || guard.isSyncOnly) admitUserWrite(guard, bytes, isOfUser, paidAttempts > 0);
+      else if (isStep(bytes[0]!)) bytes = admitStep(guard, bytes);
       else admitWrite(guard, bytes, paidAttempts > 0);
       if (changesOwnRecord(bytes[0])) bytes = guard.databases.bindChange(bytes);
       if (database || !isOfCluster(bytes)) guard.databases.check(database);
+      if (bytes[0] === Op.upload && hasRight(guard.grant, 'sync'))
+        checkUploader(guard, bytes, database);
       if (share && bytes[0] === Op.upload) bytes = withinRate(bytes, share);
+      if (guard.isSyncOnly && request.key) checkUserKey(guard, request.key.key, database);
+      if (isOfUser) {
+        bytes = boundToUser(guard, bytes);
+        checkDecodedSize(bytes, maxParsedBytes(context.limits), decodeForSize);
+      }
       // The frame's buffer is reused.
       if (bytes === operation) bytes = new Uint8Array(bytes);
       bytes = sessions?.renamed(bytes) ?? bytes;
@@ -144,12 +160,18 @@ export function guardedWrite(guard: Guard): NodeService['write'] {
         timeoutMs,
         isHeldUp: request.waitForLongWrites ? hasLongWrite : undefined,
       },
-      (leftMs, ran) =>
-        context.service.write(requestOf(request, bytes, leftMs), (outcome) => {
+      (leftMs, ran) => {
+        const overRate = isUserWrite(bytes[0]) && thrownBy(() => meterWork(guard, database));
+        if (overRate) {
+          ran(overRate, null);
+          return () => {};
+        }
+        return context.service.write(requestOf(request, bytes, leftMs), (outcome) => {
           if (queue && !outcome.ok && outcome.error.outcome === 'unknown')
             holdSlot(context.service, queue, queuedAs);
           ran(null, outcome);
-        }),
+        });
+      },
       finish,
     );
     return () => {
@@ -212,9 +234,24 @@ function holdSlot(service: NodeService, queue: Queue, database: DatabaseId): voi
   );
 }
 
+/** Admits an operation under the `sync` right: actions, and the sessions that clients need for them. */
+function admitUserWrite(
+  guard: Guard,
+  operation: Uint8Array,
+  hasActions: boolean,
+  isPaid: boolean,
+): void {
+  const isAllowed = hasActions || isAboutSession(operation);
+  guard.needs(isAllowed ? 'sync' : 'write');
+  if (!isPaid) guard.share?.count(hasActions ? 'writes' : 'sessions');
+  checkBounds(guard, operation, false);
+}
+
 /** Throws if the caller may not send the operation, or exceeds a rate limit. */
 function admitWrite(guard: Guard, operation: Uint8Array, isPaid: boolean = false): void {
   const share = isPaid ? undefined : guard.share;
+  if (isUserWrite(operation[0]))
+    throw new QuorliteError('FORBIDDEN', 'a client cannot choose the user of an action');
   guard.needs(rightFor(operation) === 'edit' ? 'edit' : 'write');
   if (isAboutSession(operation)) share?.count('sessions');
   else if (operation[0]! < FIRST_MODULE_CODE) share?.count('writes');
@@ -335,6 +372,12 @@ function levelOf(operation: Uint8Array): AuditLevel | null {
   if (isAboutSession(operation)) return null;
   if (operation[0] === PROTECT.code) return 'admin';
   return !isStep(operation[0]!) && rightFor(operation) === 'admin' ? 'admin' : 'writes';
+}
+
+/** The outcome as the caller may see it. A device needs the whole result of its upload. */
+function shown(guard: Guard, operation: Uint8Array, outcome: CommandOutcome): CommandOutcome {
+  const visible = isUserWrite(operation[0]) ? withoutSchema(outcome) : outcome;
+  return operation[0] === Op.userUpload ? visible : bounded(guard, visible);
 }
 
 /** Replaces the outcome with an error if its rows exceed the token's limits. */

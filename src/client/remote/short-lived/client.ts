@@ -1,6 +1,7 @@
 /** Assembles a client whose simple calls are one request each. `docs/reference/short-lived-clients.md` has the rules. */
 import type { Client } from '../../contract.ts';
 import type { Driver } from '../../driver.ts';
+import { share } from '../../sharing/share.ts';
 import { Pauses } from '../driver.ts';
 import { type ConnectOptions, checkTarget, clientOnDriver } from '../remote-client.ts';
 import { type ClientRuntime, randomFraction } from '../runtime.ts';
@@ -47,5 +48,5 @@ export function shortLivedClient(
       return transport.close();
     },
   };
-  return clientOnDriver(driver, options);
+  return clientOnDriver(driver, options, share);
 }

@@ -16,7 +16,7 @@ import { observerRuntime } from '../../../observer/runtime.ts';
 import { openObserver } from '../../../observer/service.ts';
 import type { Logger } from '../../../platform/logger.ts';
 import { connect } from '../../../runtime/servers/connect.ts';
-import { loadEngine } from '../../../runtime/servers/engine.ts';
+import { loadEngines } from '../../../runtime/servers/engine.ts';
 import { findWebSocket } from '../../../runtime/servers/find-websocket.ts';
 import { defaultPageCacheBytes } from '../../../runtime/servers/page-cache-size.ts';
 import { createNodePlatform } from '../../../runtime/servers/platform.ts';
@@ -239,8 +239,10 @@ async function prepare({ config, token, tls }: ObserversOptions): Promise<Common
   const pageCacheBytes =
     config.limits?.['pageCacheBytes'] ??
     Math.min(defaultPageCacheBytes(processMemory()), MAX_CACHE_BYTES);
-  const engine = await loadEngine(config.engine ?? 'sqlite');
-  const extraEngines = await Promise.all((config.extraEngines ?? []).map(loadEngine));
+  const { engine, extraEngines } = await loadEngines({
+    engine: config.engine ?? 'sqlite',
+    extraEngines: config.extraEngines ?? [],
+  });
   const threads = await openNodeThreads();
   const keys = keysOf(config);
   const directory = new ReplicaDirectory();

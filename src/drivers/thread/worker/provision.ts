@@ -4,6 +4,8 @@
  * A lock in the cluster admits one instance at a time. A file is imported into a staging database, which is then forked to
  * the real name in one step. A staging database outlives a crash, and stops instances without the file from creating an
  * empty database. A database that exists but was never written is imported into directly, which is atomic too.
+ *
+ * An empty database is staged as well, so that it appears with its mark. Without that, it would open although its file is absent.
  */
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -32,6 +34,8 @@ import { hasCode, withRetries } from './retry.ts';
 const HEAD_START_MS = 1000;
 const LOCK_TTL_MS = 5000;
 const POLL_MS = 100;
+/** Ends the name of a staging database that belongs to no import. */
+const EMPTY_SUFFIX = '-empty';
 const CORRUPT = { sqliteCode: 'SQLITE_CORRUPT', sqliteErrno: 11 } as const;
 
 export interface Provision {
@@ -87,7 +91,7 @@ export class Provisioner {
 
   /** Waits until the first import has finished, or its instance has died. `exists` is whether the database does. */
   async awaitImport(name: string, exists: boolean): Promise<void> {
-    while (exists ? await this.isUnfinished(name) : (await this.#stagingOf(name)).length > 0) {
+    while (exists ? await this.isUnfinished(name) : (await this.#importsOf(name)).length > 0) {
       try {
         const lock = await this.#tryLock(name, exists ? 'unused' : 'missing');
         if (lock !== null) return void (await lock.release());
@@ -203,6 +207,10 @@ export class Provisioner {
     return (await this.#client.databases.list(options)).map((database) => database.name);
   }
 
+  async #importsOf(name: string): Promise<string[]> {
+    return (await this.#stagingOf(name)).filter((staging) => !staging.endsWith(EMPTY_SUFFIX));
+  }
+
   async #dropStaging(name: string, except?: string): Promise<void> {
     for (const staging of await this.#stagingOf(name))
       if (staging !== except) await this.#client.databases.delete(staging, this.#limits);
@@ -216,7 +224,7 @@ export class Provisioner {
     let deadline = performance.now() + this.#limits.timeoutMs;
     for (let state = first; ; state = await this.#stateOf(name)) {
       if (state === 'used' || (state === 'unused' && local === null)) return false;
-      if (state === 'missing' && !create && (await this.#stagingOf(name)).length === 0) {
+      if (state === 'missing' && !create && (await this.#importsOf(name)).length === 0) {
         // An import may have finished between the two reads.
         if ((await this.#stateOf(name)) !== 'missing') continue;
         throw new QuorliteError(
@@ -264,9 +272,12 @@ export class Provisioner {
   async #createEmpty({ name, path, create, isOwnFile }: Provision): Promise<boolean> {
     // On a single machine, no other instance can have the file.
     if (!this.#host.isShared || this.#damaged.delete(name)) await this.#dropStaging(name);
-    if (!create || (await this.#stagingOf(name)).length > 0) return false;
+    if (!create || (await this.#importsOf(name)).length > 0) return false;
     const hadFile = sizeOf(path) !== null;
-    await this.#client.databases.create(name, this.#limits);
+    const staging = newStagingName(name) + EMPTY_SUFFIX;
+    await this.#client.databases.create(staging, this.#limits);
+    await this.#markMirrored(staging);
+    await this.#publish(staging, name);
     if (hadFile && !isOwnFile) {
       notice(
         `${path} is empty, so its database ${name} is new. If it should have data, check QUORLITE_ROOT, QUORLITE_DATA_DIR and the working directory`,
@@ -277,9 +288,7 @@ export class Provisioner {
 
   async #import(name: string, state: State, local: LocalFile): Promise<true> {
     const { databases } = this.#client;
-    // Each attempt has its own, so that one that has lost the lock cannot disturb the next.
-    const target =
-      state === 'missing' ? stagingPrefix(name) + randomBytes(6).toString('hex') : name;
+    const target = state === 'missing' ? newStagingName(name) : name;
     if (target !== name) {
       await databases.create(target, this.#limits);
       await this.#dropStaging(name, target);
@@ -290,10 +299,14 @@ export class Provisioner {
     await this.#load(this.#client.database(target), state, local);
     if (target !== name) {
       local.expectUnchanged();
-      await databases.fork(target, name, this.#limits);
-      await this.#dropStaging(name).catch(() => {});
+      await this.#publish(target, name);
     } else await unfinishedImports(this.#client, name).delete(this.#limits);
     return true;
+  }
+
+  async #publish(staging: string, name: string): Promise<void> {
+    await this.#client.databases.fork(staging, name, this.#limits);
+    await this.#dropStaging(name).catch(() => {});
   }
 
   /** Copies the file's pages if it can, and otherwise its rows. */
@@ -317,12 +330,17 @@ export class Provisioner {
   }
 
   async #abandoned({ name, path }: Provision): Promise<QuorliteError> {
-    const [staging] = await this.#stagingOf(name);
+    const [staging] = await this.#importsOf(name);
     const command = staging ? `databases delete ${staging}` : `import --discard --database ${name}`;
     return new QuorliteError('NOT_READY', `another instance has not finished importing ${path}`, {
       hint: `start an instance that has the file, or to begin with an empty database, run: quorlite ${command}`,
     });
   }
+}
+
+/** Each attempt has its own, so that one that has lost the lock cannot disturb the next. */
+function newStagingName(name: string): string {
+  return stagingPrefix(name) + randomBytes(6).toString('hex');
 }
 
 /** The application would run on without these objects, and lose what their triggers write. */

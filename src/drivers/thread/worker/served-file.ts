@@ -88,7 +88,7 @@ export class ServedFile implements LeaseReader {
       replica.lease?.leave(this);
       this.close();
     }
-    const { entryBytes, changeMs, changeBytes } = machine.settings();
+    const { entryBytes } = machine.settings();
     return {
       version,
       pageCount,
@@ -96,7 +96,7 @@ export class ServedFile implements LeaseReader {
       changed,
       bytes,
       entryBytes: entryBytes!,
-      feedBytes: changeMs ? changeBytes! : 0,
+      feedBytes: machine.modules?.feedBytes ?? 0,
       stamp: this.#stamp,
       index: machine.applied.index,
       wallMs: machine.wall,

@@ -174,7 +174,14 @@ function sendable(config: BrowserNodeConfig): BrowserNodeConfig {
   if (typeof wasm === 'string') {
     return { ...rest, wasm: new URL(wasm, globalThis.location?.href).href };
   }
-  return { ...rest, wasm: { hot: String(wasm.hot), trampolines: String(wasm.trampolines) } };
+  return {
+    ...rest,
+    wasm: {
+      hot: String(wasm.hot),
+      cold: wasm.cold?.toString(),
+      trampolines: String(wasm.trampolines),
+    },
+  };
 }
 
 /** The worker would resolve a relative URL against its own script. */

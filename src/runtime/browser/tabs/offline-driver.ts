@@ -1,13 +1,16 @@
 /** Loaded in offline mode: the clients of a tab, over a connection that outlives changes of its node. */
 import type { Driver } from '../../../client/driver.ts';
 import { provideImporter } from '../../../client/importer.ts';
-import { openDispatcher } from '../../../client/remote/open-dispatcher.ts';
 import { remoteDriver } from '../../../client/remote/remote-client.ts';
+import { dispatcherOn } from '../../../client/remote/runtime-dispatcher.ts';
 import { openOfflineClients } from '../../../offline/client.ts';
 import type { OfflineNode } from '../../../offline/contract.ts';
 import { CALL_PREFIX, READ_PREFIX } from '../../../offline/protocol.ts';
 import { QuorliteError } from '../../../util/error.ts';
+import type { BrowserNodeConfig } from '../config.ts';
 import { NODE_URL, type Tab } from './tab.ts';
+
+export { withSameUser } from './same-user.ts';
 
 /** Workers have no `persist`. */
 interface PageStorage {
@@ -15,8 +18,9 @@ interface PageStorage {
   persisted?(): Promise<boolean>;
 }
 
-/** Rejects with `NOT_READY` if another tab runs the node without `offline`. */
-export async function openTabClients(tab: Tab, isDurable: boolean): Promise<OfflineNode> {
+/** Rejects with `NOT_READY` if another tab runs the node without `offline`, or with another value of `shared`. */
+export async function openTabClients(tab: Tab, config: BrowserNodeConfig): Promise<OfflineNode> {
+  const isDurable = config.storage?.kind !== 'memory';
   const noOutbox = new QuorliteError(
     'NOT_READY',
     'another tab runs this node without offline mode',
@@ -48,11 +52,14 @@ export async function openTabClients(tab: Tab, isDurable: boolean): Promise<Offl
       };
     };
     const runtime = { timers, entropy, keepsTimers, dial, monotonicMs: () => tab.monotonicMs() };
-    const driver = remoteDriver(NODE_URL, { ...tab.connectOptions, runtime }, openDispatcher);
+    const driver = remoteDriver(NODE_URL, { ...tab.connectOptions, runtime }, (target) =>
+      dispatcherOn(runtime, target),
+    );
     return driver;
   }
 
   let current = open();
+  let hasResponded = false;
   const delegating = Object.fromEntries(
     Object.keys(current).map((name) => [
       name,
@@ -64,6 +71,7 @@ export async function openTabClients(tab: Tab, isDurable: boolean): Promise<Offl
   const query: Driver['query'] = (read, limits, done) => {
     const used = current;
     used.query(read, limits, (error, result) => {
+      hasResponded ||= error === null;
       const isOffline = read.sql.startsWith(CALL_PREFIX);
       const isRequest = isOffline && !read.sql.startsWith(READ_PREFIX);
       if (error && used !== current && isOffline) query(read, limits, done);
@@ -88,7 +96,12 @@ export async function openTabClients(tab: Tab, isDurable: boolean): Promise<Offl
       persist: async () => (await (request ??= ask('persist'))) || ask('persisted'),
     },
   );
-  if (node.sync.status().lastError !== noOutbox) return node;
+  const { lastError, shared } = node.sync.status();
+  const isShared = shared !== undefined;
+  const isOtherKind = hasResponded && isShared !== (config.shared === true);
+  if (lastError !== noOutbox && !isOtherKind) return node;
   await node.client.close();
-  throw noOutbox;
+  if (!isOtherKind) throw noOutbox;
+  const message = `another tab runs this node ${isShared ? 'with' : 'without'} shared: true`;
+  throw new QuorliteError('NOT_READY', message, { hint: 'give each of them its own storage' });
 }

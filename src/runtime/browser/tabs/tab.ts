@@ -3,14 +3,18 @@
  * another tab.
  */
 import type { Client } from '../../../client/contract.ts';
+import { provideImporter } from '../../../client/importer.ts';
+import { type ConnectOptions, remoteClient } from '../../../client/remote/remote-client.ts';
 import type { ClientLink, ClientRuntime } from '../../../client/remote/runtime.ts';
+import { dispatcherOn } from '../../../client/remote/runtime-dispatcher.ts';
+import { lazyShare } from '../../../client/sharing/lazy.ts';
 import type { Link, LinkEvents } from '../../../platform/links.ts';
 import { must } from '../../../util/assert.ts';
-import { type ConnectOptions, connect } from '../../connect.ts';
+import { createSystemEntropy } from '../../entropy.ts';
 import type { NodeInfo } from '../config.ts';
 import { portLink } from '../links/message-link.ts';
 import { TabLinks } from '../links/tab-links.ts';
-import { createBrowserPlatform } from '../platform.ts';
+import { createBrowserTimers } from '../timers.ts';
 import type { NodeHost } from './host-in-worker.ts';
 
 /** A placeholder for `connect`. Every dial goes to the tab's node. */
@@ -29,10 +33,10 @@ export class Tab implements ClientRuntime {
   #client: Client | null = null;
 
   constructor(host: Pick<NodeHost, 'connect'>) {
-    const { timers, entropy } = createBrowserPlatform();
+    const timers = createBrowserTimers();
     // A client uses `soon` only to batch its calls, and need not wait for the event loop for that.
     this.timers = { ...timers, soon: (callback) => queueMicrotask(callback) };
-    this.entropy = entropy;
+    this.entropy = createSystemEntropy();
     this.#host = host;
     this.#tabs = new TabLinks();
   }
@@ -47,7 +51,7 @@ export class Tab implements ClientRuntime {
    * client is bound to one cluster.
    */
   get client(): Client {
-    this.#client ??= connect(NODE_URL, this.connectOptions);
+    this.#client ??= this.#connect();
     return this.#client;
   }
 
@@ -93,6 +97,13 @@ export class Tab implements ClientRuntime {
   close(): void {
     this.isRunning = false;
     this.#tabs.close();
+  }
+
+  #connect(): Client {
+    provideImporter(() => import('../../../import/import.ts'));
+    return remoteClient(NODE_URL, this.connectOptions, lazyShare, (target) =>
+      dispatcherOn(this, target),
+    );
   }
 
   #dialLocal(events: LinkEvents): Link {

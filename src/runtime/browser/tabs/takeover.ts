@@ -4,12 +4,11 @@
  * from the same storage.
  */
 import { FileError } from '../../../platform/files.ts';
-import type { HeldEngines } from '../../../state-machine/contract.ts';
 import { asQuorliteError, QuorliteError } from '../../../util/error.ts';
 import type { ResolvedBrowserConfig } from '../config.ts';
 import { type LinkPort, portLink, refusePort } from '../links/message-link.ts';
 import { TabLinks } from '../links/tab-links.ts';
-import { type HostedNode, loadEngines, runNode } from '../run-node.ts';
+import { type BrowserEngines, type HostedNode, loadEngines, runNode } from '../run-node.ts';
 import { loadEncryption } from '../storage/load-encryption.ts';
 import { nodeAddress, nodeLockName } from '../storage/locations.ts';
 import { SiteData } from '../storage/site-data.ts';
@@ -45,7 +44,7 @@ const TERMINATE_MS = 500;
 interface Queued {
   readonly data: SiteData;
   readonly probe: OwnerProbe;
-  readonly loading: Promise<HeldEngines>;
+  readonly loading: Promise<BrowserEngines>;
 }
 
 /** Queues one tab for the node's lock, and runs the node once the lock is acquired. */
@@ -152,7 +151,7 @@ export class Contender {
     }
   }
 
-  async #run(engines: HeldEngines, probe?: OwnerProbe, data?: SiteData): Promise<void> {
+  async #run(engines: BrowserEngines, probe?: OwnerProbe, data?: SiteData): Promise<void> {
     if (this.#lifetime.signal.aborted) return;
     const node = await runNode(this.#config, engines);
     this.node = node;

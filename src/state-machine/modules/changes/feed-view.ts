@@ -39,7 +39,7 @@ export class FeedView {
     if (from.index > 0 && isAfter(oldest, from)) throw missed(from, oldest);
     const rows: BlockRow[] = [];
     let [passed, bytes, blocks] = [0, 0, 0];
-    for (const block of this.#blocksAfter(from)) {
+    for (const block of this.blocksAfter(from)) {
       const { index, part, events, time, body } = block;
       passed += body.length + BLOCK_HEAD_BYTES;
       if (this.#wants(block)) {
@@ -71,13 +71,29 @@ export class FeedView {
     return () => {
       if (this.#tables === null || this.#head.index === 0) return true;
       if (isAfter(this.#firstAfter(seen).before, seen)) return true;
-      for (const block of this.#blocksAfter(seen)) {
+      for (const block of this.blocksAfter(seen)) {
         bytes += block.body.length + BLOCK_HEAD_BYTES;
         if (bytes > maxBytes || this.#wants(block)) return true;
       }
       seen = this.#head;
       return false;
     };
+  }
+
+  /** All events after this position are retained. */
+  get oldest(): EventPosition {
+    return this.#firstAfter({ index: 0, part: 0 }).before;
+  }
+
+  /** The time of the last event up to a position, or 0 if it is not retained. */
+  timeAt(position: EventPosition): number {
+    const { before } = this.#firstAfter(position);
+    let time = 0;
+    for (const block of this.blocksAfter({ index: before.index, part: 0 })) {
+      if (isAfter(block, position)) break;
+      time = block.time;
+    }
+    return time;
   }
 
   get #head(): Segment {
@@ -102,7 +118,7 @@ export class FeedView {
     return this.#segment(first)!;
   }
 
-  *#blocksAfter(from: EventPosition): Generator<StoredBlock> {
+  *blocksAfter(from: EventPosition): Generator<StoredBlock> {
     let segment: Segment | undefined = this.#firstAfter(from);
     for (; segment && isAfter(segment, from); segment = this.#segment(segment.number + 1)) {
       yield* blocksOf(segment, from);
@@ -115,7 +131,7 @@ export class FeedView {
 
   /** Whether the listener will receive another piece of this block's transaction. */
   #continues(block: StoredBlock): boolean {
-    for (const next of block.more ? this.#blocksAfter(block) : []) {
+    for (const next of block.more ? this.blocksAfter(block) : []) {
       if (this.#wants(next)) return true;
       if (!next.more) break;
     }

@@ -18,6 +18,7 @@ import {
   TEST_WALL,
 } from '../../../../test/support/entries.ts';
 import { eventsBehind } from '../../../../test/support/feed-reader.ts';
+import { loadPreviousEngine } from '../../../../wasm/load/previous-node.ts';
 import type { Change } from '../../../client/modules/changes/client.ts';
 import { decodePage } from '../../../client/modules/changes/decode.ts';
 import { CHANGES } from '../../../wire/modules/changes/operations.ts';
@@ -120,6 +121,16 @@ describe('rows', () => {
     ).toMatchObject([{ after: Object.fromEntries(names.map((name) => [name, name])) }]);
   });
 
+  it('whose default the previous engine does not report cause a reset', () => {
+    machine.close();
+    machine = openTestMachine({ engine: loadPreviousEngine() });
+    raiseLevel(machine);
+    set({ changeMs: 60_000 });
+    changesOf(`CREATE TABLE a (k); INSERT INTO a VALUES (1); ALTER TABLE a ADD d DEFAULT 7;
+      CREATE TABLE c (k, d DEFAULT 7)`);
+    expect(opsOf('INSERT INTO c SELECT * FROM a')).toEqual(['reset c']);
+  });
+
   it.each(['', 'WITHOUT ROWID'])(
     'that are copied without a column that was added do not hide its default %s',
     (option) => {
@@ -129,7 +140,7 @@ describe('rows', () => {
         { after: { k: 1, n: null } },
       ]);
       run(machine, 'ALTER TABLE a ADD d DEFAULT 7');
-      expect(opsOf('INSERT INTO c SELECT * FROM a')).toEqual(['reset c']);
+      expect(changesOf('INSERT INTO c SELECT * FROM a')).toMatchObject([{ after: { d: 7 } }]);
       expect(changesOf('REPLACE INTO c SELECT k, n, d FROM a')).toMatchObject([
         { before: { d: 7 } },
         { after: { d: 7 } },

@@ -38,6 +38,9 @@ export class ErasureStep implements Step {
     yield* slicer.steps(cluster.eraseResults(isErased));
     // Schema changes below feature level 5 have left marks.
     database.tables.prune();
+    // An internal change feed has no listener who would miss the deleted rows.
+    const hasInternalFeed = database.capture && database.settings.current.changeMs === 0;
+    if (hasInternalFeed) database.openModules().restartFeed();
     this.lastIndex = index;
   }
 }

@@ -1,4 +1,4 @@
-/** The change feed's only operation, a read. SQL writes fill the feed. */
+/** The change feed's operations. SQL writes fill the feed. */
 import type { ModuleOperation } from '../../module-operation.ts';
 
 /**
@@ -12,6 +12,16 @@ export const CHANGES: ModuleOperation = {
   since: 2,
   role: 'read',
   listens: true,
+};
+
+/**
+ * The feed's size in bytes, or 0. While `changeMs` is 0, this database alone then has a feed, which only the nodes can read.
+ */
+export const RETAIN_CHANGES: ModuleOperation = {
+  code: 113,
+  name: 'changes.retain',
+  since: 6,
+  role: 'admin',
 };
 
 /**

@@ -34,6 +34,7 @@ const COMMON = {
     $.a.prepare('SELECT "text" AS a').get()
     void $.a.exec('CREATE TABLE u (a CHECK (a != "text"))')
     void $.a.exec('PRAGMA writable_schema = ON; UPDATE sqlite_schema SET sql = sql')
+    $.a.prepare('SELECT ? a, typeof(?) b').get(-0, -0)
     $.a.prepare('SELECT typeof(?) a, typeof(?) b, ? || ? c').get(1, 1n, 2, 2 ** 53)`,
   functions: lines`
     [1, 1.5, NaN, 'é', 2n, true, undefined, 2n ** 63n, {}, Promise.resolve(), Buffer.from('a'), new ArrayBuffer(1)].map((value) => { $.a.function('f', () => value); return $.attempt(() => $.a.prepare('SELECT quote(f()) a').get()); })

@@ -113,7 +113,8 @@ const DDL = [
   'CREATE TEMP TABLE IF NOT EXISTS scratch AS SELECT v FROM parent',
   'DROP TABLE scratch',
   'CREATE TRIGGER logs AFTER INSERT ON parent BEGIN INSERT INTO audit VALUES (new.v); END',
-  "CREATE TRIGGER guards BEFORE DELETE ON child WHEN old.v = 2 BEGIN SELECT RAISE(FAIL, 'kept'); END",
+  // Not in a cascade: there, SQLite 3.55 undoes the statement, and the originals' earlier versions do not.
+  "CREATE TRIGGER guards BEFORE DELETE ON child WHEN old.v = 2 AND old.parent IN (SELECT id FROM parent) BEGIN SELECT RAISE(FAIL, 'kept'); END",
   "CREATE TRIGGER undoes AFTER INSERT ON late WHEN new.v = 1 BEGIN SELECT RAISE(ROLLBACK, 'undone'); END",
   'CREATE TRIGGER counts AFTER INSERT ON audit WHEN new.v IN (1, 2) BEGIN INSERT INTO audit VALUES (new.v + 1); END',
   'DROP TRIGGER logs',

@@ -10,10 +10,7 @@ export const DRIVERS = ['better-sqlite3', 'node-sqlite', 'bun-sqlite'] as const;
 export type Driver = (typeof DRIVERS)[number];
 /** These have their own programs. The clients are two versions of `@libsql/client`. */
 export type LibsqlDriver =
-  | 'libsql-local'
-  | 'libsql-local-promise'
-  | 'libsql-client'
-  | 'libsql-client-0.14';
+  'libsql-local' | 'libsql-local-promise' | 'libsql-client' | 'libsql-client-0.14';
 export type Storage = 'memory' | 'file';
 
 export interface Program {

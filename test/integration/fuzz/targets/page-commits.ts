@@ -5,7 +5,7 @@ import { Items } from '../../../../src/state-machine/capture/items.ts';
 import type { StateMachine } from '../../../../src/state-machine/contract.ts';
 import type { CheckpointContent } from '../../../../src/storage/contract.ts';
 import { executedEntry } from '../../../../src/wire/observer-entry.ts';
-import { decodeOperation } from '../../../../src/wire/operation.ts';
+import { decodeOperation } from '../../../../src/wire/operation-reader.ts';
 import type { CommitSummary } from '../../../../src/wire/page-commit.ts';
 import type { CommandOutcome } from '../../../../src/wire/result.ts';
 import { checkpointOf } from '../../../support/damaged-pages.ts';

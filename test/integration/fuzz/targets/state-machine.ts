@@ -19,7 +19,8 @@ import { moduleOperation } from '../../../../src/wire/modules/operations.ts';
 import { executedEntry } from '../../../../src/wire/observer-entry.ts';
 import type { Operation } from '../../../../src/wire/operation.ts';
 import { encodeStatement } from '../../../../src/wire/transaction-steps.ts';
-import { NO_POSITION, resultNotKept, WRITE_SEED_BYTES } from '../../../../src/wire/upload.ts';
+import { NO_POSITION, WRITE_SEED_BYTES } from '../../../../src/wire/upload.ts';
+import { resultNotKept } from '../../../../src/wire/upload-results.ts';
 import type { SqlValue } from '../../../../src/wire/value.ts';
 import { connectionLog, type TestStatement } from '../../../support/connection-logs.ts';
 import {

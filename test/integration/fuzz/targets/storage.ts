@@ -27,7 +27,7 @@ import { LOG_SEGMENT_BYTES_MIN } from '../../../../src/storage/limits.ts';
 import { createMemoryFolder, type MemoryFolder } from '../../../../src/storage/memory-folder.ts';
 import { crc32c } from '../../../../src/util/crc32c.ts';
 import { type Entry, verifyEntry } from '../../../../src/wire/entry.ts';
-import { resultNotKept } from '../../../../src/wire/upload.ts';
+import { resultNotKept } from '../../../../src/wire/upload-results.ts';
 import * as any from '../../../support/generated-values.ts';
 import { inPlace, mutateBytes } from '../harness/mutate.ts';
 import { type Mutator, REFUSED, type Target } from '../harness/target.ts';

@@ -28,12 +28,8 @@ import {
   encodeMembership,
   encodeMembershipEntry,
 } from '../../../../src/wire/membership-encoding.ts';
-import {
-  decodeOperation,
-  type Operation,
-  STEP_CODE,
-  writeOperation,
-} from '../../../../src/wire/operation.ts';
+import { type Operation, STEP_CODE, writeOperation } from '../../../../src/wire/operation.ts';
+import { decodeOperation } from '../../../../src/wire/operation-reader.ts';
 import { decodeOutcome, encodeOutcome } from '../../../../src/wire/result.ts';
 import {
   readConstraintTrailer,

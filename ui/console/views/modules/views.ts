@@ -6,6 +6,7 @@ export { DatabaseList } from '../database-list.tsx';
 export { LogView } from '../log-view.tsx';
 export { MetricsView } from '../metrics-view.tsx';
 export { SchemaView } from '../schema-view.tsx';
+export { SharingView } from '../sharing/sharing-view.tsx';
 export { StatementsView } from '../statements-view.tsx';
 export { TablesView } from '../tables/tables-view.tsx';
 export { TokensView } from '../tokens/tokens-view.tsx';

@@ -89,7 +89,8 @@ export class Edit {
       if (!isSameOrigin(replica.origin(), mirroredFileOf(this.#location))) throw fileDeleted(path);
       const machine = replica.machine();
       const pin = machine.pinPages();
-      const base = { pin, index: machine.applied.index, settings: machine.settings() };
+      const feedBytes = machine.modules?.feedBytes;
+      const base = { pin, index: machine.applied.index, settings: machine.settings(), feedBytes };
       return await work(base).finally(() => pin.release());
     } finally {
       replica.release();

@@ -18,6 +18,8 @@ export interface Base {
   readonly pin: Pin;
   readonly index: LogIndex;
   readonly settings: ReturnType<StateMachine['settings']>;
+  /** Set if the database has a change feed. */
+  readonly feedBytes?: number | undefined;
 }
 
 /** The database as an ordinary file. An empty one has a page, which fixes the page size. */
@@ -81,7 +83,7 @@ export class EditedPages {
 
   /** Only the last part changes the database. Returns its index. */
   async commit(send: (part: Uint8Array) => Promise<LogIndex>): Promise<LogIndex> {
-    const { pin, index, settings } = this.#base;
+    const { pin, index, settings, feedBytes } = this.#base;
     const { count } = this.#after;
     const base = { index, pageCount: pin.pageCount, hash: pin.hash };
     const writer = new PageCommitWriter(base, count, settings['entryBytes']!);
@@ -92,7 +94,7 @@ export class EditedPages {
     };
     for (let page = writer.firstNewPage; page <= count; page++) await add(page);
     for (const page of this.#changed) await add(page);
-    const changes = settings['changeMs'] ? await this.#resets(settings['changeBytes']!) : null;
+    const changes = feedBytes ? await this.#resets(feedBytes) : null;
     const summary = { sql: ['-- quorlite file edit'], tables: [], changesSchema: true, changes };
     this.#local.expectUnchanged();
     const last = writer.takeLast(previous, summary);

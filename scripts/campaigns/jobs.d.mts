@@ -1,0 +1,1 @@
+export function listJobs(options: { minutes: string; seeds: string }): { campaign: string; name: string; args: string[] }[];

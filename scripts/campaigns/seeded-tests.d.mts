@@ -1,0 +1,2 @@
+export function seededFiles(): string[];
+export function testsAsInCi(source: string): string[];

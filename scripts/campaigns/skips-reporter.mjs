@@ -1,0 +1,30 @@
+/** A Vitest reporter that lists skipped tests. Vitest's own reporters also list those that a name pattern leaves out. */
+export const REPORTER_FLAGS = [
+  '--reporter=verbose',
+  '--hideSkippedTests',
+  '--reporter=./scripts/campaigns/skips-reporter.mjs',
+];
+
+export default class SkipsReporter {
+  #pattern;
+
+  onInit({ config }) {
+    this.#pattern = config.testNamePattern ?? /^/;
+  }
+
+  onTestRunEnd(modules) {
+    const tests = modules.flatMap((module) => [...module.children.allTests()]);
+    const selected = tests.filter((test) => this.#pattern.test(nameOf(test)));
+    for (const test of selected) {
+      if (test.result().state === 'skipped') process.stdout.write(` ↓ ${test.fullName}\n`);
+    }
+    if (selected.length > 0) return;
+    process.stdout.write(`No test matches ${this.#pattern}.\n`);
+    process.exitCode = 1;
+  }
+}
+
+/** The name with which Vitest compares the pattern. */
+function nameOf({ parent, name }) {
+  return parent.type === 'module' ? name : `${nameOf(parent)} ${name}`;
+}

@@ -1,0 +1,1 @@
+export function installingFromNpm(text: string): string;

@@ -1,9 +1,0 @@
-/** Selects the runtime: Node.js, Deno or Bun. */
-import type { NodeConfig } from '../config/node-config.ts';
-import type { RunningNode } from '../runtime/servers/running-node.ts';
-
-export async function loadStartNode(): Promise<(config?: NodeConfig) => Promise<RunningNode>> {
-  if ('Deno' in globalThis) return (await import('../runtime/deno/start-node.ts')).startNode;
-  if ('Bun' in globalThis) return (await import('../runtime/bun/start-node.ts')).startNode;
-  return (await import('../runtime/node/start-node.ts')).startNode;
-}

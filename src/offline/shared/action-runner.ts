@@ -1,0 +1,147 @@
+/** Runs actions on the overlay, with the cluster's code. It takes the place of `WriteRunner` on a shared device. */
+import { foldCase } from '../../sql/names.ts';
+import type { TracedStatement } from '../../state-machine/capture/row-trace.ts';
+import type { StateMachine } from '../../state-machine/contract.ts';
+import { must } from '../../util/assert.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { ByteWriter } from '../../wire/bytes.ts';
+import { Op, writeOperation } from '../../wire/operation.ts';
+import { decodeOutcome } from '../../wire/result.ts';
+import { decodeAction } from '../../wire/sharing/action.ts';
+import { bindSubject } from '../../wire/sharing/action-subject.ts';
+import { type SharingAction, statementsOfAction } from '../../wire/sharing/definition.ts';
+import type { DeviceTable } from '../../wire/sharing/pull.ts';
+import type { Runner } from '../device.ts';
+import { GivenKeys } from '../keys/given-keys.ts';
+import { keyText, PassedValues } from '../keys/passed-values.ts';
+import type { Outbox, Write } from '../outbox.ts';
+import type { Overlay } from '../overlay.ts';
+import { onlyActions } from '../protocol.ts';
+import { Schema, type Table } from '../schema.ts';
+import { refuseGeneratedKeys } from './generated-keys.ts';
+import type { DeviceState } from './state.ts';
+
+/** Adds the cluster's composite foreign keys, which the local tables lack. */
+class SchemaWithReferences extends Schema {
+  readonly sent: readonly DeviceTable[];
+
+  constructor(overlay: Overlay, sent: readonly DeviceTable[]) {
+    super(overlay);
+    this.sent = sent;
+  }
+
+  override table(name: string): Table {
+    const references = this.sent.find((table) => foldCase(table.name) === name)?.references ?? [];
+    return { ...super.table(name), references };
+  }
+}
+
+export class ActionRunner implements Runner {
+  readonly #overlay: Overlay;
+  readonly #outbox: Outbox;
+  readonly #replica: () => DeviceState;
+  readonly #keys = new GivenKeys();
+  /** The state under the overlay. */
+  #state: DeviceState;
+  /** The newest call whose given keys are known. After a start, the first rebase finds them. */
+  #knownId = 0;
+  #schema: SchemaWithReferences | undefined;
+
+  constructor(overlay: Overlay, outbox: Outbox, replica: () => DeviceState) {
+    this.#overlay = overlay;
+    this.#outbox = outbox;
+    this.#replica = replica;
+    this.#state = replica();
+    overlay.bind = (upload) => bindSubject(upload, this.#state.subject);
+  }
+
+  rebase(machine: StateMachine, missing: readonly Write[]): void {
+    const writes = missing.filter((one) => !this.#outbox.needsRejected(one));
+    this.#state = this.#replica();
+    this.#overlay.rebase(machine);
+    let write: Write;
+    const listener = {
+      begin: (position: number) => void (write = writes[position]!),
+      wantsValues: () => write.id > this.#knownId,
+      ran: (statement: TracedStatement) => {
+        if (write.id > this.#knownId) this.#addKeys(write, [statement]);
+      },
+    };
+    this.#overlay.apply(writes, { listener });
+    this.#knownId = Math.max(this.#knownId, writes.at(-1)?.id ?? 0);
+    this.#keys.retain(this.#outbox.pending);
+  }
+
+  /** Also returns the operation to queue, which has the version of the device's definition. */
+  runFirst(
+    given: Parameters<Runner['runFirst']>[0],
+  ): Pick<Write, 'operation' | 'provisional' | 'needs'> {
+    if (given.operation[0] !== Op.action) throw onlyActions();
+    this.#overlay.base!.validate(given.operation);
+    const { version } = must(this.#state.schema).definition;
+    const out = new ByteWriter();
+    writeOperation(out, { ...decodeAction(given.operation), op: 'action', version });
+    const write = { ...given, operation: out.take() };
+    const { passed } = this.#callOf(write.operation);
+    let trace: TracedStatement[] = [];
+    const listener = {
+      begin: () => void (trace = []),
+      wantsValues: () => true,
+      ran: (statement: TracedStatement) => {
+        trace.push(statement);
+        refuseGeneratedKeys(this.#overlay, trace, passed, this.#state.subject);
+      },
+    };
+    const provisional = this.#overlay.apply([write], { listener })[0]!;
+    const outcome = decodeOutcome(provisional);
+    if (!outcome.ok) throw outcome.error;
+    const needs = this.#keys
+      .usedBy(this.#currentSchema(), trace, passed, [keyText(this.#state.subject)])
+      .filter((id) => this.#outbox.pending.has(id));
+    this.#addKeys(write, trace);
+    this.#knownId = write.id;
+    return { operation: write.operation, provisional, needs: needs.length > 0 ? needs : undefined };
+  }
+
+  #currentSchema(): Schema {
+    const { tables } = must(this.#state.schema);
+    if (this.#schema?.sent !== tables)
+      this.#schema = new SchemaWithReferences(this.#overlay, tables);
+    return this.#schema;
+  }
+
+  /**
+   * The user and an existing group mean the same whether or not the call is rejected. As given keys, one rejected profile
+   * would reject all later calls.
+   */
+  #addKeys(
+    { id, operation }: Pick<Write, 'id' | 'operation'>,
+    trace: readonly TracedStatement[],
+  ): void {
+    const { action, group, passed } = this.#callOf(operation);
+    const fixed = [keyText(this.#state.subject)];
+    if (action.allow !== 'new-group' && group !== undefined) fixed.push(keyText(group));
+    for (const statement of trace)
+      this.#keys.add(this.#overlay.schema, id, statement, passed, fixed);
+  }
+
+  #callOf(operation: Uint8Array): { action: SharingAction; group: unknown; passed: PassedValues } {
+    const { name, args } = decodeAction(operation);
+    const { actions } = must(this.#state.schema).definition;
+    if (!Object.hasOwn(actions, name)) throw notOnDevice(name);
+    const action = actions[name]!;
+    const statements = statementsOfAction(action).map(({ sql }) => ({ sql, params: args }));
+    const { group } = args as { group?: unknown };
+    return { action, group, passed: new PassedValues(operation, statements) };
+  }
+}
+
+function notOnDevice(name: string): QuorliteError {
+  return new QuorliteError(
+    'NOT_SUPPORTED',
+    `the action ${JSON.stringify(name)} was not queued: it is unknown, or runs only on the servers`,
+    {
+      hint: 'check its name; call it with node.online.act if it has `if` or `online: true`, or uses unshared data',
+    },
+  );
+}

@@ -1,0 +1,4 @@
+/** Code that only some configurations need. It loads as one chunk, because each dynamic import splits a bundle further. */
+export { setUpBackups } from './backup-setup.ts';
+export { openNodeObserver } from './open-observer.ts';
+export { restoreAtStart } from './restore-folder.ts';

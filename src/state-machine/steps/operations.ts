@@ -1,0 +1,21 @@
+/** The SQL operations that features outside the kernel define. Unlike the hooks of a step, they also run in apply threads. */
+
+import { Op } from '../../wire/operation.ts';
+import type { OperationResult } from '../../wire/result.ts';
+import type { CommandContext } from '../database/executor.ts';
+import type { Sliced } from '../time-slicing.ts';
+import { runAction } from './sharing/action.ts';
+import { cleanUsage } from './sharing/clean-usage.ts';
+import { runShare } from './sharing/stored-rules.ts';
+import { runUserUpload } from './sharing/user-upload.ts';
+
+export const CLEANERS: CommandContext['cleaners'] = { usage: cleanUsage };
+
+/** By op code. `context.input` is positioned after it. */
+export const OPERATIONS: {
+  readonly [code: number]: (context: CommandContext) => Sliced<OperationResult>;
+} = {
+  [Op.action]: runAction,
+  [Op.share]: runShare,
+  [Op.userUpload]: runUserUpload,
+};

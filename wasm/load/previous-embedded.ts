@@ -1,0 +1,28 @@
+/**
+ * Replaces `previous-module.ts` in a bundle without the `worker` condition, because released workerd configurations
+ * list no module for the previous engine (decision 0050).
+ */
+import { decodeBase64 } from '../../src/util/base64.ts';
+import { QuorliteError } from '../../src/util/error.ts';
+
+/** The build inserts it. */
+declare const PREVIOUS_BASE64: string;
+
+// Only a starting Worker may compile.
+const sqlite = compile();
+
+function compile(): WebAssembly.Module | null {
+  try {
+    return new WebAssembly.Module(decodeBase64(PREVIOUS_BASE64) as Uint8Array<ArrayBuffer>);
+  } catch {
+    return null;
+  }
+}
+
+export function previousSqlite(): WebAssembly.Module {
+  if (sqlite !== null) return sqlite;
+  throw new QuorliteError(
+    'CONFIG_INVALID',
+    'this Worker may not compile SQLite: add the compatibility flag allow_eval_during_startup',
+  );
+}
