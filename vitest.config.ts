@@ -1,5 +1,5 @@
 import { availableParallelism } from 'node:os';
-import { relative, sep } from 'node:path';
+import { join, relative, sep } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import durations from './test/durations.json' with { type: 'json' };
@@ -25,12 +25,18 @@ const V8_FLAGS = [
   '--no-parallel-scavenge',
   '--no-flush-bytecode',
   '--wasm-tiering-budget=50000000',
-  '--interrupt-budget=600000',
 ];
+const V8_FLAGS_BY_NODE: { readonly [major: number]: string[] } = {
+  20: [...V8_FLAGS, '--interrupt-budget=600000'],
+  // By default, every 64 MB of WebAssembly memories causes a full collection.
+  24: [...V8_FLAGS, '--external-memory-accounted-in-global-limit', '--initial-old-space-size=1024'],
+};
 
 // Otherwise each of the hundreds of Node.js processes that tests start would load these certificates.
 // The campaigns keep them, because their tests install packages, possibly from a private mirror.
 if (process.env['CAMPAIGN_SLOT'] === undefined) delete process.env['NODE_EXTRA_CA_CERTS'];
+// From Node.js 22 on, those processes share their compiled code.
+process.env['NODE_COMPILE_CACHE'] ??= join(import.meta.dirname, 'node_modules/.cache/compiled');
 
 export default defineConfig({
   test: {
@@ -41,7 +47,7 @@ export default defineConfig({
     maxWorkers: Math.min(availableParallelism(), 10),
     sequence: { sequencer: SlowFirst },
     pool: 'forks',
-    execArgv: process.version.startsWith('v20.') ? V8_FLAGS : [],
+    execArgv: V8_FLAGS_BY_NODE[Number.parseInt(process.versions.node, 10)] ?? [],
     setupFiles: [
       'test/support/property-seed.ts',
       'test/support/equal-bytes.ts',

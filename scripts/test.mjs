@@ -2,7 +2,7 @@
  * Runs test tiers: `node scripts/test.mjs [TIER…] [--verbose] [--record]`. The default tier is `core`.
  * Installs what the tiers need, builds, runs their checks and tests, lists the skipped tests, and prints
  * `N passed, N failed, N skipped`. `--verbose` lists every file, and `--record` saves their durations.
- * `--built` skips the build, for a run that directly follows another.
+ * `--built` skips the build, for a run that directly follows another. `--own-node` keeps the integration tier on this Node.js.
  */
 import { spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -39,6 +39,21 @@ const BACKGROUND_FILES = 'test/background.json';
 const BACKGROUND_FLAGS = [
   `--maxWorkers=${Math.min(Math.ceil(availableParallelism() / 2), 5)}`,
   '--testTimeout=900000',
+];
+
+/**
+ * The integration tier takes a third less CPU time on Node.js 24. Node.js 20 has no compile cache for the processes that the
+ * tests start, and runs a full garbage collection after every few SQLite instances.
+ */
+const FASTER_NODE = 'test/runtimes/node_modules/node/bin/node';
+/** Its files that fill the `Node 20` column of the runtime support table. They always run on this Node.js. */
+const OWN_NODE_FILES = [
+  'src/runtime/node/mounted.slow.test.ts',
+  'src/runtime/node/pages.slow.test.ts',
+  'test/integration/cluster/client-http.test.ts',
+  'test/integration/cluster/observer.test.ts',
+  'test/integration/engines/processes.test.ts',
+  'test/integration/faults/kill.test.ts',
 ];
 
 /**
@@ -135,20 +150,43 @@ async function install(directory) {
 
 /** Returns the results of all files, or null if a report is missing. */
 async function runTests(tiers) {
-  const filters = tiers.flatMap((tier) => [`test/${tier}/`, ...(TIERS[tier].also ?? [])]);
-  if (!tiers.includes('integration'))
-    return runVitest('tests', [...filters, `--exclude=**/*${SLOW_UNIT_TESTS}`], { live: true });
-  const background = JSON.parse(readFileSync(BACKGROUND_FILES, 'utf8'));
-  const exclusions = background.map((path) => `--exclude=${path}`);
-  const reports = await Promise.all([
-    runVitest('tests', [...filters, ...exclusions], { live: true }),
-    runVitest('background tests', [...background, ...BACKGROUND_FLAGS], {
-      live: flags.verbose,
-      isBackground: true,
-    }),
-  ]);
+  const background = tiers.includes('integration') ? [runBackgroundFiles()] : [];
+  const reports = [];
+  for (const tier of tiers) reports.push(...(await runTier(tier)));
+  reports.push(...(await Promise.all(background)));
   if (reports.includes(null)) return null;
   return { testResults: reports.flatMap((report) => report.testResults) };
+}
+
+/** Returns the reports of a tier, without its background files. */
+async function runTier(tier) {
+  const name = `${tier} tests`;
+  const filters = [`test/${tier}/`, ...(TIERS[tier].also ?? [])];
+  if (tier !== 'integration')
+    return [
+      await runVitest(name, [...filters, `--exclude=**/*${SLOW_UNIT_TESTS}`], { live: true }),
+    ];
+  const exclusions = [...backgroundFiles(), ...OWN_NODE_FILES].map((path) => `--exclude=${path}`);
+  return [
+    await runVitest(name, [...filters, ...exclusions], { live: true, command: integrationNode() }),
+    await runVitest(`${name} on Node.js ${process.versions.node}`, OWN_NODE_FILES, { live: true }),
+  ];
+}
+
+function runBackgroundFiles() {
+  return runVitest('background tests', [...backgroundFiles(), ...BACKGROUND_FLAGS], {
+    live: flags.verbose,
+    command: integrationNode(),
+    isBackground: true,
+  });
+}
+
+function backgroundFiles() {
+  return JSON.parse(readFileSync(BACKGROUND_FILES, 'utf8'));
+}
+
+function integrationNode() {
+  return flags['own-node'] || !existsSync(FASTER_NODE) ? process.execPath : FASTER_NODE;
 }
 
 /** Returns Vitest's JSON report, or null if Vitest wrote none. */
@@ -228,6 +266,7 @@ function listTests({ testResults }, title, matches) {
 const { values: flags, positionals } = parseArgs({
   options: {
     built: { type: 'boolean' },
+    'own-node': { type: 'boolean' },
     record: { type: 'boolean' },
     verbose: { type: 'boolean' },
   },

@@ -23,6 +23,7 @@ jobs:
           - applications
           - mutants
           - more-seeds
+          - own-node
           - released-drivers newest-packages
     name: ${{ matrix.names }}
     runs-on: ubuntu-24.04
