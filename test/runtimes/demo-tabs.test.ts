@@ -156,7 +156,10 @@ describe.skipIf(NO_CHROMIUM !== null)(`tabs as nodes ${NO_CHROMIUM ?? ''}`, () =
         all.map(async (tab) => (await show(tab)).facts['database hash']),
       );
       expect(new Set(hashes).size).toBe(1);
-      expect((await show(again)).rows).toEqual(['written by two', 'written before']);
+      // The list of rows is read separately from the checks.
+      await expect
+        .poll(async () => (await show(again)).rows)
+        .toEqual(['written by two', 'written before']);
 
       const numbers = (await Promise.all(all.map(show))).map(({ number }) => number);
       await Promise.all(all.map((tab) => tab.reload()));

@@ -82,7 +82,7 @@ describe.each(['sqlite', 'sqljs'] as const)('on %s', (engine) => {
       expect(await codeOf(client.query(`SELECT ${name}()`)), name).toBe('SQL_ERROR');
     await expect(client.query('SELECT throws()')).rejects.toThrow(/mine/);
     expect(await client.queryColumn('SELECT ifnull(queries(), n) FROM t')).toEqual([1, 2]);
-    expect(await nested).toMatch(/^(ok|BAD_REQUEST)$/);
+    expect(await nested).toMatch(/^(OK|BAD_REQUEST)$/);
     expect((await stream.next()).value).toEqual({ n: 4 });
     await stream.return?.();
   });

@@ -73,7 +73,8 @@ serve([
   planted(
     'endless-list',
     believing(() => {
-      for (;;) kept.push(new Array(1000).fill(0));
+      // Node.js 24 lets `new Array(1000)` exceed a thread's heap limit.
+      for (;;) kept.push(Array.from({ length: 1000 }, () => 0));
     }),
   ),
   planted('loses-a-text', (input) => sound(input).slice(0, 2)),
