@@ -1,6 +1,14 @@
 /** Builds earlier releases from the git history, and provides their commands and clients. */
 import { execFileSync } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -75,7 +83,7 @@ function buildForServers(commit: string, folder: string): void {
   const work = `${folder}.work`;
   rmSync(work, { recursive: true, force: true });
   checkOut(commit, work, SOURCES);
-  if (!canSharePackages(work)) run('npm', NPM_CI, work);
+  if (!canSharePackages(work)) installBuildPackages(work);
   const { resolve } = createRequire(join(work, 'package.json'));
   const dist = join(work, 'dist');
   const filter = (path: string): boolean => !path.endsWith('.ts');
@@ -96,6 +104,23 @@ function canSharePackages(folder: string): boolean {
   return [...needed, ...BUILD_PACKAGES.map((name) => `node_modules/${name}`)].every(
     (path) => old[path].version === current[path]?.version,
   );
+}
+
+/** Leaves out the release's other development dependencies, which take most of the time. */
+function installBuildPackages(folder: string): void {
+  const path = join(folder, 'package.json');
+  const original = readFileSync(path, 'utf8');
+  const manifest = JSON.parse(original);
+  const needed = Object.entries(manifest.devDependencies).filter(([name]) =>
+    BUILD_PACKAGES.includes(name),
+  );
+  const { dependencies } = manifest;
+  writeFileSync(
+    path,
+    JSON.stringify({ dependencies, devDependencies: Object.fromEntries(needed) }),
+  );
+  run('npm', NPM_CI, folder);
+  writeFileSync(path, original);
 }
 
 /** Extracts `paths` of a commit, or all of it if there are none. */
