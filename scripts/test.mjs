@@ -3,6 +3,7 @@
  * Installs what the tiers need, builds, runs their checks and tests, lists the skipped tests, and prints
  * `N passed, N failed, N skipped`. `--verbose` lists every file, and `--record` saves their durations.
  * `--built` skips the build, for a run that directly follows another. `--own-node` keeps the integration tier on this Node.js.
+ * `--short` omits the files in test/supplementary.json.
  */
 import { spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -30,6 +31,8 @@ const BIOME = 'node_modules/@biomejs/biome/bin/biome';
 const VITEST = 'node_modules/vitest/vitest.mjs';
 const SLOW_UNIT_TESTS = '.slow.test.ts';
 const DURATIONS = 'test/durations.json';
+/** Files that `--short` omits, so that one machine with two cores runs the rest within an hour. */
+const SUPPLEMENTARY_FILES = 'test/supplementary.json';
 
 /**
  * Files of the integration tier that only compute. They run beside the others at a low priority, on the CPU time that
@@ -166,7 +169,7 @@ async function runTier(tier) {
     return [
       await runVitest(name, [...filters, `--exclude=**/*${SLOW_UNIT_TESTS}`], { live: true }),
     ];
-  const exclusions = [...backgroundFiles(), ...OWN_NODE_FILES].map((path) => `--exclude=${path}`);
+  const exclusions = exclusionsOf([...listedFiles(BACKGROUND_FILES), ...OWN_NODE_FILES]);
   return [
     await runVitest(name, [...filters, ...exclusions], { live: true, command: integrationNode() }),
     await runVitest(`${name} on Node.js ${process.versions.node}`, OWN_NODE_FILES, { live: true }),
@@ -174,15 +177,19 @@ async function runTier(tier) {
 }
 
 function runBackgroundFiles() {
-  return runVitest('background tests', [...backgroundFiles(), ...BACKGROUND_FLAGS], {
+  return runVitest('background tests', [...listedFiles(BACKGROUND_FILES), ...BACKGROUND_FLAGS], {
     live: flags.verbose,
     command: integrationNode(),
     isBackground: true,
   });
 }
 
-function backgroundFiles() {
-  return JSON.parse(readFileSync(BACKGROUND_FILES, 'utf8'));
+function listedFiles(list) {
+  return JSON.parse(readFileSync(list, 'utf8'));
+}
+
+function exclusionsOf(paths) {
+  return paths.map((path) => `--exclude=${path}`);
 }
 
 function integrationNode() {
@@ -193,12 +200,13 @@ function integrationNode() {
 async function runVitest(name, args, options) {
   const scratch = mkdtempSync(join(tmpdir(), 'quorlite-test-'));
   const file = join(scratch, 'report.json');
+  const omitted = flags.short ? exclusionsOf(listedFiles(SUPPLEMENTARY_FILES)) : [];
   const reporters = [
     `--reporter=${flags.verbose ? 'default' : 'minimal'}`,
     '--reporter=json',
     `--outputFile.json=${file}`,
   ];
-  const ok = await run(name, [VITEST, 'run', ...args, ...reporters], options);
+  const ok = await run(name, [VITEST, 'run', ...args, ...omitted, ...reporters], options);
   try {
     const report = JSON.parse(readFileSync(file, 'utf8'));
     totals.passed += report.numPassedTests;
@@ -268,6 +276,7 @@ const { values: flags, positionals } = parseArgs({
     built: { type: 'boolean' },
     'own-node': { type: 'boolean' },
     record: { type: 'boolean' },
+    short: { type: 'boolean' },
     verbose: { type: 'boolean' },
   },
   allowPositionals: true,
@@ -297,6 +306,7 @@ if (report !== null) {
   if (flags.record) recordDurations(report);
   const skippedTitle = 'Skipped as not applicable, or for a missing tool (see CONTRIBUTING.md):';
   listTests(report, skippedTitle, (status) => status !== 'passed' && status !== 'failed');
+  if (flags.short) print(`\n--short has omitted the files in ${SUPPLEMENTARY_FILES}.`);
   listTests(report, 'Failed:', (status) => status === 'failed');
 }
 print(`\n${totals.passed} passed, ${totals.failed} failed, ${totals.skipped} skipped`);

@@ -46,6 +46,13 @@ describe('tests', () => {
     expect(paths.flatMap((path) => find(readSource(path), realTime))).toEqual([]);
   });
 
+  test('the supplementary files exist, and neither the core tier nor the support table needs them', () => {
+    const paths: string[] = JSON.parse(readFileSync(join(ROOT, 'test/supplementary.json'), 'utf8'));
+    const inLaterTier = /^test\/(integration|runtimes|compat)\/|\.slow\./;
+    expect(paths.filter((path) => !tests.includes(path) || !inLaterTier.test(path))).toEqual([]);
+    expect(paths.flatMap((path) => find(readSource(path), /\bproves\(/g))).toEqual([]);
+  });
+
   test('helpers that several directories use are in test/support', () => {
     const subjectOf = (path: string): string =>
       /^test\/((core|integration|compat|campaigns)\/)?[^/]+/.exec(path)?.[0] ?? '';
