@@ -170,6 +170,9 @@ describe('restore of one database', () => {
       if (hasCache) await a.cache('c').set('later', 1);
       await db.execute('CREATE TABLE big AS SELECT randomblob(900000)');
       await db.snapshot();
+      // On a busy machine, that checkpoint is a delta, and the large base comes from a later merge.
+      await db.execute('INSERT INTO big VALUES (1)');
+      await db.snapshot();
       const files = () =>
         readdirSync(site.path('old')).filter((name) => name.startsWith('checkpoint'));
       const earlier = files();
