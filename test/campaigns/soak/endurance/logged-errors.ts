@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 const ERROR = /"level":"error"|^\s+at |MaxListenersExceededWarning/;
 /** Each pattern names a cause that only its fault produces. */
 const EXPLAINED: Readonly<Record<string, RegExp>> = {
-  'full-disk': /ENOSPC|no space left|disk is full/i,
+  'full-disk': /ENOSPC|no space left|disk is full|needs [\d.]+ MB, [\d.]+ MB free/i,
   'read-only-disk': /EROFS|read-only file system/i,
   'rolled-back-volume': /restored from an old copy/,
   'backup-outage': /ENOTDIR|not a directory/i,
