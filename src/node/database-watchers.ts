@@ -24,7 +24,8 @@ export function databaseWatchers(node: MemberState): DatabaseWatchers {
 export class WatchersByDatabase {
   readonly #subscribe: () => () => void;
   readonly #byDatabase = new Map<DatabaseId, Set<() => void>>();
-  #unsubscribe = (): void => {};
+  /** Null without callbacks, because it may refer to a state machine that a snapshot replaces. */
+  #unsubscribe: (() => void) | null = null;
 
   constructor(subscribe: () => () => void) {
     this.#subscribe = subscribe;
@@ -38,7 +39,9 @@ export class WatchersByDatabase {
     return () => {
       if (!all.delete(run) || all.size > 0) return;
       this.#byDatabase.delete(database);
-      if (this.#byDatabase.size === 0) this.#unsubscribe();
+      if (this.#byDatabase.size > 0) return;
+      this.#unsubscribe?.();
+      this.#unsubscribe = null;
     };
   }
 
@@ -85,7 +88,7 @@ export class ChangedDatabases {
   readonly #ids = new Set<DatabaseId>();
   /** The state machine whose changes are being collected. */
   #machine: StateMachine | null = null;
-  #unwatch = (): void => {};
+  #unwatch: (() => void) | null = null;
 
   constructor(node: MemberState) {
     this.#node = node;
@@ -121,7 +124,9 @@ export class ChangedDatabases {
 
   /** Stops collecting until the next `take`. */
   stop(): void {
-    this.#unwatch();
+    this.#unwatch?.();
+    // It refers to the state machine too, which a snapshot may have replaced.
+    this.#unwatch = null;
     this.#machine = null;
     this.#ids.clear();
   }

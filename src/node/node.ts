@@ -156,7 +156,7 @@ export class Node implements NodeComponents {
     this.removedAt = removedBefore(recovered.start);
     this.peers = new PeerDirectory(identity.peers);
 
-    this.replica = new Replica({
+    this.replica = new Replica(recovered.stateMachine, {
       platform,
       limits,
       timing: this.timing,
@@ -165,7 +165,6 @@ export class Node implements NodeComponents {
       inTab: options.inTab,
       log: storage.log,
       diskHealth: new DiskHealth(this, recovered.start.hardState.term),
-      stateMachine: recovered.stateMachine,
       start: recovered.start,
       firstReadIndex: firstReadIndex(options, recovered.start),
       threads: openThreadPool(options, () => this.replica.stateMachine.engine),

@@ -23,7 +23,8 @@ const MAX_CACHED_SCHEMAS = 128;
 export class TrackedReads {
   readonly #deps: QueryDeps;
   readonly #live: LiveQueries;
-  readonly #dependencies = new Map<DatabaseId, Dependencies>();
+  /** By the state machine of `main`. The entries would otherwise keep it in memory after a snapshot has replaced it. */
+  readonly #dependencies = new WeakMap<object, Map<DatabaseId, Dependencies>>();
 
   constructor(deps: QueryDeps) {
     this.#deps = deps;
@@ -108,8 +109,10 @@ export class TrackedReads {
   #sourcesOf(query: Query): Sources {
     const { database = MAIN_ID } = query;
     const machine = this.#deps.stateMachine(database);
-    const cached = this.#dependencies;
+    const main = this.#deps.stateMachine();
+    const cached = this.#dependencies.get(main) ?? new Map<DatabaseId, Dependencies>();
     if (!cached.get(database)?.holdFor(machine)) {
+      this.#dependencies.set(main, cached);
       cached.set(database, new Dependencies(machine));
       if (cached.size > MAX_CACHED_SCHEMAS) cached.delete(cached.keys().next().value!);
     }

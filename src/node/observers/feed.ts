@@ -44,7 +44,8 @@ export class NodeFeeds {
   /** Stripped entries, oldest first. Each belongs to one database, and only its feeds ask for it. */
   readonly #cache = new Map<LogIndex, Entry>();
   #cacheBytes = 0;
-  #machine: StateMachine | null = null;
+  /** Weak, because no observer may be left to notice that a snapshot has replaced one. */
+  readonly #machines = new WeakSet<StateMachine>();
   #generation = 0;
   /** Unlike with `databaseWatchers`, the entries of other databases do not wake the feeds of `main`, and an engine switch wakes all. */
   readonly #watchers: WatchersByDatabase = new WatchersByDatabase(() =>
@@ -68,8 +69,8 @@ export class NodeFeeds {
   /** The current state machine. Installing a snapshot replaces it. */
   get main(): StateMachine {
     const { stateMachine } = this.#node.replica;
-    if (stateMachine !== this.#machine) {
-      this.#machine = stateMachine;
+    if (!this.#machines.has(stateMachine)) {
+      this.#machines.add(stateMachine);
       this.#generation++;
       stateMachine.databases.entries.listener = (database) => this.#watchers.notify(database);
       this.#watchers.notifyAll();

@@ -3,7 +3,6 @@
 import type { NodeLimits } from '../../config/limits.ts';
 import type { Platform } from '../../platform/contract.ts';
 import type { RaftStart, SoftState } from '../../raft/contract.ts';
-import type { StateMachine } from '../../state-machine/contract.ts';
 import type { LogStore } from '../../storage/contract.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
 import type { Membership } from '../../wire/membership.ts';
@@ -27,7 +26,6 @@ export interface ReplicaOptions {
   readonly inTab?: boolean | undefined;
   readonly log: LogStore;
   readonly diskHealth: DiskHealth;
-  readonly stateMachine: StateMachine;
   readonly start: RaftStart;
   /** No read is served before this index is applied. */
   readonly firstReadIndex: number;

@@ -90,7 +90,8 @@ export class Replica {
   /** The term that is durable in the log store. */
   #storedTerm: number;
 
-  constructor(options: ReplicaOptions) {
+  /** `stateMachine` is no option, because the options would keep it in memory after a snapshot has replaced it. */
+  constructor(stateMachine: StateMachine, options: ReplicaOptions) {
     this.#options = options;
     this.diskHealth = options.diskHealth;
     this.#trace = options.monitor?.tracing?.mark;
@@ -100,7 +101,7 @@ export class Replica {
     this.#electionHold = new ElectionHold(platform.clock, timing);
     this.#idle = new IdleTime(timing.electionMs);
     this.#measuredMs = measuredClock(platform.clock);
-    this.stateMachine = options.stateMachine;
+    this.stateMachine = stateMachine;
     this.raft = createRaft(options.start);
     this.dates = new VoterDates(platform.clock, this.raft.id, () => this.raft.membership.voters);
     this.#storedTerm = options.start.hardState.term;

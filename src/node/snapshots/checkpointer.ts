@@ -94,7 +94,8 @@ export class Checkpointer {
   readonly snapshotsInTransit: Map<ReplicaId, LogIndex> = new Map();
   readonly #node: CheckpointerNode;
   #running = false;
-  #stopWriting: (reason: QuorliteError) => void = () => {};
+  /** Null between checkpoints, because it refers to pages that a snapshot may replace. */
+  #stopWriting: ((reason: QuorliteError) => void) | null = null;
   readonly upkeep: CheckpointUpkeep;
   readonly #priority: CheckpointPriority;
   /** Requests that arrived while a checkpoint was being written (rule S10). */
@@ -321,7 +322,7 @@ export class Checkpointer {
   stop(error: QuorliteError): void {
     this.#stopped = error;
     for (const answer of [...this.#requests]) answer(error, null);
-    this.#stopWriting(error);
+    this.#stopWriting?.(error);
     this.upkeep.stop(error);
     this.#node.replica.throttleApplying(0);
   }
@@ -372,6 +373,7 @@ export class Checkpointer {
       cut,
       (work) => this.#priority.slice(work),
       (error) => {
+        this.#stopWriting = null;
         if (error === null) this.#priority.taken(appliedMs);
         this.#written(index, error, done);
       },
