@@ -61,8 +61,11 @@ export function gateAt({ service, process: { platform } }: VirtualMember): NodeG
   return new NodeGate({ service, platform, limits: DEFAULT_LIMITS, secret: SECRET });
 }
 
-/** Sends a request with a token. With a body it is a POST, unless `route` begins with a method. */
-export function ask(
+/**
+ * Sends a request with a token. With a body it is a POST, unless `route` begins with a method. Repeats it while the node
+ * cannot verify the token, which happens if a busy machine delays the node for two seconds.
+ */
+export async function ask(
   url: string,
   token: string | null,
   route: string,
@@ -75,7 +78,11 @@ export function ask(
     ...(token && { authorization: `Bearer ${token}` }),
     ...more,
   };
-  return fetch(url + path, { method, headers, body: JSON.stringify(body) });
+  for (;;) {
+    const response = await fetch(url + path, { method, headers, body: JSON.stringify(body) });
+    if (response.status !== 503) return response;
+    if (!(await response.clone().text()).includes('whether the token was revoked')) return response;
+  }
 }
 
 /** Requests a ticket for event streams. */

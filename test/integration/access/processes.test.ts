@@ -9,7 +9,7 @@ import type { TokenOptions } from '../../../src/client/modules/tokens.ts';
 import { keysOfRandomToken } from '../../../src/wire/access/token-proof.ts';
 import { all, ask, codeOf, ENDLESS, SECRET } from '../../support/access.ts';
 import { runHere } from '../../support/cli.ts';
-import { ProcessCluster, patientClient } from '../../support/process-cluster.ts';
+import { eventually, ProcessCluster, patientClient } from '../../support/process-cluster.ts';
 import { RELEASES, releasedClient } from '../../support/released.ts';
 
 let cluster: ProcessCluster;
@@ -36,10 +36,15 @@ async function holder(name: string, what: Partial<TokenOptions>): Promise<[strin
 }
 
 function everywhere(token: string): Promise<number[]> {
-  const sql = 'SELECT * FROM mine';
-  return Promise.all(
-    cluster.urls.map(async (one) => (await ask(one, token, '/v1/query', { sql })).status),
-  );
+  return Promise.all(cluster.urls.map((one) => verdictOf(one, token)));
+}
+
+/** The status of a query, once the node is available. A 503 neither accepts nor rejects the token. */
+function verdictOf(node: string, token: string): Promise<number> {
+  return eventually(async () => {
+    const { status } = await ask(node, token, '/v1/query', { sql: 'SELECT * FROM mine' });
+    return status === 503 ? null : status;
+  });
 }
 
 test('the CLI creates, lists and revokes tokens, with immediate effect on all nodes', async () => {
