@@ -46,6 +46,11 @@ export async function renewIfOld(
   );
 }
 
+/** Whether another client may hold the lease by now. */
+export function hasExpired({ clock }: Leasing, ttlMs: number, leasedAt: number): boolean {
+  return clock.monotonicMs() >= leasedAt + ttlMs;
+}
+
 /** Resolves when the lease is lost or the client is closed. Rejects when `signal` aborts. */
 export async function renewUntilLost(
   { calls, clock }: Leasing,

@@ -281,6 +281,48 @@ describe('leases beside large writes', { timeout: 120_000 }, () => {
   });
 });
 
+describe('a lease that expires before its response arrives', () => {
+  const TTL_MS = 300;
+
+  /** `far` is the client of a follower whose round trips take twice the lease. */
+  async function delayed() {
+    const cluster = new ServedCluster(1);
+    const { world } = cluster;
+    const leader = cluster.elect().id;
+    const follower = others(cluster, leader)[0]!;
+    const [near, far] = [cluster.embedded(leader), cluster.embedded(follower)];
+    await drive(world, far.notify('jobs', 1));
+    setLinks(cluster, follower, 2 * TTL_MS);
+    return { world, near, far, heal: () => setLinks(cluster, follower, 2) };
+  }
+
+  test('fails a call of lock that does not wait', async () => {
+    const { world, far } = await delayed();
+    await expect(drive(world, far.lock('job', { ttlMs: TTL_MS, waitMs: 0 }))).rejects.toMatchObject(
+      { code: 'LOCK_LOST', outcome: 'not-applied' },
+    );
+  });
+
+  test('makes a waiter queue again, after the next holder', async () => {
+    const { world, near, far, heal } = await delayed();
+    const waiting = far.lock('job', { ttlMs: TTL_MS, waitMs: 30_000 });
+    await drive(world, new Promise<void>((resolve) => world.after(1.5 * TTL_MS, resolve)));
+    const between = await drive(world, near.lock('job'));
+    world.after(3000, heal);
+    world.after(5000, () => void between.release());
+    const lock = await drive(world, waiting);
+    expect(between.signal.aborted).toBe(true);
+    expect(lock.token).toBeGreaterThan(between.token);
+  });
+
+  test('gives a consumer an event whose signal is aborted', async () => {
+    const { world, far } = await delayed();
+    const next = far.consume('jobs', 'all', { ttlMs: TTL_MS }).next();
+    const isAborted = next.then(({ value }) => value!.signal.aborted);
+    expect(await drive(world, isAborted)).toBe(true);
+  });
+});
+
 describe('snapshots', { timeout: 120_000 }, () => {
   /** Starts node 4, which needs a snapshot of `mb`. */
   function joining(mb: number, rttMs: number, bytesPerMs: number) {

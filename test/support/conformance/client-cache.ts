@@ -82,7 +82,12 @@ export function testClientCache(fixture: ClientFixture): void {
         // Simulate the claim of a crashed client.
         if (kind.volatile)
           await fixture.client.cache('quorlite.claims makers', kind).set('b', 0, { ttlMs: 300 });
-        else await fixture.client.lock('cache 6 makers b', { ttlMs: 300, maxHoldMs: 1 });
+        else
+          await fixture.client.lock('cache 6 makers b', {
+            ttlMs: 500,
+            maxHoldMs: 1,
+            waitMs: 60_000,
+          });
         expect(await cache.getOrSet('b', () => 'later')).toBe('later');
         expect(await fixture.client.locks({ prefix: 'cache 6 makers' })).toEqual([]);
         const long = '😀'.repeat(512);

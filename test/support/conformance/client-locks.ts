@@ -91,7 +91,7 @@ export function testClientLocks(fixture: ClientFixture): void {
     });
 
     test('a lock that is not renewed expires and passes to the next waiter', async () => {
-      const lock = await fixture.client.lock('hangs', { ttlMs: 200, maxHoldMs: 1 });
+      const lock = await fixture.client.lock('hangs', { ttlMs: 500, maxHoldMs: 1, waitMs: 60_000 });
       const next = await fixture.second.lock('hangs', { waitMs: 60_000 });
       await expect.poll(() => lock.signal.aborted, { timeout: 20_000 }).toBe(true);
       await next.release();

@@ -103,7 +103,7 @@ function claimByLock(
   call: CallOptions,
 ): Promise<Claim | null> {
   const how = { ...call, ttlMs: CLAIM_MS, waitMs: 0 };
-  return lock(`cache ${name.length} ${name} ${key}`, how).catch(nullWhenHeld);
+  return lock(`cache ${name.length} ${name} ${key}`, how).catch(nullIfNotAcquired);
 }
 
 async function claimByEntry(
@@ -136,7 +136,7 @@ async function claimByEntry(
   };
 }
 
-function nullWhenHeld(error: QuorliteError): null {
-  if (error.code === 'LOCK_HELD') return null;
+function nullIfNotAcquired(error: QuorliteError): null {
+  if (error.code === 'LOCK_HELD' || error.code === 'LOCK_LOST') return null;
   throw error;
 }

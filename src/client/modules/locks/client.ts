@@ -16,7 +16,14 @@ import type { Driver } from '../../driver.ts';
 import type { ModuleCalls } from '../../module-calls.ts';
 import { NestedSet } from '../../nested-set.ts';
 import type { CallOptions, ReadOptions } from '../../statements.ts';
-import { DEFAULT_TTL_MS, isLoss, type Lease, renewIfOld, renewUntilLost } from '../lease.ts';
+import {
+  DEFAULT_TTL_MS,
+  hasExpired,
+  isLoss,
+  type Lease,
+  renewIfOld,
+  renewUntilLost,
+} from '../lease.ts';
 import { waitToRetry } from '../retry-wait.ts';
 import { isHeld, LEAVE_TIMEOUT_MS, waitInQueue } from './wait-in-queue.ts';
 
@@ -185,20 +192,30 @@ async function acquire(
     const place = { key, token: given, ttlMs, holds: isHeld(rows), index, askedAt };
     try {
       const now = (): number => clock.monotonicMs();
-      const leasedAt = await waitInQueue({ ...calls, now }, place, until - askedAt, signal);
+      const renewedAt = await waitInQueue({ ...calls, now }, place, until - askedAt, signal);
+      const leasedAt = await renewIfOld(context, renewal, ttlMs, renewedAt, signal);
       const closed = closedError(context);
       if (closed) {
         await release(context, key, given);
         throw closed;
       }
+      if (hasExpired(context, ttlMs, leasedAt)) {
+        await release(context, key, given, { timeoutMs: LEAVE_TIMEOUT_MS });
+        throw expiredOnArrival(key);
+      }
       return startRenewing(context, { key, token: given, ttlMs, maxHoldMs, leasedAt });
     } catch (error) {
       if (signal?.aborted) throw aborted(signal, (error as QuorliteError).outcome);
-      // A waiter that was suspended until its queue entry expired joins the end of the queue again.
+      // A waiter whose lease expired before it got the lock joins the end of the queue again.
       const isLost = isLoss(error) && token === undefined;
       if (!isLost || clock.monotonicMs() >= until) throw error;
     }
   }
+}
+
+function expiredOnArrival(key: string): QuorliteError {
+  const what = `the lease of lock ${JSON.stringify(key)} expired before the cluster's response arrived`;
+  return new QuorliteError('LOCK_LOST', what, { hint: 'retry, or raise ttlMs' });
 }
 
 /**

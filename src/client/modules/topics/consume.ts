@@ -15,7 +15,14 @@ import {
 import { ACK, type TopicReceipt } from '../../../wire/modules/topics/operations.ts';
 import type { ModuleCalls } from '../../module-calls.ts';
 import type { CallOptions, ReadOptions } from '../../statements.ts';
-import { DEFAULT_TTL_MS, isLoss, type Leasing, renewIfOld, renewUntilLost } from '../lease.ts';
+import {
+  DEFAULT_TTL_MS,
+  hasExpired,
+  isLoss,
+  type Leasing,
+  renewIfOld,
+  renewUntilLost,
+} from '../lease.ts';
 import { POLL_MARGIN_MS, waitToRetry } from '../retry-wait.ts';
 import type { TopicEvent } from './listen.ts';
 
@@ -179,6 +186,8 @@ function startRenewing<T>(
     return client.calls.write({ operation, params: [...claim, ...rest] });
   }
   const renewal = { operation: DEFER, params: [...claim, ttlMs] };
+  // The event is delivered even so: a consumer whose link is slower than `ttlMs` would otherwise get none.
+  if (hasExpired(client, ttlMs, leasedAt)) leave();
   renewUntilLost(client, renewal, { ttlMs, maxHoldMs, leasedAt }, lost.signal).then(leave, leave);
   const event: GroupEvent<T> = {
     id: id!,

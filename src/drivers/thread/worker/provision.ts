@@ -263,7 +263,7 @@ export class Provisioner {
         waitMs: 0,
       });
     } catch (error) {
-      if (hasCode(error, 'LOCK_HELD')) return null;
+      if (hasCode(error, 'LOCK_HELD') || hasCode(error, 'LOCK_LOST')) return null;
       throw error;
     }
   }
