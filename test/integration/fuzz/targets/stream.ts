@@ -312,7 +312,7 @@ const frames: Target = {
   },
 };
 
-/** The proxy leaks no member address, and forwards only reads to a read replica. */
+/** The proxy leaks no member address, and forwards only reads and pings to a read replica. */
 const proxied: Target = {
   name: 'proxy/frames',
   trials: 1500,
@@ -324,7 +324,10 @@ const proxied: Target = {
     const isRead = preferenceOfMessage(message) !== 'leader';
     if (isRead)
       assert.equal(
-        filterFrames(message, ({ type }) => type !== StreamFrame.query),
+        filterFrames(
+          message,
+          ({ type }) => type !== StreamFrame.query && type !== StreamFrame.ping,
+        ),
         null,
       );
     const hidden = hideMembers(message, () => {});
