@@ -19,7 +19,7 @@ export function requireFit(source: MoveFacts, target: MoveFacts): void {
     const what =
       'the target cannot recognize all retries of the short idempotency keys of this database';
     throw new QuorliteError('NOT_SUPPORTED', what, {
-      hint: `run ${releaseOf(Since.shortKeys)} on all nodes of the target`,
+      hint: `the target needs feature level ${Since.shortKeys}: run ${releaseOf(Since.shortKeys)} on all its nodes`,
     });
   }
   const [from, to] = [source.settings, target.settings];
