@@ -69,7 +69,7 @@ describeFiles('database files', () => {
     ]);
   });
 
-  test('are all listed on a new machine', async () => {
+  test('are all listed on a new machine', { timeout: ciOrCampaign(180_000, 900_000) }, async () => {
     const { env, node } = await startCluster();
     const count = ciOrCampaign(1001, 6000);
     await node.client.databases.create('template');

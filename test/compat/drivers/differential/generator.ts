@@ -255,8 +255,12 @@ class Generator {
 
   #script(...lists: (readonly string[])[]): string {
     const sql = JSON.stringify(lists.map((list) => this.#random.pick(list)).join(';\n'));
-    if (lists.length === 1 && this.#random.chance(0.4)) return `$.a.prepare(${sql}).run()`;
-    return `${this.#driver === 'bun-sqlite' ? '' : 'void '}$.a.exec(${sql})`;
+    const call =
+      lists.length === 1 && this.#random.chance(0.4)
+        ? `$.a.prepare(${sql}).run()`
+        : `${this.#driver === 'bun-sqlite' ? '' : 'void '}$.a.exec(${sql})`;
+    // SQLite 3.55 refuses this beside an open iterator, and the originals' earlier versions do not.
+    return sql.includes('DROP COLUMN') ? `($.endIterators(), ${call})` : call;
   }
 
   #once(connection: string, templates: readonly string[]): string {
