@@ -3,6 +3,13 @@ const ONLY_THE_WORKER = [
   'if (parentPort) setInterval',
   "if (require('worker_threads').workerData) setInterval",
 ];
+/** A release's helpers load its own SQLite, which is now the previous engine. */
+const OWN_SQLITE = ['wasm/load/node.ts', '@sqlite.org/sqlite-wasm', 'sqlite-wasm-3.54'];
+/** SQLite 3.55 undoes the statement if a cascade meets `RAISE(FAIL)`, and the originals' earlier versions do not. */
+const NOT_IN_A_CASCADE = [
+  'WHEN old.v = 2 BEGIN',
+  'WHEN old.v = 2 AND old.parent IN (SELECT id FROM parent) BEGIN',
+];
 
 /**
  * The releases that have drop-in drivers. A difference is a test that fails on purpose with the current build. `test` matches
@@ -15,6 +22,8 @@ export const RELEASES = {
     commit: 'd56d9884',
     tests: 'test',
     edits: [
+      OWN_SQLITE,
+      ['test/drivers/differential/generator.ts', ...NOT_IN_A_CASCADE],
       // The compiled addon is shared with the current tests.
       ['test/sqlite3/native.ts', '-fPIC', '-fPIC -DSQLITE_ENABLE_FTS4'],
       ['test/kit/driver-program.mjs', 'return yield* file.commit(', 'yield* file.commit('],
@@ -64,7 +73,15 @@ export const RELEASES = {
     commit: '4ece1772',
     tests: 'test/compat',
     edits: [
+      OWN_SQLITE,
+      ['test/compat/drivers/differential/generator.ts', ...NOT_IN_A_CASCADE],
       ['test/compat/drivers/thread.test.ts', ...ONLY_THE_WORKER],
+      // The build wraps long lines, also inside strings.
+      [
+        'test/compat/drivers/register.test.ts',
+        "readFileSync(script, 'utf8')",
+        "readFileSync(script, 'utf8').replaceAll(String.fromCharCode(92, 10), '')",
+      ],
       // Without a busy timeout, a read during an update can fail with SQLITE_BUSY, as beside any writer.
       [
         'test/compat/drivers/mirror.test.ts',
