@@ -26,6 +26,8 @@ const NEWEST = {
   'test/compat/protocols': '@libsql/client',
   'test/compat/sqlite3': 'knex sequelize typeorm',
 };
+/** The guides also name versions that are not the latest: Drizzle 1.0, and the Deno of Deno Deploy. */
+const LOCKED = ['test/compat/orms/drizzle-1', 'test/compat/edge'];
 /** Parts of the paths of test files. */
 const SAMPLE_TESTS = [
   'guide.test.ts',
@@ -101,8 +103,8 @@ try {
   copyWorkingTree();
   symlinkSync(join(root, RUNTIMES), join(copy, RUNTIMES));
   for (const [folder, names] of Object.entries(NEWEST)) installNewest(folder, names.split(' '));
-  // The guides also name Drizzle 1.0, which is not yet the `latest` version.
-  run('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund'], 'test/compat/orms/drizzle-1');
+  for (const folder of LOCKED)
+    run('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund'], folder);
   nestOwnDependencies('src');
   run(node, ['scripts/build.mjs']);
   nestOwnDependencies('dist');
