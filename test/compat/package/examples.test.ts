@@ -287,9 +287,8 @@ async function resolveHolds(url: string, worker: App, reset: () => Promise<void>
   for (const page of pages) await textsOf(page, '#state').toEqual(['Offline, 1 pending']);
 
   await reset();
-  await textsOf(sender, '#problem').toEqual([
-    expect.stringMatching(/^there is no database with this name \(check the name/),
-  ]);
+  // A device whose database is missing asks for a new token, and that creates the database again.
+  await textsOf(sender, '#held:not([hidden])').toEqual([expect.stringMatching(/was replaced/)]);
   for (const page of pages) {
     await page.reload();
     await signIn(page, 'ann');
