@@ -11,10 +11,13 @@ import {
   type TestCommand,
 } from '../../../test/support/entries.ts';
 import { Trio } from '../../../test/support/trio.ts';
+import { QuorliteError } from '../../util/error.ts';
+import { ByteWriter } from '../../wire/bytes.ts';
 import type { IdempotencyKey } from '../../wire/command.ts';
 import { EMPTY_MEMBERSHIP } from '../../wire/membership.ts';
 import type { Operation } from '../../wire/operation.ts';
 import { SETTINGS } from '../settings/settings.ts';
+import { Session } from './sessions.ts';
 
 const INSERT = execute('INSERT INTO t (x) VALUES (random()) RETURNING id');
 const TABLE = execute('CREATE TABLE t (id INTEGER PRIMARY KEY, x)');
@@ -129,6 +132,23 @@ describe('sessions (rule C1)', () => {
     expect(trio.apply(command(3))[0]).toMatchObject({ ok: true });
     expect(count(trio)).toBe(4);
     trio.close();
+  });
+
+  it('a stored session with an outcome beyond the largest window is corrupt', () => {
+    const reload = (sequence: number) => {
+      const session = new Session(5, 0, 1);
+      session.set(sequence, {
+        ok: false,
+        index: 1,
+        error: new QuorliteError('OVERLOADED', 'full'),
+      });
+      const out = new ByteWriter();
+      session.write(out);
+      return Session.decode(5, out.view(), 1);
+    };
+    const { max } = SETTINGS.sessionWindow;
+    expect(reload(max).lastSequence).toBe(max);
+    expect(() => reload(max + 1)).toThrow(expect.objectContaining({ code: 'CORRUPT' }));
   });
 
   it('the window bounds how far a client may be ahead, and gaps may be filled', () => {

@@ -8,9 +8,10 @@
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import { ByteReader, type ByteWriter } from '../../wire/bytes.ts';
 import { type DatabaseId, MAIN_ID } from '../../wire/databases.ts';
+import { corrupt } from '../../wire/entry.ts';
 import { type CommandOutcome, readOutcome, writeOutcome } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
-import type { ClusterSettings } from '../settings/settings.ts';
+import { type ClusterSettings, SETTINGS } from '../settings/settings.ts';
 import {
   type FrozenModule,
   MapSection,
@@ -548,6 +549,7 @@ export class Session {
     session.base = base;
     session.owner = owner;
     for (let step = input.uint(); step !== 0; step = input.uint()) {
+      if (step > SETTINGS.sessionWindow.max) throw corrupt('a session exceeds the largest window');
       if (version !== SESSION_VERSION) session.assign(base + step - 1, input.uint());
       session.set(base + step - 1, readOutcome(input));
     }
