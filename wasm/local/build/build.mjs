@@ -61,6 +61,13 @@ const EDITS = [
     }
     /* This is a real ATTACH`,
   ],
+  // SQLite 3.55 refuses DROP COLUMN beside any running statement, and 3.54 beside none. A program
+  // that drops columns while it iterates over the schema must keep working.
+  ['sqlite3VdbeAddOp0(v, OP_DbLock);', 'sqlite3VdbeAddOp2(v, OP_DbLock, pTab->tnum, iDb);'],
+  [
+    'case OP_DbLock: {\n  if( db->nVdbeRead>1 ){',
+    'case OP_DbLock: {\n  if( isTableInUse(p, pOp->p1, pOp->p2) ){',
+  ],
 ];
 
 /** The stack lies below the static data, so an overflow traps. All of SQLite's C interface is exported. */

@@ -24,7 +24,23 @@ static int (*mayAttach)(const char *name);
 #define ATTACH_REFUSAL \
   "cannot attach %s: a connection with another main database has it open; use a separate connection for it"
 
+struct Vdbe;
+static int isTableInUse(struct Vdbe *caller, int root, int schema);
+
 #include "sqlite3.c"
+
+/* Whether another running statement reads the table, or writes anything. It was compiled for the old columns. */
+static int isTableInUse(Vdbe *caller, int root, int schema) {
+  for (Vdbe *other = caller->db->pVdbe; other; other = other->pVNext) {
+    if (other == caller || other->eVdbeState != VDBE_RUN_STATE) continue;
+    if (!other->readOnly) return 1;
+    for (Op *op = other->aOp; op < other->aOp + other->nOp; op++) {
+      int opens = op->opcode == OP_OpenRead || op->opcode == OP_ReopenIdx;
+      if (opens && op->p2 == root && op->p3 == schema) return 1;
+    }
+  }
+  return 0;
+}
 
 int sqlite3_vec_init(sqlite3 *db, char **error, const sqlite3_api_routines *api);
 

@@ -112,6 +112,15 @@ const TRANSACTIONS = lines`
   $.a.transaction(() => $.a.exec('COMMIT'))()
   [$.a.inTransaction, $.a.prepare('SELECT a FROM t').all()]`;
 
+/** `better-sqlite3` refuses every write beside an iterator. */
+const DROPS_BESIDE_ITERATORS = lines`
+  void $.a.exec('CREATE TABLE u (a, b, c, d, e); INSERT INTO u VALUES (1, 2, 3, 4, 5)')
+  void ($.drops = (sql) => { for (const { name } of $.a.prepare(sql).iterate()) $.a.exec('ALTER TABLE u DROP COLUMN ' + name); })
+  $.drops("SELECT b name FROM t WHERE b IS NOT NULL")
+  $.drops("SELECT name FROM pragma_table_info('u') WHERE name = 'c'")
+  $.drops("SELECT 'd' name FROM sqlite_schema WHERE name = 'u'")
+  $.a.prepare('SELECT * FROM u').all()`;
+
 const BETTER_SQLITE3 = {
   transactions: TRANSACTIONS,
   opening: lines`
@@ -169,6 +178,7 @@ const BETTER_SQLITE3 = {
 };
 
 const NODE_SQLITE = {
+  'dropped columns': DROPS_BESIDE_ITERATORS,
   opening: lines`
     [[], ['a\0'], [new URL('http://localhost/')], [':memory:', null], [':memory:', { open: 1 }], [':memory:', { timeout: 0.5 }], [':memory:', { readBigInts: 1 }], [file + '/missing/x.db'], [file + '.missing', { readOnly: true }]].map((args) => $.attempt(() => new m.DatabaseSync(...args).isOpen))
     [() => new m.StatementSync(), () => new m.Session()].map($.attempt)
@@ -233,6 +243,7 @@ const NODE_SQLITE = {
 };
 
 const BUN_SQLITE = {
+  'dropped columns': DROPS_BESIDE_ITERATORS,
   transactions: TRANSACTIONS,
   opening: lines`
     [[1], ['', { readonly: true }], ['', { readOnly: true }], ['', 0], [file + '.x', { readonly: true, create: true }], [file + '.x', { create: false }], [file + '.x', { readwrite: true }], [file + '/missing/x.db'], [], [' :memory: ', { strict: true }], [file + '.y', 6]].map((args) => $.attempt(() => new m.Database(...args).filename))

@@ -259,7 +259,7 @@ class Generator {
       lists.length === 1 && this.#random.chance(0.4)
         ? `$.a.prepare(${sql}).run()`
         : `${this.#driver === 'bun-sqlite' ? '' : 'void '}$.a.exec(${sql})`;
-    // SQLite 3.55 refuses this beside an open iterator, and the originals' earlier versions do not.
+    // An iterator over the same table blocks this since SQLite 3.55, but not in the originals.
     return sql.includes('DROP COLUMN') ? `($.endIterators(), ${call})` : call;
   }
 
