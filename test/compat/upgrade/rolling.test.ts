@@ -215,9 +215,11 @@ describe.each(ciOrCampaign([NEWEST_RELEASE], RELEASES))('from %s', (release) => 
       await clients.new.query(total),
     );
     expect(newObserver.observing!.state().counters.repairs).toBe(0);
+    // Observers before release 0.3 report the later switch of the engine instead.
+    const reason = level < 3 ? SQLITE_HASH : `feature level ${FEATURE_LEVELS[1]}`;
     const stopped = await eventually(() => {
       const state = oldObserver.observing!.state();
-      return state.waiting.includes(`feature level ${FEATURE_LEVELS[1]}`) ? state : null;
+      return state.waiting.includes(reason) ? state : null;
     });
     expect(stopped.counters.repairs).toBe(0);
     const upgraded = "SELECT name FROM sqlite_schema WHERE name = 'upgraded'";

@@ -51,6 +51,8 @@ function isFaultError(context: WorkloadContext, { code, message }: QuorliteError
   if (code === 'SQL_TIMEOUT') return /timeoutMs of its request/.test(message);
   // A retry reached a new database of the same name, so its outcome is unknown.
   if (code === 'RESULT_NOT_KEPT') return /went to another database/.test(message);
+  // The leader's disk failed while it tried a long write.
+  if (code === 'TRANSACTION_TOO_LARGE') return /this long write.* failed \(/.test(message);
   return FAULT_ERRORS.includes(code);
 }
 
