@@ -14,6 +14,8 @@ export interface Codec<T> {
   readonly mutator?: Mutator;
   readonly refusals?: Target['refusals'];
   readonly trials?: number;
+  /** Whether the decoder only describes this kind of input, so that it cannot be encoded again. */
+  isSummary?(value: T): boolean;
 }
 
 /**
@@ -29,6 +31,7 @@ export function roundTrip<T>(name: string, codec: Codec<T>): Target {
     open: () => (trial) => {
       const valid = encode(make(trial.random));
       const value = decode(trial.input(valid, mutator));
+      if (codec.isSummary?.(value)) return;
       const again = outcomeOf(() => encode(value));
       // Eight mutated bytes can decode to NaN. No encoder writes NaN, because binding it is an
       // error.

@@ -95,6 +95,7 @@ const operation = roundTrip<Operation>('wire/operation', {
     );
     return decodeOperation(bytes) as Operation;
   },
+  isSummary: ({ op }) => op === 'upload' || op === 'action',
   trials: 4000,
 });
 
