@@ -68,6 +68,8 @@ export class OpfsIndex {
     const view = new DataView(bytes.buffer);
     const length = view.getUint32(4, true);
     if (view.getUint32(0, true) !== MAGIC || HEADER_BYTES + length > count) return null;
+    // Zeros after the magic would pass, because the checksum of no bytes is 0.
+    if (length === 0) return null;
     const text = bytes.subarray(HEADER_BYTES, HEADER_BYTES + length);
     if (crc32c(text) !== view.getUint32(8, true)) return null;
     const [sequence, names] = JSON.parse(new TextDecoder().decode(text)) as [
