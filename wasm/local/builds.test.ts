@@ -70,6 +70,27 @@ describe("the drivers' build", () => {
 });
 
 describe.for(['official', 'drivers'] as const)('on the %s build', (build) => {
+  test.for([
+    ['SELECT a FROM other', build === 'official'],
+    ['SELECT b FROM t', true],
+    ['SELECT (SELECT max(b) FROM t) FROM other', true],
+    ['INSERT INTO other VALUES (3), (4) RETURNING a', true],
+  ] as const)('DROP COLUMN beside a running %s is refused: %s', ([sql, isRefused]) => {
+    const local = openLocal(build);
+    runLines(
+      local,
+      `CREATE TABLE t AS SELECT 1 a, 2 b
+      CREATE TABLE other AS SELECT 1 a`,
+    );
+    expect(local.compile(sql).statement!.step()).toBe(true);
+    const drop = () => local.rows('ALTER TABLE t DROP COLUMN b');
+    if (isRefused) expect(drop).toThrow('database table is locked');
+    else {
+      drop();
+      expect(local.rows('SELECT * FROM t', false)).toEqual([[1]]);
+    }
+  });
+
   test('the counters can be read and restored', () => {
     const local = openLocal(build);
     runLines(
