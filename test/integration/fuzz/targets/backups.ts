@@ -3,6 +3,7 @@
  * and the catalogue.
  */
 import assert from 'node:assert/strict';
+import { gunzipSync } from 'node:zlib';
 import { openBase, writeBase } from '../../../../src/backup/format/base.ts';
 import { listChains } from '../../../../src/backup/format/catalog.ts';
 import type { Codec } from '../../../../src/backup/format/codec.ts';
@@ -138,6 +139,10 @@ const chain: Target = {
   },
 };
 
+/**
+ * A mutation can produce valid gzip with other content, for example by repeating the member. The
+ * object's SHA-256 rejects such a body before it reaches the codec.
+ */
 const packed: Target = {
   name: 'backup/packing',
   trials: 400,
@@ -146,8 +151,11 @@ const packed: Target = {
     const codec = await createServerCodec({});
     const content = utf8(any.text(random).slice(0, 5)) as Bytes;
     const sealed = await codec.seal(content);
-    return async (trial) =>
-      assert.deepEqual(await codec.open('piece', trial.input(sealed) as Bytes), content);
+    return async (trial) => {
+      const body = trial.input(sealed) as Bytes;
+      const opened = await codec.open('piece', body);
+      assert.deepEqual(opened, trial.isIntact ? content : new Uint8Array(gunzipSync(body)));
+    };
   },
 };
 
