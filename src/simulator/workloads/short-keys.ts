@@ -14,6 +14,8 @@ const ORDER = 'INSERT INTO short_orders VALUES (?)';
 /** The dates at which the clients' clocks start. The last one is far ahead of the cluster's. */
 const CLOCKS = [0, 3_600_000, 3_600_500, 3_600_500, 1e14];
 const LATE_DUPLICATES = 12;
+/** With its prefix and date, such a key fits the 255 characters that the HTTP API accepts. */
+const LONG_KEY = 220;
 
 interface Write {
   readonly id: number;
@@ -25,7 +27,7 @@ export const shortKeys: Workload = { name: 'short-keys', level: Since.shortKeys,
 function create(context: WorkloadContext): WorkloadRun {
   const { random } = context;
   /** Long keys fill the budget early in the run. Otherwise, only dropped records raise the horizon. */
-  const padding = random.pick([0, 1000, 1000]);
+  const padding = random.pick([0, LONG_KEY, LONG_KEY]);
   const ledger = new Ledger();
   /** The writes whose short key the cluster has accepted or refused. */
   const decided: Write[] = [];
