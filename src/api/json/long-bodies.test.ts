@@ -73,6 +73,18 @@ describe('a body parsed in pieces', () => {
     );
   });
 
+  it.each(['.0', 'e1', 'E+1', '0', '.5,7'])(
+    'is refused with %s after a cut value',
+    async (rest) => {
+      for (const value of [`"${LONG}"`, `["${LONG}"]`, `{"a":"${LONG}"}`]) {
+        await expectSame(`${value}${rest}`);
+        await expectSame(`[${value}${rest}]`);
+        await expectSame(`[${value}${rest},"${LONG}"]`);
+        await expectSame(`{"a":${value}${rest},"b":1}`);
+      }
+    },
+  );
+
   it('reports the position of an error', async () => {
     const rows = Array.from({ length: 30_000 }, (_, i) => `[${i}]`).join();
     const place = `{"ü":1,"rows":[${rows}`.length;

@@ -33,7 +33,7 @@ interface Container {
   readonly value: unknown[] | Fields;
   readonly open: string;
   readonly close: string;
-  /** A placeholder element, used to make a fragment parseable. */
+  /** A placeholder that makes a fragment parseable. It is no number, which `.0` could continue. */
   readonly element: string;
   count: number;
   /**
@@ -44,11 +44,11 @@ interface Container {
 }
 
 function arrayPart(): Container {
-  return { value: [], open: '[', close: ']', element: '0', count: 0, next: 'any' };
+  return { value: [], open: '[', close: ']', element: 'null', count: 0, next: 'any' };
 }
 
 function objectPart(): Container {
-  return { value: {}, open: '{', close: '}', element: '"":0', count: 0, next: 'any' };
+  return { value: {}, open: '{', close: '}', element: '"":null', count: 0, next: 'any' };
 }
 
 /**
