@@ -115,6 +115,12 @@ describe('sessions', () => {
       }),
     );
   });
+
+  test('does not allocate the window that a server announces', () => {
+    const session = new WriteSession(1, 16, 2 ** 40);
+    session.complete(session.take());
+    expect(session.acknowledged).toBe(2);
+  });
 });
 
 describe('connect', () => {

@@ -6,8 +6,9 @@
 export class WriteSession {
   readonly id: number;
   readonly #window: number;
-  /** Ring buffer that marks the completed sequences above the floor. */
-  readonly #completed: Uint8Array;
+  readonly #widest: number;
+  /** The completed sequences above the floor. */
+  readonly #completed = new Set<number>();
   #next = 1;
   #floor = 1;
 
@@ -18,11 +19,11 @@ export class WriteSession {
   constructor(id: number, window: number, widest: number = window) {
     this.id = id;
     this.#window = window;
-    this.#completed = new Uint8Array(widest);
+    this.#widest = widest;
   }
 
   hasCapacity(isCommit?: boolean): boolean {
-    return this.#next - this.#floor < (isCommit ? this.#completed.length : this.#window);
+    return this.#next - this.#floor < (isCommit ? this.#widest : this.#window);
   }
 
   /** Every lower sequence has completed or was abandoned. */
@@ -36,12 +37,12 @@ export class WriteSession {
 
   /** Marks a sequence as completed or abandoned. */
   complete(sequence: number): void {
-    const { length } = this.#completed;
     if (sequence < this.#floor || sequence >= this.#next) return;
-    this.#completed[sequence % length] = 1;
-    while (this.#floor < this.#next && this.#completed[this.#floor % length] === 1) {
-      this.#completed[this.#floor % length] = 0;
-      this.#floor++;
+    if (sequence > this.#floor) {
+      this.#completed.add(sequence);
+      return;
     }
+    do this.#floor++;
+    while (this.#completed.delete(this.#floor));
   }
 }
