@@ -31,6 +31,14 @@ describe('TOML', () => {
     expect(layer.origins).toMatchObject({ id: 'q.toml:2', nodes: 'q.toml:6', limits: 'q.toml:9' });
   });
 
+  test.each(['valueOf', 'toString', 'constructor'])('%s is no option of a table', (name) => {
+    for (const table of ['checkpoint', 'limits']) {
+      expect(() => tomlLayer(`${table} = { ${name} = 1 }`, 'q.toml')).toThrow(
+        `has no option "${name}"`,
+      );
+    }
+  });
+
   test('an unknown key reports its line and the closest known key', () => {
     expect(() => tomlLayer('id = 1\ndata-dir = "x"', 'q.toml')).toThrow(
       'unknown key "data-dir" in q.toml:2; did you mean dataDir?',

@@ -51,7 +51,7 @@ export function recordOf(items: { readonly [name: string]: Check }): Check {
   return (value) => {
     if (!isRecord(value)) return `must be NAME=NUMBER,… or a table, not ${show(value)}`;
     for (const [name, entry] of Object.entries(value)) {
-      const item = items[name];
+      const item = Object.hasOwn(items, name) ? items[name] : undefined;
       if (item === undefined)
         return `has no option "${name}"${didYouMean(name, Object.keys(items))}`;
       const problem = item(entry);
