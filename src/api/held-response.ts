@@ -7,6 +7,8 @@ import { onHangUp } from './http-types.ts';
 
 /** After a token has ended, its streams get this long to send their last event. */
 const LAST_EVENT_MS = 1000;
+/** A server whose client has left cancels the body within this time. If the body failed first, it would log that as an error. */
+const CANCEL_MS = 100;
 
 /**
  * Charges rows that stay in memory until the client has read them. If they do not fit, throws
@@ -58,8 +60,11 @@ export function heldResponse(
       release();
       throw error;
     });
-    // A truncated body must not look complete.
-    if (isCut) throw new QuorliteError('ABORTED', 'the response was cancelled');
+    if (isCut) {
+      await new Promise((resolve) => setTimeout(resolve, CANCEL_MS));
+      // A truncated body must not look complete.
+      throw new QuorliteError('ABORTED', 'the response was cancelled');
+    }
     if (!next.done) return controller.enqueue(next.value);
     release();
     controller.close();

@@ -10,6 +10,8 @@ import { gateOf } from '../../../test/support/gates.ts';
 import { createRecorder } from '../../../test/support/recorder-service.ts';
 import { createOriginPolicy } from '../../api/access/origins.ts';
 import { type Api, createApi } from '../../api/app.ts';
+import type { Call } from '../../api/context.ts';
+import { heldResponse } from '../../api/held-response.ts';
 import type { ApiRequest } from '../../api/http-types.ts';
 import { DEFAULT_LIMITS } from '../../config/limits.ts';
 import { refuseMalformed, serveRequests } from './requests.ts';
@@ -169,6 +171,28 @@ test('a buffered body can be read as a stream, and a disconnect aborts the signa
   expect(signal.aborted).toBe(false);
   socket.destroy();
   await once(signal, 'abort');
+});
+
+test.each([
+  ['the fast path', 'localhost'],
+  ["Hono's adapter", 'LOCALHOST'],
+])('a client that leaves before its streamed response logs no error, on %s', async (_, host) => {
+  const logged = vi.spyOn(console, 'error').mockImplementation(() => {});
+  onTestFinished(() => logged.mockRestore());
+  const claim = { close: vi.fn() };
+  let hasArrived = false;
+  const server = await serveBy(async (request) => {
+    hasArrived = true;
+    await once(request.signal, 'abort');
+    const call = { caller: { onEnd: () => () => {} }, claim, request } as unknown as Call<unknown>;
+    return heldResponse(call, new Response(new ReadableStream()));
+  });
+  const socket = send(server, requestText('GET /', [`host: ${host}`], ''));
+  await vi.waitUntil(() => hasArrived, 10_000);
+  socket.destroy();
+  // The second release follows the server's cancellation of the body.
+  await vi.waitUntil(() => claim.close.mock.calls.length + logged.mock.calls.length > 1, 10_000);
+  expect(logged).not.toHaveBeenCalled();
 });
 
 test('a client that half-closes after its request still gets an immediate response', async () => {
