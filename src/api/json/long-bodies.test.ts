@@ -15,7 +15,8 @@ async function outcome(parse: () => unknown): Promise<unknown> {
   try {
     return { value: await parse() };
   } catch (error) {
-    return { error: (error as Error).message };
+    // Newer versions of V8 add a line and column, which the parser of pieces drops.
+    return { error: (error as Error).message.replace(/ \(line \d+ column \d+\)/, '') };
   }
 }
 
