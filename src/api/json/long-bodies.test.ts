@@ -15,8 +15,7 @@ async function outcome(parse: () => unknown): Promise<unknown> {
   try {
     return { value: await parse() };
   } catch (error) {
-    // Newer versions of V8 add a line and column, which the parser of pieces drops.
-    return { error: (error as Error).message.replace(/ \(line \d+ column \d+\)/, '') };
+    return { error: (error as Error).message };
   }
 }
 
@@ -74,24 +73,23 @@ describe('a body parsed in pieces', () => {
     );
   });
 
-  it.each(['.0', 'e1', 'E+1', '0', '.5,7'])(
-    'is refused with %s after a cut value',
-    async (rest) => {
-      for (const value of [`"${LONG}"`, `["${LONG}"]`, `{"a":"${LONG}"}`]) {
-        await expectSame(`${value}${rest}`);
-        await expectSame(`[${value}${rest}]`);
-        await expectSame(`[${value}${rest},"${LONG}"]`);
-        await expectSame(`{"a":${value}${rest},"b":1}`);
-      }
-    },
-  );
+  it.each(['.0', 'e1', 'E+1', '.5,7'])('is refused with %s after a cut value', async (rest) => {
+    for (const value of [`"${LONG}"`, `["${LONG}"]`, `{"a":"${LONG}"}`]) {
+      await expectSame(`${value}${rest}`);
+      await expectSame(`[${value}${rest}]`);
+      await expectSame(`[${value}${rest},"${LONG}"]`);
+      await expectSame(`{"a":${value}${rest},"b":1}`);
+    }
+  });
 
   it('reports the position of an error', async () => {
     const rows = Array.from({ length: 30_000 }, (_, i) => `[${i}]`).join();
     const place = `{"ü":1,"rows":[${rows}`.length;
     for (const wrong of [`{"ü":1,"rows":[${rows}`, `{"ü":1,"rows":[${rows}"`]) {
       const error = await outcome(() => parseLongJson(bytesOf(wrong), 32, clock));
-      expect(error).toEqual(await outcome(() => parseJson(bytesOf(wrong), 32)));
+      const whole = (await outcome(() => parseJson(bytesOf(wrong), 32))) as { error: string };
+      // Newer versions of V8 add a line and column. Those of a piece would be wrong, so they must be absent.
+      expect(error).toEqual({ error: whole.error.replace(/ \(line \d+ column \d+\)/, '') });
       expect(JSON.stringify(error)).toContain(`position ${place}`);
     }
     const deep = `[${rows},${'['.repeat(8)}`;

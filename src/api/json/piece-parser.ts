@@ -33,7 +33,7 @@ interface Container {
   readonly value: unknown[] | Fields;
   readonly open: string;
   readonly close: string;
-  /** A placeholder that makes a fragment parseable. It is no number, which `.0` could continue. */
+  /** Stands for the elements before a fragment. It must not be a number, or a following `.0` would parse as its fraction. */
   readonly element: string;
   count: number;
   /**

@@ -173,6 +173,17 @@ test('a buffered body can be read as a stream, and a disconnect aborts the signa
   await once(signal, 'abort');
 });
 
+/** A response of a token that does not end, with a body that never arrives. */
+function heldFor(request: ApiRequest, claim = { close() {} }): Response {
+  const call = { caller: { onEnd: () => () => {} }, claim, request } as unknown as Call<unknown>;
+  return heldResponse(call, new Response(new ReadableStream()));
+}
+
+test('a streamed response that was cut fails if no server cancels it', async () => {
+  const request = new Request('http://localhost/', { signal: AbortSignal.abort() });
+  await expect(heldFor(request).text()).rejects.toMatchObject({ code: 'ABORTED' });
+});
+
 test.each([
   ['the fast path', 'localhost'],
   ["Hono's adapter", 'LOCALHOST'],
@@ -184,8 +195,7 @@ test.each([
   const server = await serveBy(async (request) => {
     hasArrived = true;
     await once(request.signal, 'abort');
-    const call = { caller: { onEnd: () => () => {} }, claim, request } as unknown as Call<unknown>;
-    return heldResponse(call, new Response(new ReadableStream()));
+    return heldFor(request, claim);
   });
   const socket = send(server, requestText('GET /', [`host: ${host}`], ''));
   await vi.waitUntil(() => hasArrived, 10_000);
