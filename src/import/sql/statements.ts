@@ -74,11 +74,18 @@ export function insertHead(sql: string, from: number): { head: RowsHead; end: nu
   if (tokens.take('INSERT')) clause = tokens.take('OR') ? `OR ${tokens.next().toUpperCase()}` : '';
   else if (!tokens.take('REPLACE')) return null;
   if (!tokens.take('INTO')) return null;
-  const table = nameAt(tokens);
+  if (!isName(tokens)) return null;
+  let table = tokens.name();
+  if (foldCase(table) === 'main' && tokens.take('.')) {
+    if (!isName(tokens)) return null;
+    table = tokens.name();
+  }
   const columns: string[] = [];
   if (tokens.take('(')) {
-    do columns.push(tokens.name());
-    while (tokens.take(','));
+    do {
+      if (!isName(tokens)) return null;
+      columns.push(tokens.name());
+    } while (tokens.take(','));
     if (!tokens.take(')')) return null;
   }
   const conflict = CONFLICTS.indexOf(clause.replace(/FAIL|ROLLBACK/, 'ABORT'));
@@ -154,6 +161,11 @@ function writtenTable(tokens: Tokens): string {
   if (tokens.take('OR')) tokens.next();
   if (!tokens.take('INTO')) tokens.take('TABLE');
   return nameAt(tokens);
+}
+
+/** SQLite also accepts a string as a name. */
+function isName({ kind }: Tokens): boolean {
+  return kind === 'word' || kind === 'name' || kind === 'string';
 }
 
 /** Strips a `main.` prefix. */
