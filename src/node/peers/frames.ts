@@ -8,6 +8,7 @@ import type { Outcome, QuorliteError } from '../../util/error.ts';
 import { ByteReader, ByteWriter, malformed, readCounted } from '../../wire/bytes.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
 import type { LevelRange } from '../../wire/feature-level.ts';
+import { isObject } from '../../wire/json/shape.ts';
 import { readJsonText } from '../../wire/json-text.ts';
 import { readLongOutcome, type Steps, writeLongOutcome } from '../../wire/long-result.ts';
 import type { MemberInfo } from '../../wire/membership.ts';
@@ -289,9 +290,16 @@ export function callFrame(id: number, call: LeaderCall): Uint8Array {
   return out.view();
 }
 
+function readObject<T>(input: ByteReader): T {
+  const value = readJsonText<T>(input);
+  if (!isObject(value)) throw malformed('JSON object');
+  return value;
+}
+
 function readCall(input: ByteReader): LeaderCall {
-  const call = readJsonText<LeaderCall>(input);
+  const call = readObject<LeaderCall>(input);
   if (!('request' in call)) return call;
+  if (!isObject(call.request)) throw malformed('query request');
   // JSON has turned an infinite limit into null.
   const fields = Object.entries(call.request).map(([name, value]) => [name, value ?? Infinity]);
   return { op: call.op, request: { ...Object.fromEntries(fields), params: readParams(input) } };
@@ -397,9 +405,9 @@ export function readFrame(bytes: Uint8Array): NodeFrame {
     case Kind.call:
       return { kind: 'call', id: input.uint(), call: readCall(input) };
     case Kind.request:
-      return { kind: 'request', id: input.uint(), request: readJsonText(input) };
+      return { kind: 'request', id: input.uint(), request: readObject(input) };
     case Kind.reply:
-      return { id: input.uint(), ...readJsonText<Reply>(input), kind: 'reply' };
+      return { id: input.uint(), ...readObject<Reply>(input), kind: 'reply' };
     case Kind.snapshotBegin:
       return {
         kind: 'snapshotBegin',

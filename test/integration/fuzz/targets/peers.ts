@@ -119,6 +119,12 @@ function anyNodeFrame(random: Random): Uint8Array {
         any.some(random, 3, () => ({ id, outcome: any.outcome(random) }), 1),
       )[0]!,
     () => peers.requestFrame(id, { op: 'join', member: any.member(random), voter: true }),
+    () => peers.callFrame(id, { op: 'next', of: id, maxRows: 1 }),
+    () =>
+      peers.callFrame(id, {
+        op: 'query',
+        request: { sql: any.text(random), params: [id], consistency: 'stale', timeoutMs: id },
+      }),
     () => peers.replyFrame(id, random.pick([null, any.error(random)]), { index: id }),
     () => peers.snapshotBeginFrame(id, 1, any.bytes(random)),
     () => concat(peers.snapshotChunkFrame(id, 1, 2, any.bytes(random))),
