@@ -6,6 +6,7 @@ import type { ServerRuntime } from '../../support/runtimes.ts';
 import type { SmallDisk } from '../../support/small-disk.ts';
 
 const PROGRAM = join(import.meta.dirname, 'shifted-clock.mjs');
+const REPORT_MEMORY = new URL('report-memory.mjs', import.meta.url).href;
 
 export interface MachineOptions {
   readonly id: number;
@@ -25,6 +26,8 @@ export class Machine {
   /** The data folder, as this process finds it. */
   readonly data: string;
   readonly logFile: string;
+  /** See `report-memory.mjs`. */
+  readonly memoryFile: string;
   /** The runtime of the latest start. */
   runtime: ServerRuntime | null = null;
 
@@ -36,20 +39,21 @@ export class Machine {
     this.#folder = folder;
     this.data = disk === null ? dataDir : join(disk.outside, 'data');
     this.logFile = join(folder, 'node.log');
+    this.memoryFile = join(folder, 'memory');
     this.node.onOutput = (text) => appendFileSync(this.logFile, text);
     mkdirSync(folder, { recursive: true });
     this.shiftClock(0);
   }
 
-  /** Starts the node, and waits for nothing. */
-  launch(runtime: ServerRuntime): void {
+  /** Starts the node, and waits for nothing. Only Node.js can report its memory. */
+  launch(runtime: ServerRuntime, { reportsMemory = false } = {}): void {
     const { node } = this;
     this.runtime = runtime;
     appendFileSync(this.logFile, `--- on ${runtime.name}\n`);
     node.launch({
-      command: [...runtime.command, PROGRAM],
+      command: [...runtime.command, ...(reportsMemory ? ['--import', REPORT_MEMORY] : []), PROGRAM],
       through: this.disk?.through,
-      env: { SOAK_CLOCK: join(this.#folder, 'clock') },
+      env: { SOAK_CLOCK: join(this.#folder, 'clock'), SOAK_MEMORY: this.memoryFile },
     });
     void node.ended.then((ending) => appendFileSync(this.logFile, `--- ended: ${ending}\n`));
   }

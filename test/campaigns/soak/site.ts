@@ -95,7 +95,7 @@ export class Site {
     const rotated = this.#runtimes.find(isUntried) ?? next;
     const runtime = machine === this.survivor ? RUNTIMES[0]! : rotated;
     this.note(`node ${machine.id} starts on ${runtime.name}`);
-    machine.launch(runtime);
+    machine.launch(runtime, { reportsMemory: machine === this.survivor });
   }
 
   /** Waits until `look` gives something; throws when it never does. */

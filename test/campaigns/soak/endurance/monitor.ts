@@ -7,7 +7,7 @@ const MIB = 2 ** 20;
 const SAMPLE_MS = 2000;
 const TICKS_PER_SECOND = 100;
 
-type Resource = 'memoryMib' | 'descriptors' | 'diskMib';
+type Resource = 'memoryMib' | 'heapMib' | 'descriptors' | 'diskMib';
 type Call = 'write' | 'read';
 /** A value is null while its process or directory does not exist. */
 type Usage = Readonly<Record<Resource | 'cpuSeconds', number | null>>;
@@ -17,6 +17,8 @@ export interface Subject {
   readonly name: string;
   readonly process: { readonly pid: number } | null;
   readonly data: string;
+  /** Where it reports the bytes of its heap, buffers and WebAssembly. */
+  readonly memoryFile?: string;
   /** The resources whose growth is judged. */
   readonly limits: Partial<Record<Resource, GrowthLimits>>;
 }
@@ -129,10 +131,11 @@ function p99(values: readonly number[]): number | null {
   return Math.round(values.toSorted((a, b) => a - b)[Math.ceil(values.length * 0.99) - 1]!);
 }
 
-function usageOf({ process, data }: Subject): Usage {
+function usageOf({ process, data, memoryFile = '' }: Subject): Usage {
   const proc = `/proc/${process?.pid ?? 0}`;
   return {
     memoryMib: measure(() => residentKib(proc) / 1024),
+    heapMib: measure(() => Number(readFileSync(memoryFile, 'utf8')) / MIB),
     descriptors: measure(() => readdirSync(`${proc}/fd`).length),
     diskMib: measure(() => diskBytes(data) / MIB),
     cpuSeconds: measure(() => cpuTicks(proc) / TICKS_PER_SECOND),

@@ -20,13 +20,21 @@ export function subjectsOf(
     memoryMib: { rise: 48, ceiling: cacheMib + 768 },
     descriptors: { rise: 16, ceiling: 256 },
   };
+  // A node's resident memory also has what V8 and malloc keep after a burst, such as a backup. That
+  // can rise by over 100 MiB while the heap is constant.
+  const survivor = {
+    ...longLived,
+    heapMib: { rise: 48, ceiling: cacheMib + 384 },
+    memoryMib: { ...longLived.memoryMib, rise: 160 },
+  };
   // Old page versions may accumulate up to the size of the data before a checkpoint is rewritten.
   const diskMib = { rise: dataMib, ceiling: 2 * dataMib + 64 };
   const subjects: Subject[] = site.machines.map((machine) => ({
     name: `node-${machine.id}`,
     process: machine.node,
     data: machine.data,
-    limits: { diskMib, ...(machine === site.survivor && longLived) },
+    memoryFile: machine.memoryFile,
+    limits: { diskMib, ...(machine === site.survivor && survivor) },
   }));
   for (const { processes } of devices) {
     const process = processes[0]!;
