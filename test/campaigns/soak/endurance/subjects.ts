@@ -20,13 +20,8 @@ export function subjectsOf(
     memoryMib: { rise: 48, ceiling: cacheMib + 768 },
     descriptors: { rise: 16, ceiling: 256 },
   };
-  // A node's resident memory also has what V8 and malloc keep after a burst, such as a backup. That
-  // can rise by over 100 MiB while the heap is constant.
-  const survivor = {
-    ...longLived,
-    heapMib: { rise: 48, ceiling: cacheMib + 384 },
-    memoryMib: { ...longLived.memoryMib, rise: 160 },
-  };
+  // The heap tells a leak from freed memory that V8 and malloc keep, which is also resident.
+  const survivor = { ...longLived, heapMib: { rise: 48, ceiling: cacheMib + 384 } };
   // Old page versions may accumulate up to the size of the data before a checkpoint is rewritten.
   const diskMib = { rise: dataMib, ceiling: 2 * dataMib + 64 };
   const subjects: Subject[] = site.machines.map((machine) => ({
