@@ -82,4 +82,16 @@ describe('disk', () => {
     world.run(10_000);
     expect(synced).toBe(5_000);
   });
+
+  test('a hang blocks a process once, however many syncs its task makes', () => {
+    const world = createVirtualWorld(1);
+    const one = world.createProcess('one');
+    const file = one.folder('data').open('log', { create: true });
+    one.disk.hang(5_000);
+    for (let syncs = 0; syncs < 3; syncs++) file.sync();
+    let resumed = 0;
+    one.platform.timers.after(1, () => (resumed = world.nowMs));
+    world.run(20_000);
+    expect(resumed).toBe(5_001);
+  });
 });

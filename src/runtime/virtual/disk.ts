@@ -101,7 +101,9 @@ export class Disk {
     const [min, max] = this.syncMs;
     const low = Math.floor(min * 1000);
     const micros = this.#random.between(low, Math.max(low, Math.floor(max * 1000)));
-    return Math.max(micros, this.#hangsUntil - this.#scheduler.now);
+    // The process's time includes the earlier syncs of its task, so a hang counts only once.
+    const now = this.#incarnation?.now ?? this.#scheduler.now;
+    return Math.max(micros, this.#hangsUntil - now);
   }
 }
 
