@@ -233,9 +233,9 @@ class Service implements NodeService {
     return (outcome) => {
       if (outcome.ok || name === undefined) return done(outcome);
       if (!isDatabaseDeleted(outcome.error)) return done(outcome);
-      this.whenFresh({ consistency: 'linearizable', timeoutMs }, () => {
-        const current = this.#machine().databases.find(name);
-        done(current ? { ...outcome, error: databaseReplaced() } : outcome);
+      this.whenFresh({ consistency: 'linearizable', timeoutMs }, (error) => {
+        const isMissing = !error && !this.#machine().databases.find(name);
+        done(isMissing ? outcome : { ...outcome, error: databaseReplaced() });
       });
     };
   }

@@ -19,7 +19,7 @@ import { restartMs } from '../../util/deadline.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { Shares } from '../../util/shares.ts';
 import { refuseLoneSurrogates, SQL_TEXT } from '../../wire/bytes.ts';
-import { type DatabaseId, MAIN_ID } from '../../wire/databases.ts';
+import { type DatabaseId, isDatabaseDeleted, MAIN_ID } from '../../wire/databases.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { toSqlParams } from '../../wire/value.ts';
 import type {
@@ -386,6 +386,8 @@ export class ReadGate {
         }
         const isUnavailable = error?.code === 'NOT_READY' || error?.code === 'SHUTTING_DOWN';
         if (isUnavailable || error?.retryable) return;
+        // The other node got only the id. Its name may have a new database, which `#refuseReplaced` checks.
+        if (error && waiting.record && isDatabaseDeleted(error)) return;
         this.#remove(waiting);
         if (result) this.saw(result.index);
         detour.done(error, result as never);

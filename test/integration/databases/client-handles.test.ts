@@ -2,14 +2,16 @@
 
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
 import { provideImporter } from '../../../src/client/importer.ts';
 import { connectSql } from '../../../src/client/remote/sql-client.ts';
 import { connectRqlite } from '../../../src/client/rqlite/connect.ts';
 import { withDecoding } from '../../../src/client/with-decoding.ts';
+import type { NodeInside } from '../../../src/node/inside.ts';
 import { connect } from '../../../src/runtime/connect.ts';
 import { tracingWith } from '../../../src/tracing/tracing.ts';
+import { QuorliteError } from '../../../src/util/error.ts';
 import { collect, expectCode, failure, join } from '../../support/conformance/client-support.ts';
 import { connectByUrl, followerOf, serveDatabase } from '../../support/database-clients.ts';
 import { runningCluster } from '../../support/running-cluster.ts';
@@ -41,7 +43,17 @@ async function start(kind: string = 'remote') {
     cluster.world.network.clog(...path);
     return () => cluster.world.network.unclog(...path);
   }
-  return { ...running, follower, admin, db, acme, recreate, lag };
+  /** Keeps the follower as if behind a long write, so that it relies on the leader, until the result is called. */
+  function stall(): () => void {
+    const { replica } = cluster.member(follower).service.inside as NodeInside;
+    replica.holdApplying();
+    const stalled = vi.spyOn(replica, 'isApplyStalled', 'get').mockReturnValue(true);
+    return () => {
+      stalled.mockRestore();
+      replica.throttleApplying(0);
+    };
+  }
+  return { ...running, follower, admin, db, acme, recreate, lag, stall };
 }
 
 describe.each(['embedded', 'remote'])('%s', (kind) => {
@@ -94,6 +106,54 @@ describe.each(['embedded', 'remote'])('%s', (kind) => {
     await pass(20);
     resume();
     expect(await read).toEqual([]);
+  });
+
+  test.each<[string, (db: Client) => Promise<unknown>]>([
+    ['query', (db) => db.query(ALL)],
+    ['stream', (db) => collect(db.stream(ALL))],
+    ['cache read', (db) => db.cache('c').keys()],
+  ])('a %s behind a long write reaches the new database of the name', async (name, call) => {
+    const { acme, stall, pass, recreate } = await start(kind);
+    await acme.execute(INSERT, ['old']);
+    await acme.cache('c').set('old', 1);
+    const resume = stall();
+    await recreate();
+    await pass(500);
+    const read = call(acme).catch((error) => error);
+    await pass(500);
+    resume();
+    if (kind === 'embedded' && name === 'stream') {
+      // The embedded client does not repeat a stream.
+      expect(await read).toMatchObject({ code: 'NOT_READY', retryable: true });
+      expect(await call(acme)).toEqual([]);
+    } else expect(await read).toEqual([]);
+  });
+
+  test('a read behind a long write finds that its database was deleted', async () => {
+    const { acme, admin, stall, pass } = await start(kind);
+    await acme.execute(INSERT, ['old']);
+    const resume = stall();
+    await admin.databases.delete('acme');
+    const read = failure(acme.query(ALL));
+    await pass(500);
+    resume();
+    expect((await read).code).toBe('NOT_FOUND');
+  });
+
+  test('a write does not call its database missing if the node cannot confirm that', async () => {
+    const { cluster, follower, acme, admin, lag, pass } = await start(kind);
+    await acme.execute(INSERT, ['old']);
+    const resume = lag();
+    await admin.databases.delete('acme');
+    const write = failure(acme.execute(INSERT, ['new']));
+    await pass(20);
+    const { replica } = cluster.member(follower).service.inside as NodeInside;
+    vi.spyOn(replica.reads, 'whenFresh').mockImplementation((_, done) => {
+      done(new QuorliteError('NO_QUORUM', 'no leader'));
+      return () => {};
+    });
+    resume();
+    expect(await write).toMatchObject({ code: 'CONFLICT', outcome: 'not-applied' });
   });
 
   test('handles share the query cache, but not its entries', async () => {
