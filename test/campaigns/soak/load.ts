@@ -12,7 +12,7 @@ import type { PostedWrite, WorkloadContext } from '../../../src/simulator/contra
 import { type ErrorCode, type Outcome, QuorliteError } from '../../../src/util/error.ts';
 import { FEATURE_LEVELS } from '../../../src/wire/feature-level.ts';
 import type { CommandOutcome, StatementResult } from '../../../src/wire/result.ts';
-import { CallRecord } from './call-record.ts';
+import { CallRecord } from '../../support/call-record.ts';
 
 /** The clients of one round. */
 export class Load {

@@ -5,7 +5,9 @@
 import { inspect } from 'node:util';
 
 /** Methods whose results take further calls. */
-const HANDLES: readonly unknown[] = ['begin', 'cache', 'counter'];
+const HANDLES: readonly unknown[] = ['begin', 'cache', 'counter', 'database'];
+/** Properties that group further methods. */
+const GROUPS: readonly unknown[] = ['backups', 'databases', 'settings'];
 /** Beyond this number, the older half of the calls is dropped. */
 const MAX_CALLS = 200_000;
 const SHOWN = { depth: 5, breakLength: Infinity, maxArrayLength: 1000, maxStringLength: 500 };
@@ -28,11 +30,13 @@ export class CallRecord {
     return new Proxy(real, {
       get: (target, name) => {
         const value: unknown = Reflect.get(target, name);
+        if (GROUPS.includes(name)) return this.watch(value as object, `${client} ${String(name)}`);
         if (typeof value !== 'function') return value;
         return (...args: unknown[]): unknown => {
           const result: unknown = value.apply(target, args);
           const method = String(name);
-          const watched = (handle: object): object => this.watch(handle, `${client} ${method}`);
+          const label = typeof args[0] === 'string' ? `${method}(${args[0]})` : method;
+          const watched = (handle: object): object => this.watch(handle, `${client} ${label}`);
           if (!(result instanceof Promise)) {
             return HANDLES.includes(name) ? watched(result as object) : result;
           }
