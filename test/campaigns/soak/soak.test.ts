@@ -1,6 +1,6 @@
 /**
- * Real processes on Node, Deno and Bun under load and faults. In `npm test` it is one round of about a minute;
- * `npm run soak` passes its flags in `SOAK`.
+ * Real processes on Node, Deno and Bun under load and faults. `npm run soak` passes its flags in `SOAK`.
+ * Without them, it is one round of about a minute.
  */
 import { beforeAll, expect, test } from 'vitest';
 import { WORKLOADS } from '../../../src/simulator/workloads/registry.ts';
