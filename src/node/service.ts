@@ -25,7 +25,7 @@ import {
 import { GET, isVolatile, TOUCH, VOLATILE_CODES } from '../wire/modules/cache.ts';
 import { SET_READ_ONLY } from '../wire/modules/databases.ts';
 import { COMMIT_CODE, STEP_CODE } from '../wire/operation.ts';
-import type { CommandOutcome } from '../wire/result.ts';
+import { type CommandOutcome, failureOf } from '../wire/result.ts';
 import * as Since from '../wire/since.ts';
 import { outOfOrder } from '../wire/write-order.ts';
 import { admitWrite } from './admit-write.ts';
@@ -230,12 +230,13 @@ class Service implements NodeService {
    */
   #reportingReplaced({ database, timeoutMs }: WriteRequest, done: WriteDone): WriteDone {
     const name = this.#machine().databases.get(database!)?.database.name;
+    if (name === undefined) return done;
     return (outcome) => {
-      if (outcome.ok || name === undefined) return done(outcome);
-      if (!isDatabaseDeleted(outcome.error)) return done(outcome);
+      const failure = failureOf(outcome);
+      if (!failure || !isDatabaseDeleted(failure)) return done(outcome);
       this.whenFresh({ consistency: 'linearizable', timeoutMs }, (error) => {
         const isMissing = !error && !this.#machine().databases.find(name);
-        done(isMissing ? outcome : { ...outcome, error: databaseReplaced() });
+        done(isMissing ? outcome : { ok: false, index: outcome.index, error: databaseReplaced() });
       });
     };
   }

@@ -156,6 +156,37 @@ describe.each(['embedded', 'remote'])('%s', (kind) => {
     expect(await write).toMatchObject({ code: 'CONFLICT', outcome: 'not-applied' });
   });
 
+  test.each(['deferred', 'immediate', 'concurrent', 'readonly'] as const)(
+    'a transaction (%s) at a lagging leader does not call a recreated database missing',
+    async (mode) => {
+      const { cluster, follower, acme, pass, recreate } = await start(kind);
+      await acme.execute(INSERT, ['old']);
+      const { replica } = cluster.member(follower).service.inside as NodeInside;
+      replica.holdApplying();
+      await recreate();
+      await pass(100);
+      const leader = cluster.leader()!.service.inside as NodeInside;
+      leader.replica.raft.transferLeadership(replica.raft.id);
+      await pass(300);
+      expect(replica.raft.role).toBe('leader');
+      const transaction = failure(acme.transaction((tx) => tx.query(ALL), { mode }));
+      await pass(20);
+      replica.throttleApplying(0);
+      expect(await transaction).toMatchObject({ code: 'CONFLICT', outcome: 'not-applied' });
+      expect(await acme.transaction((tx) => tx.query(ALL), { mode })).toEqual([]);
+    },
+  );
+
+  test('a transaction finds that its database was deleted', async () => {
+    const { acme, admin, pass } = await start(kind);
+    const tx = await acme.begin({ mode: 'immediate' });
+    const waiter = failure(acme.begin({ mode: 'immediate' }));
+    await pass(20);
+    await admin.databases.delete('acme');
+    expect((await waiter).code).toBe('NOT_FOUND');
+    await expectCode(tx.query(ALL), 'NOT_FOUND');
+  });
+
   test('handles share the query cache, but not its entries', async () => {
     const { db, admin, acme, recreate } = await start(kind);
     await acme.execute(INSERT, ['acme']);
