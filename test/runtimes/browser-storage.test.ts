@@ -10,6 +10,8 @@ import { launchChromium, launchProfile, NO_CHROMIUM, serveFiles } from '../suppo
 import { proves } from '../support/proves.ts';
 import { passStorageSuites } from '../support/storage-suites.ts';
 
+const SEGMENT_BYTES = 8 * 1024 * 1024;
+
 describe.skipIf(NO_CHROMIUM !== null)(`storage in Chromium ${NO_CHROMIUM ?? ''}`, () => {
   test('log, checkpoints, identity and pages pass their suites', {
     timeout: 300_000,
@@ -46,17 +48,23 @@ describe.skipIf(NO_CHROMIUM !== null)(`storage in Chromium ${NO_CHROMIUM ?? ''}`
       rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
     });
     const page = await profile.newPage();
-    for (const table of ['first', 'second']) {
+    let tables = 0;
+    /** Loads the page, and returns the usage while a node runs, and after it has run for a further `waitMs`. */
+    async function load(waitMs = 0): Promise<{ running: number; stopped: number }> {
       await page.goto(files.url);
-      const usage = await page.evaluate(`(async () => {
+      return page.evaluate(`(async () => {
         const { opfs, startNode } = await import('/quorlite.js');
         const node = await startNode({ storage: opfs('small') });
-        await node.client.execute('CREATE TABLE ${table} (n)');
-        const { usage } = await navigator.storage.estimate();
+        await node.client.execute('CREATE TABLE t${tables++} (n)');
+        const { usage: running } = await navigator.storage.estimate();
+        await new Promise((resolve) => setTimeout(resolve, ${waitMs}));
         await node.shutdown();
-        return usage;
+        return { running, stopped: (await navigator.storage.estimate()).usage };
       })()`);
-      expect(usage).toBeLessThan(16_000_000);
     }
+    expect((await load()).running).toBeLessThan(16_000_000);
+    // A start discards a spare segment that the shutdown left incomplete, but Chromium counts it while that node runs.
+    await expect.poll(async () => (await load(300)).stopped).toBeGreaterThan(SEGMENT_BYTES);
+    expect((await load()).running).toBeLessThan(16_000_000);
   });
 });
