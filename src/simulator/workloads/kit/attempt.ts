@@ -49,8 +49,8 @@ function isFaultError(context: WorkloadContext, { code, message }: QuorliteError
     return !neverExpiresEarly(context);
   // A real process may be paused during a statement. No workload statement exceeds its step budget.
   if (code === 'SQL_TIMEOUT') return /timeoutMs of its request/.test(message);
-  // A retry reached a new database of the same name, so its outcome is unknown.
-  if (code === 'RESULT_NOT_KEPT') return /went to another database/.test(message);
+  // The database of a retried write was deleted, with its stored results, or replaced by a new one.
+  if (code === 'RESULT_NOT_KEPT') return /has been erased|went to another database/.test(message);
   // The leader's disk failed while it tried a long write.
   if (code === 'TRANSACTION_TOO_LARGE') return /this long write.* failed \(/.test(message);
   // The client's connection broke before its write became a long one.
