@@ -53,8 +53,6 @@ function isFaultError(context: WorkloadContext, { code, message }: QuorliteError
   if (code === 'RESULT_NOT_KEPT') return /has been erased|went to another database/.test(message);
   // The leader's disk failed while it tried a long write.
   if (code === 'TRANSACTION_TOO_LARGE') return /this long write.* failed \(/.test(message);
-  // The client's connection broke before its write became a long one.
-  if (code === 'ABORTED') return /aborted this long write/.test(message);
   return FAULT_ERRORS.includes(code);
 }
 
