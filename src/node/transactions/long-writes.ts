@@ -4,6 +4,7 @@
  * 1. A write exceeds the ordinary budget in the log, and is deferred. `add` takes it over, and reserves the write lock.
  * 2. When the log is drained, the state machine makes a trial run. Until it finishes, the write can be cancelled.
  * 3. The leader proposes the resolution: a long command if the trial succeeded, and otherwise only its error.
+ *    A write for which no caller waits gets no resolution, because its retry may be on the way.
  * 4. After the last one, the postponed writes are proposed again and the lock is released.
  */
 
@@ -31,6 +32,8 @@ import {
 } from '../../wire/command.ts';
 import { type DatabaseId, MAIN_ID } from '../../wire/databases.ts';
 import { isImportRequest, isUserWrite, Op, operationIsSlow } from '../../wire/operation.ts';
+import * as Since from '../../wire/since.ts';
+import type { WriteOrder } from '../../wire/write-order.ts';
 import { reportedName } from '../in-database.ts';
 import { lowestCpuMs } from '../members/cpu-limit.ts';
 import { statementOf } from '../reports/statement-text.ts';
@@ -106,6 +109,8 @@ interface Job {
   isResolved: boolean;
   /** Its id in the `TrialJournal`, while it is recorded there. */
   journalId: number | null;
+  /** The earlier writes of its session that its resolution fails. */
+  order?: WriteOrder;
 }
 
 export class LongWrites {
@@ -154,7 +159,7 @@ export class LongWrites {
     return { status: job.status, isProposed: job.isResolved, scope: job.command.scope };
   }
 
-  /** Takes over a write that needs a trial. If it was abandoned, its resolution is an error. */
+  /** Takes over a write that needs a trial. */
   add(write: PendingWrite): void {
     const command = decodeCommand(commandBytes(write));
     if (this.join(write, command)) return;
@@ -209,7 +214,7 @@ export class LongWrites {
   /** Called periodically. Stops a trial for which no caller waits any longer. */
   check(now: number): void {
     const job = this.#jobs[0];
-    if (job && !job.isResolved && errorOf(job) !== null) this.#discard?.();
+    if (job && !job.isResolved && !needsTrial(job)) this.#discard?.();
     const { proposals, stateMachine } = this.#host.replica;
     if (job && now - this.#renewedAt < stateMachine.settings()['sessionMs']! / 4) return;
     this.#renewedAt = now;
@@ -230,11 +235,25 @@ export class LongWrites {
     this.#hasLock = true;
     this.#lock.reserve(() => {
       if (this.#isClosed) return;
-      // The write that these follow was not resent to this leader. Resolving the first of them unblocks its session.
       this.#postponed = this.#postponed.filter(isWaiting);
-      if (this.#jobs.length === 0 && this.#postponed.length > 0) this.add(this.#postponed.shift()!);
+      if (this.#jobs.length === 0 && this.#postponed.length > 0)
+        this.#promote(this.#postponed.shift()!);
       this.#next();
     });
+  }
+
+  /**
+   * No caller waits for the writes that this one follows, so resolving it unblocks its session. A late retry of those
+   * writes must not run after it.
+   */
+  #promote(write: PendingWrite): void {
+    this.add(write);
+    const job = this.#jobs[0]!;
+    const { level, sessions } = this.#host.replica.stateMachine;
+    if (level < Since.writeOrder) return;
+    const { session, sequence } = job.command;
+    const skipped = sessions.unresolvedBefore(session, sequence, write.database);
+    if (skipped.length > 0) job.order = { predecessor: 0, skipped };
   }
 
   /** Runs when all earlier SQL writes are applied. */
@@ -254,7 +273,7 @@ export class LongWrites {
       stateMachine.betweenEntries((isOpen) => {
         if (isOpen && !this.#isClosed) this.#try(job, job.status!);
       });
-    if (stateMachine.hasThread || errorOf(job) !== null) start();
+    if (stateMachine.hasThread || !needsTrial(job)) start();
     // The trial will block heartbeats. A slow entry makes the followers suspend their elections (rule T6).
     else proposals.proposeAlone(this.#tick(0), true, () => this.#soon(start));
   }
@@ -285,9 +304,8 @@ export class LongWrites {
   }
 
   #try(job: Job, status: LongWrite): void {
-    const error = errorOf(job);
-    if (error !== null) {
-      this.#resolve(job, { error });
+    if (!needsTrial(job)) {
+      this.#stop(job);
       return;
     }
     const { proposals } = this.#host.replica;
@@ -340,8 +358,11 @@ export class LongWrites {
       return;
     }
     job.status!.steps = end.steps;
-    const error =
-      errorOf(job) ?? (end.error ? this.#explain(end.error, end.steps, job) : this.#tooSlow(ms));
+    if (!needsTrial(job)) {
+      this.#stop(job);
+      return;
+    }
+    const error = end.error ? this.#explain(end.error, end.steps, job) : this.#tooSlow(ms);
     // Replicas take the same steps as the trial, unless its module operations have other results by then.
     this.#resolve(job, error ? { error } : { ...run, steps: hardStepLimit(end.steps) });
   }
@@ -386,6 +407,12 @@ export class LongWrites {
     );
   }
 
+  /** An abandoned write stays deferred, as after a change of leader, so its retry starts a new trial. */
+  #stop(job: Job): void {
+    if (job.failure === null) this.#finish(job, 'ABORTED');
+    else this.#resolve(job, { error: job.failure });
+  }
+
   #resolve(job: Job, resolution: Resolution): void {
     const { proposals } = this.#host.replica;
     const { command } = job;
@@ -403,24 +430,27 @@ export class LongWrites {
       maxSteps: isExempt ? MAINTENANCE_STEPS : undefined,
     };
     const encoded = isLong
-      ? encodeCommand(command, command.body, command.scope, extras)
-      : encodeCommand(command, TICK, undefined, extras);
+      ? encodeCommand(command, command.body, command.scope, extras, job.order)
+      : encodeCommand(command, TICK, undefined, extras, job.order);
     proposals.proposeAlone(encoded, isLong, (outcome) => {
       // Leadership is lost or the node stops, and `close` follows.
       if (outcome.index === 0) return;
       for (const write of job.writes) proposals.answer(write, outcome);
-      if (this.#isClosed) return;
-      const { id, token, sql, steps, startedAt } = job.status!;
-      const ms = Math.round(this.#host.now() - startedAt);
-      const result = outcome.ok ? 'applied' : outcome.error.code;
-      const fields = { id, ...nameOf(this.#machine), token, sql, ms, steps, result };
-      this.#host.options.logger.info('long write finished', fields);
-      // The trial is still there if the command was refused.
-      this.#discard?.();
-      this.#discard = null;
-      this.#jobs.shift();
-      this.#soon(() => this.#next());
+      if (!this.#isClosed) this.#finish(job, outcome.ok ? 'applied' : outcome.error.code);
     });
+  }
+
+  #finish(job: Job, result: string): void {
+    const { id, token, sql, steps, startedAt } = job.status!;
+    const ms = Math.round(this.#host.now() - startedAt);
+    const fields = { id, ...nameOf(this.#machine), token, sql, ms, steps, result };
+    this.#host.options.logger.info('long write finished', fields);
+    this.#forget(job);
+    // The trial is still there if the write was abandoned, or its command was refused.
+    this.#discard?.();
+    this.#discard = null;
+    this.#jobs.shift();
+    this.#soon(() => this.#next());
   }
 
   /** Discards the trial, and returns the writes for the next leader. */
@@ -451,11 +481,7 @@ function isWaiting({ done }: PendingWrite): boolean {
   return done !== null;
 }
 
-/** Why the write must not be committed; null if it may be. */
-function errorOf({ failure, writes }: Job): QuorliteError | null {
-  if (failure !== null || writes.some(isWaiting)) return failure;
-  return new QuorliteError(
-    'ABORTED',
-    'the caller aborted this long write or timed out, and nothing was applied',
-  );
+/** Whether a caller still waits for the write, and it may be committed. */
+function needsTrial({ failure, writes }: Job): boolean {
+  return failure === null && writes.some(isWaiting);
 }

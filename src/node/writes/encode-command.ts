@@ -5,6 +5,7 @@ import { BatchBuilder, type CommandExtras, type CommandHeader } from '../../wire
 import { type DatabaseId, MAIN_ID } from '../../wire/databases.ts';
 import { isClusterOperation } from '../../wire/modules/operations.ts';
 import { Op } from '../../wire/operation.ts';
+import type { WriteOrder } from '../../wire/write-order.ts';
 import type { WriteRequest } from '../contract.ts';
 
 /** Header of commands that need no deduplication, such as ticks and the opening of a session. */
@@ -15,9 +16,11 @@ export function encodeCommand(
   body: Uint8Array,
   scope?: string,
   extras?: CommandExtras,
+  order?: WriteOrder,
 ): Uint8Array {
   const builder = new BatchBuilder(body.length + 512);
-  builder.begin(header.session, header.sequence, header.acknowledged, header.key, scope, extras);
+  const { session, sequence, acknowledged, key } = header;
+  builder.begin(session, sequence, acknowledged, key, scope, extras, order);
   builder.writer.raw(body);
   return builder.copy({ start: builder.end(), end: builder.bytes, textAt: 0 });
 }

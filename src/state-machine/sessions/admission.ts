@@ -368,11 +368,11 @@ export class Admission implements AdmittedEntry {
     session.set(sequence, ordinal);
   }
 
-  /** A client that has lost the refusals of these writes sends them again. They must not run after their successor. */
+  /** These writes were refused or left unresolved, and their client may send them again. They must not run after their successor. */
   #skip(session: Session, sequences: readonly number[]): void {
     const error = new QuorliteError(
       'OVERLOADED',
-      'a node refused an earlier attempt of this write, and a later write has passed it; nothing was applied',
+      'an earlier attempt of this write did not run, and a later write has passed it; nothing was applied',
       { hint: 'send it again as a new write' },
     );
     for (const sequence of sequences) {

@@ -32,7 +32,7 @@ interface SessionSettings {
 /** What a node needs to enforce its own limits on sessions. */
 export type SessionsView = Pick<
   Sessions,
-  'size' | 'evictionLoad' | 'isEvicted' | 'isEvictable' | 'lastUsed'
+  'size' | 'evictionLoad' | 'isEvicted' | 'isEvictable' | 'lastUsed' | 'unresolvedBefore'
 >;
 
 export class Sessions extends MapSection<number, Session | Tombstone> implements StateModule {
@@ -82,6 +82,18 @@ export class Sessions extends MapSection<number, Session | Tombstone> implements
   isEvictable(id: number): boolean {
     const found = this.map.get(id);
     return found instanceof Session && !found.isBusy;
+  }
+
+  /** The earlier sequences of a session that are deferred or postponed in a database. */
+  unresolvedBefore(id: number, sequence: number, database: DatabaseId): number[] {
+    const found = this.map.get(id);
+    const sequences: number[] = [];
+    if (!(found instanceof Session)) return sequences;
+    found.forEach((earlier, outcome) => {
+      const isEarlier = earlier < sequence && found.databaseAt(earlier) === database;
+      if (isEarlier && isUnresolved(outcome)) sequences.push(earlier);
+    });
+    return sequences;
   }
 
   lastUsed(id: number): number {

@@ -178,6 +178,33 @@ test('a timeout at a follower during the first attempt prevents the trial', asyn
   expect(await leader.queryColumn(VALUES)).toEqual(['short']);
 });
 
+test.each([
+  ['the leader', () => leaderId],
+  ['a follower', () => followerId],
+])('a write whose connection to %s breaks before it becomes long is applied', async (_, id) => {
+  trialMs = 4000;
+  const client = remote(id());
+  await client.execute(SHORT);
+  const { process } = cluster.member(id());
+  const { name } = cluster.world.processes.at(-1)!;
+  const { network } = cluster.world;
+  const leaderName = cluster.member(leaderId).process.name;
+  const peers = others(cluster, leaderId).map((peer) => cluster.member(peer).process.name);
+  // The first attempt stays uncommitted until the connection has broken.
+  for (const peer of peers) network.clog(leaderName, peer);
+  const long = client.execute(LONG);
+  await sleep(50);
+  network.reset(name, process.name);
+  network.isolate(name);
+  await sleep(50);
+  for (const peer of peers) network.unclog(leaderName, peer);
+  await sleep(3000);
+  expect(isTrying()).toBe(false);
+  network.healAll();
+  expect(await long).toMatchObject({ rowsAffected: 1 });
+  expect(await leader.queryColumn(VALUES)).toEqual(['short', 'long']);
+});
+
 test('a client whose node dies gets the result through another node', async () => {
   trialMs = 4000;
   const long = remote(followerId).execute(LONG);

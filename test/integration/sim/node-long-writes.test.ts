@@ -157,7 +157,7 @@ test('a long write conflicts with a write that precedes its trial, and marks its
   expect(await values()).toEqual(['a', 'long', 'long']);
 });
 
-test('a write that is endless, fails, is stopped or times out leaves only its error in the log', async () => {
+test('a write that is endless, fails or is stopped leaves only its error in the log, and a timeout nothing', async () => {
   await open();
   const errors = [
     await expectCode(follower.execute(ENDLESS), 'SQL_TIMEOUT'),
@@ -176,7 +176,7 @@ test('a write that is endless, fails, is stopped or times out leaves only its er
   for (const error of errors) expect(error.outcome).toBe('not-applied');
   await follower.execute(INSERT, ['next']);
   expect(await values()).toEqual(['next']);
-  expect(resolutions()).toEqual(['SQL_TIMEOUT', 'SQL_CONSTRAINT', 'ABORTED', 'ABORTED']);
+  expect(resolutions()).toEqual(['SQL_TIMEOUT', 'SQL_CONSTRAINT', 'ABORTED']);
   expect(longRuns).toBe(4);
 });
 
@@ -195,6 +195,30 @@ test('a retry joins the running trial, and a lower budget travels with a forward
   expect(await write({ key })).toEqual(await first);
   expect(await values()).toEqual(['long']);
   expect(resolutions()).toEqual(['SQL_TIMEOUT', 'long']);
+});
+
+test('a late retry of an abandoned write does not run after the next write of its session', async () => {
+  await open();
+  const { service } = cluster.leader()!;
+  const start = (operation, sequence?: number) => {
+    const session = sequence === undefined ? undefined : { id: 5, sequence, acknowledged: 1 };
+    const request = { operation: operationBytes(operation), session, timeoutMs: 60_000 };
+    let cancel = (): void => {};
+    const outcome = new Promise<CommandOutcome>((done) => {
+      cancel = service.write(request, done);
+    });
+    return { outcome, cancel };
+  };
+  await start({ op: 'openSession', session: 5 }).outcome;
+  const first = start(execute(LONG), 1);
+  await sleep(200);
+  first.cancel();
+  await sleep(500);
+  expect(await start(execute(INSERT, ['next']), 2).outcome).toMatchObject({ ok: true });
+  expect(await start(execute(LONG), 1).outcome).toMatchObject({
+    error: { code: 'OVERLOADED', outcome: 'not-applied' },
+  });
+  expect(await values()).toEqual(['next']);
 });
 
 test.each([2, 200, 1004, 1008, 1012, 1020])(
