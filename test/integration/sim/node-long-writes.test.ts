@@ -7,6 +7,7 @@ import type { OpenApplyThread } from '../../../src/node/replica/apply-thread.ts'
 import { inProcessThread } from '../../../src/state-machine/database/offload-worker.ts';
 import { tokenId } from '../../../src/wire/access/token-format.ts';
 import { KEY_HASH_BYTES } from '../../../src/wire/command.ts';
+import type { Operation } from '../../../src/wire/operation.ts';
 import type { CommandOutcome } from '../../../src/wire/result.ts';
 import { hardStepLimit } from '../../../wasm/limits.ts';
 import { others } from '../../support/cluster-setup.ts';
@@ -200,7 +201,7 @@ test('a retry joins the running trial, and a lower budget travels with a forward
 test('a late retry of an abandoned write does not run after the next write of its session', async () => {
   await open();
   const { service } = cluster.leader()!;
-  const start = (operation, sequence?: number) => {
+  const start = (operation: Operation, sequence?: number) => {
     const session = sequence === undefined ? undefined : { id: 5, sequence, acknowledged: 1 };
     const request = { operation: operationBytes(operation), session, timeoutMs: 60_000 };
     let cancel = (): void => {};
