@@ -3,9 +3,9 @@ import { findGrowth } from './growth.ts';
 
 type Shape = (at: number) => number;
 
-function verdictOf(shape: Shape, length = 101): string | null {
+function verdictOf(shape: Shape, length = 101, floor = 0): string | null {
   const samples = Array.from({ length }, (_, at) => shape(at));
-  return findGrowth(samples, { rise: 20, ceiling: 500 });
+  return findGrowth(samples, { rise: 20, ceiling: 500, floor });
 }
 
 test.each<[string, Shape]>([
@@ -30,6 +30,15 @@ test.each<[string, Shape]>([
 
 test('a level above the ceiling fails without a trend', () => {
   expect(verdictOf(() => 501)).toMatch(/above 500/);
+});
+
+test('a rebuild below the floor is not growth', () => {
+  const dips = { 30: 5, 60: 50 } as Record<number, number>;
+  expect(verdictOf((at) => dips[at] ?? 100, 101, 90)).toBeNull();
+});
+
+test('a rebuild below the floor does not hide a leak', () => {
+  expect(verdictOf((at) => (at === 90 ? 5 : 100 + at), 101, 90)).toMatch(/keeps growing/);
 });
 
 test('a resource that was not measured fails', () => {

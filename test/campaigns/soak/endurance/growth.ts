@@ -5,6 +5,8 @@ export interface GrowthLimits {
   readonly rise: number;
   /** The resource must return to this level during the last quarter. */
   readonly ceiling: number;
+  /** Lower samples are ignored, because they show a resource that is being rebuilt. */
+  readonly floor?: number;
 }
 
 /**
@@ -14,7 +16,8 @@ export interface GrowthLimits {
  * checkpoints come and go, whereas a leak stays. A single step, such as a thread that starts late,
  * is not a trend, so only the ceiling limits it.
  */
-export function findGrowth(samples: readonly number[], limits: GrowthLimits): string | null {
+export function findGrowth(all: readonly number[], limits: GrowthLimits): string | null {
+  const samples = all.filter((sample) => sample >= (limits.floor ?? 0));
   if (samples.length < 4) return 'has too few samples';
   const second = minimumOfQuarter(samples, 1);
   const third = minimumOfQuarter(samples, 2);

@@ -23,7 +23,8 @@ export function subjectsOf(
   // The heap tells a leak from freed memory that V8 and malloc keep, which is also resident.
   const survivor = { ...longLived, heapMib: { rise: 48, ceiling: cacheMib + 384 } };
   // Old page versions may accumulate up to the size of the data before a checkpoint is rewritten.
-  const diskMib = { rise: dataMib, ceiling: 2 * dataMib + 64 };
+  // A node that has less than the data is receiving a snapshot.
+  const diskMib = { rise: dataMib, ceiling: 2 * dataMib + 64, floor: dataMib };
   const subjects: Subject[] = site.machines.map((machine) => ({
     name: `node-${machine.id}`,
     process: machine.node,
