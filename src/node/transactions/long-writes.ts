@@ -4,7 +4,6 @@
  * 1. A write exceeds the ordinary budget in the log, and is deferred. `add` takes it over, and reserves the write lock.
  * 2. When the log is drained, the state machine makes a trial run. Until it finishes, the write can be cancelled.
  * 3. The leader proposes the resolution: a long command if the trial succeeded, and otherwise only its error.
- *    A write for which no caller waits gets no resolution, because its retry may be on the way.
  * 4. After the last one, the postponed writes are proposed again and the lock is released.
  */
 
@@ -407,10 +406,14 @@ export class LongWrites {
     );
   }
 
-  /** An abandoned write stays deferred, as after a change of leader, so its retry starts a new trial. */
+  /**
+   * An abandoned write stays deferred, as after a change of leader, so its retry starts a new trial. At feature levels
+   * that could not keep that retry in order, the write fails instead.
+   */
   #stop(job: Job): void {
-    if (job.failure === null) this.#finish(job, 'ABORTED');
-    else this.#resolve(job, { error: job.failure });
+    const keepsOrder = this.#host.replica.stateMachine.level >= Since.writeOrder;
+    if (job.failure === null && keepsOrder) this.#finish(job, 'ABORTED');
+    else this.#resolve(job, { error: job.failure ?? abandoned() });
   }
 
   #resolve(job: Job, resolution: Resolution): void {
@@ -475,6 +478,13 @@ function overCpuLimit(reason: string): QuorliteError {
     sqliteCode: 'SQLITE_INTERRUPT',
     hint: 'send it in smaller pieces, or raise limits.cpu_ms and QUORLITE_CPU_MS of the Durable Objects; if no member is one, raise the cluster setting cpuMs',
   });
+}
+
+function abandoned(): QuorliteError {
+  return new QuorliteError(
+    'ABORTED',
+    'the caller aborted this long write or timed out, and nothing was applied',
+  );
 }
 
 function isWaiting({ done }: PendingWrite): boolean {

@@ -56,9 +56,9 @@ const openApplyThread: OpenApplyThread = ({ timers }) => {
   };
 };
 
-async function open(hasThreads: boolean = true): Promise<void> {
+async function open(hasThreads: boolean = true, options: object = {}): Promise<void> {
   [trialMs, longRuns] = [1000, 0];
-  cluster = new ServedCluster(1, hasThreads ? { openApplyThread } : {});
+  cluster = new ServedCluster(1, hasThreads ? { openApplyThread, ...options } : options);
   leaderId = cluster.elect().id;
   const patch = {
     softSteps: 100,
@@ -198,8 +198,11 @@ test('a retry joins the running trial, and a lower budget travels with a forward
   expect(resolutions()).toEqual(['SQL_TIMEOUT', 'long']);
 });
 
-test('a late retry of an abandoned write does not run after the next write of its session', async () => {
-  await open();
+test.each([
+  [6, 'OVERLOADED'],
+  [5, 'ABORTED'],
+])('at level %i, a late retry does not run after the next write', async (level, code) => {
+  await open(true, { featureLevel: { 1: level, 2: level, 3: level } });
   const { service } = cluster.leader()!;
   const start = (operation: Operation, sequence?: number) => {
     const session = sequence === undefined ? undefined : { id: 5, sequence, acknowledged: 1 };
@@ -217,7 +220,7 @@ test('a late retry of an abandoned write does not run after the next write of it
   await sleep(500);
   expect(await start(execute(INSERT, ['next']), 2).outcome).toMatchObject({ ok: true });
   expect(await start(execute(LONG), 1).outcome).toMatchObject({
-    error: { code: 'OVERLOADED', outcome: 'not-applied' },
+    error: { code, outcome: 'not-applied' },
   });
   expect(await values()).toEqual(['next']);
 });
