@@ -15,7 +15,7 @@ const USAGE = `npm run campaigns -- [NAME…] [OPTION…]
   NAME          a campaign, or the start of a job's name, such as applications/ghost (default: all)
   --jobs N      concurrent jobs, at most ${MAX_JOBS} (default: one for each core)
   --minutes N   the length of simulator, fuzzing and soak (default: 15)
-  --seeds N     the seeds of each test in more-seeds (default: 24)
+  --seeds N     the minimum number of seeds of each test in more-seeds (default: 24)
   --keep-stale  do not repeat jobs that passed on other code or with other parameters
   --built       skip the build
   --status      print the table, and run nothing

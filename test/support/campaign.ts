@@ -9,9 +9,10 @@ export function ciOrCampaign<T>(ci: T, campaign: T): T {
   return SEEDS === undefined ? ci : campaign;
 }
 
-/** Consecutive seeds: `countInCi` of them, or `CAMPAIGN_SEEDS` if that is set. */
+/** Consecutive seeds: `countInCi` of them, or `CAMPAIGN_SEEDS` if that is more. */
 export function seeds(countInCi: number, first = 1): number[] {
-  return Array.from({ length: Number(SEEDS ?? countInCi) }, (_, at) => first + at);
+  const length = Math.max(countInCi, Number(SEEDS ?? 0));
+  return Array.from({ length }, (_, at) => first + at);
 }
 
 /** The pause between the calls of a background load, which would otherwise take all CPU time. */
