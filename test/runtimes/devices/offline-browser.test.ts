@@ -377,11 +377,13 @@ describe
           const source = `import 'data:text/javascript;base64,${btoa(script)}'; import '${files.url}/worker.js'`;
           return `worker: URL.createObjectURL(new Blob([${JSON.stringify(source)}], { type: 'text/javascript' }))`;
         };
-        /** Runs `script` at each `inject`. */
-        const onInject = (
-          script: string,
-        ): string => `globalThis.faults = new BroadcastChannel('fault');
-        faults.onmessage = () => { ${script}; faults.postMessage('done'); };`;
+        /** Runs `script` at each `inject`. The standby worker has the same code, but opens no storage, and must not respond. */
+        const onInject = (script: string): string => `const openDatabase = indexedDB.open;
+        indexedDB.open = (...args) => {
+          globalThis.faults ??= new BroadcastChannel('fault');
+          faults.onmessage = () => { ${script}; faults.postMessage('done'); };
+          return openDatabase.apply(indexedDB, args);
+        };`;
         const inject = (page: BrowserPage) =>
           page.evaluate(`new Promise((resolve) => {
           const channel = new BroadcastChannel('fault');
