@@ -44,6 +44,25 @@ const COUNT_WORKERS = `void ((globalThis.loadedWorkers = 0), globalThis.Worker =
   }
 })`;
 
+/** Leaves the page when it opens the IndexedDB database `name`. The request begins in the page's last event, and stays pending. */
+function leaveWhenOpening(name: string): string {
+  return `const open = indexedDB.open.bind(indexedDB);
+  indexedDB.open = (...args) => {
+    if (args[0] !== '${name}') return open(...args);
+    const delayed = {};
+    addEventListener('pagehide', () => {
+      delete indexedDB.open;
+      const request = open(...args);
+      request.onupgradeneeded = request.onsuccess = ({ type }) => {
+        delayed.result = request.result;
+        delayed['on' + type]();
+      };
+    }, { once: true });
+    location.href = '/next';
+    return delayed;
+  };`;
+}
+
 export interface NavigationTarget {
   launch(): Promise<DrivenBrowser>;
   /** Whether the driver can freeze a tab. */
@@ -435,6 +454,24 @@ export function describeNavigation(
       if (!target.freezes) return go(tab, -1, 'single node', true);
       await resume(tab);
       return true;
+    }
+
+    for (const name of ['quorlite', 'quorlite:node-1']) {
+      define(
+        `a page that is left while it creates the database ${name} blocks no other`,
+        async () => {
+          const site = await openSite(browser);
+          const app = await openApp(site, 'single node', false);
+          const tab = await site.openTab();
+          await tab.leave(`import('/quorlite.js').then((Q) => {
+          ${leaveWhenOpening(name)}
+          Q.startNode({ inWorker: false });
+        })`);
+          await app.start(tab);
+          await add(tab, '1');
+          await app.expectStored(tab, ['1']);
+        },
+      );
     }
 
     define('a restored client of another tab reconnects', async () => {

@@ -41,7 +41,7 @@ export class IdbConnection {
     request.onupgradeneeded = () => {
       for (const store of stores) request.result.createObjectStore(store);
     };
-    const connection = new IdbConnection(await resultOf(request), row);
+    const connection = new IdbConnection(await resultOfOpening(request), row);
     if (released?.aborted) connection.close();
     released?.addEventListener('abort', () => connection.#abort());
     return connection;
@@ -140,7 +140,7 @@ export class IdbConnection {
       this.#isClosed = true;
       request.transaction!.abort();
     };
-    const db = await resultOf(request).catch((error) =>
+    const db = await resultOfOpening(request).catch((error) =>
       this.#isClosed ? null : Promise.reject(error),
     );
     if (db === null) return false;
@@ -172,10 +172,21 @@ export function resultOf<T>(request: IDBRequest<T>): Promise<T> {
   });
 }
 
+/**
+ * A page that enters the back/forward cache while it creates or upgrades a database blocks all other requests to open or delete
+ * that database. Chromium evicts a cached page when another one requests its Web Lock, so each such request asks for the same lock.
+ * It does not wait for the lock, which a frozen page may hold.
+ */
+export function resultOfOpening(request: IDBOpenDBRequest): Promise<IDBDatabase> {
+  const result = resultOf(request);
+  globalThis.navigator?.locks?.request('quorlite:opening', () => result).catch(() => {});
+  return result;
+}
+
 /** Deletes the database once all its connections have closed. Rejects with `STORAGE_FAILED`. */
 export async function deleteIdb(name: string): Promise<void> {
   try {
-    await resultOf(indexedDB.deleteDatabase(name));
+    await resultOfOpening(indexedDB.deleteDatabase(name));
   } catch (error) {
     throw idbFailed(name, error);
   }

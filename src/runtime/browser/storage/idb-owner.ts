@@ -6,7 +6,14 @@
  * is unchanged. A claim deletes the marker, which fences them. A marker that is there again fences the claimant.
  */
 import { QuorliteError } from '../../../util/error.ts';
-import { IdbConnection, MARKER, randomMarker, resultOf, VERSION } from './idb-connection.ts';
+import {
+  IdbConnection,
+  MARKER,
+  randomMarker,
+  resultOf,
+  resultOfOpening,
+  VERSION,
+} from './idb-connection.ts';
 
 /** The store of the token. Every write transaction includes it. */
 export const OWNER_STORE = 'state';
@@ -67,7 +74,7 @@ function claim(
 async function closeOtherConnections(name: string): Promise<void> {
   const request = indexedDB.open(name, VERSION + 1);
   request.onupgradeneeded = () => request.transaction!.abort();
-  await resultOf(request).catch(() => {});
+  await resultOfOpening(request).catch(() => {});
 }
 
 export function notOwner(label: string): QuorliteError {
