@@ -34,6 +34,47 @@ describe.skipIf(NO_CHROMIUM !== null)(`storage in Chromium ${NO_CHROMIUM ?? ''}`
     }
   });
 
+  test('a first start on IndexedDB can be interrupted after any transaction', {
+    timeout: 120_000,
+  }, async () => {
+    ensureBuilt();
+    const files = await serveFiles(BROWSER_FOLDER);
+    const browser = await launchChromium();
+    onTestFinished(async () => {
+      await browser.close();
+      files.close();
+    });
+    const page = await (await browser.newContext()).newPage();
+    await page.goto(files.url);
+    await page.evaluate(`(async () => {
+      const { indexedDb, startNode } = await import('/quorlite.js');
+      const { transaction } = IDBDatabase.prototype;
+      IDBDatabase.prototype.transaction = function (stores, mode, options) {
+        const isWrite = mode === 'readwrite' && this.name !== 'quorlite';
+        if (isWrite && writesLeft-- <= 0) throw new Error('interrupted');
+        return transaction.call(this, stores, mode, options);
+      };
+      globalThis.run = async (name, writes) => {
+        globalThis.writesLeft = writes;
+        const node = await startNode({ storage: indexedDb(name), inWorker: false, log: 'silent' });
+        try {
+          const failure = node.stopped.then((error) => Promise.reject(error));
+          await Promise.race([node.client.execute('CREATE TABLE IF NOT EXISTS t (n)'), failure]);
+        } finally {
+          await node.shutdown();
+        }
+      };
+    })()`);
+    const isInterrupted = (writes: number) =>
+      page.evaluate(`run('s${writes}', ${writes}).catch(() => {}).then(() => writesLeft < 0)`);
+    let writes = 0;
+    while (await isInterrupted(writes)) {
+      await page.evaluate(`run('s${writes}', Infinity)`);
+      writes++;
+    }
+    expect(writes).toBeGreaterThan(2);
+  });
+
   test('a small database takes little of the quota after a reload', {
     timeout: 120_000,
   }, async () => {

@@ -62,11 +62,6 @@ export class IdbDatabase {
     return this.#error;
   }
 
-  /** Rejects all further changes, because a write outside the queue has failed (rule D3). */
-  fail(error: QuorliteError): void {
-    this.#error ??= error;
-  }
-
   /** `value` is called when the transaction begins. `bytes` is its approximate size. */
   put(store: IdbStoreName, key: IDBValidKey, bytes: number, value: () => unknown): void {
     const { codec } = this;
@@ -110,7 +105,7 @@ export class IdbDatabase {
     }
   }
 
-  /** Starts a strict transaction outside the queue. It aborts unless this is still the database's owner. */
+  /** Starts a strict transaction. It aborts unless this is still the database's owner. */
   transaction(stores: readonly IdbStoreName[], mode: IDBTransactionMode): IDBTransaction {
     const connection = this.#connection;
     const transaction = connection.transaction([OWNER_STORE, ...stores], mode, {
@@ -120,14 +115,14 @@ export class IdbDatabase {
     const owner = connection.readMarker(transaction);
     owner.onsuccess = () => {
       if (owner.result === connection.marker) return;
-      this.fail(notOwner(this.label));
+      this.#error ??= notOwner(this.label);
       transaction.abort();
     };
     return transaction;
   }
 
   /** Runs an idempotent transaction, and runs it again if the browser had closed the connection. */
-  async reconnecting<T>(run: () => Promise<T>): Promise<T> {
+  async #reconnecting<T>(run: () => Promise<T>): Promise<T> {
     const connection = this.#connection;
     const { db } = connection;
     try {
@@ -186,7 +181,7 @@ export class IdbDatabase {
       return;
     }
     const values: unknown[] = [];
-    this.reconnecting(() => this.#write(batch, values)).then(
+    this.#reconnecting(() => this.#write(batch, values)).then(
       () => this.#finish(batch),
       (error) => this.#failed(batch, error),
     );

@@ -1,8 +1,9 @@
-/** The identity store in IndexedDB, built on `idb-keyval` with strict transactions. */
-import { get, set, type UseStore } from 'idb-keyval';
+/**
+ * The identity store in IndexedDB. It shares the write queue of the log and the checkpoints, because neither can be opened
+ * if it becomes durable before the identity.
+ */
+import { get, type UseStore } from 'idb-keyval';
 import type { Identity, IdentityStore } from '../../../storage/contract.ts';
-import type { QuorliteError } from '../../../util/error.ts';
-import { idbFailed } from './idb-connection.ts';
 import type { IdbDatabase } from './idb-database.ts';
 
 const IDENTITY = 'identity';
@@ -16,8 +17,6 @@ export interface IdbIdentityStore extends IdentityStore {
    * failure.
    */
   whenClean(run: () => void): void;
-  /** Resolves when the saves so far have succeeded or failed. */
-  settled(): Promise<void>;
 }
 
 /**
@@ -33,40 +32,26 @@ export async function openIdbIdentity(database: IdbDatabase): Promise<IdbIdentit
     found && codec ? codec.decode('state', IDENTITY, found) : found
   ) as Identity | null;
   let unsaved = 0;
-  let failure: QuorliteError | null = null;
-  let last: Promise<void> = Promise.resolve();
   const waiting: (() => void)[] = [];
-
-  async function save(identity: Identity): Promise<void> {
-    try {
-      const stored = codec?.encode('state', IDENTITY, identity) ?? identity;
-      await database.reconnecting(() => set(IDENTITY, stored, useStore));
-      unsaved--;
-    } catch (error) {
-      failure ??= idbFailed(database.label, error);
-      // The node's next write fails with this error.
-      database.fail(failure);
-    }
-    if (unsaved === 0) for (const run of waiting.splice(0)) run();
-  }
 
   return {
     get isDirty() {
       return unsaved > 0;
     },
 
-    settled: () => last,
     load: () => current,
     save(identity) {
-      if (failure !== null) throw failure;
+      if (database.failure !== null) throw database.failure;
       current = identity;
       unsaved++;
-      // Saves run serially, so that the newest one wins.
-      last = last.then(() => save(identity));
+      database.put('state', IDENTITY, 0, () => identity);
+      database.flush((error) => {
+        if (error === null && --unsaved === 0) for (const run of waiting.splice(0)) run();
+      });
     },
     whenClean(run) {
       if (unsaved === 0) run();
-      else if (failure === null) waiting.push(run);
+      else if (database.failure === null) waiting.push(run);
     },
   };
 }

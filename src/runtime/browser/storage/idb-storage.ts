@@ -37,8 +37,7 @@ export async function openIndexedDb(
       sync: sync.mode === 'durable' ? sync : { mode: 'durable' },
       isDirty: () => identity.isDirty,
       whenClean: (run) => identity.whenClean(run),
-      // An observer ignores its checkpoint unless the identity names its cluster.
-      close: () => identity.settled().then(close),
+      close,
     };
   } catch (error) {
     await close();
