@@ -12,7 +12,7 @@ const IN_CI = [
   'a page that is suspended while it writes in the page loses and repeats no write',
   'a frozen page with a node in a worker resumes without a network',
   'a frozen page with a node in the page resumes without a network',
-  'a page that is left while it creates the database quorlite:node-1 blocks no other',
+  'a page that is left while it opens the database quorlite:node-1 blocks no other',
   'memory() in a worker keeps its data while its page does',
   'a node in the page stops when its lock is taken away',
   'a restored page cannot read the rows of the next user',

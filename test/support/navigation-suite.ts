@@ -63,12 +63,33 @@ function leaveWhenOpening(name: string): string {
   };`;
 }
 
+/** Leaves the page in the transaction that creates the database `name`, and keeps that transaction from committing. */
+function leaveWhenCreating(name: string): string {
+  return `const { createObjectStore } = IDBDatabase.prototype;
+  IDBDatabase.prototype.createObjectStore = function (...args) {
+    const store = createObjectStore.apply(this, args);
+    if (this.name !== '${name}') return store;
+    IDBDatabase.prototype.createObjectStore = createObjectStore;
+    const keepBusy = () => (store.get(0).onsuccess = keepBusy);
+    keepBusy();
+    location.href = '/next';
+    return store;
+  };`;
+}
+
+const INTERRUPTED_OPENINGS = ['quorlite', 'quorlite:node-1'].flatMap((name) => [
+  { when: `opens the database ${name}`, leave: leaveWhenOpening(name) },
+  { when: `creates the database ${name}`, leave: leaveWhenCreating(name) },
+]);
+
 export interface NavigationTarget {
   launch(): Promise<DrivenBrowser>;
   /** Whether the driver can freeze a tab. */
   readonly freezes: boolean;
   /** Whether the browser always restores such a page from its cache. Otherwise it may load the page again. */
   restores(page: { readonly kind: Kind | 'memory'; readonly inWorker: boolean }): boolean;
+  /** Whether a page that is cached while it commits a new IndexedDB database blocks that database. */
+  readonly blocksOnCreation?: boolean;
   /** The names of the tests to define. Default: all. */
   readonly only?: readonly string[] | undefined;
 }
@@ -388,6 +409,11 @@ export function describeNavigation(
         const site = await openSite(browser);
         const app = await openApp(site, 'single node', inWorker);
         const tab = await site.openTab();
+        if (target.blocksOnCreation && !inWorker) {
+          await app.start(tab);
+          await tab.evaluate('node.shutdown()');
+          await tab.reload();
+        }
         await tab.leave(`import('/quorlite.js').then(async (Q) => {
           globalThis.starting = Q.startNode({ inWorker: ${inWorker} });
           const isHeld = async () => (await navigator.locks.query()).held.some(({ name }) => name.endsWith(':node-1'));
@@ -456,22 +482,19 @@ export function describeNavigation(
       return true;
     }
 
-    for (const name of ['quorlite', 'quorlite:node-1']) {
-      define(
-        `a page that is left while it creates the database ${name} blocks no other`,
-        async () => {
-          const site = await openSite(browser);
-          const app = await openApp(site, 'single node', false);
-          const tab = await site.openTab();
-          await tab.leave(`import('/quorlite.js').then((Q) => {
-          ${leaveWhenOpening(name)}
+    for (const { when, leave } of INTERRUPTED_OPENINGS) {
+      define(`a page that is left while it ${when} blocks no other`, async () => {
+        const site = await openSite(browser);
+        const app = await openApp(site, 'single node', false);
+        const tab = await site.openTab();
+        await tab.leave(`import('/quorlite.js').then((Q) => {
+          ${leave}
           Q.startNode({ inWorker: false });
         })`);
-          await app.start(tab);
-          await add(tab, '1');
-          await app.expectStored(tab, ['1']);
-        },
-      );
+        await app.start(tab);
+        await add(tab, '1');
+        await app.expectStored(tab, ['1']);
+      });
     }
 
     define('a restored client of another tab reconnects', async () => {

@@ -104,7 +104,7 @@ export async function startNode(config: BrowserNodeConfig = {}): Promise<Browser
       complete = await (await offlineCode).withSameUser(complete, tab, ended);
     // A page that resumes keeps its storage and its user.
     hostConfig = complete;
-    if (isFirst && inWorker && isDurable) void checkSiteData(host);
+    if (isFirst && inWorker && isDurable) void checkSiteData(host, canFreeze);
     return inWorker ? workerStarter(complete, standby) : inlineStarter(complete, retained);
   }
   const host = new Supervisor(prepare, {
@@ -232,7 +232,8 @@ function delegateTo<T extends object>(current: () => T): T {
 }
 
 /** Runs while the worker is loading. Chromium stalls if new files are used while those from before a clearing are open. */
-async function checkSiteData(host: Supervisor): Promise<void> {
+async function checkSiteData(host: Supervisor, isChromium: boolean): Promise<void> {
   if (await SiteData.isReloadAfterClearing()) host.postponeStart();
-  else await SiteData.prepare();
+  // In WebKit, a page that is cached while it commits a new database blocks that database. A worker is terminated instead.
+  else if (isChromium) await SiteData.prepare();
 }

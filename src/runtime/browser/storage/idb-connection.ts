@@ -4,6 +4,7 @@
  * has created the database again.
  */
 import { QuorliteError } from '../../../util/error.ts';
+import { whileActive } from '../page-lifecycle.ts';
 
 export const VERSION = 1;
 export const MARKER = 'incarnation';
@@ -66,13 +67,7 @@ export class IdbConnection {
 
   /** The unfinished transactions of a suspended page would block those of other pages. */
   #abort(): void {
-    for (const transaction of this.#transactions) {
-      try {
-        transaction.abort();
-      } catch {
-        // It is already committing.
-      }
-    }
+    for (const transaction of this.#transactions) abort(transaction);
     this.close();
   }
 
@@ -173,14 +168,22 @@ export function resultOf<T>(request: IDBRequest<T>): Promise<T> {
 }
 
 /**
- * A page that enters the back/forward cache while it creates or upgrades a database blocks all other requests to open or delete
- * that database. Chromium evicts a cached page when another one requests its Web Lock, so each such request asks for the same lock.
- * It does not wait for the lock, which a frozen page may hold.
+ * A page that is suspended while it creates or upgrades a database blocks all other requests to open or delete that database.
+ * It therefore aborts an upgrade that has begun, and WebKit aborts a later one. Chromium does not, but it evicts a cached
+ * page when another one requests its Web Lock. No request waits for that lock, which a frozen page may hold.
  */
 export function resultOfOpening(request: IDBOpenDBRequest): Promise<IDBDatabase> {
-  const result = resultOf(request);
+  const result = resultOf(request).finally(whileActive(() => () => abort(request.transaction)));
   globalThis.navigator?.locks?.request('quorlite:opening', () => result).catch(() => {});
   return result;
+}
+
+function abort(transaction: IDBTransaction | null): void {
+  try {
+    transaction?.abort();
+  } catch {
+    // It is already committing.
+  }
 }
 
 /** Deletes the database once all its connections have closed. Rejects with `STORAGE_FAILED`. */
