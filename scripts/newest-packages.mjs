@@ -105,7 +105,8 @@ try {
   for (const [folder, names] of Object.entries(NEWEST)) installNewest(folder, names.split(' '));
   for (const folder of LOCKED)
     run('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund'], folder);
-  nestOwnDependencies('src');
+  // Both need the same copies, or the bundles contain a dependency twice.
+  for (const folder of ['src', 'wasm']) nestOwnDependencies(folder);
   run(node, ['scripts/build.mjs']);
   nestOwnDependencies('dist');
   const chosen = process.argv.slice(2);
