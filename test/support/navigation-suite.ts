@@ -192,9 +192,12 @@ async function expectCaughtUp(tab: SiteTab, id: string): Promise<void> {
   await expect.poll(() => tab.evaluate('heard'), POLL).toBe(true);
 }
 
+/** A busy page gets the event late, and could be granted a lock meanwhile. So this waits for it. */
 async function freeze(tab: SiteTab): Promise<void> {
   await tab.evaluate("document.addEventListener('freeze', () => (globalThis.heard = false))");
+  const before = await tab.evaluate<number>('freezes');
   await tab.setFrozen!(true);
+  await expect.poll(() => tab.evaluate('freezes'), POLL).toBeGreaterThan(before);
 }
 
 async function resume(tab: SiteTab): Promise<void> {
