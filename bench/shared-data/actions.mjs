@@ -59,7 +59,8 @@ async function callFor(server, { callers, call }, ms) {
 export async function measureActions({ rounds, ms }, report) {
   const server = await startServer({ lists: CALLERS + 1, items: 1000, dataDir: newDirectory() });
   // Its first pull turns the feed on. While it waits, the server indexes each write and looks for users to wake.
-  const device = await startPuller(server.url, CALLERS);
+  // On a fast machine, the writes during one wait exceed what the server retains.
+  const device = await startPuller(server.url, CALLERS, { startsOver: true });
   const callers = [await callersWith(server.url, 'sync'), await callersWith(server.url, 'write')];
   for (const [transport, calls] of Object.entries(CALLS)) {
     const sides = calls.map((call, at) => ({ call, callers: callers[at] }));

@@ -46,8 +46,11 @@ export function post(url, token, body, through = agent) {
   });
 }
 
-/** Pulls like a device, on its own connection, but stores no rows. Resolves after the first pull. */
-export async function startPuller(url, user) {
+/**
+ * Pulls like a device, on its own connection, but stores no rows. Resolves after the first pull. It has no digests, so it
+ * cannot fall behind the bounded feed. With `startsOver`, it then repeats its first pull instead of failing.
+ */
+export async function startPuller(url, user, { startsOver = false } = {}) {
   const token = await tokenOf(user);
   const connection = new Agent({ keepAlive: true });
   let cursor = NO_CURSOR;
@@ -61,9 +64,9 @@ export async function startPuller(url, user) {
       response = exchange.receive(
         await post(`${url}/v1/sync/pull`, token, exchange.next(), connection),
       );
-    if (response.compare)
+    if (response.compare && !startsOver)
       throw new Error('the change feed does not reach back to a waiting device');
-    cursor = response.cursor;
+    cursor = response.compare ? NO_CURSOR : response.cursor;
     if (response.runs.length > 0) onRows?.();
   }
 
