@@ -7,8 +7,6 @@ describeNavigation('navigation in WebKit', WEBKIT === null, {
   launch: launchWebKit,
   freezes: false,
   restores: () => true,
-  // A known fault: see docs/known-faults.md.
-  blocksOnCreation: true,
 });
 
 describeNavigation('navigation in Firefox', FIREFOX === null, {

@@ -88,8 +88,6 @@ export interface NavigationTarget {
   readonly freezes: boolean;
   /** Whether the browser always restores such a page from its cache. Otherwise it may load the page again. */
   restores(page: { readonly kind: Kind | 'memory'; readonly inWorker: boolean }): boolean;
-  /** Whether a page that is cached while it commits a new IndexedDB database blocks that database. */
-  readonly blocksOnCreation?: boolean;
   /** The names of the tests to define. Default: all. */
   readonly only?: readonly string[] | undefined;
 }
@@ -412,11 +410,6 @@ export function describeNavigation(
         const site = await openSite(browser);
         const app = await openApp(site, 'single node', inWorker);
         const tab = await site.openTab();
-        if (target.blocksOnCreation && !inWorker) {
-          await app.start(tab);
-          await tab.evaluate('node.shutdown()');
-          await tab.reload();
-        }
         await tab.leave(`import('/quorlite.js').then(async (Q) => {
           globalThis.starting = Q.startNode({ inWorker: ${inWorker} });
           const isHeld = async () => (await navigator.locks.query()).held.some(({ name }) => name.endsWith(':node-1'));

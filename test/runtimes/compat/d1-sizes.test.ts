@@ -77,8 +77,7 @@ describe.skipIf(MISSING_WORKERD !== '')(
       );
       for (const result of await concurrently(4, () => call('batch', INSERT, MAILS)))
         expect(result).toMatchObject({ changes: MAILS.times });
-      // 10 MB of SQL and values in the campaign. The overhead of its statements adds 2.1 MB.
-      const small = ciOrCampaign({ length: 1050, times: 10_000 }, { length: 69, times: 100_000 });
+      const small = ciOrCampaign({ length: 1050, times: 10_000 }, { length: 74, times: 100_000 });
       expect(await call('batch', INSERT, small)).toMatchObject({ changes: small.times });
       expect(await call('exec', INSERT, small)).toMatchObject({ count: small.times });
       expect(await call('first', 'SELECT count(*) AS id FROM t')).toMatchObject({
