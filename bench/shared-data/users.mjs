@@ -48,7 +48,7 @@ export function post(url, token, body, through = agent) {
 
 /**
  * Pulls like a device, on its own connection, but stores no rows. Resolves after the first pull. It has no digests, so it
- * cannot fall behind the bounded feed. With `startsOver`, it then repeats its first pull instead of failing.
+ * fails if it falls behind the bounded feed. With `startsOver`, it repeats its first pull instead.
  */
 export async function startPuller(url, user, { startsOver = false } = {}) {
   const token = await tokenOf(user);
