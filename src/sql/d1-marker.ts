@@ -4,7 +4,7 @@
  */
 import { skipBlank } from './tokenizer.ts';
 
-export const D1_MARKER = '/*quorlite:d1*/';
+export const D1_MARKER = '/*ql:d1*/';
 
 const KEYWORD = /[a-z]*/iy;
 const EXPLAIN = /^(?:explain|query|plan)$/i;
