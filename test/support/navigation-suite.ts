@@ -77,7 +77,38 @@ function leaveWhenCreating(name: string): string {
   };`;
 }
 
-const INTERRUPTED_OPENINGS = ['quorlite', 'quorlite:node-1'].flatMap((name) => [
+/**
+ * Leaves the page in the transaction that creates the database `name`, which commits after `requests` slow requests.
+ * A navigation takes a few tasks, so in WebKit it mostly ends during the commit if there are two or three.
+ */
+function leaveWhenCommitting(name: string, requests: number): string {
+  return `const { createObjectStore } = IDBDatabase.prototype;
+  IDBDatabase.prototype.createObjectStore = function (...args) {
+    const store = createObjectStore.apply(this, args);
+    if (this.name !== '${name}') return store;
+    IDBDatabase.prototype.createObjectStore = createObjectStore;
+    const keepBusy = (left) => {
+      for (const end = Date.now() + 30; Date.now() < end; );
+      if (left > 0) store.get(0).onsuccess = () => keepBusy(left - 1);
+    };
+    location.href = '/next';
+    keepBusy(${requests});
+    return store;
+  };`;
+}
+
+/** Leaves the page in its first IndexedDB write, and keeps that write from committing. */
+const LEAVE_WHEN_WRITING = `const { put } = IDBObjectStore.prototype;
+IDBObjectStore.prototype.put = function (...args) {
+  IDBObjectStore.prototype.put = put;
+  const keepBusy = () => (this.get(0).onsuccess = keepBusy);
+  keepBusy();
+  location.href = '/next';
+  return put.apply(this, args);
+};`;
+
+const DATABASES = ['quorlite', 'quorlite:node-1'];
+const INTERRUPTED_OPENINGS = DATABASES.flatMap((name) => [
   { when: `opens the database ${name}`, leave: leaveWhenOpening(name) },
   { when: `creates the database ${name}`, leave: leaveWhenCreating(name) },
 ]);
@@ -172,6 +203,12 @@ async function openApp(site: Site, kind: Kind, inWorker: boolean, usualBuild = '
 
 async function add(tab: SiteTab, id: string): Promise<void> {
   expect(await tab.evaluate(`add('${id}')`)).toBe('ok');
+}
+
+/** Checks a restored page whose `starting` was pending. A browser may cancel the downloads of a page that it caches. */
+async function expectLateStart(tab: SiteTab, ids: readonly string[]): Promise<void> {
+  const read = `starting.then(({ client }) => client.queryColumn('${IDS}'), ({ code }) => code)`;
+  expect([ids, 'NOT_READY']).toContainEqual(await tab.evaluate(read));
 }
 
 /** Starts a live query and a listener, whose latest results are in `seen` and `heard`. */
@@ -418,10 +455,7 @@ export function describeNavigation(
         })`);
         await app.start(tab);
         await add(tab, '1');
-        if (!(await tab.go(-1))) return;
-        // A browser may cancel the downloads of a page that it caches.
-        const read = `starting.then(({ client }) => client.queryColumn('${IDS}'), ({ code }) => code)`;
-        expect([['1'], 'NOT_READY']).toContainEqual(await tab.evaluate(read));
+        if (await tab.go(-1)) await expectLateStart(tab, ['1']);
       });
 
       define(`a node ${place} opens its custom transport again`, async () => {
@@ -492,6 +526,43 @@ export function describeNavigation(
         await app.expectStored(tab, ['1']);
       });
     }
+
+    for (const name of DATABASES) {
+      define(
+        `a page that is left while it commits the database ${name} blocks no other`,
+        async () => {
+          for (const requests of [1, 2, 3, 4, 2, 3, 2, 3]) {
+            const site = await openSite(browser);
+            const app = await openApp(site, 'single node', false);
+            const tab = await site.openTab();
+            await tab.leave(`import('/quorlite.js').then((Q) => {
+            ${leaveWhenCommitting(name, requests)}
+            globalThis.starting = Q.startNode({ inWorker: false });
+          })`);
+            await app.start(tab);
+            await add(tab, '1');
+            if (await tab.go(-1)) await expectLateStart(tab, ['1']);
+            await tab.close();
+          }
+        },
+      );
+    }
+
+    define(
+      'a page that is left while it prepares the storage of its worker blocks no other',
+      async () => {
+        const site = await openSite(browser);
+        const app = await openApp(site, 'single node', true);
+        const tab = await site.openTab();
+        await tab.leave(`import('/quorlite.js').then((Q) => {
+        ${LEAVE_WHEN_WRITING}
+        Q.startNode().then(() => (location.href = '/next'));
+      })`);
+        await app.start(tab);
+        await add(tab, '1');
+        await app.expectStored(tab, ['1']);
+      },
+    );
 
     define('a restored client of another tab reconnects', async () => {
       const { site, tab } = await begin('single node', true, "nodes: { 1: 'http://1.tab' }");

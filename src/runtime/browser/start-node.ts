@@ -234,6 +234,6 @@ function delegateTo<T extends object>(current: () => T): T {
 /** Runs while the worker is loading. Chromium stalls if new files are used while those from before a clearing are open. */
 async function checkSiteData(host: Supervisor, isChromium: boolean): Promise<void> {
   if (await SiteData.isReloadAfterClearing()) host.postponeStart();
-  // In WebKit, a page that is cached while it commits a new database blocks that database. A worker is terminated instead.
+  // In WebKit, a page that is cached during this write would block the database. A worker is terminated instead.
   else if (isChromium) await SiteData.prepare();
 }

@@ -4,7 +4,7 @@
  * has created the database again.
  */
 import { QuorliteError } from '../../../util/error.ts';
-import { whileActive } from '../page-lifecycle.ts';
+import { isSuspended, whileActive } from '../page-lifecycle.ts';
 
 export const VERSION = 1;
 export const MARKER = 'incarnation';
@@ -169,13 +169,22 @@ export function resultOf<T>(request: IDBRequest<T>): Promise<T> {
 
 /**
  * A page that is suspended while it creates or upgrades a database blocks all other requests to open or delete that database.
- * It therefore aborts an upgrade that has begun, and WebKit aborts a later one. Chromium does not, but it evicts a cached
+ * It therefore abandons an upgrade that has begun, and WebKit aborts a later one. Chromium does not, but it evicts a cached
  * page when another one requests its Web Lock. No request waits for that lock, which a frozen page may hold.
  */
 export function resultOfOpening(request: IDBOpenDBRequest): Promise<IDBDatabase> {
-  const result = resultOf(request).finally(whileActive(() => () => abort(request.transaction)));
+  const stopWatching = whileActive(() => () => {
+    if (isSuspended()) abandon(request);
+  });
+  const result = resultOf(request).finally(stopWatching);
   globalThis.navigator?.locks?.request('quorlite:opening', () => result).catch(() => {});
   return result;
+}
+
+/** WebKit does not end a committed upgrade until the page has handled its `success` event or closed the connection. */
+function abandon(request: IDBOpenDBRequest): void {
+  abort(request.transaction);
+  if (request.readyState === 'done') request.result?.close();
 }
 
 function abort(transaction: IDBTransaction | null): void {
