@@ -13,6 +13,7 @@ const IN_CI = [
   'a frozen page with a node in a worker resumes without a network',
   'a frozen page with a node in the page resumes without a network',
   'a page that is left while it opens the database quorlite:node-1 blocks no other',
+  "a tab's start waits while another tab downloads its node in a worker",
   'memory() in a worker keeps its data while its page does',
   'a node in the page stops when its lock is taken away',
   'a restored page cannot read the rows of the next user',

@@ -32,6 +32,8 @@ export interface Site {
   readonly refused: Set<string>;
   /** The names of the files that were requested, in order. */
   readonly requested: readonly string[];
+  /** Delays the responses for a file until the returned function is called. */
+  delay(name: string): () => void;
   /** While the site is unreachable, it drops every request. */
   setReachable(isReachable: boolean): void;
   openTab(): Promise<SiteTab>;
@@ -52,12 +54,14 @@ export async function openSite(browser: DrivenBrowser, oldBuild = ''): Promise<S
   const withheld = new Set<string>();
   const refused = new Set<string>();
   const requested: string[] = [];
+  const delays = new Map<string, Promise<void>>();
   let isReachable = true;
   let shown = 0;
   let links = 0;
-  const server = createServer(({ url = '' }, response) => {
+  const server = createServer(async ({ url = '' }, response) => {
     const name = basename(url);
     requested.push(name);
+    await delays.get(name);
     if (!isReachable) return void response.destroy();
     const type = TYPES[extname(name)];
     const path = join(url.startsWith('/old/') ? oldBuild : BROWSER_FOLDER, name);
@@ -109,6 +113,12 @@ export async function openSite(browser: DrivenBrowser, oldBuild = ''): Promise<S
     };
   }
 
+  function delay(name: string): () => void {
+    let release!: () => void;
+    delays.set(name, new Promise((resolve) => (release = resolve)));
+    return release;
+  }
+
   const setReachable = (value: boolean): void => void (isReachable = value);
-  return { url, withheld, refused, requested, setReachable, openTab };
+  return { url, withheld, refused, requested, delay, setReachable, openTab };
 }

@@ -458,6 +458,24 @@ export function describeNavigation(
         if (await tab.go(-1)) await expectLateStart(tab, ['1']);
       });
 
+      define(`a tab's start waits while another tab downloads its node ${place}`, async () => {
+        const site = await openSite(browser);
+        const [first, second] = [await site.openTab(), await site.openTab()];
+        const release = site.delay('sqlite3-hot.wasm');
+        const start = `import('/quorlite.js').then((Q) => {
+          globalThis.starting = Q.startNode({ inWorker: ${inWorker} });
+        })`;
+        await first.evaluate(start);
+        const isHeld = `navigator.locks.query().then(({ held }) => held.some(({ name }) => name.endsWith(':node-1')))`;
+        await expect.poll(() => first.evaluate(isHeld), POLL).toBe(true);
+        await second.evaluate(start);
+        const state = `Promise.race([starting.then(() => 'started'), new Promise((done) => setTimeout(done, 2000, 'pending'))])`;
+        expect(await second.evaluate(state)).toBe('pending');
+        release();
+        const read = `starting.then(async (node) => [await node.client.queryValue('SELECT 1'), node.runsHere])`;
+        expect(await second.evaluate(read)).toEqual([1, false]);
+      });
+
       define(`a node ${place} opens its custom transport again`, async () => {
         const links = `links: { suffix: '.test', open() {
           (globalThis.calls ??= []).push('open');

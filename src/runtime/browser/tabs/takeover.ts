@@ -149,6 +149,8 @@ export class Contender {
       lock === null ? true : run(),
     );
     if (!isTaken) return;
+    // The tab with the lock may still be downloading the engine, which takes about as long as it does here.
+    await Promise.race([queued.probe.ask(), queued.loading.catch(() => {})]);
     this.#events.waiting();
     // A tab that cannot load the engine must not take over.
     await queued.loading;
@@ -165,7 +167,7 @@ export class Contender {
    * here.
    */
   async #runWhenFree({ data, probe, loading }: Queued): Promise<void> {
-    probe.ask();
+    void probe.ask();
     const engines = await loading;
     // A lock from before the clearing says nothing about which tab has the new files.
     if (await data.isCleared()) throw new DataCleared();
@@ -176,7 +178,7 @@ export class Contender {
         if (!isLocked(error)) throw error;
       }
       this.#events.waiting();
-      probe.ask();
+      void probe.ask();
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
     }
   }
@@ -256,24 +258,30 @@ class OwnerProbe {
   readonly #address: string;
   readonly #channel: BroadcastChannel = new BroadcastChannel(CHANNEL);
   #runsHere = false;
+  #onResponse: () => void = () => {};
 
   constructor(address: string) {
     this.#address = address;
     this.#channel.onmessage = ({ data }: MessageEvent<ProbeMessage>) => {
       if (data.address !== address) return;
-      if (data.kind === 'runs') this.runsElsewhere = true;
-      else if (this.#runsHere) this.#post('runs');
+      if (data.kind === 'runs') {
+        this.runsElsewhere = true;
+        this.#onResponse();
+      } else if (this.#runsHere) this.#post('runs');
     };
   }
 
-  ask(): void {
+  /** Resolves when another tab responds, which may be never. */
+  ask(): Promise<void> {
     this.runsElsewhere = false;
     this.#post('asks');
+    return new Promise((resolve) => (this.#onResponse = resolve));
   }
 
-  /** From now on, this tab responds to probes. */
+  /** Responds to earlier probes, and from now on to each one. */
   runs(): void {
     this.#runsHere = true;
+    this.#post('runs');
   }
 
   close(): void {
