@@ -93,6 +93,11 @@ export async function startUp(
     checksPages(resolved, engines.engine),
     monitor.syncs,
   );
+  if (storage.hadUnfinishedRestore) {
+    logger.warn('an interrupted restore was discarded, and restored nothing', {
+      hint: 'unless backup.restoreIfEmpty repeats it, stop the node and run quorlite restore again with --move-aside',
+    });
+  }
   const servers: NodeServer[] = [];
   try {
     return await compose({ ...common, ...engines, timers, driver, storage, servers, backups });

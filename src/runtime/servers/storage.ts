@@ -32,6 +32,8 @@ import { isScratchFile } from './thread-scratch.ts';
 export interface OpenStorage extends NodeStorage {
   /** Absent for memory storage. */
   readonly disk?: DiskFolder | undefined;
+  /** Whether the directory held an interrupted restore, which is now deleted. */
+  readonly hadUnfinishedRestore: boolean;
   close(): void;
 }
 
@@ -109,7 +111,8 @@ function storageIn(options: StorageOptions): OpenStorage {
   if (!inMemory) finishMoving(raw);
   const folder = options.decrypt(raw);
   // A killed process leaves its scratch files and its unfinished restore behind.
-  if (!inMemory) removeEntry(join(raw.label, RESTORING));
+  const hadUnfinishedRestore = !inMemory && raw.exists(RESTORING);
+  if (hadUnfinishedRestore) removeEntry(join(raw.label, RESTORING));
   for (const name of folder.list()) if (isScratchFile(name)) removeFileBacking(folder, name);
   const log = logIn(folder, options);
   return {
@@ -123,6 +126,7 @@ function storageIn(options: StorageOptions): OpenStorage {
     }),
     sync: resolved.sync,
     ...(inMemory ? {} : onDisk(folder, options)),
+    hadUnfinishedRestore,
     close: () => folder.unlock(),
   };
 }

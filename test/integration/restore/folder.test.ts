@@ -163,6 +163,16 @@ test('startup completes the file move of an interrupted restore', async () => {
   expect(await numbers((await site.start('new')).client)).toEqual([1]);
 });
 
+test('the start that discards an interrupted restore warns of it', async () => {
+  const site = new Site();
+  mkdirSync(site.path('new', 'restore-unfinished'), { recursive: true });
+  const warnings: string[] = [];
+  const log = { debug() {}, info() {}, warn: (text: string) => warnings.push(text), error() {} };
+  for (let starts = 0; starts < 2; starts++)
+    await (await site.start('new', undefined, { log })).shutdown();
+  expect(warnings.filter((text) => text.includes('interrupted restore'))).toHaveLength(1);
+});
+
 /** Rewrites a log segment with valid checksums and a wrong last recorded hash. */
 async function misrecord(site: Site, key: string): Promise<void> {
   const [store, codec] = [openServerStore(site.backups), await createServerCodec({})];
