@@ -182,7 +182,7 @@ function notLoaded(script: string | URL | undefined): QuorliteError {
   const url = new URL(script ?? 'worker.js', script === undefined ? here : location.href);
   return new QuorliteError('STORAGE_FAILED', `the node's worker cannot be loaded from ${url}`, {
     hint:
-      'if your bundler does not emit the worker (esbuild does not), copy node_modules/quorlite/dist/browser to /quorlite, ' +
+      'a bundler may have renamed that file; if yours does not emit it (esbuild does not), copy node_modules/quorlite/dist/browser to /quorlite, ' +
       "and start the node with worker: '/quorlite/worker.js'",
   });
 }
