@@ -17,7 +17,7 @@ function sampleIn(wanted: string): string {
 }
 
 test.skipIf(NO_CHROMIUM !== null)(
-  'a backup replaces its tables, and a wrong or damaged file none',
+  'a backup replaces its tables, also after an interrupted import, and a wrong or damaged file none',
   { timeout: 60_000 },
   async () => {
     ensureBuilt();
@@ -61,6 +61,16 @@ test.skipIf(NO_CHROMIUM !== null)(
     const damaged = join(folder, 'damaged.db');
     writeFileSync(damaged, readFileSync(backup).fill(255, 4096, 4097));
     expect(await restore(damaged)).toEqual(['hello', 'notes', 'later']);
+
+    await second.evaluate(`(async () => {
+      const lines = Array.from({ length: 500_000 }, (_, n) => n).join('\\n');
+      const stop = new AbortController();
+      const onProgress = ({ phase, rows }) => phase === 'loading' && rows > 0 && stop.abort();
+      await db.import(new File(['n\\n', lines], 'other.csv'), { signal: stop.signal, onProgress }).catch(() => {});
+    })()`);
+    expect(await second.evaluate(`db.queryValue('SELECT state FROM quorlite_import')`)).toBe(
+      'loading',
+    );
     expect(await restore(backup)).toEqual(['saved', 'later', 'notes']);
   },
 );
