@@ -61,9 +61,10 @@ export interface BrowserNode<S extends SharingDefinition = SharingDefinition> {
  * Starts a node in the browser, or attaches to it if another tab of this origin already runs a node on the same
  * storage. Resolves when the node is running in either tab.
  *
- * Rejects with `CONFIG_INVALID`, `CORRUPT`, `ENCRYPTION_KEY`, `STORAGE_FAILED` or `NOT_SUPPORTED`, or with `NOT_READY` if a script or
- * `.wasm` file cannot be loaded. For the worker's first script, that code is `STORAGE_FAILED`. With `shared`, it rejects with `FORBIDDEN` while another user's tab has the storage, and with
- * `UNAUTHENTICATED` if there is neither a `user` nor a token.
+ * Rejects with `CONFIG_INVALID`, `CORRUPT`, `ENCRYPTION_KEY`, `STORAGE_FAILED` or `NOT_SUPPORTED`, or with `NOT_READY`
+ * if a script or `.wasm` file cannot be loaded. For the worker's first script, that code is `STORAGE_FAILED`.
+ * With `shared`, it rejects with `FORBIDDEN` while another user's tab has the storage, and with `UNAUTHENTICATED` if
+ * there is neither a `user` nor a token.
  *
  * @example
  * const node = await startNode();
