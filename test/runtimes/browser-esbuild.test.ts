@@ -50,7 +50,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`esbuild alone ${NO_CHROMIUM ?? ''}`, () =
       globalThis.answer = (async () => {
         ${start}
         return JSON.stringify(await node.client.query('SELECT 1 AS n'));
-      })().catch((error) => error.message + ' ' + error.hint);`;
+      })().catch((error) => error.code + ' ' + error.message + ' ' + error.hint);`;
     writeFileSync(join(folder, 'app.js'), script);
     const commands = blocks.find(({ code }) => code.startsWith('npx esbuild app.js'))!.code;
     const bin = join(ROOT, 'node_modules', '.bin');
@@ -70,6 +70,7 @@ describe.skipIf(NO_CHROMIUM !== null)(`esbuild alone ${NO_CHROMIUM ?? ''}`, () =
 
   test('a page without a worker URL gets an error with the fix', async () => {
     const said = await opened('const node = await startNode();');
+    expect(said).toMatch(/^STORAGE_FAILED /);
     expect(said).toContain(`cannot be loaded from ${files.url}/worker.js`);
     expect(said).toContain("worker: '/quorlite/worker.js'");
   }, 60_000);
