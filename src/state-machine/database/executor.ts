@@ -465,7 +465,7 @@ export class CommandContext {
     this.capture?.after(written, this.#hasChangedRows(changesBefore));
 
     // Read its result.
-    const reportsChanges = !hasOwnCounters || effect !== 'none';
+    const reportsChanges = !hasOwnCounters || effect !== 'none' || statement.isD1;
     const reportsRowid = !hasOwnCounters || effect === 'inserts';
     const hasAffectedRows = reportsChanges && this.#hasChangedRows(changesBefore);
     const rowsAffected = hasAffectedRows ? this.#changesOf(statement, changesBefore) : 0;
@@ -489,7 +489,7 @@ export class CommandContext {
     return text === null ? writtenBy(statement) : text.written(statement, this.schema);
   }
 
-  /** D1 also counts the rows that triggers and foreign key actions change. */
+  /** D1 counts every row that any statement changes, also through triggers, foreign key actions and virtual tables. */
   #changesOf({ isD1 }: Statement, changesBefore: number): number {
     return isD1 ? (this.writer.totalChanges() - changesBefore) >>> 0 : this.writer.changes();
   }
