@@ -398,7 +398,12 @@ export class Shipper {
         isUrgent: this.#isUrgent(cut),
         stalled,
       });
-      if (!signal.aborted) await this.#addBase(chain, base, cut.localDate);
+      try {
+        if (!signal.aborted) await this.#addBase(chain, base, cut.localDate);
+      } catch (error) {
+        // The term may end while the pointers are written. The base is complete, and usable without them.
+        if (error !== signal.reason) throw error;
+      }
       this.#copied = base;
       const { index, storedBytes: bytes } = base;
       const [to, keys] = [this.#deps.store.label, codec.sealsFor.join() || 'not encrypted'];

@@ -1,7 +1,7 @@
 /** Backups in virtual time: outages of the store, the spool's bounds, leader changes, and the reporting of gaps and damage. */
 import { expect, test } from 'vitest';
 import { encodeObject } from '../../../src/backup/format/object.ts';
-import { baseKey } from '../../../src/backup/format/object-keys.ts';
+import { baseKey, headKey } from '../../../src/backup/format/object-keys.ts';
 import type { ResolvedBackup } from '../../../src/config/backup-config.ts';
 import type { BackupRequest, BackupStatus } from '../../../src/node/backup-contract.ts';
 import type { Node } from '../../../src/node/node.ts';
@@ -403,6 +403,27 @@ test.each([true, false])(
     await site.ask({ op: 'verify', index });
   },
 );
+
+test('a requested full backup succeeds if the term ends while the leader updates its pointers', async () => {
+  const site = await beginLarge();
+  const { name } = (await site.ask({ op: 'flush' })) as { name: string };
+  const { world } = site.cluster;
+  const index = site.write();
+  const created = site.cluster.elect().service.backups!.ask({ op: 'create' }, 60_000);
+  async function until(isDone: () => boolean): Promise<void> {
+    while (!isDone()) {
+      world.run(1);
+      await new Promise(setImmediate);
+    }
+  }
+  await until(() => site.keys('/base/').length === 2);
+  const head = site.bucket.objects.get(headKey(name));
+  await until(() => site.bucket.objects.get(headKey(name)) !== head);
+  site.lead((site.leader % 3) + 1);
+  world.run(200);
+  expect(await drive(world, created)).toMatchObject({ name, copies: { length: 2 } });
+  expect(await site.ask({ op: 'verify', index })).toMatchObject({ index });
+});
 
 test('a leader takes its own full backup if the node whose upload it waits for crashes', async () => {
   const site = await beginLarge();
