@@ -3,6 +3,7 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { chainNames } from '../../../src/backup/format/catalog.ts';
 import { startNode } from '../../../src/exports/index.ts';
 import { FolderStore } from '../../../src/runtime/servers/backup-folder.ts';
 import { scratch } from '../../support/backups.ts';
@@ -67,10 +68,13 @@ test('release 0.6 continues and restores the backups that former leaders complet
     return (await db.execute('INSERT INTO t VALUES (?)', [id])).index;
   }
 
+  // The next leader inherits an upload only if its directory has the backup. No part is there yet, so the log must be.
+  await db.execute('INSERT INTO t VALUES (0)');
+  const name = await vi.waitUntil(async () => (await chainNames(new FolderStore(to)))[0], 30_000);
   await lead((await db.status()).leader === 1 ? 2 : 1);
   await expect.poll(async () => (await db.status()).backup?.copying).toBe(true);
   held.release();
-  const { name } = await db.backups.flush();
+  expect(await db.backups.flush()).toMatchObject({ name });
   await lead(3);
   expect(await db.backups.flush()).toMatchObject({ name });
 
