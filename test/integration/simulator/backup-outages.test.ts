@@ -56,7 +56,7 @@ class Site {
 
   async pass(ms: number): Promise<void> {
     for (let passed = 0; passed < ms; passed += 20) {
-      this.cluster.world.run(20);
+      this.cluster.world.run(Math.min(20, ms - passed));
       await new Promise(setImmediate);
     }
   }
@@ -410,15 +410,9 @@ test('a requested full backup succeeds if the term ends while the leader updates
   const { world } = site.cluster;
   const index = site.write();
   const created = site.cluster.elect().service.backups!.ask({ op: 'create' }, 60_000);
-  async function until(isDone: () => boolean): Promise<void> {
-    while (!isDone()) {
-      world.run(1);
-      await new Promise(setImmediate);
-    }
-  }
-  await until(() => site.keys('/base/').length === 2);
+  while (site.keys('/base/').length < 2) await site.pass(1);
   const head = site.bucket.objects.get(headKey(name));
-  await until(() => site.bucket.objects.get(headKey(name)) !== head);
+  while (site.bucket.objects.get(headKey(name)) === head) await site.pass(1);
   site.lead((site.leader % 3) + 1);
   world.run(200);
   expect(await drive(world, created)).toMatchObject({ name, copies: { length: 2 } });
