@@ -2,7 +2,7 @@
 name: quorlite
 
 x-container: &container
-  image: ${IMAGE:-quorlite:0.7.0}
+  image: ${IMAGE:-quorlite:0.8.0}
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

@@ -21,7 +21,7 @@ spec:
         - { topologyKey: topology.kubernetes.io/zone, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway, labelSelector: { matchLabels: { app: quorlite } } }
       containers:
         - name: quorlite
-          image: quorlite:0.7.0
+          image: quorlite:0.8.0
           envFrom: [{ secretRef: { name: quorlite } }] # QUORLITE_SECRET_RAFT, QUORLITE_SECRET_API
           env:
             - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }

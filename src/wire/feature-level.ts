@@ -12,13 +12,13 @@ import * as Since from './since.ts';
 export type LevelRange = readonly [oldest: number, newest: number];
 
 /** The levels that this release supports. */
-export const FEATURE_LEVELS: LevelRange = [1, 7];
+export const FEATURE_LEVELS: LevelRange = [1, 8];
 
 /** Assumed for a peer that reports no levels. */
 export const FIRST_LEVELS: LevelRange = [1, 1];
 
 /** The release that introduced each level, for messages. */
-const RELEASES: readonly string[] = ['', '0.1', '0.2', '0.3', '0.4', '0.5', '0.6', '0.7'];
+const RELEASES: readonly string[] = ['', '0.1', '0.2', '0.3', '0.4', '0.5', '0.6', '0.7', '0.8'];
 
 /** Names the releases that can apply `level`. */
 export function releaseOf(level: number): string {

@@ -205,3 +205,5 @@ export const backupUploads = 7;
 export const importKeyChecks = 7;
 /** A leader runs the writes to volatile caches of a follower that is catching up. */
 export const relayedWrites = 7;
+
+// Release 0.8
