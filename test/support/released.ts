@@ -28,6 +28,7 @@ export const RELEASED_LEVELS: { readonly [commit: string]: number } = {
   d56d9884: 4,
   '4ece1772': 5,
   '8a7f93b5': 6,
+  '7ba2ab57': 7,
 };
 
 /** The commits that were released, oldest first. */

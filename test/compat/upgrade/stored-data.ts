@@ -27,7 +27,7 @@ export interface Queries {
 export const SECRET_API = 'released-data-api-secret';
 const SECRET_RAFT = 'released-data-raft-secret';
 /** Stored topic events and changes expire after a year, so the nodes run on a clock that starts shortly after they were written. */
-const SHIFT_MS = Date.parse('2027-01-03T15:30Z') - Date.now();
+const SHIFT_MS = Date.parse('2027-01-05T10:30Z') - Date.now();
 const CLOCK = `const now = Date.now; Date.now = () => now() + ${SHIFT_MS};`;
 const COMMAND = [
   process.execPath,

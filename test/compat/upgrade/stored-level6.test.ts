@@ -58,12 +58,15 @@ let unpacked: string;
 
 vi.setConfig({ testTimeout: 180_000 });
 
-beforeAll(() => {
-  ensureBuilt();
-  unpacked = unpack('8a7f93b5');
-});
+/** The tests of the enclosing suite use the data of `release`. */
+function useDataOf(release: string): void {
+  beforeAll(() => {
+    ensureBuilt();
+    unpacked = unpack(release);
+  });
 
-afterAll(() => rmSync(unpacked, { recursive: true, force: true }));
+  afterAll(() => rmSync(unpacked, { recursive: true, force: true }));
+}
 
 function pathOf(...names: string[]): string {
   return join(unpacked, 'level6', ...names);
@@ -134,69 +137,116 @@ async function expectDevice(
   await expectRows(device.client, { [ITEMS]: items! });
 }
 
-describe.each(['clean', 'killed'])('%s', (name) => {
-  test('a node and its shared device', async () => {
-    const { sharing, keys, catalog } = expectedOf(name);
-    const provider = new Provider();
-    onTestFinished(() => provider.close());
-    // A JWT is verified by the real date, so it is issued before the clock is shifted.
-    const token = provider.issue({ sub: 'user-a', scope: 'quorlite:sync' });
-    const [client, [url]] = await startOn(pathOf(name, 'node'), { jwt: await provider.listen() });
-    await expectSharing(client, sharing);
-    await expectKey(url!, keys);
-    await expectKey(url!, { key: keys.refused, rows: null });
-    const databases = (await client.databases.list()).filter(
-      (one) => !one.name.startsWith('_undo@'),
-    );
-    expect(
-      databases.map(({ name, protected: guarded, file }) => ({
-        name,
-        guarded,
-        path: file?.path,
-        mode: file?.mode,
-      })),
-    ).toEqual(catalog);
-    await expect(client.databases.delete('guarded')).rejects.toMatchObject({ code: 'FORBIDDEN' });
-    await expectDevice(name, client, url!, token);
-  });
+describe.each([
+  { release: '8a7f93b5', lastIndex: 124 },
+  { release: '7ba2ab57', lastIndex: 122 },
+])('data stored by $release', ({ release, lastIndex }) => {
+  useDataOf(release);
 
-  test.skipIf(NODE_24.missing)("the declared files of that node's client", async () => {
-    const [client, [url]] = await startOn(pathOf(name, 'node'));
-    mkdirSync(pathOf(name, 'client/tmp'));
-    const env = { ...DECLARED, QUORLITE_URL: url!, QUORLITE_TOKEN: SECRET_API };
-    expect(await runOnce(pathOf(name, 'client'), env, APPLICATION)).toEqual(expectedOf(name).app);
-    const db = client.database('data@app.db');
-    expect(await db.queryValue('SELECT count(*) FROM t')).toBe(391);
-    await expect(db.execute("INSERT INTO t (v) VALUES ('Ü')")).rejects.toMatchObject({
-      code: 'SQL_NOT_ALLOWED',
+  describe.each(['clean', 'killed'])('%s', (name) => {
+    test('a node and its shared device', async () => {
+      const { sharing, keys, catalog } = expectedOf(name);
+      const provider = new Provider();
+      onTestFinished(() => provider.close());
+      // A JWT is verified by the real date, so it is issued before the clock is shifted.
+      const token = provider.issue({ sub: 'user-a', scope: 'quorlite:sync' });
+      const [client, [url]] = await startOn(pathOf(name, 'node'), { jwt: await provider.listen() });
+      await expectSharing(client, sharing);
+      await expectKey(url!, keys);
+      await expectKey(url!, { key: keys.refused, rows: null });
+      const databases = (await client.databases.list()).filter(
+        (one) => !one.name.startsWith('_undo@'),
+      );
+      expect(
+        databases.map(({ name, protected: guarded, file }) => ({
+          name,
+          guarded,
+          path: file?.path,
+          mode: file?.mode,
+        })),
+      ).toEqual(catalog);
+      await expect(client.databases.delete('guarded')).rejects.toMatchObject({ code: 'FORBIDDEN' });
+      await expectDevice(name, client, url!, token);
+    });
+
+    test.skipIf(NODE_24.missing)("the declared files of that node's client", async () => {
+      const [client, [url]] = await startOn(pathOf(name, 'node'));
+      mkdirSync(pathOf(name, 'client/tmp'));
+      const env = { ...DECLARED, QUORLITE_URL: url!, QUORLITE_TOKEN: SECRET_API };
+      expect(await runOnce(pathOf(name, 'client'), env, APPLICATION)).toEqual(expectedOf(name).app);
+      const db = client.database('data@app.db');
+      expect(await db.queryValue('SELECT count(*) FROM t')).toBe(391);
+      await expect(db.execute("INSERT INTO t (v) VALUES ('Ü')")).rejects.toMatchObject({
+        code: 'SQL_NOT_ALLOWED',
+      });
+    });
+
+    test.skipIf(NODE_24.missing)('the declared files of an embedded node', async () => {
+      expect(await runOnce(pathOf(name, 'driver'), DECLARED, APPLICATION)).toEqual(
+        expectedOf(name).driver,
+      );
+      expect(readFileSync(pathOf(name, 'driver/data/app.db')).includes('upgraded')).toBe(true);
     });
   });
 
-  test.skipIf(NODE_24.missing)('the declared files of an embedded node', async () => {
-    expect(await runOnce(pathOf(name, 'driver'), DECLARED, APPLICATION)).toEqual(
-      expectedOf(name).driver,
-    );
-    expect(readFileSync(pathOf(name, 'driver/data/app.db')).includes('upgraded')).toBe(true);
+  test('the whole log replays to the hash that the release recorded', async () => {
+    const [client] = await startOn(restoreBackup(pathOf('killed'), lastIndex));
+    await expectSharing(client, expectedOf('killed').sharing);
   });
-});
 
-test('the whole log replays to the hash that the release recorded', async () => {
-  const [client] = await startOn(restoreBackup(pathOf('killed'), 124));
-  await expectSharing(client, expectedOf('killed').sharing);
-});
+  test('a spool completes the backup that an outage interrupted', async () => {
+    const [client] = await startOn(pathOf('spool/node'), {
+      backup: { to: pathOf('spool/backups') },
+    });
+    const { index } = await client.execute("INSERT INTO t (v) VALUES ('upgraded')");
+    await expect
+      .poll(async () => (await client.status()).backup?.index)
+      .toBeGreaterThanOrEqual(index);
+    // Only the spool had this entry.
+    const spooled = expectedOf('spool').index;
+    restoreBackup(pathOf('spool'), spooled, ['--index', String(spooled)]);
+  });
 
-test('a spool completes the backup that an outage interrupted', async () => {
-  const [client] = await startOn(pathOf('spool/node'), { backup: { to: pathOf('spool/backups') } });
-  const { index } = await client.execute("INSERT INTO t (v) VALUES ('upgraded')");
-  await expect
-    .poll(async () => (await client.status()).backup?.index)
-    .toBeGreaterThanOrEqual(index);
-  // Only the spool had this entry.
-  const spooled = expectedOf('spool').index;
-  restoreBackup(pathOf('spool'), spooled, ['--index', String(spooled)]);
+  test.skipIf(MISSING_WORKERD)(
+    `Durable Objects and a shared device ${MISSING_WORKERD}`,
+    async () => {
+      const entry = pathOf('worker.js');
+      writeFileSync(entry, WORKER);
+      const worker = await WorkerdProcess.create({
+        entry,
+        variables: () => ({ QUORLITE_SECRET_API: SECRET_API }),
+      });
+      onTestFinished(() => worker.destroy());
+      const config = join(worker.folder, 'workerd.capnp');
+      writeFileSync(
+        config,
+        readFileSync(config, 'utf8').replace('uniqueKey = "quorlite"', 'uniqueKey = "level6"'),
+      );
+      cpSync(pathOf('objects/persist'), join(worker.folder, 'data'), { recursive: true });
+      await worker.start();
+      for (const name of ['checkpointed', 'logged']) {
+        const { sharing, sizes } = expectedOf('objects')[name];
+        const url = `${worker.url}/db/${name}`;
+        const client = await upgradedClient([url]);
+        await expectSharing(client, sharing);
+        expect(sizes).toMatchObject(
+          await client.query('SELECT count(*) AS n, sum(length(v)) AS bytes FROM sized'),
+        );
+        if (name === 'logged')
+          await expectDevice(
+            'objects',
+            client,
+            url,
+            await (await worker.get('/login/logged')).text(),
+          );
+      }
+    },
+  );
 });
 
 describe('a log that spans the switch from SQLite 3.54', () => {
+  useDataOf('8a7f93b5');
+
   function expectSwitched(client: Client): Promise<void> {
     const { sql, computed } = expectedOf('switched');
     return expectRows(client, { ...sql, 'SELECT * FROM computed': computed });
@@ -215,32 +265,4 @@ describe('a log that spans the switch from SQLite 3.54', () => {
       await expectSwitched(client);
       await expectKey(url!, expectedOf('switched').keys);
     });
-});
-
-test.skipIf(MISSING_WORKERD)(`Durable Objects and a shared device ${MISSING_WORKERD}`, async () => {
-  const entry = pathOf('worker.js');
-  writeFileSync(entry, WORKER);
-  const worker = await WorkerdProcess.create({
-    entry,
-    variables: () => ({ QUORLITE_SECRET_API: SECRET_API }),
-  });
-  onTestFinished(() => worker.destroy());
-  const config = join(worker.folder, 'workerd.capnp');
-  writeFileSync(
-    config,
-    readFileSync(config, 'utf8').replace('uniqueKey = "quorlite"', 'uniqueKey = "level6"'),
-  );
-  cpSync(pathOf('objects/persist'), join(worker.folder, 'data'), { recursive: true });
-  await worker.start();
-  for (const name of ['checkpointed', 'logged']) {
-    const { sharing, sizes } = expectedOf('objects')[name];
-    const url = `${worker.url}/db/${name}`;
-    const client = await upgradedClient([url]);
-    await expectSharing(client, sharing);
-    expect(sizes).toMatchObject(
-      await client.query('SELECT count(*) AS n, sum(length(v)) AS bytes FROM sized'),
-    );
-    if (name === 'logged')
-      await expectDevice('objects', client, url, await (await worker.get('/login/logged')).text());
-  }
 });
