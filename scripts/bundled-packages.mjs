@@ -47,7 +47,7 @@ export function isPackageChunk({ moduleIds }) {
   return moduleIds.some((path) => PACKAGE_DIRECTORY.test(path));
 }
 
-/** The size budget requires it. Functions and classes keep their names, which stack traces and some errors use. */
+/** Makes the package smaller. Functions and classes keep their names, which stack traces and some errors use. */
 function shortenVariables(source, chunk) {
   if (!isPackageChunk(chunk)) return null;
   const { code, errors } = minifySync(chunk.fileName, source, {

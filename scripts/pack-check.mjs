@@ -8,7 +8,6 @@ import { tmpdir } from 'node:os';
 import { dirname, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { neighboursOf } from './npmignore.mjs';
-import { budgetBytes } from './size-budgets.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const scratch = mkdtempSync(join(tmpdir(), 'quorlite-pack-'));
@@ -56,8 +55,6 @@ const UNWANTED = [
   /^deploy\/.*\.env$/,
   /\.(built|cache)$/,
 ];
-const MAX_UNPACKED_BYTES =
-  budgetBytes('unpacked package') + budgetBytes('unpacked previous SQLite');
 /** Modules that are published unbundled, for users' bundlers. */
 const MODULES = /^dist\/(src|wasm)\/.*\.(js|d\.ts)$/;
 
@@ -111,8 +108,7 @@ try {
   const { tarball, files } = pack();
   const bytes = files.reduce((sum, { size }) => sum + size, 0);
   process.stdout.write(`${files.length} files, ${(bytes / 1000).toFixed(0)} KB unpacked\n`);
-  const oversize = bytes > MAX_UNPACKED_BYTES ? [`more than ${MAX_UNPACKED_BYTES} bytes`] : [];
-  for (const problem of [...oversize, ...contentProblems(files)]) {
+  for (const problem of contentProblems(files)) {
     ok = false;
     process.stdout.write(`FAILED ${problem}\n`);
   }

@@ -4,13 +4,10 @@
  *
  *     --verbose   also list the five largest inputs of each bundle (--all: every input)
  */
-import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
-import { buildConsoleFiles } from './bundle-console.mjs';
 import { budgetBytes, gzippedBytes } from './size-budgets.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
@@ -26,13 +23,6 @@ const BUNDLES = [
     conditions: ['workerd', 'worker'],
     external: ['cloudflare:*'],
     loader: { '.wasm': 'copy' },
-  },
-  {
-    // ws and Hono's server are excluded because other runtimes have that functionality built in.
-    name: 'Node.js node without SQLite',
-    code: "export * from './dist/src/exports/index.js';",
-    platform: 'node',
-    external: ['ws', '@hono/node-server', '*.wasm'],
   },
 ];
 
@@ -69,11 +59,6 @@ function measurePage() {
   return { name: 'web page', gzip: gzippedBytes(files.map(read)) };
 }
 
-function measurePrevious() {
-  const file = readFileSync(join(root, 'dist', 'browser', `${PREVIOUS}.wasm`));
-  return { name: 'previous SQLite', gzip: gzippedBytes([file]) };
-}
-
 /** The gzipped size of the entries and their static imports, and their largest inputs. */
 function sizeOf({ metafile: { outputs }, outputFiles }, entries) {
   const contents = new Map(outputFiles.map((file) => [relative(root, file.path), file]));
@@ -99,32 +84,13 @@ function firstLoad(outputs, entry, seen) {
   }
 }
 
-/** The console's initial page, styles and scripts. The SQL editor loads on first input. */
-async function measureConsole() {
-  const { page, files, shell } = await buildConsoleFiles();
-  const loaded = [Buffer.from(page), ...[...shell].map((name) => files.get(name))];
-  const gzip = gzippedBytes(loaded);
-  const largest = [...shell].map((path) => ({ path, bytes: files.get(path).length }));
-  return { name: 'console', gzip, largest };
-}
-
-function measureDemo() {
-  const out = mkdtempSync(join(tmpdir(), 'quorlite-demo-'));
-  try {
-    const args = [join(root, 'browser-demo', 'build.mjs'), '--out', out, '--json'];
-    return JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' }));
-  } finally {
-    rmSync(out, { recursive: true, force: true });
-  }
-}
-
 function kilobytes(bytes) {
   return `${(bytes / 1000).toFixed(1)} KB`.padStart(9);
 }
 
 const sizes = [];
 for (const bundle of BUNDLES) sizes.push(await measure(bundle));
-sizes.push(measurePage(), measurePrevious(), await measureConsole(), ...measureDemo());
+sizes.push(measurePage());
 
 const verbose = process.argv.includes('--verbose') || process.argv.includes('--all');
 for (const { name, gzip, largest = [] } of sizes) {

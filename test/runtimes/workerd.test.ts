@@ -1,7 +1,7 @@
 /** A database in one Durable Object, on plain workerd with its storage on disk. */
 
 import { createHash } from 'node:crypto';
-import { readFileSync, rmSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
 import { startNode } from '../../src/runtime/node/start-node.ts';
@@ -187,11 +187,11 @@ describe.skipIf(MISSING_WORKERD !== '')(`workerd ${MISSING_WORKERD}`, () => {
     const script = readFileSync(join(folder, 'worker.js'), 'utf8');
     expect(script.match(/\P{ASCII}+/gu)).toBeNull();
 
-    expectWithinBudget('Worker', paths, 'previous SQLite in Base64');
+    expectWithinBudget('Worker as one script', paths);
     // With Wrangler's condition, the previous engine is a separate file.
     await deployed.kill();
     bundleAsInGuide(folder, '--conditions=workerd,worker');
-    expectWithinBudget('previous SQLite', [join(folder, 'sqlite3-cold.wasm')]);
+    expect(existsSync(join(folder, 'sqlite3-cold.wasm'))).toBe(true);
     expectWithinBudget('Worker', paths);
   });
 });

@@ -3,11 +3,10 @@ import { readFileSync } from 'node:fs';
 import { expect } from 'vitest';
 import { budgetBytes, gzippedBytes } from '../../scripts/size-budgets.mjs';
 
-/** `included` names a part of the files that has its own budget. */
-export function expectWithinBudget(name: string, paths: Iterable<string>, included?: string): void {
+export function expectWithinBudget(name: string, paths: Iterable<string>): void {
   const bytes = gzippedBytes([...paths].map((path) => readFileSync(path)));
   if (process.env['QUORLITE_TEST_LOG']) process.stderr.write(`${name}: ${bytes} bytes gzipped\n`);
-  const budget = budgetBytes(name) + (included ? budgetBytes(included) : 0);
+  const budget = budgetBytes(name);
   expect(bytes, name).toBeLessThanOrEqual(budget);
-  expect(bytes, `${name}: files are missing`).toBeGreaterThan(budgetBytes(name) / 2);
+  expect(bytes, `${name}: files are missing`).toBeGreaterThan(budget / 2);
 }

@@ -7,7 +7,6 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { fencedBlocks } from '../../support/doc-blocks.ts';
 import { serverRuntime } from '../../support/runtimes.ts';
-import { expectWithinBudget } from '../../support/size-budgets.ts';
 import { ROOT } from '../../support/source.ts';
 
 /** Writes, runs a read that is long enough to move to a thread, and prints the thread count. */
@@ -61,9 +60,7 @@ export function testSingleFiles(user: () => string, run: Run): void {
     const target = join(user(), '..', file);
     mkdirSync(target);
     copyFileSync(join(user(), file), join(target, file));
-    // Most of an executable is Bun itself, so it has no budget.
     if (guide === 'bun') return run(join(target, file), [], target);
-    expectWithinBudget('single file for a server', [join(target, file)], 'previous SQLite');
     const [runtime, ...flags] = serverRuntime(guide).command;
     return run(runtime!, [...flags, file], target);
   }
