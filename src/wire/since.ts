@@ -207,3 +207,6 @@ export const importKeyChecks = 7;
 export const relayedWrites = 7;
 
 // Release 0.8
+
+/** An import that replaces the rows of a table checks only the foreign keys of the tables that it changes. */
+export const replacedRows = 8;
