@@ -106,9 +106,12 @@ export function buildWholeRelease(commit: string, folder: string): void {
   run(process.execPath, [join('scripts', 'build.mjs'), '--no-check'], folder);
 }
 
-/** Builds in a temporary sibling directory, so that an interrupted build is never used. */
+/**
+ * Builds in a temporary directory, so that an interrupted build is never used. It is outside `node_modules`, where the
+ * bundler of 0.7 would take its own sources for a dependency.
+ */
 function buildForServers(commit: string, folder: string): void {
-  const work = `${folder}.work`;
+  const work = join(ROOT, '.test-results', `build-${commit}`);
   rmSync(work, { recursive: true, force: true });
   checkOut(commit, work, SOURCES);
   if (!canSharePackages(work)) installBuildPackages(work);
@@ -120,6 +123,7 @@ function buildForServers(commit: string, folder: string): void {
   for (const directory of ['wasm/sqljs', 'browser'])
     cpSync(resolve('sql.js/dist/sql-wasm.wasm'), join(dist, directory, 'sql-wasm.wasm'));
   run(process.execPath, ['--input-type=module', '--eval', BUNDLE], work);
+  mkdirSync(KEPT, { recursive: true });
   renameSync(work, folder);
 }
 
