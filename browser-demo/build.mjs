@@ -1,6 +1,6 @@
 /**
  * Builds the demo and the manual as static files into `dist/demo`, or into `--out FOLDER`. `--serve [port]` also
- * serves them on the loopback address. Prints the gzipped sizes, as JSON with `--json`.
+ * serves them on the loopback address. Prints the gzipped sizes.
  */
 import { createHash } from 'node:crypto';
 import {
@@ -70,11 +70,10 @@ const INLINE_CONSTANTS = {
 const imports = new Map();
 
 await buildDemo();
-const sizes = MEASURED.map(measure);
-if (process.argv.includes('--json')) process.stdout.write(`${JSON.stringify(sizes)}\n`);
-else for (const { name, gzip } of sizes) process.stdout.write(`${name}: ${gzip} bytes gzipped\n`);
+for (const { name, gzip } of MEASURED.map(measure))
+  process.stdout.write(`${name}: ${gzip} bytes gzipped\n`);
 if (process.argv.includes('--serve')) serveDemo(Number(argument('--serve') ?? 4180));
-else if (!process.argv.includes('--json')) process.stdout.write(`copy ${out} to any static host\n`);
+else process.stdout.write(`copy ${out} to any static host\n`);
 
 /** The base URL of source links. Without one, the demo shows no source badges. */
 function sourceUrl() {

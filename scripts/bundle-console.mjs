@@ -37,32 +37,18 @@ export const CONSOLE_OPTIONS = {
   metafile: true,
 };
 
-/**
- * Returns the HTML page, all files by name, and in `shell` the names of the files that load
- * initially.
- */
-export async function buildConsoleFiles() {
+/** Returns the HTML page, and all files by name. */
+async function buildConsoleFiles() {
   const { outputFiles, metafile } = await build(CONSOLE_OPTIONS);
   const files = new Map(outputFiles.map(({ path, contents }) => [basename(path), contents]));
-  const shell = new Set();
-  /** Adds a file and its static imports to `shell`. */
-  function take(path) {
-    if (shell.has(basename(path))) return;
-    shell.add(basename(path));
-    for (const { path: next, kind } of metafile.outputs[path].imports) {
-      if (kind === 'import-statement' || kind === 'import-rule') take(next);
-    }
-  }
   const entries = Object.entries(metafile.outputs).filter(([, { entryPoint }]) => entryPoint);
   const named = (entry) => entries.find(([, { entryPoint }]) => entryPoint === entry)[0];
   const script = named('ui/console/main.tsx');
   const style = named('ui/console/console.css');
-  take(script);
-  take(style);
   const page = (await readFile(join(root, 'ui/console/index.html'), 'utf8'))
     .replace('console/SCRIPT', `console/${basename(script)}`)
     .replace('console/STYLE', `console/${basename(style)}`);
-  return { page, files, shell };
+  return { page, files };
 }
 
 export async function bundleConsole(folder) {
