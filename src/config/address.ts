@@ -31,6 +31,11 @@ export function isLoopback(host: string): boolean {
   return bare === 'localhost' || bare === '::1' || /^127(\.\d{1,3}){3}$/.test(bare);
 }
 
+/** Whether the host of a URL always means this machine. */
+export function isLocalName(host: string): boolean {
+  return isLoopback(host) || host.endsWith('.localhost');
+}
+
 /** Validates a node's URL and normalises it to origin and path, without a trailing slash. */
 export function parseNodeUrl(
   text: string,

@@ -63,10 +63,15 @@ export interface NodeConfig {
   readonly extraEngines?: readonly EngineSource[] | undefined;
   /**
    * Shared secret with which nodes authenticate each other, of at least 16 characters. `file:PATH` and `env:NAME` read
-   * it from a file or an environment variable.
+   * it from a file or an environment variable. A node with `secretApi` accepts other nodes only if this is set.
+   * Default: `QUORLITE_SECRET_RAFT`.
    */
   readonly secretRaft?: string | undefined;
-  /** API secret, which grants full admin access. Setting it makes clients authenticate. Same format as `secretRaft`. */
+  /**
+   * API secret, which grants full admin access. Setting it makes clients authenticate. Same format as `secretRaft`.
+   * A node needs it to be mounted in your server, or to have a URL that is not loopback. `'none'` states that your
+   * application or proxy authorizes every request instead. Default: `QUORLITE_SECRET_API`.
+   */
   readonly secretApi?: string | undefined;
   /** A second API secret with the same rights, for rotating `secretApi` without downtime. Same format as `secretRaft`. */
   readonly secretApiAlternate?: string | undefined;

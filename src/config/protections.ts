@@ -1,10 +1,12 @@
-/** Warnings about security settings that are set but not in force. */
-import { environmentName } from './key-syntax.ts';
+/** The security settings, and the checks that they are in force. */
+import { QuorliteError } from '../util/error.ts';
+import { isLocalName } from './address.ts';
+import { configError } from './config-error.ts';
 import type { ConfigKey } from './keys.ts';
 import type { NodeConfig } from './node-config.ts';
 import type { ResolvedConfig } from './resolved-config.ts';
 
-/** Every entry point honours each of these, refuses it, or warns that it has no effect. */
+/** Every entry point honours each of these, refuses it, or warns that it does not apply. */
 export const SECURITY_KEYS: readonly ConfigKey[] = [
   'listenRaft',
   'secretRaft',
@@ -21,42 +23,65 @@ export const SECURITY_KEYS: readonly ConfigKey[] = [
   'backup',
 ];
 
-/** Warns of the variables of security settings that are set, apart from those of the keys in `used`. */
-export function unreadVariables(
-  entryPoint: string,
-  read: (name: string) => unknown,
-  used: readonly ConfigKey[],
-  remedy: string,
-): string[] {
-  const unused = SECURITY_KEYS.filter((key) => !used.includes(key));
-  const names = [...unused.map(environmentName), 'QUORLITE_CONFIG'].filter((name) => read(name));
-  return names.length === 0 ? [] : [`${entryPoint} does not read ${names.join(', ')}: ${remedy}`];
-}
+const SET_SECRET_API =
+  "set secretApi, or set it to 'none' if your application or proxy authorizes every request and WebSocket upgrade";
 
 export function securityKeysIn(config: Omit<NodeConfig, 'storage'>): ConfigKey[] {
   return SECURITY_KEYS.filter((key) => (config as NodeConfig)[key] !== undefined);
 }
 
+/** Whether the configuration decides who checks callers: the node with `secretApi`, or the application. */
+export function isProtected({ secretApi, isProtectedByApplication }: ResolvedConfig): boolean {
+  return secretApi !== null || isProtectedByApplication;
+}
+
+/** Throws `CONFIG_INVALID` if a node with an HTTP API must not run with this configuration. */
+export function checkProtections(config: ResolvedConfig): void {
+  const { id, nodes, advertise, secretRaft, listenRaft } = config;
+  if (!isProtected(config) && advertise !== '' && !isLocalName(new URL(advertise).hostname)) {
+    throw new QuorliteError(
+      'CONFIG_INVALID',
+      `other machines can reach this node at ${advertise}, but secretApi is not set`,
+      { hint: SET_SECRET_API },
+    );
+  }
+  const hasPeers = listenRaft !== null || nodes.some((node) => node.id !== id);
+  if (isProtected(config) && hasPeers && secretRaft === null) {
+    throw configError('secretRaft', 'is not set, so any caller could join and copy the data', {
+      hint: 'set the same secretRaft on all members (quorlite config init generates one)',
+    });
+  }
+  if (config.secretApi === null && config.origins.includes('*'))
+    throw configError(
+      'origins',
+      '"*" requires secretApi; otherwise any web page could use this node',
+    );
+  if (config.audit !== 'off' && config.log === 'silent') {
+    throw configError('log', 'is silent, which would discard the audit log', {
+      hint: 'set log to error, or audit to off',
+    });
+  }
+}
+
+/** The error for every request that an application passes to a node that is not protected. */
+export function unprotectedMount(): QuorliteError {
+  return new QuorliteError('FORBIDDEN', 'a mounted node serves no requests without secretApi', {
+    hint: SET_SECRET_API,
+  });
+}
+
 /** Warns of settings that defeat each other, on a node with an HTTP API. */
 export function conflictingProtections(config: ResolvedConfig): string[] {
   const { secretApi, secretRaft, listen, tls, audit } = config;
-  const acceptsPeers = config.observe === null && config.nodes.length > 1;
   const warnings: string[] = [];
-  if (secretApi !== null && secretRaft === null && acceptsPeers)
-    warnings.push(
-      'without secretRaft, anyone who reaches this node can join the cluster and bypass secretApi',
-    );
   if (secretRaft !== null && [secretApi, config.secretApiAlternate].includes(secretRaft))
     warnings.push(
       'secretRaft is also an API secret, so its clients can act as nodes: use different secrets',
     );
-  if (secretApi === null && config.origins.includes('*'))
-    warnings.push('origins is * without secretApi, so any web page can read and change all data');
   if (tls && !tls.auto && tls.cert === null && listen !== null)
     warnings.push(
       'tls has no certificate, so the port of this node is not encrypted: set cert and key, or auto',
     );
-  if (audit !== 'off' && config.log === 'silent') warnings.push(SILENT_AUDIT);
   if (audit === 'off' && config.auditValues)
     warnings.push('auditValues has no effect while audit is off');
   if (config.encryptionKey !== null && audit !== 'off' && config.auditValues)
@@ -65,5 +90,3 @@ export function conflictingProtections(config: ResolvedConfig): string[] {
     );
   return warnings;
 }
-
-export const SILENT_AUDIT = 'log is silent, which discards the audit log: set log to error';

@@ -15,7 +15,13 @@ import {
 import { configError, type Origins } from './config-error.ts';
 import { resolveEncryptionKeys } from './encryption.ts';
 import { checkFunctions } from './functions.ts';
-import { CONFIG_KEY_NAMES, isConfigKey, KEY_CHECKS, MIN_SECRET_LENGTH } from './keys.ts';
+import {
+  CONFIG_KEY_NAMES,
+  type ConfigKey,
+  isConfigKey,
+  KEY_CHECKS,
+  MIN_SECRET_LENGTH,
+} from './keys.ts';
 import { resolveLimits } from './limits.ts';
 import type { NodeConfig } from './node-config.ts';
 import type {
@@ -50,7 +56,10 @@ export function resolveConfig(config: NodeConfig, context: ResolveContext = {}):
   const listenRaft = config.listenRaft === undefined ? null : parseHostPort(config.listenRaft)!;
   const advertise = resolveAdvertise(config, own, listen);
   const secretRaft = resolveSecret('secretRaft', config.secretRaft, context);
-  const secretApi = resolveSecret('secretApi', config.secretApi, context);
+  const isProtectedByApplication = config.secretApi === 'none';
+  const secretApi = isProtectedByApplication
+    ? null
+    : resolveSecret('secretApi', config.secretApi, context);
   const secretApiAlternate = resolveSecret(
     'secretApiAlternate',
     config.secretApiAlternate,
@@ -78,6 +87,7 @@ export function resolveConfig(config: NodeConfig, context: ResolveContext = {}):
     secretRaft,
     secretApi,
     secretApiAlternate,
+    isProtectedByApplication,
     ...resolveEncryptionKeys(config, context),
     jwt: jwtOf(config, context),
     audit: config.audit ?? 'off',
@@ -135,7 +145,7 @@ export function checkOffline(
 }
 
 /** Keys that only members may set. In particular, an observer must not have `secretRaft`. */
-const MEMBER_ONLY_KEYS = [
+export const MEMBER_ONLY_KEYS: readonly ConfigKey[] = [
   'id',
   'nodes',
   'listenRaft',
@@ -149,7 +159,7 @@ const MEMBER_ONLY_KEYS = [
   'readLeases',
   'backup',
   'jwt',
-] as const;
+];
 
 function resolveObserve(config: NodeConfig, context: ResolveContext): ObserveConfig | null {
   const { observe, wakeMs = 0 } = config;
@@ -176,7 +186,8 @@ function backupOf({ backup }: NodeConfig, context: ResolveContext): ResolvedConf
 
 function jwtOf({ jwt, secretApi }: NodeConfig, context: ResolveContext): ResolvedConfig['jwt'] {
   if (jwt === undefined) return null;
-  if (secretApi && context.resolveJwt) return context.resolveJwt(jwt, context);
+  if (secretApi && secretApi !== 'none' && context.resolveJwt)
+    return context.resolveJwt(jwt, context);
   throw configError('jwt', 'requires secretApi, and a server or Worker');
 }
 

@@ -49,6 +49,8 @@ export interface ResolvedConfig extends EncryptionKeys {
   readonly secretRaft: string | null;
   readonly secretApi: string | null;
   readonly secretApiAlternate: string | null;
+  /** Whether `secretApi` is `'none'`: the application or a proxy authorizes every request. */
+  readonly isProtectedByApplication: boolean;
   /** If absent, listeners are unencrypted, and `https:` URLs use the runtime's default CAs. */
   readonly tls?: ResolvedTls | undefined;
   readonly jwt: ResolvedJwt | null;

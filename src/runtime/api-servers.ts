@@ -13,7 +13,6 @@ import { streamLimits } from '../api/stream/limits.ts';
 import { createStreamServer } from '../api/stream/server.ts';
 import { proofsOfSecrets } from '../api/stream/token-proofs.ts';
 import { createEmbeddedClient } from '../client/embedded.ts';
-import { SILENT_AUDIT } from '../config/protections.ts';
 import type { ResolvedConfig } from '../config/resolved-config.ts';
 import type { NodeService } from '../node/contract.ts';
 import type { Monitor } from '../node/metrics/monitor.ts';
@@ -120,8 +119,6 @@ function openGate(
           write: (fields) => logger[auditLevel(resolved)]('audit', fields),
           monotonicMs: () => platform.clock.monotonicMs(),
         });
-  // The node's own logger would discard this too.
-  if (audit && resolved.log === 'silent') globalThis.console.warn(`quorlite: ${SILENT_AUDIT}`);
   const failed = (): void => logger.warn('a request with an invalid token was refused');
   return new NodeGate({
     service,

@@ -1,15 +1,13 @@
 /** Maps a configuration to the node and observer options that are the same on every runtime. */
+import { isProtected } from '../config/protections.ts';
 import type { ResolvedConfig } from '../config/resolved-config.ts';
 import type { NodeOptions } from '../node/node-options.ts';
 import type { ObserverOptions } from '../observer/contract.ts';
 import { must } from '../util/assert.ts';
 
-/**
- * Whether a node accepts peer connections on a server that is not its own, which may be public. Without `secretRaft`
- * any caller could join it and replicate the database, so a single node with `secretApi` must not.
- */
-export function acceptsPeers({ secretRaft, secretApi, nodes }: ResolvedConfig): boolean {
-  return secretRaft !== null || secretApi === null || nodes.length > 1;
+/** Without `secretRaft`, any caller could join a node and replicate the database, so a protected node accepts no peers. */
+export function acceptsPeers(config: ResolvedConfig): boolean {
+  return config.secretRaft !== null || !isProtected(config);
 }
 
 export function nodeSettings(

@@ -184,15 +184,23 @@ describe('origins', () => {
 
   test('origins "*" requires authentication', () => {
     const url = service.url;
-    expect(() => createOriginPolicy({ origins: ['*'], url, authenticated: false })).toThrow(
-      'requires secretApi',
-    );
+    const open = createOriginPolicy({ origins: ['*'], url, authenticated: false });
+    const page = { host: 'localhost', origin: 'https://b', site: null, mode: null };
+    expect(() => open.admit(page)).toThrow('not allowed');
     expect(() => createOriginPolicy({ origins: ['app'], url, authenticated: true })).toThrow(
       'is not scheme://host',
     );
     const policy = createOriginPolicy({ origins: ['*'], url, authenticated: true });
     const caller = { host: 'a', origin: 'https://b', site: null, mode: null };
     expect(policy.admit(caller)).toBe('https://b');
+  });
+
+  test('origins opens no host name, unless the application protects the node', () => {
+    const options = { origins: ['https://app.example'], url: '', authenticated: false };
+    const visitor = { host: 'app.example', origin: null, site: null, mode: null };
+    expect(() => createOriginPolicy(options).admit(visitor)).toThrow('Host header');
+    const policy = createOriginPolicy({ ...options, isProtectedByApplication: true });
+    expect(policy.admit(visitor)).toBe(null);
   });
 });
 

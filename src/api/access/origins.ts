@@ -3,7 +3,7 @@
  * origin and from `origins`. A node without authentication also checks the Host header, to prevent
  * DNS rebinding.
  */
-import { isLoopback } from '../../config/address.ts';
+import { isLocalName } from '../../config/address.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { isUrl } from '../../util/url.ts';
 
@@ -31,17 +31,14 @@ export function createOriginPolicy(options: {
   readonly url: string;
   /** Whether every call requires a token. */
   readonly authenticated: boolean;
+  /** Whether the application checks callers. The hosts of `origins` are then valid Host headers too. */
+  readonly isProtectedByApplication?: boolean;
 }): OriginPolicy {
   const { authenticated } = options;
-  const any = options.origins.includes('*');
+  const any = authenticated && options.origins.includes('*');
   const allowed = new Set(options.origins.filter((origin) => origin !== '*').map(normalize));
-  if (any && !authenticated) {
-    throw new QuorliteError(
-      'CONFIG_INVALID',
-      'origins "*" requires secretApi; otherwise any web page could use this node',
-    );
-  }
-  const hosts = new Set([...allowed, ...(options.url ? [options.url] : [])].map(hostnameOf));
+  const ownUrls = [options.url, ...(options.isProtectedByApplication ? allowed : [])];
+  const hosts = new Set(ownUrls.filter((url) => url !== '').map(hostnameOf));
 
   let lastGood: string | null = null;
 
@@ -49,12 +46,12 @@ export function createOriginPolicy(options: {
     if (host !== null && host === lastGood) return;
     if (host === null) throw new QuorliteError('FORBIDDEN', 'the Host header is missing');
     const name = hostnameOf(`http://${host}`);
-    if (isLoopback(name) || name.endsWith('.localhost') || hosts.has(name)) {
+    if (isLocalName(name) || hosts.has(name)) {
       lastGood = host;
       return;
     }
     throw new QuorliteError('FORBIDDEN', 'the Host header does not match this node', {
-      hint: 'without secretApi, a node accepts only loopback names and the hosts of its own URL and of origins',
+      hint: "set secretApi. Without it a node accepts only loopback names, and with 'none' also the hosts of its own URL and of origins",
     });
   }
 

@@ -16,7 +16,7 @@ export function keysOf(config: NodeConfig): EncryptionKeys {
 
 /** What a client with this configuration presents, as in the CLI. */
 export function credentialsOf({ token, secretApi, secretRaft, tls }: NodeConfig): Credentials {
-  const reference = (token as string | undefined) ?? secretApi;
+  const reference = (token as string | undefined) ?? (secretApi === 'none' ? undefined : secretApi);
   const given = tls as TlsConfig | undefined;
   const secret = given?.auto ? (given.secret ?? secretRaft) : undefined;
   return {

@@ -1,53 +1,58 @@
-/** What `startNode` takes from the environment: the encryption keys, and warnings about the other security settings. */
-import { resolveEncryptionKeys } from '../../config/encryption.ts';
-import { environmentName, KEY_SYNTAX } from '../../config/key-syntax.ts';
-import type { NodeConfig } from '../../config/node-config.ts';
-import { securityKeysIn, unreadVariables } from '../../config/protections.ts';
+/** Resolves the options of `startNode` together with the security variables of the environment. */
+import { environmentName } from '../../config/key-syntax.ts';
+import type { ConfigLayer } from '../../config/layers.ts';
+import { checkProtections } from '../../config/protections.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
+import { securityVariables } from '../../config/security-variables.ts';
 import { isEncrypted } from '../../storage/encryption/detect.ts';
 import { IDENTITY_FILE } from '../../storage/identity.ts';
 import { isPermitted } from '../../util/permissions.ts';
-import { readSecret, resolveNodeConfig } from './config.ts';
+import { resolveNodeConfig } from './config.ts';
 import { ProcessLog } from './process-log.ts';
 import type { StartOptions } from './running-node.ts';
 import { variable } from './system.ts';
 import { existsSync, readdirSync } from './unhooked-fs.ts';
 
-const KEYS = ['encryptionKey', 'previousEncryptionKeys'] as const;
 const KEY_VARIABLE = 'QUORLITE_ENCRYPTION_KEY';
 
-/** The CLI and the drop-in drivers, which pass their own logger, have read the environment themselves. */
-export function resolverFor({ log }: StartOptions): (options: StartOptions) => ResolvedConfig {
-  return log instanceof ProcessLog ? resolveNodeConfig : resolveWithEnvironment;
+/** Throws `CONFIG_INVALID`. */
+export function resolverFor(first: StartOptions): (options: StartOptions) => ResolvedConfig {
+  const resolve = readsVariables(first) ? resolveWithEnvironment : resolveNodeConfig;
+  return (options) => {
+    const resolved = resolve(options);
+    checkProtections(resolved);
+    return resolved;
+  };
 }
 
-/** Throws `CONFIG_INVALID`. */
+/** The settings that the environment adds to `options`. Throws `CONFIG_INVALID`. */
+export function variablesFor(options: StartOptions): ConfigLayer {
+  return securityVariables(options, ifPermitted);
+}
+
+/**
+ * Quorlite's own callers pass a `ProcessLog`. The CLI and the drop-in drivers have read the environment themselves, and
+ * it does not describe a scratch node.
+ */
+function readsVariables({ log }: StartOptions): boolean {
+  return !(log instanceof ProcessLog);
+}
+
 function resolveWithEnvironment(options: StartOptions): ResolvedConfig {
-  const used = [...KEYS, ...securityKeysIn(options)];
-  const warnings = unreadVariables(
-    'startNode',
-    ifPermitted,
-    used,
-    'pass each setting as an option',
-  );
-  let keys: NodeConfig = {};
-  try {
-    keys = keysOfEnvironment(options);
-  } catch (error) {
-    if (!startsWithoutVariables(resolveNodeConfig(options))) throw error;
-    warnings.push(
-      `the encryption keys of the environment are NOT in use: ${(error as Error).message}`,
-    );
+  const { values, origins } = variablesFor(options);
+  const resolved = resolveNodeConfig({ ...options, ...values }, { origins });
+  const warnings = [...resolved.warnings];
+  for (const key of ['encryptionKey', 'secretApi'] as const) {
+    const name = environmentName(key);
+    if (options[key] === 'none' && (ifPermitted(name) || 'none') !== 'none')
+      warnings.push(`the option ${key} is none, which overrides ${name}`);
   }
-  if (options.encryptionKey === 'none' && (ifPermitted(KEY_VARIABLE) || 'none') !== 'none')
-    warnings.push(`the option encryptionKey is none, which overrides ${KEY_VARIABLE}`);
-  const resolved = resolveNodeConfig({ ...options, ...keys });
-  const isConverted = keys.encryptionKey !== undefined && resolved.encryptionKey !== null;
+  const isConverted = 'encryptionKey' in values && resolved.encryptionKey !== null;
   if (isConverted && resolved.storage !== 'memory' && hasPlainData(resolved.dataDir))
     warnings.push(
       `${KEY_VARIABLE} is set, so ${resolved.dataDir} is encrypted now, and cannot be opened without that key; if the variable is meant for another program, pass encryptionKey: 'none', and that key in previousEncryptionKeys until the next compaction`,
     );
-  return { ...resolved, warnings: [...resolved.warnings, ...warnings] };
+  return { ...resolved, warnings };
 }
 
 /** The message for a node that cannot know whether it should have a key; otherwise null. */
@@ -59,32 +64,6 @@ export function hiddenKeyNotice({ encryptionKey, storage }: StartOptions): strin
 
 function ifPermitted(name: string): string | undefined {
   return isPermitted('env', name) ? variable(name) : undefined;
-}
-
-/** The keys that the options leave out. Throws `CONFIG_INVALID` with the name of the variable. */
-function keysOfEnvironment(options: StartOptions): NodeConfig {
-  const keys: { [key: string]: unknown } = {};
-  const origins: { [key: string]: string } = {};
-  for (const key of KEYS) {
-    const name = environmentName(key);
-    const text = ifPermitted(name);
-    if (options[key] !== undefined || text === undefined) continue;
-    keys[key] = KEY_SYNTAX[key].read(text);
-    origins[key] = `environment ${name}`;
-  }
-  resolveEncryptionKeys(
-    { ...options, ...keys },
-    { origins, readSecret: (reference, key) => readSecret(reference, key, origins) },
-  );
-  return keys;
-}
-
-/**
- * Release 0.5 did not read the variables, so a program with invalid ones must still open its data. A new directory is
- * never left unencrypted for that reason.
- */
-function startsWithoutVariables({ storage, dataDir, encryptionKey }: ResolvedConfig): boolean {
-  return storage === 'memory' || encryptionKey !== null || hasPlainData(dataDir);
 }
 
 function hasPlainData(dataDir: string): boolean {

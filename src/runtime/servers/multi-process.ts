@@ -16,6 +16,7 @@ import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { allClosed } from './closing.ts';
 import { connect } from './connect.ts';
 import { credentialsOf } from './credentials.ts';
+import { variablesFor } from './environment.ts';
 import { findWebSocket } from './find-websocket.ts';
 import { ProcessLog } from './process-log.ts';
 import type { StartedNode } from './reuse.ts';
@@ -46,7 +47,8 @@ export async function startMultiProcess(
   checkOptions(options, resolved);
   // The application may change its working directory before a takeover.
   const dataDir = resolve(resolved.dataDir);
-  const config: DirectoryConfig = { ...options, ...keysIn(resolved), dataDir };
+  const { values } = variablesFor(options);
+  const config: DirectoryConfig = { ...options, ...values, ...keysIn(resolved), dataDir };
   const enter: Enter = () =>
     enterDirectory(config, OWNER_WAIT_MS, (added) => start({ ...options, dataDir, ...added }));
   const access = await enter().catch((error) => {
@@ -76,7 +78,7 @@ function checkOptions(
     );
 }
 
-/** The keys may come from the environment. */
+/** A relative `file:` reference would depend on the working directory. */
 function keysIn({ encryptionKey, previousEncryptionKeys }: ResolvedConfig): NodeConfig {
   return encryptionKey === null ? {} : { encryptionKey, previousEncryptionKeys };
 }

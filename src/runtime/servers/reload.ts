@@ -111,12 +111,13 @@ export class Reloader {
 }
 
 function policyOf(
-  { advertise, secretApi }: ResolvedConfig,
+  { advertise, secretApi, isProtectedByApplication }: ResolvedConfig,
   origins: readonly string[],
 ): OriginPolicy {
   return createOriginPolicy({
     origins,
     url: advertise || 'http://127.0.0.1',
     authenticated: secretApi !== null,
+    isProtectedByApplication,
   });
 }

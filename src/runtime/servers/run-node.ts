@@ -4,6 +4,7 @@
  */
 
 import type { Engine } from '../../../wasm/engine.ts';
+import type { OriginPolicy } from '../../api/access/origins.ts';
 import { sendWebhooks } from '../../api/modules/webhooks/delivery.ts';
 import type { BackupSetup } from '../../backup/setup.ts';
 import { createClient } from '../../client/client.ts';
@@ -11,6 +12,7 @@ import { createEmbeddedDriver } from '../../client/embedded-driver.ts';
 import { lazyShare } from '../../client/lazy-features.ts';
 import { yieldingDriver } from '../../client/yielding-driver.ts';
 import { basePathOf } from '../../config/address.ts';
+import { isProtected, unprotectedMount } from '../../config/protections.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import type { ServerOffline } from '../../features/devices/servers/open-offline.ts';
 import { openPulls } from '../../features/devices/sharing/node/pulls.ts';
@@ -32,6 +34,7 @@ import { transportLimits } from '../../transport/limits.ts';
 import { createLinkTransport } from '../../transport/link-transport.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { TimerScope } from '../../util/timer-scope.ts';
+import { refusalOf } from '../../wire/problem.ts';
 import { openMonitor } from '../monitoring.ts';
 import { acceptsPeers, nodeSettings } from '../node-settings.ts';
 import { makePublic } from '../public-service.ts';
@@ -60,6 +63,14 @@ import type { UpgradeOptions } from './upgrade-rules.ts';
 
 /** A new process has compiled no code yet, so it replays small entries several times slower than they were applied. */
 const COLD_REPLAY_ENTRIES = 1000;
+
+/** The policy for the upgrades of a mounted node that is not protected. */
+const REFUSE_ALL: OriginPolicy = {
+  open: true,
+  admit() {
+    throw unprotectedMount();
+  },
+};
 
 export function runNode(options: StartOptions, driver: ServerDriver): Promise<RunningNode> {
   return startOrReuse(options, (own, resolved) => startUp(own, resolved, driver));
@@ -139,9 +150,10 @@ async function compose(parts: Parts): Promise<StartedNode> {
   const { driver, resolved, platform, logger, storage, servers, reloader } = parts;
   const api = new LazyApi();
   const { originPolicy } = reloader;
+  const takesPeers = resolved.observe === null && acceptsPeers(resolved);
   const upgrade = {
     origins: originPolicy,
-    onRaft: resolved.observe ? undefined : (link: Link, remote: string) => api.raft(link, remote),
+    onRaft: takesPeers ? (link: Link, remote: string) => api.raft(link, remote) : undefined,
     onStream: api.stream.bind(api),
     raftMessageBytes: resolved.limits.maxFrameBytes,
     streamMessageBytes: resolved.limits.maxBodyBytes,
@@ -167,7 +179,8 @@ async function compose(parts: Parts): Promise<StartedNode> {
   if (servers.length > 0) await api.prepare();
   const mount = driver.mount({
     ...upgrade,
-    onRaft: resolved.listenRaft || !acceptsPeers(resolved) ? undefined : upgrade.onRaft,
+    origins: isProtected(resolved) ? originPolicy : REFUSE_ALL,
+    onRaft: resolved.listenRaft ? undefined : upgrade.onRaft,
     // In an application's server, only the base path belongs to the node.
     basePaths: [basePath],
   });
@@ -223,8 +236,10 @@ async function compose(parts: Parts): Promise<StartedNode> {
     },
     onApplied: onAppliedOf(local),
     observing: observing && { ...observing, onApplied: onAppliedOf(local) },
-    fetch: (request, server) =>
-      mount.upgrade?.(request, server) ?? api.fetch(request, environmentOf(request, server)),
+    fetch(request, server) {
+      if (!isProtected(resolved)) return refusalOf(request, unprotectedMount());
+      return mount.upgrade?.(request, server) ?? api.fetch(request, environmentOf(request, server));
+    },
     websocket: mount.websocket!,
     handleUpgrade(request, socket, head) {
       if (mount.handle !== undefined) return mount.handle(request, socket, head);

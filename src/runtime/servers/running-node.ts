@@ -82,13 +82,13 @@ export interface RunningNode<S extends SharingDefinition = SharingDefinition> {
   /**
    * Handles a request to the HTTP API, so that you can mount the node in your own server, at the root or under a path.
    * Requests may include that path if the node's URL (in `nodes` or `advertise`) ends with it, or have it stripped.
-   * On Deno and Bun, this method also handles WebSocket upgrades.
+   * On Deno and Bun, this method also handles WebSocket upgrades. Without `secretApi`, every request gets `FORBIDDEN`.
    *
    * Pass the second argument of your server's handler as `server`. It identifies the connection, to which
    * `limits.maxClientReads` applies. Bun also needs it for upgrades, together with `node.websocket`.
    *
    * @example
-   * const node = await startNode({ advertise: 'http://127.0.0.1:3000/db', listen: false });
+   * const node = await startNode({ advertise: 'http://127.0.0.1:3000/db', listen: false, secretApi: 'env:DB_SECRET' });
    * app.all('/db/*', (c) => node.fetch(c.req.raw, c.env));
    *
    * @example
@@ -102,7 +102,7 @@ export interface RunningNode<S extends SharingDefinition = SharingDefinition> {
   readonly websocket: BunWebSockets;
   /**
    * Handles a WebSocket upgrade of your own `http.Server` on Node.js, under the path of the node's URL. It accepts
-   * clients, and other nodes unless `listenRaft` gives them a separate port.
+   * clients, and other nodes unless `listenRaft` gives them a separate port. Like `fetch`, it needs `secretApi`.
    *
    * Returns false and leaves the socket untouched if the path does not belong to the node. Throws `NOT_SUPPORTED` on
    * Deno and Bun, where `fetch` handles upgrades.

@@ -120,12 +120,14 @@ async function startOwner<Owner extends HasNode>(
   }
   const known = readAddress(config.dataDir);
   const { encryptionKey: key } = keysOf(config);
-  const isGenerated = config.secretApi === undefined;
+  // No application stands in front of this port.
+  const given = config.secretApi === 'none' ? undefined : config.secretApi;
+  const isGenerated = given === undefined;
   const secret = isGenerated && key === null ? (storedSecret(known) ?? newSecret()) : undefined;
   const startOn = (port: number): Promise<Owner> =>
     start({
       secretRaft: config.secretRaft ?? newSecret(),
-      secretApi: config.secretApi ?? (key === null ? secret : derived(key, 'secret')),
+      secretApi: given ?? (key === null ? secret : derived(key, 'secret')),
       listen: `${LOOPBACK}:${port}`,
     });
   const owner = await startOn(known?.port ?? 0).catch((error) => {

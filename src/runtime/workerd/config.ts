@@ -8,13 +8,10 @@ import type { ResolvedBackup } from '../../config/backup-config.ts';
 import type { ResolvedJwt } from '../../config/jwt-config.ts';
 import { environmentLayer } from '../../config/layers.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
-import {
-  conflictingProtections,
-  securityKeysIn,
-  unreadVariables,
-} from '../../config/protections.ts';
+import { checkProtections, conflictingProtections, isProtected } from '../../config/protections.ts';
 import { resolveConfig } from '../../config/resolve.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
+import { securityVariables } from '../../config/security-variables.ts';
 import type { OpenBackups } from '../../node/node-options.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { nodePath, STANDALONE, type WorkerEnvironment } from './contract.ts';
@@ -100,27 +97,25 @@ export function resolveObjectConfig(given: NodeConfig, id: number): ResolvedConf
   );
   checkPath(resolved);
   checkSecrets(resolved);
-  return withWarnings(resolved);
+  return checked(resolved);
 }
 
-function withWarnings(resolved: ResolvedConfig): ResolvedConfig {
-  const warnings = [...resolved.warnings, ...conflictingProtections(resolved)];
-  if (resolved.listenRaft !== null)
-    warnings.push('listenRaft has no effect in a Worker: nodes connect to the same URL as clients');
-  return { ...resolved, warnings };
+/** Throws `CONFIG_INVALID`. */
+function checked(resolved: ResolvedConfig): ResolvedConfig {
+  if (resolved.listenRaft !== null) {
+    throw new QuorliteError('CONFIG_INVALID', 'a Worker does not support listenRaft', {
+      hint: 'remove it: nodes connect to the same URL as clients',
+    });
+  }
+  checkProtections(resolved);
+  return { ...resolved, warnings: [...resolved.warnings, ...conflictingProtections(resolved)] };
 }
 
 /** For `startNode`, which sees the Worker's variables only if `nodejs_compat` puts them into `process.env`. */
 export function resolveOwnObjectConfig(given: NodeConfig, id: number): ResolvedConfig {
-  const env: WorkerEnvironment = Reflect.get(globalThis, 'process')?.env ?? {};
-  const resolved = resolveObjectConfig(given, id);
-  const unread = unreadVariables(
-    'startNode',
-    (name) => env[name],
-    securityKeysIn(given),
-    'pass each setting as an option',
-  );
-  return { ...resolved, warnings: [...resolved.warnings, ...unread] };
+  const env: { [name: string]: string | undefined } = Reflect.get(globalThis, 'process')?.env ?? {};
+  const { values } = securityVariables(given, (name) => env[name]);
+  return resolveObjectConfig({ ...given, ...values }, id);
 }
 
 /**
@@ -157,7 +152,7 @@ export function resolveObserverConfig(config: NodeConfig): ResolvedConfig {
       hint: 'bind the class QuorliteNode for a learner, a voter, or a standalone database',
     });
   }
-  return withWarnings(resolveConfig(withObjectDefaults(config)));
+  return checked(resolveConfig(withObjectDefaults(config)));
 }
 
 function withObjectDefaults(config: NodeConfig): NodeConfig {
@@ -185,10 +180,11 @@ function checkPath({ id, advertise }: ResolvedConfig): void {
 }
 
 /** A deployed Worker is publicly reachable. */
-function checkSecrets({ id, nodes, advertise, secretRaft, secretApi }: ResolvedConfig): void {
+function checkSecrets(config: ResolvedConfig): void {
+  const { id, nodes, advertise, secretRaft } = config;
   const missing: string[] = [];
   const isPublic = advertise !== '' && !isLoopback(new URL(advertise).hostname);
-  if (secretApi === null && isPublic) missing.push('QUORLITE_SECRET_API');
+  if (!isProtected(config) && isPublic) missing.push('QUORLITE_SECRET_API');
   if (secretRaft === null && (isPublic || nodes.some((node) => node.id !== id && !local(node.url))))
     missing.push('QUORLITE_SECRET_RAFT');
   if (missing.length === 0) return;

@@ -160,6 +160,7 @@ class ObjectServer implements ObjectNode {
       origins: resolved.origins,
       url: resolved.advertise,
       authenticated: resolved.secretApi !== null,
+      isProtectedByApplication: resolved.isProtectedByApplication,
     });
     this.#signals = parts.sockets && new DeviceSignals(parts.sockets, this);
     this.#api = openApiServers({

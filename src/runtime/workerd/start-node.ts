@@ -6,6 +6,7 @@ import type { Client } from '../../client/contract.ts';
 import { yieldingDriver } from '../../client/yielding-driver.ts';
 import { configError } from '../../config/config-error.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
+import { isProtected, unprotectedMount } from '../../config/protections.ts';
 import type { OnApplied } from '../../node/contract.ts';
 import { parseWatchedTables } from '../../node/observers/on-applied.ts';
 import { QuorliteError } from '../../util/error.ts';
@@ -80,7 +81,10 @@ export interface WorkerNode {
    * node.onApplied(() => ctx.getWebSockets().forEach((socket) => socket.send('news')), ['messages']);
    */
   readonly onApplied: OnApplied;
-  /** Handles HTTP API requests and the WebSockets of clients and other nodes, at the root or under `/nodes/<id>`. */
+  /**
+   * Handles HTTP API requests and the WebSockets of clients and other nodes, at the root or under `/nodes/<id>`.
+   * Without `secretApi`, every request gets `FORBIDDEN`.
+   */
   fetch(request: Request): Promise<Response>;
   /** Stops the node permanently, and closes `client`. It is safe to call more than once. */
   shutdown(): Promise<void>;
@@ -170,6 +174,7 @@ export async function startNode(config: WorkerNodeConfig): Promise<WorkerNode> {
     client,
     onApplied,
     async fetch(request) {
+      if (!isProtected(resolved)) return refusalOf(request, unprotectedMount());
       try {
         while (hibernation.closing !== null) await hibernation.closing;
         return await fetchBelow(running(), id, request);

@@ -8,6 +8,7 @@ import { KEY_HELP } from '../../config/key-help.ts';
 import { KEY_SYNTAX } from '../../config/key-syntax.ts';
 import type { ConfigKey } from '../../config/keys.ts';
 import { flagLayer, isTable } from '../../config/layers.ts';
+import { checkProtections } from '../../config/protections.ts';
 import type { Reloaded } from '../../config/reload.ts';
 import { showConfig } from '../../config/show.ts';
 import { configTemplate, type TemplateValues } from '../../config/template.ts';
@@ -162,6 +163,7 @@ function whyUnwritable(error: NodeJS.ErrnoException, file: string): [string, str
 
 async function check(invocation: Invocation): Promise<void> {
   const { resolved, file, blank } = load(invocation);
+  checkProtections(resolved);
   if (resolved.backup !== null) {
     const { setUpBackups } = await import('../../runtime/servers/backup-setup.ts');
     (await setUpBackups(resolved.backup)).openStore({ strict: true });

@@ -70,8 +70,8 @@ export function targetOf({ flags, env }: Invocation, positionals: readonly strin
     return parsed.url;
   });
   const database = asUsage(() => databaseOfUrls(checked));
-  const reference =
-    flags.text('token') ?? (env['QUORLITE_TOKEN'] || env['QUORLITE_SECRET_API'] || undefined);
+  const secretApi = env['QUORLITE_SECRET_API'] === 'none' ? undefined : env['QUORLITE_SECRET_API'];
+  const reference = flags.text('token') ?? (env['QUORLITE_TOKEN'] || secretApi || undefined);
   return {
     urls: checked,
     database,

@@ -1,12 +1,12 @@
 /** `quorlite proxy`: runs a proxy that gives a cluster a single address. */
 
 import { type HostPort, parseHostPort } from '../../config/address.ts';
-import { KEY_SYNTAX } from '../../config/key-syntax.ts';
+import { environmentName, KEY_SYNTAX } from '../../config/key-syntax.ts';
 import type { ConfigKey } from '../../config/keys.ts';
 import { flagLayer } from '../../config/layers.ts';
 import { resolveLimits } from '../../config/limits.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
-import { unreadVariables } from '../../config/protections.ts';
+import { SECURITY_KEYS } from '../../config/protections.ts';
 import { resolveTls } from '../../config/tls.ts';
 import type { ResolvedTls } from '../../config/tls-config.ts';
 import { readSecret } from '../../runtime/servers/config.ts';
@@ -154,12 +154,11 @@ export function proxyWarnings(
 ): string[] {
   const used: ConfigKey[] = ['encryptionKey', 'previousEncryptionKeys', 'secretApi', 'tls'];
   if (tls?.auto) used.push('secretRaft');
-  const warnings = unreadVariables(
-    'quorlite proxy',
-    (name) => env[name],
-    used,
-    'configure the nodes instead',
-  );
+  const unused = SECURITY_KEYS.filter((key) => !used.includes(key)).map(environmentName);
+  const names = [...unused, 'QUORLITE_CONFIG'].filter((name) => env[name]);
+  const warnings: string[] = [];
+  if (names.length > 0)
+    warnings.push(`quorlite proxy does not read ${names.join(', ')}: configure the nodes instead`);
   if (tls && listenTls === undefined)
     warnings.push(
       'tls encrypts only the connections to the nodes: set --listen-tls for the port of the proxy',

@@ -5,6 +5,7 @@ import { setTimeout } from 'node:timers';
 import { databaseOfUrls } from '../../client/database-url.ts';
 import { formatHostPort } from '../../config/address.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
+import { checkProtections, isProtected } from '../../config/protections.ts';
 import type { Logger } from '../../platform/logger.ts';
 import { ProcessLog } from '../../runtime/servers/process-log.ts';
 import type { RunningNode } from '../../runtime/servers/running-node.ts';
@@ -61,6 +62,7 @@ const EXIT_MS = 3000;
 async function serve(invocation: Invocation): Promise<number> {
   const { flags, env } = invocation;
   const loaded = loadConfig(flags, env);
+  checkProtections(loaded.resolved);
   requireObservedDatabase(loaded, env['QUORLITE_DATABASE']);
   const stopMs = stopMsOf(loaded);
   const childCode = await runBelowInit(stopMs + LINGER_MS);
@@ -208,7 +210,7 @@ function announce({ resolved, file, blank }: LoadedConfig, logger: Logger): void
       hint: 'start with --config quorlite.toml',
     });
   }
-  if (resolved.secretApi === null && resolved.listen !== null) {
+  if (!isProtected(resolved) && resolved.listen !== null) {
     logger.info('accepting unauthenticated requests from this machine only', {
       reason: 'no secretApi is set',
     });

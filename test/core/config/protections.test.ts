@@ -1,12 +1,12 @@
 /** Every entry point uses, refuses or warns about every security setting. A new setting needs a row here. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { afterEach, describe, expect, test, vi } from 'vitest';
 import { environmentName } from '../../../src/config/key-syntax.ts';
 import { CONFIG_KEY_NAMES, type ConfigKey } from '../../../src/config/keys.ts';
 import { environmentLayer } from '../../../src/config/layers.ts';
 import type { NodeConfig } from '../../../src/config/node-config.ts';
-import { SECURITY_KEYS, SILENT_AUDIT } from '../../../src/config/protections.ts';
+import { SECURITY_KEYS } from '../../../src/config/protections.ts';
 import {
   driverWarnings,
   readConfig,
@@ -93,19 +93,19 @@ const ENTRY_POINTS: Record<string, (env: Variables) => { warnings: readonly stri
 
 const DECISIONS = `
   setting                serve dev   proxy options variables observer driver driverUrl worker  workerObs workerVar browser
-  listenRaft             uses  warns warns uses    warns     refuses  uses   warns     warns   refuses   warns     warns
-  secretRaft             uses  warns warns uses    warns     refuses  uses   warns     uses    refuses   warns     uses
-  secretApi              uses  warns uses  uses    warns     uses     uses   uses      uses    uses      warns     uses
-  secretApiAlternate     uses  warns warns uses    warns     uses     uses   warns     uses    uses      warns     uses
-  encryptionKey          uses  uses  uses  uses    uses      uses     uses   uses      refuses refuses   warns     uses
-  previousEncryptionKeys uses  uses  uses  uses    uses      uses     uses   uses      refuses refuses   warns     uses
-  tls                    uses  warns warns uses    warns     uses     uses   uses      refuses refuses   warns     refuses
-  jwt                    uses  warns warns uses    warns     refuses  uses   warns     refuses refuses   warns     refuses
-  audit                  uses  warns warns uses    warns     uses     warns  warns     uses    uses      warns     warns
-  auditValues            uses  warns warns uses    warns     uses     uses   warns     uses    uses      warns     warns
-  origins                uses  warns warns uses    warns     uses     uses   warns     uses    uses      warns     warns
-  console                uses  warns warns uses    warns     uses     uses   warns     uses    uses      warns     uses
-  backup                 uses  warns warns uses    warns     refuses  uses   warns     refuses refuses   warns     refuses`;
+  listenRaft             uses  warns warns uses    uses      refuses  uses   warns     refuses refuses   refuses   warns
+  secretRaft             uses  warns warns uses    uses      refuses  uses   warns     uses    refuses   uses      uses
+  secretApi              uses  warns uses  uses    uses      uses     uses   uses      uses    uses      uses      uses
+  secretApiAlternate     uses  warns warns uses    uses      uses     uses   warns     uses    uses      uses      uses
+  encryptionKey          uses  uses  uses  uses    uses      uses     uses   uses      refuses refuses   refuses   uses
+  previousEncryptionKeys uses  uses  uses  uses    uses      uses     uses   uses      refuses refuses   refuses   uses
+  tls                    uses  warns warns uses    uses      uses     uses   uses      refuses refuses   refuses   refuses
+  jwt                    uses  warns warns uses    uses      refuses  uses   warns     refuses refuses   refuses   refuses
+  audit                  uses  warns warns uses    uses      uses     warns  warns     uses    uses      uses      warns
+  auditValues            uses  warns warns uses    uses      uses     uses   warns     uses    uses      uses      warns
+  origins                uses  warns warns uses    uses      uses     uses   warns     uses    uses      uses      warns
+  console                uses  warns warns uses    uses      uses     uses   warns     uses    uses      uses      uses
+  backup                 uses  warns warns uses    uses      refuses  uses   warns     refuses refuses   refuses   refuses`;
 
 /** Leaving one of these out opens no data to anyone. Without `listen`, a node accepts only local connections. */
 const OTHER_KEYS =
@@ -169,28 +169,66 @@ describe('the decisions', () => {
 });
 
 test.each<[string, NodeConfig]>([
-  ['bypass secretApi', { secretApi: SECRET, id: 1, nodes: { 1: URL, 2: `${URL}2`, 3: `${URL}3` } }],
   ['act as nodes', { secretApi: SECRET, secretRaft: SECRET }],
-  ['any web page', { origins: ['*'] }],
   ['no certificate', { tls: { ca: 'ca.pem' }, listen: '127.0.0.1:1' }],
-  ['discards the audit log', { audit: 'all', log: 'silent' }],
   ['while audit is off', { auditValues: true }],
   ['values to the log', { encryptionKey: KEY, audit: 'all', auditValues: true }],
 ])('a combination warns: %s', (text, config) => {
   expect(resolveNodeConfig(config).warnings).toEqual([expect.stringContaining(text)]);
 });
 
-test('a silent node still reports that it discards its audit log', async () => {
-  const warn = vi.spyOn(console, 'warn').mockReturnValue();
-  onTestFinished(() => warn.mockRestore());
-  const node = await startNode({
-    storage: 'memory',
-    listen: '127.0.0.1:0',
-    audit: 'all',
-    log: 'silent',
+const NODES = { 1: URL, 2: `${URL}2`, 3: `${URL}3` };
+
+test.each<[string, NodeConfig]>([
+  ['secretApi is not set', { advertise: 'https://app.invalid/db' }],
+  ['secretApi is not set', { nodes: { 1: 'http://db.invalid:4001' }, secretRaft: SECRET }],
+  ['secretApi is not set', { advertise: 'https://app.invalid/db', observe: [URL] }],
+  ['secretApi is not set', { listen: '0.0.0.0:1', secretApi: 'none', secretRaft: SECRET }],
+  ['secretRaft is not set', { secretApi: SECRET, id: 1, nodes: NODES }],
+  ['secretRaft is not set', { secretApi: 'none', id: 1, nodes: NODES }],
+  ['secretRaft is not set', { secretApi: SECRET, id: 2, nodes: { 1: URL }, advertise: `${URL}2` }],
+  ['secretRaft is not set', { secretApi: SECRET, listenRaft: '127.0.0.1:2' }],
+  ['requires secretApi', { secretApi: 'none', jwt: { jwksUrl: URL, issuer: 'a', audience: 'b' } }],
+  ['any web page', { origins: ['*'] }],
+  ['discard the audit log', { audit: 'all', log: 'silent' }],
+])('a combination is refused: %s', (text, config) => {
+  expect(() => resolverFor({})(config)).toThrow(text);
+});
+
+test.each<NodeConfig>([
+  { id: 1, nodes: NODES },
+  { advertise: 'http://app.localhost/db' },
+  { advertise: 'https://app.invalid/db', secretApi: SECRET },
+  { advertise: 'https://app.invalid/db', secretApi: 'none' },
+])('%j needs no other setting', (config) => {
+  expect(resolverFor({})(config).warnings).toEqual([]);
+});
+
+describe('startNode with security variables', () => {
+  test('prefers its options', () => {
+    setVariables({ QUORLITE_SECRET_API: SECRET, QUORLITE_AUDIT: 'all' });
+    expect(resolverFor({})({ secretApi: 'none' })).toMatchObject({
+      secretApi: null,
+      audit: 'all',
+      warnings: [expect.stringContaining('overrides QUORLITE_SECRET_API')],
+    });
   });
-  await node.shutdown();
-  expect(warn).toHaveBeenCalledWith(expect.stringContaining(SILENT_AUDIT));
+
+  test('does not give those of a member to an observer', () => {
+    setVariables({ QUORLITE_SECRET_API: SECRET, QUORLITE_SECRET_RAFT: `${SECRET}-2` });
+    expect(resolverFor({})({ observe: [URL] })).toMatchObject({
+      secretApi: SECRET,
+      secretRaft: null,
+    });
+  });
+
+  test.each(['QUORLITE_SECRET_API', 'QUORLITE_TLS', 'QUORLITE_CONFIG'])(
+    'names %s if it cannot honour it',
+    (name) => {
+      setVariables({ [name]: 'short' });
+      expect(() => resolverFor({})({})).toThrow(name);
+    },
+  );
 });
 
 describe('startNode with the variables of encryption', () => {
@@ -248,17 +286,11 @@ describe('startNode with the variables of encryption', () => {
     expect(await runOnce(folder, rotation)).toMatchObject({ rows: 4, isEncrypted: true });
   });
 
-  test.each(['', 'a passphrase', 'file:missing.key'])(
-    'accepts %j only for existing plain data',
-    async (text) => {
-      const folder = scratch()();
-      const env = { QUORLITE_ENCRYPTION_KEY: text };
-      await expect(runOnce(folder, env)).rejects.toThrow('QUORLITE_ENCRYPTION_KEY');
-      await runOnce(folder, {});
-      expect(await runOnce(folder, env)).toMatchObject({
-        rows: 2,
-        log: expect.stringContaining('NOT in use'),
-      });
-    },
-  );
+  test.each(['', 'a passphrase', 'file:missing.key'])('refuses %j', async (text) => {
+    const folder = scratch()();
+    const env = { QUORLITE_ENCRYPTION_KEY: text };
+    await expect(runOnce(folder, env)).rejects.toThrow('QUORLITE_ENCRYPTION_KEY');
+    await runOnce(folder, {});
+    await expect(runOnce(folder, env)).rejects.toThrow('QUORLITE_ENCRYPTION_KEY');
+  });
 });

@@ -7,6 +7,7 @@ import { statementOf, toExecuteResult } from '../../../client/results.ts';
 import type { ExecuteResult } from '../../../client/statements.ts';
 import type { NodeConfig } from '../../../config/node-config.ts';
 import type { Callback, NodeService } from '../../../node/contract.ts';
+import { ProcessLog } from '../../../runtime/servers/process-log.ts';
 import { loadStartNode } from '../../../runtime/servers/select-runtime.ts';
 import { reword } from '../../../state-machine/legacy/rewording.ts';
 import { amendError, badRequest, QuorliteError } from '../../../util/error.ts';
@@ -73,11 +74,8 @@ export async function testSharing<const S extends SharingDefinition>(
   { migrations, schema, engine }: SharingTestOptions,
 ): Promise<SharingTest<S>> {
   const startNode = await loadStartNode();
-  const {
-    client: db,
-    service,
-    shutdown,
-  } = await startNode({ storage: 'memory', log: 'error', engine });
+  const log = new ProcessLog({ log: 'error', logFormat: null }, {});
+  const { client: db, service, shutdown } = await startNode({ storage: 'memory', log, engine });
   try {
     const patient = { timeoutMs: TIMEOUT_MS };
     if (migrations !== undefined) await db.migrate(migrations, patient);

@@ -1,7 +1,9 @@
 /** The cluster of `quorlite bench --embedded`: an in-process leader and child followers. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { environmentLayer } from '../../../config/layers.ts';
 import type { NodeConfig } from '../../../config/node-config.ts';
+import { ProcessLog } from '../../../runtime/servers/process-log.ts';
 import type { RunningNode } from '../../../runtime/servers/running-node.ts';
 import { loadStartNode } from '../../../runtime/servers/select-runtime.ts';
 import { temporaryDirectory } from '../../../runtime/servers/system.ts';
@@ -24,7 +26,7 @@ export interface EmbeddedOptions {
   /** Parent of the data directory. Default: the system's temporary directory. */
   readonly parent: string | undefined;
   readonly output: Output;
-  /** The variables with the encryption keys, which the node in this process reads by itself. */
+  /** The variables with the encryption keys. */
   readonly keys: NodeJS.ProcessEnv;
 }
 
@@ -55,7 +57,8 @@ export async function startEmbedded(options: EmbeddedOptions): Promise<EmbeddedC
       nodes,
       sync,
       dataDir: join(folder, 'node-1'),
-      log: 'warn',
+      ...environmentLayer(options.keys).values,
+      log: new ProcessLog({ log: 'warn', logFormat: null }, { node: EMBEDDED_ID }),
     });
     await Promise.race([becomeLeader(node), ...children.map(rejectOnExit)]);
     return { node, close };

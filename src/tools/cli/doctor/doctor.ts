@@ -1,5 +1,6 @@
 /** `quorlite doctor`: diagnoses a running cluster, or this machine and its configuration. */
 
+import { checkProtections } from '../../../config/protections.ts';
 import { resolveNodeConfig } from '../../../runtime/servers/config.ts';
 import { oneLine } from '../../../util/control-characters.ts';
 import { QuorliteError } from '../../../util/error.ts';
@@ -121,6 +122,7 @@ function readConfig(load: () => LoadedConfig, findings: Finding[]): LoadedConfig
   try {
     const loaded = load();
     const config = loaded.resolved;
+    checkProtections(config);
     const status = config.warnings.length > 0 ? 'warn' : 'ok';
     const detail = `node ${config.id} of ${config.nodes.length}`;
     findings.push(finding('configuration', status, [detail, ...config.warnings].join('; ')));

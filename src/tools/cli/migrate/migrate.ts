@@ -8,6 +8,7 @@ import { requireMigrationLevel } from '../../../client/migration-level.ts';
 import { removeEntry } from '../../../runtime/servers/directory-entries.ts';
 import { generateEncryptionKey } from '../../../runtime/servers/encryption.ts';
 import { migrateFiles } from '../../../runtime/servers/migration-folder.ts';
+import { ProcessLog } from '../../../runtime/servers/process-log.ts';
 import { type MigrationFile, readMigrations } from '../../../runtime/servers/read-migrations.ts';
 import { loadStartNode } from '../../../runtime/servers/select-runtime.ts';
 import { temporaryDirectory } from '../../../runtime/servers/system.ts';
@@ -394,7 +395,7 @@ async function dryRun(
     // The cluster's data may be encrypted at rest, and a crash would leave this copy behind.
     encryptionKey: generateEncryptionKey(),
     sync: 'os',
-    log: 'silent',
+    log: new ProcessLog({ log: 'silent', logFormat: null }, {}),
   });
   try {
     await node.client.ready(options);

@@ -63,7 +63,8 @@ class Replacement {
   install(env: Env): void {
     if (env[this.#installed]) return;
     const { binding, basePath, ...options } = this.#options;
-    const token = options.token ?? (env['QUORLITE_SECRET_API'] as string | undefined);
+    const secretApi = env['QUORLITE_SECRET_API'] as string | undefined;
+    const token = options.token ?? (secretApi === 'none' ? undefined : secretApi);
     env[binding] = d1(namespaceOf(env), { ...options, token });
     env[this.#installed] = true;
   }
