@@ -100,8 +100,14 @@ const FOURTH_ENTRY = `${ENTRY}
   export { QuorliteError } from './src/util/error.ts';
   const failureOf = (failure) => failure;`;
 
+/** Release 0.7 moved the simulator. */
+const FIFTH_ENTRY = FOURTH_ENTRY.replace('./src/simulator/', './src/tools/simulator/');
+
 /** Before release 0.4, a state machine is given its modules. */
 const IMPORTED_MODULES = `import * as modules from './src/state-machine/modules.ts';`;
+
+/** From release 0.7, it is given its features. */
+const IMPORTED_FEATURES = `import { FEATURES as features } from './src/features/apply.ts';`;
 
 const MACHINE_ENTRY = `
   import { openStateMachine } from './src/state-machine/state-machine.ts';
@@ -114,6 +120,7 @@ const MACHINE_ENTRY = `
       maxPageBytes: 512 * 1024 * 1024,
       readHost: { wallMs: () => 0, random: (out) => out.fill(7), monotonicMs: () => 0 },
       modules: () => modules,
+      features,
     });
   }`;
 
@@ -146,10 +153,12 @@ export function releasedModule(commit: string, path: string) {
 
 /** The node of `commit`, for the simulator. */
 export async function releasedNode(commit: string): Promise<Release> {
-  const entry = [FIRST_ENTRY, SECOND_ENTRY, THIRD_ENTRY][RELEASES.indexOf(commit)] ?? FOURTH_ENTRY;
+  const latest = RELEASED_LEVELS[commit]! < 7 ? FOURTH_ENTRY : FIFTH_ENTRY;
+  const entry = [FIRST_ENTRY, SECOND_ENTRY, THIRD_ENTRY][RELEASES.indexOf(commit)] ?? latest;
   const bundle = await importBundle(commit, 'virtual-node', entry);
   // Workloads that call a node directly receive its error objects unconverted.
   Object.setPrototypeOf(bundle.QuorliteError.prototype, QuorliteError.prototype);
+  if (RELEASED_LEVELS[commit]! >= 7) return bundle.release;
   return (...given) => withViewOfMain(bundle.release(...given));
 }
 
@@ -166,6 +175,8 @@ function withViewOfMain(node: ReturnType<Release>): ReturnType<Release> {
 
 /** Returns a function that opens an empty state machine of `commit`, which must be release 0.2 or later. */
 export async function releasedMachines(commit: string): Promise<() => StateMachine> {
-  const modules = RELEASED_LEVELS[commit]! < 4 ? IMPORTED_MODULES : '';
-  return (await importBundle(commit, 'state-machine', modules + MACHINE_ENTRY)).open;
+  const level = RELEASED_LEVELS[commit]!;
+  const modules = level < 4 ? IMPORTED_MODULES : '';
+  const features = level < 7 ? 'const features = undefined;' : IMPORTED_FEATURES;
+  return (await importBundle(commit, 'state-machine', modules + features + MACHINE_ENTRY)).open;
 }
