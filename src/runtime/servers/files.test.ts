@@ -1,4 +1,4 @@
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -195,24 +195,4 @@ describe('the Node platform', () => {
     });
     expect(order).toEqual(['after', 'soon']);
   });
-});
-
-it.runIf(process.platform === 'linux')('warns once of each kind of data that lacks flock', () => {
-  const program = join(path, 'program.mjs');
-  const contents = `import { openNodeFolder } from './files.ts';
-    import { FileLock } from '../../features/drop-in/disk/lock.ts';
-    for (const name of ['a', 'b']) {
-      openNodeFolder(name).lock();
-      new FileLock(name + '.db').acquire(1);
-    }
-    process.exit();`;
-  const stdin = { contents, resolveDir: fileURLToPath(new URL('.', import.meta.url)) };
-  buildSync({ stdin, bundle: true, platform: 'node', format: 'esm', outfile: program });
-  const stderrWith = (PATH: string | undefined): string =>
-    spawnSync(process.execPath, [program], { cwd: path, env: { PATH }, encoding: 'utf8' }).stderr;
-  expect(stderrWith(path).trim().split('\n')).toEqual([
-    expect.stringMatching(/data directory.*Install flock/),
-    expect.stringMatching(/local files.*Install flock/),
-  ]);
-  expect(stderrWith(process.env['PATH'])).toBe('');
 });

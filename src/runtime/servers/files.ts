@@ -203,7 +203,7 @@ class NodeFolder implements FileFolder {
     if (this.#lock !== null) {
       throw new FileError('locked', `${this.label} is in use by another node of this process`);
     }
-    this.#lock = guard(this.label, () => lockFolder(this.label, "this node's data directory"));
+    this.#lock = guard(this.label, () => lockFolder(this.label));
     for (const name of guard(this.label, () => readdirSync(this.label))) {
       if (name.startsWith(REMOVED)) finishRemoval(this.#path(name));
     }

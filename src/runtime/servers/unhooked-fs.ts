@@ -31,6 +31,7 @@ export const lstatSync: typeof fs.lstatSync = unhooked(fs, 'lstatSync');
 export const openSync: typeof fs.openSync = unhooked(fs, 'openSync');
 export const readdirSync: typeof fs.readdirSync = unhooked(fs, 'readdirSync');
 export const readFileSync: typeof fs.readFileSync = unhooked(fs, 'readFileSync');
+export const readlinkSync: typeof fs.readlinkSync = unhooked(fs, 'readlinkSync');
 export const renameSync: typeof fs.renameSync = unhooked(fs, 'renameSync');
 export const rmdirSync: typeof fs.rmdirSync = unhooked(fs, 'rmdirSync');
 export const statSync: typeof fs.statSync = unhooked(fs, 'statSync');

@@ -151,7 +151,7 @@ export class FileLock {
         // Not recursive, because the program may have deleted the file's directory.
         makeDirectory(this.#directory);
         mkdirSync(own);
-        this.#alive = lockFolder(own, 'the local files of the drop-in drivers');
+        this.#alive = lockFolder(own);
       } catch (error) {
         ignoringErrors(() => removeEntry(own));
         const isCollision = codeOf(error) === 'ENOENT' || (error as Error).name === 'FileError';
