@@ -6,12 +6,17 @@ import { NAMESPACE } from './database-name.ts';
 /** In order of preference. */
 const SUBPROTOCOLS = ['hrana3', 'hrana2', 'hrana1'];
 
+/** The header with a client's `remoteEncryptionKey`. */
+export const ENCRYPTION_KEY_HEADER = 'x-turso-encryption-key';
+
 export interface HranaOffer {
   /** The node's mount path, such as '' or `/db`. */
   readonly basePath: string;
   /** The database in the path, and the one in the header. The hello validates them, because clients show its error. */
   readonly named: string | undefined;
   readonly namespace: string | null;
+  /** Whether the client has sent an encryption key. */
+  readonly hasKey?: boolean;
   /** Undefined if no offered version is supported. */
   readonly protocol: string | undefined;
 }
@@ -31,6 +36,7 @@ export function hranaOffer(
     basePath: path.slice(0, path.length - end.length),
     named,
     namespace: header(NAMESPACE),
+    hasKey: Boolean(header(ENCRYPTION_KEY_HEADER)),
     protocol: SUBPROTOCOLS.find((name) => offered.includes(name)),
   };
 }

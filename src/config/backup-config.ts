@@ -44,7 +44,10 @@ export interface BackupConfig {
    * Default: `1GiB`, or `256MiB` in a Durable Object.
    */
   readonly spoolDiskBytes?: Amount | undefined;
-  /** Encrypts backups to these age public keys (1 to 16). Any one of the private keys can decrypt them. */
+  /**
+   * Encrypts backups to these age public keys (1 to 16). Any one of the private keys can decrypt them. A node with
+   * `encryptionKey` requires it; there, `'none'` chooses unencrypted backups.
+   */
   readonly publicKey?: string | readonly string[] | undefined;
   /** Private key for nodes that verify or restore encrypted backups themselves. Accepts `file:PATH` and `env:NAME`. */
   readonly privateKey?: string | undefined;

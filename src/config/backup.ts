@@ -125,13 +125,13 @@ function amount(kind: 'ms' | 'bytes', fallback: string, min: string, max: string
 }
 
 function publicKeys(value: unknown, refuse: (problem: string) => never): string[] {
-  if (value === undefined) return [];
+  if (value === undefined || value === 'none') return [];
   const keys = String(value)
     .trim()
     .split(/[\s,]+/);
   if (keys.length <= MAX_PUBLIC_KEYS && keys.every((key) => /^age1[a-z\d]+$/.test(key)))
     return keys;
   return refuse(
-    `must be 1 to ${MAX_PUBLIC_KEYS} age public keys (age1…), as printed by quorlite backup keygen`,
+    `must be 1 to ${MAX_PUBLIC_KEYS} age public keys (age1…), as printed by quorlite backup keygen, or none`,
   );
 }

@@ -34,8 +34,13 @@ export interface JwtConfig {
   /** Name of the claim that holds the rights, scopes and limits. Default: `quorlite`. */
   readonly claim?: string | undefined;
   /**
-   * The grant of every valid JWT that lacks `claim`, such as `{ rights: ['sync'] }`. If it is set, OAuth scopes are ignored,
-   * because users can often request them. Default: none, so a JWT needs the claim or a scope.
+   * The rights that OAuth scopes grant to a JWT that lacks `claim`, such as `{ 'orders:write': ['write'] }`. List only
+   * scopes that the provider never issues to a user who merely requests them. Default: none.
+   */
+  readonly scopes?: { readonly [scope: string]: readonly Right[] } | undefined;
+  /**
+   * The grant of every valid JWT that has neither `claim` nor one of `scopes`, such as `{ rights: ['sync'] }`.
+   * Default: `sync` for a JWT with the scope `quorlite:sync`. Other JWTs are refused.
    */
   readonly defaultGrant?: Grant | undefined;
   /** The most that a JWT may grant. Here `write` also admits `sync`. Default: `read` and `write`. */

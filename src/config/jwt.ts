@@ -12,7 +12,7 @@ import { isRecord } from './validators.ts';
 
 const TEXTS = ['issuer', 'claim'] as const;
 const CONDITIONS = ['requiredClaims', 'refusedClaims'] as const;
-const STRUCTURED = ['audience', 'rights', 'defaultGrant', 'keys', ...CONDITIONS];
+const STRUCTURED = ['audience', 'rights', 'scopes', 'defaultGrant', 'keys', ...CONDITIONS];
 const NAMES = ['jwksUrl', ...TEXTS, ...STRUCTURED, 'fetch', 'audienceClaim', 'staleKeysMs'];
 const AUDIENCE_CLAIMS = ['aud', 'client_id', 'azp'];
 const STALE_KEYS_MS = 3_600_000;
@@ -80,7 +80,21 @@ function problemOf(config: Options): string | null {
   const invalid = CONDITIONS.find((name) => !isClaimValues(config[name] ?? {}));
   if (invalid !== undefined)
     return `.${invalid} must be a table of claims, each with a value or a list of values`;
-  return grantProblem(config) ?? (config.keys === undefined ? urlProblem : keysProblem)(config);
+  return (
+    scopesProblem(config) ??
+    grantProblem(config) ??
+    (config.keys === undefined ? urlProblem : keysProblem)(config)
+  );
+}
+
+function scopesProblem({ scopes, rights }: Options): string | null {
+  if (scopes === undefined) return null;
+  const isRights = (list: unknown): boolean =>
+    Array.isArray(list) && isOneOrMore(list, (right) => JWT_RIGHTS.includes(right as Right));
+  if (!isRecord(scopes) || !Object.values(scopes).every(isRights))
+    return '.scopes must give each scope a list of rights, such as {"orders:write":["write"]}';
+  const surplus = surplusRight({ rights: Object.values(scopes).flat() }, rights);
+  return surplus ? `.scopes has the right ${surplus}: add it to jwt.rights` : null;
 }
 
 function grantProblem({ defaultGrant, rights }: Options): string | null {

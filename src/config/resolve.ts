@@ -121,6 +121,7 @@ export function resolveConfig(config: NodeConfig, context: ResolveContext = {}):
     slowQueryMs: config.slowQueryMs ?? DEFAULT_SLOW_QUERY_MS,
     warnings: [],
   };
+  checkBackupEncryption(config, resolved, origins);
   const spaced = warnOfSpace({ secretRaft, secretApi, secretApiAlternate }, origins);
   return { ...resolved, warnings: [...findWarnings(config, resolved), ...spaced] };
 }
@@ -182,6 +183,20 @@ function backupOf({ backup }: NodeConfig, context: ResolveContext): ResolvedConf
   if (backup === undefined) return null;
   if (context.resolveBackup) return context.resolveBackup(backup, context);
   throw configError('backup', 'is supported only on servers and in Workers');
+}
+
+/** Backups have their own key, so by default they would hold the data of an encrypted node as plain text. */
+function checkBackupEncryption(
+  { backup }: NodeConfig,
+  resolved: ResolvedConfig,
+  origins: Origins | undefined,
+): void {
+  if (resolved.encryptionKey === null || resolved.backup === null) return;
+  if (typeof backup === 'object' && backup.publicKey !== undefined) return;
+  throw configError('backup', '.publicKey is not set, and encryptionKey does not encrypt backups', {
+    origins,
+    hint: 'set it to a key from quorlite backup keygen, or to none for unencrypted backups',
+  });
 }
 
 function jwtOf({ jwt, secretApi }: NodeConfig, context: ResolveContext): ResolvedConfig['jwt'] {
@@ -410,8 +425,6 @@ function findWarnings(config: NodeConfig, found: ResolvedConfig): readonly strin
   if (found.electionMs < 5 * found.heartbeatMs) {
     warnings.push('electionMs is under 5 times heartbeatMs: two lost heartbeats start an election');
   }
-  if (found.encryptionKey !== null && found.backup?.publicKey.length === 0)
-    warnings.push('encryptionKey does not encrypt backups: set backup.publicKey');
   if (config.storage === 'memory')
     warnings.push('storage is memory: this node loses all its data when it stops');
   return warnings;

@@ -47,7 +47,7 @@ export class Provider {
     this.#keys.length = 0;
   }
 
-  /** Issues a read-only JWT that is valid for an hour. `claims` override the defaults. */
+  /** Issues a read-only JWT that is valid for an hour. `claims` override the defaults, and a `scope` replaces the grant. */
   issue(claims: object = {}, header: object = {}): string {
     const { key, ...named } = this.#signer;
     const usual = {
@@ -55,7 +55,7 @@ export class Provider {
       aud: 'db',
       sub: 'ada',
       exp: Date.now() / 1000 + 3600,
-      scope: 'openid quorlite:read',
+      ...(!('scope' in claims) && { quorlite: { rights: ['read'] } }),
     };
     const signed = [
       { ...named, ...header },

@@ -85,12 +85,27 @@ test('only a JWT that names a user can have it', () => {
   expect(() => readGrant({ rights: ['sync'] }, Since.sharing)).toThrow('rights is a list');
   for (const sub of ['', '\ud800', 'ada\0x'])
     expect(() => holderOfClaims({ ...CLAIMS, sub }, JWT)).toThrow('requires a sub');
-  expect(holderOfClaims({ ...CLAIMS, sub: '', scope: 'quorlite:read' }, JWT).name).toBe('');
+  expect(holderOfClaims({ ...CLAIMS, sub: '', quorlite: { rights: ['read'] } }, JWT).name).toBe('');
   expect(() => readGrant({ rights: ['sync'], tables: ['t'] })).toThrow('cannot be combined');
   expect(() => holderOfClaims(CLAIMS, { ...JWT, rights: ['edit'] })).toThrow('include sync');
   expect(() =>
-    holderOfClaims({ ...CLAIMS, scope: 'quorlite:read' }, { ...JWT, rights: ['sync'] }),
+    holderOfClaims({ ...CLAIMS, quorlite: { rights: ['read'] } }, { ...JWT, rights: ['sync'] }),
   ).toThrow('include read');
+});
+
+test('scopes grant no other right, unless the operator maps them', () => {
+  const rightsOf = (claims: object, config: Partial<ResolvedJwt> = {}) =>
+    holderOfClaims({ ...CLAIMS, ...claims }, { ...JWT, ...config }).grant.rights;
+  for (const right of RIGHTS) {
+    expect(() => rightsOf({ scope: `quorlite:${right}` })).toThrow('jwt.scopes');
+    expect(rightsOf({ scope: `quorlite:sync quorlite:${right}` })).toEqual(['sync']);
+    const cognito = { scope: `quorlite/sync quorlite/${right}` };
+    expect(rightsOf(cognito, { audienceClaim: 'client_id' })).toEqual(['sync']);
+  }
+  const config = { scopes: { orders: ['write'] }, defaultGrant: { rights: ['sync'] } } as const;
+  expect(rightsOf({ scope: undefined, scp: ['openid', 'orders'] }, config)).toContain('write');
+  expect(rightsOf({ scope: 'quorlite:write constructor' }, config)).toEqual(['sync']);
+  expect(rightsOf({ scope: 'orders', quorlite: { rights: ['read'] } }, config)).toEqual(['read']);
 });
 
 test('routes', () => {
@@ -109,7 +124,7 @@ test('members of the service', async () => {
     words(`admin backups checkpoint compact databaseHash databaseId databaseName feed handOver inside leaderStatus live
     loadRest log metrics onApplied openExport peek query readiness replica schema settings shutdown statements stream
     tablesRead url whenFailed`);
-  const reader = await admit({ scope: 'quorlite:read' });
+  const reader = await admit({ quorlite: { rights: ['read'] } });
   expect(Object.keys(reader.service).sort()).toEqual([...allowed, ...denied].sort());
   const { service } = await admit();
   for (const name of denied) {
@@ -204,5 +219,5 @@ test("5,000 devices fit a node's connections, beside a server", async () => {
     const user = await admit({ sub: `user ${n}` });
     for (let device = 0; device < 10; device++) user.connect(undefined, 'sync');
   }
-  expect((await admit({ scope: 'quorlite:write' })).connect()).toBeTypeOf('function');
+  expect((await admit({ quorlite: { rights: ['write'] } })).connect()).toBeTypeOf('function');
 });

@@ -101,6 +101,8 @@ export abstract class Call implements RetryState {
    * for its lock could fill.
    */
   isStep = false;
+  /** It is sent only over TLS or to loopback. */
+  declare hasPrivateKey?: boolean;
   /** The only node that can serve it. */
   url: string | undefined;
   stopListening: (() => void) | null = null;

@@ -14,6 +14,7 @@ import { QuorliteError } from '../../util/error.ts';
 import { backoff } from '../../util/retry.ts';
 import { Shares } from '../../util/shares.ts';
 import { TimerScope } from '../../util/timer-scope.ts';
+import { exposesPrivateKey, privateKeyWithheld } from '../../wire/access/private-key.ts';
 import { type ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import { MAIN, wasReplaced } from '../../wire/databases.ts';
 import { writeOperation } from '../../wire/operation.ts';
@@ -320,6 +321,10 @@ export class Dispatcher implements Dispatching {
     const { maxCallBytes } = connection;
     if (call.bytes > maxCallBytes) {
       this.#fail(call, tooLarge(call, maxCallBytes));
+      return;
+    }
+    if (call.hasPrivateKey && exposesPrivateKey(connection.url)) {
+      this.#fail(call, privateKeyWithheld(connection.url));
       return;
     }
     if (connection.issued !== null && call.isWrite) {

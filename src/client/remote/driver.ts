@@ -1,6 +1,7 @@
 /** The remote driver: encodes each operation as a `Call` and submits it to the dispatcher. */
 
 import type { ClusterStatus, Metric } from '../../node/contract.ts';
+import type { VerifyRequest } from '../../node/restore-contract.ts';
 import { asQuorliteError, type ErrorCode, type QuorliteError } from '../../util/error.ts';
 import type { Grant } from '../../wire/access/grant.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
@@ -69,6 +70,7 @@ export function createRemoteDriver(
       const call = new JsonCall(method, JSON.stringify(argument), repeatable, done);
       // It accompanies a subscription, which is no reason to follow the leader.
       call.listens = method === 'database';
+      if (method === 'backup' && (argument as VerifyRequest).key) call.hasPrivateKey = true;
       dispatcher.submit(call, limits);
     });
   }

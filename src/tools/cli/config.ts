@@ -1,7 +1,7 @@
 /** `quorlite config`: creates, validates, shows and reloads a node's configuration. */
 
 import { randomBytes } from 'node:crypto';
-import { existsSync, statSync, writeFileSync } from 'node:fs';
+import { statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { addressOfUrl, isLoopback } from '../../config/address.ts';
 import { KEY_HELP } from '../../config/key-help.ts';
@@ -16,12 +16,10 @@ import { resolveNodeConfig } from '../../runtime/servers/config.ts';
 import { amendError, QuorliteError } from '../../util/error.ts';
 import type { Command, Definition, Invocation } from './command.ts';
 import { CONNECTION_FLAGS, targetOf } from './connection.ts';
-import { AUTO_TLS_FLAG, loadConfig, NODE_FLAGS, wantsAutoTls } from './node-flags.ts';
+import { AUTO_TLS_FLAG, DEFAULT_FILE, loadConfig, NODE_FLAGS, wantsAutoTls } from './node-flags.ts';
 import { createNodeRequest } from './survey/node-request.ts';
 import { printTable } from './table.ts';
 import { quoted } from './usage.ts';
-
-const DEFAULT_FILE = 'quorlite.toml';
 
 const initCommand: Command = {
   name: 'init',
@@ -210,17 +208,9 @@ function referenceOf(given: unknown): string {
 }
 
 /** Also accepts the file as a positional argument. */
-function load({ flags, positionals, env, output }: Invocation): ReturnType<typeof loadConfig> {
+function load({ flags, positionals, env }: Invocation): ReturnType<typeof loadConfig> {
   const file = positionals[0];
-  if (file === undefined) {
-    const loaded = loadConfig(flags, env);
-    if (loaded.file === null && !output.json && existsSync(DEFAULT_FILE)) {
-      output.note(
-        `${DEFAULT_FILE} is not read automatically: pass it explicitly, as in quorlite config check ${DEFAULT_FILE}`,
-      );
-    }
-    return loaded;
-  }
+  if (file === undefined) return loadConfig(flags, env);
   return loadConfig(
     { ...flags, text: (name) => (name === 'config' ? file : flags.text(name)) },
     env,

@@ -1,5 +1,6 @@
 /** Node configuration flags, and loading a configuration from flags, environment and file. */
 
+import { existsSync } from 'node:fs';
 import type { Origins } from '../../config/config-error.ts';
 import { KEY_HELP } from '../../config/key-help.ts';
 import { flagName, KEY_SYNTAX } from '../../config/key-syntax.ts';
@@ -11,8 +12,7 @@ import { tomlLayer } from '../../config/toml-layer.ts';
 import { resolveNodeConfig } from '../../runtime/servers/config.ts';
 import { codeOf } from '../../runtime/servers/directory-entries.ts';
 import { readTextFile } from '../../runtime/servers/text-file.ts';
-import type { QuorliteError } from '../../util/error.ts';
-import { amendError } from '../../util/error.ts';
+import { amendError, QuorliteError } from '../../util/error.ts';
 import type { FlagSpec, FlagSpecs, Flags } from './command.ts';
 import { quoted, UsageError } from './usage.ts';
 
@@ -28,11 +28,14 @@ export interface LoadedConfig {
   readonly blank: string | null;
 }
 
+/** The file that `quorlite config init` writes. */
+export const DEFAULT_FILE = 'quorlite.toml';
+
 export const NODE_FLAGS: FlagSpecs = {
   config: {
     type: 'text',
     placeholder: 'FILE',
-    help: 'TOML configuration file (or QUORLITE_CONFIG); create one with quorlite config init',
+    help: 'TOML configuration file (or QUORLITE_CONFIG), or none; create one with quorlite config init',
   },
   ...Object.fromEntries(CONFIG_KEY_NAMES.map((key) => [flagName(key), nodeFlag(key)])),
 };
@@ -52,7 +55,7 @@ export function loadConfig(
   flags: Flags,
   env: { readonly [name: string]: string | undefined },
 ): LoadedConfig {
-  const file = flags.text('config') ?? env['QUORLITE_CONFIG'] ?? null;
+  const file = configFile(flags.text('config'), env['QUORLITE_CONFIG']);
   const given: { [key in ConfigKey]?: string | undefined } = {};
   for (const key of CONFIG_KEY_NAMES) given[key] = flags.text(flagName(key));
   const layers = [flagLayer(given), environmentLayer(env)];
@@ -71,6 +74,16 @@ export function loadConfig(
     blank,
     resolved: resolveNodeConfig(config, { origins, server: true }),
   };
+}
+
+/** Reading an unnamed file could select another data directory, and skipping it could drop its secrets. */
+function configFile(flag: string | undefined, variable: string | undefined): string | null {
+  if (flag === 'none') return null;
+  const file = flag ?? variable ?? null;
+  if (file !== null || !existsSync(DEFAULT_FILE)) return file;
+  throw new QuorliteError('CONFIG_INVALID', `${DEFAULT_FILE} is not read automatically`, {
+    hint: `add --config ${DEFAULT_FILE} to use it, or --config none to run without it`,
+  });
 }
 
 export const AUTO_TLS_FLAG: FlagSpec = {

@@ -1,6 +1,5 @@
 /** `quorlite serve`: runs one node, reports when it is ready, and shuts it down on a signal. */
 
-import { existsSync } from 'node:fs';
 import { setTimeout } from 'node:timers';
 import { databaseOfUrls } from '../../client/database-url.ts';
 import { formatHostPort } from '../../config/address.ts';
@@ -203,13 +202,8 @@ async function reportReady(
   }
 }
 
-function announce({ resolved, file, blank }: LoadedConfig, logger: Logger): void {
+function announce({ resolved, blank }: LoadedConfig, logger: Logger): void {
   if (blank !== null) logger.warn(blank);
-  if (file === null && existsSync('quorlite.toml')) {
-    logger.warn('quorlite.toml is not read automatically', {
-      hint: 'start with --config quorlite.toml',
-    });
-  }
   if (!isProtected(resolved) && resolved.listen !== null) {
     logger.info('accepting unauthenticated requests from this machine only', {
       reason: 'no secretApi is set',

@@ -8,7 +8,8 @@ import { releasedModule } from '../../support/released-node.ts';
 test('release 0.5 grants nothing for it, and agrees on the identity of other scopes', async () => {
   const release = RELEASES.find((commit) => RELEASED_LEVELS[commit] === 5)!;
   const old = await releasedModule(release, 'src/api/access/credentials/claims.ts');
-  const config = { claim: 'quorlite', rights: ['read', 'write'] } as unknown as ResolvedJwt;
+  const scopes = { 'quorlite:read': ['read'], 'quorlite:write': ['write'] };
+  const config = { claim: 'quorlite', rights: ['read', 'write'], scopes } as unknown as ResolvedJwt;
   const user = { sub: 'ada', exp: 4e9 };
   expect(() => old.holderOfClaims({ ...user, scope: 'quorlite:sync' }, config)).toThrow('neither');
   expect(() => old.holderOfClaims({ ...user, quorlite: { rights: ['sync'] } }, config)).toThrow(

@@ -182,7 +182,7 @@ test('below feature level 3, no edit token can be created, and an edit JWT only 
     code: 'BAD_REQUEST',
     message: expect.stringContaining('feature level 3'),
   });
-  const db = connect(node.url, { token: provider.issue({ scope: 'quorlite:edit' }) });
+  const db = connect(node.url, { token: provider.issue({ quorlite: { rights: ['edit'] } }) });
   onTestFinished(() => db.close());
   const { index } = await node.client.status();
   for (const run of Object.values(WAYS))

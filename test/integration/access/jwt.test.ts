@@ -45,7 +45,9 @@ test('a JWT must be signed by the provider for this node, and stay within the ri
       { nbf: 4e9 },
       { sub: 7 },
       { scope: 'openid' },
-      { scope: 'quorlite:admin' },
+      { scope: 'quorlite:read' },
+      { scope: 'quorlite:write' },
+      { quorlite: { rights: ['admin'] } },
       { quorlite: { rights: ['read'], table: ['t'] } },
     ].map((claims) => provider.issue(claims)),
     ...[{ alg: 'none' }, { alg: 'HS256' }, { kid: 'x' }].map((header) =>
@@ -116,7 +118,7 @@ test("audienceClaim accepts Cognito's access tokens, and only then", async () =>
   const jwt = await provider.listen();
   const cognito = await start({ jwt: { ...jwt, audienceClaim: 'client_id' } });
   const ordinary = await start({ jwt });
-  const access = { aud: undefined, client_id: 'db', token_use: 'access', scope: 'quorlite/read' };
+  const access = { aud: undefined, client_id: 'db', token_use: 'access', scope: 'quorlite/sync' };
   const tokens = [access, { ...access, client_id: 'other' }, {}].map((one) => provider.issue(one));
   expect(await Promise.all(tokens.map(cognito.status))).toEqual([200, 401, 401]);
   expect(await Promise.all(tokens.map(ordinary.status))).toEqual([401, 401, 200]);
@@ -274,6 +276,9 @@ test.each([
   [{ defaultGrant: ['sync'] }, 'defaultGrant must be a grant'],
   [{ defaultGrant: { rights: ['sync'], tables: ['t'] } }, 'sync cannot be combined'],
   [{ defaultGrant: { rights: ['read'] }, rights: ['sync'] }, 'add it to jwt.rights'],
+  [{ scopes: ['quorlite:write'] }, 'list of rights'],
+  [{ scopes: { a: ['root'] } }, 'list of rights'],
+  [{ scopes: '{"a":["admin"]}' }, 'add it to jwt.rights'],
   [{ requiredClaims: 'role' }, 'requiredClaims'],
   [{ requiredClaims: { azp: undefined } }, 'requiredClaims'],
   [{ refusedClaims: { a: { b: [] } } }, 'refusedClaims'],

@@ -60,7 +60,7 @@ const CLIENTS = {
 describe.each(Object.entries(CLIENTS))('%s', (_, open) => {
   test('an invited user reads the database without an error', async () => {
     const { url, token } = await newTeam();
-    token.mockReturnValueOnce(provider.issue({ scope: 'quorlite:observe' }));
+    token.mockReturnValueOnce(provider.issue({ quorlite: { rights: ['observe'] } }));
     const db = await open(url, token);
     expect(await db.queryValue(COUNT)).toBe(0);
     expect(token.mock.calls).toEqual([[{ refused: false }], [{ refused: true }]]);

@@ -348,7 +348,10 @@ describe('the write lock', () => {
     const provider = new Provider();
     onTestFinished(() => provider.close());
     const { url, admin } = await start({}, { jwt: await provider.listen() });
-    await lock(url, provider.issue({ scope: 'quorlite:write', exp: Date.now() / 1000 + 4 }));
+    await lock(
+      url,
+      provider.issue({ quorlite: { rights: ['write'] }, exp: Date.now() / 1000 + 4 }),
+    );
     await admin.execute(INSERT, [], { timeoutMs: 25_000 });
     expect(await admin.queryColumn('SELECT count(*) FROM t')).toEqual([1]);
   });

@@ -31,8 +31,8 @@ afterAll(async () => {
 
 function issue(claims: object = {}, lifeMs = LIFE_MS): string {
   const iat = Date.now() / 1000;
-  const scope = 'quorlite:write quorlite:observe';
-  return provider.issue({ scope, iat, exp: iat + lifeMs / 1000, ...claims });
+  const quorlite = { rights: ['write', 'observe'] };
+  return provider.issue({ quorlite, iat, exp: iat + lifeMs / 1000, ...claims });
 }
 
 /** A token that the client cannot renew in time, because its `iat` promises an hour. */
@@ -191,7 +191,7 @@ describe.concurrent.each([
   test.for([
     ['the same user', {}, 'OK'],
     ['another user', { sub: 'bob' }, 'FORBIDDEN unknown'],
-    ['other rights', { scope: 'quorlite:write' }, 'FORBIDDEN unknown'],
+    ['other rights', { quorlite: { rights: ['write'] } }, 'FORBIDDEN unknown'],
   ] as const)('is applied once if the next token has %s', async ([, next, result], { expect }) => {
     const table = await newTable();
     let expiry: Promise<unknown> | undefined;

@@ -174,7 +174,7 @@ beforeAll(async () => {
     jwt: provider.issue(),
     read: await make('read', { rights: ['read'] }),
     observe: await make('observe', { rights: ['observe'] }),
-    editJwt: provider.issue({ scope: 'quorlite:edit' }),
+    editJwt: provider.issue({ quorlite: { rights: ['edit'] } }),
     device: await make('device', { rights: ['observe', 'edit'] }),
     write: await make('write', { rights: ['write'] }),
     admin: await make('admin'),

@@ -130,8 +130,7 @@ test('keygen writes a private key once, and doctor finds it in the data director
       JSON.parse(result.stdout).checks.map((check: Finding) => [check.name, check]),
     );
   }
-  expect(await doctor('--encryption-key', key, '--backup', site.backups)).toMatchObject({
-    configuration: { detail: expect.stringContaining('does not encrypt backups') },
+  expect(await doctor('--encryption-key', key)).toMatchObject({
     encryption: { status: 'ok' },
     'encryption key': { status: 'warn', detail: expect.stringContaining(file) },
   });

@@ -1,12 +1,18 @@
 /**
- * Derives a grant from a JWT's `quorlite` claim, or else from `jwt.defaultGrant`, or else from its
- * `quorlite:RIGHT` scopes. The grant may not exceed `jwt.rights`.
+ * Derives a grant from a JWT's `quorlite` claim, or else from the scopes in `jwt.scopes`, or else from
+ * `jwt.defaultGrant`, or else from the scope `quorlite:sync`. The grant may not exceed `jwt.rights`.
  */
 import { sha256 } from '@noble/hashes/sha2.js';
 import type { JwtClaims, ResolvedJwt } from '../../../config/jwt-config.ts';
 import { badRequest } from '../../../util/error.ts';
 import { hexOf } from '../../../util/hex.ts';
-import { hasRight, JWT_RIGHTS, readGrant, surplusRight } from '../../../wire/access/grant.ts';
+import {
+  hasRight,
+  JWT_RIGHTS,
+  type Right,
+  readGrant,
+  surplusRight,
+} from '../../../wire/access/grant.ts';
 import type { Holder } from '../contract.ts';
 
 /** UTF-8 would give malformed subjects the same bytes, and SQL functions stop at a NUL. */
@@ -16,21 +22,14 @@ export function isUserSubject(sub: string): boolean {
 
 /** Throws `BAD_REQUEST` if the claims grant nothing or too much. */
 export function holderOfClaims(claims: JwtClaims, config: ResolvedJwt): Holder {
-  const { sub, exp, scope, scp, [config.claim]: given = config.defaultGrant } = claims;
+  const { sub, exp, scope, scp } = claims;
   if (typeof sub !== 'string' || sub.length > 255)
     throw badRequest('sub must be a string of at most 255 characters');
-  const scopes = [scope ?? scp]
-    .flat()
-    .flatMap((one) => (typeof one === 'string' ? one.split(/[ ,]/) : []));
-  // Cognito names a scope after its resource server, with a slash.
-  const prefixes =
-    config.audienceClaim === 'client_id' ? ['quorlite:', 'quorlite/'] : ['quorlite:'];
-  const rights = JWT_RIGHTS.filter((right) =>
-    prefixes.some((prefix) => scopes.includes(prefix + right)),
-  );
+  const rights = rightsOfScopes(scope ?? scp, config);
+  const { [config.claim]: given = rights.length === 0 ? config.defaultGrant : undefined } = claims;
   if (given === undefined && rights.length === 0) {
     throw badRequest(
-      `it has neither the claim "${config.claim}" nor a scope such as quorlite:read, and jwt.defaultGrant is not set`,
+      `it has neither the claim "${config.claim}" nor a scope that grants a right: map its scope in jwt.scopes, or set jwt.defaultGrant`,
     );
   }
   const grant = readGrant(given === undefined ? { rights } : given);
@@ -48,4 +47,19 @@ export function holderOfClaims(claims: JwtClaims, config: ResolvedJwt): Holder {
   const hash = sha256(new TextEncoder().encode(JSON.stringify([sub, hashed])));
   const id = `jwt:${hexOf(hash.subarray(0, 16))}`;
   return { kind: 'jwt', name: sub, id, grant, expiresAt: Math.floor(Number(exp) * 1000) };
+}
+
+/** A user can often request any scope, so only the operator's mapping grants more than `sync`. */
+function rightsOfScopes(claim: unknown, config: ResolvedJwt): Right[] {
+  const scopes = [claim]
+    .flat()
+    .flatMap((one) => (typeof one === 'string' ? one.split(/[ ,]/) : []));
+  const rights = Object.entries(config.scopes ?? {})
+    .filter(([scope]) => scopes.includes(scope))
+    .flatMap(([, granted]) => granted);
+  // Cognito names a scope after its resource server, with a slash.
+  const hasCognitoSync = config.audienceClaim === 'client_id' && scopes.includes('quorlite/sync');
+  const hasSync = scopes.includes('quorlite:sync') || hasCognitoSync;
+  if (hasSync && config.defaultGrant === undefined) rights.push('sync');
+  return JWT_RIGHTS.filter((right) => rights.includes(right));
 }

@@ -40,7 +40,7 @@ export async function startEmbedded(options: EmbeddedOptions): Promise<EmbeddedC
   const children = urls.slice(1).map((_, i) => {
     const id = String(i + 2);
     const own = ['--id', id, '--nodes', list, '--data-dir', join(folder, `node-${id}`)];
-    const args = ['serve', ...own, '--sync', sync, '--log', 'warn,pretty'];
+    const args = ['serve', '--config', 'none', ...own, '--sync', sync, '--log', 'warn,pretty'];
     return startChild(args, Number(id), output, options.keys);
   });
   const startNode = await loadStartNode();

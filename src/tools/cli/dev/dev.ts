@@ -1,11 +1,13 @@
 /** `quorlite dev`: runs a local cluster with one process per node. */
 
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { environmentName, flagName } from '../../../config/key-syntax.ts';
 import type { ConfigKey } from '../../../config/keys.ts';
 import { flagLayer } from '../../../config/layers.ts';
 import { integerWithin } from '../../../config/validators.ts';
 import { requireNode } from '../../../runtime/node/node-version.ts';
+import { QuorliteError } from '../../../util/error.ts';
 import {
   type Definition,
   ExitCode,
@@ -16,7 +18,7 @@ import {
 import { fetchOf } from '../connection.ts';
 import { ENCRYPTION_FLAGS, encryptionVariables } from '../encryption-flags.ts';
 import { fetchWithTimeout } from '../fetch-with-timeout.ts';
-import { AUTO_TLS_FLAG, NODE_FLAGS, wantsAutoTls } from '../node-flags.ts';
+import { AUTO_TLS_FLAG, DEFAULT_FILE, NODE_FLAGS, wantsAutoTls } from '../node-flags.ts';
 import type { Output } from '../output.ts';
 import { pad } from '../table.ts';
 import { quoted, UsageError } from '../usage.ts';
@@ -67,6 +69,14 @@ function sharedArguments(flags: Flags): string[] {
   });
   flagLayer(Object.fromEntries(given));
   return given.map(([key, value]) => `--${flagName(key)}=${value}`);
+}
+
+/** The nodes of `quorlite dev` require no token, so they must not start where one is expected. Throws `CONFIG_INVALID`. */
+export function refuseSecret(env: Invocation['env']): void {
+  if ((env['QUORLITE_SECRET_API'] || 'none') === 'none') return;
+  throw new QuorliteError('CONFIG_INVALID', 'quorlite dev would ignore QUORLITE_SECRET_API', {
+    hint: 'unset it for an open cluster on this machine, or run quorlite serve',
+  });
 }
 
 /** Returns a warning about the node variables that `quorlite dev` ignores, or null. */
@@ -126,6 +136,7 @@ to restart it is printed, without any encryption keys.`,
 async function dev(invocation: Invocation): Promise<number> {
   const { flags, output, env } = invocation;
   requireNode();
+  refuseSecret(env);
   const keys = encryptionVariables(invocation);
   const plan = await makePlan(
     bounded('--nodes', flags.integer('nodes') ?? 3, 1, 99),
@@ -134,6 +145,7 @@ async function dev(invocation: Invocation): Promise<number> {
     { secure: wantsAutoTls(flags), hasTestUsers: flags.on('test-users') },
   );
   const shared = ['--log', flags.text('log') ?? 'warn,pretty', ...sharedArguments(flags)];
+  if (existsSync(DEFAULT_FILE)) shared.push('--config', 'none');
   if (plan.tls) shared.push(...plan.tls.args);
   if (plan.hasTestUsers) shared.push('--insecure-dev-sign-in');
   const unused = unusedVariables(env);

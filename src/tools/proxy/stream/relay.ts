@@ -13,6 +13,7 @@ import { ADMIN, Claim } from '../../../node/pools.ts';
 import { watchIncomplete } from '../../../runtime/node/links.ts';
 import { QuorliteError } from '../../../util/error.ts';
 import type { Grant } from '../../../wire/access/grant.ts';
+import { privateKeyWithheld } from '../../../wire/access/private-key.ts';
 import { MAIN } from '../../../wire/databases.ts';
 import * as Since from '../../../wire/since.ts';
 import { type FrameBounds, framesOf } from '../../../wire/stream/frame-splitter.ts';
@@ -25,6 +26,7 @@ import { forwardedHeaders } from '../http/headers.ts';
 import { databaseNameOf, databasePathOf, isForMain, namedNode } from '../http/routing.ts';
 import { LOGIN_BYTES, LOGIN_MS, READER_PAUSE_MS } from '../limits.ts';
 import { mayReadCopy, type WhoAmI } from '../local-replica/admission.ts';
+import { exposedUrl, frameHasKey } from '../private-keys.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import {
   asksForProof,
@@ -215,6 +217,11 @@ export class Relay implements PeerEvents {
     const rest = filterFrames(message, (frame) => {
       // Otherwise the client could forge the response to the proxy's `whoami` call.
       if (frame.request === OWN_REQUEST) throw new Error('this request id is reserved');
+      const url = frameHasKey(message, frame) && exposedUrl(this.#context.pool);
+      if (url) {
+        this.#client.send(errorFrame(frame.request, privateKeyWithheld(url)));
+        return false;
+      }
       if (frame.type === StreamFrame.cancel) this.#client.cancel(frame.request);
       if (!this.#isForReader(message, frame, first)) return true;
       forReader.push(message.subarray(frame.from, frame.end));

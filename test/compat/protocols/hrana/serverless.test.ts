@@ -73,12 +73,11 @@ describe('statements', () => {
     expect(await other.all("SELECT name FROM sqlite_schema WHERE name = 't'")).toEqual([]);
   });
 
-  test('remoteEncryptionKey is ignored, with one warning', async () => {
+  test('remoteEncryptionKey is refused by a node without encryption', async () => {
     await withTable();
     const remoteEncryptionKey = btoa('k'.repeat(32));
-    for (const a of [1, 2]) await open({ remoteEncryptionKey }).run(INSERT, a);
-    expect(await stored()).toEqual([1, 2]);
-    await expect.poll(() => node.output().match(/remoteEncryptionKey is ignored/g)).toHaveLength(1);
+    await expect(open({ remoteEncryptionKey }).run(INSERT, 1)).rejects.toThrow();
+    expect(await stored()).toEqual([]);
     expect(node.output()).not.toContain(remoteEncryptionKey);
   });
 

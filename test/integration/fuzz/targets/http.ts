@@ -97,7 +97,8 @@ const tickets: Target = {
   takes: 'none',
 };
 
-const JWT = { claim: 'quorlite', rights: ['write'] } as unknown as ResolvedJwt;
+const SCOPES = { 'quorlite:read': ['read'], 'quorlite:write': ['write'] };
+const JWT = { claim: 'quorlite', rights: ['write'], scopes: SCOPES } as unknown as ResolvedJwt;
 const GRANT = { rights: ['write'], tables: ['a*'], readTables: ['b'], limits: { rows: 5 } };
 
 /** Claims cannot grant more than the node's configuration allows. */

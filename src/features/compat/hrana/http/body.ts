@@ -4,8 +4,9 @@
  */
 
 import type { Call } from '../../../../api/context.ts';
-import type { Logger } from '../../../../platform/logger.ts';
+import { ENCRYPTION_KEY_HEADER } from '../../../../api/hrana-offer.ts';
 import { badRequest } from '../../../../util/error.ts';
+import { requireEncryption } from '../encryption-key.ts';
 import { type Fields, has, parseMessage, textIn } from '../requests.ts';
 
 export function bodyOfCall(call: Call): Fields | Promise<Fields> {
@@ -17,17 +18,9 @@ export function bodyOfCall(call: Call): Fields | Promise<Fields> {
   return api.bodies.bytes(call, maxBytes).then((bytes) => parseMessage(api, claim, bytes));
 }
 
-/** The loggers that have warned of an encryption key. */
-const warned = new WeakSet<Logger>();
-
-/** Rejects idempotency keys. An encryption key only causes a warning, because earlier releases accepted it. */
-export function checkHeaders({ api: { logger }, request: { headers } }: Call<unknown>): void {
-  if (headers.has('x-turso-encryption-key') && !warned.has(logger)) {
-    warned.add(logger);
-    logger.warn("a client's remoteEncryptionKey is ignored, and encrypts nothing", {
-      hint: 'set encryptionKey on every node, and remove the option from the client',
-    });
-  }
+/** Rejects headers that the node cannot honour. */
+export function checkHeaders({ api, request: { headers } }: Call<unknown>): void {
+  if (headers.get(ENCRYPTION_KEY_HEADER)) requireEncryption(api);
   if (headers.has('idempotency-key')) {
     throw badRequest('Hrana does not support Idempotency-Key', 'use POST /v1/txn');
   }
