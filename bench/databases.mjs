@@ -89,6 +89,8 @@ async function withCluster(ids, work) {
       '60000',
       '--secret-api',
       SECRET,
+      '--secret-raft',
+      `raft-${SECRET}`,
     ],
   });
   const db = connect(cluster.urls, { token: SECRET, timeoutMs: 300_000 });

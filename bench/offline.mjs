@@ -43,7 +43,9 @@ function until({ sync }, condition) {
 
 const secret = randomUUID();
 const folder = mkdtempSync(join(tmpdir(), 'quorlite-offline-'));
-const cluster = await startNodes([1, 2, 3], { more: ['--secret-api', secret] });
+const cluster = await startNodes([1, 2, 3], {
+  more: ['--secret-api', secret, '--secret-raft', randomUUID()],
+});
 const server = connect(cluster.urls, { token: secret });
 
 /** A device without a token cannot connect, which takes it offline without disturbing the cluster. */

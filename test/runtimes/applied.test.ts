@@ -96,7 +96,10 @@ for (const { column, missing, create } of ciOrCampaign(WORKER_HOSTS.slice(1), WO
       const folder = mkdtempSync(join(tmpdir(), 'quorlite-applied-'));
       undo.push(() => rmSync(folder, { recursive: true }));
       const entry = join(folder, 'index.js');
-      writeFileSync(entry, programOf('workers-recipes'));
+      writeFileSync(
+        entry,
+        programOf('workers-recipes').replace('env.QUORLITE_SECRET_API', "'none'"),
+      );
       const worker = await create({ entry });
       undo.push(() => worker.destroy());
       await worker.start();

@@ -89,7 +89,7 @@ const WORKER = `import { DurableObject } from 'cloudflare:workers';
 import { createWorker, durableObject, startNode } from 'quorlite/worker';
 export default createWorker();
 export class QuorliteNode extends DurableObject {
-  node = startNode({ storage: durableObject(this.ctx) }).then(async (node) => {
+  node = startNode({ storage: durableObject(this.ctx), secretApi: 'none' }).then(async (node) => {
     await node.client.batch('${TABLE}; CREATE TABLE IF NOT EXISTS copies (text)');
     void this.copy(node.client);
     return node;

@@ -1,6 +1,6 @@
 /**
  * Tests a node mounted in an application's server on each runtime, with the guide's program and
- * only its port changed.
+ * only its port and secret changed.
  */
 import { once } from 'node:events';
 import { describe, expect, test } from 'vitest';
@@ -36,16 +36,19 @@ describe.concurrent('the guides', () => {
           ({ code }) => /listen: false/.test(code) && /new Hono/.test(code) === hono,
         );
         const [port] = await freePorts(1);
-        const code = program!.code.replaceAll(/\b(8000|3000)\b/g, String(port));
+        const token = 'the API secret of this test';
+        const code = program!.code
+          .replaceAll(/\b(8000|3000)\b/g, String(port))
+          .replace('env:DB_SECRET', token);
         onTestFinished(startProgram(runtime, code));
 
         const url = `http://127.0.0.1:${port}${below}`;
-        const client = patientClient(url);
+        const client = patientClient(url, { token });
         onTestFinished(() => client.close());
         await client.execute('CREATE TABLE t (n INTEGER)');
         await client.execute('INSERT INTO t VALUES (?)', [1]);
         const body = JSON.stringify({ sql: 'SELECT n FROM t' });
-        const headers = { 'content-type': 'application/json' };
+        const headers = { 'content-type': 'application/json', authorization: `Bearer ${token}` };
         const answer = await fetch(`${url}/v1/query`, { method: 'POST', headers, body });
         expect(await answer.json()).toMatchObject({ rows: [[1]] });
         // Clients fall back to HTTP, so the WebSocket needs its own check.
@@ -60,7 +63,7 @@ describe.concurrent('the guides', () => {
 /** With Bun's server, without it, and with a copy of the request, as Hono's `mount` passes. */
 const MOUNTS = `
   import { startNode } from 'quorlite';
-  const node = await startNode({ storage: 'memory', log: 'silent' });
+  const node = await startNode({ storage: 'memory', log: 'silent', secretApi: 'none' });
   const handlers = [
     (request, server) => node.fetch(request, server),
     (request) => node.fetch(request),

@@ -31,7 +31,8 @@ describe
         block.code.includes('onApplied'),
       )!;
       const entry = join(folder, 'index.js');
-      writeFileSync(entry, code.replace('super(ctx, env);', "$& console.log('constructed');"));
+      const open = code.replace('env.QUORLITE_SECRET_API', "'none'");
+      writeFileSync(entry, open.replace('super(ctx, env);', "$& console.log('constructed');"));
       const worker = await started(context, entry);
       const constructions = (): number => worker.output.split('constructed').length - 1;
       await worker.post('/v1/execute', { sql: 'CREATE TABLE notes (text)' });

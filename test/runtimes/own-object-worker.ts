@@ -27,7 +27,7 @@ export class QuorliteNode {
   }
 
   #start(): Promise<WorkerNode> {
-    return startNode({ storage: durableObject(this.#ctx), log: 'silent' });
+    return startNode({ storage: durableObject(this.#ctx), log: 'silent', secretApi: 'none' });
   }
 
   async fetch(request: Request): Promise<Response> {

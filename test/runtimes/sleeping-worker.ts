@@ -110,6 +110,7 @@ export class QuorliteNode {
     this.#node = startNode({
       storage: durableObject(ctx),
       sleepMs: SLEEP_MS,
+      secretApi: 'none',
       limits: { transactionIdleMs: 30_000 },
       log: 'silent',
     });

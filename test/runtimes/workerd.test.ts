@@ -76,7 +76,7 @@ describe.skipIf(MISSING_WORKERD !== '')(`workerd ${MISSING_WORKERD}`, () => {
   test('the same commands give the same bytes as on Node', { timeout: 90 * SECONDS }, async () => {
     const it = await workerd();
     await it.start();
-    const node = await startNode({ storage: 'memory', log: 'silent' });
+    const node = await startNode({ storage: 'memory', log: 'silent', secretApi: 'none' });
     try {
       const remote = patientClient(it.url);
       for (const client of [remote, node.client]) {

@@ -106,6 +106,13 @@ export const OWN_RUNTIME: readonly string[] = [process.execPath, ...SHORT_LIVED,
 /** A process's exit code, or the signal that terminated it. */
 export type Ending = number | NodeJS.Signals;
 
+/** A member with an API secret needs a Raft secret too. A flag overrides this one. */
+function raftSecretFor(args: readonly string[], env: object): NodeJS.ProcessEnv {
+  const hasSecret = args.includes('--secret-api') || 'QUORLITE_SECRET_API' in env;
+  const isMember = !args.includes('--observe');
+  return hasSecret && isMember ? { QUORLITE_SECRET_RAFT: 'the Raft secret of test clusters' } : {};
+}
+
 /** One node's process. */
 export class NodeProcess {
   readonly id: number;
@@ -175,7 +182,7 @@ export class NodeProcess {
     const [program, ...rest] = [...through, ...own];
     const child = spawn(program!, rest, {
       stdio: ['pipe', 'pipe', 'pipe'],
-      env: { ...process.env, NO_COLOR: '1', ...env },
+      env: { ...process.env, NO_COLOR: '1', ...raftSecretFor(own, env), ...env },
     });
     running.add(child);
     this.#child = child;

@@ -48,7 +48,13 @@ async function mount(
   listener: (node: RunningNode) => RequestListener,
   refused: string[] = [],
 ): Promise<RunningNode> {
-  const node = await startNode({ listen: false, storage: 'memory', log: 'silent', ...config });
+  const node = await startNode({
+    listen: false,
+    storage: 'memory',
+    log: 'silent',
+    secretApi: 'none',
+    ...config,
+  });
   nodes.push(node);
   server.on('request', listener(node));
   server.on('upgrade', (request, socket, head) => {
@@ -167,7 +173,11 @@ test('three nodes mounted under paths of separate servers form a cluster', async
   const urls = Object.fromEntries(homes.map(({ url }, i) => [i + 1, `${url}/base/node-${i + 1}`]));
   const started = await Promise.all(
     homes.map(({ server }, i) =>
-      mount(server, { id: i + 1, nodes: urls }, below(`/base/node-${i + 1}`)),
+      mount(
+        server,
+        { id: i + 1, nodes: urls, secretRaft: 'a secret of sixteen' },
+        below(`/base/node-${i + 1}`),
+      ),
     ),
   );
   const db = connect(Object.values(urls));
@@ -193,17 +203,41 @@ test('a node behind a proxy serves requests with and without its path prefix', a
   }
 }, 30_000);
 
+function opens(url: string, protocols: string[] = []): Promise<boolean> {
+  const socket = new WebSocket(url.replace('http', 'ws'), protocols);
+  return new Promise<boolean>((resolve) => {
+    socket.on('open', () => resolve(true)).on('error', () => resolve(false));
+  }).finally(() => socket.terminate());
+}
+
 test.each([
-  [{}, true],
+  [{ secretApi: 'none' }, false],
   [{ secretApi: 'a secret of sixteen' }, false],
   [{ secretApi: 'a secret of sixteen', secretRaft: 'another secret of sixteen' }, true],
 ])('a single node with %j accepts peer connections: %s', async (secrets, accepts) => {
   const { server, url } = await existing();
-  await mount(server, { advertise: `${url}/db`, ...secrets }, all);
-  const socket = new WebSocket(`${url.replace('http', 'ws')}/db/raft`);
-  const opened = await new Promise((resolve) => {
-    socket.on('open', () => resolve(true)).on('error', () => resolve(false));
+  const config = { advertise: `${url}/db`, listen: '127.0.0.1:0', ...secrets };
+  const node = await mount(server, config, all);
+  expect([await opens(`${url}/db/raft`), await opens(`${node.url}/raft`)]).toEqual([
+    accepts,
+    accepts,
+  ]);
+});
+
+test('without secretApi, a node serves its own loopback port, and nothing where it is mounted', async () => {
+  const { server, url } = await existing();
+  const config = { advertise: `${url}/db`, listen: '127.0.0.1:0', secretApi: undefined };
+  const node = await mount(server, config, all);
+  expect(await query(node.url, 'SELECT 1')).toEqual([[1]]);
+  expect(await (await fetch(`${url}/db/v1/cluster`)).json()).toMatchObject({
+    code: 'FORBIDDEN',
+    hint: expect.stringContaining('set secretApi'),
   });
-  socket.terminate();
-  expect(opened).toBe(accepts);
+  for (const [base, accepts] of [
+    [node.url, true],
+    [`${url}/db`, false],
+  ] as const) {
+    const opened = [opens(`${base}/raft`), opens(`${base}/v1/stream`), opens(base, ['hrana3'])];
+    expect(await Promise.all(opened)).toEqual(Array(3).fill(accepts));
+  }
 });

@@ -207,7 +207,7 @@ describe('installed by npm in another folder', () => {
        import { consoleFiles } from 'quorlite/console';
 
        for (const console of [true, consoleFiles]) {
-         const node = await startNode({ dataDir: './console', console, log: 'silent' });
+         const node = await startNode({ dataDir: './console', console, log: 'silent', secretApi: 'none' });
          const page = await (await node.fetch(new Request('http://localhost/'))).text();
          const [, script] = /src="([^"]+)"/.exec(page);
          const { status } = await node.fetch(new Request('http://localhost/' + script));

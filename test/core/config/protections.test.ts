@@ -25,7 +25,7 @@ import {
 } from '../../../src/runtime/workerd/config.ts';
 import type { Invocation } from '../../../src/tools/cli/command.ts';
 import { targetOf } from '../../../src/tools/cli/connection.ts';
-import { unusedVariables } from '../../../src/tools/cli/dev/dev.ts';
+import { refuseSecret, unusedVariables } from '../../../src/tools/cli/dev/dev.ts';
 import { encryptionOptions } from '../../../src/tools/cli/encryption-flags.ts';
 import { loadConfig } from '../../../src/tools/cli/node-flags.ts';
 import { proxyWarnings } from '../../../src/tools/cli/proxy.ts';
@@ -54,10 +54,11 @@ function setVariables(env: Variables) {
 /** Each returns what the entry point takes from the settings, and its warnings. */
 const ENTRY_POINTS: Record<string, (env: Variables) => { warnings: readonly string[] }> = {
   serve: (env) => loadConfig(flags, env).resolved,
-  dev: (env) => ({
-    ...encryptionOptions({ flags, env } as unknown as Invocation),
-    warnings: [unusedVariables(env) ?? ''],
-  }),
+  dev(env) {
+    refuseSecret(env);
+    const keys = encryptionOptions({ flags, env } as unknown as Invocation);
+    return { ...keys, warnings: [unusedVariables(env) ?? ''] };
+  },
   proxy(env) {
     const invocation = { flags, env } as unknown as Invocation;
     const target = targetOf(invocation, [URL]);
@@ -92,20 +93,20 @@ const ENTRY_POINTS: Record<string, (env: Variables) => { warnings: readonly stri
 };
 
 const DECISIONS = `
-  setting                serve dev   proxy options variables observer driver driverUrl worker  workerObs workerVar browser
-  listenRaft             uses  warns warns uses    uses      refuses  uses   warns     refuses refuses   refuses   warns
-  secretRaft             uses  warns warns uses    uses      refuses  uses   warns     uses    refuses   uses      uses
-  secretApi              uses  warns uses  uses    uses      uses     uses   uses      uses    uses      uses      uses
-  secretApiAlternate     uses  warns warns uses    uses      uses     uses   warns     uses    uses      uses      uses
-  encryptionKey          uses  uses  uses  uses    uses      uses     uses   uses      refuses refuses   refuses   uses
-  previousEncryptionKeys uses  uses  uses  uses    uses      uses     uses   uses      refuses refuses   refuses   uses
-  tls                    uses  warns warns uses    uses      uses     uses   uses      refuses refuses   refuses   refuses
-  jwt                    uses  warns warns uses    uses      refuses  uses   warns     refuses refuses   refuses   refuses
-  audit                  uses  warns warns uses    uses      uses     warns  warns     uses    uses      uses      warns
-  auditValues            uses  warns warns uses    uses      uses     uses   warns     uses    uses      uses      warns
-  origins                uses  warns warns uses    uses      uses     uses   warns     uses    uses      uses      warns
-  console                uses  warns warns uses    uses      uses     uses   warns     uses    uses      uses      uses
-  backup                 uses  warns warns uses    uses      refuses  uses   warns     refuses refuses   refuses   refuses`;
+  setting                serve dev     proxy options variables observer driver driverUrl worker  workerObs workerVar browser
+  listenRaft             uses  warns   warns uses    uses      refuses  uses   warns     refuses refuses   refuses   warns
+  secretRaft             uses  warns   warns uses    uses      refuses  uses   warns     uses    refuses   uses      uses
+  secretApi              uses  refuses uses  uses    uses      uses     uses   uses      uses    uses      uses      uses
+  secretApiAlternate     uses  refuses warns uses    uses      uses     uses   warns     uses    uses      uses      uses
+  encryptionKey          uses  uses    uses  uses    uses      uses     uses   uses      refuses refuses   refuses   uses
+  previousEncryptionKeys uses  uses    uses  uses    uses      uses     uses   uses      refuses refuses   refuses   uses
+  tls                    uses  warns   warns uses    uses      uses     uses   uses      refuses refuses   refuses   refuses
+  jwt                    uses  refuses warns uses    uses      refuses  uses   warns     refuses refuses   refuses   refuses
+  audit                  uses  warns   warns uses    uses      uses     warns  warns     uses    uses      uses      warns
+  auditValues            uses  warns   warns uses    uses      uses     uses   warns     uses    uses      uses      warns
+  origins                uses  warns   warns uses    uses      uses     uses   warns     uses    uses      uses      warns
+  console                uses  warns   warns uses    uses      uses     uses   warns     uses    uses      uses      uses
+  backup                 uses  warns   warns uses    uses      refuses  uses   warns     refuses refuses   refuses   refuses`;
 
 /** Leaving one of these out opens no data to anyone. Without `listen`, a node accepts only local connections. */
 const OTHER_KEYS =
@@ -138,8 +139,8 @@ function decisionOf(entryPoint: string, key: ConfigKey): string {
         Object.entries(texts).map(([name, text]) => [environmentName(name as ConfigKey), text]),
       ),
     );
-  const without = enter(required);
   try {
+    const without = enter(required);
     const taken = enter({ ...required, [key]: value });
     if (new RegExp(`\\b(${key}|${environmentName(key)})\\b`).test(taken.warnings.join()))
       return 'warns';
@@ -189,6 +190,8 @@ test.each<[string, NodeConfig]>([
   ['secretRaft is not set', { secretApi: SECRET, id: 2, nodes: { 1: URL }, advertise: `${URL}2` }],
   ['secretRaft is not set', { secretApi: SECRET, listenRaft: '127.0.0.1:2' }],
   ['requires secretApi', { secretApi: 'none', jwt: { jwksUrl: URL, issuer: 'a', audience: 'b' } }],
+  ['publicKey is not set', { encryptionKey: KEY, backup: './backups' }],
+  ['publicKey is not set', { encryptionKey: KEY, backup: { to: './backups' } }],
   ['any web page', { origins: ['*'] }],
   ['discard the audit log', { audit: 'all', log: 'silent' }],
 ])('a combination is refused: %s', (text, config) => {
@@ -200,6 +203,7 @@ test.each<NodeConfig>([
   { advertise: 'http://app.localhost/db' },
   { advertise: 'https://app.invalid/db', secretApi: SECRET },
   { advertise: 'https://app.invalid/db', secretApi: 'none' },
+  { encryptionKey: KEY, backup: { to: './backups', publicKey: 'none' } },
 ])('%j needs no other setting', (config) => {
   expect(resolverFor({})(config).warnings).toEqual([]);
 });

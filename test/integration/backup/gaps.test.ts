@@ -32,7 +32,7 @@ test('the spool is encrypted, and is uploaded after a restart with another key',
   const [dataDir, volume, mount] = [scratch(t), scratch(t), join(scratch(t), 'mount')];
   const [oldKey, newKey] = ['1a'.repeat(32), '2b'.repeat(32)];
   const to = join(mount, 'backups');
-  const options = { ...QUIET, dataDir, backup: { to } };
+  const options = { ...QUIET, dataDir, backup: { to, publicKey: 'none' } };
   const spooled = (): string[] => readdirSync(dataDir).filter((name) => name.endsWith('.spool'));
   link(mount, volume);
   const node = await startNode({ ...options, encryptionKey: oldKey });

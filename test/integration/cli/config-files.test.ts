@@ -3,13 +3,28 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { runHere } from '../../support/cli.ts';
+import { run, runHere } from '../../support/cli.ts';
 
 let folder = '';
 beforeAll(() => {
   folder = mkdtempSync(join(tmpdir(), 'quorlite-files-'));
 });
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+test('a quorlite.toml that is not named stops the commands that would need it', async () => {
+  const cwd = mkdtempSync(join(folder, 'unnamed-'));
+  writeFileSync(join(cwd, 'quorlite.toml'), 'id = 7');
+  const commands = [['serve'], ['restore', '--from', 'backups'], ['config', 'check']];
+  for (const { code, stderr } of await Promise.all(commands.map((args) => run(args, { cwd })))) {
+    expect(code).not.toBe(0);
+    expect(stderr).toContain('--config quorlite.toml');
+  }
+  for (const [file, node] of [
+    ['quorlite.toml', 'node 7'],
+    ['none', 'node 1'],
+  ] as const)
+    expect((await run(['config', 'check', '--config', file], { cwd })).stdout).toContain(node);
+}, 60_000);
 
 describe('the TOML file', () => {
   const TOML = 'id = 7\n# Größe\ndataDir = "./Daten für München"\n[limits]\nmaxNesting = 20\n';

@@ -12,6 +12,7 @@ import { insert, numbers, Site } from '../../support/restores.ts';
 
 const A = 'a1'.repeat(32);
 const B = 'b2'.repeat(32);
+const PLAIN = { publicKey: 'none' };
 
 /** Every entry of a directory, except the lock file, which has the id of the last process. */
 function contentOf(folder: string): Map<string, string> {
@@ -36,7 +37,7 @@ async function expectRefusals(site: Site, name: string, config: NodeConfig): Pro
 
 test('a wrong or missing key changes no byte, also with restoreIfEmpty and on an observer', async () => {
   const site = new Site();
-  const node = await site.begin({}, { encryptionKey: A, listen: '127.0.0.1:0' });
+  const node = await site.begin(PLAIN, { encryptionKey: A, listen: '127.0.0.1:0' });
   await insert(node.client, 1);
   const observe = [node.url];
   const observer = await site.start('observer', undefined, { observe, encryptionKey: A });
@@ -45,11 +46,17 @@ test('a wrong or missing key changes no byte, also with restoreIfEmpty and on an
   await expectRefusals(site, 'observer', { observe });
   await node.shutdown();
   writeFileSync(site.path('old', 'thread-1-1.scratch'), 'left by a crash');
-  await expectRefusals(site, 'old', { backup: { to: site.backups, restoreIfEmpty: true } });
+  await expectRefusals(site, 'old', {
+    backup: { ...PLAIN, to: site.backups, restoreIfEmpty: true },
+  });
   const again = await site.start('old', undefined, { encryptionKey: A });
   expect(await numbers(again.client)).toEqual([1]);
 
-  const restored = await site.start('new', { restoreIfEmpty: true }, { encryptionKey: B });
+  const restored = await site.start(
+    'new',
+    { ...PLAIN, restoreIfEmpty: true },
+    { encryptionKey: B },
+  );
   expect(await numbers(restored.client)).toEqual([1]);
   expect((await restored.client.status()).encryption).toMatchObject({
     changing: false,
@@ -87,7 +94,7 @@ test('a member heals modified blocks, but not a wrong key', async () => {
 
 test('cluster recover and restore take the key, and change nothing unless they are told to', async () => {
   const site = new Site();
-  const node = await site.begin({}, { encryptionKey: A });
+  const node = await site.begin(PLAIN, { encryptionKey: A });
   await insert(node.client, 1);
   await node.shutdown();
   const recover = (...flags: string[]) =>

@@ -26,7 +26,11 @@ test('with a key, it finds none while the node runs or after a crash', async () 
 test('restores, forks of the past and observers store no marker', async () => {
   const site = new Site();
   const limits = { pageCacheBytes: 256 * 1024 };
-  const node = await site.start('data', {}, { listen: '127.0.0.1:0', limits, encryptionKey: KEY });
+  const node = await site.start(
+    'data',
+    { publicKey: 'none' },
+    { listen: '127.0.0.1:0', limits, encryptionKey: KEY },
+  );
   const db = node.client;
   await db.backups.flush();
   const remove = await fill(db, node.url, 'x');

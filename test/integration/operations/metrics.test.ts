@@ -97,7 +97,7 @@ test('each request is counted once, by protocol, operation and code', async () =
 });
 
 test('calls of the embedded client are counted', async () => {
-  const node = await startNode({ storage: 'memory', log: 'silent' });
+  const node = await startNode({ storage: 'memory', log: 'silent', secretApi: 'none' });
   onTestFinished(() => node.shutdown());
   await node.client.execute(TABLE);
   await Promise.allSettled([node.client.execute(BROKEN), node.client.query(READ)]);

@@ -41,7 +41,13 @@ async function calibratedRead(): Promise<string> {
 beforeAll(async () => {
   // Without threads, a row must arrive within a quarter of this, even on a stalled machine.
   const electionMs = 20_000;
-  node = await startNode({ listen: '127.0.0.1:0', storage: 'memory', log: 'silent', electionMs });
+  node = await startNode({
+    listen: '127.0.0.1:0',
+    storage: 'memory',
+    log: 'silent',
+    secretApi: 'none',
+    electionMs,
+  });
   await node.client.ready();
   longRead = await calibratedRead();
 });

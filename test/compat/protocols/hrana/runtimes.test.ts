@@ -42,7 +42,13 @@ for (const runtime of [serverRuntime('deno'), serverRuntime('bun')]) {
 test('a mounted node handles libSQL WebSockets and leaves other upgrades to the host server', async () => {
   const [port] = await freePorts(1);
   const url = `http://127.0.0.1:${port}/db`;
-  const node = await startNode({ storage: 'memory', listen: false, advertise: url, log: 'silent' });
+  const node = await startNode({
+    storage: 'memory',
+    listen: false,
+    advertise: url,
+    log: 'silent',
+    secretApi: 'none',
+  });
   const server = createServer().listen(port, '127.0.0.1');
   server.on('upgrade', (request, socket, head) => {
     if (!node.handleUpgrade(request, socket, head)) socket.end('HTTP/1.1 418 Mine\r\n\r\n');
