@@ -35,6 +35,11 @@ const { values } = parseArgs({
 const publicKey = await identityToRecipient(await generateX25519Identity());
 const opened = [];
 
+/** A cluster does not bootstrap in a path that has backups. */
+function newPath() {
+  return values.to.replace(/\/?(\?|$)/, `/${Date.now()}$1`);
+}
+
 /** Starts a cluster whose leader, node 1, runs in this process. */
 async function open(backup) {
   const more = backup ? ['--backup', `${backup.to},publicKey=${publicKey}`] : [];
@@ -84,7 +89,7 @@ async function compare(sides, concurrency) {
 }
 
 async function continuous() {
-  const sides = [await open(), await open({ to: values.to, publicKey, interval: '1h' })];
+  const sides = [await open(), await open({ to: newPath(), publicKey, interval: '1h' })];
   for (let i = 0; i < 8; i++) await turn(sides[i % 2], 64, 500, i % 2 === 1);
   console.table([await compare(sides, 1), await compare(sides, 64)]);
 }
@@ -120,7 +125,7 @@ async function latencyDuring(db, work) {
 }
 
 async function copy() {
-  const db = await open({ to: values.to, publicKey });
+  const db = await open({ to: newPath(), publicKey });
   const megabytes = Number(values.megabytes);
   for (let filled = 0; filled < megabytes; filled += 4)
     await db.execute(FILL, [], { timeoutMs: 60_000 });

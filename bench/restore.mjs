@@ -137,6 +137,8 @@ async function measure(db) {
   await timed('running node, 1,000 rows deleted', () => restoreLive(db, request));
   const { clusterId: cluster } = await db.status();
   await db.snapshot();
+  // A cluster cannot bootstrap in a store that has backups.
+  await withNode('empty', [], (empty) => empty.snapshot());
   await withNode('empty', ['--backup', `${backups},continuous=false,cron=off`], (empty) =>
     timed('running node that is empty', () => restoreLive(empty, { ...request, cluster })),
   );

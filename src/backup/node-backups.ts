@@ -26,6 +26,7 @@ import { within } from './async-helpers.ts';
 import { Downloads } from './downloads.ts';
 import { describeChain, listChains, readChain } from './format/catalog.ts';
 import type { Codec } from './format/codec.ts';
+import { bootstrapRefusal, recordDeletion } from './restore/earlier-backups.ts';
 import { NodeRestores } from './restore/node-restores.ts';
 import type { BackupSetup } from './setup.ts';
 import { ClusterSpool } from './shipping/cluster-spool.ts';
@@ -283,6 +284,8 @@ export class NodeBackups implements BackupPart {
   }
 
   #catchUp(): Promise<void> {
+    const { refusal } = this.#node.joining;
+    if (refusal) return Promise.reject(refusal);
     const request = { consistency: 'linearizable', timeoutMs: CATCH_UP_MS } as const;
     return settled((done) => this.#node.replica.reads.whenFresh(request, done));
   }
@@ -337,6 +340,14 @@ export class NodeBackups implements BackupPart {
   releaseLog(index: LogIndex, isUrgent: boolean): LogIndex | null {
     if (!this.#setup.config.continuous) return index;
     return this.#spooler.release(index, isUrgent);
+  }
+
+  bootstrapRefusal(): Promise<QuorliteError | null> {
+    return bootstrapRefusal(this.#store, this.#node);
+  }
+
+  recordDeletion(): Promise<void> {
+    return recordDeletion(this.#setup.openStore({ patienceMs: STORE_RETRY_MS }));
   }
 
   readSpool(request: SpoolRequest): unknown {
@@ -444,6 +455,10 @@ export class NodeBackups implements BackupPart {
     if (request.op === 'verify') return this.#restores.verify(request, timeoutMs);
     if (request.op === 'searchLog') return this.#restores.searchLog(request, timeoutMs);
     if (request.op === 'delete') return this.#restores.delete(request, timeoutMs);
+    const { pristine, joining } = this.#node;
+    if (pristine) await joining.backupCheck.running;
+    if (joining.refusal && request.op === 'restore')
+      return this.#restores.restorePristine(request, timeoutMs);
     if (['restoreTables', 'restore', 'fork', 'create', 'flush'].includes(request.op))
       await this.#catchUp();
     if (request.op === 'restoreTables') return this.#restores.restoreTables(request, timeoutMs);

@@ -100,6 +100,15 @@ test('the log flag sets both level and format', () => {
   expect(() => flagLayer({ log: 'loud' })).toThrow(/log must be one of debug.*flag --log/);
 });
 
+test('a node in memory ignores QUORLITE_BACKUP, but not the flag', () => {
+  const variable = environmentLayer({ QUORLITE_BACKUP: 'real' });
+  const memory = flagLayer({ storage: 'memory' });
+  expect(mergeLayers([variable]).config.backup).toEqual({ to: 'real' });
+  expect(mergeLayers([memory, variable]).config.backup).toBeUndefined();
+  const flag = flagLayer({ backup: 'own' });
+  expect(mergeLayers([flag, variable, memory]).config.backup).toEqual({ to: 'own' });
+});
+
 test('flags override the environment, which overrides TOML; tables merge by member', () => {
   const { config, origins } = mergeLayers([
     flagLayer({ id: '1', limits: 'maxNesting=9' }),

@@ -95,8 +95,11 @@ export function mergeLayers(layers: readonly ConfigLayer[]): {
   const values: { [key: string]: unknown } = {};
   const origins: { [key: string]: string } = {};
   const members: { [name: string]: string } = {};
+  const storage = layers.find((layer) => 'storage' in layer.values)?.values['storage'];
   for (const layer of layers) {
     for (const [key, value] of Object.entries(layer.values)) {
+      // A node in memory, as in a test, must not use the backup store of the real data.
+      if (storage === 'memory' && layer.origins[key] === 'environment QUORLITE_BACKUP') continue;
       if (isTable(key) && isRecord(value)) {
         for (const name of Object.keys(value)) {
           members[`${key}.${name}`] ??= layer.members?.[`${key}.${name}`] ?? layer.origins[key]!;

@@ -3,7 +3,7 @@
  * are configured.
  */
 
-import type { ErrorCode } from '../util/error.ts';
+import type { ErrorCode, QuorliteError } from '../util/error.ts';
 import type { DatabaseId } from '../wire/databases.ts';
 import type { LogIndex } from '../wire/entry.ts';
 import type {
@@ -245,6 +245,10 @@ export interface BackupPart {
   releaseLog?(index: LogIndex, isUrgent: boolean): LogIndex | null;
   /** Returns JSON, or null if this node lacks the entry. */
   readSpool?(request: SpoolRequest): unknown;
+  /** Resolves to the reason why the store forbids an empty cluster, or to null. It never rejects. */
+  bootstrapRefusal?(): Promise<QuorliteError | null>;
+  /** Lets the next node with this store start empty, because the data was deleted on purpose. The node may have stopped. */
+  recordDeletion?(): Promise<void>;
   /** Uploads the remaining log before shutdown, for a bounded time. */
   last(done: () => void): void;
 }

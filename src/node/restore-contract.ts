@@ -70,7 +70,7 @@ export interface RestoreResult extends Verification {
   readonly database?: string;
   /** The index of the log entry that replaced the data. Null after a dry run. */
   readonly appliedIndex: LogIndex | null;
-  /** The undo point. Restore it to get the replaced data back. Null after a dry run. */
+  /** The undo point. Restore it to get the replaced data back. Null after a dry run, and if the node had no data. */
   readonly undo: {
     readonly cluster: string;
     readonly index: LogIndex;

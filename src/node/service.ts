@@ -230,6 +230,7 @@ class Service implements NodeService {
     const { code } = request;
     if (node.shuttingDown) throw new QuorliteError('SHUTTING_DOWN', 'this node is shutting down');
     if (node.removedAt !== null) throw removed();
+    if (node.pristine && node.joining.refusal) throw node.joining.refusal;
     const isVolatileWrite = code >= VOLATILE_CODES;
     if (request.isRemote && (isVolatileWrite || code === SET_READ_ONLY.code)) {
       const abort = node.peering?.relay.write(request, attempt.done);
@@ -481,7 +482,8 @@ class Service implements NodeService {
 
   /** A node that was removed, or has paused replication, serves only stale reads. */
   #refuseRead({ consistency }: FreshRequest): QuorliteError | null {
-    const { removedAt, disk } = this.#node;
+    const { removedAt, disk, pristine, joining } = this.#node;
+    if (pristine && joining.refusal) return joining.refusal;
     if (consistency === 'stale') return null;
     if (removedAt !== null) return removed();
     if (disk.isPaused) return disk.pausedError();
@@ -502,7 +504,7 @@ class Service implements NodeService {
   ready(timeoutMs: number, done: (error: QuorliteError | null) => void): () => void {
     const { options, watchers } = this.#node;
     return watchers.untilTimeout<QuorliteError | null>(
-      () => this.#failure ?? (this.readiness().ok ? null : undefined),
+      () => this.#failure ?? this.#node.joining.refusal ?? (this.readiness().ok ? null : undefined),
       {
         timers: options.platform.timers,
         ms: timeoutMs,

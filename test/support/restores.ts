@@ -44,6 +44,12 @@ export class Site {
     return node;
   }
 
+  /** Starts an unrelated cluster with the same store. It could not bootstrap with it. */
+  async startBeside(name: string, more: NodeConfig = {}): Promise<RunningNode> {
+    await (await this.start(name, undefined, more)).shutdown();
+    return this.start(name, {}, more);
+  }
+
   /** The node `old`, whose first backup has the empty table `t`. */
   async begin(backup: Partial<BackupConfig> = {}, more: NodeConfig = {}): Promise<RunningNode> {
     const node = await this.start('old', backup, more);

@@ -25,6 +25,8 @@ interface Records {
   readonly relatives: Relatives;
   /** Oldest first. */
   readonly ages: readonly AgeMark[];
+  /** Exists if the cluster's data was deleted on purpose. */
+  readonly deleted: Record<string, never>;
 }
 
 /** Returns null if the record is missing or damaged. */

@@ -11,6 +11,7 @@
  *     proofs/CLUSTER              record of the cluster's last successful verification
  *     ages/CLUSTER                the cluster's retention clock
  *     relatives/CLUSTER           related clusters that the cluster has found in this store
+ *     deleted/CLUSTER             record that the cluster's Durable Object was deleted
  *     undo/CLUSTER                undo point of the cluster's most recent restore
  */
 import type { Entropy } from '../../platform/contract.ts';

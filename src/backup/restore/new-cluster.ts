@@ -16,7 +16,7 @@ import { listChains } from '../format/catalog.ts';
 import { findLaterMoves } from './later-moves.ts';
 import { type Replayed, type ReplayOptions, replay } from './replay.ts';
 
-type ReplayedCluster = Replayed & Predecessor;
+export type ReplayedCluster = Replayed & Predecessor;
 
 /** The first node of the new cluster. It uses the replay's checkpoint store. */
 export interface BootstrapOptions extends Omit<FirstNode, 'snapshots'> {

@@ -28,7 +28,7 @@ import { reword } from '../../state-machine/legacy/rewording.ts';
 import { anotherRestore } from '../../state-machine/steps/restore/state.ts';
 import { must } from '../../util/assert.ts';
 import { asQuorliteError, badRequest, QuorliteError } from '../../util/error.ts';
-import type { DatabaseId, DatabaseInfo } from '../../wire/databases.ts';
+import { type DatabaseId, type DatabaseInfo, MAIN } from '../../wire/databases.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { deleteBackups } from '../delete.ts';
 import { storedBase } from '../format/base.ts';
@@ -45,6 +45,7 @@ import type { BackupStore } from '../stores/contract.ts';
 import { requestedName, restoreTarget } from './find-database.ts';
 import { missingBackups } from './missing-backups.ts';
 import { checkFork, discardDraft, forkPast } from './past-fork.ts';
+import { restorePristine } from './pristine-node.ts';
 import { clearReplay, type ReplayOptions } from './replay.ts';
 import { reportingDamage } from './report-damage.ts';
 import { boundOf, notCovered } from './restore-point.ts';
@@ -124,6 +125,16 @@ export class NodeRestores {
   restore(request: RestoreRequest & BoundDatabase, timeoutMs: number): Promise<RestoreResult> {
     return this.#restoring(request, timeoutMs, !request.dryRun, (options, node) =>
       restoreRunning(options, node, request),
+    );
+  }
+
+  /** Restores all databases into a node that has refused to bootstrap. */
+  restorePristine(request: RestoreRequest, timeoutMs: number): Promise<RestoreResult> {
+    const { node } = this.#deps;
+    if (this.#running.has('restoring')) throw reword(anotherRestore());
+    if ((request.database ?? MAIN) !== MAIN) throw node.joining.refusal;
+    return this.#work('restoring', request, timeoutMs, (options) =>
+      restorePristine(options, node, request),
     );
   }
 

@@ -7,7 +7,6 @@
 import type { ResolvedBackup } from '../../config/backup-config.ts';
 import type { BackupGap } from '../../node/backup-contract.ts';
 import type { Node } from '../../node/node.ts';
-import { areRelated } from '../../node/recovery/successor-cluster.ts';
 import { formatId } from '../../node/reports/format-id.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { LogIndex } from '../../wire/entry.ts';
@@ -15,7 +14,7 @@ import { semaphore, whenAborted } from '../async-helpers.ts';
 import type { Base } from '../format/base.ts';
 import { type Chain, chainNames, lastPiece, readChain, readChains } from '../format/catalog.ts';
 import { recordGap } from '../format/gap-records.ts';
-import { newChainName, parseChainName } from '../format/object-keys.ts';
+import { newChainName } from '../format/object-keys.ts';
 import {
   ChainWriter,
   type ChainWriterDeps,
@@ -252,7 +251,6 @@ export class Shipper {
     if (config.continuous)
       await recoveryGaps.record(store, cluster, Math.floor(node.options.platform.clock.wallMs()));
     await this.#relatives.record(names);
-    const foreign = names.filter((name) => !areRelated(parseChainName(name)!.cluster, cluster));
     const chains = await readChains(store, own.slice(-CANDIDATES));
     this.#seen = new Set(chains.map(({ name }) => name));
     await catchUp();
@@ -275,12 +273,6 @@ export class Shipper {
     } else if (this.#ended !== null && config.continuous) {
       const { name, end, broken: reason } = this.#ended;
       node.options.logger.warn(NEW_CHAIN, { name, index: end.index, reason });
-    } else if (own.length === 0 && foreign.length > 0) {
-      const fields = { to: store.label, backups: foreign.length };
-      node.options.logger.warn(
-        'the store contains backups of another cluster, which are not modified',
-        fields,
-      );
     }
   }
 

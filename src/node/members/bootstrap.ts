@@ -1,14 +1,16 @@
 /**
  * Cluster bootstrap (rule M14). A pristine node bootstraps only if every configured node has
  * responded and is pristine too. The node with the lowest id does it, after all others have stored
- * a promise. A node that meets a cluster member joins instead.
+ * a promise. Each first checks its backup store (`backup-check.ts`). A node that meets a cluster member joins instead.
  */
 import { randomId } from '../../platform/contract.ts';
 import type { Identity } from '../../storage/contract.ts';
 import type { Hello, Peer } from '../../transport/contract.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import type { MemberInfo } from '../../wire/membership.ts';
 import type { Node } from '../node.ts';
+import { BackupCheck } from './backup-check.ts';
 
 /** Timeout of a promise request, after which it is repeated. */
 const PROMISE_MS = 2000;
@@ -20,6 +22,7 @@ export interface Promised {
 }
 
 export class Bootstrap {
+  readonly backupCheck: BackupCheck;
   readonly #node: Node;
   /** All configured node ids, ascending. */
   readonly #configured: readonly number[];
@@ -39,10 +42,17 @@ export class Bootstrap {
   ) {
     const { nodes, foundWith } = node.options;
     this.#node = node;
+    this.backupCheck = new BackupCheck(node);
     this.#configured = [...nodes.keys()].sort(ascending);
     this.#required = foundWith ? [...foundWith].sort(ascending) : this.#configured;
     this.#askJoin = askJoin;
     this.#begin = begin;
+  }
+
+  /** Why the backup store forbids the bootstrap; null also if there is a cluster to join. */
+  get refusal(): QuorliteError | null {
+    const { refusal } = this.backupCheck;
+    return refusal === null || this.#member() ? null : refusal;
   }
 
   /** Describes what the node waits for. It never suggests bootstrapping without a peer, which may be running. */
@@ -53,6 +63,8 @@ export class Bootstrap {
     if (member) {
       return `waiting to join the cluster of node ${member.hello.node}`;
     }
+    const { refusal } = this.backupCheck;
+    if (refusal) return `${refusal.message}: ${refusal.hint}`;
     const connected = new Set(this.#node.peers.all().map((peer) => peer.hello.node));
     const missing = required.filter((id) => id !== node && !connected.has(id));
     if (expectExisting || role !== 'voter') {
@@ -95,7 +107,7 @@ export class Bootstrap {
     }
     if (expectExisting || role !== 'voter' || node !== Math.min(...this.#required)) return;
     const partners = this.#partners();
-    if (partners) this.#ask(partners);
+    if (partners && this.backupCheck.passes()) this.#ask(partners);
   }
 
   /**
@@ -166,6 +178,7 @@ export class Bootstrap {
    * seen all nodes pristine.
    */
   promise(promised: Promised): boolean {
+    if (!this.backupCheck.passes()) return false;
     const identity = this.#node.identity;
     const promise = JSON.stringify(promised);
     // On a slow disk, only the response to a repeated request is in time.

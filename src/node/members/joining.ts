@@ -4,6 +4,7 @@
  */
 import { LARGE_PAGE_COUNT } from '../../state-machine/settings/settings.ts';
 import type { Hello, Peer } from '../../transport/contract.ts';
+import type { QuorliteError } from '../../util/error.ts';
 import { backoff } from '../../util/retry.ts';
 import { BatchBuilder, SEED_BYTES } from '../../wire/command.ts';
 import { type Entry, EntryKind, type LogIndex, makeEntry, stampEntry } from '../../wire/entry.ts';
@@ -15,6 +16,7 @@ import * as Since from '../../wire/since.ts';
 import type { Node } from '../node.ts';
 import { ownHello } from '../peers/hello.ts';
 import { formatId } from '../reports/format-id.ts';
+import type { BackupCheck } from './backup-check.ts';
 import { Bootstrap, type Promised } from './bootstrap.ts';
 import { lowestCpuMs } from './cpu-limit.ts';
 import { bootstrapSettings } from './engine-memory.ts';
@@ -32,7 +34,7 @@ export class Joining {
   readonly #bootstrap: Bootstrap;
   #asking = false;
   /** The reason why the cluster rejects this node, or ''. */
-  #refusal = '';
+  #rejection = '';
   /** The member that was asked last knew no leader. */
   #isLeaderless = false;
   /** Consecutive requests that timed out. */
@@ -51,6 +53,15 @@ export class Joining {
     );
   }
 
+  get backupCheck(): BackupCheck {
+    return this.#bootstrap.backupCheck;
+  }
+
+  /** The error for all requests while the backup store forbids a bootstrap; otherwise null. */
+  get refusal(): QuorliteError | null {
+    return this.#node.pristine ? this.#bootstrap.refusal : null;
+  }
+
   step(): void {
     const node = this.#node;
     if (node.pristine) this.#bootstrap.step();
@@ -62,7 +73,7 @@ export class Joining {
     const leaderless = this.#isLeaderless
       ? 'that cluster had no leader when last asked: run quorlite doctor with the URLs of all nodes'
       : '';
-    return [what, this.#refusal, leaderless].filter(Boolean).join('; ');
+    return [what, this.#rejection, leaderless].filter(Boolean).join('; ');
   }
 
   /** Stores a bootstrap promise. Returns false if that failed. */
@@ -179,10 +190,10 @@ export class Joining {
       cpuMs: node.options.cpuMs,
     } as const;
     node.requests.ask(hello.replica, request, this.#timeoutMs(), (error) => {
-      this.#refusal = error?.code === 'NOT_READY' ? error.message : '';
+      this.#rejection = error?.code === 'NOT_READY' ? error.message : '';
       this.#isLeaderless = error?.code === 'NOT_LEADER';
       // Only an operator can lift a refusal, by inviting the node, so retry slowly.
-      if (this.#refusal === '') this.#asking = false;
+      if (this.#rejection === '') this.#asking = false;
       else node.options.platform.timers.after(ASK_MAX_MS, () => (this.#asking = false));
       this.#timeouts = error?.code === 'TIMEOUT' ? this.#timeouts + 1 : 0;
       if (!error) return;

@@ -74,7 +74,8 @@ export function clockWarnings(machine: StateMachine, { clock }: Platform): strin
   ];
 }
 
-async function renewState(
+/** Advances a state to the first index of the new cluster, and renews its numbers. */
+export async function renewState(
   { machine, lastIndex, moves }: Predecessor,
   term: Term,
   platform: Platform,
@@ -114,7 +115,7 @@ export function dropAll<V>(machine: StateMachine, module: RecordModule<V>): void
   for (const [name] of [...(records?.all() ?? [])]) records?.put(name, null);
 }
 
-function storeTerm(log: LogStore, term: Term, commit: LogIndex): Promise<void> {
+export function storeTerm(log: LogStore, term: Term, commit: LogIndex): Promise<void> {
   const hardState = { term, vote: 0, commit };
   return settled((done) => log.append({ token: 1, hardState, entries: [], mustSync: true }, done));
 }

@@ -386,6 +386,7 @@ export class Replica {
   restart(start: RaftStart): void {
     assert(this.raft.lastIndex === 0, 'only a pristine core is replaced');
     this.raft = createRaft(start);
+    this.#storedTerm = start.hardState.term;
     this.wake();
   }
 

@@ -1,6 +1,6 @@
 /**
  * Sets up backups on a server. An invalid address, schedule or key prevents the start; an
- * unreachable store does not.
+ * unreachable store prevents only a bootstrap.
  */
 import { parseIdentities } from '../../backup/format/encryption-keys.ts';
 import { NodeBackups } from '../../backup/node-backups.ts';

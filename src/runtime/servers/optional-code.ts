@@ -2,4 +2,4 @@
 export { setUpBackups } from './backup-setup.ts';
 export { startMultiProcess } from './multi-process.ts';
 export { openNodeObserver } from './open-observer.ts';
-export { restoreAtStart } from './restore-folder.ts';
+export { checkUnfinishedRestore, restoreAtStart } from './restore-folder.ts';

@@ -1,6 +1,6 @@
 /**
  * Restores a backup into a data directory, by command or with `restoreIfEmpty`. The restore is
- * built in a subdirectory, so a failure or crash changes nothing.
+ * built in a subdirectory, so a failure or crash changes no data. After a crash, that subdirectory prevents an empty start.
  */
 import { join } from 'node:path';
 import { listChains } from '../../backup/format/catalog.ts';
@@ -16,8 +16,9 @@ import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { findExistingCluster } from '../../node/members/find-cluster.ts';
 import type { RestorePoint, Verification } from '../../node/restore-contract.ts';
 import { FileError, type FileFolder } from '../../platform/files.ts';
+import type { Logger } from '../../platform/logger.ts';
 import { createFileLogStore } from '../../storage/file-log/file-log.ts';
-import { createIdentityStore } from '../../storage/identity.ts';
+import { createIdentityStore, IDENTITY_FILE } from '../../storage/identity.ts';
 import type { Transport } from '../../transport/contract.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { removeEntry, renameEntry } from './directory-entries.ts';
@@ -25,6 +26,7 @@ import { withKeys } from './encryption.ts';
 import { openNodeFolder, rawFolder } from './files.ts';
 import { finishMoving, markRestoreAside, RESTORED, RESTORING } from './move-aside.ts';
 import type { OpenStorage } from './storage.ts';
+import { readdirSync } from './unhooked-fs.ts';
 
 const CHECKPOINTS = 'checkpoint';
 
@@ -85,9 +87,11 @@ export async function restoreFolder(
 ): Promise<RestoredFolder> {
   const folder = rawFolder(options.folder);
   const work = join(folder.label, RESTORING);
-  removeEntry(work);
+  const wasInterrupted = folder.exists(RESTORING);
+  if (wasInterrupted) removeContent(work);
   try {
     const inner = openNodeFolder(work);
+    folder.syncFolder();
     const built = await build({ ...options, folder: withKeys(inner, options.resolved) }, point);
     const reason = `replaced by index ${built.index} of cluster ${built.cluster}`;
     // An encrypted directory without data has only files that the restore replaces.
@@ -99,8 +103,31 @@ export async function restoreFolder(
     finishMoving(folder);
     return { ...built, movedTo };
   } finally {
-    removeEntry(work);
+    if (wasInterrupted && folder.exists(RESTORING)) removeContent(work);
+    else removeEntry(work);
   }
+}
+
+function removeContent(directory: string): void {
+  for (const name of readdirSync(directory)) removeEntry(join(directory, name));
+}
+
+/** Discards an interrupted restore beside earlier data. Throws `CONFIG_INVALID` if the directory has nothing else. */
+export function checkUnfinishedRestore(folder: FileFolder, logger: Logger): void {
+  if (isEmptyFolder(folder) || !folder.exists(IDENTITY_FILE)) {
+    const { label } = rawFolder(folder);
+    throw new QuorliteError(
+      'CONFIG_INVALID',
+      `a restore into ${label} did not finish, so the node does not start empty`,
+      { hint: `repeat quorlite restore; to start without it, delete ${join(label, RESTORING)}` },
+    );
+  }
+  discardUnfinishedRestore(folder);
+  logger.warn('an interrupted restore was discarded: the node starts with its earlier data');
+}
+
+function discardUnfinishedRestore(folder: FileFolder): void {
+  removeEntry(join(rawFolder(folder).label, RESTORING));
 }
 
 async function build(
@@ -204,8 +231,10 @@ export async function whyNotRestore(
   const mayBootstrap =
     resolved.role === 'voter' && !resolved.expectExisting && resolved.observe === null;
   const isListed = resolved.foundWith?.includes(resolved.id) !== false;
-  if (!mayBootstrap || !isListed || partners.some((id) => id < resolved.id))
+  if (!mayBootstrap || !isListed || partners.some((id) => id < resolved.id)) {
+    discardUnfinishedRestore(folder);
     return { reason: 'this node gets its data from the other nodes' };
+  }
   if (partners.length > 0) {
     const question = {
       ...options,
@@ -215,8 +244,10 @@ export async function whyNotRestore(
       transport: await openTransport(),
       waiting: (reason: string) => logger.warn('not restoring yet', { reason }),
     };
-    if (await new Promise((resolve) => findExistingCluster(question, resolve)))
+    if (await new Promise((resolve) => findExistingCluster(question, resolve))) {
+      discardUnfinishedRestore(folder);
       return { reason: 'another node still has the data' };
+    }
   }
   const problems: string[] = [];
   const chains = await listChains(store, undefined, problems);

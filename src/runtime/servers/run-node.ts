@@ -19,13 +19,14 @@ import { openPulls } from '../../features/devices/sharing/node/pulls.ts';
 import { provideFileImporter } from '../../features/import-export/servers/importer.ts';
 import type { NodeService } from '../../node/contract.ts';
 import { engineChangeCode } from '../../node/engine-change/code.ts';
+import type { Node } from '../../node/node.ts';
 import type { OpenBackups } from '../../node/node-options.ts';
 import { onAppliedOf } from '../../node/observers/on-applied.ts';
 import { peerCode } from '../../node/peers/peer-code.ts';
 import { threadPoolOver } from '../../node/reads/thread-pool.ts';
 import { DamagedStorage } from '../../node/recovery/damaged-storage.ts';
 import { applyThreadOver } from '../../node/replica/apply-thread.ts';
-import { openNode } from '../../node/service.ts';
+import { openInspectedNode } from '../../node/service.ts';
 import type { Observing } from '../../observer/observing.ts';
 import type { Dialer, Link } from '../../platform/links.ts';
 import type { HeldEngines } from '../../state-machine/contract.ts';
@@ -45,10 +46,11 @@ import { allClosed } from './closing.ts';
 import type { ServerDriver } from './driver.ts';
 import { loadEngines } from './engine.ts';
 import { hiddenKeyNotice } from './environment.ts';
-import { filesClosed } from './files.ts';
+import { filesClosed, rawFolder } from './files.ts';
 import { LazyApi } from './lazy-api.ts';
 import type { ListenOptions, NodeServer } from './listening.ts';
 import { withMigrationFolders } from './migration-folder.ts';
+import { RESTORING } from './move-aside.ts';
 import { type OperationsOptions, setUpOperations } from './operations.ts';
 import { ProcessLog } from './process-log.ts';
 import { withScratch } from './reader-threads.ts';
@@ -104,11 +106,6 @@ export async function startUp(
     checksPages(resolved, engines.engine),
     monitor.syncs,
   );
-  if (storage.hadUnfinishedRestore) {
-    logger.warn('an interrupted restore was discarded, and restored nothing', {
-      hint: 'unless backup.restoreIfEmpty repeats it, stop the node and run quorlite restore again with --move-aside',
-    });
-  }
   const servers: NodeServer[] = [];
   try {
     return await compose({ ...common, ...engines, timers, driver, storage, servers, backups });
@@ -260,6 +257,9 @@ async function openCore(given: Parts, url: string): Promise<Core> {
     const connect = () => openTransport(given);
     parts = { ...given, storage: await restoreAtStart({ ...given, url }, given.backups, connect) };
   }
+  const folder = parts.storage.disk?.folder;
+  if (folder && rawFolder(folder).exists(RESTORING))
+    (await import('./optional-code.ts')).checkUnfinishedRestore(folder, parts.logger);
   await verifyCheckpoints(parts);
   if (parts.resolved.observe === null) return openMember(parts, url);
   const { openNodeObserver } = await import('./optional-code.ts');
@@ -353,7 +353,7 @@ async function openMember(parts: Parts, url: string): Promise<Core> {
 async function openMemberOn(storage: OpenStorage, parts: Parts, url: string): Promise<Core> {
   const { driver, resolved, platform, logger, engine, extraEngines } = parts;
   const transport = await openTransport(parts);
-  const core = openNode({
+  const { service: core, inside } = openInspectedNode({
     sendWebhooks,
     openBackups: parts.backups?.open,
     monitor: parts.monitor,
@@ -377,7 +377,21 @@ async function openMemberOn(storage: OpenStorage, parts: Parts, url: string): Pr
     openThreads: threadPoolOver(withScratch(driver.threads, resolved)),
     openApplyThread: applyThreadOver(withScratch(driver.threads, resolved)),
   });
+  await failIfRefused(inside, storage);
   return { core, transport, observing: null };
+}
+
+/**
+ * A node that would bootstrap alone is checking its backup store now. If that refuses, a node in memory keeps running,
+ * because it can be restored only then.
+ */
+async function failIfRefused({ joining, service }: Node, storage: OpenStorage): Promise<void> {
+  await joining.backupCheck.running;
+  const { refusal } = joining;
+  if (refusal === null || storage.disk === undefined) return;
+  await new Promise((resolve) => service.shutdown(resolve));
+  await filesClosed(storage.folder);
+  throw refusal;
 }
 
 async function bindAll(

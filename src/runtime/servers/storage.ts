@@ -1,7 +1,6 @@
 /**
  * Opens a node's storage on the server runtimes: log, checkpoints, identity and page scratch file.
  */
-import { join } from 'node:path';
 import { createCrc32c } from '../../../wasm/crc32c/crc32c.ts';
 import { keysIn } from '../../config/encryption.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
@@ -23,17 +22,14 @@ import { speedUpCrc32c } from '../../util/crc32c.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { useNativeUtf8 } from '../../wire/bytes.ts';
 import { blockingCall } from './blocking-calls.ts';
-import { removeEntry } from './directory-entries.ts';
 import { quickText } from './fast-utf8.ts';
 import { openNodeFolder } from './files.ts';
-import { allAsides, damageNote, finishMoving, RESTORING } from './move-aside.ts';
+import { allAsides, damageNote, finishMoving } from './move-aside.ts';
 import { isScratchFile } from './thread-scratch.ts';
 
 export interface OpenStorage extends NodeStorage {
   /** Absent for memory storage. */
   readonly disk?: DiskFolder | undefined;
-  /** Whether the directory held an interrupted restore, which is now deleted. */
-  readonly hadUnfinishedRestore: boolean;
   close(): void;
 }
 
@@ -110,9 +106,7 @@ function storageIn(options: StorageOptions): OpenStorage {
   const inMemory = resolved.storage === 'memory';
   if (!inMemory) finishMoving(raw);
   const folder = options.decrypt(raw);
-  // A killed process leaves its scratch files and its unfinished restore behind.
-  const hadUnfinishedRestore = !inMemory && raw.exists(RESTORING);
-  if (hadUnfinishedRestore) removeEntry(join(raw.label, RESTORING));
+  // A killed process leaves its scratch files behind.
   for (const name of folder.list()) if (isScratchFile(name)) removeFileBacking(folder, name);
   const log = logIn(folder, options);
   return {
@@ -126,7 +120,6 @@ function storageIn(options: StorageOptions): OpenStorage {
     }),
     sync: resolved.sync,
     ...(inMemory ? {} : onDisk(folder, options)),
-    hadUnfinishedRestore,
     close: () => folder.unlock(),
   };
 }

@@ -167,7 +167,11 @@ export async function withClient<T>(
 
 /** For long operations: an unreachable cluster fails within the target's timeout, instead of theirs. */
 export function whenReady<T>(target: Target, body: (client: Client) => Promise<T>): Promise<T> {
-  return withClient(target, (client, { timeoutMs }) =>
-    client.ready({ timeoutMs }).then(() => body(client)),
-  );
+  return withClient(target, async (client, { timeoutMs }) => {
+    await client.ready({ timeoutMs }).catch((error) => {
+      // A node that refuses to start empty can still restore its backups.
+      if (error.code !== 'CONFIG_INVALID') throw error;
+    });
+    return body(client);
+  });
 }

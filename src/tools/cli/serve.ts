@@ -199,6 +199,8 @@ async function reportReady(
     if (waited > 0 && waited % WAITING_NOTICE_MS === 0) {
       logger.warn('waiting', { reason: waiting === '' ? error.message : waiting });
     }
+    // Only a timeout has waited.
+    if (error.code !== 'NO_QUORUM') await new Promise((done) => setTimeout(done, READY_POLL_MS));
   }
 }
 

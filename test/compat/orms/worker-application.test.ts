@@ -178,7 +178,7 @@ test.skipIf(!existsSync(MINIFLARE)).each(ciOrCampaign(VERSIONS.slice(0, 1), VERS
     workerd = undefined;
     rmSync(join(folder, 'data'), { recursive: true });
     await deploy();
-    expect(await notes()).toEqual([]);
+    expect((await fetch(`${url}/notes`)).ok).toBe(false);
     expect(await asAdmin(commands('OLD_ID').replace('OLD_ID', cluster))).toContain(cluster);
     expect(await notes()).toEqual(saved);
   },

@@ -112,7 +112,7 @@ test('a restore of an older backup keeps values and rebuilds indexes', async () 
     cluster = (await db.status()).clusterId;
   }
   await runRelease(LAST_ON_PREVIOUS_ENGINE, site, write, { backup });
-  const { client: db } = await site.start('new', {});
+  const { client: db } = await site.startBeside('new');
 
   await db.backups.restoreTables({ cluster, tables: ['apps', 'keyed', 'audit'] });
   await expectOldValues(db);
@@ -133,7 +133,7 @@ test('reads and writes directly after a restore or an import find every row, als
     for await (const chunk of db.export()) chunks.push(chunk.slice());
   }
   await runRelease(LAST_ON_PREVIOUS_ENGINE, site, write, { backup: { to: site.backups } });
-  const { client: db, url } = await site.start('new', {}, { listen: '127.0.0.1:0' });
+  const { client: db, url } = await site.startBeside('new', { listen: '127.0.0.1:0' });
   const { client: observer } = await site.start('observer', undefined, { observe: [url!] });
 
   const inMarch = `FROM bills INDEXED BY by_day WHERE ${DAY} = '2023-03-03'`;

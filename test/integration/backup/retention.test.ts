@@ -28,8 +28,8 @@ function passTwoHours(): void {
 }
 
 /** Runs a cluster that takes a full backup after each value, then stops it. */
-async function history(to: string = scratch(), continuous = true) {
-  const node = await nodeWith({ to, cron: 'off', continuous });
+async function history(to: string = scratch(), continuous = true, dataDir: string = scratch()) {
+  const node = await nodeWith({ to, cron: 'off', continuous }, dataDir);
   for (const value of VALUES) {
     await node.client.execute(INSERT, [value]);
     await node.client.backups.create();
@@ -81,9 +81,11 @@ test('an idle cluster takes another full backup, so that an expired state does n
   await eventually(async () => (await db.backups.list())[0]!.from.index >= index);
 });
 
-test('a new cluster on the path of an old one neither overwrites nor prunes it', async () => {
+test('a cluster that is given the path of an old one neither overwrites nor prunes it', async () => {
   const old = await history();
-  const { store, name, bases, all } = await history(old.to, false);
+  const dataDir = scratch();
+  await (await nodeWith(undefined, dataDir)).shutdown();
+  const { store, name, bases, all } = await history(old.to, false, dataDir);
   await prune(store, name, dated(Infinity));
   expect(await bases()).toEqual(all.slice(-2));
   expect((await chainNames(store)).length).toBe(3);

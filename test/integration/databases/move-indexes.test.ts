@@ -127,7 +127,7 @@ test.each([0, 3_600_000])(
   async (changeMs) => {
     const site = new Site();
     const { client: old } = await site.begin();
-    const { client: db } = await site.start('new', {});
+    const { client: db } = await site.startBeside('new');
     await old.settings.set({ changeMs });
     await db.settings.set({ changeMs: 3_600_000 });
     for (const one of [old, db])

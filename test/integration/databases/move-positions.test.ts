@@ -212,7 +212,7 @@ test('a restore keeps the ids of a moved database, and ends its change feed', as
 test('a restore from a longer log refuses the ids that it has replaced', async () => {
   const site = new Site();
   const { client: old, service } = await site.begin();
-  const { client: db } = await site.start('new', {});
+  const { client: db } = await site.startBeside('new');
   for (const one of [old, db]) {
     await one.settings.set({ changeMs: 3_600_000 });
     await one.batch('CREATE TABLE notes (text)');

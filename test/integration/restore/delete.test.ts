@@ -108,7 +108,7 @@ test('backups from before a restore are deleted, those of other clusters only on
   await insert(lost.client, 1);
   await lost.shutdown();
   await site.restored('new');
-  const other = await site.start('other', {});
+  const other = await site.startBeside('other');
   const { name: foreign, cluster } = await other.client.backups.create();
   await other.shutdown();
   const { client: db } = await site.start('new', {});

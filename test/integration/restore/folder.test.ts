@@ -163,16 +163,6 @@ test('startup completes the file move of an interrupted restore', async () => {
   expect(await numbers((await site.start('new')).client)).toEqual([1]);
 });
 
-test('the start that discards an interrupted restore warns of it', async () => {
-  const site = new Site();
-  mkdirSync(site.path('new', 'restore-unfinished'), { recursive: true });
-  const warnings: string[] = [];
-  const log = { debug() {}, info() {}, warn: (text: string) => warnings.push(text), error() {} };
-  for (let starts = 0; starts < 2; starts++)
-    await (await site.start('new', undefined, { log })).shutdown();
-  expect(warnings.filter((text) => text.includes('interrupted restore'))).toHaveLength(1);
-});
-
 /** Rewrites a log segment with valid checksums and a wrong last recorded hash. */
 async function misrecord(site: Site, key: string): Promise<void> {
   const [store, codec] = [openServerStore(site.backups), await createServerCodec({})];
@@ -263,7 +253,7 @@ test('restoreIfEmpty restores a cluster after repeated losses, and never picks a
   await node.client.backups.restore({ index });
   await node.shutdown();
 
-  await (await site.start('stray', {})).client.backups.flush();
+  await (await site.startBeside('stray')).client.backups.flush();
   await expect(site.start('new', { restoreIfEmpty: true })).rejects.toThrow('several clusters');
   await site.restored('new', '--cluster', node.service.status().clusterId);
   expect(await numbers((await site.start('new')).client)).toEqual([0]);

@@ -69,11 +69,10 @@ test("a new cluster restores another cluster's backups over HTTP, and can undo i
   const site = new Site();
   const old = await site.begin();
   await insert(old.client, 1);
-  const { client: db, url } = await site.start(
-    'new',
-    {},
-    { listen: '127.0.0.1:0', secretApi: 'a'.repeat(32) },
-  );
+  const { client: db, url } = await site.startBeside('new', {
+    listen: '127.0.0.1:0',
+    secretApi: 'a'.repeat(32),
+  });
   const post = (path: string, body: unknown, token = 'a'.repeat(32)): Promise<Response> =>
     fetch(url + path, {
       method: 'POST',
@@ -115,7 +114,7 @@ test('a backup of a higher feature level is rejected', async () => {
   await newer.settings.set({ numberBinding: 0 });
   await insert(newer, 1);
   const { clusterId: cluster } = await newer.status();
-  const { client: db } = await site.start('new', {}, { featureLevel: 2 });
+  const { client: db } = await site.startBeside('new', { featureLevel: 2 });
   await db.ready();
   await expect(db.backups.restore({ cluster })).rejects.toMatchObject({
     code: 'NOT_SUPPORTED',

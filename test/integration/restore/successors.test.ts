@@ -80,8 +80,7 @@ test('in a successor, forks and recreated databases exceed the earlier fencing t
   const { client: db } = await site.start('new', {});
   await db.databases.create('a');
   // This raises the tokens above those that a new database starts with.
-  const other = new Site();
-  const { client: foreign } = await other.begin({ to: site.backups });
+  const { client: foreign } = await site.startBeside('foreign');
   await foreign.databases.create('a');
   await foreign.backups.flush();
   await db.database('a').backups.restore({ cluster: (await foreign.status()).clusterId });

@@ -55,7 +55,7 @@ test.each([false, true])('restoreIfEmpty logs the tokens; restoreTokens: %s', as
 
 test('a running cluster warns of the tokens that only the lost cluster had', async () => {
   const site = await lostCluster();
-  const { client: db } = await site.start('new', {}, CONFIG);
+  const { client: db } = await site.startBeside('new', CONFIG);
   const { cluster } = (await db.backups.list())[0]!;
   const { warnings, undo } = await db.backups.restore({ cluster });
   expect(warnings).toEqual([expect.stringContaining('(2)')]);
