@@ -72,17 +72,20 @@ export interface ImportOptions extends CsvOptions {
   readonly name?: string | undefined;
   /** The input format. Default: detected from the first bytes and the name. */
   readonly format?: ImportFormat | undefined;
-  /** The name of the sheet to import from an Excel workbook. Default: the first visible sheet that has data. */
+  /** The name of the sheet to import from an Excel workbook. Required if several sheets have data. */
   readonly sheet?: string | undefined;
   /** The `-wal` file of a SQLite file. The commits in it are imported too. */
   readonly wal?: ImportInput | undefined;
   /** The CSV, TSV or JSON Lines files of an exported directory. Pass its `schema.sql` as the input. */
   readonly tableFiles?: readonly ImportFile[] | undefined;
-  /** What to do when the input creates a table that already exists. Default: `refuse`. */
+  /**
+   * What to do with a table that already exists. Default: `append` for CSV, JSON and Excel, otherwise `refuse`. For those
+   * three formats, `replace` keeps the table's definition and replaces its rows.
+   */
   readonly existing?: 'refuse' | 'replace' | 'append' | undefined;
   /** Imports only these tables and views. */
   readonly only?: readonly string[] | undefined;
-  /** Excludes these tables, indexes, views and triggers. */
+  /** Excludes these tables, indexes, views and triggers. An object that cannot be imported must be listed here. */
   readonly skip?: readonly string[] | undefined;
   /**
    * Copies the pages of a SQLite file into an empty database. That keeps every row, whatever its constraints or modules
@@ -114,7 +117,7 @@ export interface ImportOptions extends CsvOptions {
 export interface ImportTable {
   /** The table name. */
   readonly name: string;
-  /** Whether the import creates the table, replaces it or appends to it. */
+  /** Whether the import creates the table, replaces it or its rows, or appends to it. */
   readonly action: 'create' | 'replace' | 'append';
   /** The number of rows in the input. */
   readonly rows: number;
@@ -152,7 +155,7 @@ export interface ImportPlan {
   readonly pages?: number | undefined;
   /** The cluster settings that are too low for the input. See the option `raiseLimits`. */
   readonly limits: readonly ImportLimit[];
-  /** Human-readable warnings, such as skipped objects and suspicious CSV values. */
+  /** Human-readable warnings, such as suspicious CSV values. */
   readonly notes: readonly string[];
   /** The first rows. Present only for a CSV, TSV, JSON or Excel file. */
   readonly preview?: ImportPreview | undefined;

@@ -169,6 +169,17 @@ export function* stepsIn(bytes: Uint8Array): Generator<ImportStep> {
   for (const input = new ByteReader(bytes); input.remaining > 0; ) yield STEP.read(input);
 }
 
+const ROWS = '*';
+
+/** In `Publish.replaced`, marks a table that stays, but whose rows the deferred steps replace. No object has this key. */
+export function rowsKey(table: string): string {
+  return ROWS + foldCase(table);
+}
+
+export function isRowsKey(key: string): boolean {
+  return key.startsWith(ROWS);
+}
+
 /** A key that is equal for objects whose names conflict. Triggers have their own namespace. */
 export function objectKey(type: string, name: string): string {
   return (type === 'trigger' ? '!' : ' ') + foldCase(name);

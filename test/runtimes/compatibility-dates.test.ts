@@ -160,7 +160,9 @@ describe.skipIf(MISSING_MINIFLARE !== '').each(SETTINGS)(
 
     test('the CLI imports and exports', async () => {
       const env = { QUORLITE_URL: worker.url, QUORLITE_TOKEN: TOKEN };
-      expect(await runHere(['import', WORKBOOK.pathname, '--table', 'book'], env)).toMatchObject({
+      expect(
+        await runHere(['import', WORKBOOK.pathname, '--table', 'book', '--sheet', 'Orders'], env),
+      ).toMatchObject({
         code: 0,
       });
       const { stdout, stderr } = await runHere(
@@ -175,7 +177,10 @@ describe.skipIf(MISSING_MINIFLARE !== '').each(SETTINGS)(
         accept: 'application/x-ndjson',
       });
       expect(await response.text()).toContain('{"result":');
-      const { code, detail } = await json('/v1/import?table=uploaded', readFileSync(WORKBOOK));
+      const { code, detail } = await json(
+        '/v1/import?table=uploaded&sheet=Orders',
+        readFileSync(WORKBOOK),
+      );
       expect(code, detail).toBe(hasStreams ? undefined : 'NOT_SUPPORTED');
     });
 

@@ -396,6 +396,8 @@ function hintFor({ hint }: QuorliteError): string | undefined {
     return 'nothing was changed: restore the related tables together, or accept such rows with `allowDangling`';
   if (hint?.includes('`restart`'))
     return 'nothing was changed: wait for it to finish, or run quorlite import --discard';
+  if (hint?.includes('set `skip` to'))
+    return 'nothing was changed: restore the whole database, or fork it with quorlite databases fork --at TIME';
   if (hint?.includes('`skip`')) return 'nothing was changed: restore under another name with `as`';
   return hint
     ?.replace('the same import', 'the same restore')

@@ -85,9 +85,28 @@ export interface PageVersion {
 export function schemaFuelOf(
   engine: Engine,
   limits: EngineLimits,
-  { store, epoch, pageCount }: PageVersion,
+  version: PageVersion,
   maxFuel: number,
 ): number {
+  return tryLoading(engine, limits, version, maxFuel) ?? 0;
+}
+
+/** Whether SQLite cannot load the schema of a version, for example because a definition is not valid SQL. */
+export function hasDamagedSchema(
+  engine: Engine,
+  limits: EngineLimits,
+  version: PageVersion,
+): boolean {
+  return tryLoading(engine, limits, version, Infinity) === null;
+}
+
+/** Returns the fuel, or null for a damaged schema. */
+function tryLoading(
+  engine: Engine,
+  limits: EngineLimits,
+  { store, epoch, pageCount }: PageVersion,
+  maxFuel: number,
+): number | null {
   // Opening a writer only reads, but it would abort the store's open transaction.
   const pages: Partial<PageStore> = {
     pageSize: PAGE_SIZE,
@@ -104,7 +123,7 @@ export function schemaFuelOf(
   } catch (error) {
     if (store.failure) throw error;
     if (isOutOfFuel(error)) return Infinity;
-    if (isDamage(error)) return 0;
+    if (isDamage(error)) return null;
     throw error;
   }
 }

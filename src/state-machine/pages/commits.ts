@@ -5,6 +5,7 @@
  * of existing pages follow in one frame per part, which starts on a page boundary with its length as a u32. Any other
  * write drops them, so the base needs no further check.
  */
+
 import type { Engine } from '../../../wasm/engine.ts';
 import { emptyFirstPage, HEADER, headerField, headerProblem } from '../../../wasm/file-header.ts';
 import { FUEL_PER_STEP } from '../../../wasm/limits.ts';
@@ -22,8 +23,9 @@ import {
   readPatchHead,
   readRanges,
 } from '../../wire/page-commit.ts';
+import * as Since from '../../wire/since.ts';
 import type { Capture } from '../capture/capture.ts';
-import { schemaFuelOf, schemaTooLarge } from '../database/schema-limit.ts';
+import { hasDamagedSchema, schemaFuelOf, schemaTooLarge } from '../database/schema-limit.ts';
 import { isSchemaChange } from '../database/statement-facts.ts';
 import type { TableMarks } from '../database/table-marks.ts';
 import type { Modules } from '../modules/dispatch.ts';
@@ -226,6 +228,7 @@ export class PageCommits {
       isSchemaChange(written) ||
       cookie !== headerField(header, HEADER.schemaCookie);
     if (changesSchema) yield* this.#checkSchema(sizes, this.#settingsOf(isUnlimited));
+    if (isReplacement) this.#refuseDamagedSchema(sizes);
     if (isUnlimited && (yield* this.exceedsSchemaSteps())) this.#target.hasOutgrownSettings = true;
     // Do not yield from here on, so that readers see all of the commit or none of it.
     store.commit();
@@ -250,6 +253,19 @@ export class PageCommits {
     const before = yield* this.#fuelOf(this.#target.store.epoch, basePages, Infinity);
     if (before <= limit || (yield* this.#fuelOf(Infinity, pageCount, before)) > before)
       throw schemaTooLarge(schemaSteps);
+  }
+
+  /** The importing client has checked the file's structure, but has no engine to parse its definitions. */
+  #refuseDamagedSchema({ basePages, pageCount }: Sizes): void {
+    const { store, settings } = this.#target;
+    const replacesData = basePages > 1 && pageCount > 0;
+    if (!replacesData || settings.level < Since.replacedRows) return;
+    const limits = engineLimits(settings.current, settings.level);
+    if (!hasDamagedSchema(this.#host.engine, limits, { store, epoch: Infinity, pageCount })) return;
+    throw badRequest(
+      "the database was not changed, because the file's schema is malformed",
+      "salvage the data with sqlite3's .recover, and use the result",
+    );
   }
 
   /** Whether the newest schema is beyond a `schemaSteps` that the database's limits have lowered. */

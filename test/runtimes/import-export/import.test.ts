@@ -31,7 +31,11 @@ async function importsOverHttp(url: string): Promise<void> {
   expect(await response.text()).toMatch(/\n\{"result":.*\n$/);
   await expectEqual(db, file);
   for (const [table, body] of Object.entries({ WORKBOOK, WINDOWS_1252 })) {
-    await fetch(`${url}/v1/import?table=${table}`, { method: 'POST', body: new Uint8Array(body) });
+    const sheet = body === WORKBOOK ? '&sheet=Orders' : '';
+    await fetch(`${url}/v1/import?table=${table}${sheet}`, {
+      method: 'POST',
+      body: new Uint8Array(body),
+    });
     expect(await db.queryValue(`SELECT name FROM ${table} LIMIT 1`)).toMatch(/^Müller [&€]/);
   }
   const padded = await fetch(`${url}/v1/import?table=padded`, {
@@ -84,7 +88,9 @@ describe.skipIf(NO_SQLITE)('import', { timeout: 120_000 }, () => {
     await expectEqual(node.connect(), file);
     await node
       .page()
-      .evaluate(`node.client.import(new File([Uint8Array.of(${[...WORKBOOK]})], 'book.xlsx'))`);
+      .evaluate(
+        `node.client.import(new File([Uint8Array.of(${[...WORKBOOK]})], 'book.xlsx'), { sheet: 'Orders' })`,
+      );
     expect(await node.connect().queryValue('SELECT count(*) FROM book')).toBe(3);
     const padded = `node.client.import(Uint8Array.of(${PADDED_MEMBERS}), { table: 'padded' })`;
     expect(await node.page().evaluate(`${padded}.catch((error) => error.hint)`)).toContain(

@@ -8,6 +8,7 @@ import { foldCase } from '../../../sql/names.ts';
 import { isCrash } from '../../../state-machine/database/errors.ts';
 import type { CommandContext } from '../../../state-machine/database/executor.ts';
 import { checkForeignKeys } from '../../../state-machine/database/foreign-keys.ts';
+import { pragmaAt } from '../../../state-machine/database/pragmas.ts';
 import { refuseDanglingKeys } from '../../../state-machine/database/savepoint.ts';
 import { runScriptStep } from '../../../state-machine/database/script.ts';
 import { foreignKeysPragma } from '../../../state-machine/database/sql-text.ts';
@@ -16,10 +17,12 @@ import type { Sliced } from '../../../state-machine/time-slicing.ts';
 import { ByteWriter } from '../../../wire/bytes.ts';
 import {
   type ImportStep,
+  isRowsKey,
   type Publish,
   type StatementStep,
   stepsIn,
 } from '../../../wire/import-steps.ts';
+import * as Since from '../../../wire/since.ts';
 import { DEFERRED } from './journal.ts';
 import { atLine, type Inserter, insertRows } from './rows.ts';
 
@@ -27,8 +30,15 @@ import { atLine, type Inserter, insertRows } from './rows.ts';
 export function* runDeferred(
   context: CommandContext,
   sql: Trusted,
-  { isScript, checksKeys }: Publish,
+  { isScript, checksKeys, replaced }: Publish,
 ): Sliced<Map<string, number>> {
+  if (checksKeys && replaced.some(isRowsKey) && context.level >= Since.replacedRows) {
+    // No ON DELETE action runs, and only the keys of the changed tables are checked.
+    return yield* context.keys.during(() => {
+      context.applyPragma(pragmaAt('PRAGMA foreign_keys = OFF')!);
+      return runSteps(context, storedSteps(sql));
+    });
+  }
   const restore = (): void => {
     enforce(context, true);
     context.writer.exec('PRAGMA defer_foreign_keys = OFF');

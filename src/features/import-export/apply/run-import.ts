@@ -46,7 +46,7 @@ export function endsImport(input: ByteReader, outcome: CommandOutcome): boolean 
   return !hasRows && requestOf({ input, finish() {} }).type === 'sweep';
 }
 
-/** Whether a request drops existing tables or other objects. `input` is positioned after its flags. */
+/** Whether a request drops existing objects, or replaces the rows of a table. `input` is positioned after its flags. */
 export function replacesObjects(input: ByteReader): boolean {
   const request = requestOf({ input, finish() {} });
   return request.type === 'publish' && request.replaced.length > 0;

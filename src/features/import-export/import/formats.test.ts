@@ -443,8 +443,12 @@ describe('Excel workbooks', () => {
     });
   }
 
-  test.each(['openpyxl', 'xlsxwriter', 'inline-strings-1904'])('%s', async (name) => {
-    expect(await read('t.xlsx', saved(name))).toEqual({
+  test.each([
+    ['openpyxl', 'Sheet'],
+    ['xlsxwriter', 'Orders'],
+    ['inline-strings-1904', 'Orders'],
+  ])('%s', async (name, sheet) => {
+    expect(await read('t.xlsx', saved(name), { sheet })).toEqual({
       columns:
         'id INTEGER,name TEXT,price REAL,paid INTEGER,day TEXT,at TEXT,opens TEXT,took TEXT,zip TEXT,code TEXT',
       rows: [
@@ -474,28 +478,38 @@ describe('Excel workbooks', () => {
         ],
         [3, null, real(1e21), ...Array(7).fill(null)],
       ],
-      notes: expect.stringMatching(
-        /^only the sheet .* for "(Report|Hidden)",.*\nempty rows are skipped; the first is line 4$/,
-      ),
+      notes: 'empty rows are skipped; the first is line 4',
     });
   });
 
-  test('selects another sheet, skips its title and reports an uncalculated formula', async () => {
+  test('several sheets with data need a choice, even if one is hidden', async () => {
+    expect(await refusal(read('t.xlsx', saved('xlsxwriter')))).toMatch(
+      /with data: "Hidden", "Orders" .*`sheet`/,
+    );
+  });
+
+  test('refuses an unknown sheet, a title and formulas that were not calculated', async () => {
     const book = saved('openpyxl');
     expect(await refusal(read('t.xlsx', book, { sheet: 'x' }))).toContain('"Sheet", "Report"');
     expect(await refusal(read('t.xlsx', book, { sheet: 'report' }))).toContain('`skipLines: 2`');
-    expect(await read('t.xlsx', book, { sheet: 'Report', skipLines: 2, null: 'n/a' })).toEqual({
-      columns: 'item TEXT,n INTEGER,twice TEXT',
-      rows: [
-        ['tea', 2, null],
-        ['jam', null, null],
-      ],
-      notes: expect.stringContaining('line 4 has no stored result'),
-    });
+    const withoutResult = await workbookOf('<row><c><v>1</v></c><c><f>A1</f></c></row>');
+    for (const [input, options, line] of [
+      [book, { sheet: 'Report', skipLines: 2 }, 4],
+      [saved('xlsxwriter'), { sheet: 'Hidden' }, 2],
+      [withoutResult, { header: false }, 1],
+    ] as const)
+      expect(await refusal(read('t.xlsx', input, options))).toContain(`:${line}: a formula`);
   });
 
-  test('reads rich text, escaped characters and formula results', async () => {
-    const { rows } = await read('t.xlsx', saved('xlsxwriter'), { sheet: 'Hidden' });
+  test('reads rich text, escaped characters and formula results after a title', async () => {
+    const book = await workbookOf(
+      `<row><c t="str"><v>Sales</v></c></row>
+      <row><c t="s"><v>0</v></c><c><f>1+2</f><v>3</v></c></row>
+      <row><c t="s"><v>1</v></c><c t="str"><v>n/a</v></c></row>`,
+      `<si><r><t>a </t></r><r><rPr><b/></rPr><t>bold</t></r><r><t> word</t></r></si>
+      <si><t>a_x000D_b _x005F_x0041_</t></si>`,
+    );
+    const { rows } = await read('t.xlsx', book, { skipLines: 1, header: false, null: 'n/a' });
     expect(rows).toEqual([
       ['a bold word', 3],
       ['a\rb _x0041_', null],
@@ -518,7 +532,7 @@ describe('Excel workbooks', () => {
     expect(await refusal(read('t.xlsx', book.subarray(0, 3000)))).toContain('truncated');
     const checksum = book.lastIndexOf('xl/worksheets/sheet3.xml') - 30;
     book[checksum]! ^= 1;
-    expect(await refusal(read('t.xlsx', book))).toContain('not a readable');
+    expect(await refusal(read('t.xlsx', book, { sheet: 'Orders' }))).toContain('not a readable');
   });
 
   test.each<[string, string, RegExp]>([

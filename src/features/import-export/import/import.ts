@@ -18,8 +18,9 @@ import { ClusterClient, type UnfinishedImport } from './cluster-client.ts';
 import { Inputs } from './input.ts';
 import { Job } from './job.ts';
 import { probe } from './load/probe-schema.ts';
-import { identify, openInput, yieldingFile } from './open-source.ts';
+import { identify, openInput } from './open-source.ts';
 import { checkOptions } from './options.ts';
+import { yieldingFile } from './source.ts';
 import { copyPages } from './sqlite/copy-pages.ts';
 import { HEADER_BYTES, MAGIC } from './sqlite/pages.ts';
 

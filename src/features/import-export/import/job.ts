@@ -9,14 +9,26 @@ import type {
 import { D1_MARKER, withD1Marker } from '../../../sql/d1-marker.ts';
 import { crc32c } from '../../../util/crc32c.ts';
 import { amendError, asQuorliteError, type QuorliteError } from '../../../util/error.ts';
-import { type Begin, KEEPS_COUNTERS, objectKey, STAGED } from '../../../wire/import-steps.ts';
+import {
+  type Begin,
+  KEEPS_COUNTERS,
+  objectKey,
+  rowsKey,
+  STAGED,
+} from '../../../wire/import-steps.ts';
 import type { ClusterClient, UnfinishedImport } from './cluster-client.ts';
-import { checkForeignKeys, countStaged, refersToDeferred } from './load/checks.ts';
+import {
+  checkForeignKeys,
+  checkIndexedRowids,
+  countStaged,
+  refersToDeferred,
+} from './load/checks.ts';
 import { probe } from './load/probe-schema.ts';
 import { cannotResume, sendSlices, slicesOf } from './load/slices.ts';
 import { stepsOf } from './load/steps.ts';
 import type { OpenInput } from './open-source.ts';
 import { Plan } from './plan/plan.ts';
+import { checkReplacedRows } from './plan/replaced-rows.ts';
 import {
   type ClusterCapacity,
   doesNotFit,
@@ -24,7 +36,6 @@ import {
   limitsOf,
 } from './plan/required-settings.ts';
 import { type LiveSchema, Survey } from './plan/survey.ts';
-import { droppedConstraints } from './table/replaced.ts';
 
 /** Appending this many rows adds a note that other writes will wait. */
 const MANY_APPENDED = 100_000;
@@ -53,16 +64,13 @@ export class Job {
 
   /** Reads the whole input without writing anything. */
   static async plan(parts: JobOptions): Promise<Job> {
-    const { cluster, options, earlier } = parts;
+    const { cluster, reading, options, earlier } = parts;
     const live = await cluster.schema();
     let survey = await surveyOf(parts, live);
     if (survey.looksBackTo !== null) survey = await surveyOf(parts, live, survey.looksBackTo);
-    const plan = new Plan(survey, live, options);
-    // Only the formats without a schema have a preview.
-    for (const key of parts.reading.preview === undefined ? [] : plan.replaced) {
-      const old = live.get(key);
-      if (old?.type === 'table') plan.notes.push(...droppedConstraints(old.name, old.sql));
-    }
+    const plan = new Plan(survey, live, options, reading.replacedRows);
+    if (plan.replacedRows !== null)
+      await checkReplacedRows(cluster, live, plan.replacedRows, reading.preview!);
     // Most of the pages in use may be those of the earlier attempt.
     const usedPages = earlier ? 0 : await cluster.usedPages();
     let settings = await cluster.settings();
@@ -106,7 +114,7 @@ export class Job {
     this.#totalRows = rowsTo('staged') + appended;
     if (appended >= MANY_APPENDED && plan.survey.script === null) {
       plan.notes.push(
-        `${appended} rows are appended in one transaction at the end, and other writes wait for it`,
+        `${appended} rows are inserted in one transaction at the end, and other writes wait for it`,
       );
     }
     const limits = limitsOf(plan, capacity, (line) => this.#placeOf(line));
@@ -160,6 +168,7 @@ export class Job {
     const plan = this.#plan;
     this.#reportProgress('checking');
     this.#staged = await countStaged(cluster, plan, this.#begin.isFromFile === true);
+    await checkIndexedRowids(cluster, plan, this.#staged);
     if (options.allowDangling) return;
     this.#checksKeysLater = plan.followsKeysPragma || (await refersToDeferred(cluster, plan));
     if (!this.#checksKeysLater) await checkForeignKeys(cluster, plan);
@@ -174,7 +183,7 @@ export class Job {
       type: 'publish',
       id,
       slices: this.#sent.slices,
-      replaced: [...plan.replaced],
+      replaced: plan.replacedRows === null ? [...plan.replaced] : [rowsKey(plan.replacedRows)],
       withheld: [...plan.withheld],
       untouched: [...plan.live.values()].flatMap((one) =>
         one.type === 'table' && !plan.takes(one) ? [one.name] : [],
@@ -204,7 +213,13 @@ export class Job {
   located(thrown: unknown): QuorliteError {
     const error = asQuorliteError(thrown, 'not-applied');
     const place = error.offset === undefined ? '' : `${this.#placeOf(error.offset)}: `;
+    const replacedRows = this.#plan.replacedRows;
+    const leavesOrphans =
+      replacedRows !== null && error.sqliteCode === 'SQLITE_CONSTRAINT_FOREIGNKEY';
     return amendError(error, {
+      hint: leavesOrphans
+        ? `with these rows in ${replacedRows}, a child row would have no parent: correct the file or the child table, or set \`allowDangling\``
+        : error.hint,
       message: place + error.message.replaceAll(STAGED, '').replaceAll(D1_MARKER, ''),
       offset: undefined,
       constraint: undefined,

@@ -13,6 +13,8 @@ import { FORMAT_NAMES } from './option-specs.ts';
 import { misplacedOption } from './options.ts';
 import { piecesOf, type Source, type SourceRows } from './source.ts';
 import { openSql } from './sql/source.ts';
+import { checkStructure } from './sqlite/check-structure.ts';
+import { Pages } from './sqlite/pages.ts';
 import { openSqlite } from './sqlite/source.ts';
 import { withVectorIndexes } from './vector-indexes.ts';
 import { openXlsx } from './xlsx/source.ts';
@@ -20,15 +22,6 @@ import { openXlsx } from './xlsx/source.ts';
 export interface OpenInput extends Source<Part> {
   readonly name: string;
   readonly format: ImportFormat;
-}
-
-/** Wraps a file so that reads yield to the event loop, even if its bytes are in memory. */
-export function yieldingFile(cluster: ClusterClient, { name, size, read }: ImportFile): ImportFile {
-  return {
-    name,
-    size,
-    read: (offset, length) => cluster.yieldIfDue().then(() => read(offset, length)),
-  };
 }
 
 /** Returns an id that is stable for the same bytes and the same target tables. */
@@ -91,6 +84,9 @@ async function openSource(
   const yieldIfDue = (): Promise<void> => cluster.yieldIfDue();
   switch (options.format) {
     case 'sqlite':
+      // An import of rows reads only the tables, so it can salvage a file. A whole file that replaces data must be sound.
+      if (options.existing === 'replace' && !options.only && !options.skip)
+        await checkStructure(await Pages.open(file, wal));
       return openSqlite(file, wal, options.skip);
     case 'sql':
       return openSql(file, yieldIfDue);
@@ -135,6 +131,7 @@ function readingOf(
     parts,
     placeOf: source.placeOf,
     preview: source.preview,
+    replacedRows: source.replacedRows,
     get notes() {
       return source.notes;
     },

@@ -27,7 +27,7 @@ export const ROW_OPTIONS: OptionSpecs = {
     kind: 'text',
     help: 'CSV, JSON, Excel: override inferred column types, as in zip=TEXT,age=INTEGER',
   },
-  sheet: { kind: 'text', help: 'Excel: name of the sheet (default: the first one with data)' },
+  sheet: { kind: 'text', help: 'Excel: name of the sheet (default: the only one with data)' },
   header: { kind: 'switch', help: 'CSV, Excel: the first row holds the column names' },
   skipLines: { kind: 'count', help: 'CSV, Excel: number of lines to skip before the header' },
   null: {
@@ -66,7 +66,7 @@ export const OPTION_SPECS: OptionSpecs = {
   dryRun: { kind: 'switch', help: 'Check the input and report the plan without writing' },
   existing: {
     kind: ['refuse', 'replace', 'append'],
-    help: 'What to do with tables that already exist',
+    help: 'What to do with tables that already exist; CSV, JSON and Excel replace only the rows',
   },
   only: { kind: 'names', help: 'Import only these tables and views' },
   skip: { kind: 'names', help: 'Exclude these tables, indexes, views and triggers' },
@@ -79,7 +79,7 @@ export const OPTION_SPECS: OptionSpecs = {
   restart: { kind: 'switch', help: 'Discard an unfinished import first' },
   pages: {
     kind: 'switch',
-    help: 'SQLite file: copy its pages into an empty database, without checking its rows',
+    help: 'SQLite file: copy its pages into an empty database, without checking constraints',
   },
   format: {
     kind: Object.keys(FORMAT_NAMES),

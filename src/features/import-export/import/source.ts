@@ -2,6 +2,7 @@
 
 import type { ImportFile, ImportPreview } from '../../../client/import-contract.ts';
 import type { BoundValue } from '../../../wire/value.ts';
+import type { ClusterClient } from './cluster-client.ts';
 
 const PIECE_BYTES = 65_536;
 
@@ -35,6 +36,8 @@ export interface Source<Part = SourcePart> {
   readonly placeOf?: ((line: number) => string) | undefined;
   readonly notes?: readonly string[] | undefined;
   readonly preview?: ImportPreview | undefined;
+  /** The existing table whose rows are deleted before the input's are inserted. */
+  readonly replacedRows?: string | undefined;
 }
 
 /** A column of an existing table. */
@@ -51,6 +54,15 @@ export interface Target {
   columnsOf(table: string): Promise<readonly TargetColumn[] | null>;
   /** Returns the names of the generated columns. */
   generatedOf(table: string): Promise<readonly string[]>;
+}
+
+/** Wraps a file so that reads yield to the event loop, even if its bytes are in memory. */
+export function yieldingFile(cluster: ClusterClient, { name, size, read }: ImportFile): ImportFile {
+  return {
+    name,
+    size,
+    read: (offset, length) => cluster.yieldIfDue().then(() => read(offset, length)),
+  };
 }
 
 /** Yields the file's bytes in chunks. */

@@ -6,12 +6,12 @@ export function provideFileImporter(): void {
 }
 
 async function loadImporter(): Promise<Importer> {
-  const [{ discardImport, runCheckedImport }, { spool }] = await Promise.all([
-    import('../import/checked-import.ts'),
+  const [{ discardImport, runImport }, { spool }] = await Promise.all([
+    import('../import/import.ts'),
     import('./import-files.ts'),
   ]);
   return {
     discardImport,
-    runImport: (means, ...given) => runCheckedImport({ ...means, spool }, ...given),
+    runImport: (means, ...given) => runImport({ ...means, spool }, ...given),
   };
 }

@@ -1,10 +1,11 @@
 /** JSON and Excel files through every entry point, and into existing tables. */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { AWKWARD, nodeWith, scratch } from '../../../support/exports.ts';
 import { bytes, names, values } from '../../../support/imports.ts';
+import { workbookParts, zipped } from './workbook.ts';
 
-const WORKBOOK = readFileSync(new URL('workbooks/xlsxwriter.xlsx', import.meta.url));
+const WORKBOOK = await zipped(workbookParts([['id'], [['1']], [['2']], [['3']]]));
 
 test.each<[string, Uint8Array, unknown[]]>([
   ['a.xlsx', WORKBOOK, [1, 2, 3]],

@@ -1,5 +1,7 @@
 /** Imports into a database that is in use, and interrupted imports. */
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import type { ImportOptions } from '../../../../src/exports/index.ts';
+import { startNode } from '../../../../src/runtime/node/start-node.ts';
 import { NO_SQLITE, nodeWith, numbers } from '../../../support/exports.ts';
 import {
   atShare,
@@ -220,15 +222,88 @@ describe('a write just before the import publishes', () => {
   });
 });
 
-test('a CSV or JSON file that replaces a table names the constraints that it drops', async () => {
-  const { db } = await nodeWith(`CREATE TABLE plain ("unique", b DECIMAL(5, 2));
-    CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT, /* unique */ email TEXT NOT NULL,
-      CHECK (id IN (1, 2))) STRICT`);
-  const notes = async (table: string, input: string) =>
-    (await db.import(bytes(input), { table, existing: 'replace', dryRun: true })).notes;
-  const lost = '(id INTEGER PRIMARY KEY; email TEXT NOT NULL; CHECK (id IN (1, 2)); STRICT)';
-  for (const input of ['id,email\n1,a\n', '[{"id":1}]']) {
-    expect(await notes('users', input)).toEqual([expect.stringContaining(lost)]);
-    expect(await notes('plain', input)).toEqual([]);
-  }
+describe('a CSV or JSON file that replaces a table', () => {
+  const SCHEMA = `CREATE TABLE users (id INTEGER PRIMARY KEY AUTOINCREMENT, email TEXT NOT NULL UNIQUE,
+      role TEXT DEFAULT 'guest', size INTEGER AS (length(email))) STRICT;
+    CREATE INDEX by_role ON users (role);
+    CREATE TABLE posts (author REFERENCES users ON DELETE CASCADE);
+    CREATE VIEW emails AS SELECT id, email FROM users;
+    CREATE VIRTUAL TABLE external USING fts5 (email, content=emails, content_rowid=id);
+    CREATE VIRTUAL TABLE filled USING fts5 (email);
+    CREATE TRIGGER added AFTER INSERT ON users BEGIN INSERT INTO filled (rowid, email) VALUES (new.id, new.email); END;
+    CREATE TRIGGER removed AFTER DELETE ON users BEGIN DELETE FROM filled WHERE rowid = old.id; END;
+    INSERT INTO users (id, email) VALUES (1, 'ada'), (9, 'eve'); INSERT INTO posts VALUES (1);
+    INSERT INTO external (external) VALUES ('rebuild')`;
+  const OPTIONS = { table: 'Users', existing: 'replace' } as const;
+  const DEFINITIONS = 'SELECT sql FROM sqlite_schema ORDER BY name';
+
+  test('keeps its definition, its children and its search indexes', async () => {
+    const { db } = await nodeWith(SCHEMA);
+    const before = await values(db, DEFINITIONS);
+    for (const [input, email] of [
+      ['id,email\n1,bob\n', 'bob'],
+      ['[{"id": 1, "email": "joe"}]', 'joe'],
+    ] as const) {
+      const { tables } = await db.import(bytes(input), { ...OPTIONS, types: 'email=TEXT' });
+      expect(tables).toEqual([{ name: 'Users', action: 'replace', rows: 1, loaded: 1 }]);
+      expect(await values(db, 'SELECT * FROM users, posts')).toEqual([1, email, 'guest', 3, 1]);
+      for (const index of ['external', 'filled']) {
+        expect(await values(db, `SELECT rowid FROM ${index}('${email}')`)).toEqual([1]);
+        expect(await values(db, `SELECT rowid FROM ${index}('ada OR eve')`)).toEqual([]);
+      }
+    }
+    expect(await values(db, DEFINITIONS)).toEqual(before);
+    expect(await values(db, 'SELECT seq FROM sqlite_sequence')).toEqual([9]);
+    expect(await refusal(db.execute('INSERT INTO posts VALUES (5)'))).toContain('FOREIGN KEY');
+  });
+
+  test('leaves the old rows if it fails', async () => {
+    const { db } = await nodeWith(SCHEMA);
+    const failure = (input: string, options?: ImportOptions) =>
+      refusal(db.import(bytes(input), { format: 'csv', ...OPTIONS, ...options }));
+    expect(await failure('id,email\n1,a\n2,a\n')).toMatch(/input:3: .*UNIQUE/);
+    expect(await failure('id,email\n2,a\n')).toMatch(/posts → users .*`allowDangling`/);
+    expect(await failure('email\na\n')).toContain('rows of posts refer to Users(id)');
+    expect(await failure('id,email,age\n1,a,3\n')).toMatch(/"age".*drop the table first/);
+    expect(await failure('id,email\n1,a\n', { types: 'id=TEXT' })).toContain('is not TEXT');
+    await db.execute(
+      'CREATE TRIGGER purge BEFORE DELETE ON users BEGIN DELETE FROM posts WHERE author = old.id; END',
+    );
+    expect(await failure('id,email\n1,a\n')).toContain('purge, which deletes rows of posts');
+    expect(await values(db, 'SELECT email FROM users, posts ORDER BY id')).toEqual(['ada', 'eve']);
+  });
+
+  test('leaves orphans only with allowDangling, and ignores those of other tables', async () => {
+    const { db } = await nodeWith(`${SCHEMA}; CREATE TABLE other (v)`);
+    const { tables } = await db.import(bytes('id,email\n'), { ...OPTIONS, allowDangling: true });
+    expect(tables).toEqual([{ name: 'Users', action: 'replace', rows: 0, loaded: 0 }]);
+    expect(await values(db, 'SELECT email FROM users UNION ALL SELECT * FROM posts')).toEqual([1]);
+    await db.import(bytes('[{"v": 7}]'), { ...OPTIONS, table: 'other' });
+    expect(await values(db, 'SELECT v FROM other')).toEqual([7]);
+  });
+
+  test('does not store a number with separators as text', async () => {
+    const { db } = await nodeWith('CREATE TABLE users (id, price REAL)');
+    const input = bytes('id,price\n1,"1,234.75"\n');
+    expect(await refusal(db.import(input, OPTIONS))).toMatch(/input:2: .*ambiguous.*`decimal/);
+    await db.import(input, { ...OPTIONS, decimal: '.' });
+    expect(await values(db, 'SELECT price FROM users')).toEqual([1234.75]);
+  });
+
+  test('keeps the children at feature level 7 too', async () => {
+    const config = { storage: 'memory', listen: false, log: 'silent', featureLevel: 7 } as const;
+    const node = await startNode(config);
+    onTestFinished(() => node.shutdown());
+    const db = node.client;
+    await db.batch(SCHEMA);
+    expect(await refusal(db.import(bytes('id,email\n2,a\n'), OPTIONS))).toContain('posts → users');
+    await db.import(bytes('id,email\n1,bob\n'), OPTIONS);
+    expect(await values(db, 'SELECT email, author FROM users, posts')).toEqual(['bob', 1]);
+  });
+
+  test('is refused in a protected database', async () => {
+    const { db } = await nodeWith(SCHEMA);
+    await db.databases.protect('main');
+    expect(await refusal(db.import(bytes('id,email\n1,a\n'), OPTIONS))).toContain('protected');
+  });
 });

@@ -16,8 +16,8 @@ const SEARCH = `CREATE VIRTUAL TABLE search USING fts5(name, content=users, cont
 
 test('a parent table cannot be replaced by a table without the referenced key', async () => {
   const { db } = await nodeWith(USERS);
-  const csv = db.import(bytes('id,name\n1,bob\n'), { table: 'users', ...REPLACE });
-  expect(await refusal(csv)).toContain('posts(author) does not refer to a unique key of users');
+  const keyless = db.import(bytes('CREATE TABLE users (id, name)'), REPLACE);
+  expect(await refusal(keyless)).toContain('posts(author) does not refer to a unique key of users');
   await db.execute('INSERT INTO posts VALUES (1)');
   await db.import(bytes('CREATE TABLE users (ID UNIQUE); INSERT INTO users VALUES (1)'), REPLACE);
   await db.execute('INSERT INTO posts VALUES (1)');
@@ -38,6 +38,32 @@ test('a full-text index follows its replaced content, and its shadow tables are 
   expect(await refusal(db.import(bytes('CREATE TABLE search_config (a)'), REPLACE))).toContain(
     'holds the data of search',
   );
+});
+
+test('an object that cannot be imported is left out only if it is named', async () => {
+  const { db } = await nodeWith(USERS + SEARCH);
+  const input = bytes(`CREATE TABLE users (id INTEGER PRIMARY KEY, name); CREATE TABLE log (id);
+    INSERT INTO users VALUES (2, 'bob'); CREATE INDEX by_name ON users (name);
+    CREATE VIRTUAL TABLE search USING fts5(name);
+    CREATE TABLE tags (id); CREATE TRIGGER note AFTER INSERT ON tags BEGIN INSERT INTO log VALUES (1); END;`);
+  expect(await refusal(db.import(input, { ...APPEND, skip: ['log'] }))).toMatch(
+    /^NOT_SUPPORTED .*index by_name .*table search .*trigger note needs log .*`skip` to log,by_name,search,note;/,
+  );
+  expect(await refusal(db.import(input, { only: ['tags'] }))).toContain('note needs log');
+  expect(await values(db, 'SELECT id FROM users')).toEqual([1]);
+  await db.import(input, { ...APPEND, skip: ['log', 'by_name', 'search', 'note'] });
+  expect(await values(db, 'SELECT id FROM users')).toEqual([1, 2]);
+});
+
+test('a dump that is cut off anywhere replaces nothing', async () => {
+  const { db } = await nodeWith(USERS);
+  const dump = `PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCREATE TABLE users (id INTEGER PRIMARY KEY, name);
+INSERT INTO users VALUES(1,'bob');\nCOMMIT`;
+  for (let end = dump.indexOf('CREATE'); end < dump.length; end++) {
+    const cut = bytes(dump.slice(0, end));
+    expect(await refusal(db.import(cut, { ...REPLACE, format: 'sql' }))).toMatch(/^BAD_REQUEST/);
+  }
+  expect(await values(db, 'SELECT name FROM users')).toEqual(['ada']);
 });
 
 test('appended rows may violate foreign keys with allowDangling', async () => {

@@ -70,6 +70,8 @@ describe.skipIf(NO_SQLITE)('a SQLite file', () => {
     expect(said).toMatch(/keyed\W+create\W+900\W+900/);
     expect(said).toMatch(/search\W+create\W+2\W+2/);
     await expectEqual(db, file);
+    // This also checks the structure of the whole file.
+    await ok('import', file, '--existing', 'replace', '--dry-run');
     expect(sqlite3(await exported(db), ROWIDS)).toBe(sqlite3(file, ROWIDS));
     expect(
       await values(
@@ -168,11 +170,15 @@ describe.skipIf(NO_SQLITE)('a SQLite file', () => {
       CREATE TRIGGER feed AFTER INSERT ON t BEGIN INSERT INTO old VALUES (new.a); END; INSERT INTO t VALUES ('x');
       CREATE INDEX one ON t (a COLLATE uint); CREATE INDEX two ON t (a COLLATE decimal);`);
     const { db, ok, cli } = await nodeWith();
-    expect((await cli('import', file, '--dry-run')).stderr).toMatch(
+    expect((await cli('import', file)).stderr).toMatch(
+      /old needs the module fts4; trigger feed needs old.*--skip to old,feed/s,
+    );
+    expect((await cli('import', file, '--skip', 'old')).stderr).toContain('feed needs old');
+    expect((await cli('import', file, '--skip', 'old,feed', '--dry-run')).stderr).toMatch(
       /INDEX one.*uint.*INDEX two.*decimal.*--skip/s,
     );
-    expect(await ok('import', file, '--skip', 'one,two')).toMatch(
-      /old is skipped: the module fts4 .*feed is skipped.*view v cannot be read/s,
+    expect(await ok('import', file, '--skip', 'old,feed,one,two')).toContain(
+      'view v cannot be read',
     );
     await db.execute("INSERT INTO t VALUES ('y')");
     expect(await values(db, 'SELECT * FROM old_content')).toEqual([1, 'x']);

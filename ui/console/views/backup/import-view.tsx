@@ -21,8 +21,8 @@ type Option = readonly [name: string, label: string, values: string | { [value: 
 
 const ROW_OPTIONS: readonly Option[] = [
   ['table', 'Target table', 'the file name'],
-  ['existing', 'If the table exists', { '': 'Append', replace: 'Replace' }],
-  ['sheet', 'Sheet', 'the first with data'],
+  ['existing', 'If the table exists', { '': 'Append', replace: 'Replace its rows' }],
+  ['sheet', 'Sheet', 'the only one with data'],
   ['header', 'Header', { '': 'Detect', true: 'First line', false: 'No header' }],
   ['skipLines', 'Skip lines', '0'],
   ['types', 'Types', 'inferred, or zip=TEXT,…'],
@@ -40,6 +40,7 @@ const ROW_OPTIONS: readonly Option[] = [
 ];
 const SQL_OPTIONS: readonly Option[] = [
   ['existing', 'Existing tables', { '': 'Reject', append: 'Append', replace: 'Replace' }],
+  ['skip', 'Skip objects', 'none, or name,…'],
   ['allowDangling', 'Dangling foreign keys', { '': 'Reject', true: 'Allow' }],
 ];
 const EXTENSIONS: readonly (readonly [RegExp, ImportFormat])[] = [

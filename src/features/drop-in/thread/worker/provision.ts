@@ -11,7 +11,7 @@ import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { mayCommitPages } from '../../../../client/connection-commits.ts';
 import type { Client } from '../../../../client/contract.ts';
-import type { ImportPlan, ImportProgress } from '../../../../client/import-contract.ts';
+import type { ImportProgress } from '../../../../client/import-contract.ts';
 import type { Counter } from '../../../../client/modules/counters.ts';
 import type { Lock } from '../../../../client/modules/locks/client.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../../../../util/error.ts';
@@ -331,8 +331,7 @@ export class Provisioner {
     // An unfinished import of rows has left tables.
     if (commitsPages && state !== 'importing' && (await copyPages(database, file, options))) return;
     if (commitsPages) await markImported(database, file, wal, this.#limits);
-    const ofRows = { allowDangling: true, restart: true, onPlan: refuseOmissions };
-    await database.import(file, { ...options, ...ofRows });
+    await database.import(file, { ...options, allowDangling: true, restart: true });
   }
 
   async #abandoned({ name, path }: Provision): Promise<QuorliteError> {
@@ -347,13 +346,6 @@ export class Provisioner {
 /** Each attempt has its own, so that one that has lost the lock cannot disturb the next. */
 function newStagingName(name: string): string {
   return stagingPrefix(name) + randomBytes(6).toString('hex');
-}
-
-/** The application would run on without these objects, and lose what their triggers write. */
-function refuseOmissions({ notes }: ImportPlan): void {
-  const omitted = notes.filter((note) => note.includes(' is skipped: '));
-  if (omitted.length > 0)
-    throw new QuorliteError('NOT_SUPPORTED', `it would be incomplete (${omitted.join('; ')})`);
 }
 
 function explained(

@@ -49,6 +49,28 @@ export async function countStaged(
   return counts;
 }
 
+/**
+ * A table without its rowids is numbered from 1, so an index of it is right if it has exactly those rowids. Throws
+ * `BAD_REQUEST` otherwise. `counts` is the result of `countStaged`.
+ */
+export async function checkIndexedRowids(
+  cluster: ClusterClient,
+  plan: Plan,
+  counts: ReadonlyMap<string, number>,
+): Promise<void> {
+  for (const { index, table } of plan.doubtfulIndexes) {
+    const shadow = plan.countedBy(index);
+    const rows = counts.get(foldCase(table)) ?? 0;
+    const of = (term: string): string => `(SELECT ${term} FROM ${quotedName(STAGED + shadow)})`;
+    const hasNoGaps = `SELECT ${of('min(rowid)')} = 1 AND ${of('max(rowid)')} = ?`;
+    if (counts.get(shadow) === rows && (await cluster.number(hasNoGaps, rows))) continue;
+    throw badRequest(
+      `the input omits the rowids of ${table}, so ${index} could refer to the wrong rows`,
+      `import the SQLite file or the output of .dump --preserve-rowids, or exclude ${index} and its triggers with \`skip\``,
+    );
+  }
+}
+
 /** Throws `SQL_CONSTRAINT` for a dangling row in a new table or a replaced parent's child. */
 export async function checkForeignKeys(cluster: ClusterClient, plan: Plan): Promise<void> {
   const staged = await cluster.rows<[string, string]>(

@@ -1,7 +1,7 @@
 /** The second pass over an input: converts each part to a staged or deferred step. */
 
 import { isRowidName } from '../../../../sql/implicit-rowids.ts';
-import { foldCase } from '../../../../sql/names.ts';
+import { foldCase, quotedName } from '../../../../sql/names.ts';
 import { badRequest } from '../../../../util/error.ts';
 import {
   type ImportStep,
@@ -77,6 +77,7 @@ export async function* stepsOf(
   }
 
   for (const sql of pragmas) yield deferred(sql, 0);
+  if (plan.replacedRows !== null) yield deferred(`DELETE FROM ${quotedName(plan.replacedRows)}`, 0);
   const { script, rebuilds } = plan.survey;
   const keys = new ForeignKeysPragma();
   let isEnforcing = false;

@@ -15,7 +15,12 @@ import { namesIn, type SchemaName } from '../sql/statements.ts';
 import { errorAt } from '../table/grid.ts';
 import { libsqlShadowTables } from '../vector-indexes.ts';
 import { hasKeyAction, replacesOnConflict } from './foreign-keys.ts';
-import { checkCopiedIndexes, rebuildOf } from './search-indexes.ts';
+import {
+  checkCopiedIndexes,
+  type DoubtfulIndex,
+  namesBehind,
+  rebuildOf,
+} from './search-indexes.ts';
 import {
   type Definition,
   dependsOnTimeZone,
@@ -39,6 +44,9 @@ export class Plan {
   readonly emptied: string[] = [];
   /** The statements that rebuild full-text indexes at the end. */
   readonly rebuilds: string[] = [];
+  readonly doubtfulIndexes: DoubtfulIndex[] = [];
+  /** The table that keeps its definition, and whose rows the final transaction replaces. */
+  readonly replacedRows: string | null;
   /** By `objectKey`. */
   readonly replaced: Set<string> = new Set();
   readonly withheld: Set<string> = new Set();
@@ -55,26 +63,32 @@ export class Plan {
   /** Virtual tables that are imported by copying their shadow tables. */
   readonly #copied = new Set<string>();
 
-  /** Throws `CONFLICT` for names that already exist, and `BAD_REQUEST` for unknown names. */
-  constructor(survey: Survey, live: LiveSchema, options: ImportOptions) {
+  /**
+   * Throws `CONFLICT` for names that already exist, `BAD_REQUEST` for unknown names, and `NOT_SUPPORTED` for objects that
+   * would be left out.
+   */
+  constructor(survey: Survey, live: LiveSchema, options: ImportOptions, replacedRows?: string) {
     this.survey = survey;
     this.live = live;
     this.#options = options;
     this.#owners = shadowOwners(survey.objects.values());
     this.#only = options.only && new Set(options.only.map(foldCase));
     this.#skipped = new Set(options.skip?.map(foldCase));
+    this.replacedRows =
+      replacedRows !== undefined && this.takesTable(replacedRows) ? replacedRows : null;
     this.#refuseUnknownNames();
     this.#skipLibsqlShadows();
-    this.#skipUnusable();
     this.#chooseSchema();
     this.#resolveNameConflicts();
+    this.#refuseOmissions();
     this.#refuseRowsWithoutTable();
     this.#chooseRebuilt();
     this.#checkCopied();
     this.#noteTimeZone();
     this.#notePlaceholders();
     this.#noteReplacing();
-    this.followsKeysPragma = survey.script !== null || this.#mustNotCascade();
+    this.followsKeysPragma =
+      survey.script !== null || this.replacedRows !== null || this.#mustNotCascade();
     if (survey.script === null) return;
     this.notes.push(
       `from line ${survey.script.line} on, the input is a script, not a dump: that part runs as one transaction at the end, and other writes wait for it`,
@@ -115,7 +129,8 @@ export class Plan {
     );
     const names = new Map<string, string>();
     const filled = [...tallies.values()].filter(({ name }) => !temporary.has(foldCase(name)));
-    for (const { name } of [...created, ...filled])
+    const cleared = this.replacedRows === null ? [] : [{ name: this.replacedRows }];
+    for (const { name } of [...created, ...filled, ...cleared])
       if (!names.has(foldCase(name))) names.set(foldCase(name), name);
     return [...names]
       .filter(
@@ -179,6 +194,7 @@ export class Plan {
   #actionOn(table: string): ImportTable['action'] {
     const key = objectKey('table', table);
     if (!this.live.has(key)) return 'create';
+    if (table === this.replacedRows) return 'replace';
     return this.replaced.has(key) || this.survey.droppedLater.has(key) ? 'replace' : 'append';
   }
 
@@ -205,36 +221,40 @@ export class Plan {
     this.notes.push("libSQL's shadow tables are skipped: vector indexes are rebuilt from the rows");
   }
 
-  /**
-   * Skips virtual tables that cannot be imported. Also skips triggers that depend on a skipped
-   * object, which would break all writes to their tables.
-   */
-  #skipUnusable(): void {
+  /** An object that cannot be imported is left out only if `skip` names it. */
+  #refuseOmissions(): void {
     const all = [...this.survey.objects.values()];
     const isLive = ({ type, name }: Definition): boolean => this.live.has(objectKey(type, name));
-    const leave = (object: Definition, why: string): void => {
-      if (!this.takes(object)) return;
-      this.#skipped.add(foldCase(object.name));
-      this.notes.push(`${object.type} ${object.name} is skipped: ${why}`);
-    };
-    for (const object of all) {
-      if (isOfExtension(object))
-        leave(
-          object,
-          `the module ${object.module} is not available; its shadow tables are imported as ordinary tables`,
-        );
-      else if (object.module !== null && isLive(object) && this.#options.existing === 'append') {
-        leave(object, 'a virtual table cannot be appended to another');
-      }
+    const reasons = new Map<Definition, string>();
+    for (const object of this.schema) {
+      const isAppended = this.withheld.has(objectKey('table', object.table));
+      if (isOfExtension(object)) reasons.set(object, `needs the module ${object.module}`);
+      else if (isAppended && object.module !== null)
+        reasons.set(object, 'is virtual, and cannot be appended to');
+      else if (isAppended && !isLive(object))
+        reasons.set(object, `cannot be added to ${object.table} by appending rows`);
     }
+    // A trigger that uses a missing table would break all writes to its own table.
     const missing = all.filter(
-      (object) => object.name === object.table && !this.takes(object) && !isLive(object),
+      (object) =>
+        object.name === object.table &&
+        (!this.takes(object) || reasons.has(object)) &&
+        !isLive(object),
     );
-    for (const trigger of all.filter(({ type }) => type === 'trigger' && missing.length > 0)) {
+    for (const trigger of missing.length > 0 ? this.schema : []) {
+      if (trigger.type !== 'trigger') continue;
       const names = namesIn(trigger.sql);
       const needed = missing.find(({ name }) => names.has(foldCase(name)));
-      if (needed) leave(trigger, `it needs ${needed.name}`);
+      if (needed) reasons.set(trigger, `needs ${needed.name}`);
     }
+    if (reasons.size === 0) return;
+    const problems = [...reasons].map(([{ type, name }, why]) => `${type} ${name} ${why}`);
+    const names = [...(this.#options.skip ?? []), ...[...reasons.keys()].map(({ name }) => name)];
+    throw new QuorliteError(
+      'NOT_SUPPORTED',
+      `the import would be incomplete: ${problems.join('; ')}`,
+      { hint: `to import the rest, set \`skip\` to ${names.join(',')}; nothing was imported` },
+    );
   }
 
   #chooseSchema(): void {
@@ -325,17 +345,26 @@ export class Plan {
     }
   }
 
-  /** Rebuild a full-text index if either it or its content table is new, but not both. */
+  /** Rebuild a full-text index if either it or its content is new, but not both. */
   #chooseRebuilt(): void {
     const stays = (key: string): boolean => this.live.has(key) && !this.replaced.has(key);
     const after = new Map(this.schema.map((one) => [objectKey(one.type, one.name), one]));
     for (const [key, one] of this.live) if (stays(key)) after.set(key, one);
     for (const key of this.survey.droppedLater) after.delete(key);
+    const hasNewRows = (table: string): boolean => {
+      const key = objectKey('table', table);
+      const isCleared = this.replacedRows !== null && table === foldCase(this.replacedRows);
+      return isCleared || (after.has(key) && !stays(key));
+    };
     for (const [key, { name, module, sql }] of after) {
       const content = module === 'fts5' ? contentTableOf(sql) : fts4ContentOf(sql);
       if (content === null) continue;
       const contentKey = objectKey('table', content);
-      if (!after.has(contentKey) || stays(key) === stays(contentKey)) continue;
+      if (!after.has(contentKey)) continue;
+      const isOutdated = stays(key)
+        ? namesBehind(content, [...after.values()]).some(hasNewRows)
+        : stays(contentKey);
+      if (!isOutdated) continue;
       if (module !== 'fts5') {
         throw new QuorliteError(
           'NOT_SUPPORTED',
@@ -357,9 +386,10 @@ export class Plan {
       const key = objectKey(type, name);
       return !this.withheld.has(key) && !this.survey.droppedLater.has(key);
     });
-    const { rebuilds, notes } = checkCopiedIndexes(this.survey, created, this.#copied);
+    const { rebuilds, notes, doubtful } = checkCopiedIndexes(this.survey, created, this.#copied);
     this.rebuilds.push(...rebuilds);
     this.notes.push(...notes);
+    this.doubtfulIndexes.push(...doubtful);
   }
 
   #refuseRowsWithoutTable(): void {

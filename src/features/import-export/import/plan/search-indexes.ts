@@ -5,19 +5,26 @@ import { foldCase, quotedName } from '../../../../sql/names.ts';
 import { namesIn } from '../sql/statements.ts';
 import type { Definition, Survey } from './survey.ts';
 
+/** An index that triggers fill with the rowids of a renumbered table. It cannot be rebuilt. */
+export interface DoubtfulIndex {
+  readonly index: string;
+  readonly table: string;
+}
+
 export function rebuildOf(index: string): string {
   return `INSERT INTO ${quotedName(index)} (${quotedName(index)}) VALUES ('rebuild')`;
 }
 
 /**
- * Returns statements that repair the indexes of renumbered tables, and a note for each affected index. `copied` has the
- * case-folded names of the virtual tables whose shadow tables are imported.
+ * Returns statements that repair the indexes of renumbered tables, with a note for each, and the other affected
+ * indexes. `copied` has the case-folded names of the virtual tables whose shadow tables are imported.
  */
 export function checkCopiedIndexes(
   survey: Survey,
   schema: readonly Definition[],
   copied: ReadonlySet<string>,
-): { rebuilds: string[]; notes: string[] } {
+): { rebuilds: string[]; notes: string[]; doubtful: DoubtfulIndex[] } {
+  const doubtful: DoubtfulIndex[] = [];
   const [rebuilds, notes]: [string[], string[]] = [[], []];
   const tables = schema.filter(({ type }) => type === 'table');
   const renumbered = tables.filter(
@@ -40,9 +47,7 @@ export function checkCopiedIndexes(
     if (table === undefined) continue;
     const cause = `the input omits the rowids of ${table}`;
     if (content === null) {
-      notes.push(
-        `${cause}, so ${name} may refer to the wrong rows; fill it again, or import the SQLite file or the output of .dump --preserve-rowids`,
-      );
+      doubtful.push({ index: name, table });
       continue;
     }
     const canCompare =
@@ -54,7 +59,7 @@ export function checkCopiedIndexes(
       `${cause}, so the full-text index ${name} is rebuilt at the end${canCompare ? ' if they have changed' : ''}, and other writes wait for it`,
     );
   }
-  return { rebuilds, notes };
+  return { rebuilds, notes, doubtful };
 }
 
 /** The rows of `table` are numbered from 1. An index that has exactly those rowids is right. */
@@ -62,6 +67,11 @@ function rebuildUnlessMatching(index: string, table: string): string {
   return `INSERT INTO ${quotedName(index)} (${quotedName(index)}) SELECT 'rebuild'
     WHERE (SELECT min(id), max(id), count(*) FROM ${quotedName(`${index}_docsize`)})
       IS NOT (SELECT 1, count(*), count(*) FROM ${quotedName(table)})`;
+}
+
+/** The case-folded names of a content table, or of a content view and everything that it reads. */
+export function namesBehind(content: string, schema: readonly Definition[]): string[] {
+  return [content, ...viewsBehind(content, schema).flatMap(({ sql }) => [...namesIn(sql)])];
 }
 
 /** The view of that name, if any, and those that it reads. */

@@ -13,6 +13,7 @@ const TABLE = 5;
 const LEAF = 8;
 /** As in SQLite. */
 const DEPTH_MAX = 20;
+const RECORD_BYTES_MAX = 2 ** 31 - 1;
 /** No cluster setting allows a larger row. */
 const ROW_BYTES_MAX = 64 * 1024 * 1024;
 
@@ -38,20 +39,36 @@ export class Btrees {
   readonly #pages: PageReader;
   /** Bitmap of visited pages. */
   readonly #seen: Uint8Array;
-  #table = '';
+  readonly #rowBytesMax: number;
+  /** The type and name of the current tree. */
+  #owner = '';
+  #leafDepth = -1;
   #kind = 0;
   #lastRowid: number | bigint = -Infinity;
 
-  constructor(pages: PageReader) {
+  constructor(pages: PageReader, rowBytesMax: number = ROW_BYTES_MAX) {
+    this.#rowBytesMax = rowBytesMax;
     this.#pages = pages;
     this.#seen = new Uint8Array((pages.count >>> 3) + 1);
   }
 
-  /** Yields a table's rows in batches. Throws `BAD_REQUEST`. */
-  rows(table: string, root: number): AsyncGenerator<Cell[]> {
-    this.#table = table;
+  /** Yields the records of a table or index in batches. Throws `BAD_REQUEST`. */
+  rows(name: string, root: number, type: string = 'table'): AsyncGenerator<Cell[]> {
+    this.#owner = `${type} ${name}`;
+    this.#leafDepth = -1;
     this.#lastRowid = -Infinity;
     return this.#walk(root, 0);
+  }
+
+  /** Records that `owner` uses a page. Throws `BAD_REQUEST` if it is already in use. */
+  claim(page: number, owner: string): void {
+    if (this.isClaimed(page))
+      throw damaged(this.#pages.name, `page ${page} of ${owner} is used twice`);
+    this.#seen[page >>> 3]! |= 1 << (page & 7);
+  }
+
+  isClaimed(page: number): boolean {
+    return (this.#seen[page >>> 3]! & (1 << (page & 7))) !== 0;
   }
 
   async *#walk(page: number, depth: number): AsyncGenerator<Cell[]> {
@@ -59,10 +76,12 @@ export class Btrees {
     const head = page === 1 ? HEADER_BYTES : 0;
     const kind = bytes[head]! & ~LEAF;
     if (depth === 0) this.#kind = kind === INDEX ? INDEX : TABLE;
-    if (kind !== this.#kind || depth > DEPTH_MAX)
-      throw this.#damaged(page, 'does not belong to this table');
+    if (kind !== this.#kind || depth > DEPTH_MAX) throw this.#damaged(page, 'has the wrong type');
     const isLeaf = bytes[head] !== kind;
     const cells = this.#cells(page, bytes, head, isLeaf);
+    if (depth > 0 && cells.length === 0) throw this.#damaged(page, 'is empty');
+    if (isLeaf && this.#leafDepth < 0) this.#leafDepth = depth;
+    if (isLeaf && this.#leafDepth !== depth) throw this.#damaged(page, 'is at the wrong depth');
     if (isLeaf && cells.every(({ start, end, size }) => end - start === size)) {
       yield cells;
       return;
@@ -70,14 +89,14 @@ export class Btrees {
     for (const cell of cells) {
       if (!isLeaf) yield* this.#walk(cell.child, depth + 1);
       if (isLeaf || kind === INDEX) yield [await this.#withOverflow(cell)];
+      else this.#checkDivider(page, cell);
     }
     if (!isLeaf) yield* this.#walk(viewOf(bytes).getUint32(head + 8), depth + 1);
   }
 
   async #visit(page: number): Promise<Uint8Array> {
     const bytes = await this.#pages.read(page);
-    if (this.#seen[page >>> 3]! & (1 << (page & 7))) throw this.#damaged(page, 'is used twice');
-    this.#seen[page >>> 3]! |= 1 << (page & 7);
+    this.claim(page, this.#owner);
     return bytes;
   }
 
@@ -125,15 +144,23 @@ export class Btrees {
     }
   }
 
+  /** A search by rowid would miss a row on the wrong side of an interior cell. */
+  #checkDivider(page: number, { rowid }: Cell): void {
+    if (rowid! < this.#lastRowid) throw this.#damaged(page, `has rowid ${rowid} out of order`);
+    this.#lastRowid = rowid!;
+  }
+
   /** Reads the complete record, including overflow pages. */
   async #withOverflow(cell: LocalCell): Promise<Cell> {
     const { rowid, start, end, size } = cell;
     if (end - start === size) return cell;
-    const { name, usable } = this.#pages;
-    if (size > ROW_BYTES_MAX) {
+    const { name, usable, count } = this.#pages;
+    if (size > Math.min(count * usable, RECORD_BYTES_MAX))
+      throw damaged(name, `${this.#owner} has a record with an impossible size`);
+    if (size > this.#rowBytesMax) {
       throw new QuorliteError(
         'ENTRY_TOO_LARGE',
-        `${name}: table ${this.#table} has a row of ${size} bytes, but the maximum in any cluster is ${ROW_BYTES_MAX}`,
+        `${name}: ${this.#owner} has a row of ${size} bytes, but the maximum in any cluster is ${ROW_BYTES_MAX}`,
         {
           hint: 'split the row, or exclude the table with `skip`',
         },
@@ -152,12 +179,12 @@ export class Btrees {
   }
 
   #damaged(page: number, what: string): QuorliteError {
-    return damaged(this.#pages.name, `page ${page} of table ${this.#table} ${what}`);
+    return damaged(this.#pages.name, `page ${page} of ${this.#owner} ${what}`);
   }
 }
 
 /** Size of the part of a record that is stored in its cell, as the file format specifies. */
-export function localBytes(size: number, usable: number, isTable: boolean): number {
+function localBytes(size: number, usable: number, isTable: boolean): number {
   const maxLocal = isTable ? usable - 35 : Math.floor(((usable - 12) * 64) / 255) - 23;
   if (size <= maxLocal) return size;
   const minLocal = Math.floor(((usable - 12) * 32) / 255) - 23;

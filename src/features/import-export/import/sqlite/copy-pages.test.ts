@@ -2,6 +2,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { openTestConnection } from '../../../../../test/support/driver-files.ts';
 import { startNode } from '../../../../runtime/node/start-node.ts';
 import type { RunningNode } from '../../../../runtime/servers/running-node.ts';
+import { deserialize } from '../../../drop-in/engine/deserialize.ts';
 
 const PAGES = { pages: true };
 const TABLE = `CREATE TABLE t (v CHECK (length(v) > 1));
@@ -80,7 +81,7 @@ test.each([
   ['R-Tree', `CREATE VIRTUAL TABLE boxes USING rtree (id, a, b); ${share('boxes_node')}`],
 ])('refuses a page that a table shares with %s', async (_, sql) => {
   await expect(node.client.import(await fileOf(sql), PAGES)).rejects.toMatchObject({
-    message: expect.stringMatching(/nothing was imported: page \d+ is used twice/),
+    message: expect.stringMatching(/page \d+ of table other is used twice/),
     outcome: 'not-applied',
   });
   expect(await node.client.queryColumn('SELECT name FROM sqlite_schema')).toEqual([]);
@@ -90,17 +91,76 @@ test('refuses an overflow chain that leads into an FTS5 table', async () => {
   const file = await fileOf(`${WORDS}; CREATE TABLE big AS SELECT zeroblob(9000) AS v`);
   // The last two pages are the chain, and page 2 is the root of `words_data`.
   file.writeUInt32BE(2, file.length - 2 * 4096);
-  await expect(node.client.import(file, PAGES)).rejects.toThrow('page 2 is used twice');
+  await expect(node.client.import(file, PAGES)).rejects.toThrow(
+    'page 2 of table big is used twice',
+  );
 });
 
-test('copies other damage beside FTS5, and a shared page without it', async () => {
-  const file = await fileOf(`${WORDS}; ${TABLE}; CREATE INDEX long ON t (v);
-    DELETE FROM t WHERE rowid % 3 = 0`);
-  const options = { ...PAGES, existing: 'replace' } as const;
-  await node.client.import(file, options);
-  await node.client.import(file.fill(255, 20 * 4096, 21 * 4096), options);
-  expect(await node.client.queryColumn("SELECT body FROM words('kept')")).toEqual(['kept']);
-  await node.client.import(await fileOf(`${TABLE}; ${share('t')}`), options);
+const MIXED = `PRAGMA auto_vacuum = INCREMENTAL; ${WORDS};
+  CREATE TABLE t (v); CREATE INDEX by_v ON t (v); CREATE INDEX some ON t (v) WHERE v < '1';
+  CREATE TABLE k (a PRIMARY KEY) WITHOUT ROWID; CREATE TABLE big AS SELECT zeroblob(9000) AS v;
+  WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 120)
+    INSERT INTO t SELECT printf('%0200d', i) FROM n;
+  INSERT INTO k SELECT v FROM t; DELETE FROM t WHERE rowid > 80`;
+
+/** Whether SQLite finds no damage in a file. */
+function isSound(file: Uint8Array): boolean {
+  const { connection } = openTestConnection(null);
+  try {
+    deserialize(connection.local, file, {});
+    return `${connection.local.rows('PRAGMA quick_check')}` === 'ok';
+  } catch {
+    return false;
+  } finally {
+    connection.close();
+  }
+}
+
+test.each([true, false])(
+  'a file with a zeroed or stale page is refused if SQLite finds it damaged (pages: %s)',
+  async (pages) => {
+    const file = await fileOf(MIXED);
+    const older = await fileOf(MIXED.replace('LIMIT 120', 'LIMIT 70'));
+    const verdicts = new Set<boolean>();
+    for (let at = 4096; at < file.length; at += 4096) {
+      const [zeroed, stale] = [Buffer.from(file).fill(0, at, at + 4096), Buffer.from(file)];
+      if (at < older.length) older.copy(stale, at, at, at + 4096);
+      // A stale pointer map has valid types, and only SQLite compares its parents.
+      for (const copy of at === 4096 ? [zeroed] : [zeroed, stale]) {
+        const options = { pages, existing: 'replace', dryRun: true } as const;
+        const error = await node.client.import(copy, options).catch((thrown) => thrown);
+        const isRefused = /is damaged/.test(error.message);
+        expect(isRefused, `page ${at / 4096 + 1}`).toBe(!isSound(copy));
+        verdicts.add(isRefused);
+      }
+    }
+    expect(verdicts.size).toBe(2);
+  },
+);
+
+test.each<[string, () => Promise<Uint8Array>]>([
+  ['page 21 of table t', async () => (await fileOf(TABLE)).fill(0, 20 * 4096, 21 * 4096)],
+  [
+    'belongs to no table',
+    () => fileOf(`${TABLE}; PRAGMA writable_schema = ON; DELETE FROM sqlite_schema`),
+  ],
+  [
+    'schema is malformed',
+    () =>
+      fileOf(
+        `${TABLE}; PRAGMA writable_schema = ON; UPDATE sqlite_schema SET sql = 'CREATE TABLE t (v'`,
+      ),
+  ],
+])('a damaged file replaces nothing: %s', async (part, damaged) => {
+  await node.client.batch("CREATE TABLE t (v); INSERT INTO t VALUES ('good')");
+  await expect(
+    node.client.import(await damaged(), { ...PAGES, existing: 'replace' }),
+  ).rejects.toMatchObject({
+    code: 'BAD_REQUEST',
+    message: expect.stringContaining(part),
+    outcome: 'not-applied',
+  });
+  expect(await node.client.queryColumn('SELECT v FROM t')).toEqual(['good']);
 });
 
 test('replaces no table, even if it is created during the import', async () => {

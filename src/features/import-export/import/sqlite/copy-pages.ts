@@ -1,10 +1,5 @@
-/** Imports a SQLite file as one commit of its pages (decision 0059). It interprets no table. */
-import {
-  HEADER,
-  headerField,
-  headerProblem,
-  normalizeHeader,
-} from '../../../../../wasm/file-header.ts';
+/** Imports a SQLite file as one commit of its pages (decision 0059). It checks their structure, but no constraints. */
+import { HEADER, headerProblem, normalizeHeader } from '../../../../../wasm/file-header.ts';
 import { PAGE_SIZE } from '../../../../../wasm/page-store.ts';
 import { commitConnection, isAdmin } from '../../../../client/connection-commits.ts';
 import type {
@@ -21,7 +16,9 @@ import { PageCommitWriter } from '../../../../wire/page-commit-writer.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 import { ROW_OPTIONS } from '../option-specs.ts';
 import { doesNotFit } from '../plan/required-settings.ts';
+import { yieldingFile } from '../source.ts';
 import { hasUnbuiltIndexes } from '../vector-indexes.ts';
+import { checkStructure, freePagesOf } from './check-structure.ts';
 import { markImported } from './file-marks.ts';
 import { damaged, Pages } from './pages.ts';
 import { schemaOf } from './source.ts';
@@ -40,11 +37,7 @@ const OBSTACLES = {
 /** Why the pages of a file cannot be copied as they are, or null if they can. Only the page size can be converted. */
 export async function obstacleOf(pages: Pages): Promise<keyof typeof OBSTACLES | null> {
   if (pages.header.getUint32(HEADER.encoding) > UTF8) return 'encoding';
-  const rows = await schemaOf(pages).catch((error: QuorliteError) => {
-    // A damaged schema is copied as it is. No export has one.
-    if (error.code === 'BAD_REQUEST') return [];
-    throw error;
-  });
+  const rows = await schemaOf(pages);
   const schema = rows.map(([, name, , , sql]) => ({
     name: `${name}`,
     sql: `${sql}`,
@@ -61,6 +54,9 @@ export async function copyPages(
 ): Promise<ImportResult> {
   const start = await file.read(0, HEADER.bytes);
   const pages = await openPages(file, wal, options);
+  await checkStructure(
+    await Pages.open(yieldingFile(cluster, file), wal && yieldingFile(cluster, wal)),
+  );
   const free = await freePagesOf(pages);
   const { signal, timeoutMs = TIMEOUT_MS } = options;
   const limits = { signal, timeoutMs, waitForLongWrites: true };
@@ -162,25 +158,6 @@ async function openPages(
   const problem = headerProblem(first, pages.count);
   if (problem !== null) throw damaged(file.name, problem);
   return pages;
-}
-
-/** The free pages, each with the number of bytes that it uses. The rest may be deleted data. */
-export async function freePagesOf(pages: Pages): Promise<Map<number, number>> {
-  const free = new Map<number, number>();
-  const add = (page: number, used: number): void => {
-    if (page < 2 || page > pages.count || free.has(page) || used > PAGE_SIZE)
-      throw damaged(pages.name, `its list of free pages is invalid at page ${page}`);
-    free.set(page, used);
-  };
-  for (let page = pages.header.getUint32(HEADER.freelistTrunk); page !== 0; ) {
-    const trunk = await pages.read(page);
-    const used = 8 + 4 * headerField(trunk, 4);
-    add(page, used);
-    for (let at = 8; at < used; at += 4) add(headerField(trunk, at), 0);
-    page = headerField(trunk, 0);
-  }
-  if (free.size === pages.header.getUint32(HEADER.freelistCount)) return free;
-  throw damaged(pages.name, 'its count of free pages is wrong');
 }
 
 function* inCommitOrder(firstNew: number, count: number): Generator<number> {

@@ -15,7 +15,7 @@ const CACHED_RUNS = 64;
 export function damaged(name: string, what: string): QuorliteError {
   return badRequest(
     `${name} is damaged: ${what}`,
-    "if a program is writing to the file, import a copy made with sqlite3's .backup; otherwise salvage the data with sqlite3's .recover",
+    "nothing was imported; if a program is writing to the file, import a copy made with sqlite3's .backup; otherwise salvage the data with sqlite3's .recover",
   );
 }
 

@@ -131,6 +131,19 @@ async function* rowsOf(
   yield* blocks.finish();
 }
 
+/** Whether the values that a record declares fill it exactly. */
+export function isSoundRecord({ bytes, start, end }: Cell): boolean {
+  const types = new Varints(bytes, start);
+  const body = start + types.size();
+  let at = body;
+  while (types.at < body && at <= end) at += sizeOfType(types.size());
+  return at === end && types.at === body;
+}
+
+function sizeOfType(type: number): number {
+  return type < TYPE.blob ? SIZES[type]! : Math.floor((type - TYPE.blob) / 2);
+}
+
 let utf16: TextDecoder | undefined;
 
 /**
@@ -144,7 +157,7 @@ function copyRecord(out: ByteWriter, { bytes, start, end }: Cell, encoding: numb
   let count = 0;
   for (; types.at < body; count++) {
     const type = types.size();
-    const size = type < TYPE.blob ? SIZES[type]! : Math.floor((type - TYPE.blob) / 2);
+    const size = sizeOfType(type);
     if (at + size > end) return -1;
     if (type < TYPE.blob) copyNumber(out, type, bytes, at);
     else if (type % 2 === 0) copyBytes(out, TAG_BLOB, bytes, at, size);

@@ -21,7 +21,7 @@ const TYPES: ReadonlyMap<string, readonly Kind[]> = new Map([
 /** The table that receives the rows. */
 export interface Destination {
   readonly table: string;
-  /** The writable columns of the table that the rows are appended to; null if the import creates it. */
+  /** The writable columns of the table that receives the rows; null if the import creates it. */
   readonly existing: readonly TargetColumn[] | null;
   readonly generated: readonly string[];
 }
@@ -57,9 +57,13 @@ export function mapColumns(
     throw badRequest(`${grid.fileName} has no column that can be written`);
   if (byColumn.size === 0 && existing === null)
     throw badRequest(`${grid.fileName} has no keys to create the columns of a new table from`);
+  const chosen = givenTypes(options.types, [...byColumn.keys()], (name) =>
+    columnTitled(grid, byColumn, name),
+  );
+  refuseOtherTypes(destination, chosen);
   const types = existing
     ? new Map(existing.map(({ name, type }) => [foldCase(name), type]))
-    : givenTypes(options.types, [...byColumn.keys()], (name) => columnTitled(grid, byColumn, name));
+    : chosen;
   // With `decimal`, the types in a JSON file are not the intended ones.
   const infer = grid.keys && options.decimal === undefined ? preservingType : commonType;
   return [...byColumn].map(([name, fields]) => {
@@ -75,6 +79,21 @@ export function mapColumns(
     if (existing === null && given !== undefined) checkGivenType(grid, column, notes);
     return column;
   });
+}
+
+/** A command that has created a table with `types` can be repeated, but cannot change them. */
+function refuseOtherTypes(
+  { table, existing }: Destination,
+  chosen: ReadonlyMap<string, string>,
+): void {
+  for (const { name, type } of existing ?? []) {
+    const wanted = chosen.get(foldCase(name));
+    if (wanted === undefined || wanted === type.toUpperCase()) continue;
+    throw badRequest(
+      `table ${JSON.stringify(table)} already exists, and its column ${JSON.stringify(name)} is not ${wanted}`,
+      'an import keeps the definition of a table: omit `types`, or drop the table first',
+    );
+  }
 }
 
 /** The column of the field with exactly this title. It has another name if the title is repeated in another case. */

@@ -83,8 +83,9 @@ function byFoldedName(fields: readonly NamedField[]): Map<string, NamedField[]> 
 
 function unknownName(grid: Grid, { name, line }: NamedField, columns: readonly string[]): Error {
   const what = `the table has no column ${JSON.stringify(name)}${didYouMean(name, columns)}`;
+  const remedy = 'add the column, or drop the table first';
   const hint = grid.keys
-    ? 'rename the key, or add the column'
-    : 'rename or add the column, or set `header: false` if this line is data';
+    ? `rename the key, ${remedy}`
+    : `rename or ${remedy}; set \`header: false\` if this line is data`;
   return errorAt(grid.fileName, line, what, hint);
 }

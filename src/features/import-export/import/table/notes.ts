@@ -59,11 +59,16 @@ function adviceFor(
 ): string {
   if (/^"(?:null|n\/?a|nan|none|-|\\\\N)"$/i.test(text.shown))
     return '; if that means NULL, set it with `null`';
-  if (/^"-?[\d.'\s]+,[\d.,]+"$/.test(text.shown) && decimal === undefined)
+  if (isNumberWithComma(text) && decimal === undefined)
     return '; if that is a number, set the decimal separator with `decimal`';
   if (text === seen.formatted) return '; if that is a number, remove its formatting';
   const isConvertible = text === seen.numeral && isInferred;
   return isConvertible ? '; if that is a number, set the type of the column with `types`' : '';
+}
+
+/** Whether it is like `1,234.5` or `12,50`, which the option `decimal` turns into a number. */
+export function isNumberWithComma({ shown }: Example): boolean {
+  return /^"-?[\d.'\s]+,[\d.,]+"$/.test(shown);
 }
 
 function placed({ shown, line }: Example): string {

@@ -15,7 +15,7 @@ import type { Source, SourceRows, Target } from '../source.ts';
 import { type Destination, type MappedColumn, mapColumns } from './columns.ts';
 import { errorAt, type Grid } from './grid.ts';
 import { checkHeader } from './header.ts';
-import { columnNotes } from './notes.ts';
+import { columnNotes, isNumberWithComma } from './notes.ts';
 import { convertRows } from './rows.ts';
 import { type Survey, survey } from './survey.ts';
 import { affinityOf, type Notation } from './values.ts';
@@ -31,14 +31,8 @@ export async function destinationOf(
   const table = options.table ?? /([^\\/]+)\.\w+$/.exec(file.name)?.[1];
   if (table === undefined)
     throw badRequest(`set \`table\` to the target table for the rows of ${file.name}`);
-  const appends = (options.existing ?? 'append') === 'append';
-  const existing = appends ? await target.columnsOf(table) : null;
+  const existing = options.existing === 'refuse' ? null : await target.columnsOf(table);
   if (existing === null) return { table, existing, generated: [] };
-  if (options.types !== undefined) {
-    throw badRequest(
-      `types apply only to a new table, but ${JSON.stringify(table)} already exists`,
-    );
-  }
   return { table, existing, generated: await target.generatedOf(table) };
 }
 
@@ -61,7 +55,10 @@ export async function openGrid(
   const end = endOfData(grid, found, destination, notation, notes);
   notes.push(...found.notes);
   const columns = mapColumns(grid, found.columns, destination, options, notes);
-  if (notation.decimal === undefined) refuseAmbiguousPoints(grid, columns);
+  if (notation.decimal === undefined) {
+    refuseAmbiguousPoints(grid, columns);
+    refuseUnreadCommas(grid, columns);
+  }
   notes.push(...columns.flatMap((column) => columnNotes(column, notation)));
   const conversions = columns.map(({ name, type, fields, seen }) => ({
     name,
@@ -80,6 +77,7 @@ export async function openGrid(
   return {
     notes,
     preview: await previewOf(columns, rows()),
+    replacedRows: existing !== null && options.existing === 'replace' ? table : undefined,
     async *parts() {
       if (existing === null)
         yield { kind: 'statement', sql: `CREATE TABLE ${quotedName(table)} (${list})`, line: 1 };
@@ -121,6 +119,17 @@ function refuseAmbiguousPoints(grid: Grid, columns: readonly MappedColumn[]): vo
     if (!grouped || real || whole || decimalComma || affinityOf(type) === 'text') continue;
     const what = `${grouped.shown} in column ${JSON.stringify(name)} is ambiguous: the point may be a decimal or a thousands separator`;
     throw errorAt(grid.fileName, grouped.line, what, "set `decimal: '.'` or `decimal: ','`");
+  }
+}
+
+/** As text in a column of numbers, `1,234.5` would count as 1. Only a JSON value has a type of its own. */
+function refuseUnreadCommas(grid: Grid, columns: readonly MappedColumn[]): void {
+  if (grid.keys !== undefined) return;
+  for (const { name, type, seen } of columns) {
+    const text = [seen.formatted, seen.text].find((one) => one && isNumberWithComma(one));
+    if (text === undefined || affinityOf(type) !== 'number') continue;
+    const what = `${text.shown} in column ${JSON.stringify(name)} (${type}) is ambiguous: the comma may be a decimal or a thousands separator`;
+    throw errorAt(grid.fileName, text.line, what, "set `decimal: '.'` or `decimal: ','`");
   }
 }
 

@@ -21,7 +21,7 @@ interface StoredRow {
   hasEmptyString?: boolean;
 }
 
-/** The first row with each thing that needs a note. */
+/** The first row with each thing that needs a note or an error. */
 export interface Findings {
   formula?: number;
   formulaWithoutResult?: number;

@@ -3,7 +3,7 @@
 import type { ImportFile, ImportOptions } from '../../../../client/import-contract.ts';
 import { badRequest } from '../../../../util/error.ts';
 import type { Source, Target } from '../source.ts';
-import { type Grid, sampleOf, textOf } from '../table/grid.ts';
+import { errorAt, type Grid, sampleOf, textOf } from '../table/grid.ts';
 import { destinationOf, openGrid } from '../table/source.ts';
 import { Archive } from './archive.ts';
 import { type Findings, recordsOf } from './sheet.ts';
@@ -18,8 +18,7 @@ export async function openXlsx(
 ): Promise<Source> {
   const workbook = await openWorkbook(await Archive.open(file, yieldIfDue));
   const destination = await destinationOf(file, options, target);
-  const notes: string[] = [];
-  const sheet = await chooseSheet(workbook, options.sheet, notes);
+  const sheet = await chooseSheet(workbook, options.sheet);
   const findings: Findings = {};
   const { skipLines = 0 } = options;
   const sample = await sampleOf(recordsOf(workbook, sheet, skipLines));
@@ -38,18 +37,16 @@ export async function openXlsx(
       })) ?? null,
     rows: () => recordsOf(workbook, sheet, header?.line ?? skipLines, options.null, findings),
     get notes() {
-      return [...formulaNotes(workbook, findings), ...emptyNotes(findings)];
+      return emptyNotes(findings);
     },
   };
-  return openGrid(grid, destination, options, notes);
+  const source = await openGrid(grid, destination, options, []);
+  refuseUncalculated(workbook, findings);
+  return source;
 }
 
-/** The named sheet, or else the first visible one that has a value. */
-async function chooseSheet(
-  workbook: Workbook,
-  wanted: string | undefined,
-  notes: string[],
-): Promise<Sheet> {
+/** The named sheet, or else the only one that has a value. */
+async function chooseSheet(workbook: Workbook, wanted: string | undefined): Promise<Sheet> {
   const { sheets, archive } = workbook;
   const listed = (some: readonly Sheet[]): string =>
     some
@@ -64,31 +61,36 @@ async function chooseSheet(
     );
   }
   const visited = new Set<string>();
+  const filled: Sheet[] = [];
   for (const sheet of sheets) {
-    if (sheet.isHidden || visited.has(sheet.path)) continue;
+    if (visited.has(sheet.path)) continue;
     visited.add(sheet.path);
     for await (const _ of recordsOf(workbook, sheet)) {
-      const others = sheets.filter(({ path }) => !visited.has(path));
-      if (others.length > 0) {
-        notes.push(
-          `only the sheet ${JSON.stringify(sheet.name)} is imported; for ${listed(others)}, import the file again with \`sheet\` and \`table\``,
-        );
-      }
-      return sheet;
+      filled.push(sheet);
+      break;
     }
   }
-  throw badRequest(`${archive.file.name} has no visible sheet with a value`);
+  if (filled.length === 1) return filled[0]!;
+  if (filled.length === 0) throw badRequest(`${archive.file.name} has no sheet with a value`);
+  throw badRequest(
+    `${archive.file.name} has several sheets with data: ${listed(filled)}`,
+    'an import reads one sheet: choose it with `sheet`; nothing was imported',
+  );
 }
 
-function formulaNotes(
-  { needsCalculation }: Workbook,
-  { formula: first, formulaWithoutResult: withoutResult }: Findings,
-): string[] {
-  const advice = 'to calculate the formulas, open the file in a spreadsheet program and save it';
-  if (withoutResult !== undefined)
-    return [`a formula in line ${withoutResult} has no stored result, and becomes NULL; ${advice}`];
-  if (first === undefined || !needsCalculation) return [];
-  return [`the stored results of formulas, as in line ${first}, may be out of date; ${advice}`];
+/** Libraries that write workbooks do not calculate formulas. They store no result, or 0 and a request to calculate. */
+function refuseUncalculated(
+  { archive, needsCalculation }: Workbook,
+  { formula, formulaWithoutResult }: Findings,
+): void {
+  const line = needsCalculation ? formula : formulaWithoutResult;
+  if (line === undefined) return;
+  throw errorAt(
+    archive.file.name,
+    line,
+    'a formula in this row has not been calculated',
+    'open the file in a spreadsheet program and save it; nothing was imported',
+  );
 }
 
 function emptyNotes({ emptyString, emptyRow }: Findings): string[] {

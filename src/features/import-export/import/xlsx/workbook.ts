@@ -16,7 +16,6 @@ const OFFSET_BYTES = 8;
 export interface Sheet {
   readonly name: string;
   readonly path: string;
-  readonly isHidden: boolean;
 }
 
 /** An open workbook. */
@@ -58,9 +57,8 @@ export async function openWorkbook(archive: Archive): Promise<Workbook> {
       if (element !== 'sheet') return;
       const id = Object.entries(attributes).find(([name]) => name.endsWith(':id'))?.[1];
       const path = worksheets.get(id);
-      const { name = '', state = 'visible' } = attributes;
-      if (path !== undefined && worksheets.delete(id))
-        sheets.push({ name, path, isHidden: state !== 'visible' });
+      const { name = '' } = attributes;
+      if (path !== undefined && worksheets.delete(id)) sheets.push({ name, path });
     },
   });
   const pathOf = (wanted: string) => related.find(({ type }) => type === wanted)?.path;

@@ -7,9 +7,12 @@ import { QuorliteError } from '../../../../../util/error.ts';
 import type { LogIndex } from '../../../../../wire/entry.ts';
 import type { FeedBlock } from '../../../../../wire/page-commit.ts';
 import { PageCommitWriter } from '../../../../../wire/page-commit-writer.ts';
-import { freePagesOf, obstacleOf } from '../../../../import-export/import/sqlite/copy-pages.ts';
+import {
+  checkStructure,
+  freePagesOf,
+} from '../../../../import-export/import/sqlite/check-structure.ts';
+import { obstacleOf } from '../../../../import-export/import/sqlite/copy-pages.ts';
 import { Pages } from '../../../../import-export/import/sqlite/pages.ts';
-import { refuseSharedPages } from '../../../../import-export/import/sqlite/shared-pages.ts';
 import { schemaOf } from '../../../../import-export/import/sqlite/source.ts';
 import { resetsOfSchema } from '../../../write-summary.ts';
 import type { LocalFile } from '../local-file.ts';
@@ -51,7 +54,7 @@ export class EditedPages {
     const obstacle = await obstacleOf(after);
     if (obstacle !== null)
       throw new QuorliteError('NOT_SUPPORTED', `an edit cannot change the file's ${obstacle}`);
-    await refuseSharedPages(after);
+    await checkStructure(after);
     const before = await Pages.open(fileOf(after.name, base.pin), undefined);
     const edited = new EditedPages(local, base, before, after);
     await edited.#findChanges();
