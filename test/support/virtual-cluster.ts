@@ -136,7 +136,7 @@ export class VirtualCluster {
         extraEngines,
         engineChangeCode,
         sendWebhooks: given.leading,
-        openBackups: given.openBackups,
+        openBackups: given.openBackups && withoutBootstrapCheck(given.openBackups),
         openApplyThread: given.openApplyThread,
         url: given.advertised?.[id] ?? urlOf(id),
         role: given.roles?.[id] ?? 'voter',
@@ -273,4 +273,9 @@ export class VirtualCluster {
   status(id: number): ClusterStatus {
     return this.opened(id).service.status();
   }
+}
+
+/** The check of the store needs promises, which do not settle while these tests advance virtual time to the first election. */
+function withoutBootstrapCheck(open: OpenBackups): OpenBackups {
+  return (...given) => Object.assign(open(...given), { bootstrapRefusal: undefined });
 }

@@ -24,16 +24,11 @@ export class BackupCheck {
   /** Whether this node may take part in a bootstrap. Starts a check if one is due. */
   passes(): boolean {
     const { backups } = this.#node;
-    if (backups === undefined) return true;
+    if (backups?.bootstrapRefusal === undefined) return true;
     if (backups.isReplaying && this.refusal !== null) return false;
-    if (!this.#hasPassed && this.#node.now() >= this.#checkAt) void this.run();
+    if (!this.#hasPassed && this.#node.now() >= this.#checkAt)
+      this.running ??= backups.bootstrapRefusal().then((found) => this.#finish(found));
     return this.#hasPassed;
-  }
-
-  /** Checks now, unless a check is in progress. */
-  run(): Promise<void> {
-    this.running ??= this.#node.backups!.bootstrapRefusal!().then((found) => this.#finish(found));
-    return this.running;
   }
 
   #finish(refusal: QuorliteError | null): void {
