@@ -277,5 +277,8 @@ export class VirtualCluster {
 
 /** The check of the store needs promises, which do not settle while these tests advance virtual time to the first election. */
 function withoutBootstrapCheck(open: OpenBackups): OpenBackups {
-  return (...given) => Object.assign(open(...given), { bootstrapRefusal: undefined });
+  return (...given) => {
+    const backups = open(...given);
+    return backups && Object.assign(backups, { bootstrapRefusal: undefined });
+  };
 }
