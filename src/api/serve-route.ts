@@ -72,6 +72,7 @@ export function serveRoute(api: ApiContext, route: AnyRoute, endpoint: MeteredEn
       const parent = endpoint.traces ? traceOf(request) : null;
       call = openCall(caller ? apiOf(api, caller, endpoint, parent) : api, route, served, caller);
       if (caller?.isSyncOnly) call.claim.add(api.gate.pools.syncRequests, 1);
+      if (route.method === 'DELETE' && !route.foreign) refuseBody(route, request);
       const reading = route.body && readJson(call);
       const json = reading instanceof Promise ? await reading : reading;
       const hrana1 =
@@ -250,6 +251,15 @@ function readQuery(route: AnyRoute, url: string): URLSearchParams {
     }
   }
   return query;
+}
+
+/** A `dryRun` in the body of a `DELETE` must not be ignored. Some HTTP clients always send `{}`. */
+function refuseBody(route: AnyRoute, { headers }: ApiRequest): void {
+  if (route.body || Number(headers.get('content-length')) <= '{}'.length) return;
+  throw badRequest(
+    `DELETE ${route.path} takes no body`,
+    'nothing was applied; pass its options as query parameters',
+  );
 }
 
 /** The parsed body; undefined if it is empty. A promise only if it has not arrived yet. */

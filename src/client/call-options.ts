@@ -9,12 +9,47 @@ import type { Params } from '../wire/value.ts';
 import type { CallLimits, DriverQuery, Freshness } from './driver.ts';
 import type { CallOptions, FreshnessOptions, QueryOptions, Sql } from './statements.ts';
 
+export { checkOptions } from '../util/check-options.ts';
+
 export const DEFAULT_TIMEOUT_MS = 10_000;
 /** The longest delay that timers support on all runtimes: about 24 days. */
 const MAX_TIMEOUT_MS = 2_147_483_647;
 
 /** The names in `CallOptions`. */
 export const CALL_OPTIONS: readonly string[] = ['timeoutMs', 'waitForLongWrites', 'signal'];
+/** The names in `CallOptions` and `FencingOptions`. */
+export const FENCED_OPTIONS: readonly string[] = ['lock', ...CALL_OPTIONS];
+/** The names in `ExecuteOptions`. */
+export const EXECUTE_OPTIONS: readonly string[] = [
+  'format',
+  'decode',
+  'slow',
+  'consistency',
+  'minIndex',
+  ...FENCED_OPTIONS,
+];
+/** The names in `TxnOptions`. */
+export const TXN_OPTIONS: readonly string[] = ['guard', ...EXECUTE_OPTIONS];
+/** The names in `BatchOptions`. */
+export const BATCH_OPTIONS: readonly string[] = ['atomic', ...EXECUTE_OPTIONS];
+/** The names in `ActOptions`. */
+export const ACT_OPTIONS: readonly string[] = ['decode', ...CALL_OPTIONS];
+/** The names in `FreshnessOptions`. */
+export const FRESHNESS_OPTIONS: readonly string[] = ['consistency', 'minIndex', ...CALL_OPTIONS];
+/** The names in `ReadOptions`. */
+export const READ_OPTIONS: readonly string[] = ['integers', ...FRESHNESS_OPTIONS];
+/** The names in `QueryOptions`. */
+export const QUERY_OPTIONS: readonly string[] = [
+  'cache',
+  'decode',
+  'format',
+  'slow',
+  ...READ_OPTIONS,
+];
+/** The names in `ListOptions`. */
+export const LIST_OPTIONS: readonly string[] = ['prefix', 'after', 'limit'];
+/** The names in `Statement`. */
+export const STATEMENT_FIELDS: readonly string[] = ['sql', 'params', 'many', 'expect'];
 
 /** Resolves the signal and deadline of a call. */
 export type FillLimits = (options: CallOptions | undefined) => CallLimits;
@@ -41,6 +76,12 @@ export function createCallLimits(clientMs: number | undefined): FillLimits {
       waitForLongWrites,
     };
   };
+}
+
+/** The signal and deadline among the options of a call, for another call that it makes. */
+export function callOptionsIn(options: CallOptions | undefined): CallOptions {
+  const { signal, timeoutMs, waitForLongWrites } = options ?? {};
+  return { signal, timeoutMs, waitForLongWrites };
 }
 
 function wholeMs(timeoutMs: number): number {
@@ -118,9 +159,6 @@ export function checkMember(id: number): void {
 
 /** Omits flags that are off, because nodes before release 0.3 reject them. */
 export function memberFlags(options: MemberChangeFlags | undefined): MemberChangeFlags {
-  // Unknown options are otherwise ignored, but a misspelled dry run would make the change.
-  const typo = Object.keys(options ?? {}).find((name) => name !== 'dryRun' && /^dry/i.test(name));
-  if (typo !== undefined) throw badRequest(`unknown option '${typo}': use dryRun`);
   return {
     ...(options?.force === true && { force: true }),
     ...(options?.dryRun && { dryRun: true }),
@@ -130,12 +168,4 @@ export function memberFlags(options: MemberChangeFlags | undefined): MemberChang
 export function checkAddress(url: string): void {
   if (typeof url === 'string' && /^https?:\/\/[^/\s]+/.test(url)) return;
   throw badRequest('a member needs a URL such as http://10.0.0.4:4001');
-}
-
-/** Rejects unknown options, for calls where ignoring one would silently change the meaning. */
-export function checkOptions(what: string, options: unknown, names: readonly string[]): void {
-  if (options === undefined) return;
-  const isKnown = (name: string): boolean => names.includes(name);
-  if (typeof options === 'object' && Object.keys(options ?? {}).every(isKnown)) return;
-  throw badRequest(`${what} accepts only the options { ${names.join(', ')} }`);
 }

@@ -13,17 +13,21 @@ import { badRequest } from '../util/error.ts';
 import { databaseNameIn } from '../wire/databases.ts';
 import { download } from './backup-download.ts';
 import {
+  CALL_OPTIONS,
+  callOptionsIn,
   checkAddress,
   checkMember,
+  checkOptions,
   createCallLimits,
   type FillLimits,
+  FRESHNESS_OPTIONS,
   freshness,
   memberFlags,
 } from './call-options.ts';
 import type { Backups, CallOptions, Client, IntegerMode, MemberOptions } from './contract.ts';
 import { databaseDriver } from './database-driver.ts';
 import { Dates } from './dates.ts';
-import { DRIVER, type Driver } from './driver.ts';
+import { type CallLimits, DRIVER, type Driver } from './driver.ts';
 import { importer } from './importer.ts';
 import { ClientTransactions } from './interactive/begin.ts';
 import type { BeginOptions } from './interactive/contract.ts';
@@ -47,6 +51,8 @@ import { createWrites } from './writes.ts';
 
 /** Default timeout of creating, verifying and restoring a backup. */
 const BACKUP_TIMEOUT_MS = 3_600_000;
+
+const EXPORT_OPTIONS = ['format', 'tables', 'spreadsheet', 'folder', ...FRESHNESS_OPTIONS];
 
 export type Share = typeof share;
 
@@ -124,12 +130,13 @@ function assemble(transport: Driver, shared: Shared, root?: Root): Client {
   const uncached: Driver = { ...transport, write: driver.write };
   const catalogCalls = createModuleCalls(uncached, integers, callLimits);
   const { lock, close, holder, ...locks } = createLocks(calls, transport, root?.holder);
+  const limitsOf = checkedLimits(callLimits);
   async function changeMember(
     request: MemberRequest,
     options?: MemberOptions,
   ): Promise<ClusterStatus> {
     checkMember(request.id);
-    const limits = callLimits(options);
+    const limits = limitsOf('a membership change', options, ['force', 'dryRun']);
     const change = () => driver.admin({ ...request, ...memberFlags(options) }, limits);
     return limits.waitForLongWrites ? repeatWhileCatchingUp(change) : change();
   }
@@ -160,9 +167,10 @@ function assemble(transport: Driver, shared: Shared, root?: Root): Client {
         : transactions().run(body, options)) as Client['transaction'],
     batch,
     migrate: (migrations, options) =>
-      withInvalidated(migrate(migrations, options), client, options),
+      withInvalidated(migrate(migrations, options), client, callOptionsIn(options)),
     act,
-    share: async (definition, options) => shared.share(uncached, definition, callLimits(options)),
+    share: async (definition, options) =>
+      shared.share(uncached, definition, limitsOf('share', options)),
     counter: createCounters(calls),
     counters: createCounterList(calls),
     cache: createCaches(calls, lock, transport),
@@ -184,12 +192,14 @@ function assemble(transport: Driver, shared: Shared, root?: Root): Client {
     tokens: createTokens(calls.write),
     backups: createBackups(driver, callLimits),
     settings: {
-      get: async (options) => ({ ...(await driver.settings(callLimits(options))) }),
+      get: async (options) => ({ ...(await driver.settings(limitsOf('settings.get', options))) }),
       set: setSettings,
     },
     cluster: {
-      status: async (options) => driver.status(callLimits(options)),
-      add: async ({ id, url, voter = true }, options) => {
+      status: async (options) => driver.status(limitsOf('status', options)),
+      add: async (member, options) => {
+        checkOptions('a member', member, ['id', 'url', 'voter']);
+        const { id, url, voter = true } = member;
         checkAddress(url);
         return changeMember({ op: 'addMember', id, url, voter }, options);
       },
@@ -198,47 +208,46 @@ function assemble(transport: Driver, shared: Shared, root?: Root): Client {
       demote: (id, options) => changeMember({ op: 'demote', id }, options),
       transfer: async (to, options) => {
         if (to !== undefined) checkMember(to);
-        return driver.admin({ op: 'transfer', to }, callLimits(options));
+        return driver.admin({ op: 'transfer', to }, limitsOf('transfer', options));
       },
       switchEngine: async (engine, options) => {
         if (typeof engine !== 'string') throw badRequest('an engine name must be a string');
         const { dryRun } = memberFlags(options);
-        return driver.admin({ op: 'switchEngine', engine, dryRun }, callLimits(options));
+        return driver.admin(
+          { op: 'switchEngine', engine, dryRun },
+          limitsOf('switchEngine', options, ['dryRun']),
+        );
       },
     },
     statements: {
-      list: async (options) => driver.statements({}, callLimits(options)),
+      list: async (options) => driver.statements({}, limitsOf('statements.list', options)),
       async cancel(id, options) {
         if (typeof id !== 'string') throw badRequest('a statement ID must be a string');
-        return (await driver.statements({ cancel: id }, callLimits(options))).statements[0]!;
+        const limits = limitsOf('statements.cancel', options);
+        return (await driver.statements({ cancel: id }, limits)).statements[0]!;
       },
     },
     snapshot: async (options) => {
-      const { index } = await driver.snapshot(callLimits(options));
+      const { index } = await driver.snapshot(limitsOf('snapshot', options));
       return { index };
     },
     export(options = {}) {
+      checkOptions('export', options, EXPORT_OPTIONS);
       const { consistency, minIndex, signal, timeoutMs, waitForLongWrites, ...form } = options;
-      // The node validates the other options. Nodes of 0.1 support only the default format, and do
+      // The node validates their values. Nodes of 0.1 support only the default format, and do
       // not know its name.
       if (form.format === 'sqlite') delete form.format;
-      // Programs written for 0.1 may pass options that it ignored. A mistyped `table` must not
-      // export all tables.
-      const isPlain = !(
-        form.format ||
-        form.tables ||
-        form.spreadsheet ||
-        form.folder ||
-        'table' in form
-      );
-      return driver.export(freshness(options), callLimits(options), isPlain ? {} : form);
+      return driver.export(freshness(options), callLimits(options), form);
     },
-    status: async (options) => driver.status(callLimits(options)),
+    status: async (options) => driver.status(limitsOf('status', options)),
     import: async (input, options) =>
       (await importer()).runImport({ client, driver }, input, options),
-    discardImport: async (options) => (await importer()).discardImport({ client, driver }, options),
-    metrics: async (options) => driver.metrics(callLimits(options)),
-    ready: async (options) => driver.ready(callLimits(options)),
+    async discardImport(options) {
+      checkOptions('discardImport', options, CALL_OPTIONS);
+      return (await importer()).discardImport({ client, driver }, options);
+    },
+    metrics: async (options) => driver.metrics(limitsOf('metrics', options)),
+    ready: async (options) => driver.ready(limitsOf('ready', options)),
     close: () =>
       close(async () => {
         if (interactive) await interactive.close();
@@ -250,11 +259,21 @@ function assemble(transport: Driver, shared: Shared, root?: Root): Client {
   return client;
 }
 
+/** Like `callLimits`, but refuses options other than `CallOptions` and `own`. */
+function checkedLimits(
+  callLimits: FillLimits,
+): (what: string, options: CallOptions | undefined, own?: readonly string[]) => CallLimits {
+  return (what, options, own = []) => {
+    checkOptions(what, options, [...own, ...CALL_OPTIONS]);
+    return callLimits(options);
+  };
+}
+
 function slowLimits(options: CallOptions = {}): CallOptions {
   return { signal: options.signal, ...resolveDeadline(options, BACKUP_TIMEOUT_MS) };
 }
 
-/** Sends a request that reads whole backups. Its times travel as strings. */
+/** Sends a request that reads whole backups. Its times travel as strings, and the node refuses unknown fields. */
 async function slowBackupRequest<T>(
   driver: Driver,
   callLimits: FillLimits,
@@ -273,6 +292,7 @@ async function slowBackupRequest<T>(
 
 function createBackups(driver: Driver, callLimits: FillLimits): Backups {
   async function send<T>(request: BackupRequest, options?: CallOptions): Promise<T> {
+    checkOptions('this call on backups', options, CALL_OPTIONS);
     return driver.backup(request, callLimits(options));
   }
   const slow = <T>(op: BackupRequest['op'], options: CallOptions): Promise<T> =>
@@ -283,7 +303,7 @@ function createBackups(driver: Driver, callLimits: FillLimits): Backups {
     restoreTables: (options) => slow('restoreTables', options),
     searchLog: (options = {}) => slow('searchLog', options),
     delete: (options) => slow('delete', options),
-    create: (options) => send({ op: 'create' }, slowLimits(options)),
+    create: (options) => send({ op: 'create' }, { ...options, ...slowLimits(options) }),
     flush: (options) => send({ op: 'flush' }, options),
     list: (options) => send({ op: 'list' }, options),
     async *download(name, options) {

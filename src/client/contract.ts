@@ -21,7 +21,6 @@ import type {
 import type { RunningStatement, StatementList } from '../node/statements-contract.ts';
 import type { ExportForm } from '../wire/export-format.ts';
 import type { ListOptions } from '../wire/module-operation.ts';
-import type { HeldLock } from '../wire/modules/locks/fencing.ts';
 import type { ModulePart } from '../wire/modules/transaction-parts.ts';
 import type { Guard, Migration, Statement } from '../wire/operation.ts';
 import type { Column } from '../wire/result.ts';
@@ -44,6 +43,7 @@ import type {
   DecodeOptions,
   ExecuteOptions,
   ExecuteResult,
+  FencingOptions,
   FreshnessOptions,
   Query,
   QueryOptions,
@@ -68,8 +68,6 @@ export interface TxnOptions extends ExecuteOptions {
    * Fails the transaction with `CONFLICT` if one of `tables` changed after the log index `index`.
    */
   readonly guard?: Guard | undefined;
-  /** Fails the transaction with `LOCK_LOST` unless this lock is still held when it is applied. */
-  readonly lock?: HeldLock | undefined;
 }
 
 /** The result of `migrate`. */
@@ -148,7 +146,7 @@ export interface Transaction {
  *
  * Calls reject with {@link QuorliteError}. For a failed write, its `outcome` reports whether the
  * write was applied. The client retries writes across failovers, and the cluster applies each write
- * at most once.
+ * at most once. A call that is given an option which it does not support fails with `BAD_REQUEST`.
  *
  * Four methods run several statements in one transaction:
  *
@@ -399,7 +397,10 @@ export interface Client<S extends SharingDefinition = SharingDefinition>
    * await db.migrate([{ id: 1, name: 'users', sql: 'CREATE TABLE users (id INTEGER PRIMARY KEY)' }]);
    * await db.migrate('./migrations');
    */
-  migrate(migrations: readonly Migration[] | string, options?: CallOptions): Promise<MigrateResult>;
+  migrate(
+    migrations: readonly Migration[] | string,
+    options?: FencingOptions,
+  ): Promise<MigrateResult>;
   /**
    * Returns a client of the database `name`, on this client's connection and session. Nothing is sent or retained, so you
    * can call it for each web request, and need not close the result. Throws `BAD_REQUEST` for an invalid name.

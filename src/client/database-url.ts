@@ -4,14 +4,23 @@ import { MAIN } from '../wire/databases.ts';
 
 const SUFFIX = /[^/]\/databases\/([^/?]+)\/*(\?.*)?$/;
 
-/** Throws `BAD_REQUEST` unless there is at least one URL. */
+/** Throws `BAD_REQUEST` unless there is at least one URL, and none has query parameters. */
 export function urlList(urls: string | readonly string[]): readonly string[] {
-  if (typeof urls === 'string') return [urls];
-  if (Array.isArray(urls) && urls.length > 0) return urls;
-  throw badRequest(
-    'a client needs at least one URL, as a string or an array of strings',
-    "for a Durable Object binding, use connect from 'quorlite/worker'",
-  );
+  const list = typeof urls === 'string' ? [urls] : urls;
+  if (!Array.isArray(list) || list.length === 0) {
+    throw badRequest(
+      'a client needs at least one URL, as a string or an array of strings',
+      "for a Durable Object binding, use connect from 'quorlite/worker'",
+    );
+  }
+  // The message omits the URL, whose query may have a token.
+  if (list.some((url) => /\?./.test(url))) {
+    throw badRequest(
+      'the URL of a node takes no query parameters: remove them',
+      'select a database with a URL that ends in /databases/NAME, and pass a token as the option token',
+    );
+  }
+  return list;
 }
 
 /**

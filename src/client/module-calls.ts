@@ -1,32 +1,45 @@
 /** Sends the operations of modules, such as counters, caches and locks, through a driver. */
 
-import { QuorliteError } from '../util/error.ts';
+import { badRequest, QuorliteError } from '../util/error.ts';
 import { MAIN } from '../wire/databases.ts';
 import { releaseOf } from '../wire/feature-level.ts';
+import type { HeldLock } from '../wire/held-lock.ts';
 import type { ListOptions, ModuleCall, ModuleOperation } from '../wire/module-operation.ts';
-import { writeOperation } from '../wire/operation.ts';
+import { checkLock, fencingStatement } from '../wire/modules/locks/fencing.ts';
+import {
+  type CallStatement,
+  type Operation,
+  operationCode,
+  writeOperation,
+} from '../wire/operation.ts';
 import type { StatementResult } from '../wire/result.ts';
 import type { SqlValue } from '../wire/value.ts';
-import { type FillLimits, freshness } from './call-options.ts';
+import {
+  checkOptions,
+  type FillLimits,
+  freshness,
+  LIST_OPTIONS,
+  READ_OPTIONS,
+} from './call-options.ts';
 import { pinnedDriver } from './database-driver.ts';
 import type { Driver } from './driver.ts';
-import { statementOf, toExecuteResult } from './results.ts';
+import { statementOf, statementsOf, toExecuteResult, withoutPosition } from './results.ts';
 import { toArrays } from './rows.ts';
-import type { CallOptions, ExecuteResult, IntegerMode, ReadOptions } from './statements.ts';
+import type { ExecuteResult, FencingOptions, IntegerMode, ReadOptions } from './statements.ts';
 
 export interface ModuleCalls {
   /** Runs an operation exactly once. */
-  write(call: ModuleCall, options?: CallOptions): Promise<ExecuteResult<SqlValue[]>>;
+  write(call: ModuleCall, options?: FencingOptions): Promise<ExecuteResult<SqlValue[]>>;
   /** Like `write`, with a single promise. `params` may throw, and `map` converts the result. */
   change<R>(
     operation: ModuleOperation,
     params: () => ModuleCall['params'],
-    options: CallOptions | undefined,
+    options: FencingOptions | undefined,
     map: (result: StatementResult, index: number) => R,
   ): Promise<R>;
   /** Runs a read-only operation, with the same consistency options as a query. */
   read(call: ModuleCall, options?: ReadOptions): Promise<SqlValue[][]>;
-  /** Reads one result page of a list. */
+  /** Reads one result page of a list. It checks the names of its options, which the others leave to their callers. */
   list(
     operation: ModuleOperation,
     of: readonly string[],
@@ -53,6 +66,25 @@ export function explainOldNode(
   return new QuorliteError('NOT_SUPPORTED', message, { outcome: error.outcome });
 }
 
+/** Only a `txn` can check a lock together with a module operation. */
+function operationOf({ operation, params }: ModuleCall, lock: HeldLock | undefined): Operation {
+  if (lock === undefined) return { op: 'call', code: operation.code, params };
+  const call: CallStatement = { sql: operation.name, params, call: true };
+  return { op: 'txn', statements: [call, fencingStatement(lock)] };
+}
+
+/** In a `txn`, a condition that is not met is an error, so the call could not return `changed: false`. */
+export function refuseConditionWithLock(
+  options: FencingOptions | undefined,
+  condition: unknown,
+): void {
+  if (options?.lock === undefined || condition === undefined) return;
+  throw badRequest(
+    'lock cannot be combined with onlyIf, min or max here',
+    'nothing was applied; put the operation into txn with the lock, where an unmet condition is an error',
+  );
+}
+
 export function createModuleCalls(
   driver: Driver,
   integers: IntegerMode,
@@ -66,21 +98,27 @@ export function createModuleCalls(
         options,
         (result, index) => toExecuteResult(result, index, integers, true),
       ),
-    change: ({ code, name, since }, makeParams, options, map) =>
+    change: (operation, makeParams, options, map) =>
       new Promise((resolve, reject) => {
-        const params = makeParams();
+        const lock = checkLock(options?.lock, driver.database);
+        const sent = operationOf({ operation, params: makeParams() }, lock);
         driver.write(
-          (out) => writeOperation(out, { op: 'call', code, params }),
+          (out) => writeOperation(out, sent),
           callLimits(options),
           (outcome) => {
             try {
-              if (!outcome.ok) throw explainOldNode(outcome.error, name, since);
-              resolve(map(statementOf(outcome.result), outcome.index));
+              if (!outcome.ok) {
+                const error = explainOldNode(outcome.error, operation.name, operation.since);
+                throw lock ? withoutPosition(error) : error;
+              }
+              const { result, index } = outcome;
+              const own = lock ? (statementsOf(result)[0] as StatementResult) : statementOf(result);
+              resolve(map(own, index));
             } catch (error) {
               reject(error);
             }
           },
-          code,
+          operationCode(sent),
         );
       }),
     read: (call, options) =>
@@ -94,8 +132,11 @@ export function createModuleCalls(
           else resolve(toArrays(result.columns, result.rows, options?.integers ?? integers));
         });
       }),
-    list: (operation, of, { prefix = null, after = null, limit = null, ...options } = {}) =>
-      calls.read({ operation, params: [...of, prefix, after, limit] }, options),
+    async list(operation, of, options) {
+      checkOptions('a listing', options, [...LIST_OPTIONS, ...READ_OPTIONS]);
+      const { prefix = null, after = null, limit = null } = options ?? {};
+      return calls.read({ operation, params: [...of, prefix, after, limit] }, options);
+    },
     pinned: (onReplaced) =>
       (driver.database ?? MAIN) === MAIN
         ? calls

@@ -10,10 +10,17 @@ import { Tokens } from '../sql/tokenizer.ts';
 import { hardLimitMs, startCountdown } from '../util/deadline.ts';
 import { badRequest, QuorliteError } from '../util/error.ts';
 import { backoff } from '../util/retry.ts';
+import { checkLock } from '../wire/modules/locks/fencing.ts';
 import type { Statement } from '../wire/operation.ts';
 import type { Params } from '../wire/value.ts';
 import { aborted } from './abort.ts';
-import { copyParams, type FillLimits, statementText } from './call-options.ts';
+import {
+  checkOptions,
+  copyParams,
+  FENCED_OPTIONS,
+  type FillLimits,
+  statementText,
+} from './call-options.ts';
 import type {
   Client,
   DecodeOptions,
@@ -31,6 +38,8 @@ import { toObjects } from './rows.ts';
  * Marker that precedes the written tables of an explained statement. No table can have this name.
  */
 const WRITTEN = '';
+
+const OPTIONS: readonly string[] = ['mode', 'slow', 'decode', ...FENCED_OPTIONS];
 
 const MAX_ATTEMPTS = 10;
 /** Backoff after the first conflict. It doubles, with jitter. */
@@ -53,6 +62,8 @@ export function createTransactions(
     body: (tx: Transaction) => Promise<T>,
     options?: WriteOptions & DecodeOptions,
   ): Promise<T> {
+    checkOptions('transaction', options, OPTIONS);
+    const lock = checkLock(options?.lock, driver.database);
     const given = callLimits(options);
     const { signal } = given;
     if (signal?.aborted) throw aborted(signal, 'not-applied');
@@ -64,7 +75,8 @@ export function createTransactions(
         toObjects(columns, rows, integers, options?.decode),
       );
       const done = await attempted.run(body);
-      const conflict = await attempted.commit(txn, { ...limits(), slow: options?.slow }, done.ok);
+      const commit = { ...limits(), slow: options?.slow, lock };
+      const conflict = await attempted.commit(txn, commit, done.ok);
       if (conflict === null) {
         if (done.ok) return done.value;
         throw done.error;
@@ -139,9 +151,10 @@ class Attempt implements Transaction {
     if (statements[0] === NO_CHANGE && !this.#mixed) return null;
     const tables = [...this.#tables].sort();
     const guard = this.#fixed ? { index: this.#index, tables } : undefined;
+    const lock = statements[0] === NO_CHANGE ? undefined : options.lock;
     try {
       // The rows are discarded, so duplicate column names must not be an error.
-      await txn(statements, { ...options, guard, format: 'arrays' });
+      await txn(statements, { ...options, guard, lock, format: 'arrays' });
       return null;
     } catch (error) {
       if (error instanceof QuorliteError && error.code === 'CONFLICT') return error;

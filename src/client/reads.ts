@@ -1,7 +1,14 @@
 /** The read path of a client: `query` and its variants, and `stream`. */
+
 import { asQuorliteError, type QuorliteError } from '../util/error.ts';
 import { holdsDate, type Params, type SqlValue } from '../wire/value.ts';
-import { driverQuery, type FillLimits } from './call-options.ts';
+import {
+  checkOptions,
+  driverQuery,
+  type FillLimits,
+  QUERY_OPTIONS,
+  READ_OPTIONS,
+} from './call-options.ts';
 import type { Client, IntegerMode, QueryOptions, Row, Sql } from './contract.ts';
 import type { Dates } from './dates.ts';
 import { type Decode, decodeRows } from './decode.ts';
@@ -53,6 +60,7 @@ export function createReads(
     map: (result: DriverResult, integers: IntegerMode, decode?: Decode) => R,
   ): Promise<R> {
     return new Promise<R>((resolve, reject) => {
+      checkOptions('a query', options, QUERY_OPTIONS);
       const query = driverQuery(text, params, options);
       function done(error: QuorliteError | null, result: DriverResult | null): void {
         if (result === null) {
@@ -97,7 +105,10 @@ export function createStreams(
 ): Client['stream'] {
   return <T = Row>(text: string | Sql, params?: Params, options?: QueryOptions) =>
     streamRows<T>(
-      () => driver.stream(driverQuery(text, params, options), callLimits(options)),
+      () => {
+        checkOptions('stream', options, ['decode', ...READ_OPTIONS]);
+        return driver.stream(driverQuery(text, params, options), callLimits(options));
+      },
       options?.integers ?? integers,
       options?.decode,
     );

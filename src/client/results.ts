@@ -1,5 +1,5 @@
 /** Converts the results of operations to the types that client calls return. */
-import { badRequest, QuorliteError } from '../util/error.ts';
+import { amendError, badRequest, QuorliteError } from '../util/error.ts';
 import type { Column, OperationResult, StatementFailure, StatementResult } from '../wire/result.ts';
 import type { SqlValue } from '../wire/value.ts';
 import type { Decode } from './decode.ts';
@@ -79,6 +79,11 @@ function unexpectedResult({ type }: OperationResult): QuorliteError {
   return new QuorliteError('CORRUPT', `unexpected result type '${type}'`, {
     outcome: 'applied',
   });
+}
+
+/** For one statement that was sent as a `txn`, because it has a lock: its errors have no position. */
+export function withoutPosition(error: unknown): unknown {
+  return error instanceof QuorliteError ? amendError(error, { statement: undefined }) : error;
 }
 
 export function exactlyOne<T>(rows: readonly T[]): T {

@@ -7,7 +7,8 @@ import {
   SEQUENCES_TABLE,
   sequenceSql,
 } from '../wire/sequences.ts';
-import type { CallOptions, ReadOptions } from './statements.ts';
+import { checkOptions, FENCED_OPTIONS, READ_OPTIONS } from './call-options.ts';
+import type { FencingOptions, ReadOptions } from './statements.ts';
 
 /** A sequence, as listed by `Sequences.list`. */
 export interface SequenceEntry {
@@ -29,14 +30,14 @@ export interface Sequences {
    * @example
    * await db.sequences.enable('orders');
    */
-  enable(table: string, options?: CallOptions): Promise<{ readonly index: number }>;
+  enable(table: string, options?: FencingOptions): Promise<{ readonly index: number }>;
   /**
    * Lets SQLite number the rows of a table again. Does nothing if the table has no sequence. Returns the log index.
    *
    * @example
    * await db.sequences.disable('orders');
    */
-  disable(table: string, options?: CallOptions): Promise<{ readonly index: number }>;
+  disable(table: string, options?: FencingOptions): Promise<{ readonly index: number }>;
   /**
    * Lists the sequences of the database, ordered by table.
    *
@@ -52,7 +53,11 @@ const LIST = `SELECT t.name, s.next FROM sqlite_schema AS t CROSS JOIN ${SEQUENC
   ON s.name = t.name WHERE t.type = 'table' ORDER BY s.name`;
 
 export function createSequences(
-  execute: (sql: string, params: [], options?: CallOptions) => Promise<{ readonly index: number }>,
+  execute: (
+    sql: string,
+    params: [],
+    options?: FencingOptions,
+  ) => Promise<{ readonly index: number }>,
   queryRaw: (
     sql: string,
     params: [],
@@ -62,8 +67,9 @@ export function createSequences(
   async function change(
     pragma: Parameters<typeof sequenceSql>[0],
     table: string,
-    options: CallOptions | undefined,
+    options: FencingOptions | undefined,
   ): Promise<{ index: number }> {
+    checkOptions('a change of a sequence', options, FENCED_OPTIONS);
     if (typeof table !== 'string' || table === '')
       throw badRequest('a table name must be a string that is not empty');
     try {
@@ -82,6 +88,7 @@ export function createSequences(
     enable: (table, options) => change(ENABLE_SEQUENCE, table, options),
     disable: (table, options) => change(DISABLE_SEQUENCE, table, options),
     async list(options) {
+      checkOptions('sequences.list', options, READ_OPTIONS);
       if ((await queryRaw(HAS_TABLE, [], options)).rows.length === 0) return [];
       const { rows } = await queryRaw(LIST, [], options);
       return rows.map(([table, next]) => ({ table, next }) as SequenceEntry);

@@ -3,6 +3,7 @@
  * so that the clients of modules can import them without a cycle.
  */
 import type { Consistency } from '../node/contract.ts';
+import type { HeldLock } from '../wire/held-lock.ts';
 import type { Column } from '../wire/result.ts';
 import type { SqlInput, SqlValue } from '../wire/value.ts';
 import type { Decode } from './decode.ts';
@@ -40,8 +41,14 @@ export interface DecodeOptions {
   readonly decode?: Decode | undefined;
 }
 
-/** Options of writes. */
-export interface WriteOptions extends CallOptions {
+/** Options of writes that can require a distributed lock. */
+export interface FencingOptions extends CallOptions {
+  /** Fails the write with `LOCK_LOST`, and applies nothing, unless this lock is still held when the write is applied. */
+  readonly lock?: HeldLock | undefined;
+}
+
+/** Options of SQL writes. */
+export interface WriteOptions extends FencingOptions {
   /**
    * Raises the step limit from `hardSteps` to `slowSteps` on a leader without worker threads, or below feature level 3.
    * Elsewhere long writes need no option.

@@ -6,10 +6,12 @@
 import { badRequest, QuorliteError } from '../util/error.ts';
 import type { ByteWriter } from '../wire/bytes.ts';
 import { EXPECTATIONS } from '../wire/expectation.ts';
-import { fencingStatement, refuseForeignLock } from '../wire/modules/locks/fencing.ts';
+import { explainLockRefusal, type HeldLock } from '../wire/held-lock.ts';
+import { checkLock, fencingStatement } from '../wire/modules/locks/fencing.ts';
 import { callOfPart, type ModulePart } from '../wire/modules/transaction-parts.ts';
 import {
   type Guard,
+  isCall,
   type Migration,
   Op,
   type Operation,
@@ -23,7 +25,18 @@ import type { CommandOutcome, OperationResult } from '../wire/result.ts';
 import * as Since from '../wire/since.ts';
 import { holdsDate, type Params } from '../wire/value.ts';
 import { actionArguments } from './action-arguments.ts';
-import { type FillLimits, statementText } from './call-options.ts';
+import {
+  ACT_OPTIONS,
+  BATCH_OPTIONS,
+  CALL_OPTIONS,
+  checkOptions,
+  EXECUTE_OPTIONS,
+  FENCED_OPTIONS,
+  type FillLimits,
+  STATEMENT_FIELDS,
+  statementText,
+  TXN_OPTIONS,
+} from './call-options.ts';
 import type {
   BatchOptions,
   CallOptions,
@@ -47,6 +60,7 @@ import {
   statementsOf,
   toExecuteResult,
   wantsArrays,
+  withoutPosition,
 } from './results.ts';
 
 type Writes = Pick<Client, 'execute' | 'txn' | 'batch' | 'migrate' | 'act'> & {
@@ -92,14 +106,43 @@ export function createWrites(
     return write(operationCode(operation), (out) => writeOperation(out, operation), options, map);
   }
 
+  function submitFenced<R>(
+    operation: Operation & { readonly lock: HeldLock | undefined },
+    options: CallOptions | undefined,
+    map: (result: OperationResult, index: number) => R,
+  ): Promise<R> {
+    const submitted = submitOperation(operation, options, map);
+    if (operation.lock === undefined) return submitted;
+    return submitted.catch((error) => Promise.reject(explainLockRefusal(error)));
+  }
+
   function execute<T = Row>(
     text: string | Sql,
     given?: Params,
     options?: ExecuteOptions,
   ): Promise<ExecuteResult<T>> {
+    try {
+      checkOptions('execute', options, EXECUTE_OPTIONS);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+    if (options?.lock !== undefined) return executeWithLock(text, given, options);
     if (holdsDate(typeof text === 'string' ? given : text?.params) && !driver.convertsParams?.())
       return executeWithDates(text, given, options);
     return submitStatement(text, given, options);
+  }
+
+  async function executeWithLock<T>(
+    text: string | Sql,
+    given: Params | undefined,
+    options: ExecuteOptions,
+  ): Promise<ExecuteResult<T>> {
+    try {
+      const [result] = await writes.txn([statementText(text, given)], options);
+      return result as ExecuteResult<T>;
+    } catch (error) {
+      throw withoutPosition(error);
+    }
   }
 
   async function executeWithDates<T>(
@@ -137,12 +180,14 @@ export function createWrites(
     );
   }
 
-  return {
+  const writes: Writes = {
     execute,
     async txn<T = Row>(
       statements: readonly (Statement | Sql | ModulePart)[],
       options?: TxnOptions,
     ) {
+      checkOptions('txn', options, TXN_OPTIONS);
+      const lock = checkLock(options?.lock, driver.database);
       const arrays = wantsArrays(options);
       const checked = checkStatements(statements);
       checkGuard(options?.guard);
@@ -150,8 +195,7 @@ export function createWrites(
         ? checked
         : dates.statements(checked, callLimits(options));
       const ready = written instanceof Promise ? await written : written;
-      const { guard, slow, lock } = options ?? {};
-      refuseForeignLock(lock, driver.database);
+      const { guard, slow } = options ?? {};
       const parts = lock === undefined ? ready : [...ready, fencingStatement(lock)];
       return submitOperation(
         { op: 'txn', statements: parts, guard, slow, distinct: !arrays },
@@ -166,11 +210,13 @@ export function createWrites(
       );
     },
     async batch<T = Row>(text: string, options?: BatchOptions) {
+      checkOptions('batch', options, BATCH_OPTIONS);
+      const lock = checkLock(options?.lock, driver.database);
       const arrays = wantsArrays(options);
       if (typeof text !== 'string') throw badRequest('batch expects a SQL string');
       const atomic = options?.atomic ?? true;
-      return submitOperation(
-        { op: 'batch', sql: text, atomic, slow: options?.slow, distinct: !arrays },
+      return submitFenced(
+        { op: 'batch', sql: text, atomic, lock, slow: options?.slow, distinct: !arrays },
         options,
         (result, index) => ({
           index,
@@ -183,15 +229,18 @@ export function createWrites(
       );
     },
     async migrate(migrations, options) {
+      checkOptions('migrate', options, FENCED_OPTIONS);
+      const lock = checkLock(options?.lock, driver.database);
       const checked = checkMigrations(migrations);
       if (checked.some(needsLevel))
         await requireMigrationLevel(checked, driverTarget(driver, callLimits(options)));
-      return submitOperation({ op: 'migrate', migrations: checked }, options, (result) => {
+      return submitFenced({ op: 'migrate', migrations: checked, lock }, options, (result) => {
         const { applied, current } = migratedOf(result);
         return { applied, current };
       });
     },
     async act(name, given, options) {
+      checkOptions('act', options, ACT_OPTIONS);
       const args = actionArguments(name, given);
       return submitOperation(
         { op: 'action', subject: '', name, version: 0, args },
@@ -203,10 +252,12 @@ export function createWrites(
       });
     },
     async setSettings(patch, options) {
+      checkOptions('settings.set', options, CALL_OPTIONS);
       checkSettings(patch);
       return submitOperation({ op: 'settings', patch }, options, settingsOf);
     },
   };
+  return writes;
 }
 
 /** Adds `confirmed` to the result of a write in offline mode. */
@@ -237,6 +288,7 @@ function checkStatements(given: readonly (Statement | Sql | ModulePart)[]): read
     throw badRequest('txn expects [{ sql, params?, many?, expect? }]');
   }
   for (const one of statements) {
+    if (!isCall(one)) checkOptions('a statement', one, STATEMENT_FIELDS);
     for (const [name, count] of Object.entries(one.expect ?? {})) {
       const known = (EXPECTATIONS as readonly string[]).includes(name);
       if (!known || !(count === undefined || isWhole(count))) {

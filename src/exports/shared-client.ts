@@ -10,6 +10,7 @@ export type {
   ExecuteOptions,
   ExecuteResult,
   ExportOptions,
+  FencingOptions,
   IntegerMode,
   Invalidated,
   LiveOptions,
@@ -151,12 +152,12 @@ export type {
   ExceededLimit,
 } from '../wire/databases.ts';
 export type { Expectation } from '../wire/expectation.ts';
+export type { HeldLock } from '../wire/held-lock.ts';
 export type { LimitPreset } from '../wire/limit-presets.ts';
 export type { ListOptions } from '../wire/module-operation.ts';
 export type { CacheChange, CacheCondition } from '../wire/modules/cache.ts';
 export type { EncodingOptions, ValueEncoding } from '../wire/modules/content.ts';
 export type { CounterChange } from '../wire/modules/counters.ts';
-export type { HeldLock } from '../wire/modules/locks/fencing.ts';
 export type { TopicNotice, TopicReceipt } from '../wire/modules/topics/operations.ts';
 export type { Guard, Migration, Statement } from '../wire/operation.ts';
 export type { Column } from '../wire/result.ts';

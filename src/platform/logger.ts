@@ -1,4 +1,5 @@
 /** Structured logging, as JSON or readable text. Secrets must never be passed to a logger. */
+import { checkOptions } from '../util/check-options.ts';
 import { oneLine } from '../util/control-characters.ts';
 
 /** Minimum severity of the messages to log. `silent` disables logging. */
@@ -39,6 +40,7 @@ export function createLogger(options: {
   /** Fields to add to every message. */
   readonly fields?: LogFields;
 }): Logger {
+  checkOptions('createLogger', options, ['level', 'format', 'wallMs', 'write', 'fields']);
   const threshold = LEVELS.indexOf(options.level);
   function log(level: LogLevel, event: string, fields: LogFields = {}): void {
     if (LEVELS.indexOf(level) < threshold) return;

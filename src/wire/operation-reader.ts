@@ -66,8 +66,8 @@ function readBody(input: ByteReader, code: number, previousSql: string | null): 
     case 'action':
       return { op, statements: [readCall(input)] };
     case 'batch': {
-      const { sql, slow = false, atomic = false } = LAYOUTS.batch.read(input);
-      return { op, slow, atomic, sql };
+      const { sql, slow = false, atomic = false, lock } = LAYOUTS.batch.read(input);
+      return { op, slow, atomic, sql, ...(lock && { lock }) };
     }
     default:
       return { op, ...LAYOUTS[op].read(input) } as DecodedOperation;

@@ -8,6 +8,7 @@ import { badRequest } from '../util/error.ts';
 import { ACTION, type ActionRequest, SHARE, type ShareRequest } from './action.ts';
 import { type ByteWriter, SQL_TEXT } from './bytes.ts';
 import { EXPECTATION, type Expectation } from './expectation.ts';
+import { HELD_LOCK, type HeldLock } from './held-lock.ts';
 import { BLOB, flagged, type Layout, list, NAMED_NUMBERS, record, TEXT, UINT } from './layout.ts';
 import { errorAtStatement } from './parameter-input.ts';
 import * as Since from './since.ts';
@@ -155,10 +156,15 @@ export type Operation =
       readonly op: 'batch';
       readonly sql: string;
       readonly atomic: boolean;
+      readonly lock?: HeldLock | undefined;
       readonly slow?: boolean | undefined;
       readonly distinct?: boolean | undefined;
     }
-  | { readonly op: 'migrate'; readonly migrations: readonly Migration[] }
+  | {
+      readonly op: 'migrate';
+      readonly migrations: readonly Migration[];
+      readonly lock?: HeldLock | undefined;
+    }
   | { readonly op: 'upload'; readonly head: UploadHead; readonly writes: readonly UploadedWrite[] }
   | ({ readonly op: 'action' } & ActionRequest)
   | ({ readonly op: 'share' } & ShareRequest)
@@ -187,8 +193,11 @@ export const FLAG_REPEATS_SQL = 8;
  * ignores this flag.
  */
 export const FLAG_DISTINCT = 16;
-/** The transaction contains module operations. */
-const FLAG_CALLS = 32;
+/**
+ * The transaction contains module operations. From feature level 8, a transcript with it ends with the check of a lock, and
+ * a `batch` with it has a lock before its SQL.
+ */
+export const FLAG_CALLS = 32;
 /**
  * The transaction's only statement is an import request. `FLAG_CALLS` is set too, because the
  * import code is loaded with the modules.
@@ -218,7 +227,7 @@ function sqlText<Whole>(whose: (whole: Whole) => string): Layout<string, Whole> 
 }
 
 const MIGRATION_TEXT = sqlText<Migration>(({ id }) => `migration ${id}`);
-/** The body of a `migrate` operation. */
+/** The body of a `migrate` operation, after its lock if it has one. */
 export const MIGRATIONS: Layout<readonly Migration[]> = list(
   record<Migration>({
     id: UINT,
@@ -226,6 +235,30 @@ export const MIGRATIONS: Layout<readonly Migration[]> = list(
     sql: MIGRATION_TEXT,
   }),
 );
+/**
+ * A `migrate` has no flags, so these two bytes announce its lock. They are an overlong encoding of the count 0, which no
+ * client writes otherwise. Below feature level 8, the bytes after them make the operation malformed.
+ */
+const LOCK_MARK = [0x80, 0x00] as const;
+
+function hasLockMark(bytes: Uint8Array, at: number): boolean {
+  return bytes[at] === LOCK_MARK[0] && bytes[at + 1] === LOCK_MARK[1];
+}
+
+const MIGRATE: Layout<Body<'migrate'>> = {
+  write(out, { migrations, lock }) {
+    if (lock !== undefined) {
+      for (const byte of LOCK_MARK) out.u8(byte);
+      HELD_LOCK.write(out, lock);
+    }
+    MIGRATIONS.write(out, migrations);
+  },
+  read(input) {
+    if (!hasLockMark(input.bytes, input.at)) return { migrations: MIGRATIONS.read(input) };
+    input.skip(LOCK_MARK.length);
+    return { lock: HELD_LOCK.read(input), migrations: MIGRATIONS.read(input) };
+  },
+};
 export const GUARD: Layout<Omit<Guard, 'history'>> = record<Omit<Guard, 'history'>>({
   index: UINT,
   tables: list(TEXT),
@@ -251,10 +284,10 @@ export const LAYOUTS: { readonly [K in Described]: Layout<Body<K>> } = {
     { transcript: BLOB, guard: GUARD },
   ),
   batch: flagged<Body<'batch'>>(
-    { ...COMMON_FLAGS, atomic: FLAG_ATOMIC },
-    { sql: sqlText(() => SQL_TEXT) },
+    { ...COMMON_FLAGS, atomic: FLAG_ATOMIC, lock: FLAG_CALLS },
+    { lock: HELD_LOCK, sql: sqlText(() => SQL_TEXT) },
   ),
-  migrate: record({ migrations: MIGRATIONS }),
+  migrate: MIGRATE,
   action: ACTION,
   share: SHARE,
   openSession: record({ session: UINT }),
@@ -346,7 +379,7 @@ export function beginTransaction(out: ByteWriter, operation: Operation & { op: '
 }
 
 /** Errors are annotated with the statement's position. */
-function writeStatement(out: ByteWriter, statement: Statement, position: number): void {
+export function writeStatement(out: ByteWriter, statement: Statement, position: number): void {
   let run: number | undefined;
   try {
     const { many, params } = statement;
@@ -414,10 +447,18 @@ export function isQueueable([op, flags = 0]: Uint8Array): boolean {
   return (op === Op.execute || op === Op.txn) && special === 0;
 }
 
-/** Whether the operation at `at` is a module operation, or a transaction that contains one. */
-export function hasCalls(bytes: Uint8Array, at: number): boolean {
+/** Whether the operation at `at` is a module operation, or contains one. The check of a lock is one. */
+export function hasCalls(bytes: Uint8Array, at: number, level: number = Infinity): boolean {
   const op = bytes[at]!;
-  return op >= FIRST_MODULE_CODE || (op === Op.txn && (bytes[at + 1]! & FLAG_CALLS) !== 0);
+  if (op === Op.txn) return (bytes[at + 1]! & FLAG_CALLS) !== 0;
+  return op >= FIRST_MODULE_CODE || (lockOffset(bytes, at) > 0 && level >= Since.fencedWrites);
+}
+
+/** The offset of the lock in the `batch` or `migrate` at `at`. 0 if it has none, and for other operations. */
+export function lockOffset(bytes: Uint8Array, at: number): number {
+  const op = bytes[at];
+  if (op === Op.batch) return bytes[at + 1]! & FLAG_CALLS ? at + 2 : 0;
+  return op === Op.migrate && hasLockMark(bytes, at + 1) ? at + 1 + LOCK_MARK.length : 0;
 }
 
 export function isImport(flags: number): boolean {

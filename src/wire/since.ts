@@ -210,3 +210,5 @@ export const relayedWrites = 7;
 
 /** An import that replaces the rows of a table checks only the foreign keys of the tables that it changes. */
 export const replacedRows = 8;
+/** A batch, a migration and the commit of an interactive transaction can require a distributed lock. */
+export const fencedWrites = 8;

@@ -7,6 +7,7 @@
 import { QuorliteError } from '../util/error.ts';
 import { ByteReader, ByteWriter, malformed, SQL_TEXT } from './bytes.ts';
 import { decodeStepHead, encodeStepHead, type StepHead } from './control-results.ts';
+import { HELD_LOCK, type HeldLock } from './held-lock.ts';
 import { COMMIT_CODE, Op, STEP_CODE } from './operation.ts';
 import type { CommandOutcome, StatementFailure, StatementResult } from './result.ts';
 import { type Params, writeParams } from './value.ts';
@@ -29,6 +30,8 @@ const ACTIONS = [
 
 /** Set in the byte of the action if `Step.subject` follows it. */
 const HAS_SUBJECT = 128;
+/** Set there if `Step.lock` follows. A node of release 0.7 refuses such a step. */
+const HAS_LOCK = 64;
 
 /** Maximum length of an id, including owner prefixes. */
 const ID_MAX = 2048;
@@ -105,6 +108,8 @@ export interface Step {
   readonly flags: number;
   /** In a begin: the subject of the caller's JWT, for the order at the write lock. Only `ownedStep` sets it. */
   readonly subject?: string | undefined;
+  /** In a begin: the distributed lock that the commit requires. */
+  readonly lock?: HeldLock | undefined;
   /** From `encodeStatement`. */
   readonly statement?: Uint8Array | undefined;
   /** In the commit of `FLAG_LOCK_ONLY`: the `connection` or `pages` operation that is logged instead of a transcript. */
@@ -166,8 +171,10 @@ export function encodeStatement(sql: string, params: Params | undefined): Uint8A
 /** Appends a step. `code` is `COMMIT_CODE` for a commit that may go into the log, else `STEP_CODE`. */
 export function writeStep(out: ByteWriter, code: number, step: Step): void {
   out.u8(code);
-  out.u8(ACTIONS.indexOf(step.action) | (step.subject ? HAS_SUBJECT : 0));
+  const fields = (step.subject ? HAS_SUBJECT : 0) | (step.lock ? HAS_LOCK : 0);
+  out.u8(ACTIONS.indexOf(step.action) | fields);
   if (step.subject) out.text(step.subject);
+  if (step.lock) HELD_LOCK.write(out, step.lock);
   out.text(step.id);
   out.uint(step.ticket);
   out.uint(step.number);
@@ -180,10 +187,11 @@ export function writeStep(out: ByteWriter, code: number, step: Step): void {
 export function decodeStep(bytes: Uint8Array): Step {
   const input = new ByteReader(bytes, 1);
   const head = input.u8();
-  const action = ACTIONS[head & ~HAS_SUBJECT];
+  const action = ACTIONS[head & ~(HAS_SUBJECT | HAS_LOCK)];
   if (action === undefined || (bytes[0] !== STEP_CODE && action !== 'commit'))
     throw malformed('step of a transaction');
   const subject = head & HAS_SUBJECT ? input.text() : undefined;
+  const lock = head & HAS_LOCK ? HELD_LOCK.read(input) : undefined;
   const id = input.text();
   if (id.length > ID_MAX) throw malformed('id of a transaction');
   const ticket = input.uint();
@@ -197,7 +205,7 @@ export function decodeStep(bytes: Uint8Array): Step {
   if (bytes[0] === COMMIT_CODE && isCarried)
     return { action, id, ticket, number, flags, operation: input.raw(input.remaining) };
   input.finish();
-  return { action, id, ticket, number, flags, statement, subject };
+  return { action, id, ticket, number, flags, statement, subject, lock };
 }
 
 /**

@@ -1,12 +1,11 @@
-/** The `/v1/locks` routes, and the `lock` condition of `POST /v1/txn`. */
+/** The `/v1/locks` routes, and the `lock` field of writes. */
 
 import { DEFAULT_TTL_MS } from '../../client/modules/lease.ts';
 import { isHeld, type QueueCalls, waitInQueue } from '../../client/modules/locks/wait-in-queue.ts';
 import { writeOf } from '../../node/writes/encode-command.ts';
+import type { HeldLock } from '../../wire/held-lock.ts';
 import { integer, object, type Shape, text } from '../../wire/json/shape.ts';
-import { fencingStatement, type HeldLock } from '../../wire/modules/locks/fencing.ts';
 import { ACQUIRE, LIST, RELEASE, RENEW } from '../../wire/modules/locks/operations.ts';
-import type { CallStatement } from '../../wire/operation.ts';
 import type { OperationResult } from '../../wire/result.ts';
 import type { Call } from '../context.ts';
 import type { ApiResponse } from '../http-types.ts';
@@ -29,15 +28,11 @@ import { change, LIST_QUERY, listQuery, listSchema, readModule } from './module-
 const ttlMs = integer('Lease duration in milliseconds', 1);
 const token = integer('Fencing token returned when the lock was acquired', 1);
 
-const heldShape: Shape<HeldLock> = object<HeldLock>({ key: text('Lock key', 1, 4096), token }, [
-  'key',
-  'token',
-]);
-
-export const lockCondition: Shape<CallStatement> = {
-  schema: heldShape.schema,
-  read: (value, path) => fencingStatement(heldShape.read(value, path)),
-};
+/** The `lock` field of a write. */
+export const lockShape: Shape<HeldLock> = object<HeldLock>(
+  { key: text('Lock key', 1, 4096), token },
+  ['key', 'token'],
+);
 
 const acquireBody = bodyShape([], {
   ttlMs: integer('Lease duration in milliseconds. Default: 10,000', 1),

@@ -2,13 +2,12 @@
 
 import type { Shape } from '../../wire/json/shape.ts';
 import type { ModulePart } from '../../wire/modules/transaction-parts.ts';
-import type { CallStatement } from '../../wire/operation.ts';
 import type { AnyRoute } from '../route.ts';
 import { cachePart, cacheRoutes } from './cache.ts';
 import { changeRoutes } from './changes/routes.ts';
 import { counterPart, counterRoutes } from './counters.ts';
 import { databaseRoutes } from './databases.ts';
-import { lockCondition, lockRoutes } from './locks.ts';
+import { lockRoutes } from './locks.ts';
 import { tokenRoutes } from './tokens.ts';
 import { groupRoutes, receiptPart } from './topics/group-routes.ts';
 import { topicPart, topicRoutes } from './topics/routes.ts';
@@ -25,11 +24,6 @@ export const moduleRoutes: readonly AnyRoute[] = [
   ...tokenRoutes,
   ...databaseRoutes,
 ];
-
-/** Preconditions of `POST /v1/txn`, by body field. */
-export const MODULE_CONDITIONS: { readonly [field: string]: Shape<CallStatement> } = {
-  lock: lockCondition,
-};
 
 /** Module operations allowed in a transaction, by the field that identifies each. */
 export const MODULE_PARTS: { readonly [field: string]: Shape<ModulePart> } = {

@@ -6,6 +6,7 @@ import type { QueryResult } from '../../node/contract.ts';
 import { integer, list, text } from '../../wire/json/shape.ts';
 import type { Call } from '../context.ts';
 import type { ApiResponse } from '../http-types.ts';
+import { lockShape } from '../modules/locks.ts';
 import {
   arraySchema,
   field,
@@ -30,6 +31,7 @@ const migrateBody = bodyShape(['migrations'], {
     migrationShape,
     'Migrations in ascending order of id. Applied ones are verified and skipped',
   ),
+  lock: lockShape,
   timeoutMs: timeoutShape,
 });
 
@@ -51,7 +53,7 @@ const migrateSchema = indexedSchema('MigrateAnswer', ['applied', 'current'], {
 const TIMEOUT_FACTOR = 6;
 
 async function migrate(call: Call<BodyOf<typeof migrateBody>>): Promise<ApiResponse> {
-  const { migrations } = call.body;
+  const { migrations, lock } = call.body;
   const timeout = restartingTimeoutOf(call, call.body.timeoutMs, TIMEOUT_FACTOR);
   const { service } = call.api;
   await requireMigrationLevel(migrations, {
@@ -64,7 +66,7 @@ async function migrate(call: Call<BodyOf<typeof migrateBody>>): Promise<ApiRespo
         ),
       ),
   });
-  const migrating = write(call, { op: 'migrate', migrations }, timeout, 'migrated').then(
+  const migrating = write(call, { op: 'migrate', migrations, lock }, timeout, 'migrated').then(
     ({ index, result: { applied, current } }) => ({ index, applied, current }),
   );
   const client = call.api.client?.(service);

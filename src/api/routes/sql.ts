@@ -16,8 +16,9 @@ import {
   text,
 } from '../../wire/json/shape.ts';
 import { jsonOf, paramsShape, sqlShape, txnParamsShape } from '../../wire/json/values.ts';
+import { fencingStatement } from '../../wire/modules/locks/fencing.ts';
 import { callOfPart } from '../../wire/modules/transaction-parts.ts';
-import type { CallStatement, Statement } from '../../wire/operation.ts';
+import type { Statement } from '../../wire/operation.ts';
 import { toProblem } from '../../wire/problem.ts';
 import type { StatementFailure, StatementResult } from '../../wire/result.ts';
 import type { Params, Ref, SqlInput } from '../../wire/value.ts';
@@ -26,7 +27,8 @@ import type { ApiResponse } from '../http-types.ts';
 import { ResponseBudget, type ResultEncoding } from '../json/response-budget.ts';
 import { type RowFormat, refuseRepeated, rowsText } from '../json/rows.ts';
 import { inPieces, type JsonText, joined } from '../json/streaming.ts';
-import { MODULE_CONDITIONS, MODULE_PARTS } from '../modules/routes.ts';
+import { lockShape } from '../modules/locks.ts';
+import { MODULE_PARTS } from '../modules/routes.ts';
 import { batchSchema, executeSchema, querySchema, txnSchema } from '../openapi/schemas.ts';
 import { readOnce } from '../read.ts';
 import { consistencyShape } from '../read-consistency.ts';
@@ -121,8 +123,6 @@ async function query(call: Call<BodyOf<typeof queryBody>>): Promise<ApiResponse>
   return indexedResponse(call, joined(head, shown, `,"lagMs":${lagMs}`), index);
 }
 
-type Conditions = { readonly [field: string]: CallStatement | undefined };
-
 const statementShape: Shape<Statement> = object<Statement>(
   {
     sql: sqlShape,
@@ -173,22 +173,19 @@ const txnBody = bodyShape(['statements'], {
     ),
     history: text('ID of the cluster that the index belongs to', 0, 64),
   }),
-  ...MODULE_CONDITIONS,
+  lock: lockShape,
   slow,
   timeoutMs: timeoutShape,
   format: formatShape,
 });
 
 async function txn(call: Call<BodyOf<typeof txnBody>>): Promise<ApiResponse> {
-  const { statements, guard, slow, format } = call.body;
+  const { statements, guard, lock, slow, format } = call.body;
   if (guard?.history) {
     // The other cluster may have applied an earlier attempt with this key.
     const outcome = call.request.headers.get('idempotency-key') ? 'unknown' : 'not-applied';
     requireHistory(guard.history, summaryOf(call.api).clusterId, outcome);
   }
-  const conditions = Object.keys(MODULE_CONDITIONS).flatMap(
-    (field) => (call.body as unknown as Conditions)[field] ?? [],
-  );
   statements.forEach((statement, i) => {
     refuseLong(call, statement.sql, i);
     if (statement.many !== undefined && statement.params !== undefined) {
@@ -197,7 +194,7 @@ async function txn(call: Call<BodyOf<typeof txnBody>>): Promise<ApiResponse> {
   });
   const timeout = restartingTimeoutOf(call, call.body.timeoutMs);
   const distinct = format === 'objects';
-  const parts = [...statements, ...conditions];
+  const parts = lock === undefined ? statements : [...statements, fencingStatement(lock)];
   const operation = { op: 'txn', statements: parts, guard, slow, distinct } as const;
   const { index, result } = await write(call, operation, timeout, 'statements');
   const results = result.results.slice(0, statements.length);
@@ -210,16 +207,17 @@ const batchBody = bodyShape(['sql'], {
   atomic: flag(
     'Run the script atomically (default). If false, each statement succeeds or fails independently',
   ),
+  lock: lockShape,
   slow,
   timeoutMs: timeoutShape,
   format: formatShape,
 });
 
 async function batch(call: Call<BodyOf<typeof batchBody>>): Promise<ApiResponse> {
-  const { sql, atomic = true, slow, format } = call.body;
+  const { sql, atomic = true, lock, slow, format } = call.body;
   const timeout = restartingTimeoutOf(call, call.body.timeoutMs);
   const distinct = format === 'objects';
-  const operation = { op: 'batch', sql, atomic, slow, distinct } as const;
+  const operation = { op: 'batch', sql, atomic, lock, slow, distinct } as const;
   const { index, result } = await write(call, operation, timeout, 'statements');
   await refuseOversized(call, result.results, format, 'applied');
   return indexedResponse(call, resultsText(result.results, format), index);

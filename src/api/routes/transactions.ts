@@ -23,6 +23,7 @@ import type { Call } from '../context.ts';
 import { holdRows } from '../held-response.ts';
 import type { ApiResponse } from '../http-types.ts';
 import { rowsText } from '../json/rows.ts';
+import { lockShape } from '../modules/locks.ts';
 import { executeSchema, txnSchema } from '../openapi/schemas.ts';
 import {
   field,
@@ -56,6 +57,7 @@ const beginBody = bodyShape([], {
     'When to take the write lock: at the first write (deferred, the default unless the token has another), immediately, or never (readonly). A concurrent transaction writes without the lock, and its commit can fail with CONFLICT',
     MODES,
   ),
+  lock: lockShape,
   slow: flag('Allow long-running statements on a leader that has no worker threads'),
   timeoutMs: timeoutShape,
 });
@@ -71,9 +73,9 @@ const scriptBody = bodyShape(['sql'], {
 const commitBody = bodyShape([], { timeoutMs: timeoutShape });
 
 async function begin(call: Call<BodyOf<typeof beginBody>>): Promise<ApiResponse> {
-  const { mode, slow } = call.body;
+  const { mode, lock, slow } = call.body;
   const id = randomHex(12);
-  const step = { ...beginOf(mode, slow ? FLAG_SLOW : 0), id, ticket: 0, number: 0 };
+  const step = { ...beginOf(mode, slow ? FLAG_SLOW : 0), id, ticket: 0, number: 0, lock };
   const { ticket } = await sendStep(call, step, call.body.timeoutMs, false);
   return indexedResponse(call, `"id":"${id}-${ticket}"`, 0);
 }

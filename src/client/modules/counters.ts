@@ -9,8 +9,9 @@ import {
   type Integer,
   LIST,
 } from '../../wire/modules/counters.ts';
-import type { ModuleCalls } from '../module-calls.ts';
-import type { CallOptions, ReadOptions } from '../statements.ts';
+import { checkOptions, FENCED_OPTIONS, READ_OPTIONS } from '../call-options.ts';
+import { type ModuleCalls, refuseConditionWithLock } from '../module-calls.ts';
+import type { FencingOptions, ReadOptions } from '../statements.ts';
 
 /** The result of a counter write. */
 export interface CounterResult {
@@ -23,10 +24,10 @@ export interface CounterResult {
 }
 
 /** Options for `Counter.add`. */
-export interface AddOptions extends CallOptions, Pick<CounterChange, 'ttlMs' | 'min' | 'max'> {}
+export interface AddOptions extends FencingOptions, Pick<CounterChange, 'ttlMs' | 'min' | 'max'> {}
 
 /** Options for `Counter.set`. */
-export interface SetOptions extends CallOptions, Pick<CounterChange, 'ttlMs'> {}
+export interface SetOptions extends FencingOptions, Pick<CounterChange, 'ttlMs'> {}
 
 /**
  * An atomic signed 64-bit counter, returned by `db.counter(name)`. A counter that was never set, was deleted or has
@@ -47,7 +48,7 @@ export interface Counter {
   /** Sets the value and replaces the TTL. Without `ttlMs`, the counter does not expire. */
   set(value: Integer, options?: SetOptions): Promise<CounterResult>;
   /** Deletes the counter. `changed` is false if it did not exist. */
-  delete(options?: CallOptions): Promise<CounterResult>;
+  delete(options?: FencingOptions): Promise<CounterResult>;
 }
 
 /** A counter, as listed by `db.counters`. */
@@ -57,6 +58,9 @@ export interface CounterEntry {
   /** The current value. */
   readonly value: Integer;
 }
+
+const SET_OPTIONS: readonly string[] = ['ttlMs', ...FENCED_OPTIONS];
+const ADD_OPTIONS: readonly string[] = ['min', 'max', ...SET_OPTIONS];
 
 export function createCounterList({
   list,
@@ -69,8 +73,11 @@ export function createCounters({ write, read }: ModuleCalls): (name: string) => 
   return (counter) => {
     async function change(
       what: CounterChange,
-      options: CallOptions | undefined,
+      options: FencingOptions | undefined,
+      names: readonly string[],
     ): Promise<CounterResult> {
+      checkOptions('this write to a counter', options, names);
+      refuseConditionWithLock(options, what.min ?? what.max);
       const { rows, rowsAffected, index } = await write(counterCall(what), options);
       return { value: valueIn(rows, 'applied'), changed: rowsAffected > 0, index };
     }
@@ -78,11 +85,12 @@ export function createCounters({ write, read }: ModuleCalls): (name: string) => 
     return {
       add: (add = 1, options) => {
         const { ttlMs, min, max } = options ?? {};
-        return change({ counter, add, ttlMs, min, max }, options);
+        return change({ counter, add, ttlMs, min, max }, options, ADD_OPTIONS);
       },
-      set: (set, options) => change({ counter, set, ttlMs: options?.ttlMs }, options),
-      delete: (options) => change({ counter, delete: true }, options),
+      set: (set, options) => change({ counter, set, ttlMs: options?.ttlMs }, options, SET_OPTIONS),
+      delete: (options) => change({ counter, delete: true }, options, FENCED_OPTIONS),
       async get(options) {
+        checkOptions('get', options, READ_OPTIONS);
         const rows = await read({ operation: GET, params: [counter] }, options);
         return valueIn(rows, 'not-applied');
       },

@@ -175,6 +175,8 @@ export function createDatabases(
       const limits = withPreset(options?.limits);
       const params = [databaseNameIn(from), databaseNameIn(to), limitsJson(limits)];
       const isPast = [at, index, cluster].some((value) => value !== undefined);
+      if (!isPast && options?.key !== undefined)
+        throw badRequest('key decrypts backups: add at, index or cluster, or remove it');
       return isPast
         ? forkFromBackup({ ...options, limits, from, to })
         : change(FORK, params, options);
@@ -185,8 +187,10 @@ export function createDatabases(
     },
     [DELETE_AGED]: ({ name, id }, minAgeMs, options) =>
       change(DELETE, [name, id, minAgeMs], options),
-    setLimits: async (name, limits, options) =>
-      change(SET_LIMITS, [databaseNameIn(name), limitsJson(limits)], options),
+    async setLimits(name, limits, options) {
+      checkOptions('databases.setLimits', options, CALL_OPTIONS);
+      return change(SET_LIMITS, [databaseNameIn(name), limitsJson(limits)], options);
+    },
     async setReadOnly(name, readOnly, options) {
       checkOptions('databases.setReadOnly', options, CALL_OPTIONS);
       if (typeof readOnly !== 'boolean') throw badRequest('readOnly must be true or false');

@@ -8,6 +8,7 @@ import { keysOfRandomToken } from '../../wire/access/token-proof.ts';
 import type { ListOptions, ModuleCall } from '../../wire/module-operation.ts';
 import { CREATE, LIST, REVOKE } from '../../wire/modules/tokens.ts';
 import type { StatementResult } from '../../wire/result.ts';
+import { CALL_OPTIONS, checkOptions, LIST_OPTIONS } from '../call-options.ts';
 import type { CallOptions } from '../statements.ts';
 import { fillRandom } from '../web-apis.ts';
 
@@ -65,6 +66,7 @@ export function createTokens(
   }
   return {
     async create(name, what, options) {
+      checkOptions('tokens.create', options, CALL_OPTIONS);
       const { ttlMs = null, ...grant } = { ...what };
       const random = new Uint8Array(RANDOM_BYTES);
       fill(random);
@@ -75,9 +77,15 @@ export function createTokens(
       const entry = await send<TokenEntry>({ operation: CREATE, params }, options).catch(explain);
       return { ...entry, token };
     },
-    revoke: (name, options) => send({ operation: REVOKE, params: [name] }, options),
-    list: async ({ prefix = null, after = null, limit = null, ...options } = {}) =>
-      send({ operation: LIST, params: [prefix, after, limit] }, options),
+    async revoke(name, options) {
+      checkOptions('tokens.revoke', options, CALL_OPTIONS);
+      return send({ operation: REVOKE, params: [name] }, options);
+    },
+    async list(options) {
+      checkOptions('tokens.list', options, [...LIST_OPTIONS, ...CALL_OPTIONS]);
+      const { prefix = null, after = null, limit = null } = options ?? {};
+      return send({ operation: LIST, params: [prefix, after, limit] }, options);
+    },
   };
 }
 

@@ -3,6 +3,7 @@
 import { afterOf, positionArgs } from '../../wire/modules/positions.ts';
 import { DELETE, LIST, SET, UPDATE } from '../../wire/modules/webhooks.ts';
 import type { SqlInput } from '../../wire/value.ts';
+import { CALL_OPTIONS, checkOptions } from '../call-options.ts';
 import type { ModuleCalls } from '../module-calls.ts';
 import type { CallOptions } from '../statements.ts';
 
@@ -125,6 +126,8 @@ export function updateParams(
 export function createWebhooks({ write }: ModuleCalls): Webhooks {
   return {
     async set(name, target, options) {
+      checkOptions('a webhook', target, ['url', 'secret', 'tables', 'after']);
+      checkOptions('webhooks.set', options, CALL_OPTIONS);
       const { index } = await write(
         { operation: SET, params: targetParams(name, target) },
         options,
@@ -132,6 +135,13 @@ export function createWebhooks({ write }: ModuleCalls): Webhooks {
       return { index };
     },
     async update(name, changes = {}, options) {
+      checkOptions('a change of a webhook', changes, [
+        'secret',
+        'overlapMs',
+        'after',
+        'maxBodyBytes',
+      ]);
+      checkOptions('webhooks.update', options, CALL_OPTIONS);
       const { index } = await write(
         { operation: UPDATE, params: updateParams(name, changes) },
         options,
@@ -139,9 +149,11 @@ export function createWebhooks({ write }: ModuleCalls): Webhooks {
       return { index };
     },
     async delete(name, options) {
+      checkOptions('webhooks.delete', options, CALL_OPTIONS);
       return (await write({ operation: DELETE, params: [name] }, options)).rowsAffected > 0;
     },
     async list(options) {
+      checkOptions('webhooks.list', options, CALL_OPTIONS);
       const { rows } = await write({ operation: LIST, params: [] }, options);
       return JSON.parse(rows![0]![0] as string);
     },

@@ -2,7 +2,9 @@
  * An HTTP-only driver, for callers with a custom `fetch`. Otherwise `connect` falls back to HTTP by
  * itself.
  */
+
 import type { TokenFunction } from '../../wire/access/token-format.ts';
+import { checkOptions } from '../call-options.ts';
 import type { Driver } from '../driver.ts';
 import { credentialsFor } from './credentials.ts';
 import { Dispatcher } from './dispatcher.ts';
@@ -29,7 +31,9 @@ export interface HttpOptions {
  *
  * const db = connect('https://db.example.com', { token, http: overHttp, webSocket: false });
  */
-export function overHttp({ urls, token, fetch }: HttpOptions): Driver {
+export function overHttp(options: HttpOptions): Driver {
+  checkOptions('overHttp', options, ['urls', 'token', 'fetch']);
+  const { urls, token, fetch } = options;
   const runtime = webRuntime({ webSocket: undefined, fetch });
   const limits = DEFAULT_REMOTE_LIMITS;
   const dispatcher = new Dispatcher({

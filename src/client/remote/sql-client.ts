@@ -6,12 +6,22 @@
 import type { ClusterStatus } from '../../node/contract.ts';
 import { withoutCredentials } from '../../util/redact-url.ts';
 import type { TokenFunction } from '../../wire/access/token-format.ts';
-import { refuseForeignLock } from '../../wire/modules/locks/fencing.ts';
+import { checkLock } from '../../wire/modules/locks/fencing.ts';
 import type { Statement } from '../../wire/operation.ts';
 import type { StatementFailure, StatementResult } from '../../wire/result.ts';
 import type { Params } from '../../wire/value.ts';
 import { actionArguments } from '../action-arguments.ts';
-import { createCallLimits, statementText } from '../call-options.ts';
+import {
+  ACT_OPTIONS,
+  BATCH_OPTIONS,
+  CALL_OPTIONS,
+  checkOptions,
+  createCallLimits,
+  EXECUTE_OPTIONS,
+  STATEMENT_FIELDS,
+  statementText,
+  TXN_OPTIONS,
+} from '../call-options.ts';
 import type {
   BatchOptions,
   Client,
@@ -27,7 +37,8 @@ import { databaseOfUrls, urlList } from '../database-url.ts';
 import { Dates } from '../dates.ts';
 import type { CallLimits, Driver, DriverQuery, DriverResult } from '../driver.ts';
 import { createReads } from '../reads.ts';
-import { toExecuteResult, wantsArrays } from '../results.ts';
+import { toExecuteResult, wantsArrays, withoutPosition } from '../results.ts';
+import { checkIntegers } from '../rows.ts';
 import { requireApis } from '../web-apis.ts';
 import { plainClock } from './http/clock.ts';
 import {
@@ -80,7 +91,7 @@ const EMPTY_SCRIPT = ';';
 /**
  * Creates a small SQL-only client that sends each call as an HTTP request. Use it where bundle size
  * or cold start matters. It retries writes with an idempotency key, so each is applied at most
- * once. Throws `BAD_REQUEST` if `urls` is empty, or if they select different databases.
+ * once. Throws `BAD_REQUEST` for an unknown option, if `urls` is empty, or if they select different databases.
  *
  * @example
  * import { connectSql } from 'quorlite/client/sql';
@@ -103,7 +114,9 @@ export function sqlClientOn<S extends SharingDefinition = SharingDefinition>(
   options: SqlClientOptions,
   keys: () => WriteKey = () => new WriteKey(clock),
 ): SqlClient<S> {
+  checkOptions('connectSql', options, ['token', 'integers', 'timeoutMs', 'fetch']);
   const { token, integers = 'auto', timeoutMs, fetch } = options;
+  checkIntegers(integers);
   const nodes = urlList(urls).map((url) => withoutCredentials(url).replace(/\/+$/, ''));
   const database = databaseOfUrls(nodes);
   const exchange = new HttpExchange({ urls: nodes, token, fetch }, clock);
@@ -181,10 +194,24 @@ export function sqlClientOn<S extends SharingDefinition = SharingDefinition>(
     return toExecuteResult<T>(result, index, integers, wantsArrays(options), options?.decode);
   }
 
-  return {
+  async function executeWithLock<T>(
+    statement: Statement,
+    options: ExecuteOptions,
+  ): Promise<ExecuteResult<T>> {
+    try {
+      const [result] = await client.txn([statement], options);
+      return result as ExecuteResult<T>;
+    } catch (error) {
+      throw withoutPosition(error);
+    }
+  }
+
+  const client: SqlClient<S> = {
     ...reads,
     async execute<T = Row>(...[text, given, options]: Parameters<Client['execute']>) {
+      checkOptions('execute', options, EXECUTE_OPTIONS);
       const { sql, params } = statementText(text, given);
+      if (options?.lock !== undefined) return executeWithLock<T>({ sql, params }, options);
       const json = await encodeParams(params, callLimits(options));
       const body = { sql, params: json, slow: options?.slow };
       return write('/v1/execute', [sql], body, options, (response) =>
@@ -192,12 +219,13 @@ export function sqlClientOn<S extends SharingDefinition = SharingDefinition>(
       );
     },
     async txn<T = Row>(statements: readonly (Statement | Sql)[], options?: TxnOptions) {
+      checkOptions('txn', options, TXN_OPTIONS);
+      const lock = checkLock(options?.lock, database);
       const given = statements as readonly Statement[];
+      for (const one of given) if ('sql' in one) checkOptions('a statement', one, STATEMENT_FIELDS);
       const dated = dates.statements(given, callLimits(options));
       const list = (dated instanceof Promise ? await dated : dated).map(jsonStatement);
       const texts = given.map(({ sql }) => sql);
-      refuseForeignLock(options?.lock, database);
-      const lock = options?.lock && { key: options.lock.key, token: options.lock.token };
       const sent = list.length > 0 ? list : EMPTY_TXN;
       const body = { statements: sent, guard: options?.guard, slow: options?.slow, lock };
       return write('/v1/txn', texts, body, options, ({ results, index }) =>
@@ -207,8 +235,10 @@ export function sqlClientOn<S extends SharingDefinition = SharingDefinition>(
       );
     },
     async batch<T = Row>(sql: string, options?: BatchOptions) {
+      checkOptions('batch', options, BATCH_OPTIONS);
+      const lock = checkLock(options?.lock, database);
       const script = sql === '' ? EMPTY_SCRIPT : sql;
-      const body = { sql: script, atomic: options?.atomic, slow: options?.slow };
+      const body = { sql: script, atomic: options?.atomic, slow: options?.slow, lock };
       return write('/v1/batch', [sql], body, options, ({ results, index }) => ({
         index,
         results: statementsFromJson(results).map((one: StatementResult | StatementFailure) =>
@@ -217,14 +247,19 @@ export function sqlClientOn<S extends SharingDefinition = SharingDefinition>(
       }));
     },
     async act(name, given, options) {
+      checkOptions('act', options, ACT_OPTIONS);
       const args = jsonParams(actionArguments(name, given));
       return write(`/v1/actions/${encodeURIComponent(name)}`, [], { args }, options, (response) =>
         executed<Row>(statementFromJson(response), response.index, options),
       );
     },
-    status: async (options) => driver.status(callLimits(options)),
+    async status(options) {
+      checkOptions('status', options, CALL_OPTIONS);
+      return driver.status(callLimits(options));
+    },
     async close() {
       exchange.closed = true;
     },
   };
+  return client;
 }

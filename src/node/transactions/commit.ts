@@ -35,5 +35,6 @@ export function encodeCommit(commit: Commit, replica: Host['replica']): Uint8Arr
   if (isOvertaken) restamp(transaction, replica.proposals.wall());
   const mayMove = isOvertaken && replica.stateMachine.level >= Since.commitTime;
   const flags = mayMove ? FLAG_ENTRY_TIME | (takesAnyIds ? FLAG_ANY_ID : 0) : 0;
-  return encodeTranscript(transaction.seed, transaction.transcript, isSlow, flags);
+  const { seed, transcript, fence } = transaction;
+  return encodeTranscript(seed, transcript, isSlow, flags, fence);
 }

@@ -227,7 +227,9 @@ export class Executor {
 
   #leaveView(transaction: Transaction): void {
     const { database, snapshot, view } = transaction;
-    const keep = transaction.holdsLock && database.lock.canPassOn(must(snapshot));
+    // The commit of a fenced transaction may well fail, so the next holder must not see its writes.
+    const mayKeep = transaction.holdsLock && transaction.fence === undefined;
+    const keep = mayKeep && database.lock.canPassOn(must(snapshot));
     const left = this.#viewsOf(transaction).leave(transaction, keep);
     const { isKept, isSlow } = left ?? { isKept: false, isSlow: view.isSlow };
     this.send(transaction, { type: 'leftView', isKept, isSlow });

@@ -11,7 +11,9 @@ import { asQuorliteError, type QuorliteError } from '../../util/error.ts';
 import { fitsShare } from '../../util/shares.ts';
 import { type Command, decodeCommand } from '../../wire/command.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
+import { lockUnsupported } from '../../wire/held-lock.ts';
 import { COMMIT_CODE, isStep, runsSql, STEP_CODE } from '../../wire/operation.ts';
+import * as Since from '../../wire/since.ts';
 import {
   decodeStep,
   FLAG_EXCLUSIVE,
@@ -306,6 +308,7 @@ export class TransactionGate implements WriteGate {
       });
       return;
     }
+    if (step.lock && machine.level < Since.fencedWrites) throw lockUnsupported();
     const claim = new Claim({ owner: ownerOf(step.id), database: write.database });
     const open = this.#holders.size;
     // Read-only transactions may use only half of the slots, and tokens leave a reserve.

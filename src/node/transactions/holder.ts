@@ -6,6 +6,7 @@ import type { Progress } from '../../state-machine/interactive/view-contract.ts'
 import type { LockRecord } from '../../state-machine/modules/write-locks.ts';
 import { type IdSupply, noSupply } from '../../state-machine/sequences/id-ranges.ts';
 import { type Command, SEED_BYTES } from '../../wire/command.ts';
+import type { HeldLock } from '../../wire/held-lock.ts';
 import { FLAG_SLOW } from '../../wire/operation.ts';
 import * as Since from '../../wire/since.ts';
 import * as Steps from '../../wire/transaction-steps.ts';
@@ -60,7 +61,7 @@ export interface ActiveDatabase {
 /** What the gate gives a new holder. */
 type Admission = Pick<Common, 'machine' | 'database' | 'claim' | 'arrivedAt' | 'maxIdleMs'>;
 type Identity = Admission & Pick<Common, 'id' | 'ticket' | 'scope' | 'user' | 'steps'>;
-type Terms = Pick<Transaction, 'mode' | 'seed' | 'budget'>;
+type Terms = Pick<Transaction, 'mode' | 'seed' | 'budget' | 'fence'>;
 
 /** Only `transitions.ts` assigns its fields. `Views` updates the contents of `view` and `draft`, and `Turns` those of `turn`. */
 export type Holder = Transaction | BareLock;
@@ -143,6 +144,8 @@ export class Transaction extends Common {
   readonly seed: Uint8Array;
   /** The flags of its begin, and the limit of its token or database on the steps of all its statements together. */
   readonly budget: { readonly slow: boolean; readonly isBrief: boolean; readonly maxSteps: number };
+  /** The distributed lock that its commit requires. */
+  readonly fence: HeldLock | undefined;
   /** Its statements. A read-only transaction records only those in `settings`. */
   readonly transcript: Recorded[] = [];
   /** The statements that set savepoints or PRAGMAs. */
@@ -161,11 +164,12 @@ export class Transaction extends Common {
   /** Its commit goes through the log. */
   needsLog: boolean = false;
 
-  constructor(identity: Identity, { mode, seed, budget }: Terms) {
+  constructor(identity: Identity, { mode, seed, budget, fence }: Terms) {
     super(identity);
     this.mode = mode;
     this.seed = seed;
     this.budget = budget;
+    this.fence = fence;
     this.draft = mode === 'concurrent' ? emptyDraft() : null;
   }
 
@@ -210,6 +214,7 @@ export function newHolder(begin: Request, given: Admission, random: Uint8Array):
     mode: isConcurrent ? 'concurrent' : (action as Steps.TransactionMode),
     seed: random.slice(0, SEED_BYTES),
     budget: { slow: has(FLAG_SLOW), isBrief: has(Steps.FLAG_BRIEF), maxSteps: limit },
+    fence: begin.step.lock,
   };
   if (isBare) return new BareLock(identity, terms, has(Steps.FLAG_EXCLUSIVE));
   return new Transaction(identity, terms);

@@ -325,7 +325,8 @@ export class Transitions {
     transaction.bytes += statement.bytes.length + NOTE_BYTES + idBytes(statement.ids);
     transaction.claim.force(this.#transcripts, transaction.bytes);
     const { entryBytes } = must(transaction.snapshot).settings;
-    const commitBytes = transaction.bytes + HEADER_BYTES + 3 * transaction.scope.length;
+    const textLength = transaction.scope.length + (transaction.fence?.key.length ?? 0);
+    const commitBytes = transaction.bytes + HEADER_BYTES + 3 * textLength;
     if (commitBytes > entryBytes) return tooLong(entryBytes);
     return transaction.holdsLock ? null : this.#transcripts.refusal(transaction.claim, 0);
   }

@@ -2,8 +2,8 @@
  * Applies the output of `drizzle-kit generate`, and maintains `__drizzle_migrations` as Drizzle's
  * own migrators do. The format of the files, not the installed drizzle-orm, selects the table's layout.
  */
-import { CALL_OPTIONS, checkOptions } from '../../client/call-options.ts';
-import type { CallOptions } from '../../client/contract.ts';
+import { checkOptions, FENCED_OPTIONS } from '../../client/call-options.ts';
+import type { FencingOptions } from '../../client/contract.ts';
 import { quotedName } from '../../sql/names.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import { listFolder, readText } from '../local-files.ts';
@@ -30,12 +30,14 @@ interface Journal {
  * Drizzle migrations: a directory, or the default export of drizzle-kit's `migrations.js` for
  * runtimes without a file system. `timeoutMs` applies to each file and defaults to 10 minutes, not counting long writes.
  */
-export type DrizzleMigrations = CallOptions & { readonly migrationsTable?: string | undefined } & (
+export type DrizzleMigrations = FencingOptions & {
+  readonly migrationsTable?: string | undefined;
+} & (
     | { readonly migrationsFolder: string }
     | { readonly journal?: Journal; readonly migrations: { readonly [key: string]: string } }
   );
 
-const OPTIONS = ['migrationsFolder', 'migrationsTable', 'journal', 'migrations', ...CALL_OPTIONS];
+const OPTIONS = ['migrationsFolder', 'migrationsTable', 'journal', 'migrations', ...FENCED_OPTIONS];
 /** Ends a statement, even without a semicolon. */
 const BREAKPOINT = '--> statement-breakpoint';
 const JOURNAL = 'meta/_journal.json';

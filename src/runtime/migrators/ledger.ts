@@ -3,8 +3,8 @@
  * servers start concurrently. The tool's own table determines what is pending, so an imported
  * database resumes where it was.
  */
-import { CALL_OPTIONS, checkOptions } from '../../client/call-options.ts';
-import type { CallOptions, Client } from '../../client/contract.ts';
+import { checkOptions, FENCED_OPTIONS } from '../../client/call-options.ts';
+import type { Client, FencingOptions } from '../../client/contract.ts';
 import { sectionError, upSectionOf } from '../../sql/migration-sections.ts';
 import { quotedName, quotedText } from '../../sql/names.ts';
 import { resolveDeadline } from '../../util/deadline.ts';
@@ -58,9 +58,9 @@ export interface Ledger<F extends MigrationFile> {
 export async function applyPending<F extends MigrationFile>(
   client: MigrationClient,
   ledger: Ledger<F>,
-  options: CallOptions,
+  options: FencingOptions,
 ): Promise<Migrated> {
-  const { signal } = options;
+  const { signal, lock } = options;
   const applied: string[] = [];
   for (let taken = 0; ; ) {
     // The order matters: a process that applies a file after the first read takes this id, which
@@ -78,6 +78,7 @@ export async function applyPending<F extends MigrationFile>(
     try {
       const result = await client.migrate([migration], {
         signal,
+        lock,
         ...resolveDeadline(options, MIGRATION_TIMEOUT_MS),
       });
       if (result.applied.length > 0) applied.push(name);
@@ -147,7 +148,7 @@ async function select(
  * The migrations of Prisma or Wrangler: a directory, or an ordered list for runtimes without a file
  * system. `timeoutMs` applies to each file and defaults to 10 minutes, not counting long writes.
  */
-export type MigrationSource = CallOptions &
+export type MigrationSource = FencingOptions &
   ({ readonly migrationsFolder: string } | { readonly migrations: readonly MigrationFile[] });
 
 /** Throws `BAD_REQUEST`. `own` lists the caller's additional options. */
@@ -156,7 +157,7 @@ export function filesOf(
   own: readonly string[],
   readFolder: (folder: string) => MigrationFile[],
 ): readonly MigrationFile[] {
-  checkOptions('migrate', source, ['migrationsFolder', 'migrations', ...own, ...CALL_OPTIONS]);
+  checkOptions('migrate', source, ['migrationsFolder', 'migrations', ...own, ...FENCED_OPTIONS]);
   if (source && 'migrationsFolder' in source) return readFolder(source.migrationsFolder);
   return checkFiles(source?.migrations);
 }

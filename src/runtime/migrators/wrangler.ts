@@ -1,5 +1,5 @@
 /** Applies Wrangler's migrations, and maintains `d1_migrations` as `wrangler d1 migrations apply` does. */
-import type { CallOptions } from '../../client/contract.ts';
+import type { FencingOptions } from '../../client/contract.ts';
 import { checkDialect, fromD1, NO_OP, splitScript, withoutOptimize } from '../../sql/d1-dialect.ts';
 import { quotedText } from '../../sql/names.ts';
 import { firstTokens } from '../../sql/tokenizer.ts';
@@ -25,7 +25,7 @@ export interface WranglerOptions {
 export async function applyWrangler(
   client: MigrationClient,
   files: readonly MigrationFile[],
-  options: WranglerOptions & CallOptions,
+  options: WranglerOptions & FencingOptions,
 ): Promise<Migrated> {
   checkDialect(options.dialect);
   const ledger: Ledger<MigrationFile> = {

@@ -1,7 +1,8 @@
 /** Migrations from a directory of SQL files. */
 
 import { createHash } from 'node:crypto';
-import type { CallOptions, Client } from '../../client/contract.ts';
+import { callOptionsIn } from '../../client/call-options.ts';
+import type { CallOptions, Client, FencingOptions } from '../../client/contract.ts';
 import { beginOfStatement } from '../../state-machine/database/sql-text.ts';
 import { countLineEnds } from '../../util/decode-text.ts';
 import { amendError, QuorliteError } from '../../util/error.ts';
@@ -25,15 +26,16 @@ export function withMigrationFolders(client: Client): Client {
 export async function migrateFiles(
   client: Client,
   files: readonly MigrationFile[],
-  options: CallOptions | undefined,
+  options: FencingOptions | undefined,
 ): ReturnType<Client['migrate']> {
+  const reads = callOptionsIn(options);
   try {
     return await client.migrate(files.map(plain), options);
   } catch (error) {
-    const same = await asApplied(client, files, error, options);
-    if (same === null) throw await withFile(client, files, error, options);
+    const same = await asApplied(client, files, error, reads);
+    if (same === null) throw await withFile(client, files, error, reads);
     return client.migrate(same.map(plain), options).catch(async (again: unknown) => {
-      throw await withFile(client, same, again, options);
+      throw await withFile(client, same, again, reads);
     });
   }
 }

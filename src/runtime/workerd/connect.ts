@@ -70,6 +70,12 @@ export function connectObserved<S extends SharingDefinition = SharingDefinition>
   const { node = 1, name, shortLived = false, ...rest } = options;
   if (typeof shortLived !== 'boolean') throw badRequest('shortLived must be true or false');
   if (typeof target === 'string' || isList(target)) {
+    if (name !== undefined || options.node !== undefined) {
+      throw badRequest(
+        'name and node select a Durable Object, and need a binding: remove them',
+        'select a database with a URL that ends in /databases/NAME',
+      );
+    }
     if (!shortLived) return connectRemote(target, rest);
     throw badRequest(
       'shortLived needs a Durable Object binding or a stub',
@@ -77,6 +83,14 @@ export function connectObserved<S extends SharingDefinition = SharingDefinition>
     );
   }
   const isStandalone = name !== undefined || typeof target === 'function' || isStub(target);
+  if (name !== undefined && (typeof target === 'function' || isStub(target)))
+    throw badRequest(
+      'name needs a Durable Object binding, because a stub has chosen its object: remove it',
+    );
+  if (isStandalone && options.node !== undefined)
+    throw badRequest(
+      'node selects a cluster node, and cannot be combined with name or a stub: remove it',
+    );
   const find = finder(target, node, name);
   // A stub stays broken if its object is reset during a request, so each request gets a new one.
   const fetchThere = (input: string | URL | Request, init?: RequestInit): Promise<Response> =>

@@ -1,5 +1,6 @@
 /** Standalone databases: one Durable Object per name. */
 
+import { checkOptions } from '../../util/check-options.ts';
 import { asQuorliteError, badRequest, QuorliteError } from '../../util/error.ts';
 import { type Grant, isSyncOnly, readGrant } from '../../wire/access/grant.ts';
 import { bearerHeader, type TokenFunction } from '../../wire/access/token-format.ts';
@@ -48,9 +49,10 @@ export async function forwardToDatabase(
   namespace: ObjectNamespace,
   name: string,
   request: Request,
-  { basePath }: { readonly basePath: string },
+  options: { readonly basePath: string },
 ): Promise<Response> {
-  return forwardByName(namespace, name, request, { basePath, creates: false });
+  checkOptions('forwardToDatabase', options, ['basePath']);
+  return forwardByName(namespace, name, request, { basePath: options.basePath, creates: false });
 }
 
 /** With `creates`, any request creates the database, so the name must not come from the request. */
@@ -86,6 +88,7 @@ export async function deleteDatabase(
   name: string,
   options: { readonly token?: string | TokenFunction | undefined } = {},
 ): Promise<void> {
+  checkOptions('deleteDatabase', options, ['token']);
   const given = options.token;
   const token = typeof given === 'function' ? await given({ refused: false }) : given;
   await callDatabase(databaseOf(namespace, name), 'DELETE', '', token);

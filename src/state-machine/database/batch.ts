@@ -8,8 +8,9 @@
  */
 import { RebuildSpans } from '../../sql/rebuild-spans.ts';
 import { amendError, badRequest, QuorliteError } from '../../util/error.ts';
+import { HELD_LOCK } from '../../wire/held-lock.ts';
 import { readLongText } from '../../wire/long-text.ts';
-import { FLAG_ATOMIC } from '../../wire/operation.ts';
+import { FLAG_ATOMIC, FLAG_CALLS } from '../../wire/operation.ts';
 import type { OperationResult, StatementFailure, StatementResult } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
 import type { Sliced } from '../time-slicing.ts';
@@ -25,6 +26,8 @@ import { withTemp } from './temp-objects.ts';
 /** `context.input` is positioned after the op code. */
 export function* runBatch(context: CommandContext): Sliced<OperationResult> {
   const flags = context.flags();
+  // The lock has been checked with the module operations.
+  if (flags & FLAG_CALLS && context.level >= Since.fencedWrites) HELD_LOCK.read(context.input);
   const sql = yield* context.slicer.steps(readLongText(context.input));
   context.finish();
   if (

@@ -7,7 +7,7 @@
 import { BASELINE, findUpSection, sectionError } from '../../sql/migration-sections.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import { hexOf } from '../../util/hex.ts';
-import { MIGRATIONS, type Migration as SentMigration } from '../../wire/operation.ts';
+import { LAYOUTS, MIGRATIONS, type Migration as SentMigration } from '../../wire/operation.ts';
 import type { OperationResult } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
 import { runLegacyMigration } from '../legacy/migrations.ts';
@@ -58,7 +58,11 @@ export function* runMigrate(context: CommandContext): Sliced<OperationResult> {
 }
 
 function migrationsOf(context: CommandContext): Migration[] {
-  const migrations = [...MIGRATIONS.read(context.input)];
+  const { input, level } = context;
+  // A lock has been checked with the module operations.
+  const sent =
+    level >= Since.fencedWrites ? LAYOUTS.migrate.read(input).migrations : MIGRATIONS.read(input);
+  const migrations = [...sent];
   context.finish();
   migrations.sort((a, b) => a.id - b.id);
   for (let i = 1; i < migrations.length; i++) {

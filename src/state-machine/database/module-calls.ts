@@ -3,14 +3,14 @@
  * attempt.
  */
 import { ByteReader } from '../../wire/bytes.ts';
-import { Op } from '../../wire/operation.ts';
+import { FIRST_MODULE_CODE } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import type { AdmittedEntry } from '../sessions/admission.ts';
 import { publicError } from './errors.ts';
 import type { CommandContext } from './executor.ts';
 
 /**
- * Returns the outcome, or null for a transaction whose SQL must still run. The caller then settles
+ * Returns the outcome, or null for a command whose SQL must still run. The caller then settles
  * the modules.
  */
 export function startCalls(
@@ -22,7 +22,7 @@ export function startCalls(
   const modules = context.modules();
   const body = new ByteReader(input.bytes, starts[ordinal], ends[ordinal]);
   try {
-    if (input.bytes[body.at] !== Op.txn) {
+    if (input.bytes[body.at]! >= FIRST_MODULE_CODE) {
       return { ok: true, index, result: { type: 'statement', result: modules.run(body) } };
     }
     modules.prepare(ordinal, body.raw(body.remaining));

@@ -4,7 +4,7 @@
  * afterwards if some failed. The thread abandons the entry if SQL would depend on a result that has
  * become invalid.
  */
-import { Op } from '../../wire/operation.ts';
+import { FIRST_MODULE_CODE } from '../../wire/operation.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import { type AdmittedEntry, Verdict } from '../sessions/admission.ts';
 import type { Sliced } from '../time-slicing.ts';
@@ -40,7 +40,7 @@ export function* runModules(
     const start = entry.starts[ordinal]!;
     if (verdicts[ordinal] !== Verdict.run || !entry.hasCalls(start)) continue;
     if (context.slicer.due()) yield;
-    if (entry.input.bytes[start] === Op.txn) last = ordinal;
+    if (entry.input.bytes[start]! < FIRST_MODULE_CODE) last = ordinal;
     const outcome = startCalls(context, entry, ordinal);
     if (outcome === null) {
       answers.set(ordinal, modules.resultsOf(ordinal).map(cloneable));

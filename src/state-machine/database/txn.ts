@@ -40,7 +40,7 @@ export function* runTxn(context: CommandContext): Sliced<OperationResult> {
   const { input } = context;
   const flags = context.flags();
   if (flags & FLAG_TRANSCRIPT && context.level >= Since.interactiveTransactions)
-    return yield* runTranscript(context);
+    return yield* runTranscript(context, flags);
   const guard = readGuard(input, flags);
   if (guard !== undefined) checkGuard(context, guard);
   const count = input.uint();

@@ -4,6 +4,7 @@
  */
 import { ByteReader } from '../../wire/bytes.ts';
 import { SEED_BYTES } from '../../wire/command.ts';
+import { FLAG_CALLS } from '../../wire/operation.ts';
 import type { OperationResult, StatementResult } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
 import { transactionEnded } from '../../wire/transaction-steps.ts';
@@ -25,7 +26,7 @@ import {
 } from './transcript.ts';
 
 /** Runs a `txn` that is a transcript. `context.input` is positioned after its flags. */
-export function* runTranscript(context: CommandContext): Sliced<OperationResult> {
+export function* runTranscript(context: CommandContext, flags: number): Sliced<OperationResult> {
   const { host, input } = context;
   const notes = new ByteReader(input.blob());
   if (notes.remaining === 0) {
@@ -39,8 +40,9 @@ export function* runTranscript(context: CommandContext): Sliced<OperationResult>
   host.entropy = new CommandEntropy();
   host.entropy.seed(seed);
   const finalIds: StatementResult[] = [];
+  const hasLock = (flags & FLAG_CALLS) !== 0 && context.level >= Since.fencedWrites;
   try {
-    const run = (): Sliced<void> => replay(context, notes, seed, finalIds);
+    const run = (): Sliced<void> => replay(context, notes, seed, finalIds, hasLock);
     yield* slicedSavepoint(context, 'txn', () => context.keys.during(run));
   } finally {
     context.sequences.source = null;
@@ -55,10 +57,11 @@ function* replay(
   notes: ByteReader,
   seed: Uint8Array,
   finalIds: StatementResult[],
+  hasLock: boolean,
 ): Sliced<void> {
   const { input, slicer } = context;
   const entryWall = context.host.wall;
-  const count = input.uint();
+  const count = input.uint() - Number(hasLock);
   const statements = new Statements(context, yield* planOf(context, notes, count));
   for (let position = 0; position < count; position++) {
     // A failing statement does not read all its parameters, so find its end first.
@@ -80,6 +83,8 @@ function* replay(
     input.at = end;
     if (slicer.due()) yield;
   }
+  // The lock has been checked with the module operations.
+  if (hasLock) input.at = endOfEncoded(input.bytes, input.at, context.end);
   context.finish();
 }
 

@@ -6,12 +6,22 @@
  *     field `transcript`: 32 B seed, then per statement u8 flags, uint wall, uint digest,
  *     and with `FLAG_IDS` its ids (`../sequences/id-ranges.ts`)
  *     (empty if the transaction was lost)
+ *
+ * With `FLAG_CALLS`, one more statement follows, which checks a distributed lock and has no note.
  */
 import { must } from '../../util/assert.ts';
 import type { QuorliteError } from '../../util/error.ts';
 import { ByteWriter } from '../../wire/bytes.ts';
 import { Digest } from '../../wire/digest.ts';
-import { FLAG_SLOW, FLAG_TRANSCRIPT, Op } from '../../wire/operation.ts';
+import type { HeldLock } from '../../wire/held-lock.ts';
+import { fencingStatement } from '../../wire/modules/locks/fencing.ts';
+import {
+  FLAG_CALLS,
+  FLAG_SLOW,
+  FLAG_TRANSCRIPT,
+  Op,
+  writeStatement,
+} from '../../wire/operation.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import { type IdRanges, writeIdRanges } from '../sequences/id-ranges.ts';
 import type { Sliced, TimeSlicer } from '../time-slicing.ts';
@@ -70,6 +80,7 @@ export function encodeTranscript(
   statements: readonly Recorded[],
   slow: boolean,
   flags: number = 0,
+  lock?: HeldLock,
 ): Uint8Array {
   const notes = new ByteWriter(seed.length + (statements.length + 1) * NOTE_BYTES);
   let bytes = 0;
@@ -83,10 +94,11 @@ export function encodeTranscript(
   }
   const out = new ByteWriter(notes.length + bytes + 32);
   out.u8(Op.txn);
-  out.u8(FLAG_TRANSCRIPT | (slow ? FLAG_SLOW : 0));
+  out.u8(FLAG_TRANSCRIPT | (slow ? FLAG_SLOW : 0) | (lock ? FLAG_CALLS : 0));
   out.blob(notes.view());
-  out.uint(statements.length);
+  out.uint(statements.length + (lock ? 1 : 0));
   for (const statement of statements) out.raw(statement.bytes);
+  if (lock) writeStatement(out, fencingStatement(lock), statements.length);
   return out.view();
 }
 

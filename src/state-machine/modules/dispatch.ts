@@ -13,7 +13,7 @@ import { releaseOf } from '../../wire/feature-level.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import { HOLD } from '../../wire/modules/locks/fencing.ts';
 import { moduleOperation } from '../../wire/modules/operations.ts';
-import { Op } from '../../wire/operation.ts';
+import { FIRST_MODULE_CODE } from '../../wire/operation.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
 import { type BoundValue, readParams } from '../../wire/value.ts';
@@ -108,7 +108,7 @@ function resolveOperation(
 
 /** Validates the module operations in `body` without running them. */
 export function refuseCalls(body: Uint8Array, level: number): void {
-  if (body[0] !== Op.txn) {
+  if (body[0]! >= FIRST_MODULE_CODE) {
     resolveOperation(body[0]!, new ByteReader(body, 1), level);
     return;
   }

@@ -1,4 +1,5 @@
 /** Locks in the state machine: mutual exclusion and log order, even when clients die. */
+
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
@@ -19,6 +20,7 @@ import { fencingStatement, HOLD } from '../../wire/modules/locks/fencing.ts';
 import { ACQUIRE, LIST, RELEASE, RENEW, TURN } from '../../wire/modules/locks/operations.ts';
 import type { Operation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
+import * as Since from '../../wire/since.ts';
 import type { SqlInput, SqlValue } from '../../wire/value.ts';
 import type { StateMachine } from '../contract.ts';
 
@@ -130,6 +132,38 @@ describe('a lock', () => {
     expect(lost).toMatchObject(failure('LOCK_LOST'));
     expect(held).toMatchObject(failure('LOCK_LOST'));
     expect(rowsOf(machine, 'SELECT count(*) FROM t')).toEqual([[1]]);
+  });
+
+  describe.each(['batch', 'migrate'] as const)('as the condition of a %s', (op) => {
+    function under(token: number, id: number): Operation {
+      const sql = `CREATE TABLE t${id} (n)`;
+      const lock = { key: 'job', token };
+      if (op === 'batch') return { op, sql, atomic: false, lock };
+      return { op, migrations: [{ id, name: 'table', sql }], lock };
+    }
+    const TABLES = "SELECT name FROM sqlite_schema WHERE name GLOB 't*'";
+
+    it('is checked at the position of the write in its entry', () => {
+      placesAt(0, queue('a'), queue('b'));
+      const outcomes = applyAt(1, under(1, 1), call(RELEASE, 'job', 1), under(1, 2), under(2, 3));
+      expect(outcomes).toMatchObject([
+        { ok: true },
+        { ok: true },
+        failure('LOCK_LOST'),
+        { ok: true },
+      ]);
+      expect(rowsOf(machine, TABLES)).toEqual([['t1'], ['t3']]);
+    });
+
+    it('is malformed below its feature level, as it is for release 0.7', () => {
+      machine.close();
+      machine = openTestMachine();
+      raiseLevel(machine, Since.fencedWrites - 1);
+      placesAt(0, queue('a'));
+      expect(() => machine.validate(operationBytes(under(1, 1)))).toThrow('needs Quorlite 0.8');
+      expect(applyAt(1, under(1, 1))).toMatchObject([failure('BAD_REQUEST')]);
+      expect(rowsOf(machine, TABLES)).toEqual([]);
+    });
   });
 
   it('wakes a waiter when it becomes the holder', () => {

@@ -462,7 +462,7 @@ export class Admission implements AdmittedEntry {
     if (runsSql(op, this.#level)) {
       this.verdicts[ordinal] = Verdict.run;
       this.runs++;
-      if (op === Op.txn && this.hasCalls(start)) this.calls++;
+      if (this.hasCalls(start)) this.calls++;
       return;
     }
     if (this.hasCalls(start)) {
@@ -484,7 +484,7 @@ export class Admission implements AdmittedEntry {
    * Whether the operation at `start` is or contains a module operation. Always false below level 2.
    */
   hasCalls(start: number): boolean {
-    return this.#level >= Since.modules && hasCalls(this.input.bytes, start);
+    return this.#level >= Since.modules && hasCalls(this.input.bytes, start, this.#level);
   }
 
   /** Performs an operation on sessions or settings. New settings take effect after this entry. */

@@ -7,8 +7,9 @@ import { NAME_WORK_MIN_LENGTH } from '../../sql/cost.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import { releaseOf } from '../../wire/feature-level.ts';
+import { lockUnsupported } from '../../wire/held-lock.ts';
 import { SET } from '../../wire/modules/cache.ts';
-import { hasCalls, isStep, Op } from '../../wire/operation.ts';
+import { hasCalls, isStep, lockOffset, Op } from '../../wire/operation.ts';
 import { decodeOperation } from '../../wire/operation-reader.ts';
 import * as Since from '../../wire/since.ts';
 import { carriedOperation } from '../../wire/transaction-steps.ts';
@@ -49,6 +50,10 @@ export function validateOperation(
       `a commit of pages needs ${releaseOf(Since.pageCommits)} on all nodes`,
       { hint: 'finish the upgrade, so that the cluster reaches feature level 5' },
     );
+  if (lockOffset(body, 0) > 0) {
+    if (level < Since.fencedWrites) throw lockUnsupported();
+    refuseMalformed(features, body);
+  }
   if (isStep(body[0])) {
     if (level < Since.interactiveTransactions)
       throw new QuorliteError(

@@ -3,7 +3,9 @@
  * hundred thousand.
  */
 import { ByteReader, refuseInvalidUtf8, SQL_TEXT } from '../../wire/bytes.ts';
-import { type DecodedStatement, isStep, Op } from '../../wire/operation.ts';
+import { HELD_LOCK } from '../../wire/held-lock.ts';
+import { HOLD } from '../../wire/modules/locks/fencing.ts';
+import { type DecodedStatement, isStep, lockOffset, Op } from '../../wire/operation.ts';
 import { readOperation, readStatement, readTransaction } from '../../wire/operation-reader.ts';
 import { decodeStep } from '../../wire/transaction-steps.ts';
 import { readParams } from '../../wire/value.ts';
@@ -22,9 +24,15 @@ export function refuseMalformed(features: Features, body: Uint8Array): void {
 
 /**
  * The statements of a transaction. Only module operations have their strings and values decoded.
- * Throws `BAD_REQUEST`.
+ * For a `batch` or `migrate` with a lock, the result is the check of that lock. Throws `BAD_REQUEST`.
  */
 export function callsOf(body: Uint8Array): readonly DecodedStatement[] {
+  const lockAt = lockOffset(body, 0);
+  if (lockAt > 0) {
+    const { key, token } = HELD_LOCK.read(new ByteReader(body, lockAt));
+    const params = [key, token];
+    return [{ sql: HOLD.name, params, many: undefined, expect: undefined, call: true }];
+  }
   const reader = new ValidatingReader(body, 1);
   const { statements } = readTransaction(reader, () => {
     const { at } = reader;

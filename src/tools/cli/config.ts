@@ -19,7 +19,7 @@ import { CONNECTION_FLAGS, targetOf } from './connection.ts';
 import { AUTO_TLS_FLAG, DEFAULT_FILE, loadConfig, NODE_FLAGS, wantsAutoTls } from './node-flags.ts';
 import { createNodeRequest } from './survey/node-request.ts';
 import { printTable } from './table.ts';
-import { quoted } from './usage.ts';
+import { quoted, refuseFlags } from './usage.ts';
 
 const initCommand: Command = {
   name: 'init',
@@ -110,6 +110,7 @@ async function init({ flags, positionals, output }: Invocation): Promise<void> {
   const text = configTemplate({ ...values, ...more });
   const pin = `TLS fingerprint for clients: ${fingerprint}`;
   if (flags.on('stdout')) {
+    refuseFlags(flags, ['force'], 'with --stdout');
     await output.write(text);
     if (secure) output.note(pin);
     return;

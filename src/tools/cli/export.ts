@@ -18,7 +18,7 @@ import { DATABASE_FLAGS, databaseTargetOf, URL_DETAILS, withClient } from './con
 import { ENCRYPTION_FLAGS, encryptionVariables, hasEncryptionFlag } from './encryption-flags.ts';
 import { printExport, saveExport } from './export-files.ts';
 import { CONSISTENCY_SHAPE, parseConsistency } from './shell/consistency.ts';
-import { asUsage, UsageError } from './usage.ts';
+import { asUsage, refuseFlags, UsageError } from './usage.ts';
 
 const EXTENSIONS: { readonly [ending: string]: ExportFormat } = {
   '.db': 'sqlite',
@@ -95,6 +95,7 @@ async function runExport(invocation: Invocation): Promise<void> {
   const dataDir = flags.text('data-dir');
   if (dataDir !== undefined && urls.length > 0)
     throw new UsageError('--data-dir cannot be combined with URLs');
+  if (dataDir !== undefined) refuseFlags(flags, ['token', 'tls'], 'with --data-dir');
   if (dataDir === undefined && hasEncryptionFlag(invocation))
     throw new UsageError('encryption keys apply only with --data-dir; exports are not encrypted');
   const run = async (client: Client): Promise<void> => {

@@ -22,7 +22,7 @@ import { NODE_FLAGS } from './node-flags.ts';
 import { queuedStderr } from './queued-stderr.ts';
 import { StopRequest } from './stop-request.ts';
 import { selectedDatabase } from './survey/node-request.ts';
-import { UsageError } from './usage.ts';
+import { refuseFlags, UsageError } from './usage.ts';
 
 const DEFAULT_LISTEN = '127.0.0.1:4000';
 
@@ -103,6 +103,7 @@ async function run(invocation: Invocation): Promise<number> {
     throw new UsageError(
       'encryption keys apply only with --copy: otherwise a proxy stores nothing',
     );
+  if (location === undefined) refuseFlags(flags, ['engine', 'extra-engines'], 'without --copy');
   const keys = location === undefined ? {} : encryptionOptions(invocation);
   const logger = new ProcessLog(
     { log: config.log ?? 'info', logFormat: config.logFormat ?? null },

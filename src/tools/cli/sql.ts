@@ -12,7 +12,7 @@ import { ROW_FORMATS, type RowFormat } from './shell/format.ts';
 import { runInteractive } from './shell/interactive.ts';
 import type { Shell } from './shell/runner.ts';
 import { runText } from './shell/script.ts';
-import { quoted, UsageError } from './usage.ts';
+import { quoted, refuseFlags, UsageError } from './usage.ts';
 
 export const sqlCommand: Definition = {
   argumentSyntax: '[URL…]',
@@ -65,6 +65,7 @@ async function sql(invocation: Invocation): Promise<number> {
   if (flags.text('command') !== undefined && flags.text('file') !== undefined) {
     throw new UsageError('-c and -f cannot be combined');
   }
+  if (output.json && flags.text('format') !== 'json') refuseFlags(flags, ['format'], 'with --json');
   const script = positionals.find((word) => !URL.canParse(word) && existsSync(word));
   if (script !== undefined) {
     throw new UsageError(

@@ -1,4 +1,5 @@
 /** Command-line usage errors, which exit with code 2. */
+import type { Flags } from './command.ts';
 
 /** Thrown for invalid arguments. `hint` shows the correct usage. */
 export class UsageError extends Error {
@@ -9,6 +10,12 @@ export class UsageError extends Error {
     super(message);
     this.hint = hint;
   }
+}
+
+/** Throws `UsageError` if one of `names` is given, although it has no effect `when`, such as "with --from". */
+export function refuseFlags(flags: Flags, names: readonly string[], when: string): void {
+  const given = names.find((name) => flags.text(name) !== undefined);
+  if (given !== undefined) throw new UsageError(`--${given} has no effect ${when}`, 'remove it');
 }
 
 /** Quotes a word if necessary, so that it can be pasted into a shell. */

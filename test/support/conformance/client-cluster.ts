@@ -71,7 +71,7 @@ export function testClientCluster(fixture: ClientFixture): void {
       expect(new TextDecoder().decode(csv)).toBe('a,b\n,""\n1.0,"1"\n');
       expect(join(await collect(client.export({ tables }))).length).toBe(2 * 4096);
       await expectCode(collect(client.export({ tables: ['no such'] })), 'NOT_FOUND');
-      await expectCode(collect(client.export({ table } as object)), 'BAD_REQUEST');
+      expect(() => client.export({ table } as object)).toThrow("option 'table'");
     });
 
     test('export can be cancelled early', async () => {

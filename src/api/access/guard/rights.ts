@@ -15,7 +15,9 @@ import {
   type ScopeName,
 } from '../../../wire/access/grant.ts';
 import { tableScopeOf } from '../../../wire/access/scope.ts';
+import type { HeldLock } from '../../../wire/held-lock.ts';
 import { changesOwnRecord, LIST as LIST_DATABASES } from '../../../wire/modules/databases.ts';
+import { HOLD } from '../../../wire/modules/locks/fencing.ts';
 import { moduleOperation } from '../../../wire/modules/operations.ts';
 import { FIRST_MODULE_CODE, hasCalls, isImport, isUserWrite, Op } from '../../../wire/operation.ts';
 import { decodeOperation } from '../../../wire/operation-reader.ts';
@@ -82,10 +84,16 @@ export function checkWrite(grant: Grant, operation: Uint8Array): void {
   }
 }
 
+/** Throws `FORBIDDEN` unless the grant could put the lock into a `txn`. */
+export function checkHeldLock(grant: Grant, { key }: HeldLock): void {
+  checkRight(grant, rightForCall(HOLD.name));
+  if (isRestricted(grant)) checkCall(grant, HOLD.name, [key]);
+}
+
 /** Names and arguments of the module calls in an encoded operation. Throws `BAD_REQUEST`. */
 export function callsIn(operation: Uint8Array): (readonly [string, unknown])[] {
   if (!hasCalls(operation, 0)) return [];
-  if (operation[0] === Op.txn) {
+  if (operation[0]! < FIRST_MODULE_CODE) {
     return callsOf(operation).flatMap(({ call, sql, params }) => (call ? [[sql, params]] : []));
   }
   const decoded = decodeOperation(operation);

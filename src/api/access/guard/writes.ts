@@ -50,7 +50,7 @@ import { type Guard, runQueued, thrownBy } from './guard.ts';
 import { PAID_ATTEMPTS } from './paid-writes.ts';
 import type { Queue } from './queue.ts';
 import type { Quotas } from './quotas.ts';
-import { checkWrite, rightFor } from './rights.ts';
+import { checkHeldLock, checkWrite, rightFor } from './rights.ts';
 import { countOpening, countWrite } from './session-limits.ts';
 import { isAboutSession, sessionOpenedBy, TokenSessions } from './sessions.ts';
 import type { TokenShare } from './token-share.ts';
@@ -273,7 +273,8 @@ function admitWrite(guard: Guard, operation: Uint8Array, isPaid: boolean = false
  * read-only.
  */
 function admitStep(guard: Guard, step: Uint8Array): Uint8Array {
-  const { action, flags, statement, operation } = decodeStep(step);
+  const { action, flags, statement, operation, lock } = decodeStep(step);
+  if (lock) checkHeldLock(guard.grant, lock);
   // It would escape the check of its database.
   if (changesOwnRecord(operation?.[0])) guard.needs('admin');
   if (operation) admitWrite(guard, operation);

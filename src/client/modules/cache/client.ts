@@ -1,5 +1,6 @@
 /** The client of `db.cache()`. */
 
+import { badRequest } from '../../../util/error.ts';
 import type { ModuleOperation } from '../../../wire/module-operation.ts';
 import {
   CLEAR,
@@ -14,15 +15,18 @@ import {
 import { checkEncoding, readContent, writeContent } from '../../../wire/modules/content.ts';
 import type { StatementResult } from '../../../wire/result.ts';
 import type { SqlInput, SqlValue } from '../../../wire/value.ts';
-import { CALL_OPTIONS, checkOptions } from '../../call-options.ts';
+import { CALL_OPTIONS, checkOptions, FENCED_OPTIONS, READ_OPTIONS } from '../../call-options.ts';
 import type { Driver } from '../../driver.ts';
-import type { ModuleCalls } from '../../module-calls.ts';
-import type { CallOptions, ReadOptions } from '../../statements.ts';
+import { type ModuleCalls, refuseConditionWithLock } from '../../module-calls.ts';
+import type { ReadOptions } from '../../statements.ts';
 import type { Locks } from '../locks/client.ts';
-import type { Cache, CacheEntry, CacheOptions, CacheResult } from './contract.ts';
+import type { Cache, CacheEntry, CacheOptions, CacheResult, CacheSetOptions } from './contract.ts';
 import { type Filling, getOrSet } from './get-or-set.ts';
 
 export type * from './contract.ts';
+
+const DELETE_OPTIONS: readonly string[] = ['onlyIf', ...FENCED_OPTIONS];
+const SET_OPTIONS: readonly string[] = ['ttlMs', 'keepTtl', ...DELETE_OPTIONS];
 
 export function createCaches(
   { change: write, read, list }: ModuleCalls,
@@ -54,25 +58,36 @@ export function createCaches(
     /** `params` may throw. */
     function change(
       what: ModuleOperation,
-      options: CallOptions | undefined,
+      options: CacheSetOptions | undefined,
+      names: readonly string[],
       params: () => SqlInput[],
     ): ReturnType<Cache<T>['swap']> {
-      return write(ofKind(what, volatile), params, options, resultIn);
+      function checkedParams(): SqlInput[] {
+        checkOptions('this write to a cache', options, names);
+        refuseConditionWithLock(options, options?.onlyIf);
+        if (volatile && options?.lock !== undefined)
+          throw badRequest(
+            'a write to a volatile cache cannot check a lock',
+            'nothing was applied; use a durable cache, or onlyIf with a version',
+          );
+        return params();
+      }
+      return write(ofKind(what, volatile), options ? checkedParams : params, options, resultIn);
     }
 
     async function entries(
       keys: readonly string[],
       options: ReadOptions | undefined,
     ): Promise<(CacheEntry<T> | undefined)[]> {
+      checkOptions('a read of a cache', options, READ_OPTIONS);
       return (await read({ operation: get, params: [cache, ...keys] }, options)).map(entryIn);
     }
 
     function setter(previous: boolean): Cache<T>['swap'] {
       return (key, value, options) =>
-        change(SET, options, () => {
+        change(SET, options, SET_OPTIONS, () => {
           const params: SqlInput[] = [cache, key, encode(value)];
           if (options || previous) {
-            checkOptions('set', options, ['ttlMs', 'keepTtl', 'onlyIf', ...CALL_OPTIONS]);
             const { ttlMs = null, onlyIf, keepTtl = false } = options ?? {};
             params.push(ttlMs, conditionOf(onlyIf), keepTtl, previous);
           }
@@ -85,6 +100,7 @@ export function createCaches(
         const mayPeek = options?.consistency === 'stale' && !options.signal;
         const value = mayPeek ? peek?.(cache, key, get !== GET) : undefined;
         if (value === undefined) return (await own.getEntry(key, options))?.value;
+        checkOptions('a read of a cache', options, READ_OPTIONS);
         return value === null ? undefined : decode(value);
       },
       getEntry: async (key, options) => (await entries([key], options))[0],
@@ -97,19 +113,20 @@ export function createCaches(
       set: setter(false),
       swap: setter(true),
       take: async (key, options) => {
-        return (await change(DELETE, options, () => [cache, key, null, true])).previous;
+        return (await change(DELETE, options, FENCED_OPTIONS, () => [cache, key, null, true]))
+          .previous;
       },
       delete: (key, options) =>
-        change(DELETE, options, () => [cache, key, conditionOf(options?.onlyIf)]),
-      clear: (options) => change(CLEAR, options, () => [cache]),
+        change(DELETE, options, DELETE_OPTIONS, () => [cache, key, conditionOf(options?.onlyIf)]),
+      clear: (options) => change(CLEAR, options, FENCED_OPTIONS, () => [cache]),
       async getOrSet(key, make, options) {
         checkOptions('getOrSet', options, ['ttlMs', ...CALL_OPTIONS]);
         const filling: Filling<T> = {
-          reserve: (call) => change(RESERVE_KEY, call, () => [cache, key]),
+          reserve: (call) => change(RESERVE_KEY, call, CALL_OPTIONS, () => [cache, key]),
           async store(value, version) {
             const content = encode(value);
             const params = [cache, key, content, options?.ttlMs ?? null, version, false, true];
-            const result = await change(SET, options, () => params);
+            const result = await change(SET, options, SET_OPTIONS, () => params);
             if ('previous' in result) return result.previous as T;
             return decode(typeof content === 'string' ? content : new Uint8Array(content));
           },

@@ -3,7 +3,7 @@
 import type { ListOptions } from '../../../wire/module-operation.ts';
 import type { CacheChange } from '../../../wire/modules/cache.ts';
 import type { EncodingOptions } from '../../../wire/modules/content.ts';
-import type { CallOptions, ReadOptions } from '../../statements.ts';
+import type { FencingOptions, ReadOptions } from '../../statements.ts';
 
 /** A cached value with its version. */
 export interface CacheEntry<T = unknown> {
@@ -24,11 +24,11 @@ export interface CacheResult {
 }
 
 /** Options for `Cache.delete`. */
-export interface CacheDeleteOptions extends CallOptions, Pick<CacheChange, 'onlyIf'> {}
+export interface CacheDeleteOptions extends FencingOptions, Pick<CacheChange, 'onlyIf'> {}
 
 /** Options for `Cache.set` and `Cache.swap`. */
 export interface CacheSetOptions
-  extends CallOptions,
+  extends FencingOptions,
     Pick<CacheChange, 'ttlMs' | 'keepTtl' | 'onlyIf'> {}
 
 /**
@@ -77,11 +77,11 @@ export interface Cache<T = unknown> {
   /** Like `set`, but also returns the previous value as `previous`. */
   swap(key: string, value: T, options?: CacheSetOptions): Promise<CacheResult & { previous?: T }>;
   /** Atomically deletes an entry and returns its value. Of several concurrent callers, only one receives the value. */
-  take(key: string, options?: CallOptions): Promise<T | undefined>;
+  take(key: string, options?: FencingOptions): Promise<T | undefined>;
   /** Deletes an entry. `changed` is false if the entry did not exist or `onlyIf` was not met. */
   delete(key: string, options?: CacheDeleteOptions): Promise<CacheResult>;
   /** Atomically deletes all entries of this cache. */
-  clear(options?: CallOptions): Promise<CacheResult>;
+  clear(options?: FencingOptions): Promise<CacheResult>;
 }
 
 /** Options for `db.cache`. */
@@ -95,4 +95,4 @@ export interface CacheOptions extends EncodingOptions {
 }
 
 /** Options for `Cache.getOrSet`. */
-export type GetOrSetOptions = Omit<CacheSetOptions, 'onlyIf' | 'keepTtl'>;
+export type GetOrSetOptions = Omit<CacheSetOptions, 'onlyIf' | 'keepTtl' | 'lock'>;

@@ -7,8 +7,8 @@
 import { badRequest, QuorliteError } from '../../../util/error.ts';
 import { retry } from '../../../util/retry.ts';
 import { MAIN } from '../../../wire/databases.ts';
+import type { HeldLock } from '../../../wire/held-lock.ts';
 import type { ListOptions } from '../../../wire/module-operation.ts';
-import type { HeldLock } from '../../../wire/modules/locks/fencing.ts';
 import { ACQUIRE, LIST, RELEASE, RENEW } from '../../../wire/modules/locks/operations.ts';
 import { aborted, clientClosed } from '../../abort.ts';
 import { CALL_OPTIONS, checkOptions } from '../../call-options.ts';
@@ -57,7 +57,7 @@ export interface LockOptions extends CallOptions {
 export type LeadOptions = Omit<LockOptions, 'waitMs' | 'token'>;
 
 /**
- * A distributed lock that this client holds. Pass it as the `lock` option of `txn` to commit only while the lock is
+ * A distributed lock that this client holds. Pass it as the `lock` option of a write to apply it only while the lock is
  * held, or send its fencing `token` to external systems so that they can reject an earlier holder.
  *
  * @example
@@ -65,11 +65,11 @@ export type LeadOptions = Omit<LockOptions, 'waitMs' | 'token'>;
  * await db.txn([{ sql: 'INSERT INTO payments VALUES (7)' }], { lock });
  */
 export interface Lock extends HeldLock {
-  /** The name of its database. Absent for `main`. It fences only transactions of that database. */
+  /** The name of its database. Absent for `main`. It fences only writes of that database. */
   readonly database?: string;
   /** Aborts when the lock is released, or is lost because its lease could not be renewed in time. */
   readonly signal: AbortSignal;
-  /** Releases the lock. Never rejects: if the cluster is unreachable, the lock is freed when its lease expires. */
+  /** Releases the lock. Rejects only for invalid options: if the cluster is unreachable, the lock is freed when its lease expires. */
   release(options?: CallOptions): Promise<void>;
   /** Releases the lock at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void>;
@@ -126,7 +126,11 @@ export function createLocks(
     holder: context,
     lock,
     // A value that is not a number is rejected like 0.
-    semaphore: (key, permits, options) => lock(key, { ...options, permits: Number(permits) || 0 }),
+    async semaphore(key, permits, options) {
+      if (options?.permits !== undefined && options.permits !== permits)
+        throw badRequest('semaphore takes its permits as the second argument: remove the option');
+      return lock(key, { ...options, permits: Number(permits) || 0 });
+    },
     async lead(key, work, options) {
       checkOptions('lead', options, LEAD_OPTIONS);
       if (typeof work !== 'function') throw badRequest('lead requires a key and a function');
@@ -172,7 +176,7 @@ async function acquire(
   options: LockOptions = {},
 ): Promise<Lock> {
   const { ttlMs = DEFAULT_TTL_MS, waitMs = 10_000, maxHoldMs = Infinity, owner, token } = options;
-  const { signal, timeoutMs, permits = null } = options;
+  const { signal, timeoutMs, waitForLongWrites, permits = null } = options;
   const { calls, clock } = context;
   const until = clock.monotonicMs() + waitMs;
   for (;;) {
@@ -182,7 +186,7 @@ async function acquire(
         ? { operation: ACQUIRE, params: [key, ttlMs, waitMs > 0, owner ?? null, permits] }
         : { operation: RENEW, params: [key, token, ttlMs] };
     if (signal?.aborted) throw aborted(signal, 'not-applied');
-    const pending = calls.write(request, { timeoutMs });
+    const pending = calls.write(request, { timeoutMs, waitForLongWrites });
     const { rows, index } = await unlessAborted(clock, signal, pending, (onOrphan) => {
       void release(context, key, Number(onOrphan.rows[0]![0]));
     });
@@ -276,6 +280,7 @@ function startRenewing(context: LockContext, { key, token, ...lease }: HeldLock 
     ...(context.database && { database: context.database }),
     signal: lost.signal,
     async release(options?: CallOptions) {
+      checkOptions('release', options, CALL_OPTIONS);
       if (leave('was released')) await release(context, key, token, options);
     },
     [Symbol.asyncDispose]: () => lock.release(),

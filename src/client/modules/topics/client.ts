@@ -4,10 +4,10 @@ import type { ListOptions } from '../../../wire/module-operation.ts';
 import { checkEncoding, type EncodingOptions, readContent } from '../../../wire/modules/content.ts';
 import { afterOf, positionArgs } from '../../../wire/modules/positions.ts';
 import { EVENTS, LIST, publishCall } from '../../../wire/modules/topics/operations.ts';
-import { checkOptions } from '../../call-options.ts';
+import { CALL_OPTIONS, checkOptions, FENCED_OPTIONS } from '../../call-options.ts';
 import type { Driver } from '../../driver.ts';
 import type { ModuleCalls } from '../../module-calls.ts';
-import type { CallOptions, ReadOptions } from '../../statements.ts';
+import type { CallOptions, FencingOptions, ReadOptions } from '../../statements.ts';
 import { POLL_MARGIN_MS } from '../retry-wait.ts';
 import { subscriptionPages } from '../subscription-pages.ts';
 import {
@@ -23,7 +23,7 @@ import { follow, type TopicEvent } from './listen.ts';
 export type { TopicEvent } from './listen.ts';
 
 /** Options for `db.notify`. */
-export interface NotifyOptions extends CallOptions, EncodingOptions {}
+export interface NotifyOptions extends FencingOptions, EncodingOptions {}
 
 /** Options for `db.listen`. */
 export interface ListenOptions extends EncodingOptions {
@@ -90,6 +90,8 @@ export interface Topics {
   deleteGroup(topic: string, group: string, options?: CallOptions): Promise<boolean>;
 }
 
+const NOTIFY_OPTIONS: readonly string[] = ['encoding', ...FENCED_OPTIONS];
+
 /** Returns the decoder for the events of one subscription. Throws `BAD_REQUEST`. */
 function readerFor({ encoding }: EncodingOptions = {}): <T>(content: string | Uint8Array) => T {
   checkEncoding(encoding);
@@ -108,6 +110,7 @@ export function createTopics(
   const { write, list } = calls;
   return {
     async notify(topic, value, options) {
+      checkOptions('notify', options, NOTIFY_OPTIONS);
       const { index } = await write(
         publishCall({ topic, notify: value, encoding: options?.encoding }),
         options,
@@ -151,7 +154,10 @@ export function createTopics(
       );
     },
     groups: (options) => listGroups(calls, options),
-    deleteGroup: (topic, group, options) => deleteGroup(calls, topic, group, options),
+    async deleteGroup(topic, group, options) {
+      checkOptions('deleteGroup', options, CALL_OPTIONS);
+      return deleteGroup(calls, topic, group, options);
+    },
     topics: async (options) =>
       (await list(LIST, [], { ...options, integers: 'auto' })).map(
         ([topic, events, oldest, newest]) => ({ topic, events, oldest, newest }) as TopicEntry,

@@ -105,7 +105,7 @@ export class Connection implements Runner {
   readonly client: AnyClient;
   readonly options: AdapterOptions;
   readonly #run: Client['run'];
-  readonly #asArrays: StatementDefaults & { minIndex: number | undefined; format: 'arrays' };
+  readonly #forWrites: StatementDefaults & { minIndex: number | undefined; format: 'arrays' };
 
   constructor(client: AnyClient, options: AdapterOptions & { readonly minIndex?: number }) {
     if (typeof client?.queryRaw !== 'function') {
@@ -115,7 +115,7 @@ export class Connection implements Runner {
     this.client = client;
     this.options = options;
     this.#run = createRun(client.queryRaw, client.execute, 'auto');
-    this.#asArrays = {
+    this.#forWrites = {
       consistency,
       timeoutMs,
       waitForLongWrites,
@@ -126,7 +126,7 @@ export class Connection implements Runner {
   }
 
   run(sql: string, params: readonly unknown[], signal?: AbortSignal): Promise<ArrayResult> {
-    const options = signal === undefined ? this.#asArrays : { ...this.#asArrays, signal };
+    const options = signal === undefined ? this.#forWrites : { ...this.#forWrites, signal };
     const send = mayRead(sql) ? this.#run : this.client.execute;
     return sendLimited(sql, (text) => send(text, params as SqlInput[], options));
   }
@@ -143,21 +143,21 @@ export class Connection implements Runner {
     const isRead = list.every(({ sql }) => mayRead(sql) && !/foreign_keys/i.test(sql));
     const read = isRead && (await this.#read(list));
     if (read) return read;
-    return this.client.txn(list, this.#asArrays).catch((error) => {
+    return this.client.txn(list, this.#forWrites).catch((error) => {
       if (!lacksRowid(error)) throw error;
       const given = list.map(({ params }, at) => ({ sql: statements[at]!.sql, params }));
-      return this.client.txn(given, this.#asArrays);
+      return this.client.txn(given, this.#forWrites);
     });
   }
 
   /** Sends statements unchanged, as one atomic write. */
   writeAll(statements: readonly Statement[], signal?: AbortSignal): Promise<ArrayResult[]> {
-    return this.client.txn(statements, { ...this.#asArrays, signal });
+    return this.client.txn(statements, { ...this.#forWrites, signal });
   }
 
   /** Runs a script atomically, and returns the number of its statements. */
   async script(sql: string): Promise<number> {
-    return (await this.client.batch(sql, this.#asArrays)).results.length;
+    return (await this.client.batch(sql, this.#forWrites)).results.length;
   }
 
   /** With `locks`, a concurrent transaction takes the write lock. */
@@ -180,7 +180,7 @@ export class Connection implements Runner {
   /** Returns null if the batch must run as a write. */
   async #read(list: readonly OrmStatement[]): Promise<ArrayResult[] | null> {
     const read = async ({ sql, params }: OrmStatement): Promise<ArrayResult> => {
-      const result = await this.client.queryRaw(sql, params as SqlInput[], this.#asArrays);
+      const result = await this.client.queryRaw(sql, params as SqlInput[], this.#forWrites);
       const { columns, rows, index } = result;
       return { rowsAffected: 0, lastInsertRowid: 0, columns, rows, index };
     };

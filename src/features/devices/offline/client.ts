@@ -1,5 +1,10 @@
 /** Assembles the clients of a node in offline mode from the driver of an ordinary client. */
-import { createCallLimits, type FillLimits } from '../../../client/call-options.ts';
+import {
+  CALL_OPTIONS,
+  checkOptions,
+  createCallLimits,
+  type FillLimits,
+} from '../../../client/call-options.ts';
 import { createClient } from '../../../client/client.ts';
 import type { Client } from '../../../client/contract.ts';
 import type { Driver, DriverQuery } from '../../../client/driver.ts';
@@ -92,7 +97,10 @@ export async function openOfflineClients(
         second,
         third,
       )) as Client['live'],
-    ready: async (call) => void (await local.queryRaw('SELECT 1', undefined, call)),
+    async ready(call) {
+      checkOptions('ready', call, CALL_OPTIONS);
+      await local.queryRaw('SELECT 1', undefined, call);
+    },
     database: () => {
       throw new QuorliteError('NOT_SUPPORTED', 'a device in offline mode has one database', {
         hint: 'start a node for each database, with its own storage and URLs that end in /databases/NAME',

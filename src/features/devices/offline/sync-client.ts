@@ -3,7 +3,7 @@
  * survives a restart of the node, as when another tab takes it over.
  */
 import { aborted, clientClosed } from '../../../client/abort.ts';
-import type { FillLimits } from '../../../client/call-options.ts';
+import { CALL_OPTIONS, checkOptions, type FillLimits } from '../../../client/call-options.ts';
 import type { CallLimits, Driver, WriteOutcome } from '../../../client/driver.ts';
 import type { CallOptions } from '../../../client/statements.ts';
 import { isUnknownName, unconfirmed } from '../../../observer/unknown-names.ts';
@@ -132,7 +132,10 @@ export class SyncClient {
       name: K,
       argument: Calls[K][0],
       options?: CallOptions,
-    ) => void (await this.#call(name, argument, this.#callLimits(options)));
+    ) => {
+      checkOptions(name, options, CALL_OPTIONS);
+      await this.#call(name, argument, this.#callLimits(options));
+    };
     return {
       status: () => this.#status,
       onStatus: (listener) => {
@@ -492,6 +495,7 @@ export class SyncClient {
   }
 
   async #list(list: string, after: number, options?: CallOptions): Promise<ListedWrite[]> {
+    checkOptions(list, options, CALL_OPTIONS);
     const writes: ListedWrite[] = [];
     for (;;) {
       const page = await this.#call(

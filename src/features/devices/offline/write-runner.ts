@@ -195,7 +195,8 @@ function queueableStatements(operation: Uint8Array): readonly Statement[] {
   if (!isQueueable(operation)) {
     if (operation[0] === Op.action)
       throw needsConnection('an action', 'start the node with shared: true');
-    if (operation[0] === Op.batch) throw needsConnection('a batch that is not atomic');
+    if (operation[0] === Op.batch)
+      throw needsConnection('a batch that is not atomic, or has a lock');
     throw needsConnection('a transaction with a guard, a lock or a module operation');
   }
   const statements = statementsOf(operation);

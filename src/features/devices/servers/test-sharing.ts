@@ -10,6 +10,7 @@ import type { Callback, NodeService } from '../../../node/contract.ts';
 import { ProcessLog } from '../../../runtime/servers/process-log.ts';
 import { loadStartNode } from '../../../runtime/servers/select-runtime.ts';
 import { reword } from '../../../state-machine/legacy/rewording.ts';
+import { checkOptions } from '../../../util/check-options.ts';
 import { amendError, badRequest, QuorliteError } from '../../../util/error.ts';
 import type { ActionRequest } from '../../../wire/action.ts';
 import { ByteWriter } from '../../../wire/bytes.ts';
@@ -71,8 +72,10 @@ export type UserRows<S extends SharingDefinition = SharingDefinition> = {
  */
 export async function testSharing<const S extends SharingDefinition>(
   definition: S,
-  { migrations, schema, engine }: SharingTestOptions,
+  options: SharingTestOptions,
 ): Promise<SharingTest<S>> {
+  checkOptions('testSharing', options, ['migrations', 'schema', 'engine']);
+  const { migrations, schema, engine } = options;
   const startNode = await loadStartNode();
   const log = new ProcessLog({ log: 'error', logFormat: null }, {});
   const { client: db, service, shutdown } = await startNode({ storage: 'memory', log, engine });

@@ -1,4 +1,5 @@
 /** `rtcLinks()`: a WebRTC transport between browsers on different devices. */
+import { checkOptions } from '../../../util/check-options.ts';
 import { QuorliteError } from '../../../util/error.ts';
 import type { BroughtLinks } from './custom-links.ts';
 import { type RtcSignal, RtcTransport } from './rtc-transport.ts';
@@ -25,7 +26,9 @@ const SUFFIX = '.rtc';
  * const nodes = { 1: 'http://kitchen.rtc', 2: 'http://hall.rtc', 3: 'http://office.rtc' };
  * const node = await startNode({ id: 2, nodes, secretRaft, links: rtcLinks({ signal }) });
  */
-export function rtcLinks({ signal, configuration = {} }: RtcOptions): BroughtLinks {
+export function rtcLinks(options: RtcOptions): BroughtLinks {
+  checkOptions('rtcLinks', options, ['signal', 'configuration']);
+  const { signal, configuration = {} } = options;
   return {
     suffix: SUFFIX,
     open(self, accept) {

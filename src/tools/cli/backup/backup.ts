@@ -12,7 +12,7 @@ import { CONNECTION_FLAGS, targetOf, URL_DETAILS, whenReady, withClient } from '
 import { writeNewFile } from '../new-file.ts';
 import { restoreCommand } from '../restore/restore.ts';
 import { verifyCommand } from '../restore/verify.ts';
-import { UsageError } from '../usage.ts';
+import { refuseFlags, UsageError } from '../usage.ts';
 import { deleteCommand } from './delete.ts';
 import { printBackups, printStatus } from './report.ts';
 
@@ -109,6 +109,7 @@ async function list(invocation: Invocation): Promise<number> {
   else if (positionals.length > 0)
     throw new UsageError('pass either --from or a cluster URL, not both');
   else {
+    refuseFlags(flags, ['token', 'tls'], 'with --from');
     const store = openServerStore(from, { patienceMs: timeoutMs });
     backups = (await listChains(store, undefined, problems)).map(describeChain);
   }

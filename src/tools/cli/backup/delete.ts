@@ -9,7 +9,7 @@ import type { Command, Invocation } from '../command.ts';
 import { CONNECTION_FLAGS, targetOf, URL_DETAILS, whenReady } from '../connection.ts';
 import type { Output } from '../output.ts';
 import { counted } from '../shell/tally.ts';
-import { UsageError } from '../usage.ts';
+import { refuseFlags, UsageError } from '../usage.ts';
 
 const KEPT_BECAUSE = {
   force: 'only its newest full backup and the log after it, which restore the latest state',
@@ -98,6 +98,7 @@ async function send(
   const timeoutMs = invocation.flags.integer('timeout');
   if (from !== undefined) {
     if (urls.length > 0) throw new UsageError('pass either --from or a cluster URL, not both');
+    refuseFlags(invocation.flags, ['token', 'tls'], 'with --from');
     return deleteBackups(openServerStore(from, { patienceMs: timeoutMs }), request, Date.now());
   }
   return whenReady(targetOf(invocation, urls), ({ backups }) =>

@@ -11,7 +11,7 @@ import { DATABASE_FLAGS, databaseTargetOf, URL_DETAILS } from '../connection.ts'
 import { printError } from '../errors.ts';
 import type { Output } from '../output.ts';
 import { pad } from '../table.ts';
-import { UsageError } from '../usage.ts';
+import { refuseFlags, UsageError } from '../usage.ts';
 import {
   type BenchConnection,
   openEmbeddedConnection,
@@ -169,6 +169,7 @@ async function open(invocation: Invocation): Promise<BenchConnection> {
     throw new UsageError(
       '--embedded starts its own cluster and cannot be combined with --database',
     );
+  refuseFlags(flags, ['token', 'tls', 'keep'], 'with --embedded');
   const sync = (flags.text('sync') ?? 'durable') as NodeConfig['sync'];
   const problem = KEY_CHECKS.sync(sync);
   if (problem !== null) throw new UsageError(`--sync ${problem}`);

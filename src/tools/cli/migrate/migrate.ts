@@ -39,7 +39,7 @@ import {
 import { interruptibly } from '../stop-request.ts';
 import { selectedDatabase } from '../survey/node-request.ts';
 import { printTable } from '../table.ts';
-import { UsageError } from '../usage.ts';
+import { refuseFlags, UsageError } from '../usage.ts';
 import {
   type Compared,
   type Comparison,
@@ -129,6 +129,9 @@ const COMMANDS: readonly Command[] = [
     examples: ['quorlite migrate check', 'quorlite migrate check --empty'],
     async run(invocation) {
       if (!invocation.flags.on('empty')) return atCluster(invocation, check);
+      if (invocation.positionals.length > 0)
+        throw new UsageError('--empty uses no cluster and cannot be combined with a URL');
+      refuseFlags(invocation.flags, ['database', 'token', 'tls'], 'with --empty');
       const files = await filesOf(invocation);
       return check({ ...invocation, files, compared: compare(files, []) }, null);
     },

@@ -1,4 +1,5 @@
 /** `quorlite databases move`: its flags and its output. */
+
 import type { Client } from '../../../client/contract.ts';
 import { formatBytes } from '../../../config/units.ts';
 import { resolveDeadline } from '../../../util/deadline.ts';
@@ -14,7 +15,7 @@ import {
 } from '../connection.ts';
 import { checkLimits } from '../exceeded-limits.ts';
 import { interruptibly } from '../stop-request.ts';
-import { asUsage, UsageError } from '../usage.ts';
+import { asUsage, refuseFlags, UsageError } from '../usage.ts';
 import { abortMove, type MoveResult, type MoveStep, moveDatabase, reserveName } from './move.ts';
 
 /** Long enough for an election and a checkpoint. */
@@ -83,6 +84,8 @@ async function run(invocation: Invocation): Promise<number | void> {
   const from = withoutDatabase(targetOf(invocation, positionals.slice(1)));
   const to = destinationOf(invocation, name);
   const deadline = resolveDeadline({ timeoutMs: flags.integer('timeout') }, TIMEOUT_MS);
+  if (to === undefined && flags.on('abort'))
+    refuseFlags(flags, ['to-token', 'to-tls'], 'without --to');
   if (flags.on('abort') && flags.on('reserve'))
     throw new UsageError('--reserve cannot be combined with --abort');
   if (flags.on('abort')) {

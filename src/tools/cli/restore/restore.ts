@@ -25,7 +25,7 @@ import { checkLimits } from '../exceeded-limits.ts';
 import { NODE_FLAGS } from '../node-flags.ts';
 import type { Output } from '../output.ts';
 import { counted } from '../shell/tally.ts';
-import { shellWord, UsageError } from '../usage.ts';
+import { refuseFlags, shellWord, UsageError } from '../usage.ts';
 import {
   askCluster,
   DATABASE_FLAG,
@@ -137,6 +137,7 @@ With a URL and --table, restores only those tables. Other tables are unchanged, 
         'omit --database and QUORLITE_DATABASE, or pass the URL of a running cluster to restore one database',
       );
     }
+    if (!flags.on('if-empty')) refuseFlags(flags, ['required'], 'without --if-empty');
     return flags.on('dry-run') ? dryRunLocally(invocation) : intoFolder(invocation);
   },
 };

@@ -30,7 +30,7 @@ import {
 } from '../connection.ts';
 import { loadConfig, NODE_FLAGS, nodeFlagsShowing } from '../node-flags.ts';
 import { removeOnSignal } from '../stop-request.ts';
-import { asUsage, shellWord, UsageError } from '../usage.ts';
+import { asUsage, refuseFlags, shellWord, UsageError } from '../usage.ts';
 
 const PROGRESS_MS = 2000;
 
@@ -115,6 +115,7 @@ export function keyOf(flags: Flags): string | undefined {
 
 /** Throws `UsageError`, `CONFIG_INVALID`. */
 export async function openSource({ flags, env, output }: Invocation): Promise<Source> {
+  refuseFlags(flags, ['token'], 'without the URL of a running cluster');
   const { resolved } = loadConfig(flags, env);
   const { backup, limits } = resolved;
   const from = flags.text('from') ?? backup?.to;

@@ -62,11 +62,12 @@ export class Rqlite {
         if (operation.guard || operation.statements.some(({ call, expect }) => call || expect)) {
           throw new QuorliteError(
             'NOT_SUPPORTED',
-            'with rqlite, txn supports only SQL statements, without expect, guard or lock',
+            'with rqlite, a write supports only SQL statements, without expect, guard or lock',
           );
         }
         return this.#txn(operation.statements, limits);
       case 'batch':
+        if (operation.lock) throw new QuorliteError('NOT_SUPPORTED', 'rqlite has no locks');
         return this.#batch(statementsOf(operation.sql), operation.atomic, limits);
       default:
         return null;
