@@ -212,3 +212,5 @@ export const relayedWrites = 7;
 export const replacedRows = 8;
 /** A batch, a migration and the commit of an interactive transaction can require a distributed lock. */
 export const fencedWrites = 8;
+/** An action reads only the rows of its group and its caller, unless it names the table in `reads` or `unfenced`. */
+export const fencedReads = 8;

@@ -46,7 +46,7 @@ describe.skipIf(!INSTALLED)(
       for (const [args, verdict] of [
         ['{', 'must be JSON'],
         ['{"group":"trip","id":"a"}', 'Allowed.'],
-        ['{"group":"trip","id":"b"}', 'a row of items that does not belong'],
+        ['{"group":"trip","id":"b"}', 'got 0'],
       ] as const) {
         await named('textbox', 'Arguments as JSON').fill(args);
         await press('Dry run');

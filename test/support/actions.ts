@@ -46,10 +46,11 @@ export function openLists(
   more: Partial<SharingDefinition> = {},
   sql: string = '',
   options?: TestMachineOptions,
+  level?: number,
 ): StateMachine {
   const machine = openTestMachine(options);
   onTestFinished(() => machine.close());
-  raiseLevel(machine);
+  raiseLevel(machine, level);
   const tables = { ...LISTS.tables, ...more.tables };
   for (const operation of [
     script(LISTS_SCHEMA + sql),

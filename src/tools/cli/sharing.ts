@@ -137,11 +137,12 @@ function printDefinition(output: Output, definition: SharingDefinition): void {
   );
   printRows(
     output,
-    ['action', 'allow', 'arguments', 'unfenced'],
+    ['action', 'allow', 'arguments', 'reads', 'unfenced'],
     Object.entries(actions).map(([name, action]) => [
       name,
       describeAllow(action),
       describeArguments(action),
+      action.reads?.join(', ') ?? '',
       action.unfenced?.join(', ') ?? '',
     ]),
   );

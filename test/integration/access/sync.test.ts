@@ -296,7 +296,7 @@ test('a direct call fails while a migration leaves the definition unsafe', async
   await node.client.execute('DROP TRIGGER quoting');
   expect(refusal).not.toContain('a secret');
   expect(refusal).toContain('NOT_READY');
-  expect(await tick()).toContain('FORBIDDEN');
+  expect(await tick()).toContain('EXPECTATION_FAILED');
 });
 
 test('an error names no table or column', async () => {

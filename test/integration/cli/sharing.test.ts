@@ -219,7 +219,7 @@ describe('quorlite sharing', { timeout: 60_000 }, () => {
     });
     expect(await tick('b')).toMatchObject({
       code: 1,
-      stdout: expect.stringMatching(/^refused FORBIDDEN in run\[0\]: .* row of items/),
+      stdout: expect.stringMatching(/^refused EXPECTATION_FAILED in run\[0\]: .*got 0/),
     });
     expect(await own.queryColumn('SELECT id FROM items WHERE done = 1')).toEqual([]);
     for (const args of [['preview'], ['try', 'tick'], ['try', 'tick', '--user=ann', '--args={']])

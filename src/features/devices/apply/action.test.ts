@@ -102,7 +102,9 @@ test('arguments have their declared types and sizes, and only `returns` gives a 
     { sql: 'SELECT :t, typeof(:i), typeof(:r), length(:b)', returns: true },
     'SELECT * FROM items',
   ];
-  const machine = openLists({ actions: { echo: { allow: 'self', args, run: statements } } });
+  const machine = openLists({
+    actions: { echo: { allow: 'self', reads: ['items'], args, run: statements } },
+  });
   const echo = (more: object) =>
     applyOne(machine, act('eve', 'echo', { t: 'éé', i: true, r: 2, ...more }));
   expect(resultOf(echo({ b: new Uint8Array(65_536) }))).toMatchObject({
@@ -138,7 +140,12 @@ test('an error keeps only its code and the text of a RAISE, except in a dry run'
   const machine = openLists(
     {
       actions: {
-        path: { allow: 'self', run: ["SELECT json_extract('{}', text) FROM items WHERE id = 'b'"] },
+        steal: { allow: ['owner'], run: ["REPLACE INTO items (id, list) VALUES ('b', :group)"] },
+        path: {
+          allow: 'self',
+          reads: ['items'],
+          run: ["SELECT json_extract('{}', text) FROM items WHERE id = 'b'"],
+        },
       },
     },
     "CREATE TRIGGER t BEFORE INSERT ON items WHEN new.text = '' BEGIN SELECT RAISE(ABORT, 'write something'); END",
@@ -149,7 +156,7 @@ test('an error keeps only its code and the text of a RAISE, except in a dry run'
     [act('ada', 'path'), 'SQL_ERROR', 'secret'],
     [act('ada', 'add', { group: ADA, id: 'b', text: 'x' }), 'SQL_CONSTRAINT', 'items.id'],
     [act('ada', 'tick', { group: ADA, id: 'x' }), 'EXPECTATION_FAILED', 'got 0'],
-    [act('ada', 'tick', { group: ADA, id: 'b' }), 'FORBIDDEN', 'row of items'],
+    [act('ada', 'steal', { group: ADA }), 'FORBIDDEN', 'row of items'],
     [act('ada', 'tick', { group: BOB, id: 'b' }), 'FORBIDDEN', 'roles'],
   ] as const) {
     const outcome = applyOne(machine, call);
@@ -285,7 +292,7 @@ test('the fence follows a column that a migration has moved', () => {
   expect(applyNext(openLists(), TICK, script(swap), TICK).map(codeOf)).toEqual([
     'ok',
     'ok',
-    'FORBIDDEN',
+    'EXPECTATION_FAILED',
   ]);
 });
 

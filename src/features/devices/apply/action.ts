@@ -18,6 +18,7 @@ import { QuorliteError } from '../../../util/error.ts';
 import { ACTION } from '../../../wire/action.ts';
 import { GROUPS_TABLE } from '../../../wire/action-tables.ts';
 import type { OperationResult, StatementResult } from '../../../wire/result.ts';
+import * as Since from '../../../wire/since.ts';
 import type { SqlValue } from '../../../wire/value.ts';
 import type { RowCount } from '../sharing/wire/action-counts.ts';
 import { scopeOf } from '../sharing/wire/pull-scopes.ts';
@@ -29,10 +30,15 @@ import { rulesOf } from './stored-rules.ts';
 import { meterOf } from './user-meter.ts';
 
 const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
+const UNSAFE_HINT =
+  "quorlite sharing show lists the problem with its fix, such as naming a table in the action's reads";
 const NO_RESULT: StatementResult = { rowsAffected: 0, lastInsertRowid: 0 };
 
 /** The contexts of dry runs, whose errors are not redacted. */
 export const dryRuns: WeakSet<CommandContext> = new WeakSet();
+
+/** On a device, the SQL of a statement as the definition has it. The device analyses that, without the fence's additions. */
+export const unfencedSql: WeakMap<Statement, string> = new WeakMap();
 
 /** The last step of each successful call on a device, within its savepoint. */
 export type AfterAction = (context: CommandContext, rule: Rule, values: Values) => void;
@@ -92,15 +98,16 @@ function* runFenced(
     if (refusal !== null) throw new QuorliteError('FORBIDDEN', refusal);
     for (position = 0; position < rule.statements.length; position++) {
       if (position > 0 && context.slicer.due()) yield;
-      const { text, expect, returns } = rule.statements[position]!;
+      const { sql, text, effect, expect, returns } = rule.statements[position]!;
       const statement = prepare(context, text);
-      const result = context.run(statement, text, bind(statement, text, values));
+      if (rules.isDevice) unfencedSql.set(statement, sql);
+      const result = context.run(statement, text, bind(statement, text, values), effect);
       if (fence.violation !== null) throw fence.violation;
       expected(result, expect);
       if (returns) returned = result;
       if (!counted || !rule.runsOnDevices) continue;
       const [target] = text.written(statement, context.schema);
-      counted.push([text.sql, fence.takeCount(target, result.rowsAffected)]);
+      counted.push([sql, fence.takeCount(target, result.rowsAffected)]);
     }
   } catch (error) {
     // After a violation, any other error may describe a row of another group.
@@ -114,7 +121,7 @@ function* runFenced(
   return returned;
 }
 
-/** Throws `NOT_READY` if a migration has made the action unsafe. */
+/** Throws `NOT_READY` if a migration or a feature level has made the action unsafe. */
 function refuseUnsafe(context: CommandContext, rules: Rules, name: string): void {
   const rule = rules.actions.get(name)!;
   // The check compiles without limits, so the statements must first compile within them. That uses fuel, so it must not
@@ -122,7 +129,9 @@ function refuseUnsafe(context: CommandContext, rules: Rules, name: string): void
   if (rule.allow instanceof SqlText) prepare(context, rule.allow);
   for (const { text } of rule.statements) prepare(context, text);
   if (rule.problem === undefined) rule.problem = rules.check(name);
-  demand(rule.problem === null, rule.problem!);
+  if (rule.problem === null) return;
+  const hint = context.level >= Since.fencedReads ? UNSAFE_HINT : undefined;
+  throw new QuorliteError('NOT_READY', rule.problem, { hint });
 }
 
 /** A reset in the change feed names this scope, so that only its devices compare their rows. */
@@ -221,12 +230,15 @@ export function isFull(error: unknown): boolean {
 /** SQLite's messages quote names and values that the user may not see. The text of a RAISE is meant for the user. */
 export function redacted(error: unknown): unknown {
   if (isOfResources(error) || error instanceof StorageError) return error;
-  const { code, sqliteCode, message } = publicError(error);
+  const { code, sqliteCode, message, hint } = publicError(error);
   if (sqliteCode === 'SQLITE_CONSTRAINT_TRIGGER')
     return new QuorliteError(code, message, { sqliteCode });
   const advice =
     code === 'NOT_READY'
       ? 'an operator must share a valid, current definition'
       : 'a dry run shows an operator why';
-  return new QuorliteError(code, `the action was not applied (${code}); ${advice}`, { sqliteCode });
+  return new QuorliteError(code, `the action was not applied (${code}); ${advice}`, {
+    sqliteCode,
+    hint: hint === UNSAFE_HINT ? hint : undefined,
+  });
 }

@@ -16,6 +16,7 @@ import {
   rowsOf,
   run,
 } from '../../../../test/support/entries.ts';
+import * as Since from '../../../wire/since.ts';
 
 const SCHEMA = `
   CREATE TABLE tags (v AS (k || 'x'), note, list TEXT, k TEXT PRIMARY KEY, u UNIQUE) WITHOUT ROWID;
@@ -52,17 +53,23 @@ const TABLES = {
   news: { everyone: true, columns: [] },
 } as const;
 
+/** These select only another group's rows, which they do not find once reads are fenced. */
+const OF_OTHERS = [
+  "UPDATE items SET done = 1 WHERE id = 'b'",
+  "UPDATE items SET list = :group WHERE id = 'b'",
+  'DELETE FROM plain',
+  "UPDATE tags SET u = 5 WHERE k = 'b'",
+];
+
 const CASES = {
   FORBIDDEN: [
-    "UPDATE items SET done = 1 WHERE id = 'b'",
-    "UPDATE items SET list = :group WHERE id = 'b'",
+    ...OF_OTHERS,
     `UPDATE items SET list = '${BOB}' WHERE id = 'a'`,
     "UPDATE items SET list = NULL WHERE id = 'a'",
     "REPLACE INTO items (id, list) VALUES ('b', :group)",
     "INSERT INTO items (id, list) VALUES ('b', :group) ON CONFLICT DO UPDATE SET done = 1",
     "DELETE FROM items WHERE id = 'a'",
     'INSERT INTO every VALUES (1)',
-    'DELETE FROM plain',
     'REPLACE INTO plain (rowid, list) VALUES (1, :group)',
     'INSERT INTO plain VALUES (CAST(:group AS BLOB), 1)',
     'INSERT INTO plain VALUES (:group || char(0), 1)',
@@ -71,7 +78,6 @@ const CASES = {
     'INSERT INTO copy SELECT * FROM source',
     "REPLACE INTO tags VALUES (0, :group, 'b', 3)",
     "UPDATE OR REPLACE tags SET u = 2 WHERE k = 'a'",
-    "UPDATE tags SET u = 5 WHERE k = 'b'",
     `UPDATE tags SET list = '${BOB}', note = :group WHERE k = 'a'`,
     `INSERT INTO tags VALUES (:group, '${BOB}', 'c', 3)`,
     `UPDATE docs SET body = json_array('${BOB}') WHERE id = 1`,
@@ -102,19 +108,28 @@ const CASES = {
 };
 
 describe.each([
-  ['off', { changeMs: 0 }],
-  ['on, and reset by large writes', { changeMs: 60_000, changeBytes: 1024 * 1024 }],
-])('with the change feed %s', (_, patch) => {
+  ['off', Since.fencedReads - 1, { changeMs: 0 }],
+  ['off', Since.fencedReads, { changeMs: 0 }],
+  [
+    'on, and reset by large writes',
+    Since.fencedReads,
+    { changeMs: 60_000, changeBytes: 1024 * 1024 },
+  ],
+])('with the change feed %s, at feature level %i', (_, level, patch) => {
   test('an action changes only rows of its group or its caller', () => {
     const actions = Object.fromEntries(
       Object.values(CASES)
         .flat()
-        .map((sql) => [sql, { allow: ['owner'], run: [sql] }]),
+        .map((sql) => {
+          const unfenced = sql.startsWith('INSERT INTO search ') ? ['search'] : [];
+          return [sql, { allow: ['owner'], reads: ['source'], unfenced, run: [sql] }];
+        }),
     );
-    const machine = openLists({ tables: TABLES, actions }, SCHEMA);
+    const machine = openLists({ tables: TABLES, actions }, SCHEMA, {}, level);
+    const fencesReads = level >= Since.fencedReads;
     resultOf(applyOne(machine, { op: 'settings', patch }));
     expect(codeOf(applyOne(machine, act('ada', 'tick', { group: ADA, id: 'b' })))).toBe(
-      'FORBIDDEN',
+      fencesReads ? 'EXPECTATION_FAILED' : 'FORBIDDEN',
     );
     // This caches a statement that empties its table without visiting the rows.
     run(machine, 'DELETE FROM plain');
@@ -126,7 +141,8 @@ describe.each([
     const before = dump();
     for (const [code, statements] of Object.entries(CASES)) {
       for (const sql of statements) {
-        expect.soft(codeOf(applyOne(machine, act('ada', sql, { group: ADA }))), sql).toBe(code);
+        const expected = fencesReads && OF_OTHERS.includes(sql) ? 'ok' : code;
+        expect.soft(codeOf(applyOne(machine, act('ada', sql, { group: ADA }))), sql).toBe(expected);
         if (code !== 'ok') expect(dump(), sql).toEqual(before);
       }
     }
@@ -138,7 +154,11 @@ test('unfenced lifts the fence for its tables only, and other commands have none
     allow: ['owner'],
     args: { id: 'text' },
     unfenced: ['drafts', 'news'],
-    run: ['INSERT INTO news VALUES (1)', 'DELETE FROM items WHERE id = :id'],
+    run: [
+      'INSERT INTO news VALUES (1)',
+      'REPLACE INTO items (id, list) VALUES (:id, :group)',
+      'DELETE FROM items WHERE id = :id',
+    ],
   } as const;
   const machine = openLists({ tables: TABLES, actions: { drop: rule } }, SCHEMA);
   const outcomes = applyNext(
@@ -181,7 +201,7 @@ test('integer groups are compared exactly, also as rowids and as the default of 
         allow: ['boss'],
         args: { id: 'integer' },
         run: [
-          'UPDATE teams SET n = 1 WHERE id = :id',
+          'INSERT INTO teams (id) VALUES (:id) ON CONFLICT DO UPDATE SET n = 1',
           'UPDATE staff SET role = role WHERE team = :group',
         ],
       },

@@ -9,6 +9,7 @@ import type { EntryHost } from '../../../state-machine/database/executor.ts';
 import { ByteReader, ByteWriter } from '../../../wire/bytes.ts';
 import type { TableLayout } from '../../../wire/modules/changes/format.ts';
 import { readValue, type SqlValue, TAG_TEXT } from '../../../wire/value.ts';
+import { unfencedSql } from './action.ts';
 
 /** The shadow tables of FTS5 and R-Tree that have one row for each row of their virtual table. */
 const SHADOW = /_(content|docsize|rowid)$/;
@@ -73,7 +74,9 @@ export class RowTrace extends Capture {
     this.listener?.begin?.(sequence);
   }
 
-  override before({ sql, from }: Statement): void {
+  override before(statement: Statement): void {
+    const { from } = statement;
+    const sql = unfencedSql.get(statement) ?? statement.sql;
     this.#sql = sql.includes(';') ? sql.slice(from, endOfStatement(sql, from)) : sql;
     this.#draws = this.#host.draws;
     this.#changes = [];

@@ -7,6 +7,7 @@ import { SqlError } from '../../../../wasm/engine.ts';
 import type { RowShape } from '../../../../wasm/sqlite/row-source.ts';
 import { shadowTablesOf } from '../../../sql/full-text.ts';
 import { foldCase, quotedName, quotedText } from '../../../sql/names.ts';
+import type { Effect } from '../../../state-machine/database/effect.ts';
 import { firstTokens } from '../../../state-machine/database/sql-text.ts';
 import { SqlText } from '../../../state-machine/database/statement-facts.ts';
 import { QuorliteError } from '../../../util/error.ts';
@@ -14,9 +15,11 @@ import { HAS_SHARING, READ_SHARING } from '../../../wire/action-tables.ts';
 import * as Since from '../../../wire/since.ts';
 import type { SqlValue } from '../../../wire/value.ts';
 import { checkAction } from '../sharing/definition/actions.ts';
+import { fencedSql } from '../sharing/definition/fenced-sql.ts';
 import { whyOnline } from '../sharing/definition/online.ts';
 import { readSchema, runQueries, type Schema } from '../sharing/definition/schema.ts';
 import { checkTables } from '../sharing/definition/tables.ts';
+import { checkUnfencedUses } from '../sharing/definition/unfenced-uses.ts';
 import {
   type ActionArgument,
   type ActionStatement,
@@ -55,7 +58,10 @@ export interface FencedTable extends RowShape {
 }
 
 export interface RuleStatement extends ActionStatement {
+  /** What runs: `sql`, with its reads fenced. */
   readonly text: SqlText;
+  /** That of `sql`. */
+  readonly effect: Effect;
 }
 
 export interface Rule {
@@ -106,7 +112,7 @@ export function readRules(rows: Rows, level: number, json?: string): Rules | str
   return orProblem(() => {
     const text = json ?? readStored(rows)[1];
     demand(typeof text === 'string', 'the database has no sharing definition');
-    return resolve(rows, JSON.parse(text), level >= Since.sharingCascades);
+    return resolve(rows, JSON.parse(text), level);
   });
 }
 
@@ -131,12 +137,14 @@ export function isNotReady(error: unknown): boolean {
   return error instanceof QuorliteError && error.code === 'NOT_READY';
 }
 
-/** Without `isLevel7`, it reads a definition as release 0.6 does, which ignores `cascades` and refuses `newGroupIf`. */
+/** Below level 7, it reads a definition as release 0.6 does, which ignores `cascades` and refuses `newGroupIf`. */
 function resolve(
   rows: Rows,
   definition: SharingDefinition & { device?: true },
-  isLevel7: boolean,
+  level: number,
 ): Rules {
+  const isLevel7 = level >= Since.sharingCascades;
+  const fencesReads = level >= Since.fencedReads;
   const { version, members, quotaBytes } = definition;
   const cascades = (isLevel7 && definition.cascades?.map(textOf)) || [];
   const isDevice = definition.device === true;
@@ -169,8 +177,11 @@ function resolve(
   }
 
   const actions = new Map<string, Rule>();
-  for (const [name, action] of Object.entries(definition.actions))
-    actions.set(name, resolveAction(action, groupType, isLevel7));
+  for (const [name, action] of Object.entries(definition.actions)) {
+    const fence = (sql: string): string =>
+      fencesReads ? runQueries(fencedSql(sql, action, definition), rows) : sql;
+    actions.set(name, resolveAction(action, groupType, isLevel7, fence));
+  }
   const shadows = [...virtualSql].flatMap(([name, sql]) => (sql ? shadowTablesOf(name, sql) : []));
   const counted = new Map<string, CountedTable>();
   for (const [table, sql] of virtualSql) {
@@ -178,7 +189,7 @@ function resolve(
     if (sql || isIndex || UNCOUNTED.test(table)) continue;
     counted.set(table, countedTable(rows, table, storedColumns(rows, table)));
   }
-  const checks = isDevice ? ON_DEVICE : checksOf(rows, { ...definition, cascades });
+  const checks = isDevice ? ON_DEVICE : checksOf(rows, { ...definition, cascades }, fencesReads);
   return {
     version,
     isDevice,
@@ -194,7 +205,7 @@ function resolve(
 }
 
 /** Actions are checked one by one, so that a new writer pays only for those that it runs. */
-function checksOf(rows: Rows, definition: SharingDefinition): Checks {
+function checksOf(rows: Rows, definition: SharingDefinition, fencesReads: boolean): Checks {
   let schema: Schema | undefined;
   return {
     runsOnDevices: (action) => !whyOnline(definition.actions[action]!, definition, schema!),
@@ -204,7 +215,10 @@ function checksOf(rows: Rows, definition: SharingDefinition): Checks {
         const report = (problem: string): void => void problems.push(problem);
         schema ??= runQueries(readSchema(Object.keys(definition.tables), KINDS), rows);
         runQueries(checkTables(definition, schema, report), rows);
-        runQueries(checkAction(definition.actions[action]!, definition, schema, report), rows);
+        const given = definition.actions[action]!;
+        const triggers = runQueries(checkAction(given, definition, schema, report), rows);
+        if (fencesReads && problems.length === 0)
+          runQueries(checkUnfencedUses(given, triggers, definition, schema, report), rows);
         return problems[0] ?? null;
       }),
   };
@@ -237,6 +251,7 @@ function resolveAction(
   action: SharingAction,
   groupType: FencedTable['type'],
   isLevel7: boolean,
+  fence: (sql: string) => string,
 ): Rule {
   const { allow, unfenced = [] } = action;
   const args = new Map<string, ActionArgument>();
@@ -250,7 +265,9 @@ function resolveAction(
   const statements = statementsOfAction(action).map((statement) => {
     const { sql, expect = {} } = statement;
     demand(Object.values(expect).every(Number.isFinite));
-    return { ...statement, text: sqlOf(sql) };
+    const given = sqlOf(sql);
+    const fenced = fence(sql);
+    return { ...statement, text: fenced === sql ? given : sqlOf(fenced), effect: given.effect };
   });
   const isOpen = allow === 'self' || allow === 'new-group';
   const isNew = createsGroup(action);

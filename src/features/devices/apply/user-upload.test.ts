@@ -51,7 +51,7 @@ test('each call runs once as the uploader, and a wrong one is rejected alone', (
   ]);
   for (const outcome of applyNext(machine, sent, sent))
     expect(outcomesOf(outcome).map(codeOf).join(' ')).toBe(
-      'ok FORBIDDEN FORBIDDEN NOT_FOUND BAD_REQUEST ABORTED ok',
+      'ok FORBIDDEN EXPECTATION_FAILED NOT_FOUND BAD_REQUEST ABORTED ok',
     );
   expect(rowsOf(machine, IDS).join()).toBe('a,b,c,d');
   // Another user has a separate record of the same epoch.

@@ -94,9 +94,10 @@ export function refusalOf(call: Call, { version, tables }: State): string | null
   return movesOut || touched.some(({ list }) => list !== group) ? 'the fence' : null;
 }
 
-function touchedItems({ action, id, slot }: Call, { items }: Tables): Item[] {
+function touchedItems({ action, group, id, slot }: Call, { items }: Tables): Item[] {
   if (action === 'put') return items.filter((item) => item.id === id || item.slot === slot);
-  return ['vote', 'move', 'erase'].includes(action) ? items.filter((item) => item.id === id) : [];
+  if (!['vote', 'move', 'erase'].includes(action)) return [];
+  return items.filter((item) => item.id === id && item.list === group);
 }
 
 /** Applies an allowed call. A device does not cascade. */

@@ -19,7 +19,7 @@ export async function simulateSharing(
     workloads: [],
     clusterWorkload: (cluster) => ({
       name: 'sharing',
-      level: Since.sharing,
+      level: Since.fencedReads,
       create: (context) => createSharing(context, cluster, openWriter),
     }),
     swarm: {

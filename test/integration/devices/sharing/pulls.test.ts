@@ -165,7 +165,7 @@ test('the schema and the definition of a device name nothing unshared', () => {
   const tables = { ...LISTS.tables, t: { everyone: true, columns: ['id', 'a', 'b'] } } as const;
   const actions = {
     add: { ...LISTS.actions.add, unfenced: ['secrets'] },
-    secret1: { allow: 'self', run: ['SELECT * FROM secrets'] },
+    secret1: { allow: 'self', reads: ['secrets'], run: ['SELECT * FROM secrets'] },
     secret2: { allow: 'self', run: ['SELECT 1'], online: true },
   } as const;
   const { ada } = setUp({ schema, definition: { ...LISTS, tables, actions, retired: ['secret'] } });

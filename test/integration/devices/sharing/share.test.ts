@@ -141,6 +141,19 @@ test.each([
   expect((await db.share(LISTS)).changed).toBe(true);
 });
 
+test('reads needs feature level 8, and unfenced names a table until then', async () => {
+  const db = await withLists({ featureLevel: { 1: 7 } });
+  await db.execute('CREATE VIEW every AS SELECT * FROM items');
+  const a = { allow: ['owner'], run: ['SELECT * FROM every'] };
+  const shareWith = (more: object) => db.share({ ...LISTS, actions: { a: { ...a, ...more } } });
+  await expect(shareWith({})).rejects.toThrow("add reads: ['every']");
+  await expect(shareWith({ reads: ['every'] })).rejects.toMatchObject({
+    code: 'NOT_SUPPORTED',
+    hint: expect.stringContaining('unfenced'),
+  });
+  expect((await shareWith({ unfenced: ['every'] })).changed).toBe(true);
+});
+
 test('a named database takes its definition and its used keys to a fork and to another cluster', async () => {
   const from = runningCluster('source', { size: 1 }).cluster;
   const to = runningCluster('target', { size: 1 }).cluster;

@@ -106,6 +106,7 @@ function Rules(props: {
           Action: ([name]) => code(name),
           Allow: ([, action]) => code(describeAllow(action)),
           Arguments: ([, action]) => code(describeArguments(action)),
+          Reads: ([, { reads = [] }]) => code(reads.join(', ')),
           Unfenced: ([, { unfenced = [] }]) => code(unfenced.join(', ')),
           Offline: ([name]) => (
             <span class="name">{Object.hasOwn(online, name) ? `no: ${online[name]}` : 'yes'}</span>

@@ -15,7 +15,7 @@ export interface ShareResult {
   readonly changed: boolean;
   /** The actions of that version that devices can call only through `node.online`, each with the reason. */
   readonly online: { readonly [action: string]: string };
-  /** The ways across groups that this version leaves open, each with its fix. Absent if there are none. */
+  /** What the `unfenced`, `cascades` and `if` of this version permit across groups, each with a narrower alternative. Absent if there are none. */
   readonly warnings?: readonly string[] | undefined;
 }
 
@@ -26,7 +26,7 @@ export interface SharingCalls<S extends SharingDefinition = SharingDefinition> {
    * A lower version than the stored one is ignored. Requires write rights on all tables.
    *
    * Rejects with `BAD_REQUEST` if the definition is unsafe, and lists each problem with its fix. Rejects with
-   * `VERSION_MISMATCH` if this version is stored with other content. Log the result's `warnings`.
+   * `VERSION_MISMATCH` if this version is stored with other content.
    */
   share(definition: SharingDefinition, options?: CallOptions): Promise<ShareResult>;
   /**

@@ -127,6 +127,8 @@ async function run<T>(
 
 /** The part of a definition that needs the highest feature level, and that level. */
 function newestPart({ cascades, actions }: SharingDefinition): [name: string, level: number] {
+  if (Object.values(actions).some(({ reads }) => reads !== undefined))
+    return ['reads', Since.fencedReads];
   if (cascades !== undefined) return ['cascades', Since.sharingCascades];
   const hasNewGroupIf = Object.values(actions).some(
     ({ allow }) => typeof allow === 'object' && 'newGroupIf' in allow,
@@ -142,8 +144,9 @@ async function requireSupport(
   const { features, engines } = await driver.status(limits);
   const [part, level] = newestPart(definition);
   if ((features?.level ?? 1) < level) {
+    const meanwhile = part === 'reads' ? ', and until then name those tables in unfenced' : '';
     throw new QuorliteError('NOT_SUPPORTED', `${part} needs feature level ${level}`, {
-      hint: `nothing was stored; upgrade all nodes to ${releaseOf(level)}`,
+      hint: `nothing was stored; upgrade all nodes to ${releaseOf(level)}${meanwhile}`,
     });
   }
   if (engines?.current.startsWith('sqljs')) {

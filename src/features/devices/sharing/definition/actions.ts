@@ -19,7 +19,7 @@ const QUERY_OR_CHANGE = /^(SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE)$/;
 /** Marks a `Delete` instruction that is a part of an UPDATE. */
 const OPFLAG_ISUPDATE = 4;
 /** Replaces a parameter. SQLite would compile a plain NULL as a request for a new rowid. */
-const ANY_VALUE = 'CAST(NULL AS TEXT)';
+export const ANY_VALUE = 'CAST(NULL AS TEXT)';
 const ROWID = /^(rowid|oid|_rowid_)$/;
 
 /** Returns the SQL of the triggers that the action can fire, by name. */

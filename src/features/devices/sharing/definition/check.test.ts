@@ -7,7 +7,7 @@ import { createMemoryPageStore } from '../../../../../wasm/page-store/memory.ts'
 import { Inspector } from '../../../../../wasm/sqlite/inspector.ts';
 import type { SharingAction, SharingDefinition } from '../wire/definition.ts';
 import { checkSharing, type SharingCheck } from './check.ts';
-import { breakingChanges } from './versions.ts';
+import { breakingChanges, onlyExtends } from './versions.ts';
 
 let writer: Writer;
 beforeAll(() => {
@@ -297,7 +297,7 @@ describe('the fence', () => {
     ['DELETE FROM items', [], NO_GROUP],
     ['DELETE FROM items', ['items'], ''],
     ['DELETE FROM lists', ['lists'], ''],
-    ['SELECT 1 FROM items', [], ''],
+    ['SELECT 1 FROM items', ['items'], ''],
   ])("'self' with %s and unfenced %j: %s", (sql, unfenced, problem) => {
     expectProblem(check('', action(sql, { allow: 'self', unfenced })), problem);
   });
@@ -334,6 +334,84 @@ describe('the fence', () => {
   });
 });
 
+describe('what the fence cannot reach', () => {
+  const SCHEMA = `CREATE TABLE Archive (list, text); CREATE TABLE news (text); CREATE TABLE done (n);
+    CREATE TABLE blocks (user TEXT UNIQUE, blocked); CREATE VIRTUAL TABLE search USING fts5(list, text);
+    CREATE VIEW every AS SELECT * FROM items;
+    CREATE TRIGGER ignored INSTEAD OF UPDATE ON every BEGIN SELECT 1; END;`;
+  const tables = { news: { everyone: true, columns: [] }, blocks: { user: 'user', columns: [] } };
+  const TICK = 'UPDATE items SET done = 1';
+
+  /** Expects that the action is refused unless `key` names `table`, or is valid if that is ''. */
+  function expectNeeds(key: string, table: string, sql: string, more = {}, trigger = ''): void {
+    const checkWith = (named: object) =>
+      check(SCHEMA + trigger, {
+        ...action(sql, { args: { id: 'text' }, ...more, ...named }),
+        tables,
+      });
+    expectProblem(checkWith({}), table && `add ${key}: ['${table}']`);
+    if (table) expectProblem(checkWith({ [key]: [table] }), '');
+  }
+
+  test.each([
+    ['SELECT text FROM archive WHERE list = :group', 'Archive'],
+    ["SELECT 1 FROM items JOIN main.'ARCHIVE' USING (text)", 'Archive'],
+    ['SELECT (1, 2) IN archive', 'Archive'],
+    [`${TICK} RETURNING (SELECT count(*) FROM archive)`, 'Archive'],
+    ['SELECT text FROM every', 'every'],
+    ['UPDATE every SET done = 1 RETURNING text', 'every'],
+    ['SELECT text FROM search(:id)', 'search'],
+    ['SELECT c1 FROM search_content', 'search_content'],
+    ['SELECT sql FROM sqlite_master', 'sqlite_master'],
+    ['SELECT i.* FROM items i WHERE i.rowid = 1', 'items'],
+    ['SELECT 1 FROM items WHERE list = :id', 'items'],
+    ["SELECT 1 FROM items i WHERE 'template' = i.list", 'items'],
+    ['SELECT 1 FROM items WHERE list IN (SELECT list FROM members WHERE user = :user)', 'items'],
+    ['SELECT 1 WHERE NOT EXISTS (SELECT 1 FROM blocks WHERE user = :id)', 'blocks'],
+    ['SELECT 1 FROM members WHERE list = :id', 'members'],
+    ['SELECT 1 FROM members WHERE list = :id AND user = :user', ''],
+    ['SELECT 1 FROM items i JOIN lists l ON l.id = i.list WHERE i.id = :id', ''],
+    ["SELECT done, 'archive', sqlite_version() FROM items AS every, news, json_each(:id)", ''],
+  ])('%s must name in reads: %s', (sql, table) => expectNeeds('reads', table, sql));
+
+  test.each(['self', 'new-group'])('%s has no rows of a group to read', (allow) => {
+    expectNeeds('reads', 'items', 'SELECT 1 FROM items', { allow });
+    expectNeeds('reads', '', 'SELECT 1 FROM members, blocks WHERE members.user = :user', { allow });
+  });
+
+  test.each([
+    ['BEGIN UPDATE lists SET name = (SELECT max(text) FROM items)', 'items'],
+    ['BEGIN SELECT 1; SELECT RAISE(ABORT, text) FROM main.archive', 'Archive'],
+    ['WHEN (SELECT count(*) FROM members) > 9 BEGIN SELECT RAISE(IGNORE)', 'members'],
+    ['BEGIN UPDATE every SET done = new.done', 'every'],
+    ["WHEN new.done BEGIN SELECT RAISE(ABORT, 'done') FROM news WHERE old.done", ''],
+    ['BEGIN UPDATE items SET done = done + 1 WHERE items.id = new.id', ''],
+  ])('a trigger with %s must name in reads: %s', (body, table) => {
+    expectNeeds('reads', table, TICK, {}, `CREATE TRIGGER t AFTER UPDATE ON items ${body}; END`);
+  });
+
+  test('a statement must name the virtual table that it changes', () => {
+    expectNeeds('unfenced', 'search', 'DELETE FROM search WHERE rowid = :id');
+  });
+
+  test.each([
+    ['AFTER', 'INSERT INTO search VALUES (new.list, new.text)', ''],
+    ['AFTER', 'UPDATE search SET text = new.text WHERE rowid = old.rowid', ''],
+    ['AFTER', 'DELETE FROM search WHERE text = old.id', ''],
+    ['AFTER', 'DELETE FROM search WHERE text = old.text', 'search'],
+    ['AFTER', "INSERT INTO search (search) VALUES ('delete-all')", 'search'],
+    ['BEFORE', 'DELETE FROM search WHERE text = old.id', 'search'],
+  ])('a trigger %s the change, with %s, must name in unfenced: %s', (time, body, table) => {
+    const trigger = `CREATE TRIGGER t ${time} UPDATE ON items BEGIN ${body}; END`;
+    expectNeeds('unfenced', table, TICK, {}, trigger);
+  });
+
+  test.each([
+    [action('SELECT 1 FROM items INDEXED BY items_list'), 'remove INDEXED BY'],
+    [action('SELECT 1', { reads: ['item'] }), 'did you mean items?'],
+  ])('%j: %s', (changes, problem) => expectProblem(check('', changes), problem));
+});
+
 describe('online actions', () => {
   // The unshared table has the name of a shared column.
   const SCHEMA =
@@ -360,7 +438,9 @@ describe('online actions', () => {
       '',
     ],
   ])('%s uses: %s', (sql, name) => {
-    expect(check(SCHEMA, action(sql, { unfenced: ['user'] }))).toEqual({
+    expect(
+      check(SCHEMA, action(sql, { unfenced: ['user'], reads: ['v', 'sqlite_master'] })),
+    ).toEqual({
       problems: [],
       online: name ? { a: `it uses ${name}, which devices do not have` } : {},
     });
@@ -409,4 +489,18 @@ test.each([
   const next = { ...LISTS, ...action('SELECT 1', changes) };
   expectProblem({ problems: breakingChanges(previous, next), online: {} }, problem);
   expect(breakingChanges(previous, { ...next, retired: ['a'] })).toEqual([]);
+});
+
+test.each([
+  [{ actions: { ...LISTS.actions, again: LISTS.actions.tick } }, true],
+  [{ tables: { ...LISTS.tables, lists: { columns: ['id', 'name', 'x'], group: 'id' } } }, true],
+  [{ tables: { ...LISTS.tables, lists: { columns: ['id', 'name'], everyone: true } } }, false],
+  [{ actions: { ...LISTS.actions, tick: { ...LISTS.actions.tick, allow: ['guest'] } } }, false],
+  [{ actions: {} }, false],
+  [{ cascades: ['items'] }, false],
+  [{ members: { ...LISTS.members, role: 'rank' } }, false],
+])('a version with %j only extends the lists: %s', (changes, expected) => {
+  expect(onlyExtends({ ...LISTS, version: 2, ...changes } as SharingDefinition, LISTS)).toBe(
+    expected,
+  );
 });

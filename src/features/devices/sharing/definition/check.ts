@@ -1,6 +1,6 @@
 /**
- * Checks a definition against the schema. The state machine also runs `checkTables` and `checkAction`, so a change of what
- * they refuse needs a feature level. Their wording is not replicated.
+ * Checks a definition against the schema. The state machine also runs `checkTables`, `checkAction` and
+ * `checkUnfencedUses`, so a change of what they refuse needs a feature level. Their wording is not replicated.
  */
 
 import type { SharingDefinition } from '../wire/definition.ts';
@@ -10,6 +10,7 @@ import { whyOnline } from './online.ts';
 import { type Querying, type Rows, readSchema, runQueries, type Schema } from './schema.ts';
 import { shapeProblems } from './shape.ts';
 import { checkTables, type Remedy, type Report } from './tables.ts';
+import { checkUnfencedUses } from './unfenced-uses.ts';
 
 const PAIR = 'pair both group columns in the foreign key, without SET NULL or SET DEFAULT';
 
@@ -43,6 +44,8 @@ export function* checkDefinition(
         `action ${name}: ${problem}${kind ? `: ${remedyText(kind, definition, schema, table)}` : ''}`,
       );
     const triggers = yield* checkAction(action, definition, schema, report);
+    if (problems.length === length)
+      yield* checkUnfencedUses(action, triggers, definition, schema, report);
     if (problems.length === length) visit?.(name, triggers, schema);
   }
   if (problems.length > 0) return { problems: [...new Set(problems)], online: {} };
@@ -72,6 +75,12 @@ function remedyText(
   switch (kind) {
     case 'if':
       return 'it would admit the caller to every group. To create a group under a condition, use allow: { newGroupIf }';
+    case 'reads':
+      return `to let the action read the rows of all groups and users in ${table}, add reads: ['${table}'] to it and raise version. Its SQL must then restrict those rows`;
+    case 'rewrite':
+      return 'remove INDEXED BY, give no common table expression the name of a table, or name the table in reads. Then raise version';
+    case 'virtual':
+      return `change it only in an AFTER trigger of a fenced table, by the key of the trigger's row, or ${unfenced}`;
     case 'raise':
       return 'use a string literal, or an AFTER trigger';
     case 'counter':

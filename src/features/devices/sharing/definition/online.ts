@@ -18,7 +18,7 @@ import type { Schema } from './schema.ts';
 const BEFORE_TABLE = /^(JOIN|INTO|IN|UPDATE|ABORT|FAIL|IGNORE|REPLACE|ROLLBACK)$/;
 /** The keywords that begin another list than that of `FROM`. */
 const OTHER_LIST = /^(SELECT|VALUES|WHERE|GROUP|ORDER|LIMIT|RETURNING|SET)$/;
-const BEFORE_ALL_COLUMNS = /^(SELECT|DISTINCT|ALL|RETURNING|[,.])$/;
+export const BEFORE_ALL_COLUMNS: RegExp = /^(SELECT|DISTINCT|ALL|RETURNING|[,.])$/;
 const SERVER_TABLE = /^(sqlite_|quorlite_|pragma_|vector_top_k$)/;
 
 /** The case-folded names in a statement. */

@@ -85,7 +85,7 @@ export function shapeProblems(definition: unknown): string[] {
     object('newGroupIf' in (value as Fields) ? { newGroupIf: text } : { if: text })(value, path);
   const action = object(
     { allow: either(callers, condition), run },
-    { args, unfenced: names, online: flag },
+    { args, reads: names, unfenced: names, online: flag },
   );
   const everyone = must('true', (value) => value === true);
   const table = object({ columns: names }, { group: text, user: text, everyone });

@@ -3,6 +3,7 @@
 import { foldCase } from '../../../../sql/names.ts';
 import { type Token, tokensOf, unquoted } from '../../../../sql/tokenizer.ts';
 
+const FIRST_WORD = /^(SELECT|VALUES|WITH|INSERT|REPLACE|UPDATE|DELETE)$/;
 const AFTER_ASSIGNMENTS = /^(FROM|WHERE|RETURNING|ORDER|LIMIT|ON)$/;
 
 /** Case-folded. */
@@ -11,19 +12,71 @@ export type ColumnName = readonly [table: string, column: string];
 export interface NamedToken extends Token {
   /** Unquoted and case-folded. */
   readonly name: string;
+  /** As written. */
+  readonly text: string;
+}
+
+/** The table or view that a statement changes. Its names are case-folded. */
+export interface Target {
+  readonly verb: 'INSERT' | 'UPDATE' | 'DELETE';
+  readonly table: string;
+  /** The name that qualifies its columns. */
+  readonly alias: string;
+  /** The position of the table's name among the tokens. */
+  readonly at: number;
 }
 
 /** Splits at semicolons, so a trigger's head stays with its first statement. */
 export function* statementsOf(sql: string): Generator<NamedToken[]> {
   for (let rest = sql; ; ) {
-    const tokens = [...tokensOf(rest)].map((token) => ({
-      ...token,
-      name: foldCase(unquoted(rest.slice(token.from, token.to))),
-    }));
+    const tokens = [...tokensOf(rest)].map((token) => {
+      const text = rest.slice(token.from, token.to);
+      return { ...token, text, name: foldCase(unquoted(text)) };
+    });
     if (tokens.length === 0) return;
     yield tokens;
     rest = rest.slice(tokens.at(-1)!.to);
   }
+}
+
+/** The statements of a trigger's body, after its `WHEN` clause as a query. */
+export function statementsOfTrigger(trigger: string): NamedToken[][] {
+  const [first = [], ...others] = statementsOf(trigger);
+  const begin = first.findIndex(
+    ({ word }, at) => word === 'BEGIN' && FIRST_WORD.test(first[at + 1]?.word ?? ''),
+  );
+  // The last one is `END`.
+  const statements = [first.slice(begin + 1), ...others.slice(0, -1)];
+  const when = first.slice(0, begin).findIndex(({ word }) => word === 'WHEN');
+  if (when < 0) return statements;
+  const select = { ...first[when]!, word: 'SELECT', text: 'SELECT', name: 'select' };
+  return [[select, ...first.slice(when + 1, begin)], ...statements];
+}
+
+/** Undefined for a query. */
+export function targetOf(tokens: readonly NamedToken[]): Target | undefined {
+  // These are reserved words. `REPLACE` is not, but `INTO` follows it.
+  let at = tokens.findIndex(
+    ({ word, depth }) => depth === 0 && /^(INTO|UPDATE|DELETE)$/.test(word),
+  );
+  if (at < 0) return undefined;
+  const { word } = tokens[at++]!;
+  if (word === 'DELETE') at++;
+  else if (tokens[at]?.word === 'OR') at += 2;
+  if (tokens[at + 1]?.word === '.') at += 2;
+  const table = tokens[at]?.name;
+  if (table === undefined) return undefined;
+  const alias = (tokens[at + 1]?.word === 'AS' ? tokens[at + 2]?.name : undefined) ?? table;
+  return { verb: word === 'INTO' ? 'INSERT' : (word as Target['verb']), table, alias, at };
+}
+
+/** False if the token certainly names no table that its statement reads. */
+export function mayNameTable(
+  tokens: readonly NamedToken[],
+  at: number,
+  target: Target | undefined,
+): boolean {
+  return at !== target?.at && tokens[at + 1]?.word !== '.';
 }
 
 export function wordsOf(sql: string): string[] {
@@ -84,7 +137,7 @@ export function raisesBeforeFence(trigger: string): boolean {
 }
 
 /** Whether the text of a `RAISE` is not a string literal. */
-export function computesRaise(trigger: string): boolean {
+function computesRaise(trigger: string): boolean {
   const words = wordsOf(trigger);
   return words.some((word, i) => {
     const [open, kind, comma, text, close] = words.slice(i + 1, i + 6);

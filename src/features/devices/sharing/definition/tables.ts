@@ -7,7 +7,18 @@ import { attempt, type Column, type Querying, type Schema } from './schema.ts';
 
 /** A fix that needs an explanation. The wording is in `check.ts`, which the state machine does not load. */
 export type Remedy =
-  'if' | 'raise' | 'counter' | 'self' | 'owner' | 'cascades' | 'DELETE' | 'UPDATE' | 'pair';
+  | 'if'
+  | 'reads'
+  | 'rewrite'
+  | 'virtual'
+  | 'raise'
+  | 'counter'
+  | 'self'
+  | 'owner'
+  | 'cascades'
+  | 'DELETE'
+  | 'UPDATE'
+  | 'pair';
 
 /** `table` is the one that the remedy applies to. */
 export type Report = (problem: string, remedy?: Remedy, table?: string) => void;

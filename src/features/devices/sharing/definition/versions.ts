@@ -20,6 +20,23 @@ export function canonicalJson(definition: unknown): string {
   }
 }
 
+/** Whether `newer` only adds tables, columns and actions to `older`, so that each rule of `older` is still in force. */
+export function onlyExtends(newer: SharingDefinition, older: SharingDefinition): boolean {
+  const isSame = (one: unknown, other: unknown): boolean =>
+    canonicalJson([one]) === canonicalJson([other]);
+  const keepsTables = Object.entries(older.tables).every(([name, table]) => {
+    const kept = newer.tables[name];
+    const keepsColumns = table.columns.every((column) => kept?.columns.includes(column));
+    const keepsCascades =
+      Boolean(older.cascades?.includes(name)) === Boolean(newer.cascades?.includes(name));
+    return keepsColumns && keepsCascades && isSame(table, { ...kept, columns: table.columns });
+  });
+  const keepsActions = Object.entries(older.actions).every(([name, action]) =>
+    isSame(action, newer.actions[name]),
+  );
+  return keepsTables && keepsActions && isSame(older.members, newer.members);
+}
+
 /** The changes by which `next` would reject calls that `previous` accepts. */
 export function breakingChanges(previous: SharingDefinition, next: SharingDefinition): string[] {
   return Object.entries(previous.actions).flatMap(([name, action]) => {

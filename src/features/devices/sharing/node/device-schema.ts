@@ -40,7 +40,10 @@ FROM pragma_table_xinfo(${table}) c WHERE pk ORDER BY pk`);
   const isSent = (table: string): boolean => tables.some(({ name }) => name === table);
   const actions = Object.entries(definition.actions)
     .filter(([name]) => !Object.hasOwn(online, name))
-    .map(([name, action]) => [name, { ...action, unfenced: action.unfenced?.filter(isSent) }]);
+    .map(([name, action]) => [
+      name,
+      { ...action, reads: action.reads?.filter(isSent), unfenced: action.unfenced?.filter(isSent) },
+    ]);
   const { version, members } = definition;
   const hasRoles = definition.tables[members.table]!.columns.includes(members.role);
   // Without the roles, a device still needs the table, to notice that its user leaves a group.

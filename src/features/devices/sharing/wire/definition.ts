@@ -62,7 +62,12 @@ export interface SharingAction {
   readonly args?: { readonly [name: string]: ArgumentType | ActionArgument } | undefined;
   /** The statements, which run in one transaction. */
   readonly run: readonly (string | ActionStatement)[];
-  /** Tables in which the action may change any row, also of other groups and users. Only its SQL protects them. */
+  /**
+   * Tables and views in which the action and its triggers may read any row, also of other groups and users. Its changes stay
+   * fenced. Needs feature level 8.
+   */
+  readonly reads?: readonly string[] | undefined;
+  /** Tables in which the action may read and change any row, also of other groups and users. Only its SQL protects them. */
   readonly unfenced?: readonly string[] | undefined;
   /** Keeps the action's SQL on the servers. Devices can then call it only while they are online. */
   readonly online?: boolean | undefined;

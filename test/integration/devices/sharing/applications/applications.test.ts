@@ -89,7 +89,8 @@ describe('issue tracker', () => {
     await cy.client.act('comment', { group: 'ops', id: 'c2', issue: 'i1', body: 'Early' });
     await cy.client.act('delete', { group: 'ops', id: 'i1' });
     await settle(ada, cy);
-    expect(await cy.rejections()).toEqual(['comment SQL_CONSTRAINT', 'delete FORBIDDEN']);
+    expect(await cy.rejections()).toEqual(['comment SQL_CONSTRAINT']);
+    expect(await db.queryColumn('SELECT id FROM issues ORDER BY id')).toEqual(['i1', 'i2']);
 
     ada.goOffline();
     bob.goOffline();

@@ -58,6 +58,7 @@ export const CHAT = defineSharing({
     },
     history: {
       allow: ['member'],
+      reads: ['old_messages'],
       run: [{ sql: 'SELECT body FROM old_messages WHERE conversation = :group', returns: true }],
     },
   },
