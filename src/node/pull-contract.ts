@@ -1,5 +1,6 @@
 /** The one call of a device that passes through the core, because access control checks it. A part serves it. */
 
+import type { QuorliteError } from '../util/error.ts';
 import type { DatabaseId } from '../wire/databases.ts';
 import type { Callback } from './contract.ts';
 
@@ -18,6 +19,8 @@ export interface PullCall {
 }
 
 export interface PullSource {
+  /** While a runtime has set this, the node refuses all pulls and actions with its error. */
+  refuseUsers?: (() => QuorliteError) | undefined;
   /** Returns one part of the response. Fails with `NOT_READY` without a valid definition, or if this node lags. */
   pull(call: PullCall, done: Callback<Uint8Array>): () => void;
 }

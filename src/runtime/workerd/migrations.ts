@@ -9,7 +9,7 @@ import {
 } from '../../client/migration-level.ts';
 import { checkMigrations } from '../../client/writes.ts';
 import { findInvalidated } from '../../features/devices/sharing/client/invalidated.ts';
-import { canonicalJson } from '../../features/devices/sharing/definition/versions.ts';
+import { canonicalJson, onlyExtends } from '../../features/devices/sharing/definition/versions.ts';
 import type { NodeService } from '../../node/contract.ts';
 import { writeOf } from '../../node/writes/encode-command.ts';
 import { restarting } from '../../util/deadline.ts';
@@ -24,6 +24,7 @@ import {
   recordApplied,
 } from '../migrators/ledger.ts';
 import { applyWrangler } from '../migrators/wrangler.ts';
+import { deployOrStopUsers } from './deployment.ts';
 import type { ObjectNode } from './object-server.ts';
 
 const LIMITS = restarting(10_000);
@@ -90,34 +91,53 @@ async function applyFiles(
 
 /**
  * Never rejects. After a failure the database serves with the schema that it has, so that its data can be repaired or
- * exported, and the next start tries again.
+ * exported. Its users wait until the rules of `sharing` are in force.
  */
 export async function migrateAtStart(
   node: ObjectNode,
   migrator: Migrator | null,
   sharing?: SharingDefinition,
 ): Promise<void> {
-  const { service, logger } = node;
-  let failure = 'migration failed: serving the previous schema';
   // Devices get signals only for the writes after that.
   await node.waking;
+  await deployOrStopUsers(node, () => deploy(node, migrator, sharing));
+}
+
+/** Returns false if `sharing` is not in force. */
+async function deploy(
+  node: ObjectNode,
+  migrator: Migrator | null,
+  sharing?: SharingDefinition,
+): Promise<boolean> {
+  const { service } = node;
   const schemaBefore = migrator && (await schemaVersionOf(service));
+  const isMigrated = await succeeds(node, 'migration failed: serving the previous schema', () =>
+    migrator?.(node),
+  );
+  const isInForce = await succeeds(
+    node,
+    'sharing failed: actions and pulls wait',
+    () => sharing && applySharing(node, sharing, isMigrated),
+  );
+  // After `share`, which usually repairs what the migrations of its release have invalidated.
+  if (migrator && schemaBefore !== (await schemaVersionOf(service))) await logInvalidated(node);
+  return isInForce;
+}
+
+async function succeeds(
+  { service, logger }: ObjectNode,
+  failure: string,
+  step: () => Promise<void> | undefined,
+): Promise<boolean> {
   try {
-    await migrator?.(node);
-    failure = 'sharing failed: serving the previous definition';
-    if (sharing) await applySharing(node, sharing);
+    await step();
+    return true;
   } catch (error) {
     const { code, message, hint } = asQuorliteError(error);
     const database = service.status().clusterId;
-    logger.error(failure, {
-      database,
-      code,
-      error: message,
-      ...(hint && { hint }),
-    });
+    logger.error(failure, { database, code, error: message, ...(hint && { hint }) });
+    return false;
   }
-  // After `share`, which usually repairs what the migrations of its release have invalidated.
-  if (migrator && schemaBefore !== (await schemaVersionOf(service))) await logInvalidated(node);
 }
 
 async function schemaVersionOf(service: NodeService): Promise<unknown> {
@@ -152,15 +172,33 @@ async function applyList(service: NodeService, migrations: readonly Migration[])
   });
 }
 
+/** Throws unless the rules of `sharing` are in force afterwards. */
 async function applySharing(
   { service, platform, logger }: ObjectNode,
   sharing: SharingDefinition,
+  isMigrated: boolean,
 ): Promise<void> {
   const target = targetOf(service);
   const exists = (await target.query(HAS_SHARING)).rows.length > 0;
-  const stored = exists && (await target.query(READ_SHARING)).rows[0]?.[1];
+  const [version, stored] = (exists && (await target.query(READ_SHARING)).rows[0]) || [];
   // `share` would not write either, but its checks would slow every wake.
   if (stored === canonicalJson(sharing)) return;
+  // A rollback cannot lower the version, because devices may have queued calls under the higher one.
+  if (Number(version) > sharing.version) {
+    if (onlyExtends(JSON.parse(stored as string), sharing)) return;
+    throw new QuorliteError(
+      'VERSION_MISMATCH',
+      `version ${version} of the sharing definition is stored, and changes rules of the deployed version ${sharing.version}`,
+      {
+        hint: `nothing was stored; deploy the rules that you want as version ${Number(version) + 1}`,
+      },
+    );
+  }
+  if (!isMigrated) {
+    throw new QuorliteError('NOT_READY', 'the definition may rely on the failed migration', {
+      hint: 'nothing was stored; fix the migration',
+    });
+  }
   const client = createEmbeddedClient(service, { platform });
   const { warnings = [] } = await client.share(sharing).finally(() => client.close());
   for (const warning of warnings) logger.warn('sharing definition', { warning });

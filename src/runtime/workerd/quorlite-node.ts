@@ -89,8 +89,8 @@ export class QuorliteNode {
     | WranglerMigrations;
   /**
    * The sharing definition of named standalone databases, from `defineSharing`. Each database stores it like `db.share`
-   * when it starts, after its `migrations`. If that fails, the error is logged, the previous definition stays in force,
-   * and the next start tries again. Cluster nodes and observers ignore this property. Default: none.
+   * when it starts, after its `migrations`. If that fails, the error is logged, and actions and pulls fail with
+   * `NOT_READY` until it is stored. Cluster nodes and observers ignore this property. Default: none.
    */
   declare protected readonly sharing: SharingDefinition | undefined;
   readonly #hibernation = new Hibernation();

@@ -191,6 +191,46 @@ describe.skipIf(MISSING_WORKERD)(`shared data ${MISSING_WORKERD}`, { timeout: 24
     await eventually(async () => /does not fit the migrated schema.*tick/s.test(worker.output));
   });
 
+  test.concurrent('users wait while the deployed rules are not in force, and lose no call', async () => {
+    const db = await database('stricter');
+    const { client } = await device(db.url, () => tokenOf('ada'));
+    const admin = adminOf(db.url);
+    const headers = { authorization: `Bearer ${tokenOf('ada')}` };
+    /** Returns the responses to an action and to a pull. */
+    async function deploy(version: number, actions: object): Promise<string[]> {
+      await db.state({ sharing: { ...LISTS, version, actions: { ...LISTS.actions, ...actions } } });
+      await db.asleep();
+      const args = JSON.stringify({ args: { group: 'g', who: 'eve' } });
+      const json = { ...headers, 'content-type': 'application/json' };
+      const binary = { ...headers, 'content-type': 'application/octet-stream' };
+      const pull = new PullExchange(FIRST_PULL).next() as Uint8Array<ArrayBuffer>;
+      const responses = [
+        await fetch(`${db.url}/v1/actions/remove`, { method: 'POST', headers: json, body: args }),
+        await fetch(`${db.url}/v1/sync/pull`, { method: 'POST', headers: binary, body: pull }),
+      ];
+      return Promise.all(responses.map(async (one) => (one.ok ? 'ok' : (await one.json()).code)));
+    }
+    const WAITS = ['NOT_READY', 'NOT_READY'];
+    const lax = { remove: { ...LISTS.actions.remove, allow: ['owner', 'editor'] } };
+    const strict = { remove: { ...LISTS.actions.remove, allow: ['admin'] } };
+    expect(await deploy(2, lax)).toEqual(['ok', 'ok']);
+    expect(await deploy(2, strict)).toEqual(WAITS);
+    expect(await deploy(3, { ...strict, broken: { allow: 'self', run: ['SELECT x'] } })).toEqual(
+      WAITS,
+    );
+    // A rollback.
+    expect(await deploy(1, strict)).toEqual(WAITS);
+
+    const call = await client.act('add', { group: 'g', id: 'a', text: 'Tent' });
+    expect(await admin.queryColumn('SELECT id FROM items')).toEqual([]);
+    // It only adds to the deployed rules, so the waiting device gets through without a restart.
+    const actions = { ...LISTS.actions, ...strict, again: LISTS.actions.tick };
+    await admin.share({ ...LISTS, version: 3, actions });
+    await call.confirmed;
+    expect(await admin.queryColumn('SELECT id FROM items')).toEqual(['a']);
+    expect(await deploy(1, strict)).toEqual(['FORBIDDEN', 'ok']);
+  });
+
   test.concurrent('with 1,000 groups, a device downloads little for a row, an action or a full feed', async () => {
     const db = await database('traffic');
     await db.sql(`INSERT INTO lists SELECT printf('%073d', value), '' FROM generate_series(0, 1000);

@@ -250,6 +250,8 @@ function admitUserWrite(
 ): void {
   const isAllowed = hasActions || isAboutSession(operation);
   guard.needs(isAllowed ? 'sync' : 'write');
+  const refuseUsers = guard.context.service.inside?.pulls?.refuseUsers;
+  if (hasActions && refuseUsers) throw refuseUsers();
   if (!isPaid) guard.share?.count(hasActions ? 'writes' : 'sessions');
   checkBounds(guard, operation, false);
 }

@@ -24,6 +24,7 @@ export function openPulls(node: Node): PullPart {
 }
 
 class Pulls implements PullPart, PullServer {
+  refuseUsers: PullServer['refuseUsers'];
   readonly #node: Node;
   readonly #queue: PullQueue;
   /** Each with the key of its database, request and subject. */
@@ -44,6 +45,7 @@ class Pulls implements PullPart, PullServer {
     const { database = MAIN_ID, subject, body, worked } = call;
     let decoded: ReceivedPull;
     try {
+      if (this.refuseUsers) throw this.refuseUsers();
       decoded = decodePull(body);
     } catch (error) {
       done(asQuorliteError(error, 'not-applied'), null);
