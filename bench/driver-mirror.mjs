@@ -38,14 +38,19 @@ let opened;
 async function openBoth() {
   const port = await freePort();
   const root = scratch();
-  Object.assign(process.env, { QUORLITE_ROOT: root, QUORLITE_LISTEN: `127.0.0.1:${port}` });
+  Object.assign(process.env, {
+    QUORLITE_ROOT: root,
+    QUORLITE_REPLICATED_FILES: '*.db',
+    QUORLITE_LISTEN: `127.0.0.1:${port}`,
+  });
   const { default: Database } = await import(OURS);
   const mirrored = new Database(join(root, 'mirrored.db')).exec(createTable('t'));
   const admin = connect(urlOf(port));
   await admin.databases.create('untouched.db');
   await admin.database('untouched.db').batch(createTable('t'));
   await admin.close();
-  for (const name of ['QUORLITE_ROOT', 'QUORLITE_LISTEN']) delete process.env[name];
+  for (const name of ['QUORLITE_ROOT', 'QUORLITE_REPLICATED_FILES', 'QUORLITE_LISTEN'])
+    delete process.env[name];
   return { mirrored, untouched: new Database(join(root, 'untouched.db')) };
 }
 

@@ -43,7 +43,8 @@ function project(options, variables) {
   symlinkSync(ROOT, join(cwd, 'node_modules', 'quorlite'), 'junction');
   symlinkSync(resolve(flags.original), join(cwd, 'node_modules', 'better-sqlite3'), 'junction');
   writeFileSync(join(cwd, 'app.cjs'), PROGRAM);
-  const spawned = { cwd, env: { ...process.env, ...variables }, stdio: 'pipe' };
+  const env = { ...process.env, QUORLITE_REPLICATED_FILES: 'app.db', ...variables };
+  const spawned = { cwd, env, stdio: 'pipe' };
   function run(...args) {
     const start = performance.now();
     const output = execFileSync(process.execPath, [...options, 'app.cjs', ...args], spawned);

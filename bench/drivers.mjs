@@ -45,7 +45,8 @@ process.on('exit', () => {
 
 /** Resolves to a function that runs a load of `drivers/app.mjs`. */
 async function start(driver, env) {
-  const options = { cwd: scratch(), env: { ...process.env, ...env } };
+  const variables = { ...process.env, QUORLITE_REPLICATED_FILES: 'bench.db', ...env };
+  const options = { cwd: scratch(), env: variables };
   const child = fork(new URL('drivers/app.mjs', import.meta.url), [driver], options);
   children.push(child);
   child.once('exit', () => process.exit(1));

@@ -24,7 +24,7 @@ jobs:
           - mutants
           - more-seeds
           - own-node
-          - released-drivers newest-packages
+          - newest-packages
     name: ${{ matrix.names }}
     runs-on: ubuntu-24.04
     # A skipped test fails its campaign. Some tests need Go, Debian's packages, root or namespaces.

@@ -19,7 +19,8 @@ const PROGRAM = `const db = new (require(process.argv[1]))('app.db');
 
 /** Returns the process's peak memory in MiB. */
 function run(driver, cwd, sql, env) {
-  const options = { cwd, env: { ...process.env, ...env }, stdio: 'pipe' };
+  const variables = { ...process.env, QUORLITE_REPLICATED_FILES: 'app.db', ...env };
+  const options = { cwd, env: variables, stdio: 'pipe' };
   return Number(execFileSync(process.execPath, ['-e', PROGRAM, driver, sql], options));
 }
 

@@ -9,7 +9,6 @@
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename } from 'node:path';
-import { RELEASES } from '../../test/support/released-drivers.mjs';
 import { COMPAT_PACKAGES, INTEGRATION_PACKAGES } from '../test-packages.mjs';
 import { RESULTS } from './results.mjs';
 import { readTestSources, seededFiles, testsAsInCi } from './seeded-tests.mjs';
@@ -65,13 +64,6 @@ function campaigns({ minutes, seeds }) {
     'own-node': {
       args: ['scripts/test.mjs', 'integration', '--own-node', '--built'],
       packages: INTEGRATION_PACKAGES,
-      runsAlone: true,
-    },
-    // The released tests do not know the port ranges of concurrent jobs.
-    'released-drivers': {
-      parts: releases(),
-      packages: COMPAT_PACKAGES,
-      docs: 'none',
       runsAlone: true,
     },
     // Samples have fixed ports, and more-seeds runs the same ones.
@@ -140,9 +132,4 @@ function seededFile({ path, isIndirect }) {
     part: path.replace(/\.test\.ts$/, ''),
     args: vitest(path, '--testTimeout=900000', ...filter),
   };
-}
-
-function releases() {
-  const script = 'test/campaigns/released-drivers/run.mjs';
-  return Object.keys(RELEASES).map((version) => ({ part: version, args: [script, version] }));
 }

@@ -64,7 +64,8 @@ describe.skipIf(!HAS_WINE)('Windows under Wine', { timeout: 1_800_000 }, () => {
   });
 
   test("a driver's mirror does not change while another SQLite has it open", async () => {
-    const open = `const db = new (require('node:sqlite').DatabaseSync)('mirror.db');`;
+    const declare = `process.env.QUORLITE_REPLICATED_FILES = 'mirror.db';`;
+    const open = `${declare} const db = new (require('node:sqlite').DatabaseSync)('mirror.db');`;
     const driver = ['--import', './dist/node/register.js', '-e'];
     await run(
       ...driver,
@@ -76,7 +77,7 @@ describe.skipIf(!HAS_WINE)('Windows under Wine', { timeout: 1_800_000 }, () => {
       `${open} db.exec('BEGIN'); ${print} setInterval(() => {}, 1000)`,
     );
     await reader.prints(/sum 1/);
-    const read = `try { fs.readFileSync('mirror.db') } catch (error) { console.log(error.message) }`;
+    const read = `${declare} try { fs.readFileSync('mirror.db') } catch (error) { console.log(error.message) }`;
     const insert = `${open} db.exec('INSERT INTO t VALUES (2)'); ${read}`;
     expect(await run(...driver, insert)).toContain('another program is reading');
     reader.child.kill('SIGKILL');

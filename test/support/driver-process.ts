@@ -12,7 +12,22 @@ const PROGRAM = join(import.meta.dirname, 'driver-program.mjs');
 /** It has no V8 flags, which would invalidate the code cache that all tests share. */
 const COMMAND = [process.execPath, '--require', join(import.meta.dirname, 'bundled-worker.cjs')];
 
-export type Variables = { readonly [name: string]: string };
+export type Variables = { readonly [name: string]: string | undefined };
+
+/** Declares the files, and lets the application delete, rename and overwrite them. */
+export function replaceable(files: string): Variables {
+  return { QUORLITE_REPLICATED_FILES: files, QUORLITE_REPLACEABLE_FILES: files };
+}
+
+/** The declarations of a test that has none of its own. */
+export const REPLACEABLE: Variables = replaceable('**/*.db');
+
+/** Keeps the variable out of the environment. */
+export const NO_DECLARATIONS: Variables = { QUORLITE_REPLICATED_FILES: undefined };
+
+export function withDeclarations(env: Variables = {}): Variables {
+  return 'QUORLITE_REPLICATED_FILES' in env ? env : { ...REPLACEABLE, ...env };
+}
 
 export interface Failure {
   readonly code: ErrorCode;
@@ -55,7 +70,7 @@ export class DriverProcess {
     const { cwd, env, command = COMMAND, program = PROGRAM } = options;
     this.#child = spawn(command[0]!, [...command.slice(1), program], {
       cwd,
-      env: { ...process.env, TMPDIR: join(cwd, 'tmp'), ...env },
+      env: { ...process.env, TMPDIR: join(cwd, 'tmp'), ...withDeclarations(env) },
     });
     this.#child.stdin!.on('error', () => {});
     this.#child.stderr!.setEncoding('utf8').on('data', (text) => {

@@ -7,7 +7,7 @@ import type { NodeConfig } from '../../src/config/node-config.ts';
 import { startNode } from '../../src/runtime/node/start-node.ts';
 import type { RunningNode } from '../../src/runtime/servers/running-node.ts';
 import { ensureBuilt } from './build.ts';
-import { DriverProcess, type Variables } from './driver-process.ts';
+import { DriverProcess, type Variables, withDeclarations } from './driver-process.ts';
 import { freePorts, MAIN } from './process-cluster.ts';
 import { type ServerRuntime, serverRuntime } from './runtimes.ts';
 import { ROOT } from './source.ts';
@@ -74,7 +74,10 @@ export function fileOutput(
   ...words: string[]
 ): Promise<{ stdout: string; stderr: string }> {
   // By default, `release` takes a cluster for absent after five seconds.
-  const options = { cwd, env: { ...process.env, QUORLITE_TIMEOUT_MS: '30000', ...env } };
+  const options = {
+    cwd,
+    env: { ...process.env, QUORLITE_TIMEOUT_MS: '30000', ...withDeclarations(env) },
+  };
   return promisify(execFile)(NODE_24.command[0]!, [MAIN, 'file', ...words], options);
 }
 

@@ -54,6 +54,8 @@ export interface ClusterFile {
   readonly scope?: object;
   /** Whether the cluster and the token allowed commits of pages when it was opened. */
   readonly commitsPages: boolean;
+  /** Whether this process stores it under an encryption key. */
+  readonly isEncrypted?: boolean;
   /** The cluster's engine as of the newest snapshot. */
   readonly engineName?: string;
   /** What `PRAGMA journal_mode` reports to the connections of this thread. */

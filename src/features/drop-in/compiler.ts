@@ -10,6 +10,7 @@ import { firstTokens, tokensOf, unquoted } from '../../sql/tokenizer.ts';
 import { parseVectorIndex } from '../../sql/vector-index-syntax.ts';
 import { MARKS_TABLE } from '../../wire/index-marks.ts';
 import { isSequencePragma } from '../../wire/sequences.ts';
+import type { ClusterFile } from './cluster-file.ts';
 import type { ConnectedFile } from './connected-file.ts';
 import { substituteJournalMode } from './disk/journal-mode.ts';
 import { type Authorizer, CONFIG, type LocalDatabase } from './engine/database.ts';
@@ -83,8 +84,8 @@ export interface Compiled {
   readonly names: readonly (string | undefined)[] | null;
 }
 
-/** Called for SQL that has an encryption key. Returns its refusal, or null if SQLite may ignore the key. */
-export type KeyCheck = (syntax: string) => SqliteFailure | null;
+/** Returns the refusal of a key in SQL, or null if SQLite may ignore it. `file` is missing unless the cluster has the database. */
+export type KeyCheck = (syntax: string, file: ClusterFile | undefined) => SqliteFailure | null;
 
 type Parsed = ReturnType<LocalDatabase['compile']>;
 
@@ -127,6 +128,11 @@ export class Compiler {
     local.authorizer = this.#authorize;
   }
 
+  #refuseKey(syntax: string, database: string): SqliteFailure | null {
+    const file = this.files.find(({ schema }) => foldCase(schema) === foldCase(database));
+    return this.#checkKey?.(syntax, file?.cluster) ?? null;
+  }
+
   /** Continues on another connection, which has the state of the previous one. */
   moveTo(local: LocalDatabase): void {
     this.#local = local;
@@ -141,7 +147,8 @@ export class Compiler {
     if (statement === null) return { compiled: null, length };
     const sql = text.slice(0, length).toWellFormed();
     const [verb = '', second] = firstTokens(sql.replace(/^[\s;]+/, ''), 0, 2);
-    const refusal = verb === 'ATTACH' && attachesWithKey(sql) && this.#checkKey?.('ATTACH … KEY');
+    const refusal =
+      verb === 'ATTACH' && attachesWithKey(sql) && this.#refuseKey('ATTACH … KEY', 'main');
     if (refusal) {
       statement.finalize();
       throw refusal;
@@ -319,7 +326,8 @@ export class Compiler {
         if (second === null && /^(?:data_version|page_size)$/.test(pragma.name)) break;
         // The main database in memory stores nothing that a key would protect.
         const isStored = !(this.#isMemory && foldCase(database ?? 'main') === 'main');
-        const refusal = isStored && setsKey(pragma) && this.#checkKey?.('PRAGMA key');
+        const refusal =
+          isStored && setsKey(pragma) && this.#refuseKey('PRAGMA key', database ?? 'main');
         if (refusal) {
           this.#local.fail(refusal);
           return DENY;

@@ -28,7 +28,7 @@ test.for([
   ['/**/a.db', '/scratch/a.db', true],
 ] as const)('%j matches %s: %s', ([setting, path, matches]) => {
   const files = new DeclaredFiles({ QUORLITE_LOCAL_FILES: setting }, ROOT);
-  expect(files.classOf(resolve(ROOT, path))).toBe(matches ? 'local' : 'replaceable');
+  expect(files.classOf(resolve(ROOT, path))).toBe(matches ? 'local' : 'undeclared');
   const declared = new DeclaredFiles({ QUORLITE_REPLICATED_FILES: setting }, ROOT);
   expect(declared.declares(resolve(ROOT, path))).toBe(matches);
 });
@@ -78,4 +78,14 @@ test.for([
   const files = new DeclaredFiles(env, ROOT);
   expect(files.classOf(resolve(ROOT, path))).toBe(expected);
   expect(files.mayContain(resolve(ROOT, path))).toBe(mayContain);
+});
+
+test.for([
+  ['data/a.db', 'data/a.db'],
+  ["~[a],'b.db", '*a*b.db'],
+  ['.', '.'],
+] as const)('%s is declared by the entry %s', ([file, entry]) => {
+  const path = resolve(ROOT, file);
+  expect(new DeclaredFiles({}, ROOT).entryFor(path)).toBe(entry);
+  expect(new DeclaredFiles({ QUORLITE_REPLICATED_FILES: entry }, ROOT).declares(path)).toBe(true);
 });

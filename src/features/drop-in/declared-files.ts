@@ -5,7 +5,7 @@ import { SIDECAR_SUFFIX } from './mirror/file-names.ts';
 import type { Environment } from './program.ts';
 import { isWithin, realPath } from './real-path.ts';
 
-/** The first two are replicated. Without `QUORLITE_REPLICATED_FILES`, a path is `replaceable` or `local`. */
+/** The first two are replicated. */
 export type PathClass = 'protected' | 'replaceable' | 'local' | 'undeclared';
 
 /** It applies to paths that have `/` after every name. */
@@ -26,10 +26,9 @@ const SIDECAR = `${SIDECAR_SUFFIX}/`;
 
 /** Every path is a result of `realPath`. */
 export class DeclaredFiles {
-  /** Whether `QUORLITE_REPLICATED_FILES` is set. */
-  readonly isExplicit: boolean;
   /** The symbolic links below the root through which its entries lead. */
   readonly links: readonly string[];
+  readonly #root: string;
   readonly #replicated: readonly Pattern[];
   readonly #replaceable: readonly Pattern[];
   readonly #local: readonly Pattern[];
@@ -39,8 +38,13 @@ export class DeclaredFiles {
     this.#replicated = readPatterns(env, 'QUORLITE_REPLICATED_FILES', root);
     this.#replaceable = readPatterns(env, 'QUORLITE_REPLACEABLE_FILES', root);
     this.#local = readPatterns(env, 'QUORLITE_LOCAL_FILES', root);
-    this.isExplicit = this.#replicated.length > 0;
+    this.#root = root;
     this.links = this.#replicated.flatMap(({ links }) => links);
+  }
+
+  /** Whether no file is replicated. */
+  get isEmpty(): boolean {
+    return this.#replicated.length === 0;
   }
 
   /** Every declared file is at or below one of these paths. */
@@ -78,12 +82,13 @@ export class DeclaredFiles {
 
   classOf(path: string): PathClass {
     if (this.declares(path)) return matches(this.#replaceable, path) ? 'replaceable' : 'protected';
-    if (matches(this.#local, path)) return 'local';
-    return this.isExplicit ? 'undeclared' : 'replaceable';
+    return matches(this.#local, path) ? 'local' : 'undeclared';
   }
 
-  isReplicated(path: string): boolean {
-    return this.isExplicit ? this.declares(path) : !matches(this.#local, path);
+  /** The entry that declares a path. A wildcard replaces the characters that an entry cannot have. */
+  entryFor(path: string): string {
+    const spelled = isWithin(this.#root, path) ? relative(this.#root, path) || '.' : path;
+    return spelled.replaceAll(sep, '/').replace(/(?:^[!~ ]|[?[\]{},'*])+/g, '*');
   }
 
   /** Whether `QUORLITE_REPLICATED_FILES` matches the path, or a directory above it. */
@@ -93,7 +98,6 @@ export class DeclaredFiles {
 
   /** Whether a replicated file can be at or below the path. */
   mayContain(path: string): boolean {
-    if (!this.isExplicit) return this.isReplicated(path);
     const text = terminated(path);
     return this.#matches(text, 'below') || this.#matches(text, 'above');
   }

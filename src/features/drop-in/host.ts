@@ -46,11 +46,6 @@ export function encryptTemporaryFiles(): void {
   isEncrypted = true;
 }
 
-/** Whether this thread has opened a database with an encryption key. */
-export function hasOpenedEncrypted(): boolean {
-  return isEncrypted;
-}
-
 function openTemporary(): LocalFile | null {
   try {
     const path = join(temporaryDirectory(), `quorlite-${randomUUID()}.tmp`);

@@ -20,18 +20,17 @@ import { installHooks } from './file-calls/hooks.ts';
 import { Overwrite } from './file-calls/overwrites.ts';
 import { ownFiles } from './file-calls/own-files.ts';
 import { hasSidecar } from './file-calls/state.ts';
-import { hasOpenedEncrypted, NODE_HOST } from './host.ts';
+import { NODE_HOST } from './host.ts';
 import { InPlaceFile } from './in-place-file.ts';
 import { glance, inspect, placeOf } from './mirror/stamp.ts';
 import { realPath } from './names.ts';
 import { driversBuild, officialBuild } from './package-files.ts';
-import { currentProgram, inheritedSettings, withInherited } from './program.ts';
+import { currentProgram, inheritedSettings } from './program.ts';
 import { warnOnce } from './register/warnings.ts';
+import { KEY_NAME, keyRefusal } from './sql-keys.ts';
 import { runAsync, runBlocking, type Task } from './task.ts';
 import { joinCluster, openClusterFile, threadFiles } from './thread/files.ts';
 import { noLongerDeclared } from './thread/worker/files/messages.ts';
-
-const KEY_HINT = 'QUORLITE_ENCRYPTION_KEY encrypts all but the files of QUORLITE_LOCAL_FILES';
 
 export interface DriverOptions extends OpenOptions {
   /** `SQLITE_OPEN_MEMORY`. */
@@ -64,13 +63,9 @@ const HOST: ConnectionHost = {
   officialBuild,
 };
 
-const hooks = installHooks(() => FILE_CALLS, allVariables);
-hooks.isDriverLoaded = true;
+installHooks(() => FILE_CALLS, allVariables);
 // Without `quorlite/register`, the program may run a node of its own with the same environment.
-if (currentProgram() !== undefined) {
-  hooks.asksForFiles = hooks.asksForDirectories = true;
-  joinCluster();
-}
+if (currentProgram() !== undefined) joinCluster();
 
 export function openConnection(fileName: string, options: DriverOptions): Connection {
   return runBlocking(open(fileName, options));
@@ -119,7 +114,6 @@ function openLocalFile(given: string, flags: OpenFlags): MainFile | null {
 function staysLocal(path: string, given: string = path): boolean {
   const files = threadFiles();
   if (files.declared.classOf(path) !== 'local') return false;
-  if (!files.declared.isExplicit) return true;
   files.expectUndeclared(given);
   if (glance(path).stamp?.place === placeOf(path)) throw noLongerDeclared(path);
   return true;
@@ -158,7 +152,7 @@ function* openInPlace(path: string): Task<InPlaceFile | null> {
   if (source === 'database') return null;
   return new InPlaceFile(path, {
     *openDatabase() {
-      if (source === 'file' && !hasSidecar(path) && !files.isOpen(path)) return null;
+      if (!hasSidecar(path) && !files.isOpen(path)) return null;
       if ((yield* files.request({ op: 'source', path, isOpen: true })) !== 'database') return null;
       return yield* openClusterFile(path, { readOnly: true, create: false });
     },
@@ -203,23 +197,19 @@ function parseUri(uri: string, options: DriverOptions): Target {
       [readOnly, create] = [rank === 0, rank === 2];
     }
   }
+  if (!memory && parameters.some(([name, value]) => KEY_NAME.test(name) && value !== ''))
+    throw keyRefusal('a key in its URI');
   const withFlag = options.memory ? [...parameters, ['mode', 'memory'] as const] : parameters;
   const shared = sharedMemoryOf({ ...parts, parameters: withFlag }, options.cache ?? 'private');
   return { ...options, path, memory, shared, create, readOnly: readOnly || isImmutable };
 }
 
 /**
- * `PRAGMA key` and `ATTACH … KEY` encrypt nothing. SQLite ignores them, and Sequelize sends the first for any password.
- * Returns the refusal if the files are declared and have no encryption key. Otherwise it warns.
+ * SQLite ignores `PRAGMA key` and `ATTACH … KEY`. Returns their refusal, unless this process is a node that encrypts the file
+ * with its own key. A client cannot tell whether the nodes do.
  */
-function checkSqlKey(syntax: string): SqliteFailure | null {
-  const env = withInherited(allVariables()) ?? {};
-  // Only the worker reads a key in the configuration file.
-  const hasKey = hasOpenedEncrypted() || (env['QUORLITE_ENCRYPTION_KEY'] || 'none') !== 'none';
-  if (hasKey || !threadFiles().declared.isExplicit) {
-    warnOnce(`${syntax} is ignored, and encrypts nothing. ${KEY_HINT}`);
-    return null;
-  }
-  const message = `Quorlite does not encrypt a database with ${syntax}, so nothing was applied: remove the key (or Sequelize's password, which sends it), or turn encryption on. ${KEY_HINT}`;
-  return new SqliteFailure('SQLITE_AUTH', message, { outcome: 'not-applied' });
+function checkSqlKey(syntax: string, file: ClusterFile | undefined): SqliteFailure | null {
+  if (!file?.isEncrypted || threadFiles().isClient) return keyRefusal(syntax);
+  warnOnce(`${syntax} is ignored, because QUORLITE_ENCRYPTION_KEY encrypts the database instead`);
+  return null;
 }

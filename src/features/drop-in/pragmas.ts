@@ -5,6 +5,7 @@ import { tokensOf } from '../../sql/tokenizer.ts';
 import { Setting } from '../../wire/connection-log.ts';
 import type { ClusterFile } from './cluster-file.ts';
 import { CONFIG, type LocalDatabase } from './engine/database.ts';
+import { KEY_NAME } from './sql-keys.ts';
 
 export interface Pragma {
   readonly name: string;
@@ -28,7 +29,7 @@ const FOR_ALL = /^(?:journal_mode|locking_mode|secure_delete)$/;
 
 /** Whether the PRAGMA asks SQLCipher or a similar extension to encrypt the file. SQLite itself would ignore it. */
 export function setsKey({ name, value }: Pragma): boolean {
-  return /^(?:hex|text)?(?:re)?key$/.test(name) && Boolean(value);
+  return KEY_NAME.test(name) && Boolean(value);
 }
 
 /** The same for a valid ATTACH statement. An empty key asks for no encryption. */

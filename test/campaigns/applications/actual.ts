@@ -30,7 +30,6 @@ async function tokenOf(url: string, path: string): Promise<Environment> {
 export const actual: Application = {
   name: 'actual',
   databases: 'server-files/*.sqlite,user-files/*.sqlite',
-  handlesFiles: true,
   start: ['node_modules/@actual-app/sync-server/build/bin/actual-server.js'],
   // It opens no database, so a member must have started without one.
   readyPath: '/health',

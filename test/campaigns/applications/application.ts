@@ -21,8 +21,6 @@ export interface Application {
   readonly name: string;
   /** Its SQLite files, as the value of `QUORLITE_REPLICATED_FILES`. */
   readonly databases: string;
-  /** Set if its own code tests for, copies or deletes those files. It then also runs without that setting. */
-  readonly handlesFiles?: boolean;
   /** A module that runs after `quorlite file release`, if the manual names a further step for leaving. */
   readonly leave?: string;
   /** Installs what npm cannot, or builds the application. */

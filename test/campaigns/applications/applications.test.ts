@@ -55,13 +55,9 @@ const APPLICATIONS = [
   next,
   openclaw,
 ];
-const RUNS = APPLICATIONS.flatMap((application) => {
-  const { name, databases, handlesFiles } = application;
-  const declared: Environment = { QUORLITE_REPLICATED_FILES: databases };
-  const runs = [{ title: `${name} with declared files`, application, settings: declared }];
-  if (handlesFiles)
-    runs.push({ title: `${name} without declared files`, application, settings: {} });
-  return runs;
+const RUNS = APPLICATIONS.map((application) => {
+  const settings: Environment = { QUORLITE_REPLICATED_FILES: application.databases };
+  return { title: application.name, application, settings };
 });
 const OLD_TITLES = ['old 1', 'old 2'];
 

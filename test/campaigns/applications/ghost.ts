@@ -25,7 +25,6 @@ const CONFIG = {
 export const ghost: Application = {
   name: 'ghost',
   databases: 'ghost.db',
-  handlesFiles: true,
   /** npm cannot install Ghost, which depends on archives in its own. Like Ghost-CLI, this unpacks it and runs pnpm. */
   download() {
     if (existsSync(join(GHOST, 'node_modules', '.modules.yaml'))) return;

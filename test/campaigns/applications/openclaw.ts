@@ -62,7 +62,6 @@ async function addJob(url: string, name: string): Promise<void> {
 export const openclaw: Application = {
   name: 'openclaw',
   databases: '.openclaw/state/openclaw.sqlite',
-  handlesFiles: true,
   files: { '.openclaw/openclaw.json': JSON.stringify(CONFIG), 'tmp/.keep': '' },
   // The launcher, `openclaw.mjs`, would run the package's install scripts before it loads this module.
   start: ['node_modules/openclaw/dist/entry.js', 'gateway', 'run'],

@@ -43,6 +43,7 @@ export function testExistingProjects(scratch: () => string, tarball: () => strin
         'bunfig.toml': /\[run\].*/s.exec(sample('guides/bun', 'preload ='))![0],
         'server/package.json': '{ "name": "server", "scripts": { "migrate": "node check.mjs" } }',
         'server/bunfig.toml': sample('guides/bun', 'preload ='),
+        'server/.env': 'QUORLITE_REPLICATED_FILES=app.db',
         'server/app.mjs': WRITE,
         'server/check.mjs': CHECK,
         'server/app.test.mjs': CHECK,
@@ -129,7 +130,7 @@ export function testExistingProjects(scratch: () => string, tarball: () => strin
         folder,
         sample('installation', 'tar -xzf'),
         sample('installation', 'npm pkg delete'),
-        'deno run -A --preload ./third_party/quorlite/dist/node/register.js app.mjs',
+        'QUORLITE_REPLICATED_FILES=app.db deno run -A --preload ./third_party/quorlite/dist/node/register.js app.mjs',
         'deno run -A node.mjs',
       );
       expect(existsSync(join(folder, '.quorlite'))).toBe(true);

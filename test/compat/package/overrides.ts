@@ -7,7 +7,8 @@ import { fencedBlocks } from '../../support/doc-blocks.ts';
 import type { Run } from './single-file.ts';
 
 /** Writes with two drivers, and prints the number of rows that the third reads. Only the drivers' own build has FTS4. */
-const LIBRARY = `const Database = require('better-sqlite3');
+const LIBRARY = `process.env.QUORLITE_REPLICATED_FILES = 'app.db';
+const Database = require('better-sqlite3');
 const sqlite3 = require('sqlite3').verbose();
 new Database(':memory:').exec('CREATE VIRTUAL TABLE words USING fts4');
 new Database('app.db').exec('CREATE TABLE IF NOT EXISTS runs (x)');

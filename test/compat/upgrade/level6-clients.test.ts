@@ -6,7 +6,7 @@ import { startNode } from '../../../src/exports/index.ts';
 import { FEATURE_LEVELS } from '../../../src/wire/feature-level.ts';
 import { SECRET } from '../../support/access.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
-import { DriverProcess, scratchDirectory } from '../../support/driver-process.ts';
+import { DriverProcess, NO_DECLARATIONS, scratchDirectory } from '../../support/driver-process.ts';
 import { NODE_24 } from '../../support/file-application.ts';
 import { freePorts } from '../../support/process-cluster.ts';
 import { releasedBuild, releasedPackage } from '../../support/released.ts';
@@ -76,7 +76,7 @@ if (ciOrCampaign(false, true))
     const { url, upgrade } = await startHeld();
     const old = new DriverProcess({
       cwd: scratchDirectory(),
-      env: { QUORLITE_URL: url },
+      env: { ...NO_DECLARATIONS, QUORLITE_URL: url },
       program: join(ROOT, 'test/support/file-program.mjs'),
       command: [...NODE_24.command, '--import', register],
     });

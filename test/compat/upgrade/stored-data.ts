@@ -134,7 +134,7 @@ export async function runDriver(
     const db = new Database('app.db');
     ${code}`;
   writeFileSync(join(cwd, 'program.mjs'), program);
-  const env = { ...process.env, ...variables };
+  const env = { ...process.env, QUORLITE_REPLICATED_FILES: 'app.db', ...variables };
   const { stdout } = await promisify(execFile)(process.execPath, ['program.mjs'], { cwd, env });
   return JSON.parse(stdout);
 }

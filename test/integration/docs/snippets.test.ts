@@ -30,6 +30,12 @@ function nameOf({ file, line, language }: Block): string {
   return `${file}:${line} (${language})`;
 }
 
+/** The variables that a sample names in a first line such as `// Run with NAME=value`. */
+function variablesOf({ code }: Block): NodeJS.ProcessEnv {
+  const pairs = /^\/\/ Run with (.*)/.exec(code)?.[1]?.match(/\w+=\S+/g) ?? [];
+  return Object.fromEntries(pairs.map((pair) => pair.split('=')));
+}
+
 /** One node suffices for samples that neither address another node nor inspect the cluster. */
 function nodesUsedBy(samples: readonly Block[]): number {
   return samples.some(({ code }) => /:400[23]|quorlite (cluster|doctor)|[./]cluster\b/.test(code))
@@ -102,7 +108,8 @@ describe.each([...new Set(runnable.map(({ file }) => file))])('samples of %s', (
   test.each(named)('%s', { timeout: 90_000 }, async (_name, block) => {
     const [command, args] = await program(block);
     const path = [join(folder, 'node_modules', '.bin'), process.env['PATH']].join(delimiter);
-    const env = { ...process.env, PATH: path, NO_COLOR: '1', CURL_HOME: folder };
+    const variables = { PATH: path, NO_COLOR: '1', CURL_HOME: folder, ...variablesOf(block) };
+    const env = { ...process.env, ...variables };
     const { stdout } = await promisify(execFile)(command, args, {
       cwd: folder,
       env,

@@ -6,7 +6,7 @@ import { QuorliteError } from '../../../util/error.ts';
 import { hasDatabaseExtension } from '../mirror/file-names.ts';
 import { clearStamp, editHeader, glance, inspect, isMirrorHeader } from '../mirror/stamp.ts';
 import type { Task } from '../task.ts';
-import type { PathResults } from '../thread/protocol.ts';
+import type { PathResults, ReadPurpose } from '../thread/protocol.ts';
 import {
   MirrorDescriptor,
   READ_METHODS,
@@ -14,7 +14,7 @@ import {
   redirect,
   SYNC_METHODS,
 } from './descriptors.ts';
-import { asksForDirectories, databasesIn } from './directories.ts';
+import { databasesIn } from './directories.ts';
 import { asLookup } from './failed-lookups.ts';
 import { kindOf, type Suspect, suspectIn, targetPath } from './lookups.ts';
 import { expectReadable, markerDescriptor, withDatabaseSize } from './markers.ts';
@@ -42,17 +42,17 @@ export function* locate(file: Suspect | null): Task<void> {
 function* update(
   file: Suspect | null,
   holds: boolean,
-  isForSize: boolean = false,
+  purpose?: ReadPurpose,
 ): Task<PathResults['read']> {
   if (file === null) return null;
   const isMissing = glance(file.path).kind === 'missing';
-  return yield* file.files.request({ op: 'read', path: file.path, holds, isForSize }, isMissing);
+  return yield* file.files.request({ op: 'read', path: file.path, holds, purpose }, isMissing);
 }
 
 /** Creates a missing directory if the cluster has a database below it. */
 function* locateDirectory(given: unknown, file: Suspect | null): Task<void> {
   if (file !== null && hasDatabaseExtension(file.path)) return;
-  const path = asksForDirectories() ? targetPath(given) : null;
+  const path = targetPath(given);
   if (path !== null && kindOf(path) === 'missing') yield* databasesIn(path, 'itself');
 }
 
@@ -77,13 +77,12 @@ export function* stat(call: FileCall): Task<unknown> {
   yield* locateDirectory(call.args[0], file);
   // The others return a blob, a stream or a handle, whose reads are not intercepted.
   const isForSize = /^l?stat/.test(call.name);
-  const mirror = yield* update(file, false, isForSize);
-  if (!isForSize) expectReadable(file, mirror);
+  const mirror = yield* isForSize ? update(file, false, 'size') : updateToRead(file, false);
   return withDatabaseSize(yield* run(call), mirror);
 }
 
 function* updateToRead(file: Suspect | null, holds: boolean): Task<PathResults['read']> {
-  const mirror = yield* update(file, holds);
+  const mirror = yield* update(file, holds, 'data');
   expectReadable(file, mirror);
   return mirror;
 }

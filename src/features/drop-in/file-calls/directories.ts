@@ -1,21 +1,15 @@
 /** Finds the database files in a directory. It always asks the cluster, because another instance may just have added one. */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { hasDatabaseExtension, SIDECAR_SUFFIX } from '../mirror/file-names.ts';
-import { glance } from '../mirror/stamp.ts';
+import { SIDECAR_SUFFIX } from '../mirror/file-names.ts';
 import { type Task, waitFor } from '../task.ts';
 import { filesForCalls } from '../thread/files.ts';
 import type { Listing } from '../thread/protocol.ts';
 import { declaredForCalls } from './prefilter.ts';
-import { fs, hasSidecar, hookState, withoutHooks } from './state.ts';
+import { fs, hasSidecar, withoutHooks } from './state.ts';
 
-interface SearchOptions extends Pick<Listing, 'seeksDatabases' | 'isLazy'> {
+interface SearchOptions extends Pick<Listing, 'isLazy'> {
   readonly walksTree?: boolean;
-}
-
-/** Whether a directory is looked up in the cluster although nothing here shows that it has a database. */
-export function asksForDirectories(): boolean {
-  return hookState()!.asksForDirectories || declaredForCalls() !== null;
 }
 
 /** Creates the files and directories that only the cluster has, up to `depth`. Returns the database files there. */
@@ -26,10 +20,7 @@ export function* databasesIn(
 ): Task<readonly string[]> {
   const files = filesForCalls();
   if (!files?.declared.mayContain(directory) || files.isInDataDirectory(directory)) return [];
-  const found = depth === 'itself' ? [] : yield* filesIn(directory, walksTree);
-  const asks = asksForDirectories();
-  const local = asks ? found : found.filter((path) => glance(path).stamp !== undefined);
-  if (!asks && local.length === 0) return [];
+  const local = depth === 'itself' ? [] : yield* filesIn(directory, walksTree);
   return yield* files.request({ op: 'list', path: directory, depth, files: local, ...options });
 }
 
@@ -40,7 +31,7 @@ export function* filesIn(
   found: string[] = [],
 ): Task<string[]> {
   const declared = declaredForCalls();
-  if (declared?.mayContain(directory) === false) return found;
+  if (!declared?.mayContain(directory)) return found;
   const options = { withFileTypes: true } as const;
   let entries: { name: string; isFile(): boolean; isDirectory(): boolean }[];
   try {
@@ -52,13 +43,11 @@ export function* filesIn(
     // The original function has its own error for that.
     return found;
   }
-  const names = new Set(entries.map(({ name }) => name));
   for (const entry of entries) {
     const { name } = entry;
     const whole = join(directory, name);
     if (entry.isFile()) {
-      const isKnown = names.has(name + SIDECAR_SUFFIX) && hasSidecar(whole);
-      if (declared?.declares(whole) ?? (isKnown || hasDatabaseExtension(name))) found.push(whole);
+      if (declared.declares(whole)) found.push(whole);
     } else if (isRecursive && entry.isDirectory() && name !== 'node_modules' && !isSidecar(whole))
       yield* filesIn(whole, true, found);
   }

@@ -238,7 +238,6 @@ export function* glob(call: FileCall): Task<unknown> {
     if (directory !== null && !isPackage(directory))
       yield* databasesIn(directory, /\/|\*\*/.test(rest) ? 'all' : 'entries', {
         walksTree: false,
-        seeksDatabases: hasDatabaseExtension(pattern),
       });
   }
   const found = yield* run(call);
@@ -262,9 +261,9 @@ function* filterLazily(
 export function* list(call: FileCall): Task<unknown> {
   const directory = targetPath(call.args[0]);
   if (directory === null) return yield* run(call);
-  const isLazy = filesForCalls()?.declared.isExplicit === true;
-  const paths = yield* databasesIn(directory, isRecursive(call) ? 'all' : 'entries', { isLazy });
-  const added = isLazy ? (remoteEntries(call, directory, paths) as Entry[]) : [];
+  const depth = isRecursive(call) ? 'all' : 'entries';
+  const paths = yield* databasesIn(directory, depth, { isLazy: true });
+  const added = remoteEntries(call, directory, paths) as Entry[];
   const entries = yield* run(call);
   const given = pathIn(call.args[0])!;
   const pathOf = (entry: Entry): string =>

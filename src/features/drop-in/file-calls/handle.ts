@@ -11,7 +11,6 @@ import * as entries from './entries.ts';
 import { asLookup } from './failed-lookups.ts';
 import { kindOf, targetPath } from './lookups.ts';
 import { isEncrypted } from './markers.ts';
-import { declaredForCalls } from './prefilter.ts';
 import { withProtection } from './protection.ts';
 import {
   type FileCall,
@@ -57,8 +56,7 @@ function* dispatch(given: FileCall): Task<unknown> {
   if (given.kind === 'close') return yield* HANDLERS.close(given);
   const call = yield* withProtection(given);
   // Without a cluster or a data directory, this process is like any other program, except for the protection.
-  const checksEachFile = call.kind === 'copyTree' && declaredForCalls() !== null;
-  if (filesForCalls() === null && !checksEachFile) return yield call.run();
+  if (filesForCalls() === null && call.kind !== 'copyTree') return yield call.run();
   const descriptor = hookState()!.descriptors.get(call.args[0] as number);
   if (descriptor?.use !== undefined) return yield* descriptor.use(call);
   const isLookup = call.kind === 'exists' || call.kind === 'stat' || call.kind === 'list';

@@ -8,7 +8,7 @@ import { realPath } from '../names.ts';
 import { filesForCalls, type ThreadFiles } from '../thread/files.ts';
 import { isSidecar } from './directories.ts';
 import { declaredForCalls } from './prefilter.ts';
-import { fs, hasSidecar, hookState, pathIn, withoutHooks } from './state.ts';
+import { fs, hasSidecar, pathIn, withoutHooks } from './state.ts';
 
 /** A path that may be a database's, and the way to its cluster. */
 export interface Suspect {
@@ -66,17 +66,9 @@ export function suspect(path: string | null): Suspect | null {
   if (path === null || !/^(?:file|missing)$/.test(kindOf(path)) || isSidecar(dirname(path)))
     return null;
   const declared = declaredForCalls();
-  if (!(declared === null ? looksLikeDatabase(path) : isDeclaredDatabase(declared, path)))
-    return null;
+  if (declared === null || !isDeclaredDatabase(declared, path)) return null;
   const files = filesForCalls();
-  return files?.declared.isReplicated(path) ? { path, files } : null;
-}
-
-function looksLikeDatabase(path: string): boolean {
-  if (hasSidecar(path)) return true;
-  const state = hookState();
-  if (!hasDatabaseExtension(path) && !state?.names.has(basename(path))) return false;
-  return state?.asksForFiles || glance(path).stamp !== undefined;
+  return files && { path, files };
 }
 
 /** A declared directory can have other files too. */

@@ -37,7 +37,7 @@ let provisional: { readonly key: string; readonly declared: DeclaredFiles } | un
 export function declaredForCalls(): DeclaredFiles | null {
   const state = hookState();
   const declared = state && (state.declared ?? provisionalDeclarations(state));
-  return declared?.isExplicit ? declared : null;
+  return declared && !declared.isEmpty ? declared : null;
 }
 
 /** Until it opens a database, the program may change its environment or its working directory. */
@@ -70,37 +70,36 @@ export function mayConcernDatabase(
   args: readonly unknown[],
 ): boolean {
   if (kind === 'glob')
-    return (
-      (state.isDriverLoaded || declaredForCalls() !== null) &&
-      isPermitted('read', pathIn(args[1]) ?? '.')
-    );
+    return declaredForCalls() !== null && isPermitted('read', pathIn(args[1]) ?? '.');
   if (kind === 'close') return state.descriptors.has(args[0] as number);
   if (kind === 'sync') return !!state.descriptors.get(args[0] as number)?.synced;
   if (typeof args[0] === 'number')
     return (kind === 'read' || kind === 'stat') && !!state.descriptors.get(args[0])?.use;
+  const declared = declaredForCalls();
+  if (declared === null) return false;
   const path = pathIn(args[0]);
   // Looking at the path must not ask for a permission that the call itself does not need.
   if (path === null || !isPermitted('read', path + SIDECAR_SUFFIX)) return false;
   switch (kind) {
     case 'exists':
     case 'stat':
-      return mayTestDatabase(state, path);
+      return mayTestDeclared(state, declared, path);
     case 'read':
-      return mayReadDatabase(state, path);
+      return mayReadDatabase(state, declared, path);
     case 'open':
       return args[1] === 'r' || args[1] === undefined || typeof args[1] === 'function'
-        ? mayReadDatabase(state, path)
+        ? mayReadDatabase(state, declared, path)
         : mayBeDatabase(state, path);
     case 'removeDirectory':
       return !isPackage(path);
     case 'list':
-      return !isPackage(path) && (state.isDriverLoaded || leadsToDeclared(path));
+      return !isPackage(path) && leadsToDeclared(path);
     case 'copy':
     case 'link':
       return mayBeDatabase(state, path) || mayBeDatabase(state, pathIn(args[1]));
     case 'copyTree':
     case 'rename':
-      return mayBeTree(state, path) || mayConcernDatabase(state, 'copy', args);
+      return isTree(path) || mayConcernDatabase(state, 'copy', args);
     case 'remove':
       return (isRecursive({ args }) && !isPackage(path)) || mayBeDatabase(state, path);
     default:
@@ -120,17 +119,8 @@ export function mayBeDatabase(state: HookState, path: string | null): boolean {
   );
 }
 
-function mayBeTree(state: HookState, path: string): boolean {
-  if (isPackage(path)) return false;
-  return existsSync(`${path}/.`) || (state.asksForDirectories && !existsSync(path));
-}
-
-function mayTestDatabase(state: HookState, path: string): boolean {
-  const declared = declaredForCalls();
-  if (declared !== null) return mayTestDeclared(state, declared, path);
-  if (hasDatabaseName(state, path)) return state.isDriverLoaded || state.asksForFiles;
-  // It may be a directory that only the cluster has.
-  return state.asksForDirectories && !isCode(path) && !existsSync(path);
+function isTree(path: string): boolean {
+  return !isPackage(path) && existsSync(`${path}/.`);
 }
 
 export function mayTestDeclared(state: HookState, declared: DeclaredFiles, path: string): boolean {
@@ -154,10 +144,8 @@ function isLink(path: string): boolean {
   }
 }
 
-function mayReadDatabase(state: HookState, path: string): boolean {
-  if (hasDatabaseName(state, path))
-    return declaredForCalls() !== null || mayTestDatabase(state, path);
-  return !isCode(path) && declaredForCalls()?.declares(realPath(path)) === true;
+function mayReadDatabase(state: HookState, declared: DeclaredFiles, path: string): boolean {
+  return hasDatabaseName(state, path) || (!isCode(path) && declared.declares(realPath(path)));
 }
 
 /** Whether the path is declared, or on the way to a declared one. */

@@ -50,7 +50,7 @@ export function* findRemote(
   const isTest = name.startsWith('access')
     ? (Number(args[1]) & constants.X_OK) === 0
     : /^(?:existsSync|l?stat(?:Sync)?)$/.test(name);
-  if (!isTest || !file?.files.declared.isExplicit || kindOf(file.path) !== 'missing') return null;
+  if (!isTest || file === null || kindOf(file.path) !== 'missing') return null;
   // A symbolic link needs its target.
   if (kindOf(pathIn(args[0])!) !== 'missing') return null;
   const remote = yield* file.files.request({ op: 'exists', path: file.path, isLazy: true }, true);

@@ -64,10 +64,6 @@ export interface HookState {
   variables?(): Environment;
   /** Set once the thread's settings are fixed. */
   declared?: DeclaredFiles;
-  isDriverLoaded: boolean;
-  /** Whether a file or directory may be looked up in the cluster although nothing here shows that it is a database. */
-  asksForFiles: boolean;
-  asksForDirectories: boolean;
   /** Set while a hook runs, so that the calls it causes are not intercepted. */
   isInside: boolean;
   /** The last parts of the paths that were opened as databases. */
@@ -87,9 +83,6 @@ export function hookState(): HookState | undefined {
 export function newHookState(load: () => FileCalls): HookState {
   return {
     load,
-    isDriverLoaded: false,
-    asksForFiles: false,
-    asksForDirectories: false,
     isInside: false,
     names: new Set(),
     descriptors: new Map(),

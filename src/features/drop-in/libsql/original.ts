@@ -4,7 +4,9 @@ import { createRequire } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { loadOriginal } from '../register/originals.ts';
+import { fileIn, refuseDeclared } from '../register/unreplaced.ts';
 import { reportBypass } from '../register/warnings.ts';
+import { keyRefusal } from '../sql-keys.ts';
 import type { DatabaseOptions } from './types.ts';
 
 /** The file of `libsql` or of `libsql/promise`. */
@@ -26,13 +28,23 @@ export function openWithOriginal(
   options: DatabaseOptions | undefined,
 ): object | null {
   const option = (['syncUrl', 'encryptionKey'] as const).find((name) => options?.[name]);
-  if (option === undefined && !/^(?:libsql|https?|wss?):\/\//.test(path)) return null;
+  if (option !== undefined) refuseDeclared(`libsql with ${option}`, path, remedyFor(option));
+  else if (!/^(?:libsql|https?|wss?):\/\//.test(path)) {
+    if (options?.['remoteEncryptionKey'] && fileIn(path) !== null)
+      throw keyRefusal('remoteEncryptionKey');
+    return null;
+  }
   const Original = loadedOriginals.get(entry) ?? load(entry, option);
   loadedOriginals.set(entry, Original);
   const advice = option === 'encryptionKey' ? ` (${USE_OWN_KEY} instead)` : '';
   if (option)
     reportBypass(`The libsql database ${path}`, `because it has the option ${option}${advice}`);
   return new Original(path, options);
+}
+
+function remedyFor(option: string): string {
+  const instead = option === 'encryptionKey' ? ` and ${USE_OWN_KEY}` : '';
+  return `remove ${option}${instead}, or move the file from QUORLITE_REPLICATED_FILES to QUORLITE_LOCAL_FILES`;
 }
 
 function load(entry: Entry, option: string | undefined): Original {

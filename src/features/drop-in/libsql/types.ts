@@ -4,7 +4,7 @@
 export interface DatabaseOptions {
   /** The busy timeout in milliseconds. Default: 0. */
   timeout?: number | undefined;
-  /** Not supported for a local database: opening it fails. */
+  /** Makes the original package open the file, which must not be declared. */
   encryptionKey?: string | undefined;
   /** Makes the file an embedded replica, which the original package opens. */
   syncUrl?: string | undefined;

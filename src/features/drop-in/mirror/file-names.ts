@@ -3,7 +3,7 @@
 /** Appended to a database file's name, it names its `Sidecar`. */
 export const SIDECAR_SUFFIX = '-quorlite';
 
-/** A file that this machine has never had is looked up in the cluster only if it has such a name. */
+/** A declared directory has other files too. One with such a name is a database, whatever its content is. */
 export function hasDatabaseExtension(name: string): boolean {
   return /\.(?:sqlite3?|db3?)$/i.test(name);
 }

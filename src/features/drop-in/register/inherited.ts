@@ -19,7 +19,7 @@ function inherit(): void {
   if (text === undefined) return;
   const parent: Inheritance = JSON.parse(text);
   if (!belongsTo(parent.projects)) {
-    reportDrivers('is outside the project that preloaded quorlite/register');
+    reportDrivers('is outside the project that preloaded quorlite/register', parent);
     return;
   }
   // A process that names the preload itself has always had its own root. Another root would select other databases.
@@ -31,13 +31,16 @@ function inherit(): void {
   install(parent, isPreloaded && !parent.isMember && !inheritsPatterns ? null : parent.directory);
 }
 
+/** Null if this runtime cannot load it. */
+function loadPreload(): typeof import('./install.ts') | null {
+  const canLoad = 'Bun' in globalThis || 'Deno' in globalThis || process.features.require_module;
+  return canLoad ? require(join(__dirname, 'register-install.js')) : null;
+}
+
 function install(parent: Inheritance, directory: string | null): void {
-  if (!('Bun' in globalThis || 'Deno' in globalThis) && !process.features.require_module) {
-    reportDrivers(`runs on Node.js ${process.version} without require() of ES modules`);
-    return;
-  }
-  const preload: typeof import('./install.ts') = require(join(__dirname, 'register-install.js'));
-  preload.install(parent, directory);
+  const preload = loadPreload();
+  if (preload !== null) preload.install(parent, directory);
+  else reportDrivers(`runs on Node.js ${process.version} without require() of ES modules`, parent);
 }
 
 /** Code from `--eval` or standard input belongs to the program. */
@@ -58,17 +61,18 @@ function belongsTo(projects: readonly string[]): boolean {
 }
 
 /** Leaves the drivers of this process as they are, and reports those that it loads. */
-function reportDrivers(reason: string): void {
-  const report = (driver: string): void => {
-    if (currentProgram() === undefined)
-      reportBypass(driver, `because ${process.argv[1] ?? 'this process'} ${reason}`);
+function reportDrivers(reason: string, parent: Inheritance): void {
+  const report = (driver: string, exports: unknown): void => {
+    if (currentProgram() !== undefined) return;
+    reportBypass(driver, `because ${process.argv[1] ?? 'this process'} ${reason}`);
+    loadPreload()?.guardOtherProgram(parent, driver, exports);
   };
   reportAddons(report);
   const loader = Module as unknown as { _load(name: string, ...rest: unknown[]): unknown };
   const { _load: load } = loader;
   loader._load = function (name, ...rest) {
     const loaded = load.call(this, name, ...rest);
-    if (/^(?:node:sqlite|(?:better-)?sqlite3)$/.test(name)) report(name);
+    if (/^(?:node:sqlite|(?:better-)?sqlite3)$/.test(name)) report(name, loaded);
     return loaded;
   };
 }

@@ -2,6 +2,7 @@
 import Module, { createRequire } from 'node:module';
 import { pathToFileURL } from 'node:url';
 import { isLoadingOriginal } from './originals.ts';
+import { fileIn, guardOpens, guardStatements, refuseDeclared } from './unreplaced.ts';
 import { reportAddons, reportBypass, warnOnce } from './warnings.ts';
 
 /** The entry points of this package, and the modules that each replaces. */
@@ -54,6 +55,12 @@ interface Loader {
   _cache: Record<string, { exports: unknown; loaded: boolean } | undefined>;
 }
 
+/** The classes of `bun:sqlite` and `node:sqlite`. Node.js has `location` from version 22.16. */
+interface BuiltinDrivers {
+  readonly Database: { readonly prototype: { readonly filename: string } };
+  readonly DatabaseSync: { readonly prototype: { location?(): string | null } };
+}
+
 interface BunPlugins {
   plugin(plugin: { name: string; setup(build: BunBuild): void }): void;
 }
@@ -77,16 +84,16 @@ export function replaceModules(): void {
   const loader = Module as unknown as Loader;
   const bun: BunPlugins | undefined = Reflect.get(globalThis, 'Bun');
   if (bun !== undefined) {
-    reportBunSqlite();
+    guardBunSqlite();
     addBunPlugin(bun, paths, load);
   } else {
-    reportEarlierLoads(loader, paths);
+    guardEarlierLoads(loader, paths);
     if (!('Deno' in globalThis)) patchRequire(loader, paths);
     if (loader.registerHooks !== undefined) addHook(loader, paths);
     else patchOlderNode(loader, paths);
   }
-  reportAddons(reportBypass);
-  reportDenoKv();
+  reportAddons(guardDriver);
+  guardDenoKv();
 
   const { getBuiltinModule } = process;
   process.getBuiltinModule = (name: string) =>
@@ -103,21 +110,31 @@ function pathFor(paths: Paths, specifier: string): string | undefined {
   return paths.get(SPECIFIER.exec(specifier.replaceAll('\\', '/'))?.slice(1).join('') ?? '');
 }
 
-function reportUnreplaced(specifier: string): void {
+function guardDriver(name: string, exports: unknown): void {
+  reportBypass(name);
+  guardOpens(name, exports);
+}
+
+/** `exports` are missing if the module is only being resolved. */
+function guardUnreplaced(specifier: string, exports?: unknown): void {
   const name = UNREPLACED.exec(String(specifier).replaceAll('\\', '/'))?.[1];
-  if (name !== undefined) reportBypass(name);
+  if (name !== undefined) guardDriver(name, exports);
 }
 
 /** The imports of an ES module are resolved before the first of them runs, so that one cannot replace the others. */
-function reportEarlierLoads(loader: Loader, paths: Paths): void {
+function guardEarlierLoads(loader: Loader, paths: Paths): void {
   const builtins: string[] = Reflect.get(process, 'moduleLoadList') ?? [];
-  const isLate =
-    builtins.includes('NativeModule sqlite') ||
-    Object.entries(loader._cache).some(([path, module]) => module?.loaded && pathFor(paths, path));
-  if (!isLate) return;
-  warnOnce(
-    'a SQLite driver was loaded before quorlite/register, and its writes do not reach the cluster. Start the program with --import quorlite/register',
-  );
+  const hasBuiltin = builtins.includes('NativeModule sqlite');
+  const modules = Object.entries(loader._cache).filter(([, module]) => module?.loaded);
+  if (!hasBuiltin && !modules.some(([path]) => pathFor(paths, path))) return;
+  const driver = 'a SQLite driver that was loaded before quorlite/register';
+  const remedy = 'start the program with --import quorlite/register';
+  warnOnce(`the writes of ${driver} do not reach the cluster: ${remedy}`);
+  for (const [path, module] of modules)
+    if (/sql.*\.node$/.test(path)) guardOpens(driver, module!.exports, remedy);
+  if (!hasBuiltin) return;
+  const { DatabaseSync } = process.getBuiltinModule('node:sqlite') as BuiltinDrivers;
+  guardStatements(DatabaseSync, (db) => refuseDeclared(driver, db.location?.(), remedy));
 }
 
 /** Also needed beside hooks, which cannot redirect `require('node:sqlite')` in Node.js 22.21 and 24.10. */
@@ -129,7 +146,7 @@ function patchRequire(loader: Loader, paths: Paths): void {
     // An `import` that was resolved before the preload ran takes its exports from this entry.
     const linked = path === undefined ? undefined : loader._cache[specifier];
     if (linked?.loaded === false) linked.exports = loaded;
-    if (path === undefined) reportUnreplaced(specifier);
+    if (path === undefined) guardUnreplaced(specifier, loaded);
     return loaded;
   };
 }
@@ -143,7 +160,7 @@ function addHook(loader: Loader, paths: Paths): void {
         // A link or an import map can give a driver any name.
         const resolved = next!(specifier, context);
         path = pathFor(paths, resolved.url);
-        if ('Deno' in globalThis) reportUnreplaced(resolved.url);
+        if ('Deno' in globalThis) guardUnreplaced(resolved.url);
         if (path === undefined) return resolved;
       }
       return { url: pathToFileURL(path).href, format: 'module', shortCircuit: true };
@@ -169,7 +186,7 @@ function hookOnlyImports(loader: Loader, hooks: Hooks): void {
     registration = null;
     try {
       const path = original.apply(this, args);
-      reportUnreplaced(path);
+      guardUnreplaced(path);
       return path;
     } finally {
       registration = loader.registerHooks!(hooks);
@@ -200,26 +217,21 @@ function patchOlderNode(loader: Loader, paths: Paths): void {
 }
 
 /** `Bun.SQL` uses the built-in driver without importing it. */
-function reportBunSqlite(): void {
-  const { prototype } = (process.getBuiltinModule('bun:sqlite') as { Database: new () => object })
-    .Database;
-  for (const method of ['prepare', 'run']) {
-    prototype[method] = new Proxy(prototype[method], {
-      apply(original, database, args) {
-        if (database.filename && database.filename !== ':memory:')
-          reportBypass("Bun's own SQLite, which Bun.SQL uses,");
-        return Reflect.apply(original, database, args);
-      },
-    });
-  }
+function guardBunSqlite(): void {
+  const { Database } = process.getBuiltinModule('bun:sqlite') as BuiltinDrivers;
+  guardStatements(Database, ({ filename }) => {
+    refuseDeclared('Bun.SQL', filename);
+    if (fileIn(filename) !== null) reportBypass("Bun's own SQLite, which Bun.SQL uses,");
+  });
 }
 
 /** Deno KV has its own SQLite. Without a path, its file is in Deno's cache directory. */
-function reportDenoKv(): void {
+function guardDenoKv(): void {
   const deno: { openKv?: (path?: string) => unknown } | undefined = Reflect.get(globalThis, 'Deno');
   if (deno?.openKv === undefined) return;
   const value = new Proxy(deno.openKv, {
-    apply(original, receiver, args) {
+    async apply(original, receiver, args) {
+      refuseDeclared('Deno KV', args[0]);
       if (!/^(?::memory:$|https?:\/\/)/.test(args[0] ?? '')) reportBypass('Deno KV');
       return Reflect.apply(original, receiver, args);
     },

@@ -18,7 +18,7 @@ export function reportBypass(driver: string, reason: string = 'by quorlite/regis
 }
 
 /** Finds a native driver under any name, as after an alias or in a bundle. */
-export function reportAddons(report: (driver: string) => void): void {
+export function reportAddons(report: (driver: string, exports: unknown) => void): void {
   const { dlopen } = process;
   process.dlopen = function (...args: Parameters<typeof dlopen>): void {
     dlopen.apply(this, args);
@@ -30,8 +30,9 @@ export function reportAddons(report: (driver: string) => void): void {
       start < 0 ? path.lastIndexOf('/') + 1 : start + '/node_modules/'.length,
     );
     // The addons of better-sqlite3, sqlite3 and their forks export these classes.
-    const { Database, Backup } = Reflect.get(args[0], 'exports') ?? {};
+    const exports = Reflect.get(args[0], 'exports');
+    const { Database, Backup } = exports ?? {};
     if (!(Database && Backup) && !/sqlite|libsql|sqlcipher/i.test(file)) return;
-    report(file.startsWith('@libsql/') ? 'libsql' : /^(?:@[^/]+\/)?[^/]+/.exec(file)![0]);
+    report(file.startsWith('@libsql/') ? 'libsql' : /^(?:@[^/]+\/)?[^/]+/.exec(file)![0], exports);
   };
 }

@@ -20,6 +20,7 @@ import { amendError, type QuorliteError } from '../../../util/error.ts';
 import { type TransactionMode, transactionEnded } from '../../../wire/transaction-steps.ts';
 import type { SqlInput } from '../../../wire/value.ts';
 import type { ArrayResult, Connection, OpenTransaction } from '../../compat/adapters/connection.ts';
+import { KEY_NAME, keyRefusalMessage } from '../sql-keys.ts';
 import { driverError } from './errors.ts';
 import type { Executed, Session } from './session.ts';
 import { type Bindings, bindTo, convertRow } from './values.ts';
@@ -190,8 +191,10 @@ export class ClientSession extends SqliteConnection<ArrayResult> implements Sess
     const pragma = kind.verb === 'other' ? pragmaAt(sql) : null;
     if (pragma === null) return null;
     const { name } = pragma;
-    // Sequelize sends it for a password, without a callback. The package ignores it unless it is built with SQLCipher.
-    if (name === 'key') return NO_RESULT;
+    if (KEY_NAME.test(name)) {
+      if (pragma.value === null || /^(?:''|"")$/.test(pragma.value)) return NO_RESULT;
+      throw driverError('SQLITE_AUTH', keyRefusalMessage('PRAGMA key'));
+    }
     const state = this.state;
     const on = switchOf(pragma);
     let value = this.#flags.get(name);

@@ -9,17 +9,17 @@ import type { ClusterFile } from '../cluster-file.ts';
 import type { DeclaredFiles } from '../declared-files.ts';
 import { lastLookups, lookupSucceeded } from '../file-calls/failed-lookups.ts';
 import { ownFiles } from '../file-calls/own-files.ts';
-import { hasSidecar, hookState, withoutHooks } from '../file-calls/state.ts';
+import { hookState, withoutHooks } from '../file-calls/state.ts';
 import { DatabaseNames, type Environment, realPath } from '../names.ts';
 import { configuresMember, currentProgram, settingsIn, withInherited } from '../program.ts';
 import { isWithin } from '../real-path.ts';
 import { type Task, waitFor } from '../task.ts';
-import { FirstStart } from './first-start.ts';
 import { Link } from './link.ts';
 import { PageCache } from './page-cache.ts';
 import type { PathRequest, PathResults, Settings } from './protocol.ts';
 import { DEFAULT_DATA_DIRECTORY, readSettings } from './settings.ts';
 import { ThreadFile } from './thread-file.ts';
+import { undeclared } from './worker/files/messages.ts';
 
 /** A thread's page cache grows to this share of the machine's memory, within these bounds. */
 const CACHE = { share: 1 / 16, least: 32 * 1024 * 1024, most: 512 * 1024 * 1024 } as const;
@@ -46,8 +46,6 @@ export class ThreadFiles {
   );
   /** By real path. */
   readonly #files = new Map<string, ThreadFile>();
-  /** Null with declared files, and for a command. */
-  readonly #firstStart: FirstStart | null;
   #link: Link | null = null;
   /** Runs only while files are open, so that the cache of a reloaded module can be collected. */
   #timer: NodeJS.Timeout | undefined;
@@ -59,7 +57,6 @@ export class ThreadFiles {
     this.#env = env;
     this.root = root;
     this.declared = declared;
-    this.#firstStart = this.declared.isExplicit || isCommand ? null : new FirstStart(root);
     this.#settings = { ...readSettings(env, root, directory), isCommand };
     const own = dataDir ? resolve(directory, dataDir) : join(root, DEFAULT_DATA_DIRECTORY);
     this.#dataDirectory = url ? null : realPath(own);
@@ -84,6 +81,15 @@ export class ThreadFiles {
       if (current.declares(join(realPath(above), relative(above, path))))
         throw refusal('add that file to QUORLITE_REPLICATED_FILES, or open it by its real path');
     }
+  }
+
+  /** Throws `CONFIG_INVALID` with the value to set, unless the operator has declared any file. */
+  expectDeclarations(path: string): void {
+    if (this.declared.isEmpty) throw undeclared(path, this.declared.entryFor(path));
+  }
+
+  get isClient(): boolean {
+    return this.#dataDirectory === null;
   }
 
   /** False for a single node that has never run. */
@@ -117,23 +123,21 @@ export class ThreadFiles {
   }
 
   *open(path: string, create: boolean, isReadOnly: boolean): Task<ClusterFile> {
+    // No node must start for an open that can only fail.
+    this.expectDeclarations(path);
     const link = this.#connect();
     const known = this.#share(path);
     if (known !== null) return known;
-    const isNew = this.#firstStart !== null && !hasSidecar(path);
     const file = new ThreadFile(link, this.#cache);
     yield* file.open({ path, create, isReadOnly, isOwnFile: ownFiles.take(path) });
-    if (!isReadOnly) this.#firstStart?.opened(path, isNew);
     // Another call may have opened it meanwhile.
     const other = this.#share(path);
     if (other === null) this.#files.set(path, file);
     else file.close();
     this.#timer ??= setInterval(() => this.#releaseOldPages(), RELEASE_MS).unref();
-    link.ownNode.observe();
     const state = hookState();
     state?.names.add(basename(path));
     state?.flushes.add(this.#flush);
-    if (state !== undefined) state.asksForFiles = state.asksForDirectories = true;
     return other ?? file;
   }
 
@@ -163,10 +167,10 @@ export class ThreadFiles {
     if (fixesSettings) threadFiles();
     const link = this.#connect();
     // The local file may be all that the call gets.
-    if (request.op === 'read' && link.ownNode.observe() === 'running') this.#flush();
+    if (request.op === 'read' && link.ownNode.isRunning) this.#flush();
     const message = CHANGES.test(request.op) ? { ...request, lookups: lastLookups() } : request;
     const sent = link.call(message, (result: PathResults[R['op']]) => result);
-    return waitFor(link.ownNode.guard(request, sent, this.declared.isExplicit));
+    return waitFor(link.ownNode.guard(request, sent));
   }
 
   readonly #flush = (): void => {

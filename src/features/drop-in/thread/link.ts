@@ -82,8 +82,7 @@ export class Link {
     this.#port = port1;
     this.#words = new Int32Array(shared);
     this.#maxSilenceMs = Math.max(settings.timeoutMs, MIN_SILENCE_MS);
-    this.#handlesSignals =
-      Boolean(settings.env['QUORLITE_REPLICATED_FILES']) && !settings.isCommand;
+    this.#handlesSignals = !settings.isCommand;
     this.#worker = startWorker({ settings, shared, mailbox: this.#mailbox.memory, port: port2 });
     this.#worker.on('message', () => this.#receive());
     this.#worker.on('error', (error: Error) => this.#stopped(error.message));
@@ -95,7 +94,7 @@ export class Link {
 
   /** Whether an asynchronous call is waiting for a node on this thread. A blocking call must not queue after it. */
   get waitsForThisThread(): boolean {
-    return this.#promises > 0 && this.ownNode.observe() === 'running';
+    return this.#promises > 0 && this.ownNode.isRunning;
   }
 
   /** An id for a file or a lock. */

@@ -81,6 +81,12 @@ export type Request =
   | (SnapshotRequest & { readonly file: number; readonly released: readonly number[] })
   | { readonly op: 'release'; readonly file: number; readonly released: readonly number[] };
 
+/**
+ * For `size`, the file may stay outdated while another program reads it. For `data`, the application gets the file's bytes,
+ * so a database without a mirror is an error.
+ */
+export type ReadPurpose = 'size' | 'data';
+
 /** A call of the application or the operator on a real path. `PathResults` has the responses. */
 export type PathRequest =
   | CommandRequest
@@ -93,8 +99,7 @@ export type PathRequest =
       readonly path: string;
       readonly holds: boolean;
       readonly decrypts?: boolean;
-      /** The file may stay outdated while another program reads it. */
-      readonly isForSize?: boolean;
+      readonly purpose?: ReadPurpose | undefined;
     }
   | ({ readonly op: 'list'; readonly path: string } & Listing)
   /** With `isOpen`, the connection is already reading the file in place. */
@@ -137,8 +142,6 @@ export interface Listing {
   readonly isLazy?: boolean;
   /** The files there that may be databases. */
   readonly files: readonly string[];
-  /** Set for a pattern such as `*.db`, which always fails in an outage. */
-  readonly seeksDatabases?: boolean;
 }
 
 export interface RemoteFile {
@@ -160,8 +163,7 @@ export interface PathResults {
   } | null;
   /** The database files there. */
   list: readonly string[];
-  /** `file-for-now` if a writer could import it without creating a sidecar on this machine. */
-  source: 'database' | 'file' | 'file-for-now';
+  source: 'database' | 'file';
   /** The files that it has removed. */
   remove: readonly string[];
   /** False if no database is involved, and nothing was done. */

@@ -28,6 +28,7 @@ export class ThreadFile implements ClusterFile, PageSource {
   commitsPages = false;
   engineName = '';
   isMirrored = false;
+  isEncrypted = false;
   isWal = false;
   /** Whether it has commits that the mirror may lack. */
   isAhead = false;
@@ -217,6 +218,7 @@ export class ThreadFile implements ClusterFile, PageSource {
     if (isFirst) this.cached = this.cache.reclaim(this.#content);
     this.isMirrored = update.isMirrored ?? this.isMirrored;
     if (update.isWal !== undefined) this.isWal = this.#isWalInCluster = update.isWal;
+    this.isEncrypted = update.isEncrypted ?? this.isEncrypted;
     if (update.isEncrypted) encryptTemporaryFiles();
     this.commitsPages = update.commitsPages ?? this.commitsPages;
     this.engineName = update.engineName ?? this.engineName;

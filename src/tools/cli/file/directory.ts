@@ -37,6 +37,7 @@ function linkTargets(files: ThreadFiles, directory: string): string[] {
 
 /** The mirrors and replicated SQLite files on this machine. It reports what it skips although it may be a database. */
 export function filesOnDisk(files: ThreadFiles, start: string, output: Output): string[] {
+  files.expectDeclarations(start);
   const found: string[] = [];
   const skip = (path: string, why: string): void => output.note(`skipped ${path}: ${why}`, 'warn');
   // A link's target can also have the files of other applications.
@@ -84,9 +85,7 @@ export async function filesInCluster(files: ThreadFiles, directory: string): Pro
 
 async function list(files: ThreadFiles, path: string): Promise<readonly string[]> {
   await runAsync(files.request({ op: 'expectListable', path }));
-  return runAsync(
-    files.request({ op: 'list', path, depth: 'names', files: [], seeksDatabases: true }),
-  );
+  return runAsync(files.request({ op: 'list', path, depth: 'names', files: [] }));
 }
 
 export interface DirectoryCommand<T> {

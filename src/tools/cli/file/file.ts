@@ -109,7 +109,7 @@ function existingCluster({ env }: Invocation): ThreadFiles {
 }
 
 function replicatedOnDisk(files: ThreadFiles, directory: string, output: Output): string[] {
-  return filesOnDisk(files, directory, output).filter((path) => files.declared.isReplicated(path));
+  return filesOnDisk(files, directory, output).filter((path) => files.declared.declares(path));
 }
 
 async function status(invocation: Invocation): Promise<number | void> {

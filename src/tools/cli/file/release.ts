@@ -123,11 +123,13 @@ export class Release {
       throw new QuorliteError('LOCK_HELD', `${path} is being edited, and was not released`);
     const found = inspect(path);
     if (found.kind === 'ordinary') expectDatabase(path);
+    // Only a stamp shows, without the setting, whether the file has a database.
+    if (found.stamp === undefined) this.#files.expectDeclarations(path);
     const isMarker = found.kind === 'marker';
     // A copy elsewhere is a backup, which must keep its data.
     const isOwn = found.stamp?.place === placeOf(path) && (isMarker || sidecar.exists);
     // An ordinary file may be an image's template, which the database has replaced.
-    const isUnstamped = found.stamp === undefined && this.#files.declared.isReplicated(path);
+    const isUnstamped = found.stamp === undefined && this.#files.declared.declares(path);
     const isLive = isOwn || isUnstamped;
     const problem = isLive ? await this.#catchUp(path) : null;
     const hasDatabase = isUnstamped && this.#absence === null && (await this.#hasDatabase(path));

@@ -1,4 +1,5 @@
 /** A small application, unmodified, as three instances that are the cluster. test/campaigns/applications runs large ones. */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -6,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFailed, onTestFinished, test } from 'vitest';
 import { ensureBuilt } from '../../../support/build.ts';
+import { REPLACEABLE } from '../../../support/driver-process.ts';
 import {
   createWhile,
   embeddedMembers,
@@ -20,7 +22,7 @@ async function start({ env }: Member): Promise<{ child: ChildProcess; url: strin
   const cwd = mkdtempSync(join(tmpdir(), 'quorlite-application-'));
   const child = spawn(process.execPath, ['--import', REGISTER, SERVER], {
     cwd,
-    env: { ...process.env, ...env, QUORLITE_BEGIN: 'immediate' },
+    env: { ...process.env, ...REPLACEABLE, ...env, QUORLITE_BEGIN: 'immediate' },
   });
   const exited = once(child, 'exit');
   let log = '';

@@ -1,4 +1,4 @@
-/** Start-up and clean-up code cannot destroy a database, with `QUORLITE_REPLICATED_FILES` and without it. */
+/** Start-up and clean-up code cannot destroy a database. */
 import {
   cpSync,
   existsSync,
@@ -12,7 +12,11 @@ import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import { ensureBuilt } from '../../../support/build.ts';
 import { ciOrCampaign } from '../../../support/campaign.ts';
-import { type DriverProcess, scratchDirectory } from '../../../support/driver-process.ts';
+import {
+  type DriverProcess,
+  NO_DECLARATIONS,
+  scratchDirectory,
+} from '../../../support/driver-process.ts';
 import {
   NODE_24,
   runOnce,
@@ -81,7 +85,6 @@ describe.skipIf(NODE_24.missing)(`declared files ${NODE_24.missing}`, () => {
       await app.run(`fs.closeSync(self.file); add('d/e/store', 2)`);
       await expectRefusals(app, cwd);
       await app.end();
-      expect(app.stderr).not.toContain('QUORLITE_REPLICATED_FILES=');
 
       const elsewhere = machine();
       const other = startApplication(elsewhere, env, runtime);
@@ -148,7 +151,7 @@ describe.skipIf(NODE_24.missing)(`declared files ${NODE_24.missing}`, () => {
       return children.execFileSync(process.execPath, [...process.execArgv, '-p', code], { cwd: 'sub', encoding: 'utf8' })`;
     expect(await runOnce(scratchDirectory(), env, parent)).toBe('true,false\n');
 
-    // A script without the setting meets the catalog's protection.
+    // A script that lists the file as replaceable meets the catalog's protection.
     const script = startApplication(cwd, cluster);
     for (const call of [`fs.rmSync('d', { recursive: true })`, `fs.renameSync('d/e/a.db', 'b.db')`])
       expect(await script.failure(call), call).toMatchObject({ code: 'EPERM' });
@@ -180,13 +183,32 @@ describe.skipIf(NODE_24.missing)(`declared files ${NODE_24.missing}`, () => {
 });
 
 describe.skipIf(NODE_24.missing)(`without declared files ${NODE_24.missing}`, () => {
-  test('the first start prints the setting, and a failed read blocks changes until a test succeeds', async () => {
+  test('an open for writing prints the setting, and no call reaches a database', async () => {
+    const cwd = machine();
+    const before = readdirSync(cwd);
+    const alone = startApplication(cwd, NO_DECLARATIONS);
+    expect(
+      await alone.run(`return withFile(':memory:', (db) => (insert(db, 1), valuesOf(db)))`),
+    ).toEqual([1]);
+    const attach = `new DatabaseSync(':memory:').exec("ATTACH 'd/a.db' AS a")`;
+    for (const call of [`add('d/a.db', 2)`, attach])
+      expect((await alone.failure(call)).message).toContain("QUORLITE_REPLICATED_FILES='d/a.db'");
+    expect([readdirSync(cwd), readdirSync(join(cwd, 'd'))]).toEqual([before, ['e', 'kept']]);
+
+    const { env } = await startCluster();
+    await runOnce(cwd, env, `add('d/a.db', 2)`);
+    const script = startApplication(cwd, { ...env, ...NO_DECLARATIONS });
+    await script.run(`fs.rmSync('d/a.db'); fs.copyFileSync('seed/e/store', 'd/a.db')`);
+    await script.failure(`add('d/a.db', 3)`);
+    expect(await runOnce(machine(), env, `return values('d/a.db')`)).toEqual([2]);
+  });
+});
+
+describe.skipIf(NODE_24.missing)(`replaceable files ${NODE_24.missing}`, () => {
+  test('a failed read blocks changes until a test succeeds', async () => {
     const cwd = machine();
     const env = { QUORLITE_ENCRYPTION_KEY: 'ab'.repeat(32) };
-    const first = startApplication(cwd, env);
-    await first.run(`add('d/a.db', 2)`);
-    await first.end();
-    await expect.poll(() => first.stderr).toContain("QUORLITE_REPLICATED_FILES='d/a.db'\n");
+    await runOnce(cwd, env, `add('d/a.db', 2)`);
 
     const app = startApplication(cwd, env);
     const seed = `fs.copyFileSync('seed/e/store', 'd/a.db')`;
@@ -195,7 +217,6 @@ describe.skipIf(NODE_24.missing)(`without declared files ${NODE_24.missing}`, ()
       expect(await app.failure(call), call).toMatchObject({ code: 'EBUSY' });
     expect(await app.run(`fs.accessSync('d/a.db'); ${seed}; return values('d/a.db')`)).toEqual([1]);
     await app.end();
-    expect(app.stderr).not.toContain('QUORLITE_REPLICATED_FILES=');
   });
 
   test('a refused overwrite downloads nothing, and deleting a copy or a foreign file is local', async () => {

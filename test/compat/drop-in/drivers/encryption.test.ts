@@ -15,7 +15,7 @@ import { inspect, markerText } from '../../../../src/features/drop-in/mirror/sta
 import type { FileStatus } from '../../../../src/features/drop-in/thread/protocol.ts';
 import { ensureBuilt } from '../../../support/build.ts';
 import { runHere } from '../../../support/cli.ts';
-import { scratchDirectory } from '../../../support/driver-process.ts';
+import { replaceable, scratchDirectory } from '../../../support/driver-process.ts';
 import {
   fileCommand,
   NODE_24,
@@ -47,7 +47,7 @@ describe.skipIf(NODE_24.missing)(`a driver with a key ${NODE_24.missing}`, () =>
   test('leaves an encrypted file, on which a call has its usual effect or fails', async () => {
     const { env: cluster } = await startCluster();
     const cwd = scratchDirectory();
-    const env = { ...cluster, ...KEY, QUORLITE_LOCAL_FILES: 'local' };
+    const env = { ...cluster, ...KEY, ...replaceable('*.db'), QUORLITE_LOCAL_FILES: 'local' };
     mkdirSync(join(cwd, 'local'));
     withSqlite(join(cwd, 'a.db'), CREATE);
     const app = startApplication(cwd, env);

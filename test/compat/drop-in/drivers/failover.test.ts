@@ -1,10 +1,12 @@
 /** Tests a synchronous driver as a client of three processes that fail under its open transactions. */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { expect, onTestFinished, test } from 'vitest';
 import { ciOrCampaign } from '../../../support/campaign.ts';
+import { REPLACEABLE } from '../../../support/driver-process.ts';
 import { ProcessCluster, patientClient } from '../../../support/process-cluster.ts';
 import { LISTS, LISTS_SCHEMA } from '../../../support/sharing.ts';
 
@@ -29,6 +31,7 @@ async function open(timeoutMs: number, size: number = 3) {
   await cluster.start();
   const env = {
     ...process.env,
+    ...REPLACEABLE,
     QUORLITE_URL: cluster.urls.join(),
     QUORLITE_TIMEOUT_MS: `${timeoutMs}`,
   };

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { FileStatus } from '../../../../src/features/drop-in/thread/protocol.ts';
 import { ciOrCampaign } from '../../../support/campaign.ts';
-import { scratchDirectory } from '../../../support/driver-process.ts';
+import { replaceable, scratchDirectory } from '../../../support/driver-process.ts';
 import {
   describeFiles,
   fileCommand,
@@ -188,7 +188,7 @@ describeFiles('calls on database files', () => {
 
   test('fail where they cannot have their effect', async () => {
     const cwd = scratchDirectory();
-    const app = startApplication(cwd);
+    const app = startApplication(cwd, replaceable('**/*.db,copy'));
     await app.run(`add('a.db', 1); add('b.db', 2)`);
     const failures = {
       [`fs.appendFileSync('a.db', 'x')`]: 'EPERM',
@@ -273,8 +273,8 @@ describeFiles('calls on database files', () => {
     expect(await app.run(`fs.writeFileSync('h', ''); return fs.readdirSync('.')`)).toContain('h');
 
     rmSync(join(cwd, 'b.db'));
-    const ensure = `if (!fs.existsSync('b.db')) fs.writeFileSync('b.db', '')`;
-    expect(await app.failure(ensure)).toMatchObject({ code: 'EBUSY' });
+    expect(await app.run(`return fs.existsSync('b.db')`)).toBe(true);
+    expect(await app.failure(`fs.writeFileSync('b.db', '')`)).toMatchObject({ code: 'EBUSY' });
     expect(await runOnce(cwd, env, `return values('b.db')`)).toEqual([2]);
   });
 
@@ -362,12 +362,12 @@ describeFiles('calls on database files', () => {
     await eventually(async () => (await count()) === 1 || null);
   });
 
-  test('fail on directories until the cluster has responded, except on local ones', async () => {
+  test('fail on directories until the cluster has responded, unless they have no declared files', async () => {
     const cwd = scratchDirectory();
     const env = {
       QUORLITE_URL: `http://127.0.0.1:${(await freePorts(1))[0]}`,
       QUORLITE_TIMEOUT_MS: '500',
-      QUORLITE_LOCAL_FILES: 'views,pages',
+      ...replaceable('tenants/**/*.db,archive/*.db,.data/*.db,example.com/*.db'),
     };
     const app = startApplication(cwd, env);
     const code = `fs.mkdirSync('views'); fs.writeFileSync('views/a', ''); fs.renameSync('views', 'pages');
@@ -383,7 +383,7 @@ describeFiles('calls on database files', () => {
     for (const name of ['archive', '.data', 'example.com'])
       expect((await app.failure(`fs.existsSync('${name}')`)).message).toContain('127.0.0.1');
     expect((await app.failure(`fs.exists('archive', () => {})`)).message).toContain('127.0.0.1');
-    const sources = `['.env', '.env.local', 'config.json', 'lib/a.tsx', 'node_modules/a']`;
+    const sources = `['.env', '.env.local', 'config.json', 'lib/a.tsx', 'node_modules/a'].map((name) => 'tenants/' + name)`;
     expect(await app.run(`return ${sources}.filter(fs.existsSync)`)).toEqual([]);
     expect(readdirSync(join(cwd, 'tenants'))).toEqual(['.gitkeep']);
   });
@@ -409,14 +409,9 @@ describeFiles('calls on database files', () => {
     await two.run(`fs.mkdirSync('three.js'); add('three.js/a.db', 1)`);
     await eventually(() => two.stderr.includes('three.js has a database, but is named like'));
 
-    await one.run(`fs.rmSync('later/b.db'); fs.mkdirSync('idle'); fs.readdirSync('idle')`);
+    await one.run(`fs.mkdirSync('idle'); fs.readdirSync('idle')`);
     await two.run(`add('later/a.db', 3)`);
     await node.shutdown();
-    // No database was ever seen in these.
-    expect(await one.run(`return [fs.readdirSync('idle'), fs.existsSync('public/a')]`)).toEqual([
-      [],
-      false,
-    ]);
     for (const call of [
       `fs.globSync('idle/*.db')`,
       `await Array.fromAsync(fs.promises.glob('*/*.db'))`,
@@ -484,7 +479,7 @@ describeFiles('calls on database files', () => {
 
   test('make a file local by moving it to a local directory', async () => {
     const cwd = scratchDirectory();
-    const env = { QUORLITE_LOCAL_FILES: 'backups' };
+    const env = { ...replaceable('a.db'), QUORLITE_LOCAL_FILES: 'backups' };
     const code = `add('a.db', 1); fs.mkdirSync('backups'); fs.renameSync('a.db', 'backups/a.db');
       add('backups/a.db', 2); return fs.existsSync('a.db')`;
     expect(await runOnce(cwd, env, code)).toBe(false);

@@ -4,7 +4,7 @@ import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { scratchDirectory } from '../../../support/driver-process.ts';
+import { REPLACEABLE, scratchDirectory } from '../../../support/driver-process.ts';
 import {
   describeFiles,
   fileCommand,
@@ -34,35 +34,38 @@ function machineWith(names: readonly string[], value: number): string {
 }
 
 describeFiles('quorlite file', () => {
-  test.for([{}, { QUORLITE_REPLICATED_FILES: 't/**/*.db' }])(
-    'imports and releases the tenants that the application has reported, with %j',
-    async (declared) => {
-      const env = { ...(await startCluster()).env, ...declared, QUORLITE_TIMEOUT_MS: '30000' };
-      const cwd = machineWith(TENANTS, 1);
-      writeFileSync(join(cwd, 't/notes.txt'), 'no database');
-      const app = startApplication(cwd, env);
-      await app.run(`add('t/a.db', 2)`);
-      await app.end();
-      await expect
-        .poll(() => app.stderr.match(/not replicated yet.*/g))
-        .toEqual([expect.stringMatching(/: \S+b\.db, \S+c\.db\. .*file import \S+\/t\b/)]);
-      expect(await fileCommand(cwd, env, 'status', 't')).toMatchObject({
-        files: [{ exists: true }, { exists: false }, { exists: false }],
-      });
-      expect(await fileCommand(cwd, env, 'import', 't')).toMatchObject({
-        files: [{ imported: false }, { imported: true }, { imported: true }],
-      });
+  test('imports and releases the tenants that the application has reported', async () => {
+    const declared = { QUORLITE_REPLICATED_FILES: 't/**/*.db' };
+    const env = { ...(await startCluster()).env, ...declared, QUORLITE_TIMEOUT_MS: '30000' };
+    const cwd = machineWith(TENANTS, 1);
+    writeFileSync(join(cwd, 't/notes.txt'), 'no database');
+    const app = startApplication(cwd, env);
+    await app.run(`add('t/a.db', 2)`);
+    await app.end();
+    await expect
+      .poll(() => app.stderr.match(/not replicated yet.*/g))
+      .toEqual([expect.stringMatching(/: \S+b\.db, \S+c\.db\. .*file import \S+\/t\b/)]);
+    expect(await fileCommand(cwd, env, 'status', 't')).toMatchObject({
+      files: [{ exists: true }, { exists: false }, { exists: false }],
+    });
+    expect(await fileCommand(cwd, env, 'import', 't')).toMatchObject({
+      files: [{ imported: false }, { imported: true }, { imported: true }],
+    });
 
-      // The other machine has only the first state of one file.
-      const other = machineWith(['t/a.db'], 1);
-      await fileCommand(other, env, 'release', 't/');
-      expect(TENANTS.map((name) => withSqlite(join(other, name), WRITE))).toEqual([
-        [1, 2, 'new'],
-        [1, 'new'],
-        [1, 'new'],
-      ]);
-    },
-  );
+    // The other machine has only the first state of one file.
+    const other = machineWith(['t/a.db'], 1);
+    const undeclared = { ...env, QUORLITE_REPLICATED_FILES: '' };
+    for (const path of ['t/', 't/a.db'])
+      await expect(fileCommand(other, undeclared, 'release', path)).rejects.toThrow(
+        'is not declared',
+      );
+    await fileCommand(other, env, 'release', 't/');
+    expect(TENANTS.map((name) => withSqlite(join(other, name), WRITE))).toEqual([
+      [1, 2, 'new'],
+      [1, 'new'],
+      [1, 'new'],
+    ]);
+  });
 
   test('replaces no database from a directory, and fails unless every file has succeeded', async () => {
     const { env, node } = await startCluster();
@@ -134,7 +137,7 @@ describeFiles('quorlite file', () => {
     const { stderr } = await promisify(execFile)(
       'unshare',
       ['-Urm', 'sh', '-c', script, 'sh', ...release],
-      { cwd, env: { ...process.env, ...env, QUORLITE_TIMEOUT_MS: '30000' } },
+      { cwd, env: { ...process.env, ...REPLACEABLE, ...env, QUORLITE_TIMEOUT_MS: '30000' } },
     );
     expect(stderr).toMatch(/was not released.*ENOSPC.*may lack the latest writes/s);
   });

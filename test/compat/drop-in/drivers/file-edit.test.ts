@@ -5,7 +5,11 @@ import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
 import { ciOrCampaign } from '../../../support/campaign.ts';
-import { scratchDirectory, type Variables } from '../../../support/driver-process.ts';
+import {
+  scratchDirectory,
+  type Variables,
+  withDeclarations,
+} from '../../../support/driver-process.ts';
 import { NO_SQLITE } from '../../../support/exports.ts';
 import {
   describeFiles,
@@ -37,7 +41,7 @@ function edit(cwd: string, env: Variables, command: string[]) {
   const args = [MAIN, 'file', 'edit', 'a.db', '--', ...command];
   const child = spawn(NODE_24.command[0]!, args, {
     cwd,
-    env: { ...process.env, DATABASE_URL: '', ...env },
+    env: { ...process.env, DATABASE_URL: '', ...withDeclarations(env) },
   });
   onTestFinished(() => void child.kill('SIGKILL'));
   let stderr = '';

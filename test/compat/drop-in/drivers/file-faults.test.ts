@@ -80,10 +80,6 @@ describeFiles('database files', () => {
         names.slice(at, at + 200).map((name) => node.client.databases.fork('template', name)),
       );
     expect(await runOnce(scratchDirectory(), env, `return fs.readdirSync('u').length`)).toBe(1);
-    // A listing downloads each file, unless it is declared.
-    const settings = ciOrCampaign({ ...env, QUORLITE_REPLICATED_FILES: 't/*.db' }, env);
-    expect(await runOnce(scratchDirectory(), settings, `return fs.readdirSync('t').length`)).toBe(
-      count,
-    );
+    expect(await runOnce(scratchDirectory(), env, `return fs.readdirSync('t').length`)).toBe(count);
   });
 });

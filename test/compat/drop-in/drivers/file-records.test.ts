@@ -22,7 +22,12 @@ import { Sidecar, stateOf } from '../../../../src/features/drop-in/mirror/sideca
 import { TOMBSTONES } from '../../../../src/features/import-export/import/sqlite/file-marks.ts';
 import type { DatabaseInfo } from '../../../../src/wire/databases.ts';
 import { ciOrCampaign } from '../../../support/campaign.ts';
-import { DriverProcess, scratchDirectory } from '../../../support/driver-process.ts';
+import {
+  DriverProcess,
+  NO_DECLARATIONS,
+  replaceable,
+  scratchDirectory,
+} from '../../../support/driver-process.ts';
 import {
   describeFiles,
   fileCommand,
@@ -79,7 +84,7 @@ describeFiles('the records of files', () => {
     expect((await infoOf(client, 'b.db')).protected).toBeUndefined();
   });
 
-  test('messages name the remedy for a file that is missing, deleted or under another root', async () => {
+  test('messages name the remedy for a file that is missing or under another root', async () => {
     const { env, node } = await startCluster();
     const [one, two] = [scratchDirectory(), scratchDirectory()];
     await node.client.databases.create('empty.db');
@@ -89,9 +94,7 @@ describeFiles('the records of files', () => {
     const { message } = await first.failure(`new DatabaseSync('shipped.db', { readOnly: true })`);
     expect(message).toBe('unable to open database file');
     await first.end();
-    expect(first.stderr).toContain('To refuse that, add the file to QUORLITE_REPLICATED_FILES');
     expect(first.stderr).toMatch(/empty\.db is reported as missing.*file fetch/);
-    expect(first.stderr).toContain('a read-only open does not import a file');
     expect(first.stderr).not.toContain('QUORLITE_ROOT');
 
     // The application is in a subdirectory of the new machine's root.
@@ -105,6 +108,25 @@ describeFiles('the records of files', () => {
     );
     await fileCommand(one, env, 'fetch', 'empty.db');
     expect(await runOnce(two, env, `return fs.existsSync('empty.db')`)).toBe(true);
+  });
+
+  test('a file that was recorded under another root does not get a new database', async () => {
+    const { env: cluster, node } = await startCluster();
+    const cwd = scratchDirectory();
+    const root = join(cwd, 'app');
+    const path = JSON.stringify(join(root, 'a.db'));
+    const env = { ...cluster, QUORLITE_REPLICATED_FILES: join(root, 'a.db') };
+    mkdirSync(root);
+    await runOnce(cwd, { ...env, QUORLITE_ROOT: root }, `add(${path}, 1)`);
+    for (const name of readdirSync(root)) rmSync(join(root, name), { recursive: true });
+    const app = startApplication(cwd, env);
+    for (const call of [`add(${path}, 2)`, `values(${path})`, `fs.existsSync(${path})`])
+      expect((await app.failure(call)).message, call).toContain(`QUORLITE_ROOT=${root}`);
+    expect(await node.client.databases.list({ prefix: 'app' })).toEqual([]);
+    const read = `return withFile(${path}, valuesOf)`;
+    expect(await runOnce(cwd, { ...env, QUORLITE_ROOT: root }, read)).toEqual([1]);
+    for (const name of readdirSync(root)) rmSync(join(root, name), { recursive: true });
+    expect(await runOnce(cwd, { ...env, QUORLITE_DATABASE_PREFIX: 'other.' }, read)).toEqual([]);
   });
 
   test('a sidecar without its file is hidden and removed with its directory, unless it keeps an original', async () => {
@@ -207,9 +229,10 @@ describeFiles('the records of files', () => {
   );
 
   test('a listing has files of any name, but no other prefix and no unused database', async () => {
-    const { env, node } = await startCluster();
+    const { env: cluster, node } = await startCluster();
     const long = `${'я'.repeat(20)}.gpkg`;
     await node.client.databases.create('unused.db');
+    const env = { ...cluster, ...replaceable('*.db,*.gpkg') };
     const staging = { ...env, QUORLITE_DATABASE_PREFIX: 'staging.' };
     await runOnce(scratchDirectory(), staging, `add('${long}', 1); add('a.db', 2)`);
     const list = `return fs.readdirSync('.').sort()`;
@@ -218,7 +241,7 @@ describeFiles('the records of files', () => {
   });
 
   test('a file keeps its database when the home directory or a link changes', async () => {
-    const { env } = await startCluster();
+    const env = { ...(await startCluster()).env, ...replaceable('data/*.db') };
     const cwd = scratchDirectory();
     const [data, volume] = [join(cwd, 'data'), join(scratchDirectory(), 'volume')];
     await runOnce(cwd, env, `fs.mkdirSync('data'); add('data/a.db', 1); add('data/b.db', 2)`);
@@ -236,8 +259,8 @@ describeFiles('the records of files', () => {
     const env = { ...cluster, QUORLITE_REPLICATED_FILES: 'data/*.db' };
     const [one, two] = [scratchDirectory(), scratchDirectory()];
     for (const cwd of [one, two]) symlinkSync(scratchDirectory(), join(cwd, 'data'));
-    // Without the setting, its database is named after the target.
-    await runOnce(one, cluster, `add('data/a.db', 1)`);
+    // If the target is declared, its database is named after that.
+    await runOnce(one, { ...cluster, ...replaceable('/**/*.db') }, `add('data/a.db', 1)`);
     await runOnce(one, env, `add('data/a.db', 2); add('data/b.db', 4)`);
     const look = `return fs.readdirSync('data').filter((name) => name !== 'tmp').sort().flatMap((name) => values('data/' + name))`;
     expect(await runOnce(two, env, `add('data/a.db', 3); ${look}`)).toEqual([1, 2, 3, 4]);
@@ -252,7 +275,11 @@ describeFiles('the records of files', () => {
     const [one, two] = [scratchDirectory(), scratchDirectory()];
     for (const cwd of [one, two]) symlinkSync(scratchDirectory(), join(cwd, 'data'));
     symlinkSync(join(scratchDirectory(), 'missing.db'), join(two, 'a.db'));
-    await runOnce(one, cluster, `add('data/undeclared.sqlite', 0)`);
+    await runOnce(
+      one,
+      { ...cluster, ...replaceable('/**/*.sqlite') },
+      `add('data/undeclared.sqlite', 0)`,
+    );
     await runOnce(one, env, `add('a.db', 1); add('data/b.db', 2)`);
     const both = { files: [{ released: true }, { released: true }] };
     expect(await fileCommand(one, env, 'release', '.', '--offline')).toMatchObject(both);
@@ -268,7 +295,8 @@ describeFiles('the records of files', () => {
     // It cannot open a database at feature level 6, but its file calls need no replica.
     const old = new DriverProcess({
       cwd,
-      env,
+      // That release rejects the variables that declare files.
+      env: { ...env, ...NO_DECLARATIONS },
       program: join(ROOT, 'test/support/file-program.mjs'),
       command: [...NODE_24.command, '--import', register],
     });

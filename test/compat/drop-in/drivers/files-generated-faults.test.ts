@@ -1,7 +1,7 @@
 /**
  * Random sequences of file operations during outages, on full disks and on new machines. Any step may fail, so no step depends
- * on the short timeout. With declared files, no step loses a row. Without them, only a deliberate delete, rename or overwrite
- * takes rows from a file, and an undo point keeps those. `files-generated.test.ts` compares the results without faults.
+ * on the short timeout. No step loses a row of a protected file. From a replaceable one, only a deliberate delete, rename or overwrite
+ * takes rows, and an undo point keeps those. `files-generated.test.ts` compares the results without faults.
  *
  * The seed fixes the calls and the faults, and processes are killed only between calls. Time decides which calls time out.
  */
@@ -16,6 +16,7 @@ import { ensureBuilt } from '../../../support/build.ts';
 import { ciOrCampaign, seeds } from '../../../support/campaign.ts';
 import {
   type DriverProcess,
+  REPLACEABLE,
   scratchDirectory,
   type Variables,
 } from '../../../support/driver-process.ts';
@@ -114,7 +115,7 @@ async function startRelay(port: number): Promise<Relay> {
 interface Setup {
   readonly history: string[];
   readonly random: Random;
-  readonly isDeclared: boolean;
+  readonly isProtected: boolean;
   readonly client: Client;
   readonly relay: Relay;
   /** Has `seed`, and the mount point `disk`. */
@@ -261,7 +262,7 @@ class Sequence {
     const other = this.pick(FILES);
     const named = code.includes('(file, other)') ? [file, other] : [file];
     const targets = code.includes("'d'") ? FILES.filter((one) => one.startsWith('d/')) : named;
-    const given = this.#setup.isDeclared ? [] : targets;
+    const given = this.#setup.isProtected ? [] : targets;
     for (const target of given) this.rows.set(target, []);
     const { error } = await this.#run(code, file, other);
     if (error) for (const target of given) this.#unsettled.add(target);
@@ -281,7 +282,7 @@ class Sequence {
   }
 }
 
-async function runSequence(seed: number, isDeclared: boolean, history: string[]): Promise<void> {
+async function runSequence(seed: number, isProtected: boolean, history: string[]): Promise<void> {
   const [port] = await freePorts(1);
   const relay = await startRelay(port!);
   const { node } = await startCluster({ listen: `127.0.0.1:${port}`, advertise: relay.url });
@@ -289,22 +290,22 @@ async function runSequence(seed: number, isDeclared: boolean, history: string[])
   withSqlite(join(directory, 'seed'), 'CREATE TABLE t (value, padding)');
   const disk = await mountSmallDisk(join(directory, 'disk'), DISK_MEGABYTES);
   onTestFinished(() => disk.close());
-  const random = createRandom(`${seed} ${isDeclared}`);
+  const random = createRandom(`${seed} ${isProtected}`);
   const sequence = new Sequence({
     history,
     random,
-    isDeclared,
+    isProtected,
     client: node.client,
     relay,
     directory,
     disk,
   });
-  const env = { QUORLITE_URL: relay.url, ...(isDeclared && DECLARED) };
+  const env = { QUORLITE_URL: relay.url, ...(isProtected ? DECLARED : REPLACEABLE) };
 
   sequence.replaceMachine();
   sequence.start(env);
   for (const file of INITIAL) expect((await sequence.add(file)).error).toBeUndefined();
-  if (isDeclared) await sequence.tryEveryChange();
+  if (isProtected) await sequence.tryEveryChange();
   await sequence.kill();
 
   for (let start = 0; start < 2 * ROUNDS; start++) {
@@ -324,8 +325,8 @@ async function runSequence(seed: number, isDeclared: boolean, history: string[])
     await sequence.kill();
   }
 
-  if (isDeclared) {
-    // The catalog also protects them from a script that lacks the setting.
+  if (isProtected) {
+    // The catalog also protects them from a script that lists them as replaceable.
     sequence.start({ QUORLITE_URL: relay.url });
     await sequence.tryEveryChange();
     await sequence.kill();
@@ -343,11 +344,11 @@ describe.skipIf(NODE_24.missing || !canMount())(
   `under faults ${NODE_24.missing}`,
   { timeout: 300_000 },
   () => {
-    test.for(seeds(1))('no file call loses a row of a declared file: seed %i', (seed) =>
+    test.for(seeds(1))('no file call loses a row of a protected file: seed %i', (seed) =>
       withHistory((history) => runSequence(seed, true, history)),
     );
     test.for(seeds(1))(
-      'only a deliberate change takes rows from an undeclared file: seed %i',
+      'only a deliberate change takes rows from a replaceable file: seed %i',
       (seed) => withHistory((history) => runSequence(seed, false, history)),
     );
   },

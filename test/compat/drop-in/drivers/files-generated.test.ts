@@ -13,11 +13,7 @@ import { hasData, inspect } from '../../../../src/features/drop-in/mirror/stamp.
 import { createRandom, type Random } from '../../../../src/tools/simulator/virtual/random.ts';
 import { ensureBuilt } from '../../../support/build.ts';
 import { ciOrCampaign, seeds } from '../../../support/campaign.ts';
-import {
-  type DriverProcess,
-  scratchDirectory,
-  type Variables,
-} from '../../../support/driver-process.ts';
+import { type DriverProcess, scratchDirectory } from '../../../support/driver-process.ts';
 import {
   NODE_24,
   startApplication,
@@ -35,7 +31,6 @@ const FILES = ['a.db', 'b.db', 'd/a.db', 'd/c.db'];
 const STEPS = { 1: ciOrCampaign(60, 300), 2: ciOrCampaign(30, 150) };
 const CRASH_POINTS = 40;
 const CRASH_DELAYS_MS = { 1: 40, 2: 700 };
-const REPLACEABLE = { QUORLITE_REPLICATED_FILES: '*.db,d/*.db', QUORLITE_REPLACEABLE_FILES: '/**' };
 
 type State = { readonly [file: string]: unknown[] | null };
 
@@ -95,11 +90,10 @@ function runWithDownload(app: DriverProcess, code: string): Promise<unknown> {
 }
 
 async function runSequence(seed: number, count: 1 | 2, history: string[]): Promise<void> {
-  const settings: Variables = seed % 2 === 0 ? REPLACEABLE : {};
   // A timer also hits the points between two requests. Only the campaigns have such seeds.
   const isTimed = seed % 3 === 0;
   const random = createRandom(`${seed} ${count}`);
-  const env = count === 1 ? settings : { ...settings, ...(await startCluster()).env };
+  const env = count === 1 ? {} : (await startCluster()).env;
   const directories = Array.from({ length: count }, scratchDirectory);
   const original = startOriginal(scratchDirectory());
   const apps = directories.map((cwd) => startApplication(cwd, env, WITH_CRASH_POINTS));

@@ -14,7 +14,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { ensureBuilt } from '../../../support/build.ts';
-import { scratchDirectory } from '../../../support/driver-process.ts';
+import { REPLACEABLE, scratchDirectory } from '../../../support/driver-process.ts';
 import { serverRuntime } from '../../../support/runtimes.ts';
 import { ROOT } from '../../../support/source.ts';
 
@@ -27,7 +27,8 @@ const FILL = 'CREATE TABLE t AS SELECT randomblob(50000) AS a';
 const COUNT = "console.log(db.prepare('SELECT count(*) AS n FROM t').get().n);";
 
 function run(cwd: string, flags: readonly string[], code: string): string {
-  const options = { cwd, encoding: 'utf8', stdio: 'pipe' } as const;
+  const env = { ...process.env, ...REPLACEABLE };
+  const options = { cwd, env, encoding: 'utf8', stdio: 'pipe' } as const;
   return execFileSync(NODE.command[0]!, [...flags, '-e', OPEN + code], options).trim();
 }
 

@@ -21,7 +21,7 @@ import type { FileStatus } from '../../../../src/features/drop-in/thread/protoco
 import { renamedMark } from '../../../../src/features/import-export/import/sqlite/file-marks.ts';
 import { ensureBuilt } from '../../../support/build.ts';
 import { ciOrCampaign } from '../../../support/campaign.ts';
-import { scratchDirectory } from '../../../support/driver-process.ts';
+import { replaceable, scratchDirectory } from '../../../support/driver-process.ts';
 import {
   fileCommand,
   fileOutput,
@@ -138,7 +138,7 @@ describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
   );
 
   test.for(ciOrCampaign([KEY], [{}, KEY]))(
-    'has its data as soon as a new machine has seen its name, with %j',
+    'has its data as soon as a new machine has used its name, with %j',
     async (key) => {
       const env = { ...(await startCluster()).env, ...key };
       const cwd = scratchDirectory();
@@ -146,8 +146,8 @@ describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
       await runOnce(scratchDirectory(), env, create);
       const app = startApplication(cwd, env);
       for (const [name, call] of Object.entries({
-        'a.db': `fs.existsSync('a.db')`,
-        'd/a.db': `fs.readdirSync('d')`,
+        'a.db': `fs.chmodSync('a.db', 0o644)`,
+        'd/a.db': `fs.globSync('d/*.db')`,
         'f/a.db': `fs.renameSync('e', 'f')`,
       })) {
         await app.run(call);
@@ -285,7 +285,7 @@ describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
   });
 
   test('finds its database from another directory, and a copy of it is a new database', async () => {
-    const { env } = await startCluster();
+    const env = { ...(await startCluster()).env, ...replaceable('/**/*.db') };
     const [cwd, other] = [scratchDirectory(), scratchDirectory()];
     const path = JSON.stringify(join(cwd, 'a.db'));
     await runOnce(cwd, env, `add('a.db', 1)`);
@@ -329,17 +329,21 @@ describe.skipIf(NODE_24.missing)(`the mirror ${NODE_24.missing}`, () => {
     await expect(fileCommand(cwd, env, 'release', 'a.db')).rejects.toThrow('Command failed');
     withSqlite(path, WRITE);
     const app = startApplication(cwd, env);
-    const code = `values('a.db'); fs.rmSync('a.db'); return values('a.db')`;
-    expect(await app.run(code)).toEqual(['old', 'new']);
+    expect(await app.run(`return values('a.db')`)).toEqual(['old', 'new']);
+    // A copy would lack the data, and a change would not reach it.
+    for (const call of [
+      `fs.copyFileSync('a.db', 'backup')`,
+      `await pipeline(fs.createReadStream('a.db'), fs.createWriteStream('backup'))`,
+      `fs.writeFileSync('a.db', '')`,
+      `fs.renameSync('a.db', 'b.db')`,
+      `fs.rmSync('a.db')`,
+    ])
+      expect(await app.failure(call), call).toMatchObject({
+        code: 'EPERM',
+        message: expect.stringContaining('file fetch'),
+      });
     await app.end();
-    expect(app.stderr).toMatch(/changed outside the cluster.*does nothing to the database/s);
-
-    await node.client.databases.create('d@e@a.db');
-    await node.client.database('d@e@a.db').batch(CREATE);
-    const removal = `fs.mkdirSync('d/e', { recursive: true }); values('d/e/a.db');
-      await new Promise((done, fail) => fs.rm('d', { recursive: true }, (error) => (error ? fail(error) : done())))`;
-    await runOnce(cwd, env, removal);
-    expect(existsSync(join(cwd, 'd'))).toBe(false);
+    expect(app.stderr).toContain('changed outside the cluster');
 
     await fileCommand(cwd, env, 'fetch', 'a.db');
     expect(withSqlite(path)).toEqual(['old', 'new']);

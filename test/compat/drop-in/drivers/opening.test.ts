@@ -21,7 +21,7 @@ import {
 import { openFile } from '../../../../src/features/import-export/servers/import-files.ts';
 import { ensureBuilt } from '../../../support/build.ts';
 import { ciOrCampaign } from '../../../support/campaign.ts';
-import { scratchDirectory } from '../../../support/driver-process.ts';
+import { replaceable, scratchDirectory } from '../../../support/driver-process.ts';
 import {
   NODE_24,
   runOnce,
@@ -50,7 +50,7 @@ describe.skipIf(NODE_24.missing)(`a read-only open ${NODE_24.missing}`, () => {
     const { env, node } = await startCluster();
     const cwd = scratchDirectory();
     const owner = startOriginal(cwd);
-    const app = startApplication(cwd, { ...env, ...KEY });
+    const app = startApplication(cwd, { ...env, ...KEY, ...replaceable('own.db') });
     for (const [name, setting] of Object.entries({
       'small.db': 'page_size = 512',
       'large.db': 'page_size = 65536',
@@ -92,26 +92,25 @@ describe.skipIf(NODE_24.missing)(`a read-only open ${NODE_24.missing}`, () => {
     ]);
   });
 
-  test.for(['client', 'single node'])('of a %s switches after an import', async (kind) => {
-    const env = kind === 'client' ? (await startCluster()).env : {};
-    const cwd = scratchDirectory();
-    const elsewhere = kind === 'client' ? scratchDirectory() : cwd;
+  test('of a backup switches after an import, and one of a template uses the database', async () => {
+    const { env } = await startCluster();
+    const [cwd, elsewhere] = [scratchDirectory(), scratchDirectory()];
     const template = join(cwd, 'template');
     withSqlite(
       template,
       `PRAGMA page_size = 1024; CREATE TABLE t (value, padding);
       INSERT INTO t VALUES (1, zeroblob(9000)), (2, zeroblob(9000))`,
     );
-    for (const directory of [cwd, elsewhere])
-      for (const name of ['a.db', 'b.db', 'c.db']) copyFileSync(template, join(directory, name));
+    for (const directory of [cwd, elsewhere]) copyFileSync(template, join(directory, 'b.db'));
     const app = startApplication(cwd, env);
-    await app.run(`for (const name of ['a', 'b'])
-      self[name] = new DatabaseSync(name + '.db', { readOnly: true }).prepare('SELECT * FROM t')`);
+    // The backup of a thread is the only declared file that it reads in place.
+    await app.run(`withFile('template', (db) => db.exec("VACUUM INTO 'a.db'"), { readOnly: true });
+      self.a = new DatabaseSync('a.db', { readOnly: true }).prepare('SELECT * FROM t')`);
     const during = `const seen = []; for (const { value } of self.a.iterate()) { seen.push(value); add('a.db', 3) }
-      return [seen, self.a.all().length, self.b.all().length]`;
-    expect(await app.run(during)).toEqual([[1, 2], 4, 2]);
-    await runOnce(elsewhere, env, `add('b.db', 3); add('c.db', 4)`);
-    expect(await app.run(`return [self.b.all().length, values('c.db')]`)).toEqual([3, [1, 2, 4]]);
+      return [seen, self.a.all().length]`;
+    expect(await app.run(during)).toEqual([[1, 2], 4]);
+    await runOnce(elsewhere, env, `add('b.db', 3)`);
+    expect(await app.run(`return values('b.db')`)).toEqual([1, 2, 3]);
   });
 });
 
@@ -318,36 +317,33 @@ describe.skipIf(NODE_24.missing)(`an open ${NODE_24.missing}`, () => {
 });
 
 describe.skipIf(NODE_24.missing)(`first-start code ${NODE_24.missing}`, () => {
-  test.for([{}, { QUORLITE_REPLICATED_FILES: '*.db' }])(
-    'runs for an empty database and after a killed import, but waits for a running one, with %j',
-    async (declared) => {
-      const { env, node } = await startCluster();
-      const { client } = node;
-      const cwd = scratchDirectory();
-      create(join(cwd, 'seed'), 1);
-      const staging = `${stagingPrefix('running.db')}0`;
-      for (const name of ['empty.db', 'direct.db', `${stagingPrefix('staged.db')}0`, staging])
-        await client.databases.create(name);
-      await unfinishedImports(client, 'direct.db').add(1);
-      for (const name of ['direct.db', staging]) await mirroredMark(client.database(name)).set(1);
-      await client.database(staging).execute('CREATE TABLE t AS SELECT 2 AS value');
-      const app = startApplication(cwd, { ...env, ...declared });
-      const start = (name: string) =>
-        app.run(
-          `if (!fs.existsSync('${name}')) fs.copyFileSync('seed', '${name}'); return withFile('${name}', valuesOf)`,
-        );
+  test('runs for an empty database and after a killed import, but waits for a running one', async () => {
+    const { env, node } = await startCluster();
+    const { client } = node;
+    const cwd = scratchDirectory();
+    create(join(cwd, 'seed'), 1);
+    const staging = `${stagingPrefix('running.db')}0`;
+    for (const name of ['empty.db', 'direct.db', `${stagingPrefix('staged.db')}0`, staging])
+      await client.databases.create(name);
+    await unfinishedImports(client, 'direct.db').add(1);
+    for (const name of ['direct.db', staging]) await mirroredMark(client.database(name)).set(1);
+    await client.database(staging).execute('CREATE TABLE t AS SELECT 2 AS value');
+    const app = startApplication(cwd, { ...env, QUORLITE_REPLICATED_FILES: '*.db' });
+    const start = (name: string) =>
+      app.run(
+        `if (!fs.existsSync('${name}')) fs.copyFileSync('seed', '${name}'); return withFile('${name}', valuesOf)`,
+      );
 
-      const lock = await client.lock(stagingPrefix('running.db'), { ttlMs: 600_000 });
-      const applied = async () => (await client.queryRaw('SELECT 1')).index;
-      const before = await applied();
-      const waiting = start('running.db');
-      // Each attempt to take the lock is a log entry.
-      await expect.poll(applied).toBeGreaterThan(before + 2);
-      await client.databases.fork(staging, 'running.db');
-      await lock.release();
-      expect(await waiting).toEqual([2]);
-      for (const name of ['empty.db', 'direct.db', 'staged.db'])
-        expect(await start(name), name).toEqual([1]);
-    },
-  );
+    const lock = await client.lock(stagingPrefix('running.db'), { ttlMs: 600_000 });
+    const applied = async () => (await client.queryRaw('SELECT 1')).index;
+    const before = await applied();
+    const waiting = start('running.db');
+    // Each attempt to take the lock is a log entry.
+    await expect.poll(applied).toBeGreaterThan(before + 2);
+    await client.databases.fork(staging, 'running.db');
+    await lock.release();
+    expect(await waiting).toEqual([2]);
+    for (const name of ['empty.db', 'direct.db', 'staged.db'])
+      expect(await start(name), name).toEqual([1]);
+  });
 });

@@ -6,7 +6,7 @@ import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, test, vi } from 'vitest';
 import { ensureBuilt } from '../../../support/build.ts';
-import { scratchDirectory, type Variables } from '../../../support/driver-process.ts';
+import { replaceable, scratchDirectory } from '../../../support/driver-process.ts';
 import { ROOT } from '../../../support/source.ts';
 
 ensureBuilt();
@@ -17,10 +17,7 @@ function built(path: string): string {
 }
 
 /** The node comes from the unbundled modules, which share no state with the driver's bundle. */
-async function run(
-  code: string,
-  env: Variables = {},
-): Promise<{ result: unknown; stderr: string }> {
+async function run(code: string): Promise<{ result: unknown; stderr: string }> {
   const cwd = scratchDirectory();
   const program = `import fs from 'node:fs';
     import { spawnSync } from 'node:child_process';
@@ -42,7 +39,11 @@ async function run(
     console.log(JSON.stringify(result));`;
   writeFileSync(join(cwd, 'main.mjs'), program);
   // A call that waits for the node then hangs, and cannot pass through the rules for an outage.
-  const variables = { TMPDIR: join(cwd, 'tmp'), QUORLITE_TIMEOUT_MS: '600000', ...env };
+  const variables = {
+    TMPDIR: join(cwd, 'tmp'),
+    QUORLITE_TIMEOUT_MS: '600000',
+    ...replaceable('data/*.db'),
+  };
   const { stdout, stderr } = await promisify(execFile)(process.execPath, ['main.mjs'], {
     cwd,
     env: { ...process.env, ...variables },
@@ -52,48 +53,42 @@ async function run(
   return { result: JSON.parse(stdout), stderr };
 }
 
-test('synchronous calls use the local files, and asynchronous ones reach the node', async () => {
-  const { result, stderr } = await run(
-    `fs.mkdirSync('uploads');
-    result.push(fs.readdirSync('uploads'), fs.readdirSync('data'), fs.existsSync('other.db'));
-    fs.rmSync('uploads', { recursive: true });
-    await exec("INSERT INTO t VALUES ('first')");
+test('asynchronous calls reach the node', async () => {
+  const { result } = await run(
+    `await exec("INSERT INTO t VALUES ('first')");
     const pending = fs.promises.stat('data/app.db');
     spawnSync('true');
     await pending;
     await exec("INSERT INTO t VALUES ('newest')");
-    result.push(fs.readFileSync('data/app.db').includes('newest'));
+    result.push((await fs.promises.readFile('data/app.db')).includes('newest'));
     await promisify(db.close).call(db);
     await fs.promises.rename('data/app.db', 'data/new.db');
-    fs.rmSync('data/new.db');
     result.push(await names());
-    await node.shutdown();
     await fs.promises.rm('data', { recursive: true });
-    fs.rmSync('node', { recursive: true })`,
+    result.push(await names())`,
   );
-  expect(result).toEqual([[], ['app.db'], false, true, ['data@new.db']]);
-  expect(stderr.match(/used only the local file/g)).toHaveLength(1);
+  expect(result).toEqual([true, ['data@new.db'], []]);
 });
 
 test('a synchronous overwrite of a mirror fails, and changes nothing', async () => {
   const { result } = await run(
     `await exec("INSERT INTO t VALUES ('kept')");
     await fs.promises.copyFile('data/app.db', 'backup.bin');
-    const before = fs.readFileSync('data/app.db');
+    const before = await fs.promises.readFile('data/app.db');
     for (const call of [
       () => fs.copyFileSync('backup.bin', 'data/app.db'),
       () => fs.writeFileSync('data/app.db', fs.readFileSync('backup.bin')),
       () => fs.renameSync('backup.bin', 'data/app.db'),
       () => fs.truncateSync('data/app.db'),
       () => fs.openSync('data/app.db', 'w'),
-      () => fs.copyFileSync('backup.bin', 'data/other.db'),
+      () => fs.copyFileSync('backup.bin', 'data/other.bin'),
     ]) try { call(); result.push('done'); } catch (error) { result.push(/EDEADLK/.test(error.message) ? 'refused' : error.message); }
-    result.push(before.equals(fs.readFileSync('data/app.db')))`,
+    result.push(before.equals(await fs.promises.readFile('data/app.db')))`,
   );
   expect(result).toEqual([...Array(5).fill('refused'), 'done', true]);
 });
 
-test('with declared files, a synchronous call that needs the node fails immediately', async () => {
+test('a synchronous call that needs the node fails immediately', async () => {
   const { result } = await run(
     `const outcome = (call) => { try { return call(); } catch (error) { return /EDEADLK/.test(error.message) ? 'refused' : error.message; } };
     result.push(...[
@@ -101,10 +96,10 @@ test('with declared files, a synchronous call that needs the node fails immediat
       () => fs.statSync('data/app.db').isFile(),
       () => fs.existsSync('data/other.db'),
       () => fs.rmSync('data/app.db'),
+      () => fs.readFileSync('data/app.db'),
     ].map(outcome), await names())`,
-    { QUORLITE_REPLICATED_FILES: 'data/*.db', QUORLITE_REPLACEABLE_FILES: 'data/*.db' },
   );
-  expect(result).toEqual([false, true, 'refused', 'refused', ['data@app.db']]);
+  expect(result).toEqual([false, true, 'refused', 'refused', 'refused', ['data@app.db']]);
 });
 
 test("no file call of a node's storage reaches the hooks", async () => {
@@ -121,7 +116,7 @@ test("no file call of a node's storage reaches the hooks", async () => {
         await other.client.backups.flush();
         await other.shutdown();
       }
-      fs.readdirSync('data')`,
+      await fs.promises.readdir('data')`,
   );
-  expect(result).toEqual(['readdirSync data']);
+  expect(result).toEqual(['readdir data']);
 });

@@ -1,6 +1,6 @@
 /** `quorlite/register` with the real `libsql` and `@libsql/client`: files reach the cluster, and remote URLs do not. */
 import { execFile } from 'node:child_process';
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -90,7 +90,13 @@ function run(
     flag,
     './node_modules/quorlite/dist/node/register.js',
   ];
-  const variables = { ...process.env, QUORLITE_URL: cluster.url, REMOTE: remote.url, ...env };
+  const variables = {
+    ...process.env,
+    QUORLITE_URL: cluster.url,
+    QUORLITE_REPLICATED_FILES: 'app.db',
+    REMOTE: remote.url,
+    ...env,
+  };
   return promisify(execFile)(command!, [...args, 'main.mjs'], { cwd, env: variables, timeout });
 }
 
@@ -117,7 +123,6 @@ describe.each(SERVER_RUNTIMES)('$name $missing', (runtime) => {
     const prefix = runtime.name.replace(' ', '');
     const env = {
       QUORLITE_DATABASE_PREFIX: prefix,
-      QUORLITE_REPLICATED_FILES: 'app.db',
       WAYS: JSON.stringify(ways),
     };
     const { stdout, stderr } = await run(runtime, project(WRITES, true), env);
@@ -150,9 +155,36 @@ test('the original opens an embedded replica, with a message', { timeout }, asyn
   expect(names).not.toContain('replica.db');
 });
 
+test('a declared file is not passed to the original, and no key is ignored', {
+  timeout,
+}, async () => {
+  const main = `import Database from 'libsql';
+    import Alias from 'alias';
+    for (const open of [
+      () => new Database('app.db', { encryptionKey: 'key' }),
+      () => new Database('file:app.db?mode=rwc', { syncUrl: process.env.REMOTE }),
+      () => new Alias('app.db'),
+      () => new Database('app.db', { remoteEncryptionKey: 'key' }),
+      () => new Alias('other.db'),
+    ]) try { console.log(open().open); } catch (error) { console.log(error.message); }`;
+  const directory = project(main, true);
+  const modules = join(directory, 'node_modules');
+  cpSync(join(modules, 'libsql'), join(modules, 'alias'), { recursive: true });
+  const { stdout, stderr } = await run(NODE, directory);
+  expect(stdout.trim().split('\n')).toEqual([
+    expect.stringMatching(/app\.db is declared.*remove encryptionKey/),
+    expect.stringMatching(/app\.db is declared.*remove syncUrl/),
+    expect.stringMatching(/app\.db is declared.*QUORLITE_LOCAL_FILES/),
+    expect.stringMatching(/does not encrypt a database with remoteEncryptionKey/),
+    'true',
+  ]);
+  expect(stderr).toContain('quorlite: libsql is not replaced');
+  expect(existsSync(join(directory, 'app.db'))).toBe(false);
+});
+
 test('without the original, only files can be opened', { timeout }, async () => {
   const main = `import Database from 'libsql';
-    for (const args of [['alone.db'], [process.env.REMOTE], ['replica.db', { syncUrl: process.env.REMOTE }], ['secret.db', { encryptionKey: 'key' }]])
+    for (const args of [['app.db'], [process.env.REMOTE], ['replica.db', { syncUrl: process.env.REMOTE }], ['secret.db', { encryptionKey: 'key' }]])
       try { console.log(new Database(...args).open); } catch (error) { console.log(error.message); }`;
   const { stdout } = await run(NODE, project(main, false));
   expect(stdout.trim().split('\n')).toEqual([
@@ -161,11 +193,4 @@ test('without the original, only files can be opened', { timeout }, async () => 
     expect.stringMatching(/^The option syncUrl needs the original libsql package/),
     expect.stringMatching(/^The option encryptionKey needs the original libsql package/),
   ]);
-});
-
-test('reports a copy of libsql that the preload does not recognize', { timeout }, async () => {
-  const directory = project("import 'alias';", true);
-  const modules = join(directory, 'node_modules');
-  cpSync(join(modules, 'libsql'), join(modules, 'alias'), { recursive: true });
-  expect((await run(NODE, directory)).stderr).toContain('quorlite: libsql is not replaced');
 });

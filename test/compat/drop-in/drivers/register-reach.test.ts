@@ -1,4 +1,5 @@
 /** The ways in which a program can load a driver, in a project whose original drivers are stand-ins. */
+
 import { execFile } from 'node:child_process';
 import {
   cpSync,
@@ -7,6 +8,7 @@ import {
   mkdtempSync,
   realpathSync,
   rmSync,
+  statSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
@@ -15,6 +17,7 @@ import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { ensureBuilt } from '../../../support/build.ts';
+import { replaceable } from '../../../support/driver-process.ts';
 import { freePorts } from '../../../support/process-cluster.ts';
 import { SERVER_RUNTIMES, type ServerRuntime, serverRuntime } from '../../../support/runtimes.ts';
 import { ROOT } from '../../../support/source.ts';
@@ -24,6 +27,7 @@ const timeout = 120_000;
 const NODE = serverRuntime('node');
 const REGISTER = './node_modules/quorlite/dist/node/register.js';
 const ORIGINAL = 'module.exports = class { static isOriginal = true; };';
+const REFUSAL = /app\.db is declared, but Quorlite does not replace/;
 const WHICH = "require('better-sqlite3').isOriginal ? 'original' : 'ours'";
 
 beforeAll(() => ensureBuilt());
@@ -60,7 +64,11 @@ async function run(
   env: NodeJS.ProcessEnv = {},
 ): Promise<{ lines: string[]; stderr: string }> {
   const [command, ...rest] = [...runtime.command, ...args];
-  const options = { cwd, env: { ...process.env, NO_COLOR: '1', ...env }, timeout };
+  const options = {
+    cwd,
+    env: { ...process.env, NO_COLOR: '1', ...replaceable('a.db,app.db'), ...env },
+    timeout,
+  };
   const { stdout, stderr } = await promisify(execFile)(command!, rest, options);
   return { lines: stdout.trim().split('\n'), stderr };
 }
@@ -112,12 +120,12 @@ describe.each(SERVER_RUNTIMES)('$name $missing', (runtime) => {
       'node_modules/node-sqlite3-wasm/index.js': ORIGINAL,
       'node_modules/better-sqlite3-multiple-ciphers/index.js': ORIGINAL,
       'main.mjs': `import { createRequire } from 'node:module';
-        if (globalThis.Bun) await new Bun.SQL('sqlite://app.db').unsafe('CREATE TABLE t (a)');
+        if (globalThis.Bun) await new Bun.SQL('sqlite://own.db').unsafe('CREATE TABLE t (a)');
         (await globalThis.Deno?.openKv(':memory:'))?.close();
         await import('./node_modules/node-sqlite3-wasm/index.js');
         for (const name of ['better-sqlite3-multiple-ciphers', 'better-sqlite3-multiple-ciphers'])
           createRequire(import.meta.url)(name);
-        (await globalThis.Deno?.openKv('app.db'))?.close();`,
+        (await globalThis.Deno?.openKv('own.db'))?.close();`,
       'deno.json': '{ "unstable": ["kv"] }',
     });
     const { stderr } = await run(runtime, directory, [...preload(runtime), 'main.mjs']);
@@ -126,6 +134,24 @@ describe.each(SERVER_RUNTIMES)('$name $missing', (runtime) => {
     expect(stderr.match(/(?<=^quorlite: )\S+/gm)).toEqual(
       runtime.name === 'bun' ? ["Bun's"] : reported,
     );
+  });
+
+  test('a driver that is not replaced cannot write a declared file', options, async () => {
+    const directory = project({
+      'node_modules/node-sqlite3-wasm/index.js': 'exports.Database = class {};',
+      'main.mjs': `import { createRequire } from 'node:module';
+        async function write(path) {
+          if (globalThis.Bun) await new Bun.SQL('sqlite://' + path).unsafe('CREATE TABLE t (a)');
+          else if (globalThis.Deno) (await Deno.openKv(path)).close();
+          else new (createRequire(import.meta.url)('node-sqlite3-wasm').Database)(path);
+        }
+        for (const path of ['app.db', 'own.db'])
+          console.log(await write(path).then(() => 'written', ({ message }) => message));`,
+      'deno.json': '{ "unstable": ["kv"] }',
+    });
+    const { lines } = await run(runtime, directory, [...preload(runtime), 'main.mjs']);
+    expect(lines).toEqual([expect.stringMatching(REFUSAL), 'written']);
+    expect(statSync(join(directory, 'app.db'), { throwIfNoEntry: false })?.size ?? 0).toBe(0);
   });
 
   if (!isNode)
@@ -227,18 +253,23 @@ describe.each(SERVER_RUNTIMES)('$name $missing', (runtime) => {
     ]);
   });
 
-  test('as the first import, replaces a package and reports node:sqlite', options, async () => {
-    const hasBuiltin = runtime.name === 'node 24';
-    const directory = project({
-      'main.mjs': `import 'quorlite/register';
+  test(
+    'as the first import, replaces a package and keeps node:sqlite from declared files',
+    options,
+    async () => {
+      const hasBuiltin = runtime.name === 'node 24';
+      const directory = project({
+        'main.mjs': `import 'quorlite/register';
         import Database from 'better-sqlite3';
-        ${hasBuiltin ? "import 'node:sqlite';" : ''}
-        console.log(Database.isOriginal ? 'original' : 'ours');`,
-    });
-    const { lines, stderr } = await run(runtime, directory, ['main.mjs']);
-    expect(lines).toEqual(['ours']);
-    expect(stderr.includes('loaded before quorlite/register')).toBe(hasBuiltin);
-  });
+        ${hasBuiltin ? "import { DatabaseSync } from 'node:sqlite';" : ''}
+        console.log(Database.isOriginal ? 'original' : 'ours');
+        if (${hasBuiltin}) try { new DatabaseSync('app.db').exec('CREATE TABLE t (a)'); } catch (error) { console.log(error.message); }`,
+      });
+      const { lines, stderr } = await run(runtime, directory, ['main.mjs']);
+      expect(lines).toEqual(hasBuiltin ? ['ours', expect.stringMatching(REFUSAL)] : ['ours']);
+      expect(stderr.includes('loaded before quorlite/register')).toBe(hasBuiltin);
+    },
+  );
 });
 
 /** The child runs in another directory, with the parent's environment and with an empty one. */
@@ -310,12 +341,26 @@ test('NODE_OPTIONS can also have an option of the whole process', { timeout }, a
   expect((await run(NODE, project({ 'main.cjs': QUERY }), ['main.cjs'], env)).lines).toEqual(['7']);
 });
 
-test('reports a native driver under an unknown name', { timeout }, async () => {
+test('a native driver under an unknown name, or in another program, cannot open a declared file', {
+  timeout,
+}, async () => {
   const original = join(ROOT, 'test/compat/drop-in/drivers/node_modules/better-sqlite3');
-  const directory = project({ 'main.cjs': "new (require('alias'))(':memory:');" });
-  cpSync(original, join(directory, 'node_modules/alias'), { recursive: true });
-  const { stderr } = await run(serverRuntime('node 24'), directory, [...preload(NODE), 'main.cjs']);
+  const opens = `for (const path of ['app.db', 'own.db', ':memory:'])
+    try { console.log(new (require('alias'))(path).open); } catch (error) { console.log(error.message); }`;
+  const directory = project({
+    '../tool.cjs': opens,
+    'main.cjs': `${opens}
+      require('node:child_process').execFileSync(process.execPath, ['../tool.cjs'], { stdio: 'inherit' });`,
+  });
+  cpSync(original, join(directory, '../node_modules/alias'), { recursive: true });
+  const { lines, stderr } = await run(serverRuntime('node 24'), directory, [
+    ...preload(NODE),
+    'main.cjs',
+  ]);
+  const outcomes = [expect.stringMatching(REFUSAL), 'true', 'true'];
+  expect(lines).toEqual([...outcomes, ...outcomes]);
   expect(stderr).toContain('quorlite: alias is not replaced');
+  expect(existsSync(join(directory, 'app.db'))).toBe(false);
 });
 
 test('the overrides package works in a sandbox that loads only CommonJS, as Jest does', {

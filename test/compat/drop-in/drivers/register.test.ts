@@ -1,4 +1,5 @@
 /** `quorlite/register` on each runtime, in a project that has the built package but none of the original drivers. */
+
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -9,6 +10,7 @@ import { startNode } from '../../../../src/runtime/node/start-node.ts';
 import type { RunningNode } from '../../../../src/runtime/servers/running-node.ts';
 import { ensureBuilt } from '../../../support/build.ts';
 import { ciOrCampaign } from '../../../support/campaign.ts';
+import { REPLACEABLE } from '../../../support/driver-process.ts';
 import { freePorts } from '../../../support/process-cluster.ts';
 import { SERVER_RUNTIMES, type ServerRuntime, serverRuntime } from '../../../support/runtimes.ts';
 import { installPackage } from './install-package.ts';
@@ -123,7 +125,7 @@ async function run(
   ],
 ): Promise<unknown> {
   const [command, ...args] = [...runtime.command, ...flags, 'main.mjs'];
-  const options = { cwd, env: { ...process.env, ...env }, timeout };
+  const options = { cwd, env: { ...process.env, ...REPLACEABLE, ...env }, timeout };
   const { stdout } = await promisify(execFile)(command!, args, options);
   return JSON.parse(stdout.trim().split('\n').at(-1)!);
 }
@@ -211,6 +213,10 @@ test('without a cluster, a check of a database file fails, and other checks work
     const check = (path) => { try { return existsSync(path); } catch (error) { return error.codeName; } };
     console.log(JSON.stringify(['app.db', 'app.txt', 'main.mjs'].map(check)));`;
   const [port] = await freePorts(1);
-  const env = { QUORLITE_URL: `http://127.0.0.1:${port}`, QUORLITE_TIMEOUT_MS: '300' };
+  const env = {
+    QUORLITE_URL: `http://127.0.0.1:${port}`,
+    QUORLITE_TIMEOUT_MS: '300',
+    QUORLITE_REPLICATED_FILES: 'app.db',
+  };
   expect(await run(runtime, project(runtime, main), env)).toEqual(['SQLITE_BUSY', false, true]);
 });

@@ -56,8 +56,4 @@ describe.skipIf(NODE_24.missing)(`a signal ${NODE_24.missing}`, () => {
     expect(await app.ended).toBeNull();
     expect(withSqlite(join(cwd, 'a.db'))).toEqual([1, 2]);
   });
-
-  test('has no listener without declared files', async () => {
-    expect(await startApplication(scratchDirectory()).run(START + COUNT)).toBe(0);
-  });
 });

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { ensureBuilt } from '../../../support/build.ts';
 import { scratchDirectory, type Variables } from '../../../support/driver-process.ts';
-import { NODE_24, startApplication } from '../../../support/file-application.ts';
+import { NODE_24, startApplication, startCluster } from '../../../support/file-application.ts';
 
 ensureBuilt();
 
@@ -33,21 +33,25 @@ const PROGRAM = `
   }
   return [...outcomes]`;
 
-const DECLARED = { QUORLITE_REPLICATED_FILES: '*.db' };
+const KEY = { QUORLITE_CONFIG: 'key.toml' };
+const LOCAL = { QUORLITE_REPLICATED_FILES: 'c.db', QUORLITE_LOCAL_FILES: 'a.db,b.db' };
 
 describe.skipIf(NODE_24.missing)(`a key in SQL ${NODE_24.missing}`, { timeout: 120_000 }, () => {
-  test.for<[string, string, Variables]>([
-    ['accepted', 'by default', {}],
-    ['refused', 'with declared files', DECLARED],
-    ['accepted', 'with encrypted, declared files', { ...DECLARED, QUORLITE_CONFIG: 'key.toml' }],
-  ])('is %s %s', async ([outcome, , env]) => {
+  test.for<[string, string, () => Promise<Variables>]>([
+    ['refused', 'by default', async () => ({})],
+    ['refused', 'for a local file', async () => ({ ...KEY, ...LOCAL })],
+    ['refused', 'by a client', async () => ({ ...KEY, ...(await startCluster()).env })],
+    ['accepted', 'by an encrypted node', async () => KEY],
+  ])('is %s %s', async ([outcome, , variables]) => {
     const cwd = scratchDirectory();
     writeFileSync(join(cwd, 'key.toml'), `encryptionKey = "${'ab'.repeat(32)}"`);
-    const app = startApplication(cwd, env);
+    const app = startApplication(cwd, await variables());
     expect(await app.run(PROGRAM)).toEqual([outcome]);
+    const { message } = await app.failure(`new DatabaseSync('file:a.db?key=hunter2')`);
+    expect(message).toContain('does not encrypt');
     await app.end();
-    const warnings = app.stderr.match(/encrypts nothing. QUORLITE_ENCRYPTION_KEY/g) ?? [];
+    const warnings = app.stderr.match(/is ignored, because QUORLITE_ENCRYPTION_KEY/g) ?? [];
     expect(warnings).toHaveLength(outcome === 'accepted' ? 2 : 0);
-    expect(app.stderr).not.toContain('hunter2');
+    expect(app.stderr + message).not.toContain('hunter2');
   });
 });

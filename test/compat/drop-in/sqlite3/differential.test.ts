@@ -519,6 +519,8 @@ describe.skipIf(NO_ADDON)(`the sqlite3 package ${NO_ADDON}`, () => {
     built = load('../../../../dist/node/sqlite3.js');
     vi.stubEnv('QUORLITE_URL', node.url);
     vi.stubEnv('QUORLITE_ROOT', folder);
+    vi.stubEnv('QUORLITE_REPLICATED_FILES', 'cluster/*.db');
+    vi.stubEnv('QUORLITE_REPLACEABLE_FILES', 'cluster/*.db');
     mkdirSync(join(folder, 'cluster'));
   });
   afterAll(async () => {
@@ -529,7 +531,7 @@ describe.skipIf(NO_ADDON)(`the sqlite3 package ${NO_ADDON}`, () => {
   });
 
   async function logOf(sqlite3: Any, name: string, directory = '.'): Promise<unknown[]> {
-    const run = new Run(sqlite3, join(folder, directory, name));
+    const run = new Run(sqlite3, join(folder, directory, `${name}.db`));
     await run.call('exec', SETUP);
     await PROGRAMS[name]!(run);
     await run.call('all', STATE);
@@ -563,15 +565,16 @@ describe.skipIf(NO_ADDON)(`the sqlite3 package ${NO_ADDON}`, () => {
     expect(await logOf(built, name, 'cluster')).toEqual(expected.get(name));
   });
 
-  test("Sequelize's PRAGMA for a password is ignored", async () => {
+  test("Sequelize's PRAGMA for a password is refused", async () => {
     const errorOf = async (sqlite3: Any, directory = '.'): Promise<unknown> => {
-      const db = new sqlite3.Database(join(folder, directory, 'password'));
+      const db = new sqlite3.Database(join(folder, directory, 'password.db'));
       const error = await new Promise((done) => db.run("PRAGMA KEY='a password'", done));
       await new Promise((done) => db.close(done));
       return error;
     };
     expect(await errorOf(real)).toBeNull();
-    expect(await errorOf(createDriver(clients['remote']!))).toBeNull();
-    expect(await errorOf(built, 'cluster')).toBeNull();
+    const refusal = { code: 'SQLITE_AUTH', message: expect.stringContaining('remove the key') };
+    expect(await errorOf(createDriver(clients['remote']!))).toMatchObject(refusal);
+    expect(await errorOf(built, 'cluster')).toMatchObject(refusal);
   });
 });

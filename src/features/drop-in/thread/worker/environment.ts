@@ -42,8 +42,6 @@ export function driverWarnings(config: NodeConfig, env: Environment): string[] {
   const warnings: string[] = [];
   if (env['QUORLITE_LOCAL_FILES'] && encryptionOf(config) === 'on')
     warnings.push('encryptionKey does not encrypt the files of QUORLITE_LOCAL_FILES');
-  if (env['QUORLITE_REPLACEABLE_FILES'] && !env['QUORLITE_REPLICATED_FILES'])
-    warnings.push('QUORLITE_REPLACEABLE_FILES has no effect without QUORLITE_REPLICATED_FILES');
   if (!env['QUORLITE_URL']) {
     if (config.audit === 'writes' || config.audit === 'all')
       warnings.push(

@@ -39,9 +39,6 @@ const POLL_MS = 100;
 const EMPTY_SUFFIX = '-empty';
 const CORRUPT = { sqliteCode: 'SQLITE_CORRUPT', sqliteErrno: 11 } as const;
 
-export const READ_ONLY_REMEDY: string =
-  'a read-only open does not import a file; if another machine has it, add it to QUORLITE_REPLICATED_FILES there, or run quorlite file import';
-
 export interface Provision {
   readonly name: string;
   /** The real path of the local file, which need not exist. */
@@ -235,7 +232,9 @@ export class Provisioner {
         throw new QuorliteError(
           'NOT_FOUND',
           `there is no file ${request.path} and no database ${name}`,
-          { hint: READ_ONLY_REMEDY },
+          {
+            hint: 'if another machine has the file, open it there, or run quorlite file import there',
+          },
         );
       }
       const lock = await this.#tryLock(name, state);

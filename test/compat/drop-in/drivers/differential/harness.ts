@@ -1,9 +1,11 @@
 /** Runs programs through compare.mjs in a child process, whose file names are databases of one embedded node. */
+
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { REPLACEABLE } from '../../../../support/driver-process.ts';
 import { type ServerRuntime, serverRuntime } from '../../../../support/runtimes.ts';
 
 export const DRIVERS = ['better-sqlite3', 'node-sqlite', 'bun-sqlite'] as const;
@@ -58,7 +60,11 @@ export async function runPrograms(
     const [command, ...flags] = runtime.command;
     const args = [...flags, join(import.meta.dirname, 'compare.mjs'), 'programs.json'];
     const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('QUORLITE_'));
-    const options = { cwd, env: Object.fromEntries(inherited), maxBuffer: 2 ** 26 };
+    const options = {
+      cwd,
+      env: { ...Object.fromEntries(inherited), ...REPLACEABLE },
+      maxBuffer: 2 ** 26,
+    };
     const { stdout } = await promisify(execFile)(command!, args, options);
     return JSON.parse(stdout);
   } finally {

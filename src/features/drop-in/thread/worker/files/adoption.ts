@@ -37,13 +37,12 @@ export interface Adoption extends Pick<MirrorDeps, 'keys' | 'isDurable' | 'stamp
   /** The `stateOf` the file if this process has just imported it. */
   readonly imported: string | undefined;
   readonly isOwnFile: boolean;
-  readonly isDeclared: boolean;
   /** A command may import thousands of files, and reports them itself. */
   readonly isCommand: boolean | undefined;
   readonly wasAdopted: boolean;
 }
 
-type Observation = Omit<Adoption, 'locator' | 'stamps' | 'imported' | 'isDeclared' | 'isCommand'>;
+type Observation = Omit<Adoption, 'locator' | 'stamps' | 'imported' | 'isCommand'>;
 
 /** Afterwards, the file has the database's stamp. The caller downloads or updates it. */
 export function adopt(adoption: Adoption): Promise<void> {
@@ -142,7 +141,7 @@ async function recordAhead(adoption: Adoption): Promise<void> {
 }
 
 async function adoptUnrelated(adoption: Adoption): Promise<void> {
-  const { location, locator, imported, isDeclared } = adoption;
+  const { location, locator, imported } = adoption;
   const { path, name } = location;
   const state = stateOf(path);
   const label = state === imported ? undefined : await importedAs(adoption);
@@ -154,7 +153,7 @@ async function adoptUnrelated(adoption: Adoption): Promise<void> {
   } catch (error) {
     // The caller continues after an error of the disk, which would hide the conflict.
     const isUnknown = label === null && inspect(path).kind === 'ordinary';
-    throw isDeclared && isUnknown && !hasCode(error, 'CONFIG_INVALID')
+    throw isUnknown && !hasCode(error, 'CONFIG_INVALID')
       ? refusal('refuse-unknown', location)
       : error;
   }

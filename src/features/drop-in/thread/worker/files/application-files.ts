@@ -19,11 +19,10 @@ import type { OpenRequest, PathResults, Settings } from '../../protocol.ts';
 import type { Host } from '../host.ts';
 import type { Hosts } from '../hosts.ts';
 import { notice } from '../log.ts';
-import { Provisioner, READ_ONLY_REMEDY } from '../provision.ts';
+import { Provisioner } from '../provision.ts';
 import { hasCode } from '../retry.ts';
 import { adopt } from './adoption.ts';
 import { InUse } from './in-use.ts';
-import { KnownDirectories } from './known-directories.ts';
 import { type Location, Locator, mirroredFileOf, recordedName } from './locator.ts';
 import { namedLikeSource, refusal, rootChanged } from './messages.ts';
 import { Mirror, type MirrorDeps, type Urgency } from './mirror.ts';
@@ -34,7 +33,7 @@ import { conditionsOf, RecentOpens } from './recent-opens.ts';
 import { attributesOf, FileRecords } from './records.ts';
 import { UndoPoints } from './undo-points.ts';
 import { UnreplicatedFiles } from './unreplicated.ts';
-import { notCurrent, reportUntouched } from './untouched.ts';
+import { reportUntouched } from './untouched.ts';
 
 const LOCAL_FAILURES: readonly ErrorCode[] = ['STORAGE_FAILED', 'LOCK_HELD', 'LOCK_LOST'];
 
@@ -68,8 +67,6 @@ export class ApplicationFiles {
   readonly declared: DeclaredFiles;
   readonly inUse: InUse = new InUse();
   readonly outage: Outage;
-  /** Null with declared files, and for a command. */
-  readonly knownDirectories: KnownDirectories | null = null;
   readonly records: FileRecords = new FileRecords(this);
   /** Whether a connection of this thread has the write lock of that file. */
   readonly holdsLock: (path: string) => boolean;
@@ -101,11 +98,6 @@ export class ApplicationFiles {
     this.outage = new Outage(settings.timeoutMs, async () => {
       const { host, locator } = await this.access();
       return locator.read((options) => host.client.databases.list({ ...options, limit: 1 }));
-    });
-    if (this.declared.isExplicit || settings.isCommand) return;
-    this.knownDirectories = new KnownDirectories(this.names, async () => {
-      const { host, locator } = await this.access();
-      return host.client.databases.list({ ...locator.limits, prefix: this.names.prefix });
     });
   }
 
@@ -148,13 +140,12 @@ export class ApplicationFiles {
     }
     this.#latest.undoPoints.tick();
     this.records.tick(this.#latest.locator);
-    void this.#unreplicated.report(this.#latest.host, this.#seen.keys(), false);
+    void this.#unreplicated.report(this.#latest.host, false);
   }
 
   /** Updates all mirrors before the host closes. Nothing runs in the background until the next request. */
   async flush(): Promise<void> {
-    const reporting =
-      this.#latest && this.#unreplicated.report(this.#latest.host, this.#seen.keys(), true);
+    const reporting = this.#latest && this.#unreplicated.report(this.#latest.host, true);
     const recording = this.#latest && this.records.flush(this.#latest.locator);
     this.#latest = null;
     const flushing = [...this.#mirrors.values()].map(({ mirror }) => mirror.flush());
@@ -170,7 +161,6 @@ export class ApplicationFiles {
       const reopened = await this.#reopen(request, conditions);
       if (reopened !== null) return reopened;
       const opened = await this.#open(request);
-      void this.knownDirectories?.update([path]);
       if (opened.mirror !== null) this.#recent.opened(request, conditions, opened.mirror);
       if (this.#hosts.encryption === 'on') this.#reportPlainFiles(path);
       return opened;
@@ -221,15 +211,7 @@ export class ApplicationFiles {
       // An empty file is an empty database, which needs no permission to be created.
       const provision = { name, path, create: create || found.kind !== 'missing', isOwnFile };
       if (location.id === null) await this.#reportOtherRoot(locator, location);
-      try {
-        if (await provisioner.provide(provision, action === 'import')) imported = state;
-      } catch (error) {
-        // The application gets only SQLite's message.
-        const mayBeElsewhere = isReadOnly && host.isShared && !this.declared.isExplicit;
-        if (mayBeElsewhere && hasCode(error, 'NOT_FOUND'))
-          this.noticeOnce(`a file was opened read-only, but has no database: ${READ_ONLY_REMEDY}`);
-        throw error;
-      }
+      if (await provisioner.provide(provision, action === 'import')) imported = state;
       location = await locator.locate(path);
     }
     const { name } = location;
@@ -264,7 +246,7 @@ export class ApplicationFiles {
     return { name, mirror: shared.mirror };
   }
 
-  /** It only warns, because two applications can have files with the same path. */
+  /** It only warns, because two applications can have files with the same relative path. */
   async #reportOtherRoot(locator: Locator, location: Location): Promise<void> {
     const earlier = await locator.underOtherRoot(location.path);
     if (earlier === undefined || this.#explained.has(earlier.id)) return;
@@ -347,7 +329,6 @@ export class ApplicationFiles {
       locator,
       imported,
       isOwnFile,
-      isDeclared: this.declared.isExplicit,
       isCommand: this.settings.isCommand,
       wasAdopted: this.#seen.get(path) === location.id,
       keys: this.keys,
@@ -421,7 +402,6 @@ export class ApplicationFiles {
     const location = await locator.locate(path, glance);
     if (!(await locator.isMirrored(location))) {
       await locator.expectVisible(location);
-      if (holds && location.id !== null) this.noticeOnce(notCurrent(location));
       return null;
     }
     if (location.found.kind === 'missing') return null;

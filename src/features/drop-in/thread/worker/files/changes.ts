@@ -27,9 +27,9 @@ import { hasCode, withRetries } from '../retry.ts';
 import { type ReplicaState, replicaStateOf } from './ancestry.ts';
 import type { Access, ApplicationFiles } from './application-files.ts';
 import { type Location, mirroredFileOf } from './locator.ts';
-import { command, DELETES_DATABASE } from './messages.ts';
+import { command } from './messages.ts';
 import { reportUnmoved } from './unmoved.ts';
-import { withoutEffect } from './untouched.ts';
+import { expectNoUnmirroredData } from './untouched.ts';
 
 export class FileChanges {
   readonly #files: ApplicationFiles;
@@ -46,7 +46,7 @@ export class FileChanges {
 
   /** Null unless a change of the file concerns a database. */
   async #locateMirrored(path: string): Promise<Location | null> {
-    if (!this.#files.declared.isReplicated(path)) return null;
+    if (!this.#files.declared.declares(path)) return null;
     const { locator } = this.#access;
     const location = await locator.locate(path, glance);
     await locator.expectVisible(location);
@@ -57,8 +57,7 @@ export class FileChanges {
     const usual = this.#files.names.pathOf(location.name) ?? path;
     if (usual !== path && glance(usual).stamp?.database === location.id) return null;
     if (await locator.isMirrored(location)) return location;
-    if (location.id !== null && (await this.#access.provisioner.isUsed(location.name)))
-      this.#files.noticeOnce(withoutEffect(location));
+    await expectNoUnmirroredData(this.#access.provisioner, location);
     return null;
   }
 
@@ -130,8 +129,6 @@ export class FileChanges {
       await this.#withoutWriters([location], () => this.#deleteWithUndo(location));
       await this.#removeFile(location);
     }
-    if (locations.length > 0 && !this.#files.declared.isExplicit)
-      this.#files.noticeOnce(DELETES_DATABASE);
     return locations.map(({ path }) => path);
   }
 
@@ -254,7 +251,7 @@ export class FileChanges {
       return {
         source,
         path,
-        name: declared.isReplicated(path) ? names.nameOf(path) : null,
+        name: declared.declares(path) ? names.nameOf(path) : null,
         id: source.id!,
       };
     });

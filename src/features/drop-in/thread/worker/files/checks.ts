@@ -55,8 +55,7 @@ export async function expectListable(files: ApplicationFiles, directory: string)
   const grant = await locator.read(({ timeoutMs }) => grantOf(host.client, timeoutMs));
   if (grant === null || hasRight(grant, 'admin')) return;
   const hidden = new Set<string>();
-  const isWhole =
-    !declared.isExplicit || declared.starts.some((start) => isWithin(start, directory));
+  const isWhole = declared.starts.some((start) => isWithin(start, directory));
   const starts = isWhole
     ? [directory]
     : declared.starts.filter((start) => isWithin(directory, start));

@@ -234,10 +234,11 @@ export class FileCommands {
   }
 
   #locateReplicated(path: string): Promise<Location> {
-    if (this.#files.declared.classOf(path) === 'undeclared')
+    const { declared } = this.#files;
+    if (declared.classOf(path) === 'undeclared')
       throw badRequest(
         `QUORLITE_REPLICATED_FILES does not match ${path}`,
-        'nothing was changed; add the file to it',
+        `nothing was changed; add the entry '${declared.entryFor(path)}' to it`,
       );
     return this.#locate(path);
   }

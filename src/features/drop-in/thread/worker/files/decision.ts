@@ -61,7 +61,7 @@ export interface OpenFacts {
   readonly hasDatabase: boolean;
   /** `read-in-place` is a read-only open of a file that is not declared, and needs no conversion. */
   readonly access: 'write' | 'read' | 'read-in-place';
-  /** Whether the operator has declared files, and neither list matches this one. */
+  /** Whether it is neither replicated nor local. */
   readonly isUndeclared: boolean;
   readonly hasHardLink: boolean;
 }

@@ -3,7 +3,6 @@
 import { existsSync, lstatSync, mkdirSync, statSync } from 'node:fs';
 import { dirname, join, relative, sep } from 'node:path';
 import type { DatabaseInfo } from '../../../../../wire/databases.ts';
-import { hasDatabaseExtension } from '../../../mirror/file-names.ts';
 import { mirrorMode } from '../../../mirror/placement.ts';
 import { glance, isBareMarker } from '../../../mirror/stamp.ts';
 import { realDirectories } from '../../../names.ts';
@@ -27,14 +26,13 @@ export async function* databasesBelow(
   const start = join(directory, sep);
   const seen = new Set<string>();
   const isWanted = (path: string): boolean =>
-    path.startsWith(start) && !seen.has(path) && declared.isReplicated(path);
+    path.startsWith(start) && !seen.has(path) && declared.declares(path);
   const resolveLinks = realDirectories();
   for await (const info of locator.databases(...names.prefixesOf(directory))) {
     const recorded = info.file && names.recordedPath(info.name, info.file, resolveLinks);
     const path = recorded ?? names.pathOf(info.name, resolveLinks);
     if (path === null || !isWanted(path) || names.isOfOtherPrefix(info.file)) continue;
-    const isFile = recorded || hasDatabaseExtension(path) || declared.declares(path);
-    if (!isFile || !(await locator.isListed(info))) continue;
+    if (!(await locator.isListed(info))) continue;
     seen.add(path);
     yield { path, info };
   }
@@ -60,11 +58,7 @@ export async function listDirectory(
   for (const path of listing.files) {
     const { stamp } = glance(path);
     // Another instance may have deleted it.
-    if (
-      stamp !== undefined &&
-      stamp.database !== ids.get(path) &&
-      files.declared.isReplicated(path)
-    )
+    if (stamp !== undefined && stamp.database !== ids.get(path) && files.declared.declares(path))
       await files.exists(path);
     if (!isLazy) found.add(path);
   }

@@ -28,7 +28,13 @@ import { hasCode, withRetries } from '../retry.ts';
 import { isAncestor, type ReplicaState } from './ancestry.ts';
 import { decide } from './decision.ts';
 import { factsOf, writtenHash } from './facts.ts';
-import { databaseHidden, keyMissing, lostWritesOfDeleted, neverOpened } from './messages.ts';
+import {
+  databaseHidden,
+  keyMissing,
+  lostWritesOfDeleted,
+  neverOpened,
+  recordedUnderOtherRoot,
+} from './messages.ts';
 import { OtherRoots } from './other-roots.ts';
 
 /** How long the cluster remembers that the application has deleted a database. */
@@ -150,6 +156,7 @@ export class Locator {
         if (kept?.id === earlier.id) info = kept;
       }
     }
+    if (info === null) await this.#expectSameRoot(path);
     const name = info?.name ?? usual;
     const id = info?.id ?? null;
     const isEncrypted = this.encryption === 'on';
@@ -170,6 +177,16 @@ export class Locator {
     if (action === 'set-aside') await this.#setAside(orphan);
     else if (inspect(path).stamp?.database === stamp.database) sidecar.removeWithFile();
     return this.locate(path);
+  }
+
+  /** A declared file without a database must not seem new if the cluster has it under another root. */
+  async #expectSameRoot(path: string): Promise<void> {
+    const { declared, assigned, root } = this.#names;
+    if (!declared.declares(path) || assigned.has(path)) return;
+    const earlier = (await this.#currentSpellings()).otherRoots.ofPath(path);
+    // It may have been deleted since the search.
+    if (earlier !== undefined && (await this.infoOf(earlier.name))?.id === earlier.id)
+      throw recordedUnderOtherRoot(path, root, earlier);
   }
 
   #mayHaveLostWrites(location: Location, { last }: Tombstone): boolean {
@@ -307,7 +324,7 @@ export class Locator {
 
   /** The database that the file may have had under another root. */
   async underOtherRoot(path: string): Promise<DatabaseInfo | undefined> {
-    return (await this.#currentSpellings()).otherRoots.find(path);
+    return (await this.#currentSpellings()).otherRoots.ofEnd(path);
   }
 
   #currentSpellings(): Promise<Spellings> {

@@ -20,7 +20,11 @@ function quoted(word: string): string {
   return process.platform === 'win32' ? `"${word}"` : `'${word.replaceAll("'", "'\\''")}'`;
 }
 
-export function refusal(action: Refusal, { path, name }: NamedFile): QuorliteError {
+/** `entry` would declare the file. */
+export function refusal(
+  action: Refusal,
+  { path, name, entry = path }: NamedFile & { readonly entry?: string },
+): QuorliteError {
   switch (action) {
     case 'refuse-ahead':
       return disagreement(path, name, 'is ahead of the cluster');
@@ -39,15 +43,15 @@ export function refusal(action: Refusal, { path, name }: NamedFile): QuorliteErr
     case 'refuse-removed':
       return removedOutside(path, name);
     case 'refuse-undeclared':
-      return undeclared(path);
+      return undeclared(path, entry);
     case 'refuse-unknown':
       return disagreement(path, name, 'is not the file that was imported');
   }
 }
 
-function undeclared(path: string): QuorliteError {
+export function undeclared(path: string, entry: string): QuorliteError {
   return new QuorliteError('CONFIG_INVALID', `${path} is not declared, so it was not opened`, {
-    hint: 'to replicate it, add it to QUORLITE_REPLICATED_FILES; to keep it only on this machine, add it to QUORLITE_LOCAL_FILES',
+    hint: `to replicate it, set QUORLITE_REPLICATED_FILES='${entry}', or add that entry after a comma; to keep it only on this machine, add it to QUORLITE_LOCAL_FILES`,
   });
 }
 
@@ -176,6 +180,20 @@ export function rootChanged(
   return `${file.path} gets the new database ${file.name} under the root ${root}, but the cluster has the database ${name} for ${earlier!.path} under the root ${earlier!.root}. If that is the same file, the application does not see its data: stop it, set QUORLITE_ROOT to the corresponding directory, and move ${file.path} and its -quorlite directory away`;
 }
 
+export function recordedUnderOtherRoot(
+  path: string,
+  root: string,
+  { name, file }: DatabaseInfo,
+): QuorliteError {
+  return new QuorliteError(
+    'CONFIG_INVALID',
+    `${path} has the database ${name} under the root ${file!.root}, but would get a new one under this process's root ${root}, so nothing was changed`,
+    {
+      hint: `set QUORLITE_ROOT=${quoted(file!.root!)}; if this is another application, give it its own QUORLITE_DATABASE_PREFIX`,
+    },
+  );
+}
+
 export function neverOpened(path: string, name: string): string {
   return `${path} is reported as missing, because its database ${name} has no table and no driver has opened it. If the application needs the file before its first open, run: ${command('file', 'fetch', path)}`;
 }
@@ -183,6 +201,3 @@ export function neverOpened(path: string, name: string): string {
 export function replacedUnderReader(path: string): string {
   return `another program read ${path} for too long during an update, so the update wrote a new file. Connections to the old one fail with SQLITE_NOTADB: reopen them. To avoid that, keep their reads below a second, or give them a copy`;
 }
-
-export const DELETES_DATABASE: string =
-  'deleting a replicated file deletes its database for all instances. To refuse that, add the file to QUORLITE_REPLICATED_FILES. To keep a temporary file out of the cluster, add it to QUORLITE_LOCAL_FILES';

@@ -1,8 +1,7 @@
 /** Observes the facts for the application's open of a path, and returns the action. */
 import { statSync } from 'node:fs';
-import { dirname, sep } from 'node:path';
+import { sep } from 'node:path';
 import type { DeclaredFiles } from '../../../declared-files.ts';
-import { expectWritable } from '../../../mirror/sidecar.ts';
 import type { PathRequest, PathResults } from '../../protocol.ts';
 import type { Provisioner } from '../provision.ts';
 import { type Action, decide, isRefusal, type OpenFacts } from './decision.ts';
@@ -28,7 +27,8 @@ export function openingAction(
     hasHardLink: names > 1 && !isInPackage(path),
     ...known,
   });
-  if (isRefusal(action)) throw refusal(action, { path, name: recordedName(location) });
+  if (isRefusal(action))
+    throw refusal(action, { path, name: recordedName(location), entry: declared.entryFor(path) });
   return action;
 }
 
@@ -44,21 +44,10 @@ export async function sourceOf(
   const needsImport =
     !isOpen && !hasDatabase && (await (await import('../import-pages.ts')).needsNewIndexes(path));
   const access = needsImport ? 'read' : 'read-in-place';
-  if (openingAction(location, declared, { access, hasDatabase }) !== 'read-in-place')
-    return 'database';
-  if (declared.isExplicit || isInPackage(path)) return 'file';
-  return locator.host.isShared || !isWritable(dirname(path)) ? 'file-for-now' : 'file';
+  const action = openingAction(location, declared, { access, hasDatabase });
+  return action === 'read-in-place' ? 'file' : 'database';
 }
 
 function isInPackage(path: string): boolean {
   return path.includes(`${sep}node_modules${sep}`);
-}
-
-function isWritable(directory: string): boolean {
-  try {
-    expectWritable(directory);
-    return true;
-  } catch {
-    return false;
-  }
 }

@@ -2,12 +2,12 @@
 import { codeOf } from '../../../../../runtime/servers/directory-entries.ts';
 import { QuorliteError } from '../../../../../util/error.ts';
 import type { Lookups } from '../../../file-calls/failed-lookups.ts';
-import { hasSidecar } from '../../../file-calls/state.ts';
-import type { Listing, PathRequest, PathResults, Request } from '../../protocol.ts';
+import { glance } from '../../../mirror/stamp.ts';
+import type { PathRequest, PathResults, Request } from '../../protocol.ts';
 import type { ApplicationFiles } from './application-files.ts';
 import { describeRemote, listDirectory } from './listing.ts';
 import { sourceOf } from './opening.ts';
-import { isOutage } from './outage.ts';
+import { expectNoUnmirroredData } from './untouched.ts';
 
 const OPERATIONS =
   /^(?:exists|isMirrored|read|source|list|remove|move|status|fetch|import|importNew|undo|reach|check|expectListable|beginEdit|copyForEdit|endEdit)$/;
@@ -31,21 +31,17 @@ export async function runPathRequest(
   }
 }
 
-async function list(
+async function read(
   files: ApplicationFiles,
-  path: string,
-  listing: Listing,
-): Promise<PathResults['list']> {
-  const known = files.knownDirectories;
-  try {
-    const found = await files.outage.guard(() => listDirectory(files, path, listing));
-    void known?.update(found);
-    return found;
-  } catch (error) {
-    if (known === null || !isOutage(error) || listing.seeksDatabases) throw error;
-    if (known.mayHaveDatabases(path) || listing.files.some(hasSidecar)) throw error;
-    return [];
-  }
+  { path, holds, decrypts, purpose }: Extract<PathRequest, { op: 'read' }>,
+): Promise<PathResults['read']> {
+  if (purpose === 'size') return files.outage.guard(() => files.read(path, false, false, 'size'));
+  const mirror = await files.read(path, holds, decrypts);
+  if (mirror !== null || purpose !== 'data') return mirror;
+  const { locator, provisioner } = await files.access();
+  const location = await locator.locate(path, glance);
+  if (!(await locator.isMirrored(location))) await expectNoUnmirroredData(provisioner, location);
+  return null;
 }
 
 async function run(
@@ -57,12 +53,11 @@ async function run(
       if (request.isLazy) return files.outage.guard(() => describeRemote(files, request.path));
       return files.outage.guard(() => files.exists(request.path));
     case 'read':
-      if (!request.isForSize) return files.read(request.path, request.holds, request.decrypts);
-      return files.outage.guard(() => files.read(request.path, false, false, 'size'));
+      return read(files, request);
     case 'source':
       return sourceOf(await files.access(), files.declared, request);
     case 'list':
-      return list(files, request.path, request);
+      return files.outage.guard(() => listDirectory(files, request.path, request));
     case 'isMirrored':
     case 'remove':
     case 'move': {

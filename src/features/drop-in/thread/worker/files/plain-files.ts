@@ -1,7 +1,6 @@
 /** With a key, removes the unencrypted copies that a crash has left, and tells the operator about the others. */
 import type { DeclaredFiles } from '../../../declared-files.ts';
 import { endAbandonedEdit } from '../../../mirror/edit-copies.ts';
-import { hasDatabaseExtension } from '../../../mirror/file-names.ts';
 import { hasRemains, plainCopiesOf } from '../../../mirror/plain-copies.ts';
 import { Sidecar } from '../../../mirror/sidecar.ts';
 import { glance } from '../../../mirror/stamp.ts';
@@ -44,8 +43,8 @@ export async function reportUnopenedFiles(files: Files): Promise<void> {
   const { locator } = await files.access();
   let reports = 0;
   for await (const { name } of locator.databases(files.names.prefix)) {
-    const path = hasDatabaseExtension(name) ? files.names.pathOf(name) : null;
-    if (path === null || files.isInUse(path) || !files.declared.isReplicated(path)) continue;
+    const path = files.names.pathOf(name);
+    if (path === null || files.isInUse(path) || !files.declared.declares(path)) continue;
     await endAbandonedEdit(new Sidecar(path));
     // This finishes an import. It leaves a file alone unless the database has imported that very content.
     if (glance(path).kind === 'ordinary' || hasRemains(path))

@@ -21,9 +21,9 @@ test('a declared file that appears after the first search is reported', async ()
     noticeOnce: (text) => void notices.push(text),
   });
   const host = { client: { databases: { list: async () => [] } } } as unknown as Host;
-  await files.report(host, [], true);
+  await files.report(host, true);
   expect(notices).toEqual([]);
   writeFileSync(join(root, 'late.db'), new Uint8Array(4096));
-  await files.report(host, [], true);
+  await files.report(host, true);
   expect(notices).toEqual([expect.stringContaining('late.db')]);
 });

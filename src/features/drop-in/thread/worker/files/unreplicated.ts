@@ -39,22 +39,20 @@ export class UnreplicatedFiles {
     this.#files = files;
   }
 
-  /** `used` are the files that the application has opened. */
-  async report(host: Host, used: Iterable<string>, isExiting: boolean): Promise<void> {
+  async report(host: Host, isExiting: boolean): Promise<void> {
     if (this.#files.settings.isCommand) return;
     if (!isExiting && performance.now() < this.#dueAt) return;
     this.#maxDirectories = isExiting ? MAX_DIRECTORIES.exiting : MAX_DIRECTORIES.running;
     this.#dueAt = performance.now() + REPEAT_MS;
     // The application's own calls report an outage.
-    this.#reporting ??= this.#report(host, [...used]).catch(() => {});
+    this.#reporting ??= this.#report(host).catch(() => {});
     await this.#reporting;
-    if (this.#files.declared.isExplicit) this.#reporting = undefined;
+    this.#reporting = undefined;
   }
 
-  async #report(host: Host, used: readonly string[]): Promise<void> {
+  async #report(host: Host): Promise<void> {
     const { declared, names } = this.#files;
-    const starts = declared.isExplicit ? declared.starts : used.map((path) => dirname(path));
-    const found = await this.#find(starts);
+    const found = await this.#find(declared.starts);
     if (found.length === 0) return;
     const known = await host.client.databases.list({ prefix: names.prefix, timeoutMs: LIST_MS });
     const replicated = new Set(known.filter(({ bytes }) => bytes !== 0).map(({ name }) => name));
@@ -64,22 +62,15 @@ export class UnreplicatedFiles {
     if (paths.length === 0) return;
     const more = paths.length > NAMED_FILES ? ` and ${paths.length - NAMED_FILES} more` : '';
     const directory = paths.reduce(commonDirectory, dirname(paths[0]!));
-    const otherwise = declared.isExplicit
-      ? ''
-      : '. To keep a file out of the cluster, list it in QUORLITE_LOCAL_FILES';
     this.#files.noticeOnce(
-      `these files are not replicated yet, because the application has not opened them for writing: ${paths.slice(0, NAMED_FILES).join(', ')}${more}. To import them, run: ${command('file', 'import', directory)}${otherwise}`,
+      `these files are not replicated yet, because the application has not opened them for writing: ${paths.slice(0, NAMED_FILES).join(', ')}${more}. To import them, run: ${command('file', 'import', directory)}`,
     );
   }
 
   async #find(starts: readonly string[]): Promise<string[]> {
-    const { declared, names } = this.#files;
-    const isInRoot = (path: string): boolean => path.startsWith(join(names.root, sep));
-    // Without declared files, only the subdirectories of a data directory are likely to be the application's.
+    const { declared } = this.#files;
     const enters = (path: string): boolean =>
-      !path.endsWith(SIDECAR_SUFFIX) &&
-      declared.mayContain(path) &&
-      (declared.isExplicit || isInRoot(dirname(path)));
+      !path.endsWith(SIDECAR_SUFFIX) && declared.mayContain(path);
     const found = new Set(starts.filter((path) => this.#isCandidate(path)));
     let count = 0;
     for (const [directory, entries] of walk(starts, { enters, onError() {} })) {
@@ -96,15 +87,12 @@ export class UnreplicatedFiles {
   /** It does not open the file, which would release the locks of a native SQLite in this process. */
   #isCandidate(path: string): boolean {
     const { declared } = this.#files;
+    if (!declared.declares(path) || this.#files.isInUse(path)) return false;
     // A declared directory also has other files, but a pattern such as `*.data` names databases.
-    const isNamed = declared.declares(path) && !declared.declares(dirname(path));
-    if (!isNamed && !hasDatabaseExtension(path)) return false;
-    if (!declared.isReplicated(path) || this.#files.isInUse(path)) return false;
+    if (declared.declares(dirname(path)) && !hasDatabaseExtension(path)) return false;
     if (new Sidecar(path).exists) return false;
     const stats = statSync(path, { throwIfNoEntry: false });
-    if (!stats?.isFile() || stats.size === 0 || stats.size % LEAST_PAGE_BYTES !== 0) return false;
-    // An undeclared file that has appeared since the start is probably a backup.
-    return declared.isExplicit || stats.ctimeMs <= Date.now() - 1000 * process.uptime();
+    return stats?.isFile() === true && stats.size > 0 && stats.size % LEAST_PAGE_BYTES === 0;
   }
 }
 

@@ -1,7 +1,9 @@
 /** Watches the file of a database that is not mirrored, as under release 0.4. The file is never written. */
 import { writeFileSync } from 'node:fs';
+import { QuorliteError } from '../../../../../util/error.ts';
 import { stateOf } from '../../../mirror/sidecar.ts';
 import type { Host } from '../host.ts';
+import type { Provisioner } from '../provision.ts';
 import type { Location } from './locator.ts';
 import { command } from './messages.ts';
 
@@ -39,12 +41,18 @@ export function reportUntouched(location: Location, opening: Opening): string[] 
   ];
 }
 
-/** For a delete, rename or overwrite of the file. */
-export function withoutEffect({ path, name }: Location): string {
-  return `deleting, renaming or overwriting ${path} does nothing to the database ${name}, as in release 0.4. To change that, run: ${command('file', 'fetch', path)}`;
-}
-
-/** For a read or copy of the file. */
-export function notCurrent({ path, name }: Location): string {
-  return `a copy of ${path} lacks the data of the database ${name}, as in release 0.4. To change that, run: ${command('file', 'fetch', path)}`;
+/**
+ * For the application's call on a file that is not a mirror. A copy would lack the database's data, and a delete, rename or
+ * overwrite would not reach it.
+ */
+export async function expectNoUnmirroredData(
+  provisioner: Provisioner,
+  { path, name, id }: Location,
+): Promise<void> {
+  if (id === null || !(await provisioner.isUsed(name))) return;
+  throw new QuorliteError(
+    'NOT_SUPPORTED',
+    `${path} is not a mirror of its database ${name}, so it was not read or changed`,
+    { hint: `to make it one, stop the application, and run: ${command('file', 'fetch', path)}` },
+  );
 }
