@@ -1,9 +1,12 @@
 /** Finds requests with the private key of backups, which the proxy must not forward unencrypted to another machine. */
-import { exposesPrivateKey } from '../../wire/access/private-key.ts';
+import type { ServerResponse } from 'node:http';
+import { exposesPrivateKey, privateKeyWithheld } from '../../wire/access/private-key.ts';
 import { type FrameBounds, framesOf } from '../../wire/stream/frame-splitter.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
-import { STREAM_PATH } from '../../wire/stream/stream.ts';
+import { STREAM_MEDIA_TYPE, STREAM_PATH } from '../../wire/stream/stream.ts';
 import type { Pool } from './cluster/pool.ts';
+import { refuse } from './http/response.ts';
+import { errorFrame } from './stream/frames.ts';
 
 /** The start of every age private key. */
 const MARK = 'AGE-SECRET-KEY-';
@@ -20,12 +23,37 @@ export function frameHasKey(message: Uint8Array, { type, body, end }: FrameBound
   return Buffer.from(message.buffer, message.byteOffset + body, end - body).includes(MARK);
 }
 
-export function bodyHasKey(path: string, body: Buffer): boolean {
-  if (path !== STREAM_PATH) return KEY_ROUTES.test(path) && body.includes(MARK);
+/** Responds to an HTTP request whose key must not be forwarded. Returns false for any other request. */
+export function refusesKey(
+  pool: Pool,
+  path: string,
+  body: Buffer,
+  response: ServerResponse,
+): boolean {
+  const mayHaveKey = path === STREAM_PATH || KEY_ROUTES.test(path);
+  const url = mayHaveKey && body.includes(MARK) && exposedUrl(pool);
+  if (!url) return false;
+  const error = privateKeyWithheld(url);
+  if (path !== STREAM_PATH) {
+    refuse(response, error);
+    return true;
+  }
+  const frames = wholeFrames(body);
+  if (!frames.some((frame) => frameHasKey(body, frame))) return false;
+  // The client would treat an HTTP error as a lost connection.
+  const errors = frames
+    .filter(({ request }) => request !== 0)
+    .map(({ request }) => errorFrame(request, error));
+  const headers = { 'content-type': STREAM_MEDIA_TYPE, 'access-control-allow-origin': '*' };
+  response.writeHead(200, headers).end(Buffer.concat(errors));
+  return true;
+}
+
+function wholeFrames(body: Buffer): readonly FrameBounds[] {
   try {
-    return body.includes(MARK) && framesOf(body).some((frame) => frameHasKey(body, frame));
+    return framesOf(body);
   } catch {
     // Only the beginning of a large upload is buffered.
-    return false;
+    return [];
   }
 }

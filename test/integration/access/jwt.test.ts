@@ -116,9 +116,10 @@ test("audienceClaim accepts Cognito's access tokens, and only then", async () =>
   const provider = new Provider();
   onTestFinished(() => provider.close());
   const jwt = await provider.listen();
-  const cognito = await start({ jwt: { ...jwt, audienceClaim: 'client_id' } });
-  const ordinary = await start({ jwt });
-  const access = { aud: undefined, client_id: 'db', token_use: 'access', scope: 'quorlite/sync' };
+  const scopes = { 'quorlite/read': ['read'] } as const;
+  const cognito = await start({ jwt: { ...jwt, audienceClaim: 'client_id', scopes } });
+  const ordinary = await start({ jwt: { ...jwt, scopes } });
+  const access = { aud: undefined, client_id: 'db', token_use: 'access', scope: 'quorlite/read' };
   const tokens = [access, { ...access, client_id: 'other' }, {}].map((one) => provider.issue(one));
   expect(await Promise.all(tokens.map(cognito.status))).toEqual([200, 401, 401]);
   expect(await Promise.all(tokens.map(ordinary.status))).toEqual([401, 401, 200]);

@@ -16,13 +16,12 @@ import { TRANSIENT_ERRORS } from '../../../client/remote/retry-policy.ts';
 import type { ClientClock } from '../../../client/remote/runtime.ts';
 import { type Outcome, QuorliteError } from '../../../util/error.ts';
 import type { BackoffRange } from '../../../util/retry.ts';
-import { privateKeyWithheld } from '../../../wire/access/private-key.ts';
 import { withoutCallId } from '../../../wire/pending-call.ts';
 import { isEventSource, PROBLEM_TYPE, type Problem } from '../../../wire/problem.ts';
 import type { Preference } from '../cluster/pool.ts';
 import { clusterUnreachable, type ProxyContext } from '../context.ts';
 import { PROBE_MS } from '../limits.ts';
-import { bodyHasKey, exposedUrl } from '../private-keys.ts';
+import { refusesKey } from '../private-keys.ts';
 import { jsonOf, type NodeResponse } from '../upstream/connection.ts';
 import type { PendingRequest, Upstream } from '../upstream/upstream.ts';
 import { type BufferedBody, bufferBody } from './body.ts';
@@ -46,9 +45,8 @@ export async function forward(
   const cut = (): void => void response.destroy();
   if (pathOf(request) === PULL_PATH) context.onShutdown.add(cut);
   try {
-    const url = bodyHasKey(pathOf(request), body.bytes) && exposedUrl(context.pool);
-    if (url) refuse(response, privateKeyWithheld(url));
-    else await new Exchange(context, request, response, body).run();
+    if (refusesKey(context.pool, pathOf(request), body.bytes, response)) return;
+    await new Exchange(context, request, response, body).run();
   } finally {
     context.onShutdown.delete(cut);
     context.bufferedBytes -= body.bytes.length;
