@@ -50,12 +50,26 @@ export function nodeFlagsShowing(...shown: string[]): FlagSpecs {
   );
 }
 
+type Variables = { readonly [name: string]: string | undefined };
+
+/** The configuration of a node. Throws `CONFIG_INVALID`. */
+export function loadConfig(flags: Flags, env: Variables): LoadedConfig {
+  refuseUnreadFile(flags, env);
+  return loadGivenConfig(flags, env);
+}
+
+/** Reading an unnamed file could select another data directory, and skipping it could drop its secrets. */
+export function refuseUnreadFile(flags: Flags, env: Variables): void {
+  if (flags.text('config') || env['QUORLITE_CONFIG'] || !existsSync(DEFAULT_FILE)) return;
+  throw new QuorliteError('CONFIG_INVALID', `${DEFAULT_FILE} is not read automatically`, {
+    hint: `add --config ${DEFAULT_FILE} to use it, or --config none to run without it`,
+  });
+}
+
 /** Precedence: flags, then environment, then the TOML file. Throws `CONFIG_INVALID`. */
-export function loadConfig(
-  flags: Flags,
-  env: { readonly [name: string]: string | undefined },
-): LoadedConfig {
-  const file = configFile(flags.text('config'), env['QUORLITE_CONFIG']);
+export function loadGivenConfig(flags: Flags, env: Variables): LoadedConfig {
+  const flag = flags.text('config');
+  const file = flag === 'none' ? null : (flag ?? env['QUORLITE_CONFIG'] ?? null);
   const given: { [key in ConfigKey]?: string | undefined } = {};
   for (const key of CONFIG_KEY_NAMES) given[key] = flags.text(flagName(key));
   const layers = [flagLayer(given), environmentLayer(env)];
@@ -74,16 +88,6 @@ export function loadConfig(
     blank,
     resolved: resolveNodeConfig(config, { origins, server: true }),
   };
-}
-
-/** Reading an unnamed file could select another data directory, and skipping it could drop its secrets. */
-function configFile(flag: string | undefined, variable: string | undefined): string | null {
-  if (flag === 'none') return null;
-  const file = flag ?? variable ?? null;
-  if (file !== null || !existsSync(DEFAULT_FILE)) return file;
-  throw new QuorliteError('CONFIG_INVALID', `${DEFAULT_FILE} is not read automatically`, {
-    hint: `add --config ${DEFAULT_FILE} to use it, or --config none to run without it`,
-  });
 }
 
 export const AUTO_TLS_FLAG: FlagSpec = {
