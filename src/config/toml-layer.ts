@@ -7,9 +7,15 @@ import { CONFIG_KEY_NAMES, isConfigKey } from './keys.ts';
 import { type ConfigLayer, normalize } from './layers.ts';
 import { isRecord } from './validators.ts';
 
-/** Throws `CONFIG_INVALID` for a syntax error or an unknown key. */
+/** Throws `CONFIG_INVALID` for a syntax error, an unknown key, or no key at all. */
 export function tomlLayer(text: string, file: string): ConfigLayer {
   const values = parseToml(text, file);
+  // After an interrupted copy, a node would start without its secrets and its data directory.
+  if (Object.keys(values).length === 0) {
+    throw new QuorliteError('CONFIG_INVALID', `${file} contains no configuration keys`, {
+      hint: 'restore its content, or remove it from --config or QUORLITE_CONFIG',
+    });
+  }
   const lines = keyLines(text);
   const origins: { [key: string]: string } = {};
   for (const key of Object.keys(values)) {

@@ -106,11 +106,11 @@ export const OWN_RUNTIME: readonly string[] = [process.execPath, ...SHORT_LIVED,
 /** A process's exit code, or the signal that terminated it. */
 export type Ending = number | NodeJS.Signals;
 
-/** A member with an API secret needs a Raft secret too. A flag overrides this one. */
+/** A member of several with an API secret needs a Raft secret too. A flag overrides this one. */
 function raftSecretFor(args: readonly string[], env: object): NodeJS.ProcessEnv {
   const hasSecret = args.includes('--secret-api') || 'QUORLITE_SECRET_API' in env;
-  const isMember = !args.includes('--observe');
-  return hasSecret && isMember ? { QUORLITE_SECRET_RAFT: 'the Raft secret of test clusters' } : {};
+  const hasPeers = args.some((arg, at) => args[at - 1] === '--nodes' && arg.includes(','));
+  return hasSecret && hasPeers ? { QUORLITE_SECRET_RAFT: 'the Raft secret of test clusters' } : {};
 }
 
 /** One node's process. */

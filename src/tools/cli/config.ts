@@ -161,7 +161,7 @@ function whyUnwritable(error: NodeJS.ErrnoException, file: string): [string, str
 }
 
 async function check(invocation: Invocation): Promise<void> {
-  const { resolved, file, blank } = load(invocation);
+  const { resolved, file } = load(invocation);
   checkProtections(resolved);
   if (resolved.backup !== null) {
     const { setUpBackups } = await import('../../runtime/servers/backup-setup.ts');
@@ -170,7 +170,7 @@ async function check(invocation: Invocation): Promise<void> {
   if (resolved.tls)
     await (await import('../../runtime/tls/secure-driver.ts')).openNodeTls(resolved);
   const { output } = invocation;
-  const warnings = blank === null ? resolved.warnings : [blank, ...resolved.warnings];
+  const { warnings } = resolved;
   output.result({ ok: true, file, warnings }, () => {
     for (const warning of warnings) {
       output.line(`${output.paint('warn', 'warning')} ${warning}`);

@@ -24,8 +24,6 @@ export interface LoadedConfig {
   readonly members: Origins;
   /** The TOML file that was read, or null. */
   readonly file: string | null;
-  /** A warning if the file sets no keys, as after an interrupted copy; otherwise null. */
-  readonly blank: string | null;
 }
 
 /** The file that `quorlite config init` writes. */
@@ -73,19 +71,13 @@ export function loadGivenConfig(flags: Flags, env: Variables): LoadedConfig {
   const given: { [key in ConfigKey]?: string | undefined } = {};
   for (const key of CONFIG_KEY_NAMES) given[key] = flags.text(flagName(key));
   const layers = [flagLayer(given), environmentLayer(env)];
-  let blank = null;
-  if (file !== null) {
-    const layer = tomlLayer(readConfigFile(file), file);
-    if (Object.keys(layer.values).length === 0) blank = `${file} contains no configuration keys`;
-    layers.push(layer);
-  }
+  if (file !== null) layers.push(tomlLayer(readConfigFile(file), file));
   const { config, origins, members } = mergeLayers(layers);
   return {
     config,
     origins,
     members,
     file,
-    blank,
     resolved: resolveNodeConfig(config, { origins, server: true }),
   };
 }

@@ -147,12 +147,7 @@ async function start(
     [SIGN_IN]: (await import('./dev/test-users.ts')).testUsers(first.resolved),
   };
   const node = await startNode({ ...configOf(first), ...signIn, log });
-  node.reloadFrom(() => {
-    const loaded = loadConfig(flags, env);
-    // The file may be empty because it is being written.
-    if (loaded.blank && !first.blank) throw new QuorliteError('CONFIG_INVALID', loaded.blank);
-    return configOf(loaded);
-  });
+  node.reloadFrom(() => configOf(loadConfig(flags, env)));
   return node;
 }
 
@@ -204,8 +199,7 @@ async function reportReady(
   }
 }
 
-function announce({ resolved, blank }: LoadedConfig, logger: Logger): void {
-  if (blank !== null) logger.warn(blank);
+function announce({ resolved }: LoadedConfig, logger: Logger): void {
   if (!isProtected(resolved) && resolved.listen !== null) {
     logger.info('accepting unauthenticated requests from this machine only', {
       reason: 'no secretApi is set',

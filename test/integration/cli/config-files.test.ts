@@ -77,11 +77,11 @@ describe('the TOML file', () => {
     expect(stderr).toMatch(/dataDir contains a line break .*my node\.toml:1.*single quotes/);
   });
 
-  test('an empty file causes a warning', async () => {
+  test('an empty file is refused', async () => {
     const file = join(folder, 'empty.toml');
     writeFileSync(file, '\r\n');
-    expect((await runHere(['config', 'check', file])).stdout).toContain(
-      `warning ${file} contains no configuration keys`,
+    expect((await runHere(['config', 'check', file])).stderr).toContain(
+      `${file} contains no configuration keys`,
     );
   });
 

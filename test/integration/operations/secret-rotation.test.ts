@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { expect, onTestFinished, test } from 'vitest';
 import WebSocket from 'ws';
 import { connect, startNode } from '../../../src/exports/index.ts';
+import { silentLogger } from '../../../src/platform/logger.ts';
 
 const OLD = 'the-old-secret-of-this-test';
 const NEW = 'the-new-secret-of-this-test';
@@ -10,7 +11,7 @@ const NEW = 'the-new-secret-of-this-test';
 test.each(['off', 'admin'] as const)(
   'both secrets work during the overlap, and the old one is cut off after it (audit %s)',
   async (audit) => {
-    const config = { storage: 'memory', log: 'silent', listen: '127.0.0.1:0', audit } as const;
+    const config = { storage: 'memory', log: silentLogger, listen: '127.0.0.1:0', audit } as const;
     const node = await startNode({ ...config, secretApi: OLD });
     onTestFinished(() => node.shutdown());
     const { url } = node;

@@ -22,7 +22,7 @@ import { MAIN } from '../../../wire/databases.ts';
 import type { Command, Invocation } from '../command.ts';
 import { targetOf } from '../connection.ts';
 import { checkLimits } from '../exceeded-limits.ts';
-import { NODE_FLAGS } from '../node-flags.ts';
+import { NODE_FLAGS, refuseUnreadFile } from '../node-flags.ts';
 import type { Output } from '../output.ts';
 import { counted } from '../shell/tally.ts';
 import { refuseFlags, shellWord, UsageError } from '../usage.ts';
@@ -101,8 +101,8 @@ API tokens are dropped unless you pass --with-tokens.
 
 With a URL, replaces all data of one database in one log entry. Its writes are rejected while the restore is
 prepared. The current data is backed up first, and the output includes an undo point: the log index to restore to get
-that data back. The private key is sent to the node, which does not store it. Other databases are unchanged. To recover
-a deleted database, use quorlite databases fork with --at.
+that data back. The private key is sent to the node, which does not store it, and only over HTTPS or loopback. Other
+databases are unchanged. To recover a deleted database, use quorlite databases fork with --at.
 
 With a URL and --table, restores only those tables. Other tables are unchanged, and writes continue.`,
   examples: [
@@ -219,6 +219,7 @@ function keepsTokens({ flags }: Invocation, { resolved }: Source): boolean {
 async function dryRunLocally(invocation: Invocation): Promise<void> {
   const { flags, output } = invocation;
   const point = pointOf(flags);
+  refuseUnreadFile(invocation.flags, invocation.env);
   const source = await openSource(invocation);
   await inTemporaryFolder(source, async (options) => {
     const { machine, report } = await replayCluster(options, point);
@@ -242,6 +243,7 @@ async function intoFolder(invocation: Invocation): Promise<void> {
   const point = pointOf(flags);
   if (flags.on('if-empty') && flags.on('move-aside'))
     throw new UsageError('pass either --if-empty or --move-aside, not both');
+  refuseUnreadFile(invocation.flags, invocation.env);
   const source = await openSource(invocation);
   const { resolved, platform } = source;
   const storage = await openStorageForTool(resolved, platform);

@@ -28,7 +28,7 @@ import {
   whenReady,
   withoutDatabase,
 } from '../connection.ts';
-import { loadConfig, NODE_FLAGS, nodeFlagsShowing } from '../node-flags.ts';
+import { loadGivenConfig, NODE_FLAGS, nodeFlagsShowing } from '../node-flags.ts';
 import { removeOnSignal } from '../stop-request.ts';
 import { asUsage, refuseFlags, shellWord, UsageError } from '../usage.ts';
 
@@ -116,7 +116,7 @@ export function keyOf(flags: Flags): string | undefined {
 /** Throws `UsageError`, `CONFIG_INVALID`. */
 export async function openSource({ flags, env, output }: Invocation): Promise<Source> {
   refuseFlags(flags, ['token'], 'without the URL of a running cluster');
-  const { resolved } = loadConfig(flags, env);
+  const { resolved } = loadGivenConfig(flags, env);
   const { backup, limits } = resolved;
   const from = flags.text('from') ?? backup?.to;
   if (from === undefined) {
