@@ -47,7 +47,7 @@ function open(quotaBytes?: number): StateMachine {
   const rule = {
     allow: ['owner', 'editor'],
     args: { n: 'integer' },
-    unfenced: ['log', 'inbox'],
+    unfenced: ['log', 'inbox', 'search'],
   } as const;
   const actions = Object.fromEntries(
     Object.entries({ ...GROWING, ...OTHERS }).map(([name, sql]) => [name, { ...rule, run: [sql] }]),
