@@ -32,8 +32,8 @@ const UNHANDLED: Record<string, Style> = {
 
 const CAUGHT: Record<string, Style> = {
   awaited: (run) => fail(run).catch(ignore),
-  detached: (run) => void fail(run).catch(ignore),
-  twice: (run) => Promise.all([run(BAD), run(BAD)]).catch(ignore),
+  detached: (run) => outlast(fail(run).catch(ignore)),
+  twice: (run) => Promise.allSettled([run(BAD), run(BAD)]),
   unrelated: (run) => fail(run).catch(() => void Promise.reject(new Error('unrelated'))),
   async afterReport(run) {
     const failing = fail(run);

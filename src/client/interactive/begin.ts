@@ -1,6 +1,5 @@
 /** `db.begin()`, `db.transaction()` with a mode, and the methods of an interactive transaction. */
 
-import { must } from '../../util/assert.ts';
 import { amendError, badRequest, type QuorliteError } from '../../util/error.ts';
 import { MODES } from '../../wire/transaction-steps.ts';
 import type { Params, SqlValue } from '../../wire/value.ts';
@@ -65,8 +64,7 @@ export class ClientTransactions {
       const locks = attempt > ATTEMPTS.withoutLock;
       const mode = attempt > 1 && options.mode === 'deferred' ? 'immediate' : options.mode;
       const handle = await this.#begin({ ...options, mode, [MANAGED]: { locks } });
-      const watch = new StatementWatch(() => this.#parts.driver.pause(0, undefined));
-      const tx = new OpenTransaction(handle, this.#parts, options, watch);
+      const tx = new OpenTransaction(handle, this.#parts, { ...options, [MANAGED]: { locks } });
       try {
         const result = await body(tx);
         await tx.finish();
@@ -125,25 +123,25 @@ class OpenTransaction implements InteractiveTransaction {
   readonly #handle: TransactionHandle;
   readonly #parts: ClientParts;
   readonly #defaults: BeginOptions & Managed;
-  /** Set if a callback has the transaction. */
-  readonly #watch: StatementWatch | undefined;
+  readonly #watch: StatementWatch;
   /** Whether the application has called `commit` or `rollback`. */
   #wasClosed = false;
-  /** Set while a commit that the callback itself called waits for statements. Later calls must not overtake it. */
+  /** Set while a commit waits for statements. Later calls must not overtake it. */
   #closing: Promise<unknown> | null = null;
   /** Whether the application has asked for a result with `lastInsertRowid`. */
   #exposesIds = false;
 
-  constructor(
-    handle: TransactionHandle,
-    parts: ClientParts,
-    defaults: BeginOptions & Managed,
-    watch?: StatementWatch,
-  ) {
+  constructor(handle: TransactionHandle, parts: ClientParts, defaults: BeginOptions & Managed) {
     this.#handle = handle;
     this.#parts = parts;
     this.#defaults = defaults;
-    this.#watch = watch;
+    this.#watch = new StatementWatch(() => parts.driver.pause(0, undefined));
+    // The application need not roll back a transaction that an error has closed.
+    const { onEnd } = handle;
+    handle.onEnd = () => {
+      onEnd();
+      this.#watch.close();
+    };
   }
 
   get isOpen(): boolean {
@@ -181,8 +179,8 @@ class OpenTransaction implements InteractiveTransaction {
     const limits = this.#limits(options);
     this.#wasClosed = true;
     if (this.#exposesIds && !options?.[RETURNED]) this.#handle.rowIds?.freeze();
-    if (this.#watch === undefined || this.#watch.isClear) {
-      void this.#watch?.finish();
+    if (this.#watch.isClear) {
+      void this.#watch.finish();
       return { index: await this.#handle.commit(limits) };
     }
     const committing = this.#watch.finish().then(
@@ -196,7 +194,7 @@ class OpenTransaction implements InteractiveTransaction {
   readonly rollback = (): Promise<void> => {
     this.#wasClosed = true;
     const rollBack = (): Promise<void> => {
-      this.#watch?.close();
+      this.#watch.close();
       return this.#handle.rollback();
     };
     return this.#closing?.then(rollBack) ?? rollBack();
@@ -204,9 +202,7 @@ class OpenTransaction implements InteractiveTransaction {
 
   /** Commits after the callback has returned, unless a statement has failed unhandled. */
   async finish(): Promise<void> {
-    const watch = must(this.#watch);
-    watch.hasReturned = true;
-    if (!this.#wasClosed) await watch.finish();
+    if (!this.#wasClosed) await this.#watch.finish();
     if (!this.#wasClosed) await this.commit({ [RETURNED]: true });
   }
 
@@ -216,7 +212,7 @@ class OpenTransaction implements InteractiveTransaction {
 
   #call<T>(start: () => Promise<T>): Promise<T> {
     if (this.#closing !== null) return this.#closing.then(start);
-    return this.#watch?.add(start()) ?? start();
+    return this.#watch.add(start());
   }
 
   async #rows<T>(args: StatementArgs): Promise<T[]> {
@@ -246,7 +242,7 @@ class OpenTransaction implements InteractiveTransaction {
       { sql, params: dated, script: kind === 'script', distinct: !arrays },
       limits,
     );
-    const isLazy = kind !== 'rows' && (this.#watch ?? this.#defaults[MANAGED]) !== undefined;
+    const isLazy = kind !== 'rows' && this.#defaults[MANAGED] !== undefined;
     try {
       return results.map((result) => {
         const converted = toExecuteResult<T>(result, 0, integers, arrays, decode);

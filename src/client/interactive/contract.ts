@@ -98,7 +98,7 @@ export interface InteractiveTransaction {
   /**
    * Commits the transaction on a majority of the voters, and returns its log index. The commit is
    * applied at most once, even across retries. The transaction is closed afterwards, even if the
-   * commit fails.
+   * commit fails. It waits for running statements. If one of them fails, it rolls back and rejects with that error.
    */
   commit(options?: CallOptions): Promise<{ readonly index: number }>;
   /**

@@ -1,9 +1,8 @@
 /**
  * The client side of an interactive transaction: sends its steps in order, and tracks whether it is still open. If the
- * cluster supports pipelining, a step does not wait for the response to the previous one.
+ * cluster supports pipelining, a statement does not wait for the response to the previous one. A commit always waits.
  */
 import type { NodeService } from '../../node/contract.ts';
-import { mayRead } from '../../sql/may-read.ts';
 import { deadlineOf } from '../../util/deadline.ts';
 import { amendError, QuorliteError } from '../../util/error.ts';
 import { hexOf } from '../../util/hex.ts';
@@ -62,16 +61,13 @@ export interface Begin {
 /** A call that waits for its turn. */
 interface Call {
   /** Whether it may be sent while earlier calls are in flight. */
-  mayOverlap(): boolean;
+  readonly mayOverlap: boolean;
   /** Whether later calls must wait for it. */
   readonly isBarrier: boolean;
   start(): Promise<unknown>;
   resolve(value: never): void;
   reject(error: unknown): void;
 }
-
-const ALWAYS = (): boolean => true;
-const NEVER = (): boolean => false;
 
 /** One statement, or a script. */
 export interface HandleStatement {
@@ -108,11 +104,6 @@ export class TransactionHandle {
   #hasBarrier = false;
   /** Settles when the calls that were started have finished. */
   #started: Promise<unknown> = Promise.resolve();
-  /** Whether a statement may have written, judging by its SQL. */
-  #mayHaveWritten = false;
-  /** Whether a statement can be aborted, in which case the commit must wait for it. */
-  #hasSignal = false;
-  #commit: Promise<CommandOutcome> | null = null;
 
   /** Without `pipelining`, each step waits for the previous one. */
   constructor(write: Driver['write'], id: string, pipelining?: Pipelining) {
@@ -135,7 +126,7 @@ export class TransactionHandle {
     const isLocked = locks && mode === 'concurrent';
     const { action, flags } = beginOf(isLocked ? 'immediate' : mode, given);
     if (isLocked) this.rowIds?.freeze();
-    await this.#enqueue(NEVER, async () => {
+    await this.#enqueue(false, async () => {
       const results = await this.#runStep(action, limits, flags);
       // A cluster that is restored from a backup can have a lower level than before.
       if (this.#pipelining) this.#pipelining.isSupported = decodePipelining(results);
@@ -157,8 +148,6 @@ export class TransactionHandle {
   ): Promise<readonly StatementResult[]> {
     const isFirst = this.#lateBegin !== null;
     const send = (statement: Uint8Array): Promise<readonly StatementResult[]> => {
-      this.#mayHaveWritten ||= !mayRead(sql);
-      this.#hasSignal ||= limits.signal !== undefined;
       const flags = distinct ? FLAG_DISTINCT : 0;
       return this.#runStep(script ? 'script' : 'statement', limits, flags, statement);
     };
@@ -166,12 +155,12 @@ export class TransactionHandle {
     if (this.isOpen) this.#lateBegin?.();
     let results: Promise<readonly StatementResult[]>;
     if (statement !== null) {
-      const mayOverlap = statement.length <= PIPELINED_BYTES ? ALWAYS : NEVER;
+      const mayOverlap = statement.length <= PIPELINED_BYTES;
       results = this.#enqueue(mayOverlap, () => send(statement));
     } else {
       // The queued call reports the failure.
       (params as Promise<unknown>).catch(() => {});
-      results = this.#enqueue(NEVER, async () => send(encodeStatement(sql, await params)), true);
+      results = this.#enqueue(false, async () => send(encodeStatement(sql, await params)), true);
     }
     if (!isFirst) return results;
     return results.catch((error) => Promise.reject((this.ticket === 0 && this.failure) || error));
@@ -184,35 +173,29 @@ export class TransactionHandle {
   commit(limits: CallLimits): Promise<number> {
     // The application has yet to get the results of running statements.
     if (this.#inFlight > 0) this.rowIds?.freeze();
-    // The ticket ensures that the results of all statements come from the transaction that commits.
-    const mayOverlap = (): boolean => this.ticket !== 0 && this.#mayHaveWritten && !this.#hasSignal;
-    return this.#enqueue(mayOverlap, async () => {
+    return this.#enqueue(false, async () => {
       this.#end(() => usedAfter('commit'));
       if (this.#steps === 0) return 0;
-      const earlier = this.#inFlight > 1 ? this.#started : null;
-      const mayLog = earlier !== null || this.#state === State.writing;
+      const mayLog = this.#state === State.writing;
       const unread = this.rowIds?.allowRenumbering() ? this.rowIds : null;
       const flags = unread ? FLAG_UNREAD_IDS : 0;
-      this.#commit = this.#send(mayLog ? COMMIT_CODE : STEP_CODE, 'commit', limits, flags);
-      const outcome = await this.#commit;
+      const outcome = await this.#send(mayLog ? COMMIT_CODE : STEP_CODE, 'commit', limits, flags);
       unread?.settle(outcome);
       // Only the final ids are lost.
       if (unread && !outcome.ok && outcome.error.outcome === 'applied') return outcome.index;
+      if (outcome.ok) return outcome.index;
       // The commit may not have arrived, and the transaction would keep the write lock.
-      if (!outcome.ok) void this.#send(STEP_CODE, 'rollback', ROLLBACK);
-      if (earlier !== null) await earlier;
-      if (!outcome.ok)
-        throw this.#fail(
-          mayLog ? outcome.error : amendError(outcome.error, { outcome: 'not-applied' }),
-        );
-      return outcome.index;
+      void this.#send(STEP_CODE, 'rollback', ROLLBACK);
+      throw this.#fail(
+        mayLog ? outcome.error : amendError(outcome.error, { outcome: 'not-applied' }),
+      );
     });
   }
 
   /** Runs after all earlier calls. Never rejects. */
   async rollback(): Promise<void> {
     if (!this.isOpen) return;
-    await this.#enqueue(NEVER, () => this.abort(() => usedAfter('rollback')), true).catch(() => {});
+    await this.#enqueue(false, () => this.abort(() => usedAfter('rollback')), true).catch(() => {});
   }
 
   /**
@@ -224,7 +207,7 @@ export class TransactionHandle {
     if (this.#steps > 0) await this.#send(STEP_CODE, 'rollback', ROLLBACK);
   }
 
-  #enqueue<T>(mayOverlap: () => boolean, start: () => Promise<T>, isBarrier = false): Promise<T> {
+  #enqueue<T>(mayOverlap: boolean, start: () => Promise<T>, isBarrier = false): Promise<T> {
     return new Promise((resolve, reject) => {
       this.#queue.push({ mayOverlap, isBarrier, start, resolve, reject });
       this.#startCalls();
@@ -239,7 +222,7 @@ export class TransactionHandle {
         shared?.isSupported === true &&
         shared.inFlight < CLIENT_PIPELINED_MAX &&
         this.#inFlight < PIPELINE_MAX;
-      if (overlaps && !(hasRoom && this.isOpen && !this.#hasBarrier && call.mayOverlap())) return;
+      if (overlaps && !(hasRoom && this.isOpen && !this.#hasBarrier && call.mayOverlap)) return;
       const { isBarrier, start, resolve, reject } = call;
       this.#queue.shift();
       this.#inFlight++;
@@ -272,7 +255,7 @@ export class TransactionHandle {
     let response = await send();
     if (earlier !== null) {
       await earlier;
-      if (this.failure !== null) throw await this.#unlessCommitted(endedBy(this.failure));
+      if (this.failure !== null) throw endedBy(this.failure);
       // The statement may have overtaken the begin.
       if (ticket === 0 && isUnknown(response)) response = await send();
     }
@@ -283,8 +266,8 @@ export class TransactionHandle {
     if (!('state' in response)) {
       // It is unknown whether the statement ran, so the transaction must not commit.
       const error = amendError(explainOldNode(response, 'begin'), { outcome: 'not-applied' });
-      if (this.isOpen || this.#commit) void this.#send(STEP_CODE, 'rollback', ROLLBACK);
-      throw await this.#unlessCommitted(this.#fail(error));
+      if (this.isOpen) void this.#send(STEP_CODE, 'rollback', ROLLBACK);
+      throw this.#fail(error);
     }
     const { state, results } = response;
     this.#state = state;
@@ -293,23 +276,7 @@ export class TransactionHandle {
       this.rowIds?.add(results);
       return results;
     }
-    throw state === State.ended ? await this.#unlessCommitted(this.#fail(results)) : results;
-  }
-
-  /** The error of a statement that closed the transaction or has no response. A pipelined commit may still have succeeded. */
-  async #unlessCommitted(error: QuorliteError): Promise<QuorliteError> {
-    const outcome = await this.#commit;
-    if (outcome === null || (!outcome.ok && outcome.error.outcome === 'not-applied')) return error;
-    this.failure = new QuorliteError(
-      'RESULT_NOT_KEPT',
-      `the result of this statement is lost, and the commit was already sent (${error.message})`,
-      {
-        outcome: 'unknown',
-        cause: error,
-        hint: 'see the result of the commit, and read the rows again',
-      },
-    );
-    return this.failure;
+    throw state === State.ended ? this.#fail(results) : results;
   }
 
   #send(

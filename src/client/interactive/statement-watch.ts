@@ -1,7 +1,7 @@
 /**
- * Finds the failed statements that a transaction's callback has not handled, so that the rest is not committed without
- * them. A failure is unhandled if nothing consumes its promise. If an `await` consumes it, only the runtime can tell,
- * by reporting an unhandled rejection.
+ * Finds the failed statements that the application has not handled, so that the rest of a transaction is not committed
+ * without them. A failure is unhandled if it arrives after the commit was requested, or if nothing consumes its promise.
+ * If an `await` consumes it, only the runtime can tell, by reporting an unhandled rejection.
  */
 import { UnhandledRejections } from './unhandled-rejections.ts';
 
@@ -50,13 +50,13 @@ function isResolvingFunction(handler: unknown): boolean {
 interface Failure {
   readonly promise: WatchedPromise<unknown>;
   readonly error: unknown;
-  /** Whether the callback had returned, and so did not wait for the statement. */
+  /** Whether the application had asked for the commit without waiting for the statement. */
   readonly isLate: boolean;
 }
 
 export class StatementWatch {
-  /** Set when the callback has returned. */
-  hasReturned = false;
+  /** Set when the application asks for the commit: by calling it, or by returning from a callback. */
+  isCommitting = false;
   readonly #nextTick: () => Promise<unknown>;
   readonly #pending = new Map<Promise<unknown>, WatchedPromise<unknown>>();
   readonly #failures: Failure[] = [];
@@ -91,7 +91,7 @@ export class StatementWatch {
     const promise: WatchedPromise<T> = new WatchedPromise((resolve, reject) => {
       source.then(resolve, (error) => {
         if (!this.#isFinished) {
-          this.#failures.push({ promise, error, isLate: this.hasReturned });
+          this.#failures.push({ promise, error, isLate: this.isCommitting });
           if (!this.#isClosed) this.#rejections ??= new UnhandledRejections();
           // The transaction reports it, instead of an unhandled rejection.
           Promise.prototype.then.call(promise, undefined, () => {});
@@ -103,19 +103,10 @@ export class StatementWatch {
     return promise;
   }
 
-  /** True for `await Promise.all([tx.execute(…), tx.commit()])`, whose commit stays pipelined. */
-  async #isAwaitedWithCommit(): Promise<boolean> {
-    const running = [...this.#pending.values()];
-    // An earlier `await` has queued the microtask in which it subscribes. `Promise.all` has yet to.
-    await Promise.resolve();
-    if (running.some(({ isAwaited }) => isAwaited)) return false;
-    await Promise.resolve();
-    return this.#failures.length === 0 && running.every(({ isAwaited }) => isAwaited);
-  }
-
   /** Waits for the running statements and those that follow from them. Throws the first unhandled failure. */
   async finish(): Promise<void> {
-    let isBusy = !this.isClear && (this.hasReturned || !(await this.#isAwaitedWithCommit()));
+    this.isCommitting = true;
+    let isBusy = !this.isClear;
     while (isBusy) {
       await Promise.allSettled(this.#pending.keys());
       const settled = this.#started - this.#pending.size;
@@ -126,14 +117,12 @@ export class StatementWatch {
     }
     this.#isFinished = true;
     this.close();
-    if (this.#rejections === undefined) return;
-    const { isAvailable, wasInterrupted, reasons } = this.#rejections;
-    const reported = this.#rejections.errors();
-    // A detached function may have thrown another error in place of the statement's.
-    const isInDoubt = !isAvailable || reasons.length > 0;
+    if (this.#failures.length === 0) return;
+    const reported = this.#rejections?.errors();
+    const mayBeUnreported = this.#rejections?.wasInterrupted;
     for (const { promise, error, isLate } of this.#failures.splice(0)) {
-      if (reported.has(error) || (wasInterrupted && promise.isAwaited)) throw error;
-      if (promise.isAwaited ? isInDoubt && isLate : !promise.isChained) throw error;
+      const isHandled = promise.isAwaited ? !mayBeUnreported : promise.isChained;
+      if (isLate || !isHandled || reported?.has(error)) throw error;
     }
   }
 

@@ -39,15 +39,12 @@ let unsubscribe: (() => void) | null = null;
 export class UnhandledRejections {
   /** The reasons of the promises that still have no handler. */
   readonly reasons: unknown[] = [];
-  /** False if the runtime reports nothing. */
-  readonly isAvailable: boolean;
   /** Whether it had to stop early, and may have missed reports. */
   wasInterrupted = false;
 
   constructor() {
     observers.add(this);
     unsubscribe ??= subscribe(globalThis as unknown as Scope);
-    this.isAvailable = unsubscribe !== null;
   }
 
   /** The reasons, and the errors that they wrap. */

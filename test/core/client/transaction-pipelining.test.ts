@@ -1,18 +1,12 @@
 /** Pipelined steps of interactive transactions, over a link that the test delays, reorders, duplicates and cuts. */
 import { expect, test } from 'vitest';
-import { type ClientParts, ClientTransactions } from '../../../src/client/interactive/begin.ts';
+import type { InteractiveTransaction } from '../../../src/client/interactive/contract.ts';
 import { TransactionHandle } from '../../../src/client/interactive/handle.ts';
 import { writeOf } from '../../../src/node/writes/encode-command.ts';
 import { QuorliteError } from '../../../src/util/error.ts';
 import { ByteWriter } from '../../../src/wire/bytes.ts';
 import type { CommandOutcome } from '../../../src/wire/result.ts';
-import {
-  decodeStep,
-  PIPELINE_MAX,
-  State,
-  stepOutcome,
-  transactionEnded,
-} from '../../../src/wire/transaction-steps.ts';
+import { decodeStep, PIPELINE_MAX } from '../../../src/wire/transaction-steps.ts';
 import { codeOf } from '../../support/access.ts';
 import { fencedBlocks } from '../../support/doc-blocks.ts';
 import { runningCluster } from '../../support/running-cluster.ts';
@@ -66,19 +60,15 @@ async function open(mode: 'immediate' | 'concurrent' = 'concurrent') {
   };
 }
 
-test('the begin travels with the first statement, and the commit with the last', async () => {
+test('the begin travels with the first statement, and the commit follows all results', async () => {
   const { handle, sent, insert, values, roundTrip } = await open();
   expect(sent).toEqual([]);
   const first = insert(1);
   expect(await roundTrip()).toEqual(['deferred', 'statement']);
   await first;
   const rest = [insert(2), insert(1), insert(3), handle.commit(LIMITS)].map(codeOf);
-  expect(await roundTrip((steps) => steps.reverse())).toEqual([
-    'statement',
-    'statement',
-    'statement',
-    'commit',
-  ]);
+  expect(await roundTrip((steps) => steps.reverse())).toEqual(Array(3).fill('statement'));
+  expect(await roundTrip()).toEqual(['commit']);
   expect(await Promise.all(rest)).toEqual(['OK', 'SQL_CONSTRAINT', 'OK', 'OK']);
   expect(await values()).toEqual([1, 2, 3]);
 });
@@ -96,7 +86,7 @@ test('a long run of statements keeps its order and a bounded window', async () =
   const sizes: number[] = [];
   while (sizes.at(-1) !== 0) sizes.push((await roundTrip()).length);
   await done;
-  expect(sizes).toEqual([PIPELINE_MAX, PIPELINE_MAX, PIPELINE_MAX, 6, 0]);
+  expect(sizes).toEqual([PIPELINE_MAX, PIPELINE_MAX, PIPELINE_MAX, 5, 1, 0]);
   expect(await values()).toEqual(all);
 });
 
@@ -121,12 +111,10 @@ test('steps that are resent after their responses were lost run once', async () 
 });
 
 test('a commit does not pass a statement that never reached the leader', async () => {
-  const { handle, sent, insert, values, roundTrip, exchange, pass } = await open();
+  const { handle, sent, insert, values, roundTrip, pass } = await open();
   await Promise.all([insert(1), roundTrip()]);
   const calls = [insert(2), handle.commit(LIMITS)].map((call) => call.catch((error) => error));
-  const [statement, commit] = sent.splice(0);
-  void exchange(commit!);
-  statement!.respond(LOST);
+  sent.shift()!.respond(LOST);
   await pass(100);
   expect(await roundTrip()).toEqual(['rollback']);
   expect(await Promise.all(calls)).toMatchObject([
@@ -134,20 +122,6 @@ test('a commit does not pass a statement that never reached the leader', async (
     { code: 'TRANSACTION_ENDED', outcome: 'not-applied' },
   ]);
   expect(await values()).toEqual([]);
-});
-
-test('a statement whose result is lost does not claim that nothing was applied if the commit succeeded', async () => {
-  const { handle, sent, insert, values, roundTrip, exchange } = await open();
-  await Promise.all([insert(1), roundTrip()]);
-  const [lost, committed] = [insert(2).catch((error) => error), handle.commit(LIMITS)];
-  const [statement, commit] = sent.splice(0);
-  await statement!.deliver();
-  await exchange(commit!);
-  await exchange(statement!);
-  await roundTrip();
-  expect(await lost).toMatchObject({ code: 'RESULT_NOT_KEPT', outcome: 'unknown' });
-  expect(await committed).toBeGreaterThan(0);
-  expect(await values()).toEqual([1, 2]);
 });
 
 test('a result from a duplicate of the transaction on the next leader is rejected', async () => {
@@ -169,42 +143,47 @@ test('the first statement reports why the begin failed', async () => {
   expect(await result).toBe('RATE_LIMITED');
 });
 
-test('a callback does not run again while its pipelined commit may succeed', async () => {
-  const tick = () => new Promise((resolve) => setTimeout(resolve));
-  const results = [{ rowsAffected: 1, lastInsertRowid: 0 }];
-  const write: ClientParts['driver']['write'] = (encode, _, respond) => {
-    const out = new ByteWriter();
-    encode(out);
-    const { action, number } = decodeStep(out.view());
-    // The second statement is resent after the commit has closed the transaction.
-    const response =
-      number === 3
-        ? { state: State.ended, ticket: 0, results: transactionEnded('it is gone') }
-        : { state: State.writing, ticket: 7, results };
-    if (action !== 'commit') void tick().then(() => respond(stepOutcome(response)));
-    else
-      void tick()
-        .then(tick)
-        .then(() => respond({ ok: true, index: 9, result: { type: 'done' } }));
-  };
-  const transactions = new ClientTransactions({
-    driver: { write, random: Math.random },
-    dates: { params: () => undefined },
-    callLimits: () => LIMITS,
-  } as unknown as ClientParts);
-  let runs = 0;
-  const done = transactions.run(
-    async (tx) => {
-      runs++;
-      await tx.execute('DELETE FROM t');
-      void Promise.allSettled([tx.execute('DELETE FROM t'), tx.commit()]);
-      await tick();
-      throw new Error('its own error');
-    },
-    { mode: 'concurrent' },
-  );
-  await expect(done).rejects.toThrow('its own error');
-  expect(runs).toBe(1);
+type Transfer = (tx: InteractiveTransaction) => Promise<unknown>;
+const DEBIT = 'UPDATE accounts SET balance = balance - 50 WHERE id = 1';
+const CREDIT = 'UPDATE accounts SET balance = balance + 50 WHERE id = 2';
+const ignore = (): void => {};
+
+test('begin() commits nothing after a failure that its caller has not handled', async () => {
+  const db = runningCluster('unhandled').cluster.connect([1, 2, 3]);
+  await db.batch(`CREATE TABLE accounts (id INTEGER PRIMARY KEY, balance CHECK (balance >= 0));
+    INSERT INTO accounts VALUES (1, 10), (2, 0)`);
+  function sentWithCommit(debit: Transfer): Transfer {
+    return (tx) => {
+      debit(tx).catch(ignore);
+      void tx.execute(CREDIT);
+      return tx.commit();
+    };
+  }
+  const cases: [code: string, Transfer][] = [
+    ['SQL_CONSTRAINT', sentWithCommit((tx) => tx.execute(DEBIT))],
+    ['NO_ROWS', sentWithCommit((tx) => tx.queryOne(`${DEBIT} AND balance >= 50 RETURNING id`))],
+    ['BAD_REQUEST', sentWithCommit((tx) => tx.execute(DEBIT, [undefined as never]))],
+    [
+      'SQL_CONSTRAINT',
+      async (tx) => {
+        void tx.execute(DEBIT);
+        await tx.execute(CREDIT);
+        await tx.commit();
+      },
+    ],
+    [
+      'OK',
+      async (tx) => {
+        await tx.execute(DEBIT).catch(ignore);
+        await Promise.all([tx.execute(CREDIT), tx.commit()]);
+      },
+    ],
+  ];
+  for (const [code, transfer] of cases) {
+    const tx = await db.begin({ mode: 'immediate' });
+    expect([await codeOf(transfer(tx)), tx.isOpen]).toEqual([code, false]);
+    expect(await db.queryValue('SELECT sum(balance) FROM accounts')).toBe(code === 'OK' ? 60 : 10);
+  }
 });
 
 test("the guide's pipelined transfer commits both statements or neither", async () => {

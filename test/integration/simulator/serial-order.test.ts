@@ -151,14 +151,15 @@ describe.each(['concurrent', 'immediate'] as const)('a %s callback', (mode) => {
     ],
     ['follows another', 'SQL_CONSTRAINT', (tx) => void tx.query('SELECT 1').then(() => fail(tx))],
     [
-      'is caught in a detached function',
-      'OK',
+      'is caught in a detached function, after the return',
+      'SQL_CONSTRAINT',
       (tx) => void (async () => await fail(tx))().catch(ignore),
     ],
     ['precedes its own commit', 'SQL_CONSTRAINT', (tx) => [fail(tx), tx.commit()][1]],
     ['fails in the client', 'NO_ROWS', (tx) => void tx.queryOne('SELECT 1 WHERE 0')],
-    ['has a catch', 'OK', (tx) => void fail(tx).finally(ignore).catch(ignore)],
-    ['has two handlers', 'OK', (tx) => void fail(tx).then(ignore, () => {})],
+    ['has only a late catch', 'SQL_CONSTRAINT', (tx) => void fail(tx).catch(ignore)],
+    ['has a catch', 'OK', (tx) => fail(tx).finally(ignore).catch(ignore)],
+    ['has two handlers', 'OK', (tx) => fail(tx).then(ignore, () => {})],
     ['is awaited', 'OK', (tx) => Promise.allSettled([fail(tx)])],
   ];
 

@@ -229,7 +229,6 @@ export class OpenTransaction implements Runner {
 
   /** Commits after an ORM's callback has returned, or rolls back if a statement has failed unhandled. */
   async finish(): Promise<void> {
-    this.watch.hasReturned = true;
     await this.watch.finish().catch((error) => this.rollback().then(() => Promise.reject(error)));
     const options: CallOptions & Returned = { [RETURNED]: true };
     await this.tx.commit(options);

@@ -13,8 +13,29 @@ import { batchJson, resultJson } from './results.ts';
 import { runSequence } from './sequence.ts';
 import type { Stream } from './stream.ts';
 
-/** `mayBeLast` is true unless another statement is known to follow on this stream. */
+/**
+ * `mayBeLast` is true unless another statement is known to follow on this stream. `knownFailures` is the stream's `failures`
+ * when the request arrived.
+ */
 export async function respond(
+  executor: Executor,
+  stream: Stream,
+  request: StreamRequest,
+  mayBeLast: boolean,
+  knownFailures: number = stream.failures,
+): Promise<JsonText> {
+  stream.unreportedFailures = stream.failures - knownFailures;
+  try {
+    return await run(executor, stream, request, mayBeLast);
+  } catch (error) {
+    stream.failures++;
+    throw error;
+  } finally {
+    stream.unreportedFailures = 0;
+  }
+}
+
+async function run(
   executor: Executor,
   stream: Stream,
   request: StreamRequest,
@@ -39,6 +60,7 @@ export async function respond(
       const outcomes = await executor.fitting(
         await new Batch(executor, stream, request.steps).finish(),
       );
+      if (outcomes.some((outcome) => outcome instanceof QuorliteError)) stream.failures++;
       return joined(
         '{"type":"batch","result":',
         batchJson(

@@ -24,6 +24,10 @@ const NO_OP: Bound = { sql: 'PRAGMA shrink_memory', params: [] };
 /** The owner must not make concurrent calls. */
 export class Stream extends SqliteConnection<StatementResult, Executor> {
   protected readonly noResult: StatementResult = NO_RESULT;
+  /** The number of requests in which a statement has failed. */
+  failures = 0;
+  /** How many of the latest failures the client had not received when it sent the running request. */
+  unreportedFailures = 0;
   /** Protocol version. From 3, clients can ask whether a transaction is open. */
   readonly #version: number;
   /** The service of the latest request. A token may be renewed during a transaction. */
@@ -151,13 +155,24 @@ export class Stream extends SqliteConnection<StatementResult, Executor> {
     const handle = handleOver({ write: (step, done) => this.#service!.write(step, done) });
     const slow = executor.changesSchema && executor.mayBeSlow;
     await handle.begin({ mode, slow }, executor.limits());
+    const failuresBefore = this.failures;
     this.attach({
       async run(bound, current) {
         const result = (await handle.run(bound, current.limits()))[0]!;
         holdRows(current.call, result.rows, 'not-applied');
         return result;
       },
-      commit: async (current) => void (await handle.commit(current.limits())),
+      commit: async (current) => {
+        if (this.unreportedFailures > 0 && this.failures > failuresBefore) {
+          await handle.rollback();
+          throw hranaError(
+            'SQLITE_ABORT',
+            'the transaction was rolled back, because COMMIT was sent together with a statement that failed',
+            'await a statement that may fail, and handle its error before you commit',
+          );
+        }
+        await handle.commit(current.limits());
+      },
       rollback: () => handle.rollback(),
       // Only Hrana 3 clients can detect the return to autocommit.
       isRolledBack: () => this.#version >= 3 && !handle.isOpen,

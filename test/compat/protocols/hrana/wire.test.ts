@@ -42,6 +42,21 @@ async function entriesOf(texts: string[]): Promise<Json[]> {
     .map((line) => JSON.parse(line));
 }
 
+test('a COMMIT that is sent together with a failing statement rolls back', async () => {
+  const setup = await pipeline(null, execute('CREATE TABLE halves (a NOT NULL)'));
+  const half = ['BEGIN', 'INSERT INTO halves VALUES (1)', 'INSERT INTO halves VALUES (NULL)'];
+  const statements = half.map((sql) => execute(sql));
+  const together = await pipeline(setup.baton, ...statements, execute('COMMIT'));
+  expect(together.results[3]).toMatchObject({ error: { code: 'SQLITE_ABORT' } });
+  const reported = await pipeline(together.baton, ...statements);
+  const { results } = await pipeline(
+    reported.baton,
+    execute('COMMIT'),
+    execute('SELECT * FROM halves'),
+  );
+  expect(results).toMatchObject([{ type: 'ok' }, { response: { result: { rows: [[{}]] } } }]);
+});
+
 describe('batons', () => {
   test("a transaction's baton is single-use and bound to its token and node", async () => {
     const { token } = await post(`${node.url}/v1/tokens`, {

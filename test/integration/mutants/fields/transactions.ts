@@ -110,8 +110,8 @@ export const TRANSACTIONS: readonly Mutant[] = [
   {
     name: 'serial order: a callback commits after an unhandled failure',
     file: 'src/client/interactive/statement-watch.ts',
-    find: 'isLate : !promise.isChained',
-    put: 'isLate : false',
+    find: 'if (isLate || !isHandled || ',
+    put: 'if (',
     runs: nodes({ workloads: ['serial'] }),
   },
   {

@@ -157,7 +157,7 @@ export class KyselyConnection
 
   /** Called by `ConcurrentKysely`. Kysely itself sends the commit only after the queries that are still queued. */
   callbackReturned(): void {
-    if (this.#open) this.#open.watch.hasReturned = true;
+    if (this.#open) this.#open.watch.isCommitting = true;
   }
 
   executeQuery<R>(query: CompiledQuery, options?: Abortable): Promise<QueryResult<R>> {

@@ -44,11 +44,13 @@ export async function pipeline(call: Call, version: number): Promise<ApiResponse
   const isBrief = !staysOpen && requests.length === 2 && requests[0]!.type === 'execute';
   const stopListening = isBrief ? undefined : onHangUp(call.request, () => stream.close());
   const results: JsonText[] = [];
+  const { failures } = stream;
   for (const request of requests) {
     try {
       if (staysOpen && request.type === 'store_sql')
         call.claim.set(call.api.gate.pools.hranaState, open.stored.bytes(request));
-      const response = await run(executor, open, request, requests[results.length + 1] === CLOSE);
+      const isLast = requests[results.length + 1] === CLOSE;
+      const response = await run(executor, open, request, isLast, failures);
       results.push(joined('{"type":"ok","response":', response, '}'));
     } catch (error) {
       results.push(`{"type":"error","error":${errorJson(executor.explain(error))}}`);
@@ -67,10 +69,11 @@ function run(
   { stream, stored }: HttpStream,
   request: PipelineRequest,
   isLast: boolean,
+  knownFailures: number,
 ): JsonText | Promise<JsonText> {
   if (request.type === 'close') stream.close();
   else if ('id' in request) stored.change(request);
-  else return respond(executor, stream, stored.resolve(request), isLast);
+  else return respond(executor, stream, stored.resolve(request), isLast, knownFailures);
   return done(request);
 }
 

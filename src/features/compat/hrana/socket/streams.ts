@@ -115,7 +115,8 @@ export class Streams {
     }
     const queue = this.#idleQueue(fields);
     const resolved = this.#stored.resolve(request);
-    return { queue, run: () => respond(executor, queue.stream, resolved, true) };
+    const { failures } = queue.stream;
+    return { queue, run: () => respond(executor, queue.stream, resolved, true, failures) };
   }
 
   /** Rolls back open transactions. Queued requests will fail. */
