@@ -64,6 +64,8 @@ export interface EngineHost {
   wallMs(): number;
   /** The time in generated ids such as `uuid7()`. Default: `wallMs`. */
   idMs?(): number;
+  /** The seconds by which local time is ahead of UTC at a Unix time. An instance provides it for its own module. */
+  utcOffset?(seconds: number): number;
   /** Fills `out` with random bytes (seeds SQLite's own generator). */
   random(out: Uint8Array): void;
   /** Monotonic milliseconds for read deadlines; never consulted by the writer. */
@@ -285,7 +287,13 @@ export interface Writer extends Connection, Evictable {
   /** What SQL's `last_insert_rowid()`, `changes()` and `total_changes()` return. */
   counters(): Counters;
   /** Sets what those functions return, until a statement changes them. */
-  setCounters(lastInsertRowid: bigint, changes: number, total?: number): void;
+  setCounters(lastInsertRowid: bigint, changes: number, total?: number, known?: number): void;
+  /** The functions whose values the command has set, as bits of `COUNTER`. Its caller adds to them. */
+  knownCounters: number;
+  /** From feature level 8: whether the last statement called `last_insert_rowid()` before any row was inserted. */
+  readonly hasReadUnsetRowid: boolean;
+  /** Whether the last statement converted to or from local time, which is UTC for a writer. */
+  readonly hasReadTimeZone: boolean;
   /** `SQLITE_DBSTATUS_DEFERRED_FKS`: true when a COMMIT would fail on a deferred foreign key. */
   deferredForeignKeysPending(): boolean;
   /**
@@ -349,6 +357,8 @@ export type CompileMode = 'inline' | 'ordinary' | 'thread';
 export interface Reader extends Connection {
   /** Initially `ordinary`. */
   compileMode: CompileMode;
+  /** Whether `'localtime'` is the time zone of the process. Initially it is UTC. */
+  isLocalTime: boolean;
   /**
    * If set, a statement that works far past its deadline without a chance to interrupt it ends the instance, and fails
    * with `timeout`. Returns the engine time in milliseconds that it gets in any case.
@@ -390,6 +400,8 @@ export interface Statement {
   readonly explain: boolean;
   /** Whether it was compiled in D1's dialect. */
   readonly isD1?: boolean;
+  /** Which of `changes()` and `total_changes()` its own SQL calls, as bits of `COUNTER`. */
+  readonly rowCountsRead: number;
   /** Number of the largest parameter. */
   readonly parameterCount: number;
   /** Name with its prefix (`:a`, `@a`, `$a`, `?5`), or null for a plain `?`. Parameters count from 1. */
@@ -501,4 +513,9 @@ export function interruptedError(kind: 'steps' | 'timeout'): SqlError {
   return new SqlError(kind, 9, 'SQLITE_INTERRUPT', message);
 }
 
-export type Counters = readonly [lastInsertRowid: bigint, changes: number, total: number];
+export type Counters = readonly [
+  lastInsertRowid: bigint,
+  changes: number,
+  total: number,
+  known: number,
+];

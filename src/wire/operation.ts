@@ -163,6 +163,8 @@ export type Operation =
   | {
       readonly op: 'migrate';
       readonly migrations: readonly Migration[];
+      /** See `time-zone-mark.ts`. */
+      readonly isOutsideUtc?: boolean | undefined;
       readonly lock?: HeldLock | undefined;
     }
   | { readonly op: 'upload'; readonly head: UploadHead; readonly writes: readonly UploadedWrite[] }
@@ -227,14 +229,13 @@ function sqlText<Whole>(whose: (whole: Whole) => string): Layout<string, Whole> 
 }
 
 const MIGRATION_TEXT = sqlText<Migration>(({ id }) => `migration ${id}`);
+const MIGRATION = record<Migration>({
+  id: UINT,
+  name: { ...MIGRATION_TEXT, read: TEXT.read },
+  sql: MIGRATION_TEXT,
+});
 /** The body of a `migrate` operation, after its lock if it has one. */
-export const MIGRATIONS: Layout<readonly Migration[]> = list(
-  record<Migration>({
-    id: UINT,
-    name: { ...MIGRATION_TEXT, read: TEXT.read },
-    sql: MIGRATION_TEXT,
-  }),
-);
+export const MIGRATIONS: Layout<readonly Migration[]> = list(MIGRATION);
 /**
  * A `migrate` has no flags, so these two bytes announce its lock. They are an overlong encoding of the count 0, which no
  * client writes otherwise. Below feature level 8, the bytes after them make the operation malformed.
@@ -246,17 +247,26 @@ function hasLockMark(bytes: Uint8Array, at: number): boolean {
 }
 
 const MIGRATE: Layout<Body<'migrate'>> = {
-  write(out, { migrations, lock }) {
+  write(out, { migrations, lock, isOutsideUtc }) {
     if (lock !== undefined) {
       for (const byte of LOCK_MARK) out.u8(byte);
       HELD_LOCK.write(out, lock);
     }
-    MIGRATIONS.write(out, migrations);
+    if (!isOutsideUtc || migrations.length === 0) return MIGRATIONS.write(out, migrations);
+    // An overlong count marks the time zone, because every release reads it.
+    for (let count = migrations.length; count > 0; count >>>= 7) out.u8((count & 0x7f) | 0x80);
+    out.u8(0);
+    for (const migration of migrations) MIGRATION.write(out, migration);
   },
   read(input) {
-    if (!hasLockMark(input.bytes, input.at)) return { migrations: MIGRATIONS.read(input) };
-    input.skip(LOCK_MARK.length);
-    return { lock: HELD_LOCK.read(input), migrations: MIGRATIONS.read(input) };
+    const hasLock = hasLockMark(input.bytes, input.at);
+    if (hasLock) input.skip(LOCK_MARK.length);
+    const lock = hasLock ? HELD_LOCK.read(input) : undefined;
+    const { at } = input;
+    const isOutsideUtc = input.uint() > 0 && input.bytes[input.at - 1] === 0;
+    input.at = at;
+    const migrations = MIGRATIONS.read(input);
+    return { migrations, ...(lock && { lock }), ...(isOutsideUtc && { isOutsideUtc }) };
   },
 };
 export const GUARD: Layout<Omit<Guard, 'history'>> = record<Omit<Guard, 'history'>>({

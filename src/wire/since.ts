@@ -214,3 +214,11 @@ export const replacedRows = 8;
 export const fencedWrites = 8;
 /** An action reads only the rows of its group and its caller, unless it names the table in `reads` or `unfenced`. */
 export const fencedReads = 8;
+/** `last_insert_rowid()`, `changes()` and `total_changes()` fail until their command has written. */
+export const unknownCounters = 8;
+/** A statement with a mark of `time-zone-mark.ts` fails if it uses local time. */
+export const timeZoneMarks = 8;
+/** The hidden `distance` of `vector_top_k` cannot shadow an alias or an outer column. */
+export const ambiguousDistance = 8;
+/** `PRAGMA locking_mode = EXCLUSIVE` fails if it is sent alone. */
+export const exclusiveMode = 8;

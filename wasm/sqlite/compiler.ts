@@ -14,6 +14,7 @@ import {
   PLANNER_STEPS_MAX,
 } from '../limits.ts';
 import { withColumnOption } from '../vector/definition.ts';
+import { AMBIGUOUS_DISTANCE, hasAmbiguousDistance } from '../vector/hidden-distance.ts';
 import {
   AUTHORIZER_MASK,
   refuseTempDefinition,
@@ -117,6 +118,7 @@ export abstract class Compiler implements Authorized, StatementOwner {
         this.collectsTables && !rights.schema && !trusted
           ? this.#compileCollecting(compile)
           : compile();
+      if (!trusted && this.featureLevel >= Since.ambiguousDistance) this.#checkDistance(compiled);
       if (generated > 0) this.#checkAltered(compiled.statement);
       if (this.hasTemp && rights.schema && !trusted) checkTempDefinition(script, from, compiled);
       if (!rights.schema || trusted || this.featureLevel < Since.extensions) return compiled;
@@ -138,6 +140,32 @@ export abstract class Compiler implements Authorized, StatementOwner {
     try {
       return this.compile(script, 0, trusted, false).statement;
     } finally {
+      script.free();
+    }
+  }
+
+  #checkDistance({ statement }: Compiled): void {
+    if (statement === null) return;
+    const { sql, from, end } = statement.text;
+    if (!hasAmbiguousDistance(sql.slice(from, end), (one) => this.#countDistances(one))) return;
+    statement.finalize();
+    throw plainError(SQLITE.ERROR, AMBIGUOUS_DISTANCE);
+  }
+
+  /** How often a statement refers to the column `distance` of `vector_top_k`. Null if it does not compile. */
+  #countDistances(sql: string): number | null {
+    const { refusal } = this;
+    const script = new Script(this.instance, sql);
+    const collector = new TableCollector(true);
+    collector.columns = [];
+    try {
+      const rc = this.#withCollector(collector, () => this.#compileOnly(script.seek(0)));
+      if (rc !== SQLITE.OK) return null;
+      return collector.columns.filter(
+        ([table, column]) => table === 'vector_top_k' && column === 'distance',
+      ).length;
+    } finally {
+      this.refusal = refusal;
       script.free();
     }
   }
@@ -388,9 +416,10 @@ export abstract class Compiler implements Authorized, StatementOwner {
     }
   }
 
-  #compileOnly(sql: Pointer): void {
-    this.#prepare(sql, false, true);
+  #compileOnly(sql: Pointer): number {
+    const rc = this.#prepare(sql, false, true);
     this.instance.x.sqlite3_finalize(this.instance.i32[this.instance.scratch >> 2]!);
+    return rc;
   }
 
   /** Runs an internal query and returns its first value as a number. */

@@ -20,6 +20,10 @@ export const MALFORMED = 'database disk image is malformed';
 export const EQUAL_ROWS =
   'LIMIT selects only some of several equal rows, so the statement was not applied: add a unique column to the view';
 
+/** Follows the name of a function of `counters.ts`. In a write, it is replicated state. */
+export const UNKNOWN_COUNTER =
+  "would return a value from an earlier call, which is not known, so the statement was not applied: use the write's lastInsertRowid, rowsAffected or RETURNING, or send both statements in one transaction";
+
 export interface ErrorContext {
   /** The message of a refusal by the authorizer or the SQL checks, if any. */
   readonly refusal: string | null;
@@ -74,6 +78,7 @@ function refusalByDepth(instance: Instance): string | null {
 function refusalBySqlite(code: number, text: string): string | null {
   // The authorizer records every other refusal; see `isEncodingProbe`.
   if (code === SQLITE.AUTH && text === 'not authorized') return pragmaRefusal('encoding');
+  if (code === SQLITE.AUTH && text.endsWith(UNKNOWN_COUNTER)) return text;
   const table = /^table (sqlite_\w+) may not be modified$/.exec(text)?.[1];
   if (table !== undefined) {
     return `writing to ${table} is not allowed: tables that begin with sqlite_ belong to SQLite`;

@@ -7,6 +7,7 @@ import * as Since from '../../src/wire/since.ts';
 import type { EngineHost, InstanceOptions } from '../engine.ts';
 import { CHARGE_BYTES, HOST_FUEL, TRIGGERS_MAX } from '../limits.ts';
 import type { PageStore } from '../page-store.ts';
+import { localOffset } from '../time-zone.ts';
 import {
   ACTION,
   isEncodingProbe,
@@ -72,6 +73,12 @@ export class LinkedInstance {
   /** See `InstanceOptions.functions`. The first reader installs them, and sets `registerLocal`. */
   readonly localFunctions: InstanceOptions['functions'];
   registerLocal: ((db: Pointer) => void) | undefined;
+  /** Set when the first reader opens. */
+  registerCounters: ((db: Pointer) => void) | undefined;
+  /** `Reader.isLocalTime` of the running statement's connection. */
+  isLocalTime = false;
+  /** Set whenever SQLite converts to or from local time. */
+  hasReadTimeZone = false;
   readonly #connections = new Map<number, Authorized>();
   #nextConnection = 1;
   /** Addresses of the function pointers in the two definitions of `like()`. */
@@ -114,10 +121,22 @@ export class LinkedInstance {
         return this.tables!.call(method, self, a, b, c);
       },
     };
-    this.instance = new Instance(modules, host, callbacks, used);
+    this.instance = new Instance(modules, this.#withTimeZone(host), callbacks, used);
     if (!writable) keepTriggers(this.instance);
     this.files = new PageFiles(this.instance, store, writable, options?.spill === true);
     this.instance.onDeath = () => this.files.detach();
+  }
+
+  #withTimeZone(host: EngineHost): EngineHost {
+    return {
+      wallMs: () => host.wallMs(),
+      random: (out) => host.random(out),
+      monotonicMs: () => host.monotonicMs(),
+      utcOffset: (seconds) => {
+        this.hasReadTimeZone = true;
+        return this.isLocalTime ? localOffset(seconds) : 0;
+      },
+    };
   }
 
   /**

@@ -1,5 +1,5 @@
 /**
- * The imports of SQLite's WebAssembly module: a clock, UTC as local time, and bounded memory
+ * The imports of SQLite's WebAssembly module: a clock, the host's time zone, and bounded memory
  * growth. There are no files, environment or entropy; the VFS's `xRandomness` is the only random
  * source. All other imports return `ENOSYS`.
  */
@@ -108,7 +108,8 @@ export function implementedImports(
       return 0;
     },
     _localtime_js: (seconds: bigint, out: number) => {
-      writeUtc(new DataView(memory().buffer), out, Number(seconds));
+      const time = Number(seconds);
+      writeUtc(new DataView(memory().buffer), out, time + (host.utcOffset?.(time) ?? 0));
       return 0;
     },
   };

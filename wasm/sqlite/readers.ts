@@ -22,6 +22,7 @@ import {
 import { SQLITE } from './codes.ts';
 import { Connection } from './connection.ts';
 import { ASK, NO_HEAP_LIMIT, WORD } from './control.ts';
+import { READER_COUNTERS } from './counters.ts';
 import type { Pointer } from './exports.ts';
 import { installFunctions } from './extension.ts';
 import type { LinkedInstance, OnRelease } from './linked-instance.ts';
@@ -69,6 +70,7 @@ export class Readers implements ReaderHost {
 export class ReaderConnection extends Connection implements Reader {
   readonly interruptKind = 'timeout' as const;
   compileMode: CompileMode = 'ordinary';
+  isLocalTime = false;
   graceMs: (() => number) | undefined;
   readonly #file: Pointer;
   readonly #timer: ReadTimer;
@@ -82,6 +84,8 @@ export class ReaderConnection extends Connection implements Reader {
     super(linked, 'reader', limits);
     // Reads are not replicated, so the newest rules apply.
     this.featureLevel = Infinity;
+    linked.registerCounters ??= installFunctions(linked, READER_COUNTERS);
+    linked.registerCounters(this.db);
     if (linked.localFunctions) {
       linked.registerLocal ??= installFunctions(
         linked,
@@ -157,6 +161,7 @@ export class ReaderConnection extends Connection implements Reader {
   step(statement: Pointer): number {
     const { instance } = this;
     instance.alive();
+    this.linked.isLocalTime = this.isLocalTime;
     const timed = this.#timer.leftMs !== Infinity && !this.unlimited;
     const words = instance.i32;
     const at = instance.control >> 2;

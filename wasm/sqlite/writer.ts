@@ -68,6 +68,8 @@ export class WriterConnection extends Connection implements Writer {
   readonly interruptKind = 'steps' as const;
   /** Whether the command has run a user's statement that may add to the schema, or has edited it. */
   hasDefined = false;
+  knownCounters = 0;
+  hasReadUnsetRowid = false;
   readonly #store: PageStore;
   /**
    * Indexes in `instance.i32` of SQLite's 64-bit counters, which are read and reset in place. Two have no reset call,
@@ -168,6 +170,10 @@ export class WriterConnection extends Connection implements Writer {
     return this.instance.hasMetDamage;
   }
 
+  get hasReadTimeZone(): boolean {
+    return this.linked.hasReadTimeZone;
+  }
+
   get hasStaleSchema(): boolean {
     return this.linked.files.hasStaleSchema;
   }
@@ -259,6 +265,12 @@ export class WriterConnection extends Connection implements Writer {
   }
 
   protected override insertedInCommand(): bigint {
+    const rowid = this.#lastRowid();
+    if (rowid === 0n && this.#insertedNothing) this.hasReadUnsetRowid = true;
+    return rowid;
+  }
+
+  #lastRowid(): bigint {
     if (!this.#insertedNothing) return this.instance.int64(this.#counters.lastInsertRowid << 2);
     return (BigInt(this.#inserted.high) << 32n) + BigInt(this.#inserted.low >>> 0);
   }
@@ -282,7 +294,11 @@ export class WriterConnection extends Connection implements Writer {
     if (this.featureLevel >= Since.stableRandomness) this.instance.forgetRandomness();
     const words = this.instance.i32;
     const at = this.#counters.lastInsertRowid;
-    if ((words[at] === 0 && words[at + 1] === 0) || this.#insertedNothing) return;
+    this.hasReadUnsetRowid = this.linked.hasReadTimeZone = false;
+    if (this.#insertedNothing) return;
+    // From level 8, the sentinel also tells "no row yet" from a row with the rowid 0.
+    const isZero = words[at] === 0 && words[at + 1] === 0;
+    if (isZero && this.featureLevel < Since.unknownCounters) return;
     this.#inserted.low = words[at]!;
     this.#inserted.high = words[at + 1]!;
     words[at] = NONE.low;
@@ -290,10 +306,11 @@ export class WriterConnection extends Connection implements Writer {
   }
 
   counters(): Counters {
-    return [this.insertedInCommand(), this.changes(), this.changedInCommand()];
+    return [this.#lastRowid(), this.changes(), this.changedInCommand(), this.knownCounters];
   }
 
-  setCounters(lastInsertRowid: bigint, changes: number, total?: number): void {
+  setCounters(lastInsertRowid: bigint, changes: number, total?: number, known: number = 0): void {
+    this.knownCounters = known;
     if (total !== undefined) this.#totalAtBegin = this.totalChanges() - total;
     const words = this.instance.i32;
     const at = this.#counters;
@@ -347,6 +364,7 @@ export class WriterConnection extends Connection implements Writer {
     const { lastInsertRowid, changes } = this.#counters;
     words[lastInsertRowid] = words[lastInsertRowid + 1] = 0;
     words[changes] = words[changes + 1] = 0;
+    this.knownCounters = 0;
     this.#totalAtBegin = this.totalChanges();
     this.#cookieBefore = null;
     this.#statisticsWritten = this.hasDefined = false;

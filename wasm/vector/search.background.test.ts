@@ -360,10 +360,25 @@ test("zero vectors and a query's own `distance` behave as the reference says", (
   for (const [sql, rows] of [
     [`SELECT id FROM ${top} ORDER BY distance NULLS LAST`, [2, 3, 1]],
     [`SELECT id FROM t ORDER BY vector_distance_cos(e, '[1, 0]') NULLS LAST`, [2, 3, 1]],
-    [`SELECT -id AS distance FROM ${top} WHERE distance >= 0 ORDER BY distance`, [-3, -2]],
-    [`SELECT id FROM t WHERE id IN (SELECT id FROM ${top} WHERE distance > 10)`, []],
+    [`SELECT -id AS distance FROM ${top} v WHERE v.distance >= 0 ORDER BY distance`, [-3, -2]],
+    [`SELECT v.distance AS distance FROM ${top} v WHERE distance = 0`, [0]],
+    [`SELECT * FROM (SELECT -id AS distance FROM ${top}) WHERE distance < -2`, [-3]],
+    [`SELECT id FROM ${top} WHERE distance = 0 AND vector_top_k.id > 0`, [2]],
     [`SELECT id FROM t WHERE id IN (SELECT id FROM ${top} WHERE t.distance > 10)`, [3]],
   ] as const)
     expect(db.read(sql).flat(), sql).toEqual(rows);
   expect(() => db.read(`SELECT distance FROM ${top} JOIN t USING (id)`)).toThrow(/ambiguous/);
+  const shadowed = `SELECT -id AS distance FROM ${top} WHERE distance >= 0`;
+  for (const sql of [
+    shadowed,
+    `SELECT vector_top_k.id "Distance" FROM ${top} ORDER BY -distance`,
+    `SELECT 1 - v.distance AS distance FROM ${top} AS v GROUP BY v.id HAVING [distance] > 0.5`,
+    `SELECT id FROM t WHERE id IN (SELECT id FROM ${top} WHERE distance > 10)`,
+  ])
+    expect(() => db.read(sql), sql).toThrow(/ambiguous.*rename the alias/);
+  const writes = [`CREATE VIEW near AS ${shadowed}`, `DELETE FROM t WHERE id IN (${shadowed})`];
+  db.writer.featureLevel = 8;
+  for (const sql of writes) expect(() => db.write(sql), sql).toThrow(/ambiguous/);
+  db.writer.featureLevel = 7;
+  for (const sql of writes) db.write(sql);
 });

@@ -46,6 +46,8 @@ export class ConnectionState {
   lastInsertRowid: number | bigint = 0;
   /** The value of `changes()`. */
   changes = 0;
+  /** Whether the connection has written. Until then the cluster refuses both functions, instead of returning 0. */
+  hasCounters = false;
   /**
    * The PRAGMAs that the open interactive transaction has not received yet. Null outside a
    * transaction.
@@ -54,16 +56,12 @@ export class ConnectionState {
 
   /** Whether `sql`, sent outside a transaction, must go through `run` to see the right counters. */
   readsCounters(sql: string): boolean {
-    return this.#pending === null && this.#hasCounters && callsCounter(sql);
+    return this.#pending === null && this.hasCounters && callsCounter(sql);
   }
 
   /** Whether writes outside a transaction must go through `run` for the sake of foreign keys. */
   get loosensKeys(): boolean {
     return this.keysOff || this.defersKeys;
-  }
-
-  get #hasCounters(): boolean {
-    return Number(this.lastInsertRowid) !== 0 || this.changes !== 0;
   }
 
   get #keyPragmas(): string[] {
@@ -118,7 +116,7 @@ export class ConnectionState {
   }
 
   enterTransaction(): void {
-    this.#pending = { keys: true, counters: this.#hasCounters };
+    this.#pending = { keys: true, counters: this.hasCounters };
   }
 
   leaveTransaction(): void {
@@ -147,13 +145,19 @@ export class ConnectionState {
 
   #note(sql: string, { lastInsertRowid, rowsAffected, columns = [] }: Counted): void {
     if (Number(lastInsertRowid) !== 0) this.lastInsertRowid = lastInsertRowid;
-    if (rowsAffected > 0 || (this.changes > 0 && writesRows(sql, columns.length > 0)))
+    const mayChangeState = this.changes > 0 || !this.hasCounters;
+    if (rowsAffected > 0 || (mayChangeState && writesRows(sql, columns.length > 0))) {
       this.changes = rowsAffected;
+      this.hasCounters = true;
+    }
   }
 
   /** As in SQLite, a statement that violates a constraint has changed no rows. */
   #failed(error: unknown): never {
-    if (error instanceof QuorliteError && error.code === 'SQL_CONSTRAINT') this.changes = 0;
+    if (error instanceof QuorliteError && error.code === 'SQL_CONSTRAINT') {
+      this.changes = 0;
+      this.hasCounters = true;
+    }
     throw error;
   }
 }

@@ -43,7 +43,15 @@ export class TrackedReads {
       const params = readParams(new MeteredReader(STATEMENT_OVERHEAD_BYTES, encoded));
       const query = { database, sql, params: toSqlParams(params as Params) };
       if (request.sql === CACHED) return this.#cached(request, query, version, done);
-      const { timeoutMs, scope, deadlineMs, maxRows, maxBytes, owner = ADMIN } = request;
+      const {
+        timeoutMs,
+        scope,
+        isLocalTime,
+        deadlineMs,
+        maxRows,
+        maxBytes,
+        owner = ADMIN,
+      } = request;
       const follower = {
         owner,
         database,
@@ -52,8 +60,8 @@ export class TrackedReads {
         timeoutMs,
         done,
       };
-      // Only callers with the same scope and limits share a result.
-      const bounds = { scope, deadlineMs, maxRows, maxBytes };
+      // Only callers with the same scope, time zone and limits share a result.
+      const bounds = { scope, isLocalTime, deadlineMs, maxRows, maxBytes };
       const key = valuesText([database, sql, encoded, JSON.stringify(bounds)]);
       return this.#live.follow(key, { ...query, ...bounds }, follower);
     } catch (error) {

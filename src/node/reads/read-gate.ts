@@ -38,6 +38,7 @@ import { cannotServe, mayHandBack, type Outage } from '../replica/outage.ts';
 import { slowLinkTimeout } from '../writes/write-errors.ts';
 import { shareOfRead } from './fairness.ts';
 import { InlineReads } from './inline-reads.ts';
+import { mayReadTimeZone } from './local-time.ts';
 import { LongReads } from './long-reads.ts';
 import {
   isLocal,
@@ -397,6 +398,8 @@ export class ReadGate {
     if (!detour || waiting.recall) return;
     const other = this.#deps.elsewhere?.(now - waiting.since);
     if (!other || isLocal(this.#deps, detour.request)) return;
+    const machine = this.#deps.stateMachine().databases?.get(detour.request.database ?? MAIN_ID);
+    if (mayReadTimeZone(detour.request, machine?.schema)) return;
     const timeoutMs = Math.max(1, Math.ceil(waiting.deadline - now));
     let isRunning = true;
     const recall = other[detour.method](
@@ -611,6 +614,7 @@ export class ReadGate {
       sql: request.sql,
       params: toSqlParams(request.params),
       scope: request.scope,
+      isLocalTime: request.isLocalTime,
       respectsHold: !request.isMaintenance,
       compileMode: this.#deps.threads?.isUsable ? 'inline' : 'ordinary',
       tables: request.tables,

@@ -31,6 +31,7 @@ import { encodeLockGrant, encodePipelining } from '../../wire/control-results.ts
 import { COMMIT_CODE, FLAG_DISTINCT, Op } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
+import { OUTSIDE_UTC } from '../../wire/time-zone-mark.ts';
 import {
   FLAG_KEEP_LOCK,
   FLAG_PIPELINED,
@@ -247,7 +248,8 @@ export class Transitions {
     if (endOfEncoded(bytes, 0, bytes.length) !== bytes.length) throw malformed('statement');
     steps.start(step.number, [write]);
     const position = mode === 'readonly' ? steps.numbers.size : holder.transcript.length;
-    const flags = (step.flags & FLAG_DISTINCT) | (step.action === 'script' ? FLAG_SCRIPT : 0);
+    const given = step.flags & (FLAG_DISTINCT | OUTSIDE_UTC.statement);
+    const flags = given | (step.action === 'script' ? FLAG_SCRIPT : 0);
     const statement = { bytes, position, flags, wall: 0, digest: 0 };
     const work = { command, statement, since: this.#now };
     const needsLock = mode === 'deferred' && !holder.holdsLock && writes(bytes);

@@ -25,6 +25,7 @@ import type { Transport } from '../../transport/contract.ts';
 import { must } from '../../util/assert.ts';
 import { speedUpCrc32c } from '../../util/crc32c.ts';
 import { QuorliteError } from '../../util/error.ts';
+import { withLocalTimeZone } from '../local-time-zone.ts';
 import { loggedService, openLog } from '../logging.ts';
 import { nodeSettings, observerSettings } from '../node-settings.ts';
 import { includesPrevious, staysOnPrevious, withPrevious } from '../previous-engine.ts';
@@ -120,7 +121,7 @@ function hostedNode(parts: CoreParts, core: Core, code: OptionalCode): HostedNod
   const { config, platform, logger, storage, tabs } = parts;
   const { advertise, limits } = config.node;
   const logged = loggedService(core.service, { resolved: config.node, platform, logger });
-  const service = core.offline?.extend(logged) ?? logged;
+  const service = withLocalTimeZone(core.offline?.extend(logged) ?? logged);
   const stopPublishing = publishApplied(nodeAddress(config.storage), service);
   const stream = createLinkServer({
     service,

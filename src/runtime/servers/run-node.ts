@@ -36,6 +36,7 @@ import { createLinkTransport } from '../../transport/link-transport.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { TimerScope } from '../../util/timer-scope.ts';
 import { refusalOf } from '../../wire/problem.ts';
+import { withLocalTimeZone } from '../local-time-zone.ts';
 import { openMonitor } from '../monitoring.ts';
 import { acceptsPeers, nodeSettings } from '../node-settings.ts';
 import { makePublic } from '../public-service.ts';
@@ -183,7 +184,7 @@ async function compose(parts: Parts): Promise<StartedNode> {
   });
 
   provideFileImporter();
-  const local = offline?.extend(embedded) ?? embedded;
+  const local = withLocalTimeZone(offline?.extend(embedded) ?? embedded);
   async function openClients(): Promise<Pick<RunningNode, 'client'>> {
     if (offline === undefined) {
       // A JavaScript function may start a read, which cannot run inside the one that has called it.

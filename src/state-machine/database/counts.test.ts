@@ -77,7 +77,66 @@ describe('ids and counts', () => {
         },
       },
     ]);
-    expect(run(machine, 'SELECT last_insert_rowid()').rows).toEqual([[0]]);
+  });
+
+  it('the counters of an earlier command are 0 at feature level 7', () => {
+    raiseLevel(machine, 7);
+    const sql = 'SELECT last_insert_rowid(), changes(), total_changes()';
+    expect(run(machine, sql).rows).toEqual([[0, 0, 0]]);
+  });
+
+  const UNKNOWN = { code: 'SQL_NOT_ALLOWED', message: expect.stringContaining('RETURNING') };
+
+  it.each([
+    ['INSERT INTO b (n) VALUES (last_insert_rowid())'],
+    ['INSERT INTO b (n) VALUES ("changes" /* rows */ ( ))'],
+    ['INSERT INTO b (n) SELECT total_changes()'],
+    ['INSERT INTO b (n) SELECT * FROM latest'],
+    ['INSERT INTO linked DEFAULT VALUES'],
+    ['CREATE TABLE copied AS SELECT last_insert_rowid()'],
+    ['CREATE TABLE copied AS SELECT changes()'],
+    ['UPDATE b SET n = 1', 'UPDATE b SET n = last_insert_rowid()'],
+    ["PRAGMA quorlite_counters = '1,7'", 'UPDATE b SET n = total_changes()'],
+  ])('a counter of an earlier command is refused: %s %s', (...sql) => {
+    raiseLevel(machine);
+    run(machine, 'CREATE VIEW latest AS SELECT last_insert_rowid()');
+    run(machine, 'CREATE TABLE linked (b DEFAULT (last_insert_rowid()))');
+    const before = machine.databaseHash();
+    const outcomes = applyNext(
+      machine,
+      { op: 'txn', statements: sql.map((one) => ({ sql: one })) },
+      { op: 'batch', atomic: true, sql: sql.join(';') },
+      execute(sql.at(-1)!),
+    );
+    expect(outcomes).toMatchObject(Array(3).fill({ ok: false, error: UNKNOWN }));
+    expect(machine.databaseHash()).toBe(before);
+  });
+
+  it('a read refuses the counters, also in a view', () => {
+    raiseLevel(machine);
+    run(machine, 'CREATE VIEW counted AS SELECT changes()');
+    const limits = { deadlineMs: 1000, maxRows: 1, maxBytes: 100 };
+    for (const what of ['last_insert_rowid()', 'total_changes()', '* FROM counted'])
+      expect(() => machine.readNow({ sql: `SELECT ${what}`, ...limits })).toThrow(
+        expect.objectContaining(UNKNOWN),
+      );
+  });
+
+  it('the counters work once the command has written, and in triggers', () => {
+    raiseLevel(machine);
+    run(
+      machine,
+      `CREATE TRIGGER noted AFTER INSERT ON a BEGIN
+        UPDATE b SET n = last_insert_rowid() + 1; UPDATE b SET n = n + changes(); END`,
+    );
+    run(machine, 'INSERT INTO a VALUES (0)');
+    expect(run(machine, 'SELECT n FROM b').rows).toEqual([[2]]);
+    const returning = "INSERT INTO b (k) VALUES ('changes()') RETURNING last_insert_rowid()";
+    expect(run(machine, returning).rows).toEqual([[8]]);
+    const sql = "INSERT OR IGNORE INTO b (k) VALUES ('x'); SELECT changes(), last_insert_rowid()";
+    expect(applyNext(machine, { op: 'batch', atomic: true, sql })).toMatchObject([
+      { result: { results: [{}, { rows: [[0, 0]] }] } },
+    ]);
   });
 
   it('many reports the last id that any of its runs inserted', () => {

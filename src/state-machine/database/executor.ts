@@ -10,6 +10,7 @@
  * clock and randomness, and the result limits. There is one per database, reset for every command.
  */
 import { type EngineHost, SqlError, type Statement, type Writer } from '../../../wasm/engine.ts';
+import { COUNTER, unknownCounter } from '../../../wasm/sqlite/counters.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
 import type { LogIndex } from '../../wire/entry.ts';
@@ -21,6 +22,7 @@ import {
   type StatementResult,
 } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
+import { OUTSIDE_UTC } from '../../wire/time-zone-mark.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import { withWholeReals } from '../../wire/whole-reals.ts';
 import type { Capture } from '../capture/capture.ts';
@@ -39,7 +41,7 @@ import { CommandEntropy } from './entropy.ts';
 import { ForeignKeys } from './foreign-keys.ts';
 import { MarkedIndexes } from './marked-indexes.ts';
 import { bindEncoded, RETAINED_BYTES, type RefReader } from './params.ts';
-import { NO_OP_SQL, type Pragma, refuseMore } from './pragmas.ts';
+import { NO_OP_SQL, type Pragma, refuseExclusiveMode, refuseMore } from './pragmas.ts';
 import { danglingKeysError, flushVirtualTables } from './savepoint.ts';
 import { endOfStatement, isLongerThan, refuseLongStatement, skipBlank } from './sql-text.ts';
 import { columnsOf, isSchemaChange, type SqlText, SqlTexts, writtenBy } from './statement-facts.ts';
@@ -62,6 +64,13 @@ export interface CommandModules {
 /** The value of `PRAGMA quorlite_counters`: the number of changed rows and the last inserted rowid. */
 const COUNTERS = /^(\d{1,10}),(-?\d{1,19})$/;
 
+/** The counters that a statement sets, even if it changes no row or fails. */
+const SET_COUNTERS: { readonly [effect in Effect]: number } = {
+  none: 0,
+  rows: COUNTER.changes | COUNTER.total_changes,
+  inserts: COUNTER.changes | COUNTER.total_changes | COUNTER.last_insert_rowid,
+};
+
 const NO_ANSWERS: readonly never[] = [];
 
 /** Number of table lists at which `#written` is merged into one. */
@@ -79,8 +88,10 @@ const LONG_TEXT = 131_072;
  */
 export function runExecute(context: CommandContext): OperationResult {
   const { input } = context;
-  context.flags();
+  context.flags(OUTSIDE_UTC.execute);
   const text = context.text();
+  if (text.pragma !== null && context.level >= Since.exclusiveMode)
+    refuseExclusiveMode(text.pragma);
   if (text.maintenance !== null)
     return { type: 'statement', result: runMaintenance(context, text) };
   const statement = prepareText(context, text);
@@ -234,6 +245,8 @@ export class CommandContext {
   schema = 0;
   /** Null until a command needs `keys`: single statements run with the defaults. */
   foreignKeys: ForeignKeys | null = null;
+  /** Set on a device outside UTC, whose queued writes have no mark of their own. */
+  isOutsideUtc = false;
   #sources: { readonly schema: number; readonly known: TableSources } | null = null;
 
   // The entry.
@@ -292,6 +305,8 @@ export class CommandContext {
 
   // The result.
 
+  /** Whether the caller is outside UTC, and would get a wrong result from `'localtime'`. */
+  refusesTimeZone = false;
   /** Whether column names must be unique, because the client turns rows into objects. */
   #distinct = false;
   /** Rows and bytes that this command has returned. */
@@ -366,16 +381,22 @@ export class CommandContext {
   startResult(flags: number): void {
     this.writer.featureLevel = this.level;
     this.#distinct = (flags & FLAG_DISTINCT) !== 0;
+    this.refusesTimeZone = this.#isMarked(flags & OUTSIDE_UTC.statement);
     this.#rows = 0;
     this.#bytes = 0;
     this.columnBytes = 0;
   }
 
-  /** Reads the flags of an operation. */
-  flags(): number {
+  /** Reads the flags of an operation. `zoneMark` is its bit of `OUTSIDE_UTC`. */
+  flags(zoneMark: number = OUTSIDE_UTC.txnOrBatch): number {
     const flags = this.input.u8();
     this.#distinct = this.level >= Since.statementResults && (flags & FLAG_DISTINCT) !== 0;
+    this.refusesTimeZone = this.isOutsideUtc || this.#isMarked(flags & zoneMark);
     return flags;
+  }
+
+  #isMarked(bit: number): boolean {
+    return bit !== 0 && this.level >= Since.timeZoneMarks;
   }
 
   /** Throws unless the operation was read to its end. */
@@ -442,6 +463,11 @@ export class CommandContext {
     const hasOwnCounters = level >= Since.statementResults;
     const mayWrite = !statement.readonly && !statement.explain;
     const mayDrawIds = mayWrite && level >= Since.sequences;
+    const unknownCounters = level >= Since.unknownCounters ? ~writer.knownCounters : 0;
+    if (unknownCounters & COUNTER.total_changes && unknownCounters & statement.rowCountsRead) {
+      statement.clearBindings();
+      throw unknownCounter(unknownCounters & statement.rowCountsRead);
+    }
 
     // Notify the steps, the foreign keys and the change capture.
     if (hasOwnCounters) writer.beginStatement();
@@ -457,7 +483,12 @@ export class CommandContext {
       if (mayDrawIds) this.sequences.before(written, effect);
       if (mayDrawIds && this.markedIndexes.exist) rows = this.#stepMarked(statement, written);
       else rows = this.#step(statement);
+      if (writer.hasReadUnsetRowid && unknownCounters & COUNTER.last_insert_rowid)
+        this.#refuseAfterRun(unknownCounter(COUNTER.last_insert_rowid), mayWrite);
+      if (writer.hasReadTimeZone && this.refusesTimeZone)
+        this.#refuseAfterRun(timeZoneError(), mayWrite);
     } finally {
+      if (mayWrite) writer.knownCounters |= SET_COUNTERS[effect];
       if (mayDrawIds) this.sequences.unhook();
       statement.reset();
       if (boundBytes > RETAINED_BYTES) statement.clearBindings();
@@ -483,6 +514,12 @@ export class CommandContext {
     if (mayWrite) this.hooks?.after(this.#hasChangedRows(changesBefore));
     if (columns === undefined) return { rowsAffected, lastInsertRowid };
     return { rowsAffected, lastInsertRowid, columns, rows: rows ?? [] };
+  }
+
+  /** Only running a statement shows what its defaults, views and triggers evaluate. */
+  #refuseAfterRun(error: Error, mayHaveWritten: boolean): never {
+    this.mustUndo ||= mayHaveWritten;
+    throw error;
   }
 
   #writtenBy(statement: Statement, text: SqlText | null): readonly string[] {
@@ -605,7 +642,8 @@ export class CommandContext {
     const counters = setsCounters ? COUNTERS.exec(pragma.value ?? '') : null;
     if (counters === null) return this.keys.applyPragma(pragma);
     const [, changes, lastInsertRowid] = counters;
-    this.writer.setCounters(BigInt(lastInsertRowid!), Number(changes));
+    const known = this.writer.knownCounters | COUNTER.last_insert_rowid | COUNTER.changes;
+    this.writer.setCounters(BigInt(lastInsertRowid!), Number(changes), undefined, known);
     return NO_OP_SQL;
   }
 
@@ -627,6 +665,17 @@ export class CommandContext {
 function hideHistory(instruction: SqlValue[]): void {
   const [, opcode, , , , operand] = instruction;
   if (opcode === 'Transaction' || /^vtab:/.test(`${operand}`)) instruction[5] = null;
+}
+
+function timeZoneError(): QuorliteError {
+  return new QuorliteError(
+    'SQL_NOT_ALLOWED',
+    "'localtime' and 'utc' need this node's time zone, which writes and transactions cannot use; the statement was not applied",
+    {
+      sqliteCode: 'SQLITE_AUTH',
+      hint: "store UTC and convert it in a query, or pass an offset such as '+09:00'; also check column defaults, triggers and views",
+    },
+  );
 }
 
 function refuseRepeated(columns: readonly Column[]): void {

@@ -61,8 +61,11 @@ function migrationsOf(context: CommandContext): Migration[] {
   const { input, level } = context;
   // A lock has been checked with the module operations.
   const sent =
-    level >= Since.fencedWrites ? LAYOUTS.migrate.read(input).migrations : MIGRATIONS.read(input);
-  const migrations = [...sent];
+    level >= Since.fencedWrites
+      ? LAYOUTS.migrate.read(input)
+      : { migrations: MIGRATIONS.read(input) };
+  context.refusesTimeZone = level >= Since.timeZoneMarks && sent.isOutsideUtc === true;
+  const migrations = [...sent.migrations];
   context.finish();
   migrations.sort((a, b) => a.id - b.id);
   for (let i = 1; i < migrations.length; i++) {

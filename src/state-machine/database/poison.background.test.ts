@@ -189,16 +189,11 @@ describe('state of the connection', () => {
   it('last_insert_rowid(), changes() and total_changes() do not remember other commands', () => {
     start('CREATE TABLE t (id INTEGER PRIMARY KEY, a, b, c)');
     const seen = 'INSERT INTO t (a, b, c) VALUES (last_insert_rowid(), changes(), total_changes())';
-    expect(send('INSERT INTO t (id) VALUES (77)', seen)).toEqual(['ok', 'ok']);
-    expect(send(seen)).toEqual(['ok']);
-    const inTxn = { op: 'txn', statements: [{ sql: seen }, { sql: seen }] } as const;
-    expect(send(inTxn)).toEqual(['ok']);
-    expect(select('SELECT a, b FROM t WHERE id > 77')).toEqual([
-      [0, 0],
-      [0, 0],
-      [0, 0],
-      [80, 1],
-    ]);
+    expect(send('INSERT INTO t (id) VALUES (77)', seen)).toEqual(['ok', 'SQL_NOT_ALLOWED']);
+    expect(send(seen)).toEqual(['SQL_NOT_ALLOWED']);
+    const statements = [{ sql: 'INSERT INTO t (id) VALUES (70)' }, { sql: seen }];
+    expect(send({ op: 'txn', statements })).toEqual(['ok']);
+    expect(select('SELECT a, b, c FROM t WHERE id > 77')).toEqual([[70, 1, 1]]);
     expectAlive();
   });
 

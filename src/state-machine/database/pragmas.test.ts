@@ -72,6 +72,7 @@ const REFUSED: readonly (readonly [sql: string, hint: RegExp])[] = [
   ['PRAGMA encoding = "UTF-16"', /UTF-8/],
   ['PRAGMA writable_schema = 1', /ALTER/],
   ['PRAGMA query_only(1)', /query/],
+  ['PRAGMA main.locking_mode = "exclusive"', /distributed lock/],
   ['PRAGMA data_version', /index/],
   ['PRAGMA max_page_count = 5', /maxPageCount/],
 ];

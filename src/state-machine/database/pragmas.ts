@@ -199,6 +199,16 @@ export function emulateLonePragma(
   return value === null ? `SELECT ${name === 'foreign_keys' ? 1 : 0} AS ${name}` : NO_OP_SQL;
 }
 
+/** A program may use this mode as a mutex. Within a batch or transaction it is harmless, because those are isolated. */
+export function refuseExclusiveMode(pragma: Pragma): void {
+  if (pragma.name !== 'locking_mode' || pragma.value !== 'EXCLUSIVE') return;
+  throw refusedPragma(
+    pragma,
+    'it would not keep other clients out',
+    'remove it, and use a transaction or a distributed lock',
+  );
+}
+
 function refusedPragma(
   { name, value }: Pragma,
   why: string,

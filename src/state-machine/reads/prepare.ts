@@ -5,7 +5,13 @@ import { badRequest, QuorliteError } from '../../util/error.ts';
 import { FEATURE_LEVELS } from '../../wire/feature-level.ts';
 import { isSequencePragma } from '../../wire/sequences.ts';
 import { bindValues, shapeOf } from '../database/params.ts';
-import { emulateLonePragma, type Pragma, pragmaAt, refuseMore } from '../database/pragmas.ts';
+import {
+  emulateLonePragma,
+  type Pragma,
+  pragmaAt,
+  refuseExclusiveMode,
+  refuseMore,
+} from '../database/pragmas.ts';
 import { selectAllOf } from '../database/sql-text.ts';
 import { isRefusal, TableSources } from '../database/table-sources.ts';
 import { enforceReadScope } from '../scope/enforce.ts';
@@ -47,6 +53,7 @@ function reconnectTables(reader: Reader): void {
 /** `module_list` depends on the connection's history, so only reads may use it. */
 function emulateReadPragma(pragma: Pragma, limits: () => EngineLimits): string | null {
   const { name, value } = pragma;
+  refuseExclusiveMode(pragma);
   return name === 'module_list' && value === null
     ? 'PRAGMA module_list'
     : emulateLonePragma(pragma, limits());

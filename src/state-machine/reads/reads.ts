@@ -155,9 +155,12 @@ export class Reads {
 
   #prepare(
     reader: Reader,
-    { sql, scope, compileMode = 'ordinary' }: Pick<ReadRequest, 'sql' | 'scope' | 'compileMode'>,
+    request: Pick<ReadRequest, 'sql' | 'scope' | 'compileMode' | 'isLocalTime'>,
     text?: QueryInfo,
   ): Statement {
+    const { sql, scope } = request;
+    let { compileMode = 'ordinary' } = request;
+    reader.isLocalTime = request.isLocalTime === true;
     // No thread can take such a read over.
     if (this.functions?.areIn(sql)) compileMode = 'ordinary';
     if (sql.length > INLINE_SQL_LENGTH && compileMode === 'inline') throw new ThreadRequired();

@@ -218,6 +218,12 @@ describe.each([...SCRIPTS, ...SESSIONS])('%s', (_, run) => {
       [3, 7],
     ]);
   });
+
+  test('changes() is 0 after a write that has changed nothing', async () => {
+    const texts = ['DELETE FROM p WHERE false', 'INSERT INTO log VALUES (1, changes())'];
+    expect(await run(texts)).toBe(true);
+    expect(await logged()).toEqual([[1, 0]]);
+  });
 });
 
 describe.each(SESSIONS)('%s', (_, run) => {
@@ -245,7 +251,9 @@ describe('Hrana', () => {
     expect(firstValue(await stream('SELECT last_insert_rowid()'))).toBe('40');
     expect(await inOrder(stream, ['INSERT INTO p (id) VALUES (50)', 'COMMIT'])).toBeUndefined();
     expect(firstValue(await stream('SELECT last_insert_rowid()'))).toBe('50');
-    expect(firstValue(await alone(execute('SELECT last_insert_rowid()')))).toBe('0');
+    expect(await alone(execute('SELECT last_insert_rowid()'))).toMatchObject({
+      error: { message: expect.stringContaining('earlier call') },
+    });
   });
 
   test('a rebuild in a transaction preserves child rows without a PRAGMA', async () => {
@@ -379,7 +387,10 @@ describe('Kysely', () => {
         await sql`INSERT INTO p (id) VALUES (40)`.execute(db);
         expect(await read(db)).toEqual([{ foreign_keys: 0 }, { id: 40 }]);
         expect(await db.transaction().execute(read)).toEqual([{ foreign_keys: 0 }, { id: 40 }]);
-        expect(await read(kysely())).toEqual([{ foreign_keys: 1 }, { id: 0 }]);
+        expect((await sql`PRAGMA foreign_keys`.execute(kysely())).rows).toEqual([
+          { foreign_keys: 1 },
+        ]);
+        await expect(read(kysely())).rejects.toThrow('earlier call');
       });
   });
 

@@ -141,7 +141,15 @@ const VALUES = [-0, new Uint8Array([0, 255]), 2n ** 63n - 1n, -(2n ** 63n), 2 **
  * Operations whose results could differ between replicas, and the error code that each must return.
  */
 const TREACHEROUS: readonly (readonly [Operation, string | null])[] = [
-  [{ op: 'execute', sql: 'INSERT INTO a (v) VALUES (last_insert_rowid() + changes())' }, null],
+  [{ op: 'execute', sql: 'INSERT INTO a (v) VALUES (last_insert_rowid())' }, 'SQL_NOT_ALLOWED'],
+  [
+    {
+      op: 'batch',
+      atomic: true,
+      sql: 'INSERT INTO a DEFAULT VALUES; UPDATE a SET r = last_insert_rowid() + changes()',
+    },
+    null,
+  ],
   [{ op: 'execute', sql: 'UPDATE a SET r = random() RETURNING id, r' }, null],
   [{ op: 'execute', sql: 'INSERT INTO a (r) VALUES (?)', params: [Number.NaN] }, 'BAD_REQUEST'],
   [{ op: 'execute', sql: 'INSERT INTO a (r) VALUES (9e999 - 9e999), (9e999), (-0.0)' }, null],

@@ -22,7 +22,7 @@ export interface Script {
 export interface Semantics {
   /** After an error: undo all statements, skip the remaining ones, or run them. */
   readonly onError: 'undo' | 'stop' | 'continue';
-  /** "Connection state": each statement is a call of its own, and no connection state survives a call. */
+  /** "Connection state": each statement is a call of its own, which fails if it reads a counter of an earlier one. */
   readonly separateCalls?: boolean;
   /** Foreign keys start off, as in `sqlite3`, and must hold at the end (docs/reference/import-export/import.md). */
   readonly foreignKeysOff?: boolean;
@@ -102,6 +102,19 @@ function runStep(db: Judge, { statements, isBareRebuild }: Step): string[] | nul
   return typeof rows === 'string' ? null : rows.map(String);
 }
 
+/** Like `runStep`, for the first statement of a new connection. No script inserts the rowid 0. */
+function runCall(db: Judge, step: Step): string[] | null {
+  const sql = step.statements.join(';');
+  if (sql.includes('CREATE TRIGGER')) return runStep(db, step);
+  if (sql.includes('changes()')) return null;
+  db.create_function('known', (rowid: number) => {
+    if (rowid === 0) throw new Error('no row was inserted');
+    return rowid;
+  });
+  const checked = sql.replaceAll('last_insert_rowid()', 'CAST(known(last_insert_rowid()) AS INT)');
+  return runStep(db, { ...step, statements: [checked] });
+}
+
 /** Whether the last step of a script fails, and the caveats that apply to it. */
 export async function tryLastStep({
   setup,
@@ -143,7 +156,7 @@ export async function expectedOutcome(script: Script, semantics: Semantics): Pro
   let failed = false;
   for (const step of script.steps) {
     if (separateCalls) db = await connect(db, true);
-    const values = runStep(db, step);
+    const values = separateCalls ? runCall(db, step) : runStep(db, step);
     failed ||= values === null;
     seen.push(...(values ?? []));
     if (failed && onError !== 'continue') break;

@@ -1,5 +1,6 @@
 /* The functions that the host needs beyond SQLite's C interface, named as in the official build. */
 #include <stdint.h>
+#include <time.h>
 
 #undef hidden /* Defined for the header of musl. */
 #include "sqlite3.h"
@@ -18,6 +19,15 @@ void *sbrk(intptr_t more) {
   if (more < 0 || !growTo(start + more + OVERREAD_BYTES)) return (void *)-1;
   end += more;
   return (void *)start;
+}
+
+__attribute__((import_name("_localtime_js"))) int toLocalTime(time_t utc, struct tm *out);
+
+/* The time zone is the host's, as in the official build. */
+struct tm *localtime(const time_t *utc) {
+  static struct tm local;
+  toLocalTime(*utc, &local);
+  return &local;
 }
 
 static int noRandomness(sqlite3_vfs *vfs, int bytes, char *out) {

@@ -8,6 +8,7 @@
 
 import type { Engine, EngineHost, ReadFunctions, Writer } from '../../../../wasm/engine.ts';
 import { OverlayPages } from '../../../../wasm/page-store/overlay.ts';
+import { isOutsideUtc } from '../../../../wasm/time-zone.ts';
 import type { NodeLimits } from '../../../config/limits.ts';
 import type {
   DetachedRead,
@@ -126,6 +127,7 @@ export class Overlay implements ReadableState {
         new TimeSlicer(null),
         NO_MODULES,
       );
+      database.context.isOutsideUtc = isOutsideUtc();
       const trace = new RowTrace(database.context.host);
       database.setSettings(settings, machine.level, trace);
       afterActions.set(database.context, (...call) => {

@@ -1,9 +1,11 @@
 /** What differs between the two builds that a local connection can run on: SQLite's official one, and that of `build/`. */
+
 import { WORD } from '../../../../wasm/sqlite/control.ts';
 import type { Pointer, SqliteExports } from '../../../../wasm/sqlite/exports.ts';
 import type { Instance } from '../../../../wasm/sqlite/instance.ts';
 import { SQLITE_PLACES } from '../../../../wasm/sqlite/places.ts';
 import { PREVIOUS_PLACES } from '../../../../wasm/sqlite/previous-places.ts';
+import { localOffset } from '../../../../wasm/time-zone.ts';
 import { pointerTo } from './host-functions.ts';
 
 /** The 64-bit counters of a connection. */
@@ -73,11 +75,4 @@ export function startBuild(instance: Instance, mayAttach: (name: string) => bool
       x().setDialect(db, Number(likeSkipsBlobs), Number(hasStandardFtsSyntax)),
     loadSqliteVec: (db) => x().loadSqliteVec(db),
   };
-}
-
-/** The seconds by which the process's time zone is ahead of UTC. `getTimezoneOffset` may drop a part of a minute. */
-function localOffset(seconds: number): number {
-  const date = new Date(seconds * 1000);
-  const day = Date.UTC(date.getFullYear(), date.getMonth(), date.getDate()) / 1000;
-  return day + date.getHours() * 3600 + date.getMinutes() * 60 + date.getSeconds() - seconds;
 }

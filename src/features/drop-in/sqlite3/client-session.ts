@@ -61,6 +61,8 @@ export class ClientSession extends SqliteConnection<ArrayResult> implements Sess
 
   constructor(connection: Connection, isReadOnly: boolean) {
     super();
+    // The application owns this connection, so 0 is the right value before its first write.
+    this.state.hasCounters = true;
     this.#connection = connection;
     this.#isReadOnly = isReadOnly;
   }

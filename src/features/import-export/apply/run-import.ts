@@ -1,6 +1,7 @@
 /**
  * Runs one request of an import atomically: begin, load a slice, publish or sweep (decision 0030).
  */
+import { ALL_COUNTERS } from '../../../../wasm/sqlite/counters.ts';
 import { Trusted } from '../../../../wasm/sqlite/trusted.ts';
 import { damagedTable, isCrash, isLimit } from '../../../state-machine/database/errors.ts';
 import type { CommandContext } from '../../../state-machine/database/executor.ts';
@@ -22,6 +23,8 @@ const COLUMNS = ['table', 'rows'].map((name) => ({ name, decltype: null }));
 /** Runs a transaction with `FLAG_IMPORT`. `context.input` is positioned after the op code. */
 export function* runImport(context: CommandContext): Sliced<OperationResult> {
   context.flags();
+  // A script has a connection of its own, whose counters start at 0.
+  context.writer.knownCounters = ALL_COUNTERS;
   const request = requestOf(context);
   try {
     const rows = yield* slicedSavepoint(context, 'import', () => run(context, request));

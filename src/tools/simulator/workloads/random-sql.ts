@@ -15,7 +15,8 @@ import { inTransaction, transactionErrors } from './kit/transactions.ts';
 
 /** Each is created with the columns `id`, `a` and `b`. */
 const RANDOM_TABLES: readonly string[] = ['random_0', 'random_1', 'random_2'];
-const REFUSALS: readonly ErrorCode[] = ['SQL_ERROR', 'SQL_CONSTRAINT'];
+/** A statement may read `last_insert_rowid()` or `changes()` before its call has written. */
+const REFUSALS: readonly ErrorCode[] = ['SQL_ERROR', 'SQL_CONSTRAINT', 'SQL_NOT_ALLOWED'];
 const CONTENT = RANDOM_TABLES.map(
   (table) =>
     `SELECT concat_ws(' ', quote(id), substr(quote(a), 1, 40), substr(quote(b), 1, 40)) FROM ${table}`,

@@ -86,6 +86,7 @@ describe('statements', () => {
     ['a write', `INSERT INTO t (a) ${counting(5000)} RETURNING a`],
   ])('a connection outlives its stream after a large result of %s', async (_, sql) => {
     const db = await withTable();
+    await db.exec('INSERT INTO t (a) VALUES (0)');
     expect(await db.all(sql)).toHaveLength(5000);
     const fetched = vi.spyOn(globalThis, 'fetch');
     onTestFinished(() => fetched.mockRestore());

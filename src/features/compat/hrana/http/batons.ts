@@ -16,7 +16,7 @@ import { Stream } from '../stream.ts';
 
 /** Suffix of a baton whose stream can be replaced by a new one. */
 const PLAIN = 'plain';
-/** Such a baton carries the values of `last_insert_rowid()` and `changes()`, unless both are 0. */
+/** Such a baton carries the values of `last_insert_rowid()` and `changes()`, once the stream has written. */
 const COUNTERS = /~(-?\d{1,19})~(\d{1,10})plain$/;
 
 export interface HttpStream {
@@ -67,7 +67,8 @@ export class Batons {
     }
     if (staysOpen) call.claim.set(pools.batons, 1);
     const stream = new Stream(version);
-    const [, rowid = '0', changes = '0'] = COUNTERS.exec(baton?.slice(-64) ?? '') ?? [];
+    const [counters, rowid = '0', changes = '0'] = COUNTERS.exec(baton?.slice(-64) ?? '') ?? [];
+    stream.state.hasCounters = counters !== undefined;
     stream.state.lastInsertRowid = BigInt(rowid);
     stream.state.changes = Number(changes);
     return { stream, stored: new StoredSql(), cursor: null };
@@ -124,9 +125,8 @@ function ownerOf({ api, caller }: Call<unknown>): string {
   return `${api.service.databaseId ?? ''} ${caller.id}`;
 }
 
-function plainBaton({ state: { lastInsertRowid, changes } }: Stream): string {
-  const isNew = Number(lastInsertRowid) === 0 && changes === 0;
-  return isNew ? PLAIN : `~${lastInsertRowid}~${changes}${PLAIN}`;
+function plainBaton({ state: { hasCounters, lastInsertRowid, changes } }: Stream): string {
+  return hasCounters ? `~${lastInsertRowid}~${changes}${PLAIN}` : PLAIN;
 }
 
 function expired(baton: string, ownId: number): QuorliteError {

@@ -1,0 +1,39 @@
+/** Gives a node's own clients the time zone of their process: their reads use it, and their writes refuse it. */
+
+import { isOutsideUtc } from '../../wasm/time-zone.ts';
+import type { NodeService, WriteRequest } from '../node/contract.ts';
+import { wrapService } from '../node/metrics/metered-service.ts';
+import { ByteWriter } from '../wire/bytes.ts';
+import { markOutsideUtc, takesTimeZoneMark } from '../wire/time-zone-mark.ts';
+
+/** In UTC, it returns `service` itself. */
+export function withLocalTimeZone(service: NodeService): NodeService {
+  if (!isOutsideUtc()) return service;
+  return wrapService(service, {
+    query: (request, done) => service.query({ ...request, isLocalTime: true }, done),
+    stream: (request, done) => service.stream({ ...request, isLocalTime: true }, done),
+    write(request, done) {
+      if (!takesTimeZoneMark(request.code)) return service.write(request, done);
+      return service.write({ ...request, operation: marked(request.operation) }, done);
+    },
+  });
+}
+
+function marked(operation: WriteRequest['operation']): WriteRequest['operation'] {
+  if (typeof operation === 'function') {
+    return (out) => {
+      const at = out.length;
+      operation(out);
+      markOutsideUtc(out, at);
+    };
+  }
+  const out = new ByteWriter(operation.length + 1);
+  out.raw(operation);
+  try {
+    markOutsideUtc(out, 0);
+    return out.view();
+  } catch {
+    // The write path reports a malformed operation.
+    return operation;
+  }
+}

@@ -1,0 +1,120 @@
+/** `'localtime'` and `'utc'` for the own clients of nodes outside UTC. */
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { connect, type NodeConfig, startNode } from '../../../src/exports/index.ts';
+import { withFastReads } from '../../../wasm/fast/engine.ts';
+import { loadFastModule, loadSqliteEngine } from '../../../wasm/load/node.ts';
+import { all, codeOf } from '../../support/access.ts';
+import { errorOf, offlineWith } from '../../support/offline.ts';
+import { testThreads } from '../../support/reader-threads.ts';
+import { metricOf, startThreaded } from '../../support/threaded-node.ts';
+
+const SCHEMA = `
+  CREATE TABLE sales (at, modifier);
+  INSERT INTO sales VALUES ('2027-01-04 20:00:00', 'localtime');
+  CREATE VIEW days AS SELECT date(at, 'localtime') AS day FROM sales;
+  CREATE TABLE log (note, at DEFAULT (datetime('now', 'localtime')));
+  CREATE TABLE events (id);
+  CREATE TRIGGER noted AFTER INSERT ON events BEGIN INSERT INTO log (note) VALUES (new.id); END`;
+const DAY = 'SELECT date(at, modifier) AS day FROM sales';
+const [IN_UTC, IN_TOKYO] = [[{ day: '2027-01-04' }], [{ day: '2027-01-05' }]];
+const REFUSED = { code: 'SQL_NOT_ALLOWED', outcome: 'not-applied', message: /time zone/ };
+const LINEARIZABLE = { consistency: 'linearizable' } as const;
+
+beforeEach(() => void vi.stubEnv('TZ', 'Asia/Tokyo'));
+afterEach(() => void vi.unstubAllEnvs());
+
+async function start(config: NodeConfig = {}) {
+  const node = await startNode({ storage: 'memory', log: 'silent', ...config });
+  onTestFinished(() => node.shutdown());
+  return node;
+}
+
+async function expectRefusal(write: Promise<unknown>): Promise<void> {
+  const message = expect.stringMatching(REFUSED.message);
+  expect(await errorOf(write)).toMatchObject({ ...REFUSED, message });
+}
+
+describe('reads', () => {
+  test.each([
+    ['sqlite', () => 'sqlite' as const],
+    ['sqljs', () => 'sqljs' as const],
+    ['the fast build', () => withFastReads(loadSqliteEngine(), loadFastModule)],
+  ])('use the time zone on %s', async (_, engine) => {
+    const { client: db } = await start({ engine: await engine() });
+    await db.batch(SCHEMA);
+    expect(await db.query('SELECT * FROM days')).toEqual(IN_TOKYO);
+    expect(await db.queryValue("SELECT time('2027-01-05 05:00', 'utc')")).toBe('20:00:00');
+  });
+
+  test('use it on every path, except for a remote client', async () => {
+    const node = await startThreaded(await testThreads());
+    onTestFinished(() => node.shutdown());
+    const db = node.client;
+    const remote = connect(node.url);
+    onTestFinished(() => remote.close());
+    await db.batch(SCHEMA);
+    // Only a reader thread compiles a statement of this length.
+    const inThread = `${DAY} /* ${' '.repeat(140_000)} */`;
+    for (const [client, rows] of [
+      [db, IN_TOKYO],
+      [remote, IN_UTC],
+    ] as const) {
+      expect(await client.query(DAY)).toEqual(rows);
+      expect(await client.query(DAY, [], { cache: true })).toEqual(rows);
+      expect(await client.query(inThread)).toEqual(rows);
+      expect(await all(client.stream(DAY))).toEqual(rows);
+      expect((await client.live(DAY).next()).value).toEqual(rows);
+    }
+    expect(metricOf(node, 'reader_thread_reads_total')).toBeGreaterThanOrEqual(2);
+    expect((await remote.execute(DAY)).rows).toEqual(IN_UTC);
+  });
+});
+
+test('every kind of write is refused, wherever the modifier comes from', async () => {
+  const { client: db } = await start();
+  const first = "CREATE TABLE today AS SELECT date('now', 'localtime')";
+  await expectRefusal(db.migrate([{ id: 1, name: 'first', sql: first }]));
+  await db.batch(SCHEMA);
+  for (const sql of [
+    "INSERT INTO log VALUES (1, datetime('2027-01-05 05:00', 'utc'))",
+    `INSERT INTO log SELECT 1, day FROM (${DAY})`,
+    'INSERT INTO log SELECT 1, day FROM days',
+    'INSERT INTO log (note) VALUES (1)',
+    'INSERT INTO events VALUES (1)',
+    first,
+  ]) {
+    await expectRefusal(db.execute(sql));
+    await expectRefusal(db.txn([{ sql }]));
+    await expectRefusal(db.batch(sql));
+    await expectRefusal(db.transaction((tx) => tx.execute(sql), { mode: 'immediate' }));
+  }
+  await expectRefusal(db.execute("INSERT INTO log VALUES (1, date('now', ?))", ['localtime']));
+  await expectRefusal(db.transaction((tx) => tx.query(DAY), { mode: 'readonly' }));
+
+  // The replicas repeat the refusal when they apply the transcript.
+  const tx = await db.begin();
+  await expectRefusal(tx.execute('INSERT INTO events VALUES (1)'));
+  await tx.execute("INSERT INTO log VALUES ('localtime', date('2027-01-04 20:00', '+09:00'))");
+  await tx.commit();
+  expect(await db.query('SELECT * FROM log')).toEqual([{ note: 'localtime', at: '2027-01-05' }]);
+  expect(await db.query('SELECT * FROM events')).toEqual([]);
+  expect(await codeOf(db.query('SELECT * FROM today'))).toBe('SQL_ERROR');
+});
+
+test('a node in UTC refuses nothing, and its observer in Tokyo has its own time zone', async () => {
+  vi.stubEnv('TZ', 'UTC');
+  const node = await start({ listen: '127.0.0.1:0' });
+  await node.client.batch(`${SCHEMA}; INSERT INTO events VALUES (1)`);
+  vi.stubEnv('TZ', 'Asia/Tokyo');
+  const { client: db } = await start({ observe: [node.url], listen: false });
+  expect(await db.query(DAY, [], LINEARIZABLE)).toEqual(IN_TOKYO);
+  expect(await all(db.stream('SELECT * FROM days', [], LINEARIZABLE))).toEqual(IN_TOKYO);
+  expect((await db.live(DAY, [], LINEARIZABLE).next()).value).toEqual(IN_TOKYO);
+  await expectRefusal(db.execute('INSERT INTO events VALUES (2)'));
+});
+
+test('an offline device refuses the write instead of queueing it', async () => {
+  const { db, device } = await offlineWith(SCHEMA, 7);
+  await expectRefusal(db.execute("INSERT INTO log (note) VALUES ('offline')"));
+  expect(device.node.sync.status().pending).toBe(0);
+});
