@@ -20,14 +20,7 @@ export const CALL_OPTIONS: readonly string[] = ['timeoutMs', 'waitForLongWrites'
 /** The names in `CallOptions` and `FencingOptions`. */
 export const FENCED_OPTIONS: readonly string[] = ['lock', ...CALL_OPTIONS];
 /** The names in `ExecuteOptions`. */
-export const EXECUTE_OPTIONS: readonly string[] = [
-  'format',
-  'decode',
-  'slow',
-  'consistency',
-  'minIndex',
-  ...FENCED_OPTIONS,
-];
+export const EXECUTE_OPTIONS: readonly string[] = ['format', 'decode', 'slow', ...FENCED_OPTIONS];
 /** The names in `TxnOptions`. */
 export const TXN_OPTIONS: readonly string[] = ['guard', ...EXECUTE_OPTIONS];
 /** The names in `BatchOptions`. */
@@ -39,13 +32,7 @@ export const FRESHNESS_OPTIONS: readonly string[] = ['consistency', 'minIndex', 
 /** The names in `ReadOptions`. */
 export const READ_OPTIONS: readonly string[] = ['integers', ...FRESHNESS_OPTIONS];
 /** The names in `QueryOptions`. */
-export const QUERY_OPTIONS: readonly string[] = [
-  'cache',
-  'decode',
-  'format',
-  'slow',
-  ...READ_OPTIONS,
-];
+export const QUERY_OPTIONS: readonly string[] = ['cache', 'decode', ...READ_OPTIONS];
 /** The names in `ListOptions`. */
 export const LIST_OPTIONS: readonly string[] = ['prefix', 'after', 'limit'];
 /** The names in `Statement`. */

@@ -1,6 +1,7 @@
 /** `db.begin()`, `db.transaction()` with a mode, and the methods of an interactive transaction. */
 
 import { amendError, badRequest, type QuorliteError } from '../../util/error.ts';
+import { checkLock } from '../../wire/modules/locks/fencing.ts';
 import { MODES } from '../../wire/transaction-steps.ts';
 import type { Params, SqlValue } from '../../wire/value.ts';
 import { aborted, clientClosed, onAbort } from '../abort.ts';
@@ -17,7 +18,7 @@ import { ATTEMPTS, MANAGED, type Managed, RETURNED, type Returned } from './retr
 import { RowIds, withLazyRowId } from './row-ids.ts';
 import { StatementWatch } from './statement-watch.ts';
 
-const BEGIN_OPTIONS: readonly string[] = ['mode', 'slow', 'decode', ...CALL_OPTIONS];
+const BEGIN_OPTIONS: readonly string[] = ['mode', 'slow', 'decode', 'lock', ...CALL_OPTIONS];
 const STATEMENT_OPTIONS: readonly string[] = ['format', 'integers', 'decode', ...CALL_OPTIONS];
 
 export interface ClientParts {
@@ -89,6 +90,7 @@ export class ClientTransactions {
       throw badRequest("mode must be 'deferred', 'immediate', 'readonly' or 'concurrent'");
     if (signal?.aborted) throw aborted(signal, 'not-applied');
     const limits = this.#parts.callLimits(options);
+    const lock = checkLock(options.lock, this.#parts.driver.database);
     const handle = new TransactionHandle(
       this.#parts.driver.write,
       this.#prefix + this.#count++,
@@ -104,7 +106,7 @@ export class ClientTransactions {
       this.#open.delete(handle);
       stop?.();
     };
-    const begin = { mode, slow, locks: managed?.locks };
+    const begin = { mode, slow, lock, locks: managed?.locks };
     // The caller of an immediate `begin` may rely on holding the lock when it returns.
     const canWait = this.#pipelining.isSupported && (mode !== 'immediate' || managed);
     if (canWait) handle.beginWithFirst(begin, limits);

@@ -16,7 +16,7 @@ import type {
 
 /**
  * Options of `begin`. `timeoutMs` and `decode` apply to each call of the transaction. Aborting
- * `signal` rolls the transaction back.
+ * `signal` rolls the transaction back. `lock` is checked by a commit that writes.
  */
 export interface BeginOptions extends WriteOptions, DecodeOptions {
   /**
@@ -32,7 +32,7 @@ export interface BeginOptions extends WriteOptions, DecodeOptions {
  * Options of a statement in an interactive transaction. A statement that is aborted or times out
  * rolls the transaction back.
  */
-export interface StatementOptions extends Omit<ExecuteOptions, 'slow'> {
+export interface StatementOptions extends Omit<ExecuteOptions, 'slow' | 'lock'> {
   /** How integers are returned. Default: the client's setting. */
   readonly integers?: IntegerMode | undefined;
 }

@@ -2,11 +2,13 @@
  * The client side of an interactive transaction: sends its steps in order, and tracks whether it is still open. If the
  * cluster supports pipelining, a statement does not wait for the response to the previous one. A commit always waits.
  */
+
 import type { NodeService } from '../../node/contract.ts';
 import { deadlineOf } from '../../util/deadline.ts';
 import { amendError, QuorliteError } from '../../util/error.ts';
 import { hexOf } from '../../util/hex.ts';
 import { decodePipelining } from '../../wire/control-results.ts';
+import { explainLockRefusal, type HeldLock } from '../../wire/held-lock.ts';
 import { COMMIT_CODE, FLAG_DISTINCT, FLAG_SLOW, STEP_CODE } from '../../wire/operation.ts';
 import type { CommandOutcome, StatementResult } from '../../wire/result.ts';
 import {
@@ -56,6 +58,8 @@ export interface Begin {
   readonly slow?: boolean | undefined;
   /** Makes a concurrent transaction take the write lock when it begins, so that it cannot conflict. */
   readonly locks?: boolean | undefined;
+  /** The distributed lock that the commit requires. */
+  readonly lock?: HeldLock | undefined;
 }
 
 /** A call that waits for its turn. */
@@ -95,6 +99,7 @@ export class TransactionHandle {
   readonly #pipelining: Pipelining | undefined;
   #state: number = State.reading;
   #steps = 0;
+  #lock: HeldLock | undefined;
   /** Creates the error for calls on the closed transaction. */
   #ended: (() => QuorliteError) | null = null;
   /** Queues a begin that waits for the first statement. */
@@ -121,7 +126,8 @@ export class TransactionHandle {
     return this.#started;
   }
 
-  async begin({ mode, slow, locks }: Begin, limits: CallLimits): Promise<void> {
+  async begin({ mode, slow, locks, lock }: Begin, limits: CallLimits): Promise<void> {
+    this.#lock = lock;
     const given = (slow ? FLAG_SLOW : 0) | (this.isSticky ? FLAG_STICKY : 0);
     const isLocked = locks && mode === 'concurrent';
     const { action, flags } = beginOf(isLocked ? 'immediate' : mode, given);
@@ -265,7 +271,8 @@ export class TransactionHandle {
       response = transactionEnded('the leader changed');
     if (!('state' in response)) {
       // It is unknown whether the statement ran, so the transaction must not commit.
-      const error = amendError(explainOldNode(response, 'begin'), { outcome: 'not-applied' });
+      const cause = this.#lock ? explainLockRefusal(response) : explainOldNode(response, 'begin');
+      const error = amendError(cause, { outcome: 'not-applied' });
       if (this.isOpen) void this.#send(STEP_CODE, 'rollback', ROLLBACK);
       throw this.#fail(error);
     }
@@ -289,7 +296,9 @@ export class TransactionHandle {
   ): Promise<CommandOutcome> {
     const { id, ticket } = this;
     const flags = this.#pipelining ? given | FLAG_PIPELINED : given;
-    const step: Step = { action, id, ticket, number, flags, statement };
+    // The first step is the begin.
+    const lock = number === 1 ? this.#lock : undefined;
+    const step: Step = { action, id, ticket, number, flags, statement, lock };
     return new Promise((done) =>
       this.#write((out) => writeStep(out, code, step), limits, done, code),
     );

@@ -2,6 +2,7 @@
 
 import { afterEach, expect, test, vi } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
+import type { Lock } from '../../../src/client/modules/locks/client.ts';
 import { FEATURES } from '../../../src/features/apply.ts';
 import type { Node } from '../../../src/node/node.ts';
 import type { OpenApplyThread } from '../../../src/node/replica/apply-thread.ts';
@@ -245,6 +246,30 @@ test.each([2, 200, 1004, 1008, 1012, 1020])(
     await Promise.all(writes);
     expect(await values()).toEqual(['long', 'b']);
     cluster.member(leaderId).process.restart();
+  },
+);
+
+test.each(['batch', 'migrate', 'transaction'] as const)(
+  'a long %s is applied only if its lock is still held after the trial',
+  async (call) => {
+    await open();
+    function write(lock: Lock, id: number): Promise<unknown> {
+      const options = { ...PATIENT, lock };
+      if (call === 'batch') return follower.batch(LONG, options);
+      if (call === 'migrate') return follower.migrate([{ id, name: 'long', sql: LONG }], options);
+      return follower.begin(options).then(async (tx) => {
+        await tx.execute(LONG);
+        return tx.commit();
+      });
+    }
+    const lock = await db.lock('job');
+    await write(lock, 1);
+    const runs = longRuns;
+    const refused = expectCode(write(lock, 2), 'LOCK_LOST');
+    while (longRuns === runs) await sleep(50);
+    await lock.release();
+    await refused;
+    expect(await values()).toEqual(['long']);
   },
 );
 

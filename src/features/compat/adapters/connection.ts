@@ -1,10 +1,17 @@
 import { checkOptions, createCallLimits, freshness } from '../../../client/call-options.ts';
-import type { CallOptions, Client, ExecuteResult } from '../../../client/contract.ts';
+import type {
+  AsArrays,
+  CallOptions,
+  Client,
+  ExecuteOptions,
+  ExecuteResult,
+  RunOptions,
+} from '../../../client/contract.ts';
 import type { InteractiveTransaction } from '../../../client/interactive/contract.ts';
 import { MANAGED, RETURNED, type Returned } from '../../../client/interactive/retries.ts';
 import { StatementWatch } from '../../../client/interactive/statement-watch.ts';
 import type { SqlClient } from '../../../client/remote/sql-client.ts';
-import { createRun } from '../../../client/run.ts';
+import { createRun, forRead } from '../../../client/run.ts';
 import type { Consistency } from '../../../node/contract.ts';
 import { mayRead } from '../../../sql/may-read.ts';
 import { DEADLINE_OPTIONS } from '../../../util/deadline.ts';
@@ -105,7 +112,8 @@ export class Connection implements Runner {
   readonly client: AnyClient;
   readonly options: AdapterOptions;
   readonly #run: Client['run'];
-  readonly #forWrites: StatementDefaults & { minIndex: number | undefined; format: 'arrays' };
+  readonly #forRun: AsArrays<RunOptions>;
+  readonly #forWrites: AsArrays<ExecuteOptions>;
 
   constructor(client: AnyClient, options: AdapterOptions & { readonly minIndex?: number }) {
     if (typeof client?.queryRaw !== 'function') {
@@ -115,19 +123,15 @@ export class Connection implements Runner {
     this.client = client;
     this.options = options;
     this.#run = createRun(client.queryRaw, client.execute, 'auto');
-    this.#forWrites = {
-      consistency,
-      timeoutMs,
-      waitForLongWrites,
-      slow,
-      minIndex,
-      format: 'arrays',
-    };
+    this.#forWrites = { timeoutMs, waitForLongWrites, slow, format: 'arrays' };
+    this.#forRun = { ...this.#forWrites, consistency, minIndex };
   }
 
   run(sql: string, params: readonly unknown[], signal?: AbortSignal): Promise<ArrayResult> {
-    const options = signal === undefined ? this.#forWrites : { ...this.#forWrites, signal };
-    const send = mayRead(sql) ? this.#run : this.client.execute;
+    const isWrite = !mayRead(sql);
+    const defaults = isWrite ? this.#forWrites : this.#forRun;
+    const options = signal === undefined ? defaults : { ...defaults, signal };
+    const send = isWrite ? this.client.execute : this.#run;
     return sendLimited(sql, (text) => send(text, params as SqlInput[], options));
   }
 
@@ -152,7 +156,8 @@ export class Connection implements Runner {
 
   /** Sends statements unchanged, as one atomic write. */
   writeAll(statements: readonly Statement[], signal?: AbortSignal): Promise<ArrayResult[]> {
-    return this.client.txn(statements, { ...this.#forWrites, signal });
+    const list = statements.map(({ sql, params }) => ({ sql, params }));
+    return this.client.txn(list, { ...this.#forWrites, signal });
   }
 
   /** Runs a script atomically, and returns the number of its statements. */
@@ -180,7 +185,7 @@ export class Connection implements Runner {
   /** Returns null if the batch must run as a write. */
   async #read(list: readonly OrmStatement[]): Promise<ArrayResult[] | null> {
     const read = async ({ sql, params }: OrmStatement): Promise<ArrayResult> => {
-      const result = await this.client.queryRaw(sql, params as SqlInput[], this.#forWrites);
+      const result = await this.client.queryRaw(sql, params as SqlInput[], forRead(this.#forRun));
       const { columns, rows, index } = result;
       return { rowsAffected: 0, lastInsertRowid: 0, columns, rows, index };
     };
