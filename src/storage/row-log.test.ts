@@ -52,6 +52,22 @@ test.each([false, true])(
   },
 );
 
+test.each([false, true])('the indexes of a restored cluster fit (packs: %s)', async (mayPack) => {
+  const base = 2 ** 47 + 5;
+  const rows = new RowDatabase();
+  const log = createRowLogStore(rows, () => mayPack);
+  log.open();
+  await wait((done) => log.reset(base, 1, done));
+  await wait((done) => log.append(write(entries(base + 1, base + 4, 1)), done));
+  log.compact(base + 1, 1);
+  const reopened = createRowLogStore(rows, () => mayPack);
+  reopened.open();
+  const large = entries(base + 4, base + 4, 2, ROW_PART_BYTES + 1);
+  await wait((done) => reopened.append(write(large), done));
+  const found = createRowLogStore(rows).open().entries;
+  expect(shape(found)).toBe(`${base + 2}/1 ${base + 3}/1 ${base + 4}/2`);
+});
+
 test('a pack that lacks its last entry is CORRUPT', async () => {
   const rows = new RowDatabase();
   const log = createRowLogStore(rows);

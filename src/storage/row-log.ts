@@ -24,6 +24,12 @@ import { decodePack, encodePack, isPack, packBytes } from './row-pack.ts';
 import { blobOf, firstRow, numberOf, type RowStorage } from './row-storage.ts';
 
 /**
+ * A restored or recovered cluster has indexes whose row ids would not be safe integers. From this index on, the ids are
+ * therefore relative to an offset. It is chosen while the log has no rows, and the first row shows it.
+ */
+const OFFSET_FROM = 2 ** 52 / ROW_PARTS_MAX;
+
+/**
  * Makes the log over `storage`, whose tables `log_state` and `log_parts` are this log's.
  *
  * @param mayPack Whether a downgrade to a release that cannot read packs is ruled out.
@@ -45,6 +51,7 @@ class RowLog implements LogStore {
   #stored: HardState = EMPTY_LOG.hardState;
   /** The entries of the last row, if it is a pack. Empty if the next entry starts a new row. */
   #tail: readonly Entry[] = [];
+  #offset: LogIndex = 0;
 
   #open = false;
   #failure: QuorliteError | null = null;
@@ -61,7 +68,8 @@ class RowLog implements LogStore {
     try {
       createTables(this.#storage);
       const { hardState, compacted } = loadState(this.#storage);
-      const { entries, commit, tail } = loadEntries(this.#storage, compacted.index);
+      this.#offset = offsetOf(this.#storage, compacted.index);
+      const { entries, commit, tail } = loadEntries(this.#storage, compacted.index, this.#offset);
       this.#stored = { ...hardState, commit: Math.max(hardState.commit, commit) };
       this.#tail = tail;
       const log = { hardState: this.#stored, compacted, entries, torn: false };
@@ -101,6 +109,7 @@ class RowLog implements LogStore {
     this.#extent.reset(index, term);
     this.#run(done, () => {
       this.#storage.exec('DELETE FROM log_parts');
+      this.#offset = offsetOf(this.#storage, index);
       this.#tail = [];
       this.#writeState();
     });
@@ -127,7 +136,7 @@ class RowLog implements LogStore {
       const first = entries[at++]!;
       if (!mayPack || first.bytes.length > ROW_PART_BYTES) {
         this.#flushState();
-        writeEntry(this.#storage, first.index, first.bytes);
+        writeEntry(this.#storage, first.index - this.#offset, first.bytes);
         this.#tail = [];
         continue;
       }
@@ -141,7 +150,7 @@ class RowLog implements LogStore {
     const { commit } = this.#extent.hardState;
     this.#storage.exec(
       'INSERT OR REPLACE INTO log_parts (id, bytes) SELECT ?, ?',
-      partId(entries[0]!.index, 0),
+      this.#idOf(entries[0]!.index),
       encodePack({ entries, commit }),
     );
     this.#stored = { ...this.#stored, commit };
@@ -150,26 +159,31 @@ class RowLog implements LogStore {
 
   /** Removes the entry `from` and all later ones. */
   #truncate(from: LogIndex): void {
-    this.#storage.exec('DELETE FROM log_parts WHERE id >= ?', partId(from, 0));
+    this.#storage.exec('DELETE FROM log_parts WHERE id >= ?', this.#idOf(from));
     this.#tail = [];
-    const pack = packAcross(this.#storage, from);
+    const pack = packAcross(this.#storage, from, this.#idOf(from));
     if (pack !== null) this.#writeTail(pack.filter(({ index }) => index < from));
   }
 
   /** No byte of a discarded entry may remain, because erasure relies on compaction. */
   #discardBefore(first: LogIndex): void {
-    const pack = packAcross(this.#storage, first);
-    const keptId = partId(pack?.[0]?.index ?? first, 0);
+    const pack = packAcross(this.#storage, first, this.#idOf(first));
+    const keptId = this.#idOf(pack?.[0]?.index ?? first);
     this.#storage.exec('DELETE FROM log_parts WHERE id < ?', keptId);
     this.#tail = this.#tail.filter(({ index }) => index >= first);
     if (pack === null) return;
     const entries = pack.filter(({ index }) => index >= first);
     this.#storage.exec(
       'UPDATE log_parts SET id = ?, bytes = ? WHERE id = ?',
-      partId(first, 0),
+      this.#idOf(first),
       encodePack({ entries, commit: this.#stored.commit }),
       keptId,
     );
+  }
+
+  /** The id of an entry's first row. */
+  #idOf(index: LogIndex): number {
+    return partId(index - this.#offset, 0);
   }
 
   get #hasNewVote(): boolean {
@@ -248,6 +262,13 @@ function loadState(storage: RowStorage): Pick<RecoveredLog, 'hardState' | 'compa
   };
 }
 
+function offsetOf(storage: RowStorage, compacted: LogIndex): LogIndex {
+  if (compacted < OFFSET_FROM) return 0;
+  const first = firstRow(storage, 'SELECT id FROM log_parts ORDER BY id LIMIT 1');
+  if (first === undefined) return compacted;
+  return compacted + 1 - Math.floor(numberOf(first['id']) / ROW_PARTS_MAX);
+}
+
 /**
  * Loads all entries and verifies their checksums (rule D5). Rows are never torn, so a gap is
  * corruption.
@@ -255,6 +276,7 @@ function loadState(storage: RowStorage): Pick<RecoveredLog, 'hardState' | 'compa
 function loadEntries(
   storage: RowStorage,
   compacted: LogIndex,
+  offset: LogIndex,
 ): { entries: Entry[]; commit: LogIndex; tail: readonly Entry[] } {
   const entries: Entry[] = [];
   let commit = 0;
@@ -276,8 +298,8 @@ function loadEntries(
   }
   for (const row of storage.exec('SELECT id, bytes FROM log_parts ORDER BY id')) {
     const id = numberOf(row['id']);
-    const at = Math.floor(id / ROW_PARTS_MAX);
-    const part = id - at * ROW_PARTS_MAX;
+    const at = Math.floor(id / ROW_PARTS_MAX) + offset;
+    const part = id % ROW_PARTS_MAX;
     if (part === 0) finish();
     const bytes = blobOf(row['bytes']);
     if (at !== index || part !== parts.length || bytes === null) {
@@ -294,12 +316,9 @@ function fits(pack: readonly Entry[], next: Entry): boolean {
 }
 
 /** The entries of the pack that holds both `index` and the entry before it, or null if there is none. */
-function packAcross(storage: RowStorage, index: LogIndex): readonly Entry[] | null {
+function packAcross(storage: RowStorage, index: LogIndex, id: number): readonly Entry[] | null {
   const [row] = [
-    ...storage.exec(
-      'SELECT id, bytes FROM log_parts WHERE id < ? ORDER BY id DESC LIMIT 1',
-      partId(index, 0),
-    ),
+    ...storage.exec('SELECT id, bytes FROM log_parts WHERE id < ? ORDER BY id DESC LIMIT 1', id),
   ];
   // A later part of a large entry may look like a pack.
   if (row === undefined || numberOf(row['id']) % ROW_PARTS_MAX !== 0) return null;
@@ -309,21 +328,21 @@ function packAcross(storage: RowStorage, index: LogIndex): readonly Entry[] | nu
   return entries.at(-1)!.index >= index ? entries : null;
 }
 
-function writeEntry(storage: RowStorage, index: LogIndex, bytes: Uint8Array): void {
+function writeEntry(storage: RowStorage, position: number, bytes: Uint8Array): void {
   assert(bytes.length <= ROW_PARTS_MAX * ROW_PART_BYTES, 'an entry fits into its rows');
   for (let part = 0, from = 0; part === 0 || from < bytes.length; part++) {
     const to = Math.min(bytes.length, from + ROW_PART_BYTES);
     storage.exec(
       'INSERT INTO log_parts (id, bytes) SELECT ?, ?',
-      partId(index, part),
+      partId(position, part),
       bytes.subarray(from, to),
     );
     from = to;
   }
 }
 
-function partId(index: LogIndex, part: number): number {
-  const id = index * ROW_PARTS_MAX + part;
+function partId(position: number, part: number): number {
+  const id = position * ROW_PARTS_MAX + part;
   assert(Number.isSafeInteger(id), 'rows of the log are numbered exactly');
   return id;
 }

@@ -1,11 +1,14 @@
 /** A Worker whose databases are backed up to R2 and hibernate quickly. */
 import { type BackupBucket, backups } from '../../src/exports/backup.ts';
 import {
+  connect,
   createWorker,
+  deleteDatabase,
   type NodeConfig,
   QuorliteNode,
   type WorkerHandler,
 } from '../../src/exports/worker.ts';
+import type { ObjectNamespace } from '../../src/runtime/workerd/contract.ts';
 import type { ObjectNode } from '../../src/runtime/workerd/object-server.ts';
 
 const UNREACHABLE = new Proxy({} as BackupBucket, {
@@ -18,6 +21,7 @@ const UNREACHABLE = new Proxy({} as BackupBucket, {
  */
 export class BackedUp extends QuorliteNode {
   protected override readonly sleepMs: number = Number(this.env['SLEEP_MS'] ?? 200);
+  protected override readonly migrations = JSON.parse(String(this.env['MIGRATIONS'] ?? '[]'));
   #fails = false;
 
   override configure(id: number): NodeConfig {
@@ -70,5 +74,27 @@ export class Scheduled extends BackedUp {
   }
 }
 
-const worker: WorkerHandler = createWorker();
+const nodes = createWorker();
+
+/** `/named` reaches a standalone database: a POST runs its body as SQL, a PUT restores it, and a DELETE deletes it. */
+async function useNamed(request: Request, namespace: ObjectNamespace): Promise<unknown> {
+  if (request.method === 'DELETE') return deleteDatabase(namespace, 'named');
+  const db = connect(namespace, { name: 'named' });
+  try {
+    if (request.method === 'PUT') return await db.backups.restore({});
+    const { rows } = await db.execute(await request.text());
+    await db.backups.flush();
+    return rows;
+  } finally {
+    await db.close();
+  }
+}
+
+const worker: WorkerHandler = {
+  async fetch(request, env, ...rest) {
+    if (!request.url.endsWith('/named')) return nodes.fetch(request, env, ...rest);
+    const { QUORLITE } = env as { QUORLITE: ObjectNamespace };
+    return Response.json((await useNamed(request, QUORLITE).catch(({ code }) => code)) ?? null);
+  },
+};
 export default worker;

@@ -36,10 +36,56 @@ test.skipIf(MISSING_MINIFLARE !== '')(
     worker.wipe();
     await worker.start();
     db = patientClient(`${worker.url}/nodes/1`);
+    await expect(db.execute('CREATE TABLE t (n)')).rejects.toMatchObject({
+      code: 'CONFIG_INVALID',
+      hint: expect.stringContaining(cluster),
+    });
+    expect(await db.backups.list()).toMatchObject([{ cluster }]);
     await db.backups.restore({ cluster, key });
+    expect(await numbers(db)).toEqual([1, 2]);
     await worker.kill();
     await worker.start();
     expect(await numbers(db)).toEqual([1, 2]);
     expect(await db.query('SELECT length(v) AS bytes FROM large')).toEqual([{ bytes: 1_900_000 }]);
+  },
+);
+
+test.skipIf(MISSING_MINIFLARE !== '')(
+  'a lost database is migrated after its restore, and only a deleted one starts empty',
+  { timeout: 90_000 },
+  async () => {
+    const migrations = [{ id: 1, name: 't', sql: 'CREATE TABLE t (n)' }];
+    const worker = await MiniflareWorker.create({
+      entry: 'test/runtimes/backup-worker.ts',
+      className: 'BackedUp',
+      buckets: ['BACKUPS'],
+      variables: () => ({
+        OPTIONS: '{}',
+        SLEEP_MS: '3600000',
+        MIGRATIONS: JSON.stringify(migrations),
+      }),
+    });
+    onTestFinished(() => worker.destroy());
+    async function ask(method: string, body: string | null = null): Promise<unknown> {
+      return (await fetch(`${worker.url}/named`, { method, body })).json();
+    }
+    async function loseStorage(): Promise<void> {
+      await worker.kill();
+      worker.wipe();
+      await worker.start();
+      expect(await ask('POST', 'SELECT 1')).toBe('CONFIG_INVALID');
+    }
+    await worker.start();
+    await ask('POST', 'INSERT INTO t VALUES (1)');
+    migrations.push({ id: 2, name: 'm', sql: 'ALTER TABLE t ADD m DEFAULT 2' });
+    await loseStorage();
+    expect(await ask('PUT')).toMatchObject({ undo: null });
+    expect(await ask('POST', 'SELECT * FROM t')).toEqual([{ n: 1, m: 2 }]);
+
+    for (const deleteAfterLoss of [true, false]) {
+      expect(await ask('DELETE')).toBeNull();
+      expect(await ask('POST', 'SELECT * FROM t')).toEqual([]);
+      if (deleteAfterLoss) await loseStorage();
+    }
   },
 );

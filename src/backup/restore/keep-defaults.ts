@@ -9,33 +9,40 @@ import {
 import { rewriteSteps } from '../../node/engine-change/rewrite-steps.ts';
 import { clusterSettings } from '../../node/engine-change/schema.ts';
 import { fastForward } from '../../node/recovery/fast-forward.ts';
-import { quotedName } from '../../sql/names.ts';
+import { foldCase, quotedName } from '../../sql/names.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import { engineOf, SCRATCH_HOST } from '../../state-machine/database/engines.ts';
 import { engineLimits } from '../../state-machine/settings/state.ts';
 import { rewriteRows } from '../../state-machine/steps/engine-change/repairs.ts';
 import { EngineChangeStep } from '../../state-machine/steps/engine-change/step.ts';
+import { QuorliteError } from '../../util/error.ts';
 
-/** Rewrites rows of a replayed database with its own engine, before `target` reads them. Returns warnings. */
+/**
+ * Rewrites rows of a replayed database with its own engine, before `target` reads them. With `tables`, only those.
+ * Throws `NOT_SUPPORTED` if a value would change.
+ */
 export async function keepDefaults(
   machine: StateMachine,
   target: Engine,
   pace: () => Promise<void>,
-): Promise<string[]> {
-  if (machine.lacksEngine || machine.engineName === engineOf(target)) return [];
-  const columns = changedDefaults(machine, target);
-  if (columns.length === 0) return [];
+  tables?: readonly string[],
+): Promise<void> {
+  if (machine.lacksEngine || machine.engineName === engineOf(target)) return;
+  const columns = changedDefaults(machine, target).filter(
+    ({ table }) => tables?.map(foldCase).includes(foldCase(table)) ?? true,
+  );
+  if (columns.length === 0) return;
   // The rows would overwrite the pages that an unfinished restore has staged.
   await fastForward(machine, machine.wall);
-  const warnings: string[] = [];
   for (const column of columns) {
     const isRewritten = !column.isMarked && (await rewrite(machine, column, pace));
     if (isRewritten || !hasChangedRows(machine, target, column)) continue;
-    warnings.push(
-      `older rows of table ${quotedName(column.table)} had ${column.value} in ${quotedName(column.column)}, but this cluster's SQLite reads that default differently: update them, or restore into a data directory`,
+    throw new QuorliteError(
+      'NOT_SUPPORTED',
+      `older rows of table ${quotedName(column.table)} have ${column.value} in ${quotedName(column.column)}, but this cluster's SQLite would read that default differently`,
+      { hint: 'restore into a data directory instead', outcome: 'not-applied' },
     );
   }
-  return warnings;
 }
 
 /** Returns false if SQLite refuses it, as for a constraint with an application's function. */

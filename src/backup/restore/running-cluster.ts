@@ -125,14 +125,12 @@ export async function replaceWith(
   replayed: ReplayedDatabase,
 ): Promise<RestoreResult> {
   const { engine } = node.replica.stateMachine;
-  const changed = await keepDefaults(replayed.machine, engine, pacer(options));
-  for (const warning of changed) options.logger.warn(warning);
+  await keepDefaults(replayed.machine, engine, pacer(options));
   // `requireCompatible` has checked the schema on the cluster's engine.
   replayed.machine.setEngine(node.replica.stateMachine.engineName);
   const floor = Math.min(MAX_FLOOR, versionFloor(options, node, replayed));
   await fastForward(replayed.machine, options.platform.clock.wallMs());
-  const result = await new Replacement(options, node, replayed, floor).run();
-  return changed.length === 0 ? result : { ...result, warnings: [...result.warnings, ...changed] };
+  return new Replacement(options, node, replayed, floor).run();
 }
 
 /** The lower bound for fencing tokens and versions; 0 if the cluster is the backup's and knows its own. */

@@ -92,7 +92,7 @@ export async function restoreTables(
       const source = await restoreSource(replayed, node.database, node.cluster);
       report = source.report;
       const { engine } = node.replica.stateMachine;
-      warnings.push(...(await keepDefaults(source.machine, engine, pacer(options))));
+      await keepDefaults(source.machine, engine, pacer(options), request.tables);
       handle = options.folder.open(`${options.prefix}.tables`, { create: true });
       const marks = await currentMarks(client);
       counted = await exportTables(options, source, request, marks, handle, warnings);

@@ -8,6 +8,7 @@ import {
   closeSockets,
   type SocketContext,
 } from '../../features/devices/workerd/signals.ts';
+import type { Node } from '../../node/node.ts';
 import { numberOf } from '../../storage/row-storage.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { Grant } from '../../wire/access/grant.ts';
@@ -162,6 +163,12 @@ export class QuorliteNode {
       closeSockets(this.#sockets);
       await storage.deleteAlarm();
       await storage.deleteAll!();
+      await node.service.backups?.recordDeletion?.().catch(({ message }) => {
+        node.logger.error('the backups of the deleted database prevent its reuse', {
+          error: message,
+          hint: 'delete it again before you use its name',
+        });
+      });
     });
     return new Response(null, { status: 204 });
   }
@@ -242,7 +249,17 @@ export class QuorliteNode {
 
   #migrate(node: ObjectNode, migrator: Migrator | null, sharing?: SharingDefinition): void {
     const release = this.#hibernation.hold();
-    const migrating = migrateAtStart(node, migrator, sharing).then(() => {
+    const inside = node.service.inside as Node;
+    const migrate = async (): Promise<void> => {
+      await inside.joining.backupCheck.running;
+      if (inside.joining.refusal === null) return migrateAtStart(node, migrator, sharing);
+      // Until a restore, there is no database to migrate.
+      inside.watchers.until(
+        () => !inside.pristine || undefined,
+        () => this.#migrate(node, migrator, sharing),
+      );
+    };
+    const migrating = migrate().then(() => {
       release();
       if (this.#migrating === migrating) this.#migrating = null;
     });

@@ -408,6 +408,27 @@ test("an import leaves alone the indexes that an application's functions have fi
   await expect.poll(stale, { timeout: 20_000 }).toBeUndefined();
 }, 40_000);
 
+test('a restore is refused if it cannot keep the default of older rows', async () => {
+  const site = new Site();
+  const source = await site.begin({}, { engine: PREVIOUS });
+  const file = new TestFile(source);
+  const { connection, exec } = openTestConnection(file);
+  const flags = { deterministic: true, directOnly: false, bigints: false };
+  defineFunction(connection.local, { name: 'abs', argumentCount: 1, ...flags }, () => 'replaced');
+  await exec(`${APPS}; CREATE INDEX marked ON apps (abs(name))`);
+  connection.close();
+  file.releasePins();
+  const { cluster } = await source.client.backups.create();
+
+  const { client: db } = await site.startBeside('target');
+  const refusal = { code: 'NOT_SUPPORTED', message: expect.stringContaining('table "apps"') };
+  await expect(db.backups.restore({ cluster })).rejects.toMatchObject(refusal);
+  await expect(db.backups.restoreTables({ cluster, tables: ['APPS'] })).rejects.toMatchObject(
+    refusal,
+  );
+  await db.backups.restoreTables({ cluster, tables: ['t'] });
+});
+
 /** Imports the pages of a database from the previous engine by command. */
 async function importOldPages(schema: string) {
   const site = new Site();

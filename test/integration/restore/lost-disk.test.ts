@@ -46,7 +46,8 @@ test('a node refuses to start empty beside backups, and each remedy works', asyn
   const site = await lostSite();
   for (const name of ['command', 'option', 'anew'])
     await expect(site.start(name, {})).rejects.toMatchObject(HAS_BACKUPS);
-  await expect(site.start('anew', {}, { multiProcess: true })).rejects.toMatchObject(HAS_BACKUPS);
+  const shared = { dataDir: site.path('anew'), backup: site.backups, multiProcess: true };
+  await expect(startNode({ ...shared, log: 'silent' })).rejects.toMatchObject(HAS_BACKUPS);
 
   await site.restored('command');
   expect(await numbers((await site.start('command')).client)).toEqual([1]);
