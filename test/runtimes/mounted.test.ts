@@ -39,7 +39,7 @@ describe.concurrent('the guides', () => {
         const token = 'the API secret of this test';
         const code = program!.code
           .replaceAll(/\b(8000|3000)\b/g, String(port))
-          .replace('env:DB_SECRET', token);
+          .replace('env:QUORLITE_SECRET_API', token);
         onTestFinished(startProgram(runtime, code));
 
         const url = `http://127.0.0.1:${port}${below}`;
