@@ -14,7 +14,7 @@ beforeAll(() => ensureBuilt());
 const DIFFERENCES = {
   common: lines`
     void $.a.function('twice', (n) => 2 * n) ==> undefined
-    ($.a.exec("PRAGMA key = 'secret'"), 'accepted') ==> accepted
+    $.describe(() => $.a.exec("PRAGMA key = 'secret'")) ==> ["SQLITE_AUTH", "not-applied", undefined]
     $.describe(() => $.a.exec('PRAGMA quorlite_enable_sequence(t)')) ==> ["SQLITE_AUTH", "not-applied", undefined]
     $.describe(() => $.a.exec('INSERT INTO t VALUES (1, 1)')) ==> ["SQLITE_CONSTRAINT_UNIQUE", undefined, undefined]
     $.a.prepare('SELECT sum(twice(a)) a FROM t').get() ==> {a: 12}

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { REPLACEABLE } from '../../../../support/driver-process.ts';
+import { replaceable } from '../../../../support/driver-process.ts';
 import { type ServerRuntime, serverRuntime } from '../../../../support/runtimes.ts';
 
 export const DRIVERS = ['better-sqlite3', 'node-sqlite', 'bun-sqlite'] as const;
@@ -62,7 +62,7 @@ export async function runPrograms(
     const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('QUORLITE_'));
     const options = {
       cwd,
-      env: { ...Object.fromEntries(inherited), ...REPLACEABLE },
+      env: { ...Object.fromEntries(inherited), ...replaceable('run-*') },
       maxBuffer: 2 ** 26,
     };
     const { stdout } = await promisify(execFile)(command!, args, options);
