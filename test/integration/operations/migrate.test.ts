@@ -3,6 +3,7 @@ import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { run, runHere } from '../../support/cli.ts';
+import { openTestConnection } from '../../support/driver-files.ts';
 import { clientOf, clusterOf } from './kit.ts';
 
 async function project(args: readonly string[] = []) {
@@ -89,4 +90,15 @@ test('a baseline runs no SQL, even on log replay, and needs feature level 2', as
   await cluster.start();
   expect((await db.migrate(dir)).applied).toEqual([{ id: 2, name: 'more' }]);
   expect(await db.query('SELECT a FROM t')).toEqual([{ a: 1 }, { a: 2 }]);
+}, 60_000);
+
+test('a dry run copies a database with a table that only the drivers can use', async () => {
+  const { dir, db, write, check } = await project();
+  const { connection, exec } = openTestConnection(null);
+  await exec('CREATE TABLE users (email); CREATE VIRTUAL TABLE words USING fts4 (a)');
+  await db.import(Buffer.concat([...connection.serialize().chunks]), { pages: true });
+  connection.close();
+  await runHere(['migrate', 'new', 'index', '--dir', dir]);
+  write('0001_index.sql', 'CREATE INDEX one ON users (email);');
+  expect((await check()).stdout).toContain('the dry run succeeded');
 }, 60_000);

@@ -439,5 +439,9 @@ async function copy(from: Client, to: Client, options: CallOptions): Promise<voi
   await to.settings.set(Object.fromEntries(settings), options);
   const schema = await from.query('SELECT 1 FROM sqlite_schema LIMIT 1', [], options);
   if (schema.length === 0) return;
-  await to.import(from.export(options));
+  await to.import(from.export(options)).catch((error: QuorliteError) => {
+    if (error.code !== 'NOT_SUPPORTED') throw error;
+    // Only a copy of pages keeps the virtual tables of a drop-in driver, such as FTS4.
+    return to.import(from.export(options), { pages: true });
+  });
 }
