@@ -71,6 +71,10 @@ async function serve(invocation: Invocation): Promise<number> {
   process.stdout.removeAllListeners('error').on('error', () => {});
   const watchdog = new Watchdog(loaded.resolved.limits.diskStallMs, logger);
   announce(loaded, logger);
+  if (env['QUORLITE_BACKUP'] && loaded.resolved.backup === null)
+    logger.warn('a node in memory ignores QUORLITE_BACKUP', {
+      hint: 'pass --backup to back it up',
+    });
   try {
     return await runUntilStopped(invocation, loaded, logger, watchdog);
   } finally {
