@@ -79,7 +79,7 @@ export function resolveConfig(config: NodeConfig, context: ResolveContext = {}):
     listen,
     listenRaft,
     advertise,
-    dataDir: config.dataDir ?? (observe === null ? `./data/node-${id}` : './data/observer'),
+    dataDir: config.dataDir ?? (observe === null ? `./data/node-${id}` : OBSERVER_DATA_DIR),
     storage: config.storage ?? 'file',
     sync: resolveSync(config.sync ?? 'durable'),
     engine: config.engine ?? 'sqlite',
@@ -126,6 +126,9 @@ export function resolveConfig(config: NodeConfig, context: ResolveContext = {}):
   return { ...resolved, warnings: [...findWarnings(config, resolved), ...spaced] };
 }
 
+/** The default `dataDir` of an observer. */
+export const OBSERVER_DATA_DIR = './data/observer';
+
 /** Validates the options `offline`, `shared` and `user` of `startNode`. They are not configuration keys, because they change the node's client. */
 export function checkOffline(
   offline: unknown,
@@ -135,8 +138,8 @@ export function checkOffline(
 ): void {
   if (typeof shared !== 'boolean') throw configError('shared', 'must be true or false');
   if (shared && !(offline && token)) throw configError('shared', 'requires offline and token');
-  if (user !== undefined && !(shared && user && typeof user === 'string'))
-    throw configError('user', 'must be a non-empty string, and requires shared');
+  if (user !== undefined && !(observe && user && typeof user === 'string'))
+    throw configError('user', 'must be a non-empty string, and requires observe');
   if (typeof offline !== 'boolean') throw configError('offline', 'must be true or false');
   if (offline && (observe === undefined || wakeMs)) {
     throw configError('offline', 'requires observe, without wakeMs', {

@@ -35,8 +35,12 @@ export interface ObserverOptions {
   readonly urls: readonly string[];
   /** Null if the cluster requires no token. */
   readonly token: string | TokenFunction | null;
-  /** The subject that the tokens of a shared device must have. */
+  /** The user of the tokens, if it is known in advance. JWTs must have it as their subject. */
   readonly user?: string | undefined;
+  /** Whether the application has chosen the storage, instead of using the default one. See `login.ts`. */
+  readonly hasNamedStorage?: boolean | undefined;
+  /** For a caller that decides itself whether the stored data may be read. See `login.ts`. */
+  readonly ignoresLogin?: boolean | undefined;
   readonly platform: Platform;
   /** Opens connections to the nodes. */
   readonly runtime: ClientRuntime;
@@ -108,8 +112,20 @@ export function newCounters(): ObserverCounters {
   return { snapshots: 0, snapshotPages: 0, feedBytes: 0, entries: 0, feeders: 0, repairs: 0 };
 }
 
+/** Who is using an observer. */
+export interface ObserverLogin {
+  /** False while the stored data may be another user's. */
+  readonly mayRead: boolean;
+  /** With `mayRead`, the user as the cluster has last named it (`StreamWelcome.user`); null if it has not yet. */
+  readonly user: string | null;
+  /** Whether `cluster` was followed with another API secret than the latest one. */
+  hadOtherSecret(cluster: string): boolean;
+}
+
 /** Builds on an observer's state, as offline mode does. */
 export interface ObserverFollower {
+  /** The user of its own stored state (`StreamWelcome.user`), if it knows one. */
+  readonly storedUser: string | undefined;
   /** Entries were applied, or the connection has changed. */
   changed(): void;
   /** Called about ten times a second. */
@@ -125,7 +141,7 @@ export interface ObserverFollower {
 /** A follower's access to its observer. */
 export interface ObserverInside extends Pick<NodeService, 'whenFresh'> {
   readonly machine: StateMachine;
-  /** Whether `machine` has caught up with `cluster`, in this run or an earlier one. */
+  /** Whether `machine` has caught up with `cluster`, in this run or an earlier one, and the login may read it. */
   readonly hasData: boolean;
   /** Whether a source node has sent the pages or confirmed their hash in this run. */
   readonly isVerified: boolean;
@@ -139,6 +155,8 @@ export interface ObserverInside extends Pick<NodeService, 'whenFresh'> {
   readonly boot: string;
   /** The user of the feed's connection (`StreamWelcome.user`); null while there is none. */
   readonly user: string | null;
+  /** A shared replica has none, because its rows name their user. */
+  readonly login?: ObserverLogin;
   readonly connectionError: QuorliteError | null;
   transfer(): Pick<ObserverState, 'downloadProgress' | 'slowLink'>;
   /** The connection that `send` uses, if there is one. */

@@ -50,6 +50,8 @@ export interface FeedersEvents {
   hint(hint: LeaderHint): void;
   /** A feeder is connected. */
   began(url: string, history: string): void;
+  /** The feeder has started a feed, so the connection may read the local data. `token` is set if it came from a function. */
+  accepted(token: string | undefined, user: string, history: string): void;
   /** The feeder was lost, and another node will be tried. */
   lost(url: string, error: QuorliteError): void;
   /** All reachable nodes belong to another cluster, or serve another database at these URLs. */
@@ -88,6 +90,8 @@ export class Feeders implements ConnectionEvents {
   /** Ends the backoff, or adds a hedge. */
   #timer: TimerHandle | null = null;
   #request = 0;
+  /** Whether a frame of that request has arrived. */
+  #isFed = false;
   /** The cluster id in the latest welcome. */
   #history = '';
   /** Send times of the unanswered position requests. Requests are numbered from 1 for each feed. */
@@ -280,6 +284,7 @@ export class Feeders implements ConnectionEvents {
     const { frames } = connection;
     if (this.#request > 0) connection.sendEmpty(StreamFrame.cancel, this.#request);
     this.#request++;
+    this.#isFed = false;
     this.#askTimes = [];
     this.#asksCompleted = 0;
     const request = this.#options.events.request(connection.maxCallBytes);
@@ -322,6 +327,8 @@ export class Feeders implements ConnectionEvents {
     if (this.lastError !== null) this.#begin(feeder.url);
     feeder.failures = 0;
     feeder.history = '';
+    if (!this.#isFed) events.accepted(this.#connection!.issued?.token, this.user, this.#history);
+    this.#isFed = true;
     const part = input.u8() as FeedPart;
     if (part !== FeedPart.position) {
       events.feed(part, input, end);

@@ -56,10 +56,9 @@ export class Freshness {
         request.timeoutMs * (request.waitForLongWrites ? 1 : share),
       );
     const stopTimer = observer.download.timeout(idleMs, share * hardLimitMs(request), () => {
-      if (observer.catchUp.isUsable) return release();
+      if (observer.hasData) return release();
       this.#held.delete(release);
-      const what = `this observer has no data yet: ${observer.waiting()}`;
-      pass(new QuorliteError('NOT_READY', what), null);
+      pass(this.#noData(), null);
     });
     const release = (): void => {
       this.#held.delete(release);
@@ -74,13 +73,26 @@ export class Freshness {
     };
   }
 
+  #noData(): QuorliteError {
+    const { observer } = this.#options;
+    const waiting = observer.waiting();
+    if (!observer.catchUp.isUsable)
+      return new QuorliteError('NOT_READY', `this observer has no data yet: ${waiting}`);
+    const message =
+      "the stored data may be another user's, so it is hidden until the cluster accepts this login";
+    return new QuorliteError('NOT_READY', waiting ? `${message}: ${waiting}` : message, {
+      hint: observer.login.hint,
+    });
+  }
+
   get #positionMs(): number {
     return POSITION_MS + CONNECT_ROUND_TRIPS * this.#options.observer.feeders.link.rttMs;
   }
 
   /** How much longer a read waits for the observer to catch up after its start, in milliseconds. */
   #heldMs({ consistency }: FreshRequest): number {
-    const { catchUp, feeders, download } = this.#options.observer;
+    const { catchUp, feeders, download, login } = this.#options.observer;
+    if (!login.mayRead) return Infinity;
     if (catchUp.isDone) return 0;
     const ms = catchUp.holdsBack(consistency, this.#positionMs, download.progressAt);
     return ms > 0 && catchUp.isUsable && feeders.isOffline ? 0 : ms;
@@ -197,7 +209,7 @@ export class Freshness {
   }
 
   changed(): void {
-    if (!this.#options.observer.catchUp.isUsable) return;
+    if (!this.#options.observer.hasData) return;
     for (const [release, request] of this.#held) if (this.#heldMs(request) <= 0) release();
   }
 

@@ -10,6 +10,8 @@ import {
   OBSERVER_MARKER,
   observedDatabase,
   observerMarker,
+  type StoredLogin,
+  storedLogin,
 } from '../node/recovery/observer-marker.ts';
 import { randomId } from '../platform/contract.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
@@ -25,6 +27,7 @@ type Done = (error: QuorliteError | null) => void;
 
 export class ObserverStore {
   identity: Identity;
+  login: StoredLogin | undefined;
   /** The database that the URLs select, if any. */
   readonly databaseName: string | undefined;
   /** The error message of the last checkpoint; '' if it succeeded. */
@@ -55,6 +58,7 @@ export class ObserverStore {
     }
     this.identity = { ...(known ?? this.#newIdentity()), boot: (known?.boot ?? 0) + 1 };
     store.save(this.identity);
+    this.login = storedLogin(this.identity.promise);
     // The cluster would report this too, but until then the wrong data would be readable.
     if (stored.name !== undefined && stored.name !== this.databaseName) {
       options.logger.warn(
@@ -116,7 +120,17 @@ export class ObserverStore {
    * restart.
    */
   setCluster(cluster: number, database: DatabaseId = MAIN_ID): void {
-    const promise = observerMarker({ id: database, name: this.databaseName }, this.#isShared);
+    const observed = { id: database, name: this.databaseName };
+    this.#save(cluster, observerMarker(observed, this.#isShared, this.login));
+  }
+
+  setLogin(login: StoredLogin): void {
+    const { cluster, promise } = this.identity;
+    this.#save(cluster, observerMarker(observedDatabase(promise)!, this.#isShared, login));
+    this.login = login;
+  }
+
+  #save(cluster: number, promise: string): void {
     if (this.identity.cluster === cluster && this.identity.promise === promise) return;
     this.identity = { ...this.identity, cluster, promise };
     this.#options.storage.identity.save(this.identity);

@@ -38,6 +38,7 @@ import { CreditWindow } from './credit-window.ts';
 import { Download } from './download.ts';
 import { Feeders, type FeedersEvents, type FeedersOptions } from './feeders.ts';
 import { CUT_OFF_MS } from './limits.ts';
+import { Login } from './login.ts';
 import { ObserverStore } from './observer-store.ts';
 import { Resync } from './resync.ts';
 
@@ -48,6 +49,8 @@ const BUSY_POLL_MS = 50;
 export interface ObserverDeps {
   readonly credentials: FeedersOptions['credentials'];
   readonly limits: FeedersOptions['limits'];
+  /** See `ObserverFollower.storedUser`. */
+  storedUser(): string | undefined;
   /** Entries were applied, or the connection to the source node was lost. */
   changed(): void;
   /** An entry of its own database was applied, or the state machine was replaced. */
@@ -67,6 +70,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
   readonly stored: ApplyWaiters;
   readonly lag: LagMeter = new LagMeter(() => this.#options.platform.clock);
   readonly store: ObserverStore;
+  readonly login: Login;
   readonly feeders: Feeders;
   readonly download: Download;
   readonly counters: ObserverCounters = newCounters();
@@ -128,6 +132,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
     this.applier = new Applier(this);
     const { urls, runtime } = options;
     const { credentials, limits } = deps;
+    this.login = new Login(options, this.store, credentials, () => deps.changed());
     this.feeders = new Feeders({ urls, credentials, runtime, limits, events: this });
     this.download = new Download(options.platform, {
       link: () => this.feeders.link,
@@ -138,6 +143,11 @@ export class Observer implements FeedersEvents, ApplierDeps {
 
   get keyChange(): Eraser['keyChange'] {
     return this.#eraser.keyChange;
+  }
+
+  /** See `ObserverInside.hasData`. */
+  get hasData(): boolean {
+    return this.catchUp.isUsable && this.login.mayRead;
   }
 
   get isDownloading(): boolean {
@@ -221,6 +231,19 @@ export class Observer implements FeedersEvents, ApplierDeps {
     this.logger.info('replicating from source node', { url, index: this.machine.applied.index });
   }
 
+  accepted(token: string | undefined, user: string, history: string): void {
+    this.#updateLogin(() => this.login.accepted(token, user, history));
+  }
+
+  #updateLogin(update: () => void): void {
+    try {
+      update();
+    } catch (error) {
+      this.failed(asQuorliteError(error));
+    }
+    this.#deps.changed();
+  }
+
   lost(url: string, error: QuorliteError): void {
     const { code, message: reason } = error;
     if (reason !== this.#lastLossReason)
@@ -231,7 +254,10 @@ export class Observer implements FeedersEvents, ApplierDeps {
     this.#resync.interrupt();
     if (code === 'ENGINE_MISMATCH') this.#offerNextEngine();
     if (namesPrevious(reason)) this.#downloadPrevious();
-    this.#deps.changed();
+    this.#updateLogin(() => {
+      this.login.failed(error);
+      if (this.feeders.isOffline) this.login.adopt(error, this.#deps.storedUser());
+    });
   }
 
   /** If the download fails, the next refused feed repeats it. */
@@ -598,6 +624,7 @@ export class Observer implements FeedersEvents, ApplierDeps {
     this.#stopped = true;
     this.#schedule.stop();
     this.catchUp.stop();
+    this.login.close();
     this.feeders.close();
     this.#resync.fail(new QuorliteError('SHUTTING_DOWN', 'this observer is shutting down'));
   }

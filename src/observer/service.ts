@@ -4,7 +4,6 @@
  */
 
 import { LocalError } from '../client/local-error.ts';
-import { credentialsFor } from '../client/remote/credentials.ts';
 import { DEFAULT_REMOTE_LIMITS } from '../client/remote/limits.ts';
 import type {
   AdminRequest,
@@ -54,6 +53,7 @@ import type {
 import { isMoving, isSlow } from './download.ts';
 import { Freshness } from './freshness.ts';
 import { ASK_MS, FEED_LIMITS, SHUTDOWN_MS } from './limits.ts';
+import { loginCredentials } from './login.ts';
 import { Observer, type ObserverDeps } from './observer.ts';
 import { whenAppliedLocally } from './own-writes.ts';
 import { observerMetrics, observerStatus } from './reports.ts';
@@ -104,8 +104,8 @@ class Service implements ObserverService, ObserverDeps {
 
   constructor(options: ObserverOptions) {
     this.#options = options;
-    const { platform, limits, token, runtime, wakeMs } = options;
-    this.credentials = credentialsFor(token, runtime);
+    const { platform, limits, wakeMs } = options;
+    this.credentials = loginCredentials(options);
     this.limits = wakeMs > 0 ? { ...FEED_LIMITS, idleMs: Math.max(30_000, wakeMs) } : FEED_LIMITS;
     this.#observer = new Observer(options, this);
     const observer = this.#observer;
@@ -176,7 +176,7 @@ class Service implements ObserverService, ObserverDeps {
         return observer.machine;
       },
       get hasData() {
-        return observer.catchUp.isUsable;
+        return observer.hasData;
       },
       get isVerified() {
         return observer.isVerified;
@@ -202,6 +202,7 @@ class Service implements ObserverService, ObserverDeps {
       get sendLink() {
         return client.link;
       },
+      login: observer.login,
       boot: `${store.identity.replica}.${store.identity.boot}`,
       transfer: () => this.#transfer(),
       threads: this.#gate.threads,
@@ -250,6 +251,10 @@ class Service implements ObserverService, ObserverDeps {
       this.#observer.askForGap();
       if (awake || this.#gate.pending > 0 || this.#gate.streams.size > 0) this.#tickSoon();
     });
+  }
+
+  storedUser(): string | undefined {
+    return this.#follower?.storedUser;
   }
 
   // Events from the replication core.

@@ -185,8 +185,6 @@ export const searchInSchema = 7;
 export const generatedChains = 7;
 /** A sharing definition can have `cascades` and `newGroupIf`. The outcome of an uploaded action has its row counts. */
 export const sharingCascades = 7;
-/** The outbox of an offline device has format 3, with its provisional ids. Below, the device can be rolled back. */
-export const storedIds = 7;
 /** UPDATE and DELETE fail if their LIMIT selects only some of the equal rows of a view. */
 export const limitedViews = 7;
 /** The first statement on an fts5vocab table fails with its own error, as later ones do. */

@@ -92,8 +92,9 @@ describe.skipIf(NO_CHROMIUM !== null)(
         await server.client.batch(
           "CREATE TABLE t (v TEXT PRIMARY KEY); INSERT INTO t VALUES ('canary-row')",
         );
-        const online = { storage, observe: [server.url], token: TOKEN, offline: true };
-        const offline = { ...online, observe: [`http://127.0.0.1:${unusedPort}`] };
+        const unreachable = `http://127.0.0.1:${unusedPort}`;
+        const online = { storage, observe: [server.url, unreachable], token: TOKEN, offline: true };
+        const offline = { ...online, observe: [unreachable] };
         const page = await (await newProfile())();
         const insert = (value: string): string =>
           `node.client.execute("INSERT INTO t VALUES ('${value}')")`;

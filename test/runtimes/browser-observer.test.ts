@@ -13,7 +13,7 @@ import {
   serveFiles,
 } from '../support/chromium.ts';
 import { type GuardedCluster, startGuardedCluster, TOKEN } from '../support/guarded-cluster.ts';
-import { eventually } from '../support/process-cluster.ts';
+import { eventually, freePorts } from '../support/process-cluster.ts';
 import { proves } from '../support/proves.ts';
 
 const TIMEOUT_MS = 60_000;
@@ -131,7 +131,9 @@ describe.skipIf(NO_CHROMIUM !== null)(
         'resumes from its stored data, even without the servers: %s',
         async (storage) => {
           const page = await openTab();
-          expect(await observe(page, `storage: ${storage}`)).toBe(true);
+          const unreachable = `http://127.0.0.1:${(await freePorts(1))[0]}`;
+          const urls = JSON.stringify([...cluster.urls, unreachable]);
+          expect(await observe(page, `storage: ${storage}, observe: ${urls}`)).toBe(true);
           await write(page, 'from the page');
           expect(await stale(page, LAST)).toEqual([{ text: 'from the page' }]);
           await cluster.nodes[1]!.client.execute(
@@ -143,7 +145,7 @@ describe.skipIf(NO_CHROMIUM !== null)(
 
           await page.reload();
           await load(page);
-          await observe(page, `storage: ${storage}, observe: ['http://127.0.0.1:9']`);
+          await observe(page, `storage: ${storage}, observe: ['${unreachable}']`);
           expect(await stale(page, LAST)).toEqual([{ text: 'from a server' }]);
           const call = "node.client.execute('DELETE FROM notes', [], { timeoutMs: 500 })";
           expect(await failure(page, call)).toMatchObject({ code: 'NO_QUORUM' });
@@ -154,6 +156,20 @@ describe.skipIf(NO_CHROMIUM !== null)(
           await agree(page);
         },
       );
+
+      test("refuses a tab with another token or other URLs, which would get the first one's rows", async () => {
+        const [first, second] = [await openTab(), await openTab()];
+        await observe(first);
+        for (const config of [
+          "token: 'another token'",
+          `observe: ['${cluster.urls[0]}/databases/other']`,
+        ]) {
+          const options = JSON.stringify({ observe: cluster.urls, token: TOKEN });
+          const start = `Q.startNode({ ...${options}, ${config} })`;
+          expect(await failure(second, start)).toMatchObject({ code: 'FORBIDDEN' });
+        }
+        expect(await observe(second, `observe: ['${cluster.urls[0]}']`)).toBe(false);
+      });
 
       test('runs live queries in the page, and updates them for writes at servers', async () => {
         const { client } = cluster.nodes[0]!;
@@ -205,7 +221,7 @@ describe.skipIf(NO_CHROMIUM !== null)(
 
       test('calls the token function of the tab that runs it, also after a takeover', async () => {
         // The first call throws, and the second returns a wrong token.
-        const config = `token: async ({ refused }) => {
+        const config = `user: 'ann', token: async ({ refused }) => {
           (globalThis.calls ??= []).push(refused);
           if (calls.length === 1) throw new Error('offline');
           return refused ? ${JSON.stringify(TOKEN)} : 'a wrong token';

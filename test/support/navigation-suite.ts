@@ -176,9 +176,11 @@ async function openApp(site: Site, kind: Kind, inWorker: boolean, usualBuild = '
   }
 
   async function start(tab: SiteTab, options = '', build = usualBuild): Promise<void> {
+    // Earlier releases accept `user` only on a shared device.
+    const user = isDevice && !build ? "user: 'ada'," : '';
     await tab.evaluate(`globalThis.node ? 0 : import('${build}/quorlite.js').then(async (Q) => {
       globalThis.Q = Q;
-      globalThis.node = await Q.startNode({ ...${JSON.stringify(common)}, ${remote ? tokenOption : ''} ${options} });
+      globalThis.node = await Q.startNode({ ...${JSON.stringify(common)}, ${user} ${remote ? tokenOption : ''} ${options} });
       globalThis.add = (id, limits = { timeoutMs: 60000 }) => ${add}.then(() => 'ok', ({ code, outcome }) => code + ' ' + outcome);
       globalThis.ids = () => node.client.queryColumn('${IDS}', [], { timeoutMs: 60000 });
       globalThis.onRestore = () => (globalThis.firstRead = ids().catch(({ code }) => code));

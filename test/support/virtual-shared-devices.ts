@@ -48,6 +48,9 @@ export class SharedDevice {
   cluster: RestoringCluster;
   /** Read at each start. */
   subject: string;
+  urls = [urlOf(1)];
+  /** See `SyncLink`. */
+  hasOtherUser = false;
   isConnected = true;
   bytesPerMs = Infinity;
   /** The responses of this kind wait. */
@@ -81,7 +84,7 @@ export class SharedDevice {
 
   async #open(runtime: VirtualProcess): Promise<OfflineNode> {
     const link = this.#link();
-    const given = { urls: [urlOf(1)], engine: engineUnderTest() };
+    const given = { urls: this.urls, engine: engineUnderTest() };
     this.replica = openVirtualObserver(runtime, given, (options) =>
       openSharedReplica({ ...options, link }),
     );
@@ -92,8 +95,12 @@ export class SharedDevice {
     const { subject } = this;
     const user = `user of ${subject}`;
     const member = () => this.cluster.opened(1).service;
+    const hasOtherUser = (): boolean => this.hasOtherUser;
     return {
       subject,
+      get hasOtherUser() {
+        return hasOtherUser();
+      },
       status: null,
       pull: (body, waits, done) => {
         this.sent.waits = waits;

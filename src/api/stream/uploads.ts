@@ -1,8 +1,7 @@
 /** Binds the writes from a device's outbox to the user, cluster and database that they were made for. */
 
-import { sha256 } from '@noble/hashes/sha2.js';
 import { QuorliteError } from '../../util/error.ts';
-import { hexOf } from '../../util/hex.ts';
+import { userId } from '../../wire/access/user-id.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import { type DatabaseId, MAIN_ID } from '../../wire/databases.ts';
 import { originOf } from '../../wire/position.ts';
@@ -10,13 +9,11 @@ import { UPLOAD_HEAD } from '../../wire/upload.ts';
 import type { Caller } from '../access/contract.ts';
 import type { RequestContext } from './contract.ts';
 
-const USER_BYTES = 12;
-
 /** A hash of a token's name or a JWT's subject, which stays the same when it is renewed; '' for the API secret. */
 export function userOf(caller: Pick<Caller, 'holder'> | undefined): string {
   const { kind, name } = caller?.holder ?? {};
   if (kind !== 'token' && kind !== 'jwt') return '';
-  return hexOf(sha256(new TextEncoder().encode(`${kind}:${name}`)).subarray(0, USER_BYTES));
+  return userId(kind, name!);
 }
 
 /** Throws `FORBIDDEN`, `CLUSTER_MISMATCH` or `BAD_REQUEST`. */

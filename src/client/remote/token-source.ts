@@ -45,6 +45,10 @@ interface TokenCache {
 }
 
 export class TokenSource {
+  /** The latest token that the function has returned for this source's user, also if it has expired or was refused. */
+  lastToken: string | null = null;
+  /** Whether the function has returned another user's token since. */
+  hasOtherUser = false;
   readonly #getToken: TokenFunction;
   readonly #clock: ClientClock;
   readonly #userOf: ((token: string) => string) | undefined;
@@ -252,10 +256,12 @@ export class TokenSource {
     const issued =
       token === this.#cache.current?.token ? this.#cache.current : issuedOf(token, claims);
     const user = this.#userOf?.(token) ?? (claims && String(claims['sub']));
-    if (this.#cache.user !== undefined && user !== this.#cache.user) {
+    this.hasOtherUser = this.#cache.user !== undefined && user !== this.#cache.user;
+    if (this.hasOtherUser) {
       this.#failed(call, otherUser());
       return;
     }
+    this.lastToken = token;
     const isEarly = this.#rechecked === call && this.#now < this.#cache.renewAt;
     // A JWT with the same grant would only cause a reconnection, which restarts an observer's download.
     if (isEarly && claims !== null && issued.holder === this.#cache.current?.holder) {
@@ -358,6 +364,12 @@ function claimsOf(token: string): Claims | null {
   } catch {
     return null;
   }
+}
+
+/** The unverified subject of a JWT, or null for any other token. */
+export function subjectOf(token: string): string | null {
+  const claims = claimsOf(token);
+  return claims && String(claims['sub']);
 }
 
 /** The name of the claim with the grant is a node's setting, so every claim that could be it counts. */

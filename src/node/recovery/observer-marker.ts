@@ -11,10 +11,30 @@ export interface ObservedDatabase {
   readonly name?: string | undefined;
 }
 
+/** The last login that the cluster has accepted for the data (`observer/login.ts`). Releases before 0.8 ignore and remove it. */
+export interface StoredLogin {
+  /** Hashes of its URLs, and of its user or token. */
+  readonly urls: readonly string[];
+  readonly holder: string;
+  /** `StreamWelcome.user`. Absent until the login has connected. */
+  readonly user?: string;
+  /** For each cluster that was followed with an API secret, a hash of that secret. The latest is last. */
+  readonly secrets: readonly (readonly [cluster: string, digest: string])[];
+}
+
 /** Releases before 0.4 refuse the marker of another database than `main`. */
-export function observerMarker(database: ObservedDatabase, isShared: boolean = false): string {
+export function observerMarker(
+  database: ObservedDatabase,
+  isShared: boolean = false,
+  login?: StoredLogin,
+): string {
   if (isShared) return `${SHARED_PREFIX},"database":${JSON.stringify(database)}}`;
-  return database.id === MAIN_ID ? OBSERVER_MARKER : JSON.stringify({ observer: true, database });
+  return JSON.stringify({ observer: true, ...(database.id !== MAIN_ID && { database }), login });
+}
+
+/** `promise` must be an observer's. */
+export function storedLogin(promise: string): StoredLogin | undefined {
+  return JSON.parse(promise).login;
 }
 
 export function isSharedMarker(promise: string): boolean {

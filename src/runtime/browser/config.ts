@@ -42,8 +42,9 @@ export interface BrowserNodeConfig
    */
   readonly shared?: boolean | undefined;
   /**
-   * With `shared`: the `sub` of the user's JWTs. A device shows no rows until it knows its user, so set this to start
-   * while a `token` function cannot return. Default: the `sub` of the first token.
+   * With `observe`: the id of the signed-in user, which is the `sub` of their JWTs. Stored rows are hidden until the user is
+   * known, so set this to start offline if a `token` function needs a connection, or returns changing tokens that are not
+   * JWTs. Default: the `sub` of the first token, or else that token itself.
    */
   readonly user?: string | undefined;
 }

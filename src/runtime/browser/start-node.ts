@@ -63,8 +63,8 @@ export interface BrowserNode<S extends SharingDefinition = SharingDefinition> {
  *
  * Rejects with `CONFIG_INVALID`, `CORRUPT`, `ENCRYPTION_KEY`, `STORAGE_FAILED` or `NOT_SUPPORTED`, or with `NOT_READY`
  * if a script or `.wasm` file cannot be loaded. For the worker's first script, that code is `STORAGE_FAILED`.
- * With `shared`, it rejects with `FORBIDDEN` while another user's tab has the storage, and with `UNAUTHENTICATED` if
- * there is neither a `user` nor a token.
+ * With `observe`, it rejects with `FORBIDDEN` while a tab with another user or other URLs has the storage, and with
+ * `UNAUTHENTICATED` if it needs the option `user` because the `token` function fails.
  *
  * @example
  * const node = await startNode();
@@ -83,6 +83,7 @@ export async function startNode(config: BrowserNodeConfig = {}): Promise<Browser
   const offlineCode = config.offline
     ? import('../../features/devices/browser/offline-driver.ts')
     : null;
+  const userCode = config.observe ? import('./tabs/same-user.ts') : null;
   let started: () => void = () => {};
   let failed: (error: QuorliteError) => void = () => {};
   const begun = new Promise<void>((resolve, reject) => {
@@ -101,8 +102,7 @@ export async function startNode(config: BrowserNodeConfig = {}): Promise<Browser
   async function prepare(ended: AbortSignal): Promise<StartHost> {
     const isFirst = hostConfig === undefined;
     let complete = hostConfig ?? (await withStorage(config, inWorker));
-    if (config.shared && offlineCode)
-      complete = await (await offlineCode).withSameUser(complete, tab, ended);
+    if (userCode) complete = await (await userCode).withSameUser(complete, tab, ended);
     // A page that resumes keeps its storage and its user.
     hostConfig = complete;
     if (isFirst && inWorker && isDurable) void checkSiteData(host, canFreeze);
@@ -131,7 +131,7 @@ export async function startNode(config: BrowserNodeConfig = {}): Promise<Browser
   let offline: OfflineNode | undefined;
   try {
     host.begin(isDurable, () => standby?.canReplace ?? true);
-    const [code] = await Promise.all([offlineCode, begun]);
+    const [code] = await Promise.all([offlineCode, userCode, begun]);
     offline = await code?.openTabClients(tab, config);
   } catch (error) {
     host.shutdown();

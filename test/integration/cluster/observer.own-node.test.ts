@@ -8,7 +8,7 @@ import type { RunningNode } from '../../../src/runtime/servers/running-node.ts';
 import { type ClientUnderTest, testClient } from '../../support/conformance/client.ts';
 import { engineUnderTest } from '../../support/engine.ts';
 import { type GuardedCluster, startGuardedCluster, TOKEN } from '../../support/guarded-cluster.ts';
-import { eventually } from '../../support/process-cluster.ts';
+import { eventually, freePorts } from '../../support/process-cluster.ts';
 import { proves } from '../../support/proves.ts';
 import { withShortTimeout } from '../../support/short-timeout.ts';
 
@@ -109,10 +109,14 @@ describe('an observer in Node.js', proves('Read replicas', 'Node 20'), () => {
   test('resumes from its stored state after a restart, even while the cluster is unreachable', async () => {
     const before = await sameHash();
     await observer.shutdown();
+    const unreachable = `http://127.0.0.1:${(await freePorts(1))[0]}`;
+    observer = await observe(cluster, 'observer', { observe: [...cluster.urls, unreachable] });
+    await observer.client.ready();
+    await observer.shutdown();
     await cluster.nodes[0]!.client.execute("INSERT INTO t (v) VALUES ('meanwhile')");
     // With the cluster unreachable, stale reads use the stored data and other calls fail with a
     // reason.
-    const alone = await observe(cluster, 'observer', { observe: ['http://127.0.0.1:9'] });
+    const alone = await observe(cluster, 'observer', { observe: [unreachable] });
     expect(alone.service.databaseHash()).toEqual(before);
     expect(
       await alone.client.query('SELECT count(*) AS n FROM t', [], { consistency: 'stale' }),

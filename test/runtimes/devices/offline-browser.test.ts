@@ -341,13 +341,13 @@ describe
         const { token } = await server.client.tokens.create('device', {
           rights: ['observe', 'edit'],
         });
-        const page = await openTab(`token: () => '${token}'`);
+        const page = await openTab(`user: 'ann', token: () => '${token}'`);
         await page.evaluate("add('a')");
         await valueIn(page, 'outcomes').toEqual({ a: 1 });
         await page.reload();
         await start(
           page,
-          "token: async () => globalThis.token ?? Promise.reject(new Error('logged out'))",
+          "user: 'ann', token: async () => globalThis.token ?? Promise.reject(new Error('logged out'))",
         );
         await page.evaluate("add('b')");
         await valueIn(page, 'node.sync.status().lastError?.message').toContain('logged out');

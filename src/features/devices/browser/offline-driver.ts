@@ -10,8 +10,6 @@ import { openOfflineClients } from '../offline/client.ts';
 import type { OfflineNode } from '../offline/contract.ts';
 import { CALL_PREFIX, READ_PREFIX } from '../offline/protocol.ts';
 
-export { withSameUser } from '../../../runtime/browser/tabs/same-user.ts';
-
 /** Workers have no `persist`. */
 interface PageStorage {
   persist?(): Promise<boolean>;

@@ -119,13 +119,13 @@ export interface Sync<S extends SharingDefinition = SharingDefinition> {
    * was deleted meanwhile. It includes the writes of the last minute. Returns a function that removes the listener.
    */
   onConflict(listener: (write: ConflictingWrite) => void): () => void;
-  /** Lists the writes that wait for the cluster, oldest first. */
+  /** Lists this user's writes that wait for the cluster, oldest first. */
   pending(options?: CallOptions): Promise<WithCall<QueuedWrite, S>[]>;
-  /** Lists the rejected writes that have not been dismissed, oldest first. */
+  /** Lists this user's rejected writes that have not been dismissed, oldest first. */
   rejected(options?: CallOptions): Promise<WithCall<RejectedWrite, S>[]>;
   /** Deletes a rejected write from the outbox. Does nothing if there is none with this id. */
   dismiss(id: number, options?: CallOptions): Promise<void>;
-  /** Sends the writes of a held outbox to the current cluster, as the current user. Does nothing unless it is held. A change of user needs a connection, and fails with `FORBIDDEN` on a shared device. */
+  /** Sends the writes of a held outbox to the current cluster. Does nothing unless it is held. Fails with `FORBIDDEN` if they are another user's. */
   resume(options?: CallOptions): Promise<void>;
   /** Gives up all pending writes. They become rejected writes with the code `ABORTED`. */
   discard(options?: CallOptions): Promise<void>;

@@ -28,6 +28,7 @@ import { asQuorliteError, QuorliteError } from '../../../util/error.ts';
 import { hexOf } from '../../../util/hex.ts';
 import { releaseOf } from '../../../wire/feature-level.ts';
 import { Op } from '../../../wire/operation.ts';
+import { parseOrigin } from '../../../wire/position.ts';
 import { decodeOutcome, encodeOutcome } from '../../../wire/result.ts';
 import * as Since from '../../../wire/since.ts';
 import {
@@ -39,7 +40,7 @@ import {
 import { epochPrefix, startOfEpoch } from '../../../wire/upload-epochs.ts';
 import type { HoldReason, SharedDataStatus } from './contract.ts';
 import { LocalReads } from './local-reads.ts';
-import { Outbox, UNKNOWN_USER, type Write } from './outbox.ts';
+import { type Author, Outbox, UNKNOWN_USER, type Write } from './outbox.ts';
 import { Overlay } from './overlay.ts';
 import type { TransferStatus } from './protocol.ts';
 import { UploadProgress } from './replica-reads.ts';
@@ -78,9 +79,7 @@ export type DeviceOptions = Pick<
 };
 type Done = (error: QuorliteError | null) => void;
 
-export interface Runner extends Pick<WriteRunner, 'rebase' | 'runFirst'> {
-  readonly ids?: WriteRunner['ids'];
-}
+export type Runner = Pick<WriteRunner, 'rebase' | 'runFirst'>;
 
 /** What a replica with only one user's rows adds to `ObserverInside` (`sharing/device/replica.ts`). */
 export interface DeviceSharing {
@@ -117,7 +116,7 @@ export class Device implements ObserverFollower {
   readonly #runner: Runner;
   readonly #uploader: Uploader;
   #epoch: { readonly id: string; readonly startedAt: number; sequence: number } | null = null;
-  /** The user of the latest connection in this run, or of a shared replica's rows. */
+  /** The user of the login's latest connection, or of a shared replica's rows. */
   #user: string | null = null;
   #isOnline = false;
   /** Reports a restore that needed no hold, until the next upload. */
@@ -151,13 +150,8 @@ export class Device implements ObserverFollower {
     this.#runner =
       this.sharing?.start(this.#overlay, this.outbox) ??
       new WriteRunner(this.#overlay, this.outbox);
-    this.reads = new LocalReads(
-      this.#overlay,
-      options,
-      observer.threads,
-      (sql, result, deliver) =>
-        this.#runner.ids?.queried(sql, result) ? this.flush(deliver) : deliver(null),
-      (request, done) => this.#checkSchema(request, done),
+    this.reads = new LocalReads(this.#overlay, options, observer.threads, (request, done) =>
+      this.#checkSchema(request, done),
     );
     this.#uploader = new Uploader({
       outbox: this.outbox,
@@ -175,6 +169,39 @@ export class Device implements ObserverFollower {
 
   get isOnline(): boolean {
     return this.#isOnline;
+  }
+
+  get storedUser(): string | undefined {
+    const { user } = this.outbox.owner;
+    return user === UNKNOWN_USER ? undefined : user;
+  }
+
+  /** The user whose writes `sync` shows. See `DeviceSharing.viewer`. */
+  get viewer(): string | null | undefined {
+    const { login } = this.#observer;
+    if (login === undefined) return this.sharing!.viewer();
+    return login.mayRead ? (login.user ?? this.outbox.owner.user) : undefined;
+  }
+
+  /** A device hides the writes of its other users. */
+  shows(author: Author): boolean {
+    const { viewer } = this;
+    if (typeof viewer !== 'string') return false;
+    return [viewer, UNKNOWN_USER].includes(author.user) && !this.#hadOtherSecret(author);
+  }
+
+  /** An API secret names no user, so the holders of two clusters' secrets count as different ones. */
+  #hadOtherSecret({ cluster, user }: Author): boolean {
+    const { login } = this.#observer;
+    if (user !== '' || !login?.hadOtherSecret(parseOrigin(cluster).cluster)) return false;
+    return !this.#wasMovedFrom(cluster);
+  }
+
+  #wasMovedFrom(origin: string): boolean {
+    const { modules } = this.#observer.machine;
+    const origins =
+      this.sharing?.origins ?? modules?.recordsIfAny(arrival)?.committed('', 0)?.origins;
+    return origins?.includes(origin) === true;
   }
 
   get lastError(): QuorliteError | null {
@@ -312,10 +339,9 @@ export class Device implements ObserverFollower {
         `the write was not queued, because the outbox is held: ${this.held}`,
         {
           retryable: false,
-          hint:
-            this.sharing && this.#isOtherUser
-              ? OTHER_USER_HINT
-              : 'call sync.resume() to send the pending writes anyway, or sync.discard() to give them up',
+          hint: this.#isOtherUser
+            ? OTHER_USER_HINT
+            : 'call sync.resume() to send the pending writes anyway, or sync.discard() to give them up',
         },
       );
     }
@@ -410,31 +436,16 @@ export class Device implements ObserverFollower {
     this.changed();
   }
 
-  /** Like `whenReady`. Before the outbox changes its user, the replica must show what the previous one has sent. */
-  whenResumable(deadline: Deadline, run: Done): () => void {
-    if (this.held === null || !this.#isOtherUser) return this.whenReady(deadline, run);
-    if (this.sharing) return this.whenReady(deadline, run);
-    let leave: (() => void) | undefined;
-    const request = { consistency: 'linearizable', ...deadlineOf(deadline) } as const;
-    const stop = this.#observer.whenFresh(request, (error) => {
-      if (error !== null) run(error);
-      else leave = this.whenReady({ timeoutMs: deadline.timeoutMs }, run);
-    });
-    return () => {
-      stop();
-      leave?.();
-    };
-  }
-
   get #isOtherUser(): boolean {
-    return this.#user !== null && this.#user !== this.outbox.owner.user;
+    const { owner } = this.outbox;
+    return (this.#user !== null && this.#user !== owner.user) || this.#hadOtherSecret(owner);
   }
 
-  /** See `Sync.resume`. Call it from `whenResumable`. */
+  /** See `Sync.resume`. Call it from `whenReady`. */
   resume(): void {
     if (this.held === null) return;
-    if (this.sharing && this.#isOtherUser) {
-      throw new QuorliteError('FORBIDDEN', 'the pending actions belong to another user', {
+    if (this.#isOtherUser) {
+      throw new QuorliteError('FORBIDDEN', 'the pending writes belong to another user', {
         hint: OTHER_USER_HINT,
       });
     }
@@ -442,18 +453,6 @@ export class Device implements ObserverFollower {
     const { machine } = this.#observer;
     const progress = new UploadProgress(machine, outbox.owner.user);
     this.#horizon = progress.horizon;
-    // The cluster tracks each user separately, so it would apply a write again whose response was lost.
-    for (const write of this.#isOtherUser ? [...outbox.pending.values()] : []) {
-      const outcome = progress.outcomeOf(write);
-      if (outcome === null) break;
-      const { index } = machine.applied;
-      outbox.settle({
-        id: write.id,
-        index,
-        time: this.#wallMs,
-        outcome: explained(write, outcome),
-      });
-    }
     this.#adopt();
     this.#epoch = null;
     for (const write of outbox.pending.values())
@@ -492,8 +491,8 @@ export class Device implements ObserverFollower {
 
   changed(): void {
     if (this.failure !== null) return;
-    const { user, machine, hasData } = this.#observer;
-    const knownUser = this.sharing?.user ?? user;
+    const { user, login, machine, hasData } = this.#observer;
+    const knownUser = this.sharing?.user ?? user ?? (login?.mayRead ? login.user : null);
     if (knownUser !== null && knownUser !== this.#user) {
       this.#user = knownUser;
       this.#isDirty = true;
@@ -554,7 +553,7 @@ export class Device implements ObserverFollower {
   /** Decides whether the outbox is held. Returns the replica's progress, or null if it is held. */
   #updateHold(machine: StateMachine): UploadProgress | null {
     const { outbox } = this;
-    this.#followMove(machine);
+    this.#followMove();
     const [first] = outbox.pending.values();
     const { cluster } = this.#observer;
     const user = this.#user ?? outbox.owner.user;
@@ -584,12 +583,10 @@ export class Device implements ObserverFollower {
   }
 
   /** A database that was moved here has the whole record of its uploads, so the outbox continues where it was. */
-  #followMove({ modules }: StateMachine): void {
+  #followMove(): void {
     const { outbox } = this;
     const { cluster } = this.#observer;
-    const origins =
-      this.sharing?.origins ?? modules?.recordsIfAny(arrival)?.committed('', 0)?.origins;
-    if (cluster === outbox.owner.cluster || !origins?.includes(outbox.owner.cluster)) return;
+    if (cluster === outbox.owner.cluster || !this.#wasMovedFrom(outbox.owner.cluster)) return;
     // Their log indexes mean nothing here, and the replica contains them.
     for (const id of [...outbox.applied.keys()]) outbox.remove(id);
     outbox.setOwner({ ...outbox.owner, cluster, afterIndex: 0 });

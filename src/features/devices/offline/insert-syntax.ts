@@ -84,7 +84,7 @@ export function calls(tokens: readonly Token[], functions: RegExp): boolean {
 export function readsColumn(tokens: readonly Token[]): boolean {
   return tokens.some(
     ({ word }, at) =>
-      /^[A-Z_"`[\u0080-\uffff]/.test(word) &&
+      /^(?!X')[A-Z_"`[\u0080-\uffff]/.test(word) &&
       !/^(AS|NULL|TRUE|FALSE|CURRENT_(DATE|TIME|TIMESTAMP))$/.test(word) &&
       tokens[at - 1]?.word !== 'AS' &&
       tokens[at + 1]?.word !== '(',
@@ -104,7 +104,8 @@ function isAggregate(expression: readonly Token[]): boolean {
   return !/\b(SELECT|OVER)\b/.test(text) && /\b(MAX|MIN|COUNT|SUM|TOTAL|AVG) \([^,(]*\)/.test(text);
 }
 
-function resultColumns(tokens: readonly Token[], from: number): Token[][] {
+/** The expressions from `from` on, up to the first `*`. */
+export function resultColumns(tokens: readonly Token[], from: number): Token[][] {
   const columns: Token[][] = [[]];
   for (const token of tokens.slice(from)) {
     const word = token.depth === 0 ? token.word : '';

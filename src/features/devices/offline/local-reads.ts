@@ -31,18 +31,10 @@ export interface LocalReadsOptions {
   readonly logger: Logger;
 }
 
-/** The rows reach the application when it calls `deliver`, which is usually synchronous. */
-type OnRows = (
-  sql: string,
-  result: Pick<QueryResult, 'columns' | 'rows'>,
-  deliver: (error: QuorliteError | null) => void,
-) => void;
-
 /** Results carry the replica's log index, never the overlay's version. */
 export class LocalReads {
   readonly #overlay: Overlay;
   readonly #watchers = new Watchers();
-  readonly #onRows: OnRows;
   readonly #checkSchema: SchemaCheck;
   readonly #gate: ReadGate;
   readonly #tracked: TrackedReads;
@@ -52,31 +44,13 @@ export class LocalReads {
     overlay: Overlay,
     options: LocalReadsOptions,
     threads: ThreadPool | undefined,
-    onRows: OnRows,
     checkSchema: SchemaCheck,
   ) {
     const { platform, limits } = options;
     const stateMachine = (): Overlay => overlay;
     this.#overlay = overlay;
-    this.#onRows = onRows;
     this.#checkSchema = checkSchema;
-    // Live and cached queries also pass the gate.
-    class ReportingGate extends ReadGate {
-      override query(request: QueryRequest, done: Callback<QueryResult>): () => void {
-        let isWanted = true;
-        const cancel = super.query(request, (error, result) => {
-          if (!result) return done(error, result);
-          onRows(request.sql, result, (failure) => {
-            if (isWanted) done(failure, failure ? null : result);
-          });
-        });
-        return () => {
-          isWanted = false;
-          cancel();
-        };
-      }
-    }
-    this.#gate = new ReportingGate({
+    this.#gate = new ReadGate({
       limits,
       electionMs: ELECTION_MS,
       // No read waits here: the caller has waited for the replica's data.
@@ -131,12 +105,7 @@ export class LocalReads {
         stream && {
           columns: stream.columns,
           index: this.#overlay.baseIndex,
-          next: (maxRows, callback) =>
-            stream.next(maxRows, (failure, rows, isDone) => {
-              this.#onRows(request.sql, { columns: stream.columns, rows }, (error) =>
-                callback(failure ?? error, rows, isDone),
-              );
-            }),
+          next: (maxRows, callback) => stream.next(maxRows, callback),
           close: () => stream.close(),
         },
       ),

@@ -10,7 +10,7 @@ import { type ByteReader, type ByteWriter, malformed } from '../../../wire/bytes
 import { BLOB, list, record, TEXT, UINT } from '../../../wire/layout.ts';
 import { decodeOutcome } from '../../../wire/result.ts';
 import { NO_POSITION, POSITION, type WritePosition } from '../../../wire/upload.ts';
-import { type IdKey, IdStore } from './keys/id-store.ts';
+import { skipIds } from './keys/skip-ids.ts';
 import { OutboxFile } from './outbox-file.ts';
 
 /** The estimated size of a write without its operation and outcomes, in the file and in memory. */
@@ -46,15 +46,18 @@ export interface Settlement {
 export interface SettledWrite {
   readonly write: Write;
   readonly settlement: Settlement;
-  /** The owner's user when it was settled. A rejected write outlasts that owner. */
+  /** The owner when it was settled. A rejected write outlasts that owner. */
+  readonly author: Author;
+}
+
+export interface Author {
+  /** Includes the database (`originOf`). */
+  readonly cluster: string;
   readonly user: string;
 }
 
 /** What the pending writes were made for. */
-export interface Owner {
-  /** Includes the database (`originOf`). */
-  readonly cluster: string;
-  readonly user: string;
+export interface Owner extends Author {
   /** The last write that this cluster has settled, and a log index at which it had. */
   readonly after: WritePosition;
   readonly afterIndex: number;
@@ -68,6 +71,7 @@ const RECORD = {
   removal: 4,
   rewrittenWrite: 5,
   needs: 6,
+  /** Only release 0.7 writes it. */
   ids: 7,
 } as const;
 const OWNER = record<Owner>({ cluster: TEXT, user: TEXT, after: POSITION, afterIndex: UINT });
@@ -92,8 +96,8 @@ export class Outbox {
   readonly pending: Map<number, Write> = new Map();
   readonly applied: Map<number, SettledWrite> = new Map();
   readonly rejected: Map<number, SettledWrite> = new Map();
-  /** The number of rejected writes of each user. */
-  readonly rejectedByUser: Map<string, number> = new Map();
+  /** The number of rejected writes of each author. */
+  readonly rejectedCounts: { readonly author: Author; count: number }[] = [];
   readonly idByKey: Map<string, number> = new Map();
   /** The largest ids of all writes, of the applied ones and of the rejected ones. */
   lastId = 0;
@@ -110,13 +114,6 @@ export class Outbox {
   pendingBytes = 0;
   /** Whether the file may still contain writes that were removed. */
   hasRemoved = false;
-  readonly ids: IdStore = new IdStore();
-  /** Whether the file has format 3, and so all ids that the application has received. */
-  storesIds = false;
-  /** The size of the file's records of ids. */
-  #idBytes = 0;
-  /** How many changes of ids there were since the start, and how many of them are durable. */
-  readonly #idChanges = { made: 0, durable: 0 };
   readonly #file: OutboxFile;
 
   /** Throws `CORRUPT` or `STORAGE_FAILED`. */
@@ -139,48 +136,13 @@ export class Outbox {
         this.#put({ ...write, needs });
       } else if (type === RECORD.settlement) this.#settle(SETTLEMENT.read(input));
       else if (type === RECORD.removal) this.#remove(input.uint());
-      else if (type === RECORD.ids) this.#readIds(input);
+      else if (type === RECORD.ids) skipIds(input);
       else throw malformed(`outbox record ${type}`);
     }
   }
 
   get contentBytes(): number {
-    return this.liveBytes + this.#idBytes;
-  }
-
-  get hasUnflushedIds(): boolean {
-    return this.#idChanges.durable < this.#idChanges.made;
-  }
-
-  /** Changes the file to format 3, which releases before 0.7 cannot open. */
-  storeIds(): void {
-    if (this.storesIds) return;
-    this.storesIds = true;
-    this.#idChanges.made++;
-    this.#writeIds(this.#file.out);
-  }
-
-  /** Stores what `ids` now has for this key. */
-  saveId(key: IdKey): void {
-    if (!this.storesIds) return;
-    this.#idChanges.made++;
-    this.#writeIds(this.#file.out, key);
-  }
-
-  /** Without a key, it writes all ids. */
-  #writeIds(out: ByteWriter, key?: IdKey): void {
-    const start = out.length;
-    out.u8(RECORD.ids);
-    if (key) this.ids.writeOne(out, key);
-    else this.ids.writeAll(out);
-    this.#idBytes = (key ? this.#idBytes : 0) + out.length - start;
-  }
-
-  #readIds(input: ByteReader): void {
-    const { remaining } = input;
-    this.ids.read(input);
-    this.storesIds = true;
-    this.#idBytes += 1 + remaining - input.remaining;
+    return this.liveBytes;
   }
 
   setOwner(owner: Owner): void {
@@ -233,11 +195,11 @@ export class Outbox {
     (isApplied ? this.applied : this.rejected).set(id, {
       write,
       settlement,
-      user: this.owner.user,
+      author: this.owner,
     });
     this.liveBytes += outcome.length;
     if (isApplied) this.appliedBytes += bytesOf(write) + outcome.length;
-    else this.#countRejected(this.owner.user, 1);
+    else this.#countRejected(this.owner, 1);
     this[isApplied ? 'lastApplied' : 'lastRejected'] = id;
     return isApplied;
   }
@@ -250,17 +212,19 @@ export class Outbox {
   }
 
   #remove(id: number): void {
-    const { write, settlement, user } = this.settled(id)!;
+    const { write, settlement, author } = this.settled(id)!;
     const bytes = bytesOf(write) + settlement.outcome.length;
     if (this.applied.delete(id)) this.appliedBytes -= bytes;
-    if (this.rejected.delete(id)) this.#countRejected(user, -1);
+    if (this.rejected.delete(id)) this.#countRejected(author, -1);
     this.idByKey.delete(write.key);
     this.liveBytes -= bytes;
     this.hasRemoved = true;
   }
 
-  #countRejected(user: string, change: number): void {
-    this.rejectedByUser.set(user, (this.rejectedByUser.get(user) ?? 0) + change);
+  #countRejected(author: Author, change: number): void {
+    const known = this.rejectedCounts.find((one) => isSameAuthor(one.author, author));
+    if (known) known.count += change;
+    else this.rejectedCounts.push({ author, count: change });
   }
 
   /** Makes the next flush erase the removed writes from the file. */
@@ -275,28 +239,23 @@ export class Outbox {
 
   writeAll(out: ByteWriter): void {
     const settled = [...this.rejected.values(), ...this.applied.values()];
-    let current = this.owner.user;
+    let current: Author = this.owner;
     writeOwner(out, this.owner);
-    for (const { write, settlement, user } of settled) {
-      if (user !== current) writeOwner(out, { ...this.owner, user });
-      current = user;
+    for (const { write, settlement, author } of settled) {
+      if (!isSameAuthor(author, current)) writeOwner(out, { ...this.owner, ...author });
+      current = author;
       writeWrite(out, write);
       writeSettlement(out, settlement);
     }
-    if (current !== this.owner.user) writeOwner(out, this.owner);
+    if (current !== this.owner) writeOwner(out, this.owner);
     for (const write of this.pending.values()) this.#writePending(out, write);
-    if (this.storesIds) this.#writeIds(out);
   }
 
   /** Calls `done` when all changes so far are durable. */
   flush(done: (error: QuorliteError | null) => void): void {
     const { lastId } = this;
-    const { made } = this.#idChanges;
     this.#file.flush((error) => {
-      if (error === null) {
-        this.durableId = lastId;
-        this.#idChanges.durable = made;
-      }
+      if (error === null) this.durableId = lastId;
       done(error);
     });
   }
@@ -304,6 +263,10 @@ export class Outbox {
   close(done: () => void): void {
     this.#file.close(done);
   }
+}
+
+function isSameAuthor(a: Author, b: Author): boolean {
+  return a.user === b.user && a.cluster === b.cluster;
 }
 
 /** A failure counts if only the write's result is unavailable. */

@@ -7,12 +7,13 @@ import type { ReadableState } from '../../../state-machine/contract.ts';
 import type { Access } from './access.ts';
 import { type Insert, parseInsert } from './insert-syntax.ts';
 import { readAll } from './replica-reads.ts';
+import { targetOf } from './update-syntax.ts';
 
 /** The cache of statements is emptied when they exceed this length. */
 const CACHED_CHARS = 256 * 1024;
 
 /** A primary key is the rowid exactly if it has no index. */
-const COLUMNS = `SELECT name, pk, pk AND NOT EXISTS (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk')
+const COLUMNS = `SELECT name, pk, pk AND NOT EXISTS (SELECT 1 FROM pragma_index_list(?1) WHERE origin = 'pk'), dflt_value
   FROM pragma_table_xinfo(?1) WHERE NOT hidden`;
 const KEYS = `SELECT i.name, c.name FROM pragma_index_list(?) AS i, pragma_index_info(i.name) AS c WHERE i."unique"`;
 const UNIQUE = `SELECT min(c.name) FROM pragma_index_list(?) AS i, pragma_index_info(i.name) AS c
@@ -24,6 +25,8 @@ export interface Table {
   /** The columns that an INSERT without a column list fills. */
   readonly columns: readonly string[];
   readonly primaryKey: readonly string[];
+  /** The SQL of each column's default, or ''. */
+  readonly defaults: ReadonlyMap<string, string>;
   /** The INTEGER PRIMARY KEY. */
   readonly id: string | undefined;
   /** The stored columns of the primary key and of each unique index. */
@@ -36,6 +39,16 @@ export interface Table {
   readonly references: readonly { from: string; parent: string; to: string }[];
 }
 
+/** A statement in the body of a trigger. */
+export interface TriggerStep {
+  readonly trigger: string;
+  /** The table or view whose changes fire it. */
+  readonly table: string;
+  /** The table that it inserts into or updates, or ''. */
+  readonly target: string;
+  readonly sql: string;
+}
+
 type State = ReadableState & { accessOf(sql: string): Access };
 
 export class Schema {
@@ -46,7 +59,7 @@ export class Schema {
   readonly #accesses = new Map<string, Access>();
   #chars = 0;
   #types: ReadonlyMap<string, string> | undefined;
-  #triggerSteps: readonly string[] | undefined;
+  #triggerSteps: readonly TriggerStep[] | undefined;
 
   constructor(state: State) {
     this.#state = state;
@@ -66,6 +79,7 @@ export class Schema {
     const table = {
       columns,
       primaryKey,
+      defaults: new Map(rows.map(([column, , , sql]) => [column, sql])),
       keys: [...ids.map((id) => [id]), ...keys.values()],
       id: ids[0],
       rowidNames: [...ids, ...['rowid', '_rowid_', 'oid'].filter((one) => !columns.includes(one))],
@@ -84,25 +98,39 @@ export class Schema {
     return this.#types.get(name);
   }
 
-  get hasTriggers(): boolean {
-    return this.#steps.length > 0;
+  get #steps(): readonly TriggerStep[] {
+    const query = "SELECT name, tbl_name, sql FROM sqlite_schema WHERE type = 'trigger'";
+    this.#triggerSteps ??= (readAll(this.#state, query) as [string, string, string][]).flatMap(
+      ([name, table, body]) => {
+        const begin = [...tokensOf(body)].find(({ word }) => word === 'BEGIN');
+        return splitStatements(body.slice(begin?.to)).statements.map((sql) => ({
+          trigger: foldCase(name),
+          table: foldCase(table),
+          target: targetOf(sql, [...tokensOf(sql)]),
+          sql,
+        }));
+      },
+    );
+    return this.#triggerSteps;
   }
 
-  get #steps(): readonly string[] {
-    const query = "SELECT sql FROM sqlite_schema WHERE type = 'trigger'";
-    return (this.#triggerSteps ??= (readAll(this.#state, query).flat() as string[]).flatMap(
-      (sql) => {
-        const begin = [...tokensOf(sql)].find(({ word }) => word === 'BEGIN');
-        return splitStatements(sql.slice(begin?.to)).statements;
-      },
-    ));
+  /** The INSERT and UPDATE statements of the triggers that a statement may fire, whatever the data. */
+  stepsFiredBy(sql: string): TriggerStep[] {
+    const { written, columns } = this.access(sql);
+    return this.#steps.filter(({ trigger, table, target }) => {
+      if (!written.includes(table) || !written.includes(target)) return false;
+      // The statement's own table is written whether or not the trigger fires.
+      return target !== written[0] || columns?.some(([, , within]) => within === trigger);
+    });
   }
 
   /** The INSERT statements of all triggers that write to `table`. */
   triggerInserts(table: string): string[] {
     const known = this.#triggerInserts.get(table);
     if (known !== undefined) return known;
-    const steps = this.#steps.filter((sql) => this.insert(sql)?.table === table);
+    const steps = this.#steps
+      .map(({ sql }) => sql)
+      .filter((sql) => this.insert(sql)?.table === table);
     this.#triggerInserts.set(table, steps);
     return steps;
   }
@@ -190,9 +218,10 @@ export class Schema {
     return !isCompound && found[0]?.length ? found : null;
   }
 
-  #names(sql: string, ...params: string[]): [string, string, string][] {
+  #names(sql: string, ...params: string[]): [string, string, string, string][] {
     return readAll(this.#state, sql, params).map(
-      (row) => row.map((value) => foldCase(String(value ?? ''))) as [string, string, string],
+      (row) =>
+        row.map((value) => foldCase(String(value ?? ''))) as [string, string, string, string],
     );
   }
 }

@@ -152,20 +152,20 @@ export class OfflineService {
     queue: (argument, done, { timeoutMs }) => this.#queue(argument, done, timeoutMs),
     watch: (argument, done, { timeoutMs }) => this.#watch(argument, done, timeoutMs),
     list: ({ list, after }, done, deadline) => {
-      const { sharing } = this.#device;
-      if (!sharing || sharing.viewer() !== undefined)
+      const { viewer, outbox } = this.#device;
+      if (viewer !== undefined || (!this.#device.sharing && outbox.lastId === 0))
         return void done(null, this.#list(list, after));
       return this.#device.whenReady(deadline, (error) => done(error, this.#list(list, after)));
     },
     dismiss: ({ id }, done) => {
       const { outbox } = this.#device;
       const found = outbox.rejected.get(id);
-      if (found && this.#shows(found.user)) outbox.remove(id);
+      if (found && this.#device.shows(found.author)) outbox.remove(id);
       this.#device.flush((error) => done(error, {}));
       return undefined;
     },
     resume: (_, done, deadline) =>
-      this.#device.whenResumable(
+      this.#device.whenReady(
         deadline,
         this.#durably(done, () => this.#device.resume() ?? {}),
       ),
@@ -256,12 +256,6 @@ export class OfflineService {
     );
   }
 
-  /** A shared device hides the calls of its other users. */
-  #shows(user: string): boolean {
-    const { sharing } = this.#device;
-    return !sharing || sharing.viewer() === user;
-  }
-
   #list(list: string, after: number): ListedWrite[] {
     const { pending, rejected, applied, owner } = this.#device.outbox;
     const page: ListedWrite[] = [];
@@ -269,7 +263,7 @@ export class OfflineService {
     const all: Map<number, Write | SettledWrite> =
       list === 'pending' ? pending : list === 'rejected' ? rejected : applied;
     for (const [id, one] of all) {
-      if (id <= after || !this.#shows('write' in one ? one.user : owner.user)) continue;
+      if (id <= after || !this.#device.shows('write' in one ? one.author : owner)) continue;
       const write = 'write' in one ? one.write : one;
       const { time, operation } = write;
       const settled = 'write' in one ? one.settlement.outcome : NO_OUTCOME;
@@ -286,15 +280,15 @@ export class OfflineService {
   }
 
   #currentStatus(): NodeStatus {
-    const { isOnline: online, held, lastError, index, outbox, sharing } = this.#device;
-    const viewer = sharing?.viewer();
+    const { isOnline: online, held, lastError, index, outbox, sharing, viewer } = this.#device;
     const { lastId } = outbox;
-    // A listener would otherwise move past the calls that are still hidden.
-    const { lastRejected = 0, lastApplied = 0 } = sharing && !viewer ? {} : outbox;
+    // A listener would otherwise move past the writes that are still hidden.
+    const { lastRejected = 0, lastApplied = 0 } = typeof viewer === 'string' ? outbox : {};
+    const shown = outbox.rejectedCounts.filter(({ author }) => this.#device.shows(author));
     const next = {
       online,
       pending: outbox.pending.size,
-      rejected: sharing ? (outbox.rejectedByUser.get(viewer ?? '') ?? 0) : outbox.rejected.size,
+      rejected: shown.reduce((sum, { count }) => sum + count, 0),
       held,
       ...this.#device.transfer,
       shared: sharing?.status,

@@ -1,6 +1,6 @@
 /**
  * Runs writes on the overlay. The first run of a write refuses what would be wrong in the cluster, and decides the form
- * in which the write is uploaded: with column lists, and with checks of its keys.
+ * in which the write is uploaded: with column lists, and with checks of its random keys.
  */
 
 import { quotedName } from '../../../sql/names.ts';
@@ -11,12 +11,12 @@ import { isQueueable, Op, type Statement } from '../../../wire/operation.ts';
 import { decodeOutcome } from '../../../wire/result.ts';
 import { seedsEachStatement } from '../../../wire/upload.ts';
 import type { TracedStatement } from '../apply/row-trace.ts';
-import { computedKeys, givesAllKeys } from './keys/computed-keys.ts';
+import { computedKeys, type KeyColumn } from './keys/computed-keys.ts';
 import { GivenKeys } from './keys/given-keys.ts';
-import { idsToCheck, type Trial } from './keys/id-uses.ts';
+import { refuseHiddenRowids, withPendingRowids } from './keys/hidden-rowids.ts';
 import { refuseGeneratedIds } from './keys/integer-ids.ts';
 import { PassedValues } from './keys/passed-values.ts';
-import { ProvisionalIds } from './keys/provisional-ids.ts';
+import { PendingKeys } from './keys/pending-keys.ts';
 import { type DryRun, hasOneRow, keyChecks } from './keys/random-keys.ts';
 import { hasFixedDraws, refuseVirtualKeys } from './keys/uncheckable-keys.ts';
 import type { Outbox, Write } from './outbox.ts';
@@ -33,17 +33,16 @@ const NEEDS_CHECKS = new QuorliteError('ABORTED', 'the write generates random ke
 type NewWrite = Pick<Write, 'id' | 'time' | 'seed' | 'operation'>;
 
 export class WriteRunner {
-  readonly ids: ProvisionalIds;
   readonly #overlay: Overlay;
   readonly #outbox: Outbox;
   readonly #keys = new GivenKeys();
+  readonly #pendingKeys = new PendingKeys();
   /** The newest write whose given keys are known. After a start, the first rebase finds them. */
   #knownId = 0;
 
   constructor(overlay: Overlay, outbox: Outbox) {
     this.#overlay = overlay;
     this.#outbox = outbox;
-    this.ids = new ProvisionalIds(overlay, outbox);
   }
 
   /** Moves the overlay to the current state of `machine`, and runs the writes that it lacks again. */
@@ -59,17 +58,16 @@ export class WriteRunner {
         write = writes[position]!;
         passed = new PassedValues(write.operation);
       },
-      wantsValues: (table: string, sql: string) =>
-        write.id > this.#knownId || !givesAllKeys(schema, table, sql, passed),
+      wantsValues: () => write.id > this.#knownId,
       ran: (statement: TracedStatement) => {
-        this.ids.ranAgain(write.id, computedKeys(schema, statement, passed));
+        this.#pendingKeys.ran(schema, write.id, statement.sql);
         if (write.id > this.#knownId) this.#keys.add(schema, write.id, statement, passed);
       },
     };
     overlay.apply(writes, { listener });
     this.#knownId = Math.max(this.#knownId, writes.at(-1)?.id ?? 0);
-    this.ids.rebased(writes[0]?.id ?? Infinity);
     this.#keys.retain(this.#outbox.pending);
+    this.#pendingKeys.retain(this.#outbox.pending, writes);
   }
 
   /** Throws the refusal or the error of the write, which then has no effect. */
@@ -78,7 +76,8 @@ export class WriteRunner {
     const { operation } = write;
     base!.validate(operation);
     const statements = queueableStatements(operation);
-    refuseGeneratedIds(schema, statements, (watched) => this.#dryRun(write, watched));
+    const passed = new PassedValues(operation, statements);
+    this.#refuseUnstableKeys(write, passed);
     const listed = statements.map((statement) => this.#withColumnList(statement));
     const uploadOf = (checks: readonly Statement[]): Uint8Array | undefined => {
       if (checks.length === 0 && listed.every((one, at) => one === statements[at]))
@@ -87,27 +86,32 @@ export class WriteRunner {
       base!.validate(bytes);
       return bytes;
     };
-    const passed = new PassedValues(operation, statements);
-    const idChecks = idsToCheck(schema, passed, this.ids.among(passed), (variant) =>
-      this.#trace(write, variant),
-    ).map((id) => this.ids.checkOf(id));
-    let uploaded = uploadOf(idChecks);
-    let run = this.#run(idChecks.length > 0 ? { ...write, uploaded } : write, false);
+    let uploaded = uploadOf([]);
+    let run = this.#run(write, false);
     if (run === null) {
-      uploaded = uploadOf([
-        ...idChecks,
-        ...keyChecks(schema, statements, this.#tracer(write, statements)),
-      ]);
+      uploaded = uploadOf(keyChecks(schema, statements, this.#tracer(write, statements)));
       run = this.#run({ ...write, uploaded }, true)!;
     }
-    const { provisional, trace } = run;
+    const { trace } = run;
+    const provisional = withPendingRowids(schema, statements, run.provisional);
     const needs = this.#keys
       .usedBy(schema, trace, passed)
       .filter((id) => this.#outbox.pending.has(id));
     for (const statement of trace) this.#keys.add(schema, write.id, statement, passed);
-    this.ids.ranFirst(write.id, trace, passed, provisional);
     this.#knownId = write.id;
     return { uploaded, provisional, needs: needs.length > 0 ? needs : undefined };
+  }
+
+  /** Throws `NOT_SUPPORTED` if the write makes or uses a key that could name another row in the cluster. */
+  #refuseUnstableKeys(write: NewWrite, { statements, hasRefs }: PassedValues): void {
+    const { schema } = this.#overlay;
+    refuseGeneratedIds(schema, statements, (watched) => this.#dryRun(write, watched));
+    for (const statement of statements) {
+      const [key] = computedKeys(schema, statement, hasRefs ? statements : undefined);
+      if (key !== undefined) throw computedKey(key);
+      this.#pendingKeys.refuseUses(schema, statement.sql);
+    }
+    refuseHiddenRowids(schema, statements);
   }
 
   /** Returns null without any effect if the write needs checks of random keys and has none. */
@@ -150,19 +154,19 @@ export class WriteRunner {
     return ({ reseeds, laterMs = 0 }) => {
       const seed = write.seed.slice();
       if (reseeds) seed[0]! ^= 1;
-      return this.#trace({ ...write, seed }, statements, wallMs + laterMs).trace;
+      return this.#trace({ ...write, seed }, statements, wallMs + laterMs);
     };
   }
 
-  #trace(write: NewWrite, statements: readonly Statement[], wallMs: number = write.time): Trial {
+  #trace(write: NewWrite, statements: readonly Statement[], wallMs: number): TracedStatement[] {
     let trace: TracedStatement[] = [];
     const listener = {
       begin: () => void (trace = []),
       wantsValues: () => true,
       ran: (statement: TracedStatement) => void trace.push(statement),
     };
-    const hasFailed = this.#dryRun(write, statements, { listener, wallMs }) !== null;
-    return { trace, hasFailed };
+    this.#dryRun(write, statements, { listener, wallMs });
+    return trace;
   }
 
   /** Runs `statements` in place of the write, undoes them, and returns their error. */
@@ -188,6 +192,16 @@ export class WriteRunner {
     const at = insert.sourceAt;
     return { ...statement, sql: `${sql.slice(0, at)}(${list}) ${sql.slice(at)}` };
   }
+}
+
+function computedKey({ table, column }: KeyColumn): QuorliteError {
+  return new QuorliteError(
+    'NOT_SUPPORTED',
+    `the write was not queued: it or a trigger computes the key ${table}.${column}, which the cluster may give to another row`,
+    {
+      hint: 'pass the key as a parameter, or make it a TEXT column with uuid7(); node.online can compute keys while connected',
+    },
+  );
 }
 
 /** Throws `NOT_SUPPORTED`. */

@@ -1,11 +1,13 @@
 /**
- * Makes sure that the tabs of a shared device have one user, because all of them read and act with the token of the tab
- * that runs the node. Each tab holds a shared Web Lock that is named after its user.
+ * Makes sure that the tabs of an observer have one user and one database, because all of them read and write with the token
+ * and the URLs of the tab that runs the node. Each tab holds shared Web Locks that are named after its user and its URLs.
  */
+import { sha256 } from '@noble/hashes/sha2.js';
 import { DEFAULT_TIMEOUT_MS } from '../../../client/call-options.ts';
 import type { ClientClock } from '../../../client/remote/runtime.ts';
-import { TokenSource, tokenWithin } from '../../../client/remote/token-source.ts';
+import { subjectOf, TokenSource, tokenWithin } from '../../../client/remote/token-source.ts';
 import { amendError, QuorliteError } from '../../../util/error.ts';
+import { hexOf } from '../../../util/hex.ts';
 import type { BrowserNodeConfig } from '../config.ts';
 import {
   hasOpfs,
@@ -18,8 +20,8 @@ import {
 import { holdLock } from '../web-locks.ts';
 
 /**
- * Takes that lock until `released` aborts, and fills in `config.user`. Rejects with `FORBIDDEN` while a tab has another user, and
- * with `UNAUTHENTICATED` if the user is unknown.
+ * Takes those locks until `released` aborts, and fills in `config.user` from a JWT. Rejects with `FORBIDDEN` while a tab has
+ * another user or other URLs, and with `UNAUTHENTICATED` if the user is unknown.
  */
 export async function withSameUser(
   config: BrowserNodeConfig,
@@ -27,36 +29,59 @@ export async function withSameUser(
   released: AbortSignal,
 ): Promise<BrowserNodeConfig> {
   const { locks } = globalThis.navigator ?? {};
-  const { token, storage = (hasOpfs() ? opfs : indexedDb)(storageName(0)) } = config;
-  if (!token || locks === undefined || storage.kind === 'memory') return config;
-  const user = config.user ?? (await subjectOf(token, clock));
-  const prefix = `${nodeLockName(storage)}:user:`;
-  await holdLock(prefix + user, 'shared', released);
+  const { observe, storage = (hasOpfs() ? opfs : indexedDb)(storageName(0)) } = config;
+  if (locks === undefined || storage.kind === 'memory' || !Array.isArray(observe)) return config;
+  const mayBeUnknown = !config.shared && storage.name !== storageName(0);
+  const token = await firstToken(config, clock, mayBeUnknown);
+  const user = config.user ?? subjectOf(token ?? '') ?? undefined;
+  if (config.shared && token && user === undefined)
+    throw new QuorliteError('UNAUTHENTICATED', 'a shared device needs a JWT');
+  const userPrefix = `${nodeLockName(storage)}:user:`;
+  const urlsPrefix = `${nodeLockName(storage)}:urls:`;
+  const tokenHash = hexOf(sha256(new TextEncoder().encode(userPrefix + token)));
+  const userLock = userPrefix + (subjectOf(token ?? '') ?? user ?? tokenHash);
+  if (token !== null) await holdLock(userLock, 'shared', released);
+  await holdLock(urlsPrefix + JSON.stringify(observe), 'shared', released);
+
+  function isForeign(name: string): boolean {
+    if (name.startsWith(userPrefix)) return token !== null && name !== userLock;
+    if (!name.startsWith(urlsPrefix)) return false;
+    const urls: string[] = JSON.parse(name.slice(urlsPrefix.length));
+    return urls.length > 0 && !urls.some((url) => observe!.includes(url));
+  }
+
   const { held = [] } = await locks.query();
   const signal = AbortSignal.timeout(RELEASE_MS);
   try {
-    for (const { name } of held)
-      if (name?.startsWith(prefix) && name !== prefix + user)
-        await locks.request(name, { signal }, () => {});
+    for (const { name = '' } of held)
+      if (isForeign(name)) await locks.request(name, { signal }, () => {});
   } catch {
-    throw new QuorliteError('FORBIDDEN', `another user's tab uses the storage '${storage.name}'`, {
-      hint: 'give each user their own storage, or close that tab; nothing was changed',
+    const message = `another user's tab, or one with other URLs, uses the storage '${storage.name}'`;
+    throw new QuorliteError('FORBIDDEN', message, {
+      hint: "close that tab, or pass the option user to startNode if one user's tabs have different tokens; nothing was changed",
     });
   }
   return { ...config, user };
 }
 
-async function subjectOf(
-  token: NonNullable<BrowserNodeConfig['token']>,
+/**
+ * Returns '' if there is no token, or if the option `user` makes it needless to call the function. With `mayBeUnknown`, it
+ * returns null if the function fails (see `observer/login.ts`).
+ */
+async function firstToken(
+  { token, user }: BrowserNodeConfig,
   clock: ClientClock,
-): Promise<string> {
-  const tokens = new TokenSource(typeof token === 'function' ? token : () => token, clock);
-  await tokenWithin(tokens, clock, DEFAULT_TIMEOUT_MS).catch((error) => {
-    throw amendError(error, {
+  mayBeUnknown: boolean,
+): Promise<string | null> {
+  if (typeof token !== 'function') return typeof token === 'string' ? token : '';
+  if (user !== undefined) return '';
+  const source = new TokenSource(token, clock);
+  if (mayBeUnknown) return new Promise((resolve) => source.get(() => resolve(source.lastToken)));
+  try {
+    return (await tokenWithin(source, clock, DEFAULT_TIMEOUT_MS)).token;
+  } catch (error) {
+    throw amendError(error as QuorliteError, {
       hint: 'to start without a token, pass the option user to startNode',
     });
-  });
-  if (tokens.user === null)
-    throw new QuorliteError('UNAUTHENTICATED', 'a shared device needs a JWT');
-  return tokens.user;
+  }
 }

@@ -6,7 +6,6 @@
  */
 import type { OfflineNode } from '../../../features/devices/offline/contract.ts';
 import * as Since from '../../../wire/since.ts';
-import type { SqlValue } from '../../../wire/value.ts';
 import { demand, type SimulatedDevice, type WorkloadContext } from '../contract.ts';
 import { attempt, columnOf, eventually, unlessTooOld } from './kit/attempt.ts';
 import { demandEqual } from './kit/oracles.ts';
@@ -16,13 +15,11 @@ const SCHEMA = `CREATE TABLE device_steps (round, title, place, note);
   CREATE TABLE device_numbered (id INTEGER PRIMARY KEY);
   CREATE TABLE device_names (name TEXT PRIMARY KEY, owner);
   CREATE TABLE device_bills (number INT PRIMARY KEY, owner);
-  CREATE TABLE device_payments (bill, owner);
   CREATE TABLE device_plain (owner)`.replaceAll('TABLE', 'TABLE IF NOT EXISTS');
 const COPY =
   'INSERT INTO device_tasks (title) SELECT title FROM device_steps WHERE round = ? ORDER BY place';
 const BILL = `INSERT INTO device_bills SELECT next, ? FROM (SELECT coalesce(max(number), 1000) + 1 AS next FROM device_bills)
   RETURNING number`;
-const MISDIRECTED = `SELECT bill FROM device_payments AS p JOIN device_bills AS b ON number = bill WHERE b.owner NOT IN (p.owner, 'void')`;
 const TASKS = 'SELECT id, title FROM device_tasks';
 
 export class KeyRounds {
@@ -35,8 +32,6 @@ export class KeyRounds {
   /** The rounds whose steps may have been reordered, and those in which the other client's rows were acknowledged. */
   readonly #reordered = new Set<unknown>();
   readonly #rivals: number[] = [];
-  /** The provisional number of the last bill. */
-  #bill: SqlValue = null;
 
   constructor(context: WorkloadContext) {
     this.#context = context;
@@ -56,7 +51,6 @@ export class KeyRounds {
       await context.sleep(random.pick([500, 3000]));
       if (!(await this.#receiveSteps(round))) continue;
       this.#device.setLink('offline');
-      await this.#voidBill();
       await this.#editAndCrash(round);
       await this.#generateKeys(round);
       await this.#contestKeys(round);
@@ -117,10 +111,9 @@ export class KeyRounds {
     );
     demand(numbered.ending !== 'ok', 'a write that generates an integer id was queued');
     const { columns } = await db.queryRaw('SELECT * FROM device_plain LIMIT 0');
-    const { lastInsertRowid } = await db.execute(
-      `INSERT INTO device_plain VALUES (${columns.map(() => "''")})`,
-    );
-    await mayRefuse(db.execute('DELETE FROM device_plain WHERE rowid = ?', [lastInsertRowid]));
+    await db.execute(`INSERT INTO device_plain VALUES (${columns.map(() => "''")})`);
+    const rowid = await db.queryValue('SELECT max(rowid) FROM device_plain');
+    await mayRefuse(db.execute('DELETE FROM device_plain WHERE rowid = ?', [rowid!]));
   }
 
   /** Uses a passed key and a computed one, which the other client is about to take. */
@@ -129,15 +122,8 @@ export class KeyRounds {
     const [name, owner] = [`name${round}`, `device${round}`];
     await db.execute('INSERT INTO device_names VALUES (?, ?)', [name, owner]);
     await db.execute('UPDATE device_names SET owner = ? WHERE name = ?', [owner, name]);
-    this.#bill = (await db.execute(BILL, [owner])).rows[0]!['number'] as SqlValue;
-    await db.execute('INSERT INTO device_payments VALUES (?, ?)', [this.#bill, owner]);
-    await this.#voidBill();
-  }
-
-  async #voidBill(): Promise<void> {
-    const sql = "UPDATE device_bills SET owner = 'void' WHERE number = ?";
-    const call = this.#node.client.execute(sql, [this.#bill]);
-    await attempt(this.#context, call, ['NOT_SUPPORTED']);
+    const bill = await attempt(this.#context, db.execute(BILL, [owner]), ['NOT_SUPPORTED']);
+    demand(bill.ending !== 'ok', 'a write that computes a key was queued');
   }
 
   async check(): Promise<void> {
@@ -157,10 +143,9 @@ export class KeyRounds {
           () => `a device changed another client's row of ${table} in round ${round}`,
         );
     }
-    demandEqual("the payments of another client's bills", await columnOf(context, MISDIRECTED), []);
     const { firstLevel, engineSwitches } = context.conditions;
     for (const { statements, error } of await sync.rejected()) {
-      if (/device_(names|payments)/.test(statements[0]!.sql)) continue;
+      if (/device_names/.test(statements[0]!.sql)) continue;
       const [round] = Object.values(statements[0]!.params ?? []);
       const mayMove =
         this.#reordered.has(round) || firstLevel < Since.statementSeeds || engineSwitches === true;

@@ -63,7 +63,7 @@ test('after later loads, the cluster still tells an old copy from a fork of the 
   expect(await server.queryValue("SELECT count(*) FROM quorlite_uploads WHERE epoch > ''")).toBe(5);
 });
 
-test('a resume as another user does not repeat writes whose response was lost', async () => {
+test('another user cannot resume, and the first one does not repeat writes whose response was lost', async () => {
   const { cluster, server, addDevice, pass } = await withCluster({ token: SECRET });
   const rights = ['observe', 'edit'] as const;
   const ann = await server.tokens.create('ann', { rights });
@@ -79,9 +79,11 @@ test('a resume as another user does not repeat writes whose response was lost', 
   expect(await server.queryValue(TALLY)).toBe(2);
   await server.execute('DELETE FROM todos');
   device.options = { token: bob.token };
-  const { sync } = await device.reload(hear);
+  const other = await device.reload(hear);
   await device.until(({ held }) => held === 'other-user');
-  await sync.resume();
+  expect(await errorOf(other.sync.resume())).toMatchObject({ code: 'FORBIDDEN' });
+  device.options = { token: ann.token };
+  const { sync } = await device.reload();
   await device.synced();
   expect([await server.query(IDS), await server.queryValue(TALLY)]).toEqual([[], 12]);
   expect(await sync.rejected()).toMatchObject([{ error: { code: 'SQL_CONSTRAINT' } }]);

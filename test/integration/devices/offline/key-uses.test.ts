@@ -1,127 +1,153 @@
 /** Tests that a later write never reaches another row through the key of a queued one. */
 import { describe, expect, test } from 'vitest';
 import { ref } from '../../../../src/client/ref.ts';
-import { ADD, errorOf, INCREMENT, offlineWith, TALLY } from '../../../support/offline.ts';
+import { loadSqljsEngine } from '../../../../wasm/load/sqljs-node.ts';
+import { engineUnderTest } from '../../../support/engine.ts';
+import {
+  ADD,
+  errorOf,
+  INCREMENT,
+  offlineWith,
+  TALLY,
+  withDevice,
+} from '../../../support/offline.ts';
 
 const REFUSED = { code: 'NOT_SUPPORTED', outcome: 'not-applied' };
 const CONFLICT = { code: 'CONFLICT', outcome: 'not-applied' };
 const DUPLICATE = { code: 'SQL_CONSTRAINT' };
 const SCHEMA = `CREATE TABLE items (id INT PRIMARY KEY, title); INSERT INTO items VALUES (10, 'old');
-  CREATE TABLE plain (title); CREATE TABLE notes (about);
-  CREATE TABLE audit (id INTEGER PRIMARY KEY, title, at DEFAULT (unixepoch('subsec')));
-  CREATE TRIGGER log AFTER INSERT ON todos BEGIN INSERT INTO audit (title) VALUES (NEW.id); END`;
-const SOURCES = [
-  ['items', 'id', 'INSERT INTO items SELECT max(id) + 1, ? FROM items'],
-  ['audit', 'id', "INSERT INTO todos VALUES (?, '', 0)"],
-  ['plain', 'rowid', 'INSERT INTO plain VALUES (?)'],
-];
+  CREATE TABLE notes (about)`;
+const BILLS = `${SCHEMA}; CREATE TABLE bills (number UNIQUE, title); INSERT INTO bills VALUES (10, 'old');
+  CREATE VIEW next AS SELECT max(number) + 1 AS number FROM bills;
+  CREATE TABLE days (day PRIMARY KEY DEFAULT CURRENT_DATE, title);
+  CREATE TABLE drafts (id TEXT PRIMARY KEY, number UNIQUE);
+  CREATE TRIGGER fill AFTER INSERT ON drafts WHEN NEW.id = 'never'
+    BEGIN UPDATE drafts SET number = (SELECT * FROM next) WHERE rowid = NEW.rowid; END;
+  CREATE TABLE audit (id INTEGER PRIMARY KEY, title);
+  CREATE TRIGGER log AFTER DELETE ON notes BEGIN INSERT INTO audit (title) VALUES (OLD.about); END;
+  CREATE TABLE docs (id TEXT PRIMARY KEY, version); INSERT INTO docs VALUES ('d', 1);
+  CREATE TABLE history (doc, version, PRIMARY KEY (doc, version));
+  CREATE TRIGGER keep AFTER UPDATE ON docs BEGIN INSERT INTO history VALUES (NEW.id, NEW.version); END;
+  CREATE TABLE parts (item REFERENCES items, name, PRIMARY KEY (item, name));
+  CREATE VIRTUAL TABLE search USING fts5 (title);
+  CREATE TRIGGER added AFTER INSERT ON todos BEGIN INSERT INTO search (rowid, title) VALUES (NEW.rowid, NEW.title); END;
+  CREATE TRIGGER removed AFTER DELETE ON todos BEGIN DELETE FROM search WHERE rowid = OLD.rowid; END;
+  CREATE VIEW numbered AS SELECT rowid AS n, id FROM todos`;
 
-test('a computed key is provisional however it is written', async () => {
-  const { db, sync } = await offlineWith(`CREATE TABLE bills (number UNIQUE, title);
-    INSERT INTO bills VALUES (10, 'old'); CREATE VIEW next AS SELECT max(number) + 1 AS number FROM bills;
-    CREATE TRIGGER fill AFTER INSERT ON bills WHEN NEW.number IS NULL
-    BEGIN UPDATE bills SET number = (SELECT * FROM next) WHERE rowid = NEW.rowid; END`);
-  const writes = [
-    "INSERT INTO bills SELECT n, 'mine' FROM (SELECT max(number) + 1 AS n FROM bills)",
-    "WITH c (number) AS (SELECT max(number) + 1 FROM bills) INSERT INTO bills SELECT number, 'mine' FROM c",
-    "INSERT INTO bills SELECT number, 'mine' FROM next RETURNING number",
-    "INSERT INTO bills SELECT *, 'mine' FROM next",
-    "INSERT INTO bills SELECT 'INV-' || number, 'mine' FROM next",
-    "INSERT INTO bills VALUES (NULL, 'mine')",
-    "UPDATE bills SET (number, title) = (number * 2, 'mine')",
-  ].map((sql) => [{ sql }]);
-  const viaRef = [
-    { sql: 'SELECT * FROM next' },
-    { sql: "INSERT INTO bills VALUES (?, 'mine')", params: [ref(0, 'number')] },
-  ];
-  for (const write of [...writes, viaRef]) {
-    await db.txn(write);
-    const number = await db.queryValue("SELECT number FROM bills WHERE title = 'mine'");
+async function offlineOn(name: string) {
+  const engines = [name === 'sqljs' ? loadSqljsEngine() : engineUnderTest()] as const;
+  const parts = await withDevice({ size: 1, engines: { 1: engines } }, { engine: engines[0] });
+  // The build of sql.js has no FTS5.
+  const schema = BILLS.replace('VIRTUAL TABLE search USING fts5', 'TABLE search');
+  await parts.device.node.online.batch(name === 'sqljs' ? schema : BILLS);
+  await parts.device.disconnect();
+  return parts;
+}
+
+describe.each(['sqlite', 'sqljs'])('on %s', (engine) => {
+  test('a write that computes a key is refused, however it is written', async () => {
+    const { db, sync } = await offlineOn(engine);
+    const writes = [
+      "INSERT INTO items VALUES ((SELECT max(id) + 1 FROM items), '')",
+      "INSERT INTO bills SELECT n, '' FROM (SELECT max(number) + 1 AS n FROM bills)",
+      "WITH c (number) AS (SELECT max(number) + 1 FROM bills) INSERT INTO bills SELECT number, '' FROM c",
+      "WITH c AS (SELECT * FROM next) INSERT INTO bills VALUES ((SELECT * FROM c), '')",
+      "INSERT INTO bills SELECT number, '' FROM next",
+      "INSERT INTO bills SELECT *, '' FROM next",
+      "INSERT INTO bills SELECT 'INV-' || number, '' FROM next",
+      "INSERT INTO bills SELECT count(*), '' FROM main.bills",
+      "INSERT INTO bills SELECT n, '' FROM json_each('[1]'), tally",
+      "INSERT INTO bills SELECT 1, '' WHERE 0 UNION SELECT n, '' FROM tally",
+      "INSERT INTO bills SELECT n, '' FROM tally WHERE 0",
+      "INSERT INTO bills VALUES (unixepoch(), '')",
+      "INSERT INTO bills VALUES (10, '') ON CONFLICT DO UPDATE SET number = number + 1",
+      "INSERT INTO items VALUES (1, ''); INSERT INTO bills VALUES (last_insert_rowid(), '')",
+      "INSERT INTO days (title) VALUES ('')",
+      "UPDATE bills SET (number, title) = (number * 2, '')",
+      'UPDATE OR REPLACE bills SET title = 1, "number" = (SELECT * FROM next)',
+      'UPDATE bills SET number = n FROM tally',
+      "INSERT INTO drafts (id) VALUES ('a')",
+      'UPDATE docs SET version = version + 1',
+      'DELETE FROM notes',
+    ];
+    for (const sql of writes) expect(await errorOf(db.batch(sql)), sql).toMatchObject(REFUSED);
+    const viaRef = db.txn([
+      { sql: 'SELECT * FROM next' },
+      { sql: "INSERT INTO bills VALUES (?, '')", params: [ref(0, 'number')] },
+    ]);
+    expect(await errorOf(viaRef)).toMatchObject({
+      ...REFUSED,
+      message: expect.stringContaining('bills.number'),
+      hint: expect.stringContaining('pass the key'),
+    });
+    expect(sync.status().pending).toBe(0);
+  });
+
+  test('a write may pass a key or copy one, and compute other columns', async () => {
+    const { server, device, db, sync } = await offlineOn(engine);
     for (const sql of [
-      'DELETE FROM bills WHERE number = ?',
-      'DELETE FROM bills WHERE number <> ?',
-      'UPDATE tally SET n = (SELECT count(*) FROM (SELECT number AS k FROM bills) WHERE ? = k)',
+      "INSERT INTO bills VALUES ('a' || CASE WHEN 1 THEN 'b' END, (SELECT * FROM next))",
+      "INSERT INTO bills SELECT value, '' FROM json_each('[1]') WHERE NOT EXISTS (SELECT 1 FROM notes)",
+      'INSERT INTO items SELECT number, title FROM bills WHERE number = 1',
+      "INSERT INTO bills SELECT 2, max(title) || datetime('now') FROM bills",
+      "INSERT INTO bills VALUES (2, '') ON CONFLICT DO UPDATE SET number = excluded.number, title = title || 'x'",
+      'UPDATE bills SET number = coalesce(3, number), title = number + 1 WHERE number = 2',
+      "INSERT INTO parts VALUES ((SELECT id FROM items WHERE title = 'old'), 'p')",
+      "INSERT INTO days VALUES (date('2020-01-01', '+1 day'), CURRENT_DATE)",
+      'UPDATE docs SET version = 2',
+      "INSERT INTO notes VALUES ('')",
     ])
-      expect(await errorOf(db.execute(sql, [number!])), `${write[0]!.sql}; ${sql}`).toMatchObject({
-        ...REFUSED,
-        message: expect.stringContaining('pending row'),
-      });
-    await sync.discard();
-  }
-});
-
-describe.each(SOURCES)('the provisional %s.%s', (table, column, insert) => {
-  async function withId(level: number) {
-    const parts = await offlineWith(SCHEMA, level);
-    const { lastInsertRowid } = await parts.db.execute(insert, ['mine']);
-    const read = (title: string) =>
-      parts.db.queryValue(`SELECT ${column} FROM ${table} WHERE title = ?`, [title]);
-    return { ...parts, read, id: column === 'rowid' ? lastInsertRowid : (await read('mine'))! };
-  }
-  const remove = `DELETE FROM ${table} WHERE ${column} = ?`;
-
-  test('can be stored and kept if the cluster assigns the same', async () => {
-    const { server, db, id, upload } = await withId(4);
-    await db.execute(`UPDATE ${table} SET title = ? WHERE title = 'mine'`, ['a😀'.repeat(99)]);
-    await db.execute('INSERT INTO notes VALUES (?)', [id]);
-    expect(await upload()).toEqual([]);
-    expect(await server.queryColumn('SELECT about FROM notes')).toEqual([id]);
-    expect((await db.execute(remove, [id])).rowsAffected).toBe(1);
+      expect(await errorOf(db.batch(sql)), sql).toBe(null);
+    await db.txn([
+      { sql: "INSERT INTO items VALUES (20, '') RETURNING id" },
+      { sql: "INSERT INTO bills VALUES (?, '')", params: [ref(0, 'id')] },
+    ]);
+    device.reconnect();
+    await device.synced();
+    expect(await sync.rejected()).toEqual([]);
+    expect(await server.queryColumn('SELECT number FROM bills ORDER BY 1')).toEqual([
+      1,
+      3,
+      10,
+      20,
+      'ab',
+    ]);
   });
 
-  test.each([3, 4])('can be neither stored nor kept if it moves, at level %i', async (level) => {
-    const { server, db, id, read, upload } = await withId(level);
-    await db.execute('INSERT INTO notes VALUES (?)', [id]);
-    await db.execute('INSERT INTO notes VALUES (?)', [JSON.stringify({ id })]);
-    await db.execute(`${remove} AND title <> 'mine'`, [id]);
-    await server.execute(insert, ['theirs']);
-    expect(await upload()).toMatchObject([CONFLICT, CONFLICT, CONFLICT]);
-    expect(await errorOf(db.execute('INSERT INTO notes VALUES (?)', [id]))).toMatchObject(REFUSED);
-    await db.execute(remove, [(await read('mine'))!]);
-    expect(await errorOf(db.execute(remove, [id]))).toMatchObject(REFUSED);
-    expect(await read('theirs')).toBe(id);
-    expect((await db.execute(remove, [id])).rowsAffected).toBe(1);
+  test('a write may look up a hidden rowid, but never passes one', async () => {
+    const { server, device, db } = await offlineOn(engine);
+    const lookup = 'WHERE rowid IN (SELECT rowid FROM todos';
+    await db.execute(ADD, ['mine', '']);
+    await db.execute(`UPDATE todos SET done = 1 ${lookup} WHERE id = 'mine') RETURNING rowid`);
+    await db.execute(
+      `DELETE FROM todos ${lookup} WHERE id = 'mine' AND NOT done ORDER BY rowid LIMIT 1)`,
+    );
+    await db.batch(
+      "INSERT INTO todos VALUES ('b', '', 0); DELETE FROM todos WHERE rowid = last_insert_rowid()",
+    );
+    const { lastInsertRowid } = await db.execute("INSERT INTO notes VALUES ('mine')");
+    await server.execute(ADD, ['theirs', '']);
+    device.reconnect();
+    await device.synced();
+    await db.query('SELECT rowid, * FROM todos');
+    for (const sql of [
+      'DELETE FROM todos WHERE rowid = 1',
+      'UPDATE todos AS t SET done = 1 WHERE 1 = t."_ROWID_"',
+      `DELETE FROM todos ${lookup} WHERE oid = 1)`,
+      `DELETE FROM todos ${lookup} WHERE 0) OR rowid = 1`,
+      `DELETE FROM todos ${lookup} WHERE 0 UNION SELECT 1)`,
+      'DELETE FROM todos WHERE id IN (SELECT id FROM numbered WHERE n = 1)',
+      "REPLACE INTO search (rowid, title) VALUES (1, '')",
+      'UPDATE OR REPLACE todos SET rowid = 1',
+    ])
+      expect(await errorOf(db.execute(sql)), sql).toMatchObject(REFUSED);
+    const stored = db.execute('UPDATE tally SET n = ?', [lastInsertRowid]);
+    expect(await errorOf(stored)).toMatchObject(REFUSED);
+    expect(await server.query('SELECT id, done FROM todos ORDER BY id')).toEqual([
+      { id: 'mine', done: 1 },
+      { id: 'theirs', done: 0 },
+    ]);
   });
-});
-
-test.each(['live', 'stream'] as const)('an id counts as received from db.%s', async (method) => {
-  const { server, db, upload } = await offlineWith(SCHEMA);
-  await db.execute(ADD, ['mine', '']);
-  const sql = 'SELECT * FROM audit';
-  for await (const _ of method === 'live' ? db.live(sql) : db.stream(sql)) break;
-  await db.execute('INSERT INTO notes VALUES (1)');
-  await server.execute(ADD, ['theirs', '']);
-  expect(await upload()).toMatchObject([CONFLICT]);
-});
-
-test('an id can be used as soon as its write is confirmed', async () => {
-  const { db, upload } = await offlineWith(SCHEMA);
-  await upload();
-  for (const [table, column, insert] of [...SOURCES, ...SOURCES]) {
-    await (await db.execute(insert!, [crypto.randomUUID()])).confirmed;
-    const id = await db.queryValue(`SELECT max(${column}) FROM ${table}`);
-    await db.execute(`UPDATE ${table} SET title = '' WHERE ${column} = ?`, [id!]);
-  }
-});
-
-test('numbers that equal provisional ids by chance, and copied keys, fail no write', async () => {
-  const { server, db, upload } = await offlineWith(`${SCHEMA};
-    CREATE TABLE archive (id INT PRIMARY KEY, title); CREATE TABLE bills (id INTEGER PRIMARY KEY);
-    CREATE VIRTUAL TABLE search USING fts5 (title);
-    CREATE TRIGGER added AFTER INSERT ON todos BEGIN INSERT INTO search (rowid, title) VALUES (NEW.rowid, NEW.title); END;
-    CREATE TRIGGER removed AFTER DELETE ON todos BEGIN DELETE FROM search WHERE rowid = OLD.rowid; END`);
-  const bill = 'INSERT INTO bills SELECT coalesce(max(id), 0) + 1 FROM bills';
-  for (const id of ['a', 'b', 'c'])
-    await db.execute("INSERT INTO todos VALUES (?, '', ?)", [id, 1]);
-  await db.query('SELECT * FROM todos ORDER BY rowid');
-  await db.execute('UPDATE tally SET n = ?', [1]);
-  await db.execute('DELETE FROM todos WHERE done = ?', [1]);
-  await db.execute('INSERT INTO archive SELECT * FROM items');
-  await db.execute('DELETE FROM archive WHERE id = 10');
-  for (let count = 0; count < 3; count++) await db.execute(bill);
-  await server.txn([{ sql: ADD, params: ['theirs', ''] }, { sql: bill }]);
-  expect(await upload()).toEqual([]);
-  await db.execute('UPDATE todos SET done = ?', [1]);
 });
 
 describe.each([3, 4])('a key that two devices pass, at level %i,', (level) => {

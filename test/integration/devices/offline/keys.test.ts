@@ -2,11 +2,11 @@
 import { describe, expect, test } from 'vitest';
 import { ref } from '../../../../src/client/ref.ts';
 import { loadSqljsEngine } from '../../../../wasm/load/sqljs-node.ts';
-import { ADD, ANY_SIZE, errorOf, offlineWith, withDevice } from '../../../support/offline.ts';
+import { ANY_SIZE, errorOf, offlineWith, withDevice } from '../../../support/offline.ts';
 
 const REFUSED = { code: 'NOT_SUPPORTED', outcome: 'not-applied' };
 const MOVED = { code: 'CONFLICT', outcome: 'not-applied' };
-const TEMPLATE = `CREATE TABLE template (title TEXT, place INTEGER);
+const TEMPLATE = `CREATE TABLE template (title TEXT, place INTEGER, UNIQUE (place, title));
   INSERT INTO template VALUES ('build', 1), ('test', 2), ('ship', 3)`;
 const REORDER = "UPDATE template SET place = 0 WHERE title = 'ship'";
 const COPY = 'INSERT INTO tasks (title) SELECT title FROM template ORDER BY place';
@@ -42,8 +42,6 @@ describe('a random key that would move rejects its write', () => {
     `${COPY} LIMIT 1`,
     'INSERT INTO inbox SELECT title FROM template ORDER BY place LIMIT 1',
     "INSERT INTO tasks (title, due) SELECT title, date('now', place || ' days') FROM template ORDER BY place",
-    `INSERT INTO todos VALUES ('map', (SELECT json_group_object(title, uuid4()) FROM (SELECT title FROM template ORDER BY place)), 0);
-      INSERT INTO tasks (id, title) SELECT value, key FROM json_each((SELECT title FROM todos)); DELETE FROM todos`,
     "INSERT INTO tasks (title) SELECT title || printf('%100s', '') FROM template ORDER BY place",
     'INSERT INTO numbered SELECT random(), title FROM (SELECT title FROM template ORDER BY place LIMIT 9)',
     'UPDATE tasks SET id = uuid4() WHERE title = (SELECT title FROM template ORDER BY place)',
@@ -69,7 +67,7 @@ describe('random keys stay with their rows', () => {
         `${TASKS}; INSERT INTO todos VALUES ('a', 'old', 0), ('b', 'old', 0);
       CREATE TABLE labels (id TEXT PRIMARY KEY, name UNIQUE);
       CREATE TABLE links (task REFERENCES tasks, label, PRIMARY KEY (task, label));
-      CREATE TABLE history (n INTEGER PRIMARY KEY, id UNIQUE DEFAULT (uuid4()), todo, was, at DEFAULT CURRENT_TIMESTAMP);
+      CREATE TABLE history (id UNIQUE DEFAULT (uuid4()), todo, was, at DEFAULT CURRENT_TIMESTAMP);
       CREATE TRIGGER log AFTER UPDATE ON todos BEGIN INSERT INTO history (todo, was) VALUES (OLD.id, OLD.title); END`,
         level,
       );
@@ -151,57 +149,9 @@ test('random keys that cannot be checked are refused', async () => {
   expect(await db.queryValue('SELECT count(*) FROM search')).toBe(10);
 });
 
-test.each([
-  '(id INT PRIMARY KEY, title)',
-  '(id INTEGER PRIMARY KEY, title) WITHOUT ROWID',
-  '(id TEXT UNIQUE, title)',
-])('a computed key is provisional in %s', async (table) => {
-  const { server, device, db, upload } = await offlineWith(
-    `CREATE TABLE items ${table}; CREATE TABLE notes (item REFERENCES items (id))`,
-  );
-  await db.execute("INSERT INTO items VALUES (10, 'given')");
-  await db.execute("INSERT INTO items SELECT coalesce(max(id), 0) + 1, 'mine' FROM items");
-  const id = await db.queryValue("SELECT id FROM items WHERE title = 'mine'");
-  for (const open of [async () => device.node, () => device.reload()]) {
-    const { client } = await open();
-    for (const sql of [
-      "UPDATE items SET title = '' WHERE id = ?",
-      "REPLACE INTO items VALUES (?, '')",
-      'INSERT INTO notes VALUES (?)',
-      'UPDATE tally SET n = (SELECT length(title) FROM items WHERE id = ?)',
-    ])
-      expect(await errorOf(client.execute(sql, [id!])), sql).toMatchObject(REFUSED);
-  }
-  await device.node.client.execute('DELETE FROM items WHERE id = 10');
-  await server.execute("INSERT INTO items VALUES (11, 'theirs')");
-  expect(await upload()).toEqual([]);
-  expect(await server.queryColumn('SELECT title FROM items ORDER BY id')).toEqual([
-    'theirs',
-    'mine',
-  ]);
-});
-
-test('a write may look up a provisional rowid that equals one of its numbers', async () => {
-  const { server, db, upload } = await offlineWith(TEMPLATE);
-  const lookup = 'WHERE rowid IN (SELECT rowid FROM todos';
-  await db.execute(ADD, ['mine', '']);
-  for (const rest of ['WHERE 1 = rowid)', 'WHERE 0 UNION SELECT 1)', 'WHERE 0) OR rowid = 1'])
-    expect(await errorOf(db.execute(`DELETE FROM todos ${lookup} ${rest}`)), rest).toMatchObject(
-      REFUSED,
-    );
-  await db.execute(`UPDATE todos SET done = 1 ${lookup} WHERE id = 'mine')`);
-  await db.execute(`DELETE FROM todos ${lookup} ORDER BY id LIMIT 1)`);
-  await server.execute(ADD, ['theirs', '']);
-  expect(await upload()).toEqual([]);
-  expect(await server.query('SELECT id, done FROM todos')).toEqual([{ id: 'theirs', done: 0 }]);
-});
-
 describe('integer ids', () => {
-  const SCHEMA = `CREATE TABLE issues (id INTEGER PRIMARY KEY, title); CREATE TABLE audit (id INTEGER PRIMARY KEY, what);
-    CREATE TABLE remarks (audit REFERENCES audit, text); CREATE VIRTUAL TABLE search USING fts5 (text);
-    CREATE TRIGGER log AFTER INSERT ON todos BEGIN INSERT INTO audit (what) VALUES (NEW.id); END;
-    CREATE VIEW events AS SELECT id AS number FROM audit;
-    CREATE TRIGGER forget INSTEAD OF DELETE ON events BEGIN DELETE FROM audit WHERE id = OLD.number; END`;
+  const SCHEMA = `CREATE TABLE issues (id INTEGER PRIMARY KEY, title); CREATE VIEW inbox AS SELECT * FROM issues;
+    CREATE TRIGGER file INSTEAD OF INSERT ON inbox BEGIN INSERT INTO issues VALUES (NEW.id, NEW.title); END`;
 
   test('are refused if their expression is NULL when it runs', async () => {
     const { server, db, upload } = await offlineWith(SCHEMA);
@@ -218,47 +168,17 @@ describe('integer ids', () => {
       db.execute("INSERT INTO issues SELECT DISTINCT NULL, ''"),
       db.batch("INSERT INTO issues VALUES (1, '') UNION ALL SELECT NULL, ''"),
       db.execute("INSERT INTO issues SELECT * FROM (SELECT NULL, '')"),
+      db.execute("INSERT INTO inbox VALUES (?, '')", [null]),
       viaRef('NULL'),
     ];
     expect(await Promise.all(calls.map(errorOf))).toMatchObject(calls.map(() => REFUSED));
     await db.execute(fromJson, ['[{"id":-1},{"id":1},{"id":2}]']);
     await viaRef('3');
+    await db.execute("INSERT INTO inbox VALUES (?, '')", [4]);
     expect(await errorOf(viaRef('3'))).toMatchObject({ code: 'SQL_CONSTRAINT', statement: 1 });
     await db.execute('DELETE FROM issues WHERE id = ?', [2]);
     expect(await upload()).toEqual([]);
-    expect(await server.queryColumn('SELECT id FROM issues')).toEqual([-1, 1, 3]);
-  });
-
-  test('of pending rows cannot be passed to later writes, also after a restart', async () => {
-    const { server, device, db, upload } = await offlineWith(SCHEMA);
-    await db.execute(ADD, ['mine', '']);
-    await db.execute("INSERT INTO issues SELECT coalesce(max(id), 0) + 1, '' FROM issues");
-    await db.execute("INSERT INTO search VALUES ('mine')");
-    for (const open of [async () => device.node, () => device.reload()]) {
-      const { client } = await open();
-      for (const sql of [
-        'DELETE FROM todos WHERE rowid = ?',
-        "UPDATE audit SET what = '' WHERE id IN (SELECT value FROM json_each(json_array(?)))",
-        "REPLACE INTO audit VALUES (?, '')",
-        'DELETE FROM issues WHERE id = ?',
-        'DELETE FROM search WHERE rowid = ?',
-        'DELETE FROM events WHERE number = ?',
-        "INSERT INTO remarks VALUES (?, '')",
-        'DELETE FROM todos WHERE id = (SELECT what FROM audit WHERE id = ?)',
-      ])
-        expect(await errorOf(client.execute(sql, [1])), sql).toMatchObject(REFUSED);
-    }
-    const { client } = device.node;
-    await client.execute("UPDATE todos SET done = 1 WHERE id = 'mine' RETURNING rowid");
-    await client.execute("INSERT INTO remarks SELECT id, '' FROM audit WHERE what = 'mine'");
-    await client.batch(
-      "INSERT INTO todos VALUES ('b', '', 0); DELETE FROM todos WHERE rowid = last_insert_rowid()",
-    );
-    await server.execute(ADD, ['theirs', '']);
-    expect(await upload()).toEqual([]);
-    expect(await server.queryColumn('SELECT audit FROM remarks')).toEqual([2]);
-    await (await client.execute('DELETE FROM todos WHERE rowid = 2')).confirmed;
-    expect(await server.queryColumn('SELECT id FROM todos')).toEqual(['theirs']);
+    expect(await server.queryColumn('SELECT id FROM issues')).toEqual([-1, 1, 3, 4]);
   });
 });
 
@@ -297,16 +217,4 @@ test("a trigger's key is checked by its values if its row lacks the key of the r
   await server.execute("INSERT INTO jobs VALUES ('a', 'other', 0)");
   device.reconnect();
   await expect(write.confirmed).rejects.toMatchObject({ code: 'CONFLICT' });
-});
-
-test('a key that an UPDATE computes is provisional', async () => {
-  const { server, device, db } = await withDevice(ANY_SIZE);
-  await server.batch(`CREATE TABLE bills (id TEXT PRIMARY KEY, number UNIQUE);
-    INSERT INTO bills VALUES ('a', 7), ('b', NULL)`);
-  await device.synced();
-  await device.disconnect();
-  await db.execute("UPDATE bills SET number = (SELECT max(number) + 1 FROM bills) WHERE id = 'b'");
-  const remove = (number: number) => db.execute('DELETE FROM bills WHERE number = ?', [number]);
-  await expect(remove(8)).rejects.toMatchObject({ code: 'NOT_SUPPORTED' });
-  expect((await remove(7)).rowsAffected).toBe(1);
 });

@@ -182,7 +182,7 @@ describe('a rebase', () => {
     const streamed: unknown[] = [];
     for await (const { id } of db.stream(IDS)) {
       if (streamed.push(id) > 1) continue;
-      await db.execute("UPDATE todos SET id = id || '!'");
+      await db.execute("DELETE FROM todos WHERE id > '1'");
       await device.synced();
       await server.execute('DELETE FROM todos');
       await device.synced();
@@ -339,7 +339,7 @@ describe('what cannot be right offline', () => {
     const { device, db } = await withDevice(ANY_SIZE);
     await device.node.online.batch(`CREATE TABLE "n t" (name, twice AS (2), id INTEGER PRIMARY KEY AUTOINCREMENT);
       CREATE TABLE keyed (id INTEGER PRIMARY KEY) WITHOUT ROWID; CREATE TABLE audit (id INTEGER PRIMARY KEY);
-      CREATE TRIGGER log AFTER INSERT ON keyed BEGIN INSERT INTO audit VALUES (NULL); END`);
+      CREATE TRIGGER log AFTER DELETE ON keyed BEGIN INSERT INTO audit VALUES (NULL); END`);
     const generated: [string, unknown?][] = [
       ['INSERT INTO "n t" (name) VALUES (1)'],
       ['insert into main.[N T] default values'],
@@ -349,6 +349,7 @@ describe('what cannot be right offline', () => {
       ['INSERT INTO "n t" (name, rowid) VALUES (:a, :id)', { a: 1, id: null }],
       ['WITH c AS (SELECT ?) INSERT INTO "n t" SELECT coalesce(1, 2), ? AS id FROM c', [1, null]],
       ['INSERT INTO "n t" (name) SELECT title FROM todos'],
+      ['DELETE FROM keyed'],
     ];
     for (const [sql, params] of generated)
       expect(await errorOf(db.execute(sql, params as never)), sql).toMatchObject(refused);

@@ -204,6 +204,25 @@ test('another login erases the rows offline, and holds the outbox for its user',
   expect(await server.queryValue(DONE)).toBe(1);
 });
 
+test('the stored rows are hidden at other URLs until a pull, and after another token', async () => {
+  const { device } = await withAda();
+  await device.checkpoint();
+  const read = () => device.node.client.queryColumn(IDS, [], { timeoutMs: 100 });
+  const rows = await read();
+  device.isConnected = false;
+  device.urls = ['https://other.example'];
+  await device.start();
+  await expect(read()).rejects.toMatchObject({ code: 'NOT_READY' });
+  device.isConnected = true;
+  await device.node.client.ready();
+  await device.checkpoint();
+  device.isConnected = false;
+  await device.start();
+  expect(await read()).toEqual(rows);
+  device.hasOtherUser = true;
+  await expect(read()).rejects.toMatchObject({ code: 'NOT_READY' });
+});
+
 test('each user sees only their own calls, also after the outbox is rewritten', async () => {
   const { device, client, sync } = await withAda();
   await client.act('profile', { name: 'taken' });

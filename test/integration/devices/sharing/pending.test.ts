@@ -239,96 +239,30 @@ describe('conflicts', () => {
   });
 });
 
-describe('a number that a pending action has computed', () => {
-  const TICKETS = `
-    CREATE TABLE tickets (id TEXT NOT NULL PRIMARY KEY, list TEXT NOT NULL, project TEXT DEFAULT 'p', num INTEGER,
-      rank INTEGER DEFAULT 1, UNIQUE (list, project, num));
-    INSERT INTO tickets (id, list, project, num) VALUES ('in c', 'c', 'p', 1), ('in q', 'a', 'q', 1);`;
-  const ROWS = "SELECT id || ' ' || num || ' ' || rank FROM tickets WHERE list = 'a' ORDER BY id";
-  const OWN = "list = :group AND project = 'p'";
-  const SET = `UPDATE tickets SET rank = 9 WHERE ${OWN} AND num = :n`;
-  const NEXT = `(SELECT coalesce(max(num), 0) + 1 FROM tickets WHERE ${OWN})`;
-  const REFUSED = {
-    code: 'NOT_SUPPORTED',
-    message: expect.stringContaining('tickets.num of a pending row'),
-    hint: expect.stringContaining('confirmed'),
+test('an action that generates a UNIQUE value is refused, but may generate other columns', async () => {
+  const TICKETS = `CREATE TABLE tickets (id TEXT NOT NULL PRIMARY KEY, list TEXT NOT NULL, num, rank, UNIQUE (list, num));
+    INSERT INTO tickets VALUES ('old', 'a', 1, 1);`;
+  const NEXT = '(SELECT max(num) + 1 FROM tickets WHERE list = :group)';
+  const insert = (values: string) =>
+    action('id', [`INSERT INTO tickets VALUES (:id, :group, ${values})`]);
+  const refused = {
+    counted: insert(`${NEXT}, 0`),
+    drawn: insert('abs(random()) % 100, 0'),
+    timed: insert('unixepoch(), 0'),
+    moved: action('id', ['UPDATE tickets SET num = num + 1 WHERE list = :group AND id <> :id']),
   };
-
-  function tickets() {
-    const args = {
-      id: { type: 'text', optional: true },
-      n: { type: 'integer', optional: true },
-    } as const;
-    const of = (...run: SharingAction['run']): SharingAction => ({ allow: ['owner'], args, run });
-    const columns = ['id', 'list', 'project', 'num', 'rank'];
-    const actions = {
-      open: of({
-        sql: `INSERT INTO tickets (id, list, num, rank) VALUES (:id, :group, ${NEXT}, :n) RETURNING num`,
-        returns: true,
-      }),
-      set: of(SET),
-      expected: of({ sql: SET, expect: { rowsAffected: 1 } }),
-      missed: of(`${SET} AND rank = 5`),
-      listed: of(`DELETE FROM tickets WHERE ${OWN} AND num IN (SELECT value FROM json_each(:id))`),
-      upsert: of(
-        'INSERT INTO tickets (id, list, num) VALUES (:id, :group, :n) ON CONFLICT DO UPDATE SET rank = 9',
-      ),
-      lookUp: of(
-        `INSERT INTO items (id, list, text) SELECT :id, :group, id FROM tickets WHERE ${OWN} AND num = :n`,
-      ),
-      both: of('UPDATE tickets SET rank = 2 WHERE id = :id AND num = :n'),
-      guarded: of('UPDATE tickets SET rank = 1 WHERE id = :id AND rank = :n RETURNING num'),
-      inQ: of("UPDATE tickets SET rank = 3 WHERE list = :group AND project = 'q' AND num = :n"),
-    };
-    const tables = { ...DEFINITION.tables, tickets: { group: 'list', columns } };
-    return offline({ ...DEFINITION, tables, actions }, TICKETS);
+  const actions = { ...refused, ranked: insert(`NULL, ${NEXT}`) };
+  const columns = ['id', 'list', 'num', 'rank'];
+  const tables = { ...DEFINITION.tables, tickets: { group: 'list', columns } };
+  const { device, server, client } = await offline({ ...DEFINITION, tables, actions }, TICKETS);
+  for (const name of Object.keys(refused)) {
+    expect(await client.act(name, { group, id: 'x' }).catch((error) => error), name).toMatchObject({
+      code: 'NOT_SUPPORTED',
+      message: expect.stringContaining('tickets.num'),
+      hint: expect.stringContaining('node.online.act'),
+    });
   }
-
-  test('addresses no row, also after a restart, until the device has the final one', async () => {
-    const { device, server, client } = await tickets();
-    await client.act('open', { group, id: 'mine', n: 0 });
-    await server.execute("INSERT INTO tickets (id, list, num) VALUES ('other', 'a', 1)");
-    for (const name of ['set', 'expected', 'missed', 'upsert', 'lookUp'])
-      await expect(client.act(name, { group, id: 'x', n: 1 }), name).rejects.toMatchObject(REFUSED);
-    await expect(client.act('listed', { group, id: '[7,1]' })).rejects.toMatchObject(REFUSED);
-    const restarted = await device.start();
-    await expect(restarted.client.act('set', { group, n: 1 })).rejects.toMatchObject(REFUSED);
-    expect(await restarted.client.queryColumn(ROWS)).toEqual(['in q 1 1', 'mine 1 0']);
-    expect(await restarted.sync.pending()).toHaveLength(1);
-    await device.drain();
-    await device.shows(ROWS, ['in q 1 1', 'mine 2 0', 'other 1 1']);
-    for (const n of [1, 2]) await (await restarted.client.act('set', { group, n })).confirmed;
-    expect(await server.queryColumn(ROWS)).toEqual(['in q 1 1', 'mine 2 9', 'other 1 9']);
-  });
-
-  test('does not hinder calls that pass an equal number with another meaning', async () => {
-    const { device, server, client } = await tickets();
-    await client.act('open', { group, id: 'first', n: 1 });
-    await client.act('open', { group, id: 'second', n: 1 });
-    await client.act('guarded', { group, id: 'second', n: 1 });
-    await client.act('both', { group, id: 'first', n: 1 });
-    await client.act('inQ', { group, n: 1 });
-    await client.act('lookUp', { group: 'c', id: 'x', n: 1 });
-    await device.drain();
-    expect(await server.queryColumn(ROWS)).toEqual(['first 1 2', 'in q 1 3', 'second 2 1']);
-  });
-
-  test.each([
-    [1, 'DELETE FROM items', 'queued'],
-    [2, "INSERT INTO tickets (id, list, num) VALUES ('other', 'a', 1)", 'NOT_SUPPORTED'],
-  ])('is usable before the next pull only if confirmed: %i', async (num, sql, result) => {
-    const { device, server, client } = await tickets();
-    await device.drain();
-    device.holds = 'pull';
-    await server.execute(sql);
-    const { confirmed } = await client.act('open', { group, id: 'mine', n: 0 });
-    expect((await confirmed).rows).toEqual([{ num }]);
-    const call = client.act('set', { group, n: 1 });
-    expect(
-      await call.then(
-        () => 'queued',
-        ({ code }) => code,
-      ),
-    ).toBe(result);
-  });
+  await client.act('ranked', { group, id: 'new' });
+  await device.drain();
+  expect(await server.queryColumn('SELECT rank FROM tickets ORDER BY 1')).toEqual([1, 2]);
 });

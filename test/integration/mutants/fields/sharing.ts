@@ -49,7 +49,7 @@ export const SHARING: readonly Mutant[] = [
   {
     name: "resume sends another user's calls",
     file: 'src/features/devices/offline/device.ts',
-    find: 'if (this.sharing && this.#isOtherUser) {',
+    find: 'if (this.#isOtherUser) {',
     put: 'if (false) {',
     runs: DEVICES,
   },

@@ -4,10 +4,9 @@
  */
 
 import { QuorliteError } from '../../../../util/error.ts';
-import type { RowValues, TracedStatement } from '../../apply/row-trace.ts';
+import type { RowChange, RowValues, TracedStatement } from '../../apply/row-trace.ts';
 import type { Schema } from '../schema.ts';
-import { storedIn } from './id-uses.ts';
-import { keyText, type PassedValues } from './passed-values.ts';
+import { keyText, type PassedValues, textsIn } from './passed-values.ts';
 
 /** Such a value is often passed with another meaning. */
 const COMMON = /^-?\d{0,6}$/;
@@ -37,19 +36,19 @@ export class GivenKeys {
       for (const column of schema.table(inserted).keys.flat())
         for (const text of passed.all) this.#writesOf(inserted, [column]).set(text, write);
     }
-    for (const { table, isIndirect, before, after } of changes ?? []) {
-      const { id, keys } = schema.table(table);
+    for (const { table, before, after } of changes ?? []) {
+      const { keys } = schema.table(table);
       for (const columns of after ? keys : []) {
         const text = textOf(after, columns);
         if (text === null || text === textOf(before, columns)) continue;
         if (text.split('\0').every((part) => fixed.includes(part))) continue;
-        // No other row has a random key, and `ProvisionalIds` has the ids from triggers.
+        // No other row has a random key.
         if (
           usedRandom &&
           text.split('\0').some((part) => RANDOM.test(part) && !passed.all.has(part))
         )
           continue;
-        if (!isIndirect || columns[0] !== id) this.#writesOf(table, columns).set(text, write);
+        this.#writesOf(table, columns).set(text, write);
       }
     }
   }
@@ -139,9 +138,15 @@ function* usedTexts(
         if (text !== textOf(change.before, from)) yield text;
       }
       if (equal.length === 0 || change.table === table || change.isIndirect) continue;
-      for (const [, text] of storedIn(change)) if (passed.params.has(text)) yield text;
+      for (const text of storedIn(change)) if (passed.params.has(text)) yield text;
     }
   }
+}
+
+/** The new values of a row as `keyText`. A virtual table reports only its rowid. */
+function storedIn({ kind, rowid, before, after }: RowChange): string[] {
+  if (after === undefined) return kind === 'insert' ? [`${rowid}`] : [];
+  return [...after].flatMap(([name, value]) => (value === before?.get(name) ? [] : textsIn(value)));
 }
 
 /** Null if a part is NULL, because such a key names no row. */

@@ -1,4 +1,4 @@
-/** Refuses an INSERT that leaves its INTEGER PRIMARY KEY to SQLite, because the cluster would choose another one. */
+/** Refuses an INSERT, also of a trigger, that leaves its INTEGER PRIMARY KEY to SQLite, because the cluster would choose another one. */
 
 import { quotedName } from '../../../../sql/names.ts';
 import { QuorliteError } from '../../../../util/error.ts';
@@ -20,6 +20,8 @@ export function refuseGeneratedIds(
 ): void {
   const watched = new Set<string>();
   for (const statement of statements) {
+    for (const { target, sql } of schema.stepsFiredBy(statement.sql))
+      if (schema.insert(sql) !== null && schema.table(target).id !== undefined) watched.add(target);
     const insert = schema.insert(statement.sql);
     if (insert === null || schema.table(insert.table).id === undefined) continue;
     if (!hasConstantIds(schema, insert, statement)) watched.add(insert.table);

@@ -1,7 +1,7 @@
 /** The values that the application has put into a write, as parameters or literals, also inside JSON. */
 import { hexOf } from '../../../../util/hex.ts';
 import { Op, type Statement } from '../../../../wire/operation.ts';
-import { mapParams, type Ref } from '../../../../wire/value.ts';
+import type { Ref } from '../../../../wire/value.ts';
 import { stringsIn } from '../insert-syntax.ts';
 import { paramsOf, statementsOf } from '../write-forms.ts';
 
@@ -57,36 +57,8 @@ export class PassedValues {
   }
 }
 
-export function textsPassedTo(statement: Statement): string[] {
-  return [...paramsOf([statement]).flatMap(textsIn), ...literalsIn(statement)];
-}
-
 function literalsIn({ sql }: Statement): string[] {
   const strings = sql.includes("'") ? stringsIn(sql) : [];
   const blobs = sql.match(/(?<=\bx')\w+/gi) ?? [];
   return [...(sql.match(INTEGER) ?? []), ...strings, ...blobs].flatMap(textsIn);
-}
-
-/** Returns `statement` with other values in the place of those whose `keyText` is in `standIns`. */
-export function withStandIns(
-  statement: Statement,
-  standIns: ReadonlyMap<string, number>,
-): Statement {
-  const swap = (text: string): string => `${standIns.get(keyText(text)) ?? text}`;
-  const inText = (text: string): string =>
-    swap(text)
-      .replace(/(?<=['"])[^'"]+(?=['"])/g, swap)
-      .replace(INTEGER, swap);
-  const inParams = (params: Statement['params']): Statement['params'] =>
-    params &&
-    mapParams(params, (value) =>
-      typeof value === 'string' ? inText(value) : (standIns.get(keyText(value)) ?? value),
-    );
-  const { sql, params, many } = statement;
-  return {
-    ...statement,
-    sql: inText(sql),
-    params: inParams(params),
-    many: many?.map((list) => inParams(list)!),
-  };
 }

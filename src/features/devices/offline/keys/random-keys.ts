@@ -12,7 +12,6 @@ import type { RowChange, RowValues, TracedStatement } from '../../apply/row-trac
 import { stringsIn } from '../insert-syntax.ts';
 import type { Schema } from '../schema.ts';
 import { paramsOf } from '../write-forms.ts';
-import { assignedRowids } from './computed-keys.ts';
 import { hasFixedDraws, refuseTimedRows } from './uncheckable-keys.ts';
 
 /** Changes every field of a date and a time. The short shift is for a write that selects rows by time. */
@@ -54,22 +53,13 @@ export function keyChecks(schema: Schema, write: readonly Statement[], run: DryR
   const [groups, random] = randomKeys(schema, trace, rows, cellsOf(reseeded));
   if (groups.length === 0) return [];
   const timed = timedColumns(trace, run);
-  const assigned = new Set(
-    trace.flatMap((one) => assignedRowids(schema, one).map(({ table }) => table)),
-  );
   const given = new Set([...paramsOf(write), ...write.flatMap(({ sql }) => stringsIn(sql))]);
   const checks = new Checks();
   for (const group of groups) {
     const { table, column } = group;
     // Its values differ in the cluster anyway, so they name no row there.
     if (timed.has(`${table}\0${column}`)) continue;
-    const { id, references } = schema.table(table);
-    const varies = (name: string): boolean =>
-      timed.has(`${table}\0${name}`) ||
-      (name === id && assigned.has(table)) ||
-      references.some(
-        ({ from, parent }) => from === name && assigned.has(parent) && schema.table(parent).id,
-      );
+    const varies = (name: string): boolean => timed.has(`${table}\0${name}`);
     const stable = [...group.rows[0]!.values.keys()].filter(
       (name) =>
         name !== column && !varies(name) && group.rows.every(({ values }) => values.has(name)),

@@ -7,7 +7,7 @@ import { calls, type Insert, readsColumn } from '../insert-syntax.ts';
 import { needsConnection } from '../protocol.ts';
 import type { Schema } from '../schema.ts';
 
-const RANDOM = /^(UUID[47]|RANDOM|RANDOMBLOB)$/;
+export const RANDOM: RegExp = /^(UUID[47]|RANDOM|RANDOMBLOB)$/;
 const COLLECTS = /^(JSONB?_GROUP_\w+|GROUP_CONCAT|STRING_AGG)$/;
 const TIME =
   /^(\d{4}-\d\d-\d\d[ T]?)?(\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)?)?$|^\d+(\.\d+)?$/;

@@ -11,8 +11,9 @@ import { decodeOutcome } from '../../../../wire/result.ts';
 import type { TracedStatement } from '../../apply/row-trace.ts';
 import type { Runner } from '../../offline/device.ts';
 import { GivenKeys } from '../../offline/keys/given-keys.ts';
-import type { Trial } from '../../offline/keys/id-uses.ts';
+import { refuseHiddenRowids } from '../../offline/keys/hidden-rowids.ts';
 import { keyText, PassedValues } from '../../offline/keys/passed-values.ts';
+import { PendingKeys } from '../../offline/keys/pending-keys.ts';
 import type { Outbox, Write } from '../../offline/outbox.ts';
 import type { Overlay } from '../../offline/overlay.ts';
 import { onlyActions } from '../../offline/protocol.ts';
@@ -20,15 +21,12 @@ import { Schema, type Table } from '../../offline/schema.ts';
 import { type SharingAction, statementsOfAction } from '../wire/definition.ts';
 import type { DeviceTable } from '../wire/pull.ts';
 import { refuseGeneratedKeys } from './generated-keys.ts';
-import { type Args, ProvisionalNumbers, uniqueColumns } from './provisional-numbers.ts';
 import type { DeviceState } from './state.ts';
 import { Visibility } from './visibility.ts';
 
 type NewWrite = Parameters<Runner['runFirst']>[0];
 
-const END_OF_TRIAL = new QuorliteError('ABORTED', 'the trial has succeeded');
-
-/** Adds the cluster's composite foreign keys, which the local tables lack. */
+/** Adds the cluster's composite foreign keys, which the local tables lack. A row's group or user also counts as a reference. */
 class SchemaWithReferences extends Schema {
   readonly sent: readonly DeviceTable[];
 
@@ -38,8 +36,9 @@ class SchemaWithReferences extends Schema {
   }
 
   override table(name: string): Table {
-    const references = this.sent.find((table) => foldCase(table.name) === name)?.references ?? [];
-    return { ...super.table(name), references };
+    const sent = this.sent.find((table) => foldCase(table.name) === name);
+    const owner = sent?.owner ? [{ from: foldCase(sent.owner), parent: '', to: '' }] : [];
+    return { ...super.table(name), references: [...(sent?.references ?? []), ...owner] };
   }
 }
 
@@ -48,7 +47,7 @@ export class ActionRunner implements Runner {
   readonly #outbox: Outbox;
   readonly #replica: () => DeviceState;
   readonly #keys = new GivenKeys();
-  readonly #numbers: ProvisionalNumbers;
+  readonly #pendingKeys = new PendingKeys();
   /** The state under the overlay. */
   #state: DeviceState;
   /** The newest call whose given keys are known. After a start, the first rebase finds them. */
@@ -61,7 +60,6 @@ export class ActionRunner implements Runner {
     this.#overlay = overlay;
     this.#outbox = outbox;
     this.#replica = replica;
-    this.#numbers = new ProvisionalNumbers(outbox);
     this.#state = replica();
     overlay.bind = (upload) => bindSubject(upload, this.#state.subject);
     overlay.afterAction = (...call) => this.#visibility?.hideRows(...call);
@@ -80,19 +78,17 @@ export class ActionRunner implements Runner {
         visibility?.begin();
       },
       wantsValues: (table: string) =>
-        write.id > this.#knownId ||
-        visibility?.watches(table) === true ||
-        this.#hasUniqueColumns(table),
+        write.id > this.#knownId || visibility?.watches(table) === true,
       ran: (statement: TracedStatement) => {
         visibility?.note(statement);
         if (write.id > this.#knownId) this.#addKeys(write, [statement]);
-        this.#addNumbers(write, statement);
+        this.#pendingKeys.ran(this.#currentSchema(), write.id, statement.sql);
       },
     };
     this.#overlay.apply(writes, { listener });
     this.#knownId = Math.max(this.#knownId, writes.at(-1)?.id ?? 0);
     this.#keys.retain(this.#outbox.pending);
-    this.#numbers.forgetBefore(writes[0]?.id ?? Infinity);
+    this.#pendingKeys.retain(this.#outbox.pending, writes);
   }
 
   /** Also returns the operation to queue, which has the version of the device's definition. */
@@ -103,13 +99,9 @@ export class ActionRunner implements Runner {
     const call = { ...decodeAction(given.operation), version };
     const write = { ...given, operation: encodeCall(call) };
     const { passed } = this.#callOf(write.operation);
-    this.#numbers.refuseUses(this.#overlay.schema, {
-      args: call.args as Args,
-      passed,
-      subject: this.#state.subject,
-      run: (args) =>
-        this.#trial({ ...given, operation: encodeCall({ ...call, args: args as never }) }),
-    });
+    const schema = this.#currentSchema();
+    refuseHiddenRowids(schema, passed.statements);
+    for (const { sql } of passed.statements) this.#pendingKeys.refuseUses(schema, sql);
     let trace: TracedStatement[] = [];
     const listener = {
       begin: () => {
@@ -120,52 +112,18 @@ export class ActionRunner implements Runner {
       ran: (statement: TracedStatement) => {
         trace.push(statement);
         this.#visibility?.note(statement);
-        refuseGeneratedKeys(this.#overlay, trace, passed, this.#state.subject);
+        refuseGeneratedKeys(schema, trace, passed, this.#state.subject);
       },
     };
     const provisional = this.#overlay.apply([write], { listener })[0]!;
     const outcome = decodeOutcome(provisional);
     if (!outcome.ok) throw outcome.error;
     const needs = this.#keys
-      .usedBy(this.#currentSchema(), trace, passed, [keyText(this.#state.subject)])
+      .usedBy(schema, trace, passed, [keyText(this.#state.subject)])
       .filter((id) => this.#outbox.pending.has(id));
     this.#addKeys(write, trace);
-    for (const statement of trace) this.#addNumbers(write, statement);
     this.#knownId = write.id;
     return { operation: write.operation, provisional, needs: needs.length > 0 ? needs : undefined };
-  }
-
-  /** Runs a call, and undoes it by failing its last step. */
-  #trial(write: NewWrite): Trial {
-    const overlay = this.#overlay;
-    const { afterAction } = overlay;
-    let trace: TracedStatement[] = [];
-    let hasFailed = true;
-    const listener = {
-      begin: () => void (trace = []),
-      wantsValues: () => true,
-      ran: (statement: TracedStatement) => void trace.push(statement),
-    };
-    overlay.afterAction = () => {
-      hasFailed = false;
-      throw END_OF_TRIAL;
-    };
-    try {
-      overlay.apply([write], { listener });
-    } finally {
-      overlay.afterAction = afterAction;
-    }
-    return { trace, hasFailed };
-  }
-
-  #hasUniqueColumns(table: string): boolean {
-    return uniqueColumns(this.#overlay.schema, table).length > 0;
-  }
-
-  #addNumbers({ id, operation }: NewWrite, statement: TracedStatement): void {
-    if (!statement.changes?.some(({ table }) => this.#hasUniqueColumns(table))) return;
-    const { tables } = must(this.#state.schema);
-    this.#numbers.add(this.#overlay.schema, tables, id, statement, this.#callOf(operation).passed);
   }
 
   #currentSchema(): Schema {

@@ -18,6 +18,9 @@ export function openCheckedReplica(
     get subject() {
       return link.subject;
     },
+    get hasOtherUser() {
+      return link.hasOtherUser;
+    },
     get status() {
       return link.status;
     },

@@ -65,6 +65,10 @@ class HttpLink implements SyncLink {
     return this.#tokens?.user ?? null;
   }
 
+  get hasOtherUser(): boolean | undefined {
+    return this.#tokens?.hasOtherUser;
+  }
+
   pull(body: Uint8Array, waits: boolean, done: Callback<Uint8Array>): () => void {
     let base = this.#nodes.next();
     if (this.#object?.base !== base) this.#closeSignals();

@@ -11,6 +11,8 @@ import type { Callback } from '../../../../node/contract.ts';
 export interface SyncLink {
   /** The subject of the token, as soon as it is known. No server has verified it. */
   readonly subject: string | null;
+  /** Whether the token function has since returned a token of another subject. */
+  readonly hasOtherUser?: boolean | undefined;
   /** Null before the first response. `receivedBytes` and `expectedBytes` describe the pull in flight, and are 0 if unknown. */
   readonly status: LinkStatus | null;
   /**

@@ -19,6 +19,7 @@ import {
   type ObserverOptions,
 } from '../../../../observer/contract.ts';
 import { Download, isSlow } from '../../../../observer/download.ts';
+import { loginDigest, USER_HINT } from '../../../../observer/login.ts';
 import type { StateMachine } from '../../../../state-machine/contract.ts';
 import { type Deadline, hardLimitMs } from '../../../../util/deadline.ts';
 import { QuorliteError } from '../../../../util/error.ts';
@@ -35,7 +36,7 @@ import { LocalRows } from './local-rows.ts';
 import { Puller } from './puller.ts';
 import { ReplicaStore } from './replica-store.ts';
 
-const USER_HINT = 'to start without a token, pass the option user to startNode';
+const URL_HINT = 'the stored rows came from other URLs, so connect once with these';
 /** The size of a download is unknown, so its progress approaches 1, and is a half at this size. */
 const HALF_BYTES = 2 * 1024 * 1024;
 
@@ -65,6 +66,8 @@ export class SharedReplica implements DeviceReplica {
   knowsUser = false;
   readonly #options: SharedOptions;
   readonly #rows: LocalRows;
+  /** See `DeviceState.urls`. */
+  readonly #urls: readonly string[];
   #puller: Puller;
   #outbox!: Outbox;
   /** The link's subject when it was last compared with that of the rows. */
@@ -84,6 +87,7 @@ export class SharedReplica implements DeviceReplica {
     this.threads = openThreadPool(options, () => this.machine.engine);
     const { replica, boot } = this.storage.files.identity;
     this.boot = `${replica}.${boot}`;
+    this.#urls = options.urls.map((url) => loginDigest(replica, url));
     this.#puller = this.#newPuller();
     this.download = new Download(platform, {
       link: () => link.status ?? plainLinkStatus(0),
@@ -97,7 +101,7 @@ export class SharedReplica implements DeviceReplica {
       ...this.#describeRows(),
       viewer: () => {
         const { subject, user } = this.#rows.committed;
-        if (link.subject === null) return undefined;
+        if (link.subject === null || link.hasOtherUser || this.#hasOtherUrls) return undefined;
         return link.subject === subject ? user : null;
       },
       start: (overlay, outbox) => {
@@ -155,6 +159,8 @@ export class SharedReplica implements DeviceReplica {
   #commit(summary: PullSummary | null): void {
     if (this.failure !== null) return;
     const rows = this.#rows;
+    const hasNewUrls = summary !== null && `${rows.committed.urls}` !== `${this.#urls}`;
+    if (summary !== null) rows.staged = { ...rows.staged, urls: this.#urls };
     const { committed: old, staged, stagedBytes, hasStagedRows, hasNewTables } = rows;
     const before = this.machine.applied.index;
     const index = summary?.cursor.index ?? before;
@@ -169,7 +175,7 @@ export class SharedReplica implements DeviceReplica {
     if (index < before && staged.origin === old.origin) this.#forgetLostTail(index, before);
     Object.assign(this.sharing, this.#describeRows());
     const hasNewStatus = hasCompared || status.omitted !== this.sharing.status.omitted;
-    if (rewinds || hasStagedRows || stagedBytes > 0 || mayConfirm || hasNewStatus) {
+    if (rewinds || hasStagedRows || stagedBytes > 0 || mayConfirm || hasNewStatus || hasNewUrls) {
       this.changedIndex = index;
       this.counters.entries++;
       this.counters.feedBytes += stagedBytes;
@@ -234,7 +240,14 @@ export class SharedReplica implements DeviceReplica {
   }
 
   get hasData(): boolean {
-    return this.#rows.committed.schema !== null && this.knowsUser;
+    const mayRead = this.knowsUser && !this.#options.link.hasOtherUser && !this.#hasOtherUrls;
+    return this.#rows.committed.schema !== null && mayRead;
+  }
+
+  /** The same subject may be another person in another database. */
+  get #hasOtherUrls(): boolean {
+    const { urls } = this.#rows.committed;
+    return urls.length > 0 && !urls.some((url) => this.#urls.includes(url));
   }
 
   get cluster(): string {
@@ -282,7 +295,8 @@ export class SharedReplica implements DeviceReplica {
         const cause = this.connectionError ?? undefined;
         const state = this.hasData ? 'is not up to date' : 'has no data yet';
         const message = `this device ${state}: ${this.waiting() || 'a pull is running'}`;
-        const hint = this.knowsUser ? cause?.hint : USER_HINT;
+        const reason = this.#hasOtherUrls ? URL_HINT : cause?.hint;
+        const hint = this.knowsUser ? reason : USER_HINT;
         leave();
         done(new QuorliteError('NOT_READY', message, { cause, hint }));
       },

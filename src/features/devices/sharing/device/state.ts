@@ -12,6 +12,8 @@ export interface DeviceState extends PullCursor {
   /** See `PullSummary`. */
   readonly user: string;
   readonly origins: readonly string[];
+  /** A hash of each URL with which it last pulled (`loginDigest`). Empty if a release before 0.8 did. */
+  readonly urls: readonly string[];
   /** The device's date when it last loaded or compared all rows. */
   readonly comparedAt: number;
   readonly comparisonFailed: boolean;
@@ -24,6 +26,7 @@ export const NO_STATE: DeviceState = {
   schema: null,
   user: '',
   origins: [],
+  urls: [],
   comparedAt: 0,
   comparisonFailed: false,
   droppedAt: 0,

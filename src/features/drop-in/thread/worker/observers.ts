@@ -344,6 +344,8 @@ class Observed implements LocalReplica {
         },
       },
       storage: this.#storage,
+      // A mirror is checked against its own record, and belongs to the application instead of a user.
+      ignoresLogin: true,
     });
     this.#inside = this.#service.internals;
     this.#lastSaved = this.#storage.snapshots.newest;

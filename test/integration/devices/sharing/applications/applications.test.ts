@@ -31,7 +31,7 @@ describe('issue tracker', () => {
     return { ...app, ada, bob };
   }
 
-  test('numbers are provisional offline, and comments follow the id', async () => {
+  test('only the cluster assigns numbers, and comments follow the id', async () => {
     const { ada, bob, settle } = await start();
     bob.goOffline();
     await bob.client.act('open', { group, id: 'untitled', title: '' });
@@ -40,12 +40,12 @@ describe('issue tracker', () => {
     await bob.client.act('comment', { group, id: 'c3', issue: 'i2', body: 'Slow' });
     await bob.client.act('edit', { group, id: 'c3', body: 'Very slow' });
     await expectCode(bob.client.act('edit', { group, id: 'c1', body: '' }), 'EXPECTATION_FAILED');
-    expect(opened.rows).toEqual([{ number: 3 }]);
+    expect(await bob.client.queryValue("SELECT number FROM issues WHERE id = 'i2'")).toBe(null);
     await ada.client.act('open', { group, id: 'i3', title: 'Logo' });
     await ada.client.act('open', { group, id: 'i4', title: 'Fonts' });
     await settle(ada);
     bob.goOnline();
-    expect((await opened.confirmed).rows).toEqual([{ number: 4 }]);
+    await opened.confirmed;
     await settle(ada, bob);
     expect(await bob.rejections()).toEqual(['open SQL_CONSTRAINT', 'comment CONFLICT']);
     expect(
@@ -97,7 +97,7 @@ describe('issue tracker', () => {
     await ada.client.act('move', move);
     await ada.client.act('comment', { group: 'ops', id: 'c3', issue: 'i1', body: 'Moved' });
     await bob.client.act('comment', { group, id: 'c4', issue: 'i1', body: 'Late' });
-    expect(await ada.client.queryColumn(ISSUES)).toEqual(['ops-1 Backups', 'ops-2 Login']);
+    expect(await ada.client.queryColumn(ISSUES)).toEqual([null, 'ops-1 Backups']);
     ada.goOnline();
     await settle(ada, cy);
     bob.goOnline();

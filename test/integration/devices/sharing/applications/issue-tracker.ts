@@ -1,11 +1,17 @@
 /** An issue tracker with a group per team. */
 import { defineSharing } from '../../../../../src/features/devices/sharing/wire/definition.ts';
 
+/** Devices have no triggers, so a pending issue has no number. */
+const NUMBER = `UPDATE issues SET number = (SELECT coalesce(max(number), 0) + 1 FROM issues WHERE team = new.team)
+  WHERE id = new.id`;
+
 export const TRACKER_SCHEMA = `
   CREATE TABLE members (team TEXT NOT NULL, user TEXT NOT NULL, role TEXT NOT NULL, PRIMARY KEY (team, user));
   CREATE INDEX members_user ON members (user);
-  CREATE TABLE issues (id TEXT NOT NULL PRIMARY KEY, team TEXT NOT NULL, number INTEGER NOT NULL,
+  CREATE TABLE issues (id TEXT NOT NULL PRIMARY KEY, team TEXT NOT NULL, number INTEGER,
     title TEXT NOT NULL CHECK (title <> ''), triage TEXT, UNIQUE (team, id), UNIQUE (team, number));
+  CREATE TRIGGER number_new AFTER INSERT ON issues WHEN new.number IS NULL BEGIN ${NUMBER}; END;
+  CREATE TRIGGER number_moved AFTER UPDATE OF team ON issues WHEN new.number IS NULL BEGIN ${NUMBER}; END;
   CREATE TABLE comments (id TEXT NOT NULL PRIMARY KEY, team TEXT NOT NULL, issue TEXT NOT NULL, author TEXT, body TEXT,
     FOREIGN KEY (team, issue) REFERENCES issues (team, id) ON UPDATE CASCADE ON DELETE CASCADE);
   CREATE INDEX comments_issue ON comments (team, issue);
@@ -29,13 +35,8 @@ export const TRACKER = defineSharing({
     open: {
       allow,
       args: { id: 'text', title: 'text' },
-      run: [
-        {
-          sql: `INSERT INTO issues (id, team, number, title)
-          SELECT :id, :group, coalesce(max(number), 0) + 1, :title FROM issues WHERE team = :group RETURNING number`,
-          returns: true,
-        },
-      ],
+      reads: ['issues'],
+      run: ['INSERT INTO issues (id, team, title) VALUES (:id, :group, :title)'],
     },
     delete: { allow, args: { id: 'text' }, run: ['DELETE FROM issues WHERE id = :id'] },
     comment: {
@@ -72,8 +73,7 @@ export const TRACKER = defineSharing({
       run: [
         { sql: 'SELECT 1 FROM members WHERE team = :to AND user = :user', expect: { rows: 1 } },
         {
-          sql: `UPDATE issues SET team = :to, number = (SELECT coalesce(max(number), 0) + 1 FROM issues WHERE team = :to)
-            WHERE id = :id AND team = :group`,
+          sql: 'UPDATE issues SET team = :to, number = NULL WHERE id = :id AND team = :group',
           expect: ONE_CHANGE,
         },
       ],
