@@ -208,6 +208,8 @@ export const relayedWrites = 7;
 
 /** An import that replaces the rows of a table checks only the foreign keys of the tables that it changes. */
 export const replacedRows = 8;
+/** An import of pages cannot replace a database with a file whose schema SQLite cannot load. */
+export const soundReplacements = 8;
 /** A batch, a migration and the commit of an interactive transaction can require a distributed lock. */
 export const fencedWrites = 8;
 /** An action reads only the rows of its group and its caller, unless it names the table in `reads` or `unfenced`. */

@@ -259,7 +259,7 @@ export class PageCommits {
   #refuseDamagedSchema({ basePages, pageCount }: Sizes): void {
     const { store, settings } = this.#target;
     const replacesData = basePages > 1 && pageCount > 0;
-    if (!replacesData || settings.level < Since.replacedRows) return;
+    if (!replacesData || settings.level < Since.soundReplacements) return;
     const limits = engineLimits(settings.current, settings.level);
     if (!hasDamagedSchema(this.#host.engine, limits, { store, epoch: Infinity, pageCount })) return;
     throw badRequest(
