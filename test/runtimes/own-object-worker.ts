@@ -42,6 +42,14 @@ export class QuorliteNode {
         this.#node = this.#start();
         await this.#node;
         return new Response('renewed');
+      case '/unprotected': {
+        await node.shutdown();
+        const open = await startNode({ storage: durableObject(this.#ctx), log: 'silent' });
+        const response = await open.fetch(new Request('http://localhost/v1/cluster'));
+        await open.shutdown();
+        this.#node = this.#start();
+        return response;
+      }
       case '/abort':
         // The platform ends an object like this when it has used too much, or its code is new.
         (this.#ctx as ObjectContext & { abort(reason: string): void }).abort('ended by the test');

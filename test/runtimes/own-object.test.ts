@@ -36,6 +36,7 @@ for (const { column, missing, create } of WORKER_HOSTS) {
       expect(await ask('/second')).toMatch(/is in use by another node/);
       expect(await ask('/renew')).toBe('renewed');
       expect(await ask('/second')).toMatch(/is in use by another node/);
+      expect(await ask('/unprotected')).toContain('serves no requests without secretApi');
       expect(await ask('/count')).toBe('{"n":3}');
       expect(JSON.parse(await ask('/outlive'))).toEqual([
         { n: 3 },
