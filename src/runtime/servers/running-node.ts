@@ -89,7 +89,7 @@ export interface RunningNode<S extends SharingDefinition = SharingDefinition> {
    * `limits.maxClientReads` applies. Bun also needs it for upgrades, together with `node.websocket`.
    *
    * @example
-   * const node = await startNode({ advertise: 'http://127.0.0.1:3000/db', listen: false, secretApi: 'env:DB_SECRET' });
+   * const node = await startNode({ advertise: 'http://127.0.0.1:3000/db', secretApi: 'env:QUORLITE_SECRET_API' });
    * app.all('/db/*', (c) => node.fetch(c.req.raw, c.env));
    *
    * @example
