@@ -21,6 +21,7 @@ import type {
   WriteRequest,
 } from '../node/contract.ts';
 import { AppliedListeners } from '../node/observers/applied-listeners.ts';
+import { mayReadTimeZone } from '../node/reads/local-time.ts';
 import { ModuleReads } from '../node/reads/module-reads.ts';
 import { openThreadPool } from '../node/reads/open-thread-pool.ts';
 import { ReadGate } from '../node/reads/read-gate.ts';
@@ -335,7 +336,7 @@ class Service implements ObserverService, ObserverDeps {
     // Volatile caches and the catalog are not in the log that an observer follows.
     const isElsewhere = request.call && (isVolatile(request.sql) || request.sql === LIST.name);
     if (isElsewhere || request.consistency === 'linearizable') {
-      if (this.#callsFunction(request))
+      if (this.#mustRunHere(request))
         return this.#afterCatchUp(request, done, (local) => this.query(local, done));
       return this.#cluster.query(request, (error, result) => {
         if (result) this.#saw(result.index);
@@ -356,15 +357,18 @@ class Service implements ObserverService, ObserverDeps {
   stream(request: QueryRequest, done: Callback<QueryStream>): () => void {
     if (request.consistency !== 'linearizable')
       return this.#read(request, done, (ready, finish) => this.#gate.stream(ready, finish));
-    if (!this.#callsFunction(request)) return this.#cluster.stream(request, done);
+    if (!this.#mustRunHere(request)) return this.#cluster.stream(request, done);
     return this.#afterCatchUp(request, done, (local) => this.stream(local, done));
   }
 
-  #callsFunction({ sql, call }: QueryRequest): boolean {
-    return !call && this.#observer.machine.callsLocalFunction?.(sql) === true;
+  /** The cluster has neither this observer's functions nor its time zone. */
+  #mustRunHere(request: QueryRequest): boolean {
+    const { machine } = this.#observer;
+    if (mayReadTimeZone(request, machine.schema)) return true;
+    return !request.call && machine.callsLocalFunction?.(request.sql) === true;
   }
 
-  /** Runs a linearizable read here, because the cluster does not have this observer's functions. */
+  /** Runs a linearizable read here. */
   #afterCatchUp<T>(
     request: QueryRequest,
     done: Callback<T>,
