@@ -9,7 +9,11 @@ export function checkOptions(what: string, options: unknown, names: readonly str
   if (options === undefined) return;
   if (typeof options !== 'object') throw refusedOption(what, names, 'pass an object');
   for (const name in options) {
-    if (names.includes(name) || options[name as never] === undefined) continue;
+    if (names.includes(name)) continue;
+    const value: unknown = options[name as never];
+    // An `AbortController` is a valid `{ signal }`.
+    const isMethod = typeof value === 'function' && !Object.hasOwn(options, name);
+    if (value === undefined || isMethod) continue;
     throw refusedOption(what, names, `remove the option '${name}', or correct its name`);
   }
 }

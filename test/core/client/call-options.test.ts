@@ -9,6 +9,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
 import type { Lock } from '../../../src/client/modules/locks/client.ts';
 import { connectSql } from '../../../src/client/remote/sql-client.ts';
+import { migrate } from '../../../src/exports/d1.ts';
 import { startNode } from '../../../src/runtime/node/start-node.ts';
 import { connect } from '../../../src/runtime/servers/connect.ts';
 import * as Since from '../../../src/wire/since.ts';
@@ -353,6 +354,13 @@ test('a token can require only the locks that it may use', async ({ onTestFinish
     await write(mine);
     await expect(write(other)).rejects.toMatchObject({ code: 'FORBIDDEN' });
   }
+});
+
+test("the migrator of an ORM's files checks its lock", async () => {
+  const migrations = [{ name: '0001_row.sql', sql: INSERT }];
+  await expect(migrate(node.client, { migrations, lock: lost })).rejects.toMatchObject({
+    code: 'LOCK_LOST',
+  });
 });
 
 test('the HTTP API checks the lock of a migration and of a transaction', async () => {

@@ -104,6 +104,16 @@ test('a URL with query parameters is refused, and is not shown', () => {
   }
 });
 
+test('a client of rqlite refuses a lock, because it cannot check one', async () => {
+  const db = connectRqlite('rqlite://127.0.0.1:1');
+  const options = { lock: { key: 'job', token: 1 } };
+  for (const write of [
+    () => db.execute('DELETE FROM t', [], options),
+    () => db.batch('DELETE FROM t', options),
+  ])
+    await expect(write()).rejects.toMatchObject({ code: 'NOT_SUPPORTED' });
+});
+
 test('the options that select a Durable Object are refused where they cannot', () => {
   const stub = () => ({ fetch });
   expect(() => connectObject(NODE, { name: 'acme' })).toThrow('need a binding');

@@ -257,16 +257,15 @@ test.each(['batch', 'migrate', 'transaction'] as const)(
       const options = { ...PATIENT, lock };
       if (call === 'batch') return follower.batch(LONG, options);
       if (call === 'migrate') return follower.migrate([{ id, name: 'long', sql: LONG }], options);
-      return follower.begin(options).then(async (tx) => {
+      return follower.begin({ ...options, slow: true }).then(async (tx) => {
         await tx.execute(LONG);
         return tx.commit();
       });
     }
     const lock = await db.lock('job');
     await write(lock, 1);
-    const runs = longRuns;
     const refused = expectCode(write(lock, 2), 'LOCK_LOST');
-    while (longRuns === runs) await sleep(50);
+    while (!proposals().longWrite) await sleep(50);
     await lock.release();
     await refused;
     expect(await values()).toEqual(['long']);

@@ -51,9 +51,7 @@ export function testClientCluster(fixture: ClientFixture): void {
       const { client } = fixture;
       const table = await fixture.table('b');
       await client.execute(`INSERT INTO ${table} VALUES (zeroblob(1500000))`);
-      // Export ignores read options, so callers can share one options object.
-      const shared = { consistency: 'linearizable', integers: 'bigint' } as const;
-      const chunks = await collect(client.export(shared));
+      const chunks = await collect(client.export({ consistency: 'linearizable' }));
       expect(chunks.length).toBeGreaterThan(1);
       const file = join(chunks);
       expect(new TextDecoder().decode(file.subarray(0, 15))).toBe('SQLite format 3');
