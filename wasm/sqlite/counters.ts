@@ -20,7 +20,8 @@ export const READER_COUNTERS: readonly ScalarFunction[] = NAMES.map((name) => ({
   args: 0,
   isDeterministic: false,
   call() {
-    throw new SqlFailure(`${name}() ${UNKNOWN_COUNTER}`, SQLITE.AUTH);
+    // With any other code, sql.js would lose the message.
+    throw new SqlFailure(`${name}() ${UNKNOWN_COUNTER}`, SQLITE.ERROR);
   },
 }));
 

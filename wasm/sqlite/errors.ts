@@ -78,7 +78,7 @@ function refusalByDepth(instance: Instance): string | null {
 function refusalBySqlite(code: number, text: string): string | null {
   // The authorizer records every other refusal; see `isEncodingProbe`.
   if (code === SQLITE.AUTH && text === 'not authorized') return pragmaRefusal('encoding');
-  if (code === SQLITE.AUTH && text.endsWith(UNKNOWN_COUNTER)) return text;
+  if (/^\w+\(\) (.*)$/.exec(text)?.[1] === UNKNOWN_COUNTER) return text;
   const table = /^table (sqlite_\w+) may not be modified$/.exec(text)?.[1];
   if (table !== undefined) {
     return `writing to ${table} is not allowed: tables that begin with sqlite_ belong to SQLite`;
