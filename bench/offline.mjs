@@ -56,6 +56,7 @@ async function startDevice(isOnline) {
     observe: cluster.urls,
     offline: true,
     token,
+    user: 'bench',
     dataDir: folder,
     log: 'silent',
   });

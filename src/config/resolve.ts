@@ -79,7 +79,7 @@ export function resolveConfig(config: NodeConfig, context: ResolveContext = {}):
     listen,
     listenRaft,
     advertise,
-    dataDir: config.dataDir ?? (observe === null ? `./data/node-${id}` : OBSERVER_DATA_DIR),
+    dataDir: config.dataDir ?? (observe === null ? `./data/node-${id}` : './data/observer'),
     storage: config.storage ?? 'file',
     sync: resolveSync(config.sync ?? 'durable'),
     engine: config.engine ?? 'sqlite',
@@ -125,9 +125,6 @@ export function resolveConfig(config: NodeConfig, context: ResolveContext = {}):
   const spaced = warnOfSpace({ secretRaft, secretApi, secretApiAlternate }, origins);
   return { ...resolved, warnings: [...findWarnings(config, resolved), ...spaced] };
 }
-
-/** The default `dataDir` of an observer. */
-export const OBSERVER_DATA_DIR = './data/observer';
 
 /** Validates the options `offline`, `shared` and `user` of `startNode`. They are not configuration keys, because they change the node's client. */
 export function checkOffline(

@@ -37,8 +37,6 @@ export interface ObserverOptions {
   readonly token: string | TokenFunction | null;
   /** The user of the tokens, if it is known in advance. JWTs must have it as their subject. */
   readonly user?: string | undefined;
-  /** Whether the application has chosen the storage, instead of using the default one. See `login.ts`. */
-  readonly hasNamedStorage?: boolean | undefined;
   /** For a caller that decides itself whether the stored data may be read. See `login.ts`. */
   readonly ignoresLogin?: boolean | undefined;
   readonly platform: Platform;
@@ -116,6 +114,10 @@ export function newCounters(): ObserverCounters {
 export interface ObserverLogin {
   /** False while the stored data may be another user's. */
   readonly mayRead: boolean;
+  /** The token function has returned no token yet, and the option `user` is not set. */
+  readonly isUnknown: boolean;
+  /** Without `mayRead`, the step that makes the stored data readable. */
+  readonly hint: string;
   /** With `mayRead`, the user as the cluster has last named it (`StreamWelcome.user`); null if it has not yet. */
   readonly user: string | null;
   /** Whether `cluster` was followed with another API secret than the latest one. */

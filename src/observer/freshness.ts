@@ -78,8 +78,10 @@ export class Freshness {
     const waiting = observer.waiting();
     if (!observer.catchUp.isUsable)
       return new QuorliteError('NOT_READY', `this observer has no data yet: ${waiting}`);
-    const message =
-      "the stored data may be another user's, so it is hidden until the cluster accepts this login";
+    const until = observer.login.isUnknown
+      ? 'the token function returns a token, because the option user is not set'
+      : 'the cluster accepts this login';
+    const message = `the stored data may be another user's, so it is hidden until ${until}`;
     return new QuorliteError('NOT_READY', waiting ? `${message}: ${waiting}` : message, {
       hint: observer.login.hint,
     });

@@ -5,8 +5,7 @@
  * storage records the last login that the cluster has accepted for its data. That login can read without a connection,
  * and any other one waits until the cluster accepts it.
  *
- * The user is unknown while a token function fails and `user` is not set. The default storage then stays hidden. One that the
- * application has named opens at the same URL, because it may be named after the user, who must be able to work offline.
+ * The user is unknown while a token function fails and `user` is not set, so the data stays hidden.
  */
 import { sha256 } from '@noble/hashes/sha2.js';
 import { type Credentials, credentialsFor } from '../client/remote/credentials.ts';
@@ -47,8 +46,6 @@ export class Login implements ObserverLogin {
   #isAccepted = false;
   /** The token that was last compared with the stored login. */
   #compared: string | null | undefined;
-  /** The token function has failed, and the storage opens without a user. */
-  #opensUnknown = false;
 
   /** `changed` is called when the token function has first returned or failed. */
   constructor(
@@ -61,11 +58,7 @@ export class Login implements ObserverLogin {
     this.#store = store;
     this.#source = credentials instanceof TokenSource ? credentials : null;
     if (this.mayRead) return;
-    this.#cancel = this.#source?.get(() => {
-      const mayOpen = options.hasNamedStorage === true && options.user === undefined;
-      this.#opensUnknown = mayOpen && (store.login === undefined || this.#hasStoredUrl);
-      changed();
-    });
+    this.#cancel = this.#source?.get(() => changed());
   }
 
   get mayRead(): boolean {
@@ -73,17 +66,20 @@ export class Login implements ObserverLogin {
     const token = this.#token;
     if (token !== this.#compared) this.#isAccepted ||= this.#isStored();
     this.#compared = token;
-    if (this.#source?.hasOtherUser) return false;
-    return this.#isAccepted || (token === null && this.#opensUnknown);
+    return this.#isAccepted && !this.#source?.hasOtherUser;
   }
 
   get user(): string | null {
     return this.#store.login?.user ?? null;
   }
 
+  get isUnknown(): boolean {
+    return !this.#options.ignoresLogin && this.#token === null && this.#options.user === undefined;
+  }
+
   get hint(): string {
     if (this.#source?.hasOtherUser) return 'start a new node for the user who has signed in';
-    if (this.#userOf(this.#token) === undefined) return USER_HINT;
+    if (this.isUnknown) return USER_HINT;
     return 'connect once with this URL and token; if the tokens are not JWTs and change, pass the option user to startNode';
   }
 
@@ -153,8 +149,12 @@ export class Login implements ObserverLogin {
     if (this.#isAccepted || this.#store.login || own === undefined || REFUSALS.includes(code))
       return;
     const subject = token === null ? this.#options.user : token && subjectOf(token);
-    if (subject && outboxUser && outboxUser !== userId('jwt', subject)) return;
-    this.#store.setLogin({ urls: this.#urls, holder: this.#digest(own), secrets: [] });
+    const kinds = token === null ? (['jwt', 'token'] as const) : (['jwt'] as const);
+    if (subject && outboxUser && !kinds.some((kind) => outboxUser === userId(kind, subject)))
+      return;
+    // After a rollback, release 0.7 can give the outbox to another user and leave this record in place.
+    const user = outboxUser;
+    this.#store.setLogin({ urls: this.#urls, holder: this.#digest(own), user, secrets: [] });
     this.#isAccepted = true;
   }
 

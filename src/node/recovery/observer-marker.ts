@@ -11,13 +11,16 @@ export interface ObservedDatabase {
   readonly name?: string | undefined;
 }
 
-/** The last login that the cluster has accepted for the data (`observer/login.ts`). Releases before 0.8 ignore and remove it. */
+/**
+ * The last login that the cluster has accepted for the data (`observer/login.ts`). Releases before 0.8 ignore it, and remove it
+ * when they store a checkpoint or change the database. So it never describes another database's rows.
+ */
 export interface StoredLogin {
   /** Hashes of its URLs, and of its user or token. */
   readonly urls: readonly string[];
   readonly holder: string;
-  /** `StreamWelcome.user`. Absent until the login has connected. */
-  readonly user?: string;
+  /** `StreamWelcome.user`. Until the login has connected, the user of the outbox that it found, if any. */
+  readonly user?: string | undefined;
   /** For each cluster that was followed with an API secret, a hash of that secret. The latest is last. */
   readonly secrets: readonly (readonly [cluster: string, digest: string])[];
 }

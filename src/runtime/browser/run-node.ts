@@ -50,7 +50,7 @@ import {
 } from './optional-code.ts';
 import { createBrowserPlatform } from './platform.ts';
 import type { OpenedStorage } from './storage/contract.ts';
-import { nodeAddress, storageName } from './storage/locations.ts';
+import { nodeAddress } from './storage/locations.ts';
 import { openOpfs } from './storage/opfs-storage.ts';
 import { publishApplied } from './tabs/applied-channel.ts';
 
@@ -307,7 +307,6 @@ function openObserverCore(parts: CoreParts, code: OptionalCode): Core {
   const service = must(code.observer).openObserver({
     ...observerSettings(config.node),
     user: config.user,
-    hasNamedStorage: config.storage.name !== storageName(0),
     platform,
     runtime: browserClientRuntime(tabs, platform),
     ...engines,

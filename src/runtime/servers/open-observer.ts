@@ -2,7 +2,6 @@
 
 import { pbkdf2Sync } from 'node:crypto';
 import { type Hashing, plainHashing } from '../../client/remote/hashing.ts';
-import { OBSERVER_DATA_DIR } from '../../config/resolve.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import {
   convertStorage,
@@ -62,7 +61,6 @@ export async function openNodeObserver(parts: ObserverParts): Promise<{
     openThreads: threadPoolOver(withScratch(driver.threads, resolved)),
     openApplyThread: applyThreadOver(withScratch(driver.threads, resolved)),
     user: parts.user,
-    hasNamedStorage: resolved.dataDir !== OBSERVER_DATA_DIR,
   };
   const core = parts.shared ? openSharedDevice(options, driver) : openObserver(options);
   return {

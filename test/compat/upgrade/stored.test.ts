@@ -207,6 +207,7 @@ describe.each(ciOrCampaign(IN_CI, RELEASES))('data stored by %s', (release) => {
       offline: true,
       dataDir: join(folder, 'device'),
       log: 'silent',
+      user: 'ann',
       token() {
         if (!isSignedIn) throw new Error('not signed in');
         return SECRET_API;

@@ -24,7 +24,7 @@ import type { FileFolder } from '../../../platform/files.ts';
 import type { StateMachine } from '../../../state-machine/contract.ts';
 import { arrival } from '../../../state-machine/history/arrival.ts';
 import { type Deadline, deadlineOf } from '../../../util/deadline.ts';
-import { asQuorliteError, QuorliteError } from '../../../util/error.ts';
+import { amendError, asQuorliteError, QuorliteError } from '../../../util/error.ts';
 import { hexOf } from '../../../util/hex.ts';
 import { releaseOf } from '../../../wire/feature-level.ts';
 import { Op } from '../../../wire/operation.ts';
@@ -207,8 +207,15 @@ export class Device implements ObserverFollower {
   get lastError(): QuorliteError | null {
     if (this.failure !== null) return this.failure;
     if (this.#storeError !== null && this.outbox.pending.size > 0) return this.#storeError;
-    if (!this.#isOnline) return this.#observer.connectionError ?? this.#stuckError();
+    if (!this.#isOnline) return this.#connectionError ?? this.#stuckError();
     return this.#uploader.lastError ?? this.#stuckError() ?? this.#restoreNotice;
+  }
+
+  /** A write that times out while the rows are hidden reports this error's hint. */
+  get #connectionError(): QuorliteError | null {
+    const { connectionError, login } = this.#observer;
+    if (connectionError === null || !login?.isUnknown) return connectionError;
+    return amendError(connectionError, { hint: login.hint });
   }
 
   get #isWaiting(): boolean {

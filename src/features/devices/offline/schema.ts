@@ -19,6 +19,8 @@ const KEYS = `SELECT i.name, c.name FROM pragma_index_list(?) AS i, pragma_index
 const UNIQUE = `SELECT min(c.name) FROM pragma_index_list(?) AS i, pragma_index_info(i.name) AS c
   WHERE i."unique" AND NOT i.partial GROUP BY i.name HAVING count(*) = 1`;
 const REFERENCES = 'SELECT "from", "table", "to" FROM pragma_foreign_key_list(?)';
+const MODULE = `SELECT sql FROM sqlite_schema WHERE type = 'table' AND rootpage = 0 AND name = ? COLLATE NOCASE`;
+const RTREE = /\busing\W+rtree(_i32)?\b/;
 
 /** All names are in lower case. */
 export interface Table {
@@ -29,6 +31,8 @@ export interface Table {
   readonly defaults: ReadonlyMap<string, string>;
   /** The INTEGER PRIMARY KEY. */
   readonly id: string | undefined;
+  /** The first column of an R-Tree, which SQLite also assigns if it is NULL. */
+  readonly rtreeId: string | undefined;
   /** The stored columns of the primary key and of each unique index. */
   readonly keys: readonly (readonly string[])[];
   /** The names by which SQL can refer to the rowid. */
@@ -82,6 +86,7 @@ export class Schema {
       defaults: new Map(rows.map(([column, , , sql]) => [column, sql])),
       keys: [...ids.map((id) => [id]), ...keys.values()],
       id: ids[0],
+      rtreeId: this.#names(MODULE, name).some(([sql]) => RTREE.test(sql)) ? columns[0] : undefined,
       rowidNames: [...ids, ...['rowid', '_rowid_', 'oid'].filter((one) => !columns.includes(one))],
       unique: [...ids, ...this.#names(UNIQUE, name).flat()],
       references: this.#names(REFERENCES, name).map(([from, parent, to]) => ({ from, parent, to })),

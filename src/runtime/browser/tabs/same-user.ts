@@ -31,20 +31,19 @@ export async function withSameUser(
   const { locks } = globalThis.navigator ?? {};
   const { observe, storage = (hasOpfs() ? opfs : indexedDb)(storageName(0)) } = config;
   if (locks === undefined || storage.kind === 'memory' || !Array.isArray(observe)) return config;
-  const mayBeUnknown = !config.shared && storage.name !== storageName(0);
-  const token = await firstToken(config, clock, mayBeUnknown);
-  const user = config.user ?? subjectOf(token ?? '') ?? undefined;
+  const token = await firstToken(config, clock);
+  const user = config.user ?? subjectOf(token) ?? undefined;
   if (config.shared && token && user === undefined)
     throw new QuorliteError('UNAUTHENTICATED', 'a shared device needs a JWT');
   const userPrefix = `${nodeLockName(storage)}:user:`;
   const urlsPrefix = `${nodeLockName(storage)}:urls:`;
   const tokenHash = hexOf(sha256(new TextEncoder().encode(userPrefix + token)));
-  const userLock = userPrefix + (subjectOf(token ?? '') ?? user ?? tokenHash);
-  if (token !== null) await holdLock(userLock, 'shared', released);
+  const userLock = userPrefix + (subjectOf(token) ?? user ?? tokenHash);
+  await holdLock(userLock, 'shared', released);
   await holdLock(urlsPrefix + JSON.stringify(observe), 'shared', released);
 
   function isForeign(name: string): boolean {
-    if (name.startsWith(userPrefix)) return token !== null && name !== userLock;
+    if (name.startsWith(userPrefix)) return name !== userLock;
     if (!name.startsWith(urlsPrefix)) return false;
     const urls: string[] = JSON.parse(name.slice(urlsPrefix.length));
     return urls.length > 0 && !urls.some((url) => observe!.includes(url));
@@ -64,19 +63,11 @@ export async function withSameUser(
   return { ...config, user };
 }
 
-/**
- * Returns '' if there is no token, or if the option `user` makes it needless to call the function. With `mayBeUnknown`, it
- * returns null if the function fails (see `observer/login.ts`).
- */
-async function firstToken(
-  { token, user }: BrowserNodeConfig,
-  clock: ClientClock,
-  mayBeUnknown: boolean,
-): Promise<string | null> {
+/** Returns '' if there is no token, or if the option `user` makes it needless to call the function. */
+async function firstToken({ token, user }: BrowserNodeConfig, clock: ClientClock): Promise<string> {
   if (typeof token !== 'function') return typeof token === 'string' ? token : '';
   if (user !== undefined) return '';
   const source = new TokenSource(token, clock);
-  if (mayBeUnknown) return new Promise((resolve) => source.get(() => resolve(source.lastToken)));
   try {
     return (await tokenWithin(source, clock, DEFAULT_TIMEOUT_MS)).token;
   } catch (error) {

@@ -44,6 +44,29 @@ async function offlineOn(name: string) {
   return parts;
 }
 
+test("a write passes an R-Tree's id, or copies it from a key or a rowid", async () => {
+  const { db, sync } = await offlineWith(`CREATE VIRTUAL TABLE boxes USING rtree (id, x0, x1);
+    CREATE TABLE places (name TEXT PRIMARY KEY, x); CREATE TABLE pins (x);
+    CREATE TRIGGER placed AFTER INSERT ON places BEGIN INSERT INTO boxes VALUES (NEW.rowid, NEW.x, NEW.x); END;
+    CREATE TRIGGER pinned AFTER INSERT ON pins BEGIN INSERT INTO boxes VALUES (NULL, NEW.x, NEW.x); END`);
+  const add = 'INSERT INTO boxes VALUES (?, 0, 1)';
+  expect(await errorOf(db.execute(add, [null]))).toMatchObject({
+    ...REFUSED,
+    message: expect.stringContaining('boxes.id'),
+  });
+  for (const sql of [
+    'INSERT INTO boxes VALUES (NULL, 0, 1)',
+    'INSERT INTO boxes (x0, x1) VALUES (0, 1)',
+    'INSERT INTO boxes SELECT max(id) + 1, 0, 1 FROM boxes',
+    'INSERT INTO pins VALUES (1)',
+  ])
+    expect(await errorOf(db.execute(sql)), sql).toMatchObject(REFUSED);
+  await db.execute(add, [70]);
+  await db.execute('UPDATE boxes SET x1 = x1 + 1 WHERE id = 70');
+  await db.execute("INSERT INTO places VALUES ('home', 1)");
+  expect(sync.status().pending).toBe(3);
+});
+
 describe.each(['sqlite', 'sqljs'])('on %s', (engine) => {
   test('a write that computes a key is refused, however it is written', async () => {
     const { db, sync } = await offlineOn(engine);

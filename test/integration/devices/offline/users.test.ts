@@ -111,12 +111,25 @@ test('offline, only the same subject at the same URL reads, also with an expired
     expect(await Promise.all(calls.map(errorOf))).toMatchObject(calls.map(() => HIDDEN));
   }
 
+  const unknown = await signIn(url, { token: noNetwork });
+  await expect.poll(() => unknown.sync.status().lastError).not.toBe(null);
+  const needsUser = { ...HIDDEN, hint: expect.stringContaining('pass the option user') };
+  const [read, ...others] = await Promise.all(
+    [
+      unknown.client.query(NOTES, [], BRIEFLY),
+      unknown.client.query(NOTES, [], { ...BRIEFLY, consistency: 'session' }),
+      unknown.client.execute(ADD, ['bob'], BRIEFLY),
+      unknown.sync.pending(BRIEFLY),
+    ].map(errorOf),
+  );
+  expect(read).toMatchObject({ ...needsUser, message: expect.stringContaining('user is not set') });
+  expect(others).toMatchObject(others.map(() => needsUser));
+
   const expired = issue('ann', { exp: 1 });
   for (const options of [
     { token: expired },
     { token: async () => expired },
     { token: noNetwork, user: 'ann' },
-    { token: noNetwork },
     { token, observe: [url.replace('127.0.0.1', 'localhost'), url] },
   ]) {
     const ann = await signIn(url, options);
@@ -172,7 +185,7 @@ test("the rows are hidden while the token function returns another user's token"
   expect(await read()).toEqual(['of all']);
 });
 
-test('while the token function fails, the default storage needs the option user', async () => {
+test('while the token function fails, the storage needs the option user', async () => {
   const { addDevice } = await withCluster({ size: 1, token: SECRET });
   const device = await addDevice({ token: () => SECRET, user: 'ann' });
   await (await device.node.client.execute(INCREMENT)).confirmed;

@@ -19,6 +19,7 @@ import {
 } from '../insert-syntax.ts';
 import type { Schema } from '../schema.ts';
 import { type Assignment, assignmentsOf, targetOf } from '../update-syntax.ts';
+import { isRowidCopy } from './hidden-rowids.ts';
 
 /** Matches tokens that are joined by spaces. */
 const CLOCK =
@@ -84,11 +85,18 @@ class KeySources {
   computed(): KeyColumn[] {
     const table = this.#table;
     if (table === '') return [];
-    const { keys, references } = this.#schema.table(table);
-    return [...new Set(keys.flat())]
+    const { keys, references, rtreeId } = this.#schema.table(table);
+    const rtreeIds = rtreeId === undefined || this.#copiesRowid(rtreeId) ? [] : [rtreeId];
+    return [...new Set(keys.flat()), ...rtreeIds]
       .filter((column) => !references.some(({ from }) => from === column))
       .filter((column) => !this.#inserts(column) || !this.#assigns(column))
       .map((column) => ({ table, column }));
+  }
+
+  /** An R-Tree may index the rows of another table by their rowids, as FTS5 does. */
+  #copiesRowid(column: string): boolean {
+    const values = (this.#insert && this.#schema.expressions(this.#insert, column)) ?? [];
+    return values.length > 0 && values.every(isRowidCopy);
   }
 
   distrustRefs({ params, many }: Statement, earlier: readonly Statement[]): void {
@@ -127,7 +135,7 @@ class KeySources {
   #inserts(column: string): boolean {
     const insert = this.#insert;
     if (insert === null) return true;
-    const { id, defaults, rowidNames } = this.#schema.table(this.#table);
+    const { rtreeId, id = rtreeId, defaults, rowidNames } = this.#schema.table(this.#table);
     const listed = column === id && insert.columns?.find((name) => rowidNames.includes(name));
     const values = this.#schema.expressions(insert, listed || column);
     if (values?.length === 0)

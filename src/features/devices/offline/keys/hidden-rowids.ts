@@ -69,15 +69,17 @@ function safelyListed(schema: Schema, sql: string): number[] {
   const place = insert ? schema.rowidPlace(insert) : -1;
   if (insert === null || place < 0) return [];
   const values = schema.expressions(insert, insert.columns?.[place] ?? '') ?? [];
-  const isCopy = (value: readonly Token[]): boolean =>
-    /^(LAST_INSERT_ROWID\(\)|(\w+\.)?ROWID)$/.test(value.map(({ word }) => word).join(''));
-  if (values.length === 0 || !values.every(isCopy)) return [];
+  if (values.length === 0 || !values.every(isRowidCopy)) return [];
   const columnList = insert.tokens.filter(
     ({ from, depth }) => from < insert.sourceAt && depth === 1,
   );
   return [...columnList.slice(-2 * insert.columns!.length), ...values.flat()].map(
     ({ from }) => from,
   );
+}
+
+export function isRowidCopy(value: readonly Token[]): boolean {
+  return /^(LAST_INSERT_ROWID\(\)|(\w+\.)?ROWID)$/.test(value.map(({ word }) => word).join(''));
 }
 
 /** A view can return a rowid under another name. */

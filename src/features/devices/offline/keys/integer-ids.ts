@@ -23,8 +23,11 @@ export function refuseGeneratedIds(
     for (const { target, sql } of schema.stepsFiredBy(statement.sql))
       if (schema.insert(sql) !== null && schema.table(target).id !== undefined) watched.add(target);
     const insert = schema.insert(statement.sql);
-    if (insert === null || schema.table(insert.table).id === undefined) continue;
-    if (!hasConstantIds(schema, insert, statement)) watched.add(insert.table);
+    if (insert === null) continue;
+    const { id, rtreeId } = schema.table(insert.table);
+    if ((id ?? rtreeId) === undefined || hasConstantIds(schema, insert, statement)) continue;
+    // A virtual table can have no trigger.
+    if (id !== undefined) watched.add(insert.table);
   }
   if (watched.size === 0) return;
   const tables = [...watched];
@@ -39,7 +42,11 @@ export function refuseGeneratedIds(
 
 /** Throws if an id is absent or NULL. That needs no row, so it also covers the rows that only the cluster inserts. */
 function hasConstantIds(schema: Schema, insert: Insert, { sql, params, many }: Statement): boolean {
-  const place = schema.rowidPlace(insert);
+  const { rtreeId, columns } = schema.table(insert.table);
+  const place =
+    rtreeId === undefined
+      ? schema.rowidPlace(insert)
+      : (insert.columns ?? columns).indexOf(rtreeId);
   if (place < 0) throw generatedId(schema, insert.table);
   const numbers = parameterNumbers(sql, insert.tokens);
   const ids = insert.rows.flatMap((row): unknown[] => {
@@ -81,9 +88,10 @@ function shifted(statement: Statement, count: number): Statement {
 }
 
 function generatedId(schema: Schema, table: string): QuorliteError {
+  const { id, rtreeId } = schema.table(table);
   return new QuorliteError(
     'NOT_SUPPORTED',
-    `an offline write cannot generate the integer id ${table}.${schema.table(table).id}, because the cluster would choose another one`,
+    `an offline write cannot generate the integer id ${table}.${id ?? rtreeId}, because the cluster would choose another one`,
     {
       hint: 'pass a unique id, or use a TEXT key such as uuid7(); node.online can generate ids while connected',
     },

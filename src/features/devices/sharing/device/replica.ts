@@ -66,8 +66,8 @@ export class SharedReplica implements DeviceReplica {
   knowsUser = false;
   readonly #options: SharedOptions;
   readonly #rows: LocalRows;
-  /** See `DeviceState.urls`. */
-  readonly #urls: readonly string[];
+  /** The latest result of `#urlsAt`. */
+  #hashed: { readonly origin: string; readonly urls: readonly string[] } | undefined;
   #puller: Puller;
   #outbox!: Outbox;
   /** The link's subject when it was last compared with that of the rows. */
@@ -87,7 +87,6 @@ export class SharedReplica implements DeviceReplica {
     this.threads = openThreadPool(options, () => this.machine.engine);
     const { replica, boot } = this.storage.files.identity;
     this.boot = `${replica}.${boot}`;
-    this.#urls = options.urls.map((url) => loginDigest(replica, url));
     this.#puller = this.#newPuller();
     this.download = new Download(platform, {
       link: () => link.status ?? plainLinkStatus(0),
@@ -159,8 +158,8 @@ export class SharedReplica implements DeviceReplica {
   #commit(summary: PullSummary | null): void {
     if (this.failure !== null) return;
     const rows = this.#rows;
-    const hasNewUrls = summary !== null && `${rows.committed.urls}` !== `${this.#urls}`;
-    if (summary !== null) rows.staged = { ...rows.staged, urls: this.#urls };
+    if (summary !== null) rows.staged = { ...rows.staged, urls: this.#urlsAt(rows.staged.origin) };
+    const hasNewUrls = `${rows.committed.urls}` !== `${rows.staged.urls}`;
     const { committed: old, staged, stagedBytes, hasStagedRows, hasNewTables } = rows;
     const before = this.machine.applied.index;
     const index = summary?.cursor.index ?? before;
@@ -246,8 +245,18 @@ export class SharedReplica implements DeviceReplica {
 
   /** The same subject may be another person in another database. */
   get #hasOtherUrls(): boolean {
-    const { urls } = this.#rows.committed;
-    return urls.length > 0 && !urls.some((url) => this.#urls.includes(url));
+    const { urls, origin } = this.#rows.committed;
+    return urls.length > 0 && !urls.some((url) => this.#urlsAt(origin).includes(url));
+  }
+
+  /** See `DeviceState.urls`. */
+  #urlsAt(origin: string): readonly string[] {
+    if (this.#hashed?.origin !== origin) {
+      const { replica } = this.storage.files.identity;
+      const urls = this.#options.urls.map((url) => loginDigest(replica, `${origin} ${url}`));
+      this.#hashed = { origin, urls };
+    }
+    return this.#hashed.urls;
   }
 
   get cluster(): string {

@@ -12,7 +12,10 @@ export interface DeviceState extends PullCursor {
   /** See `PullSummary`. */
   readonly user: string;
   readonly origins: readonly string[];
-  /** A hash of each URL with which it last pulled (`loginDigest`). Empty if a release before 0.8 did. */
+  /**
+   * A hash of each URL with which it last pulled (`loginDigest`), or none if only a release before 0.8 did. The hash includes
+   * `origin`, because such a release keeps this field when it loads another database.
+   */
   readonly urls: readonly string[];
   /** The device's date when it last loaded or compared all rows. */
   readonly comparedAt: number;
