@@ -27,7 +27,7 @@ import { realPath } from './names.ts';
 import { driversBuild, officialBuild } from './package-files.ts';
 import { currentProgram, inheritedSettings } from './program.ts';
 import { warnOnce } from './register/warnings.ts';
-import { KEY_NAME, keyRefusal } from './sql-keys.ts';
+import { hasUriKey, keyRefusal } from './sql-keys.ts';
 import { runAsync, runBlocking, type Task } from './task.ts';
 import { joinCluster, openClusterFile, threadFiles } from './thread/files.ts';
 import { noLongerDeclared } from './thread/worker/files/messages.ts';
@@ -197,8 +197,7 @@ function parseUri(uri: string, options: DriverOptions): Target {
       [readOnly, create] = [rank === 0, rank === 2];
     }
   }
-  if (!memory && parameters.some(([name, value]) => KEY_NAME.test(name) && value !== ''))
-    throw keyRefusal('a key in its URI');
+  if (!memory && hasUriKey(parts)) throw keyRefusal('a key in its URI');
   const withFlag = options.memory ? [...parameters, ['mode', 'memory'] as const] : parameters;
   const shared = sharedMemoryOf({ ...parts, parameters: withFlag }, options.cache ?? 'private');
   return { ...options, path, memory, shared, create, readOnly: readOnly || isImmutable };

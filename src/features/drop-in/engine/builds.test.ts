@@ -30,7 +30,7 @@ describe("the drivers' build", () => {
     expect(openLocal('drivers').rows(sql)).toEqual(openLocal('official').rows(sql));
   });
 
-  test("converts to the process's time zone, and the official build to UTC", () => {
+  test("converts to the process's time zone, as the official build does", () => {
     vi.stubEnv('TZ', 'America/Chicago');
     onTestFinished(() => void vi.unstubAllEnvs());
     const sql = `SELECT datetime('2025-06-01 03:00', 'localtime'), datetime('2025-01-01 03:00', 'localtime'),
@@ -38,7 +38,7 @@ describe("the drivers' build", () => {
     expect(openLocal('drivers').rows(sql)).toEqual([
       ['2025-05-31 22:00:00', '2024-12-31 21:00:00', '2025-06-01 03:00:00'],
     ]);
-    expect(openLocal('official').rows(sql)[0]![0]).toBe('2025-06-01 03:00:00');
+    expect(openLocal('official').rows(sql)).toEqual(openLocal('drivers').rows(sql));
   });
 
   test('collects STAT4 samples, and frees pages under auto_vacuum', () => {

@@ -7,6 +7,8 @@ import { PAGE_SIZE, type PageStore } from '../../../../wasm/page-store.ts';
 import { WORD } from '../../../../wasm/sqlite/control.ts';
 import type { EngineModules } from '../../../../wasm/sqlite/instance.ts';
 import { LinkedInstance } from '../../../../wasm/sqlite/linked-instance.ts';
+import { isOutsideUtc } from '../../../../wasm/time-zone.ts';
+import { hasUriKey, keyRefusal } from '../sql-keys.ts';
 import { type Build, startBuild } from './builds.ts';
 import type { FileSystem } from './files.ts';
 import { sharedMemoryOf, splitUri } from './memory-uri.ts';
@@ -89,11 +91,22 @@ export class LocalInstance {
     for (const vfs of files.unregistered)
       if (instance.text(instance.i32[(vfs >> 2) + 4]!) === 'memdb')
         instance.x.sqlite3_vfs_register(vfs, 0);
-    this.build = startBuild(instance, (name) => {
-      const shared = name.startsWith('file:') ? sharedMemoryOf(splitUri(name), 'private') : null;
-      return shared === null || this.hold(shared.name);
-    });
+    this.build = startBuild(instance, (name) => this.#mayAttach(name));
+    // The drivers' build always has the process's time zone.
+    this.linked.isLocalTime = this.build.isOfficial && isOutsideUtc();
     this.#startHeapBytes = instance.word(WORD.heapUsed);
+  }
+
+  #mayAttach(name: string): boolean {
+    if (!name.startsWith('file:')) return true;
+    const uri = splitUri(name);
+    if (hasUriKey(uri)) {
+      // It replaces SQLite's message, which would have the key.
+      this.vfs.failure ??= keyRefusal('a key in its URI');
+      return false;
+    }
+    const shared = sharedMemoryOf(uri, 'private');
+    return shared === null || this.hold(shared.name);
   }
 
   /** The replicas repeat the statements of the official build, so each of its connections gets a new instance. */

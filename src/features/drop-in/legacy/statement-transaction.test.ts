@@ -1,5 +1,5 @@
 /** What a connection that commits statements must refuse or copy, because the replicas run them again. */
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { openTestConnection, TestFile } from '../../../../test/support/driver-files.ts';
 import { startNode } from '../../../runtime/node/start-node.ts';
 import type { RunningNode } from '../../../runtime/servers/running-node.ts';
@@ -77,6 +77,27 @@ describe('a write', () => {
     await expect(db.exec(sql)).rejects.toThrow('cannot be replicated');
     expect(file.commits).toBe(0);
   });
+});
+
+test("outside UTC, 'localtime' is right in a read, and fails in a write", async () => {
+  vi.stubEnv('TZ', 'Asia/Tokyo');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  db.connection.close();
+  file = new TestFile(node, { commitsPages: false });
+  db = openTestConnection(file);
+  const day = "date('2027-01-04 20:00', 'localtime')";
+  await db.exec(`CREATE TABLE log (v, at DEFAULT (${day}))`);
+  for (const write of [
+    `INSERT INTO t (v) VALUES (${day})`,
+    `INSERT OR FAIL INTO t (v) VALUES (${day}), (${day})`,
+    'BEGIN; INSERT INTO t (v) VALUES (1); INSERT INTO log (v) VALUES (1)',
+  ])
+    await expect(db.exec(write)).rejects.toThrow('outside UTC');
+  await expect(db.exec('INSERT INTO t (v) VALUES (3)')).rejects.toThrow('run ROLLBACK');
+  await db.exec('ROLLBACK; BEGIN');
+  expect(await db.all(`SELECT ${day}`)).toEqual([['2027-01-05']]);
+  await db.exec('INSERT INTO t (v) VALUES (2); COMMIT');
+  expect(await stored('SELECT v FROM t UNION ALL SELECT v FROM log')).toEqual([2]);
 });
 
 describe('what replicas could not repeat', () => {

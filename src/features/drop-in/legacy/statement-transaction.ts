@@ -13,6 +13,7 @@ import {
 } from '../../../wire/connection-log.ts';
 import { writeOperation } from '../../../wire/operation.ts';
 import type { BoundValue, SqlValue } from '../../../wire/value.ts';
+import { RollbackRefusal } from '../aborted-transaction.ts';
 import type { Compiled } from '../compiler.ts';
 import type { ConnectedFile } from '../connected-file.ts';
 import { SqliteFailure } from '../engine/errors.ts';
@@ -70,13 +71,16 @@ export class StatementTransaction extends LocalTransaction {
       this.#log.push({ sql, values, position, wallMs, settings, counters, outcome });
     const before = local.totalChanges;
     let rows: SqlValue[][];
+    local.linked.hasReadTimeZone = false;
     try {
       rows = allRows(compiled, values);
     } catch (error) {
+      this.#refuseLocalTime();
       if (changesRows && mayKeepChanges(error))
         log({ errorCode: error.code, changes: null, rows: [] });
       throw error;
     }
+    this.#refuseLocalTime();
     // Replicas load an edited schema immediately.
     const isEdit = changesRows && facts.writesSchema && settings & Setting.writableSchema;
     if (isEdit) local.reloadSchema();
@@ -89,6 +93,18 @@ export class StatementTransaction extends LocalTransaction {
       changes === 1 && rows.length === 0 ? ONE_CHANGE : { errorCode: 0, changes, rows: [...rows] },
     );
     return rows;
+  }
+
+  /**
+   * The replicas would repeat the last write in UTC. It has already run here, and a savepoint around each write would
+   * make FTS5 differ from the replicas, so the whole transaction is rolled back.
+   */
+  #refuseLocalTime(): void {
+    const { local } = this.owner;
+    if (!local.linked.isLocalTime || !local.linked.hasReadTimeZone) return;
+    if (!local.isAutocommit) local.rows('ROLLBACK');
+    const message = `a write with 'localtime' or 'utc' cannot be replicated as a statement outside UTC, so its transaction was rolled back: give the token the pages right, or store UTC; also check column defaults, triggers and views`;
+    throw new RollbackRefusal('SQLITE_AUTH', message, { outcome: 'not-applied' });
   }
 
   /** Logs a statement of the driver's own before or in place of `step`. */

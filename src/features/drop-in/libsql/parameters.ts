@@ -5,7 +5,7 @@ import { bytesOfView, isInt64, realOf } from '../common/values.ts';
 import type { Statement } from '../contract.ts';
 import { expectType } from './errors.ts';
 
-/** A single object has the values by name. Other arguments are positional. Missing values are NULL, and extra ones are ignored. */
+/** A single object has the values by name. Other arguments are positional. Missing names are NULL, and extra values are ignored. */
 export function parameterValues(statement: Statement, args: readonly unknown[]): BoundValue[] {
   const given = args.length === 1 && typeof args[0] === 'object' ? args[0] : args.flat();
   const { parameterCount: length } = statement;

@@ -22,6 +22,8 @@ export abstract class BaseStatement<R> {
   #bigints: boolean;
   #isRaw = false;
   #isPlucking = false;
+  /** The values of the last call. */
+  #bound: readonly BoundValue[] = [];
 
   /** Use `Database.prepare`. */
   constructor(handle: unknown, sql: string) {
@@ -68,7 +70,7 @@ export abstract class BaseStatement<R> {
     const before = this.#handle.connection.local.totalChanges;
     const startMs = performance.now();
     converting(() => {
-      core.start(parameterValues(core, args));
+      core.start(this.#bind(core, args));
       core.reset();
     });
     const { local } = this.#handle.connection;
@@ -84,7 +86,7 @@ export abstract class BaseStatement<R> {
     const core = this.#expectStatement();
     const startMs = performance.now();
     const values = converting(() => {
-      core.start(parameterValues(core, args));
+      core.start(this.#bind(core, args));
       const first = core.next(this.#bigints);
       core.reset();
       return first && toApplication(first, this.#bigints);
@@ -101,7 +103,7 @@ export abstract class BaseStatement<R> {
   /** The statement starts when the first row is requested. */
   protected cursor(args: readonly unknown[]): IterableIterator<R> {
     const core = this.#expectStatement();
-    const rows = this.#read(core, copyBlobs(parameterValues(core, args)));
+    const rows = this.#read(core, this.#bind(core, args));
     // It has no `return`, so a loop can continue where another has stopped.
     return {
       next() {
@@ -117,8 +119,16 @@ export abstract class BaseStatement<R> {
   /** All rows, or with `pluck()` their first values. */
   protected rows(args: readonly unknown[]): R[] {
     const core = this.#expectStatement();
-    const rows = [...this.#read(core, parameterValues(core, args))];
+    const rows = [...this.#read(core, this.#bind(core, args))];
     return this.#isPlucking ? rows.map((row) => Object.values(row as object)[0]) : rows;
+  }
+
+  /** As in the original, a positional parameter without a value keeps that of the previous call. */
+  #bind(core: CoreStatement, args: readonly unknown[]): BoundValue[] {
+    const values = copyBlobs(parameterValues(core, args));
+    for (let at = values.length; at < this.#bound.length; at++) values.push(this.#bound[at]!);
+    this.#bound = values;
+    return values;
   }
 
   *#read(core: CoreStatement, parameters: BoundValue[]): Generator<R> {

@@ -58,8 +58,7 @@ it(`differs from libsql as documented ${runtime.missing}`, { timeout }, async ()
       $.a.loadExtension('x') ==> Native extensions cannot be loaded
       $.a.prepare('SELECT ?').get([true]) ==> can only bind
       $.a.prepare('SELECT ?').get({}) ==> Parameter 1 has no name
-      [($.s = $.a.prepare('SELECT ? a')).all(1), $.s.all()] ==> [[{a: 1}], [{a: null}]]
-      $.s.all([new Float32Array([1, 2]).subarray(1)]) ==> ArrayBuffer(00000040)
+      ($.s = $.a.prepare('SELECT ? a')).all([new Float32Array([1, 2]).subarray(1)]) ==> ArrayBuffer(00000040)
       $.a.prepare('INSERT INTO t (a) VALUES (5) RETURNING a').run().changes ==> 1
       $.a.transaction(() => $.a.transaction(() => 'nested')())() ==> "nested"
       [$.a.exec('BEGIN; DELETE FROM t'), $.a.close(), $.a.inTransaction] ==> false

@@ -175,14 +175,16 @@ describeFiles('quorlite file edit', () => {
     expect(await runOnce(cwd, env, `${open}; return ${find}`)).toHaveLength(2);
   });
 
-  test('reports a program that outlasts the command', async () => {
+  test('commits nothing if a program outlasts the command', async () => {
     const cwd = scratchDirectory();
-    const { finish, url } = await pausedEdit(cwd, (await startCluster()).env, `${WAL}; ${CREATE}`);
+    const { env, node } = await startCluster();
+    const { finish, url } = await pausedEdit(cwd, env, `${WAL}; ${CREATE}`);
     const args = python(INSERT, PAUSE).slice(1);
     const other = spawn('python3', args, { cwd, env: { ...process.env, DATABASE_URL: url } });
     onTestFinished(() => void other.stdin.end());
     await once(other.stdout, 'data');
-    expect(await finish()).toMatch(/^0: .*its later writes are lost/s);
+    expect(await finish()).toMatch(/^1: .*not committed: a program still has the copy/s);
+    expect(await node.client.database('a.db').query('SELECT * FROM sqlite_schema')).toEqual([]);
   });
 
   test('commits nothing if the command is killed or interrupted', async () => {

@@ -129,6 +129,35 @@ describeFiles('the records of files', () => {
     expect(await runOnce(cwd, { ...env, QUORLITE_DATABASE_PREFIX: 'other.' }, read)).toEqual([]);
   });
 
+  test('nor does a file whose path ends like a record, unless both are declared', async () => {
+    const { env: cluster, node } = await startCluster();
+    const declaring = (files: string) => ({ ...cluster, QUORLITE_REPLICATED_FILES: files });
+    await runOnce(scratchDirectory(), declaring('a.db'), `add('a.db', 1)`);
+    const cwd = scratchDirectory();
+    const root = join(cwd, 'app');
+    const env = declaring(join(root, 'a.db'));
+    mkdirSync(root);
+    const app = startApplication(cwd, env);
+    for (const call of [`add('app/a.db', 2)`, `fs.existsSync('app/a.db')`])
+      expect((await app.failure(call)).message, call).toContain(`QUORLITE_ROOT=${root};`);
+    expect(await node.client.databases.list({ prefix: 'app' })).toEqual([]);
+    const read = `return withFile('app/a.db', valuesOf)`;
+    expect(await runOnce(cwd, { ...env, QUORLITE_ROOT: root }, read)).toEqual([1]);
+    const second = `fs.mkdirSync('app'); ${read}`;
+    expect(await runOnce(scratchDirectory(), declaring('a.db,app/a.db'), second)).toEqual([]);
+  });
+
+  test('a client that has lost its URL starts no node', async () => {
+    const cwd = scratchDirectory();
+    const token = { QUORLITE_TOKEN: 'a-token-of-the-cluster' };
+    for (const env of [token, { QUORLITE_URL: '' }]) {
+      const { message } = await startApplication(cwd, env).failure(`add('a.db', 1)`);
+      expect(message).toMatch(/no node was started.*set QUORLITE_URL/s);
+    }
+    expect(readdirSync(cwd)).not.toContain('.quorlite');
+    await runOnce(cwd, { ...token, QUORLITE_DATA_DIR: 'own' }, `add('a.db', 1)`);
+  });
+
   test('a sidecar without its file is hidden and removed with its directory, unless it keeps an original', async () => {
     const { env } = await startCluster();
     const cwd = scratchDirectory();

@@ -49,6 +49,11 @@ describe.skipIf(NODE_24.missing)(`a key in SQL ${NODE_24.missing}`, { timeout: 1
     expect(await app.run(PROGRAM)).toEqual([outcome]);
     const { message } = await app.failure(`new DatabaseSync('file:a.db?key=hunter2')`);
     expect(message).toContain('does not encrypt');
+    const attach = (uri: string) =>
+      `new DatabaseSync('a.db').prepare('ATTACH ? AS other').run('${uri}')`;
+    const attached = await app.failure(attach('file:b.db?key=hunter2'));
+    expect(attached.message).toBe(message);
+    await app.run(attach('file:b.db?mode=memory&key=hunter2'));
     await app.end();
     const warnings = app.stderr.match(/is ignored, because QUORLITE_ENCRYPTION_KEY/g) ?? [];
     expect(warnings).toHaveLength(outcome === 'accepted' ? 2 : 0);

@@ -37,6 +37,17 @@ export function readConfig(env: Environment): NodeConfig {
   return config;
 }
 
+/** A client that has lost its URL must not become an empty single node. Throws `CONFIG_INVALID`. */
+export function expectNoClientSettings(config: NodeConfig, env: Environment): void {
+  if (config.nodes !== undefined || config.dataDir !== undefined) return;
+  const isEmpty = env['QUORLITE_URL'] === '';
+  if (!isEmpty && config.token === undefined) return;
+  const problem = isEmpty ? 'QUORLITE_URL is empty' : 'QUORLITE_TOKEN is set without QUORLITE_URL';
+  throw new QuorliteError('CONFIG_INVALID', `${problem}, so no node was started`, {
+    hint: `set QUORLITE_URL to the cluster's URLs; to run a single node in this process, unset ${isEmpty ? 'it' : 'QUORLITE_TOKEN'}`,
+  });
+}
+
 /** Warns of the security settings that do not cover what this process does. */
 export function driverWarnings(config: NodeConfig, env: Environment): string[] {
   const warnings: string[] = [];

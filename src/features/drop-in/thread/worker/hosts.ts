@@ -24,7 +24,13 @@ import { encryptTemporaryFiles } from '../../host.ts';
 import { type CopyKeys, copyKeys } from '../../mirror/encrypted-copy.ts';
 import type { Settings } from '../protocol.ts';
 import { DEFAULT_DATA_DIRECTORY } from '../settings.ts';
-import { driverWarnings, type Encryption, encryptionOf, readConfig } from './environment.ts';
+import {
+  driverWarnings,
+  type Encryption,
+  encryptionOf,
+  expectNoClientSettings,
+  readConfig,
+} from './environment.ts';
 import type { Host } from './host.ts';
 import { notice, openLog } from './log.ts';
 import { Member } from './member.ts';
@@ -66,6 +72,7 @@ export class Hosts {
   async #start(): Promise<Host> {
     const { env } = this.#settings;
     const config = readConfig(env);
+    if (!env['QUORLITE_URL']) expectNoClientSettings(config, env);
     this.encryption = encryptionOf(config);
     this.keys = copyKeys(keysOf(config));
     if (this.encryption === 'on') encryptTemporaryFiles();

@@ -56,6 +56,7 @@ const DATABASE = {
     void ($.s = await $.p('SELECT quote(?) a'))
     await Promise.all([1, 1.5, -0, NaN, 'é', 2n, -(2n ** 63n), 2n ** 63n, null, undefined, Buffer.from('a'), new Uint8Array(0), new Float32Array([1]), new Uint16Array(1), new ArrayBuffer(1), new Date(0), {}].map((value) => $.attempt(() => $.s.get([value]).a)))
     $.s.get(null)
+    [($.s = await $.p('SELECT quote(?) a, quote(?) b')).get(1), $.s.get(1, ($.blob = Buffer.from('a'))), void $.blob.fill(0), await $.s.all(3), $.s.get(), $.s.get(4, undefined)]
     [await $.all('SELECT ? a, ? b', 1, 2), await $.all('SELECT ? a, ? b', [1], [2]), await $.all('SELECT ? a, ? b', 1), await $.all('SELECT ? a', 1, 2)]
     [await $.all('SELECT :a a, @b b, $c c, :a d', { a: 1, b: 2, extra: 3 }), await $.all('SELECT :a a, :b b', [1, 2])]
     [await $.all('SELECT ?2 a, ?1 b', [1, 2]), await $.all('SELECT ?1 a', { 1: 5 }), await $.all('SELECT 1 a', {})]`,

@@ -246,7 +246,7 @@ export class ApplicationFiles {
     return { name, mirror: shared.mirror };
   }
 
-  /** It only warns, because two applications can have files with the same relative path. */
+  /** It only warns, because the declared files include both, and one application can have two files of the same name. */
   async #reportOtherRoot(locator: Locator, location: Location): Promise<void> {
     const earlier = await locator.underOtherRoot(location.path);
     if (earlier === undefined || this.#explained.has(earlier.id)) return;

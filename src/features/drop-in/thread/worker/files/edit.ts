@@ -19,7 +19,6 @@ import { keepTimes } from '../../../mirror/placement.ts';
 import { chunksOf } from '../../../mirror/release.ts';
 import { inspect } from '../../../mirror/stamp.ts';
 import { type LocalFile, openLocalFile } from '../local-file.ts';
-import { notice } from '../log.ts';
 import { hasCode, withRetries } from '../retry.ts';
 import type { ApplicationFiles } from './application-files.ts';
 import { type Base, EditedPages, fileOf } from './edited-pages.ts';
@@ -106,7 +105,9 @@ export class Edit {
         hint: 'the command must use the copy in QUORLITE_EDIT_FILE or DATABASE_URL',
       });
     if (await hasOtherReaders(copy))
-      notice(`a program still has the copy of ${path} open. Stop it: its later writes are lost`);
+      throw new QuorliteError('NOT_SUPPORTED', `a program still has the copy of ${path} open`, {
+        hint: 'make the command wait for its background processes, and run the edit again',
+      });
     const local = await openLocalFile(copy, []);
     try {
       // Otherwise another process has removed the copy.

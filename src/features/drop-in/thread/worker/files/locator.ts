@@ -30,6 +30,7 @@ import { decide } from './decision.ts';
 import { factsOf, writtenHash } from './facts.ts';
 import {
   databaseHidden,
+  endRecordedUnderOtherRoot,
   keyMissing,
   lostWritesOfDeleted,
   neverOpened,
@@ -183,10 +184,18 @@ export class Locator {
   async #expectSameRoot(path: string): Promise<void> {
     const { declared, assigned, root } = this.#names;
     if (!declared.declares(path) || assigned.has(path)) return;
-    const earlier = (await this.#currentSpellings()).otherRoots.ofPath(path);
-    // It may have been deleted since the search.
-    if (earlier !== undefined && (await this.infoOf(earlier.name))?.id === earlier.id)
+    const { otherRoots } = await this.#currentSpellings();
+    const earlier = otherRoots.ofPath(path);
+    if (earlier !== undefined && (await this.#stillExists(earlier)))
       throw recordedUnderOtherRoot(path, root, earlier);
+    for (const similar of otherRoots.ofEnd(path))
+      if (!otherRoots.hasDeclaredFile(similar) && (await this.#stillExists(similar)))
+        throw endRecordedUnderOtherRoot(path, root, similar);
+  }
+
+  /** A database may have been deleted since the search. */
+  async #stillExists({ name, id }: DatabaseInfo): Promise<boolean> {
+    return (await this.infoOf(name))?.id === id;
   }
 
   #mayHaveLostWrites(location: Location, { last }: Tombstone): boolean {
@@ -324,7 +333,7 @@ export class Locator {
 
   /** The database that the file may have had under another root. */
   async underOtherRoot(path: string): Promise<DatabaseInfo | undefined> {
-    return (await this.#currentSpellings()).otherRoots.ofEnd(path);
+    return (await this.#currentSpellings()).otherRoots.ofEnd(path)[0];
   }
 
   #currentSpellings(): Promise<Spellings> {

@@ -194,6 +194,22 @@ export function recordedUnderOtherRoot(
   );
 }
 
+export function endRecordedUnderOtherRoot(
+  path: string,
+  root: string,
+  { name, file }: DatabaseInfo,
+): QuorliteError {
+  const endLength = file!.path.length - file!.root!.length;
+  const matchingRoot = path.slice(0, -endLength) || '/';
+  return new QuorliteError(
+    'CONFIG_INVALID',
+    `${path} may be the file of the database ${name}, which was ${file!.path} under the root ${file!.root}, but would get a new one under this process's root ${root}, so nothing was changed`,
+    {
+      hint: `if it is the same file, set QUORLITE_ROOT=${quoted(matchingRoot)}; otherwise give a new application its own QUORLITE_DATABASE_PREFIX, or name this file's database in QUORLITE_FILES`,
+    },
+  );
+}
+
 export function neverOpened(path: string, name: string): string {
   return `${path} is reported as missing, because its database ${name} has no table and no driver has opened it. If the application needs the file before its first open, run: ${command('file', 'fetch', path)}`;
 }

@@ -18,6 +18,6 @@ test.skipIf(process.platform === 'win32').each([
     const info = { name: 'earlier', file: { path, root, prefix } } as DatabaseInfo;
     roots.add(info);
     expect(roots.ofPath('/new/a.db')).toBe(match === 'path' ? info : undefined);
-    expect(roots.ofEnd('/new/a.db')).toBe(match === 'end' ? info : undefined);
+    expect(roots.ofEnd('/new/a.db')).toEqual(match === 'end' ? [info] : []);
   },
 );

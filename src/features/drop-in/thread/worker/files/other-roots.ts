@@ -1,7 +1,7 @@
 /** Finds the database that a file had under another root, from the records in the catalog. */
 import { sep } from 'node:path';
 import type { DatabaseInfo } from '../../../../../wire/databases.ts';
-import type { DatabaseNames } from '../../../names.ts';
+import { type DatabaseNames, realDirectories } from '../../../names.ts';
 
 export class OtherRoots {
   readonly #names: DatabaseNames;
@@ -27,12 +27,21 @@ export class OtherRoots {
     return this.#byPath.get(path) ?? this.#byPath.get(this.#names.declared.declaredPathOf(path));
   }
 
-  /** A database whose path below its root is the end of this one. It may be another application's. */
-  ofEnd(path: string): DatabaseInfo | undefined {
+  /** The databases whose path below their root is the end of this one, longest first. */
+  ofEnd(path: string): DatabaseInfo[] {
+    const found: DatabaseInfo[] = [];
     for (let at = 0; at >= 0; at = path.indexOf(sep, at + 1)) {
       const info = this.#byEnd.get(path.slice(at));
-      if (info !== undefined) return info;
+      if (info !== undefined) found.push(info);
     }
-    return undefined;
+    return found;
+  }
+
+  /** Whether the database belongs to a file that is declared under this root, as `a.db` does beside `tenants/1/a.db`. */
+  hasDeclaredFile({ name, file }: DatabaseInfo): boolean {
+    const names = this.#names;
+    if ([...names.assigned.values()].includes(name)) return true;
+    const path = names.recordedPath(name, file!, realDirectories());
+    return path !== null && names.declared.declares(path);
   }
 }
