@@ -207,6 +207,10 @@ const imports: Target = {
       const inFile = trial.random.chance(0.3);
       const target = `/v1/import?${inFile ? query : trial.text(query, IMPORT_WORDS)}`;
       const body = utf8(inFile ? trial.text(file, SQL_WORDS) : file);
+      // A CSV file replaces only the rows, so the table must be missing or have the file's columns.
+      await demand(node, 'POST', '/v1/execute', { sql: 'DROP TABLE IF EXISTS a' });
+      if (trial.random.chance(0.3))
+        await node.ask('POST', `/v1/import?${query}`, utf8(file), 'application/octet-stream');
       const before = schema();
       const answered = await node.ask('POST', target, body, 'application/octet-stream');
       if (JSON.parse(answered.text).outcome === 'not-applied') assert.deepEqual(schema(), before);
