@@ -43,7 +43,8 @@ test('migrate creates a file, dry-runs it on real rows, applies it and detects d
   );
 
   await db.execute("INSERT INTO users VALUES ('a'), ('a')");
-  expect((await check('--empty')).stdout).toContain('2 pending; the dry run succeeded');
+  const onEmpty = await run(['migrate', 'check', '--empty', '--dir', dir], { env: { TMPDIR } });
+  expect(onEmpty.stdout).toContain('2 pending; the dry run succeeded');
   expect(await check()).toMatchObject({
     code: 1,
     stderr: expect.stringMatching(/0002_unique.sql:2.*UNIQUE/),
