@@ -47,7 +47,8 @@ function folderOf(migrations: readonly Migration[]): string {
 }
 
 function command(node: RunningNode, migrations: readonly Migration[], ...words: string[]) {
-  return runHere(['migrate', ...words, '--json', '--dir', folderOf(migrations), node.url]);
+  const urls = words.includes('--empty') ? [] : [node.url];
+  return runHere(['migrate', ...words, '--json', '--dir', folderOf(migrations), ...urls]);
 }
 
 async function states(node: RunningNode, migrations: readonly Migration[]): Promise<string[]> {
