@@ -9,6 +9,8 @@ import { type Client, startNode } from '../../../src/exports/index.ts';
 import { FEATURE_LEVELS } from '../../../src/wire/feature-level.ts';
 import * as Since from '../../../src/wire/since.ts';
 import { SQLITE_HASH } from '../../../wasm/load/sqlite-hash.ts';
+import { PAGE_SIZE } from '../../../wasm/page-store.ts';
+import { PageChecks } from '../../../wasm/sqlite/page-checks.ts';
 import { ensureBuilt } from '../../support/build.ts';
 import { ciOrCampaign, LOAD_PAUSE_MS } from '../../support/campaign.ts';
 import {
@@ -51,8 +53,12 @@ async function exportHash(url: string, minIndex: number): Promise<string> {
   const client = patientClient(url);
   const hash = createHash('sha256');
   const fresh = { consistency: 'session', minIndex } as const;
-  // Only this release writes `numberBinding` into the reserved bytes of the header.
-  hash.update((await buffer(client.export(fresh))).fill(0, 72, 92));
+  const file = await buffer(client.export(fresh));
+  // Earlier releases neither zero the unused space of pages, nor write `numberBinding` into the header.
+  const [checks, count] = [new PageChecks(), file.length / PAGE_SIZE];
+  for (let page = 1; page <= count; page++)
+    checks.zeroUnused(file.subarray((page - 1) * PAGE_SIZE, page * PAGE_SIZE), page, count);
+  hash.update(file.fill(0, 72, 92));
   await client.close();
   return hash.digest('hex');
 }

@@ -1,4 +1,7 @@
 /** Opens an export of one consistent snapshot, in any format. */
+import { PAGE_SIZE } from '../../../../wasm/page-store.ts';
+import { SQLITE } from '../../../../wasm/sqlite/codes.ts';
+import { PageChecks } from '../../../../wasm/sqlite/page-checks.ts';
 import type { Callback, NodeService } from '../../../node/contract.ts';
 import { type ExportRequest, openFreshExport } from '../../../node/reads/fresh-export.ts';
 import type { DatabaseExport } from '../../../state-machine/reads/export.ts';
@@ -35,19 +38,29 @@ export function openExport(
   return openFreshExport(service, { ...request, tables: form.tables }, (error, pages) => {
     if (pages === null) done(error, null);
     else if (isFile(form) && form.tables === undefined && !pages.hasVectorIndex)
-      done(null, withBinding(pages));
+      done(null, wholeFile(pages));
     else convert(pages, form, done);
   });
 }
 
-function withBinding(pages: DatabaseExport): Export {
-  let isFirst = true;
+/** Zeroes the unused space of b-tree pages, where SQLite leaves copies of deleted rows. Free pages are zero already. */
+function wholeFile(pages: DatabaseExport): Export {
+  const checks = new PageChecks();
+  const count = pages.bytes / PAGE_SIZE;
+  let hasValidHeader = false;
+  let next = 1;
   return {
     ...pages,
     read(maxBytes) {
       const chunk = pages.read(maxBytes);
-      if (isFirst && chunk !== null) markFile(chunk, pages.numberBinding);
-      isFirst = false;
+      if (chunk === null) return null;
+      if (next === 1) {
+        hasValidHeader = checks.check(chunk.subarray(0, PAGE_SIZE), 0, count) !== SQLITE.NOTADB;
+        markFile(chunk, pages.numberBinding);
+      }
+      for (let at = 0; at < chunk.length; at += PAGE_SIZE, next++) {
+        if (hasValidHeader) checks.zeroUnused(chunk.subarray(at, at + PAGE_SIZE), next, count);
+      }
       return chunk;
     },
   };

@@ -1,5 +1,5 @@
 /** The content of each export format, and its snapshot consistency. */
-import { readFileSync, truncateSync } from 'node:fs';
+import { existsSync, readFileSync, truncateSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { buffer, text } from 'node:stream/consumers';
 import { describe, expect, test } from 'vitest';
@@ -84,6 +84,37 @@ test('values keep their types in CSV, TSV and JSON lines', async () => {
     '{"a":{"$int":"9007199254740993"},"b":"=1"}',
     '',
   ]);
+});
+
+test('a file of the whole database has no copies of deleted rows', async () => {
+  const { db } = await nodeWith(`CREATE TABLE t AS SELECT 'kept' AS a;
+    CREATE TABLE dropped AS ${numbers(1000)} SELECT 'SECRET' FROM n; DROP TABLE dropped`);
+  const clean = await buffer(db.export());
+  expect(clean.includes('SECRET')).toBe(false);
+  // SQLite sometimes leaves a copy of a cell in the gap of a page, when it balances a tree.
+  const root = await db.queryValue<number>("SELECT rootpage FROM sqlite_schema WHERE name = 't'");
+  const withCopy = Buffer.from(clean);
+  withCopy.write('SECRET', root! * 4096 - 2000);
+  await db.import(withCopy, { pages: true, existing: 'replace' });
+  const file = await buffer(db.export());
+  expect(file.includes('SECRET')).toBe(false);
+  const page = (bytes: Buffer) => bytes.subarray((root! - 1) * 4096, root! * 4096);
+  expect(page(file)).toEqual(page(clean));
+});
+
+test('CSV and JSON Lines refuse invalid UTF-8, but not U+FFFD itself', async () => {
+  const { db, ok } = await nodeWith(`CREATE TABLE t (a); CREATE VIRTUAL TABLE words USING fts5 (a);
+    INSERT INTO t VALUES ('a'), (char(65533)); INSERT INTO words SELECT a FROM t`);
+  for (const table of ['t', 'words']) {
+    const as = (format: 'csv' | 'jsonl') => text(db.export({ format, tables: [table] }));
+    expect(await as('csv')).toBe('a\na\n\ufffd\n');
+    await db.execute(`INSERT INTO ${table} VALUES (CAST(x'61ff' AS TEXT))`);
+    for (const format of ['csv', 'jsonl'] as const)
+      await expect(as(format)).rejects.toThrow(`"a" of table "${table}" has invalid UTF-8`);
+  }
+  const path = scratch();
+  await expect(ok('export', path('t.csv'), '--table', 't')).rejects.toThrow();
+  expect(existsSync(path('t.csv'))).toBe(false);
 });
 
 test('spreadsheet mode escapes formulas, at whatever separator a line is split', async () => {

@@ -4,7 +4,6 @@
  */
 import { quotedName, quotedText } from '../../../../sql/names.ts';
 import { dumpEnd } from '../../../../wire/binding-mark.ts';
-import type { SqlValue } from '../../../../wire/value.ts';
 import {
   type Columns,
   columnsOf,
@@ -14,7 +13,7 @@ import {
 } from '../schema.ts';
 import type { Snapshot } from '../snapshot.ts';
 import { dumpLiteral, rawTextLiteral } from './literals.ts';
-import { type LineFormat, lineOf, selectFrom } from './rows.ts';
+import { type LineFormat, scanLines } from './rows.ts';
 
 /** The rows of the tables in `withoutRows` are omitted. */
 export function* dumpLines(
@@ -65,32 +64,5 @@ function* inserts(snapshot: Snapshot, table: string, columns: Columns): Generato
   const head = `INSERT INTO ${quotedName(table)}${list} VALUES(`;
   const before = names.map((_, i) => (i === 0 ? head : ','));
   const format: LineFormat = { before, end: ');\n', value: dumpLiteral };
-  // Invalid UTF-8 is rare, so the second scan for raw bytes advances only when a row needs it.
-  const casts = names.map((name) => `CAST(${name} AS BLOB)`);
-  const raw = snapshot.scan(selectFrom(table, casts));
-  let behind = 0;
-  try {
-    for (const statement of snapshot.scan(selectFrom(table, names))) {
-      const row = statement.row();
-      if (!row.some(mayBeMangled)) {
-        behind++;
-        yield lineOf(row, statement, format);
-        continue;
-      }
-      for (; behind > 0; behind--) {
-        raw.next();
-        yield '';
-      }
-      const bytes = raw.next().value!.row() as Uint8Array[];
-      const value: LineFormat['value'] = (found, isWholeReal, i) =>
-        mayBeMangled(found) ? rawTextLiteral(bytes[i]!) : dumpLiteral(found, isWholeReal);
-      yield lineOf(row, statement, { ...format, value });
-    }
-  } finally {
-    raw.return();
-  }
-}
-
-function mayBeMangled(value: SqlValue): boolean {
-  return typeof value === 'string' && value.includes('\ufffd');
+  yield* scanLines(snapshot, table, names, false, format, rawTextLiteral);
 }
