@@ -41,7 +41,10 @@ export interface CsvOptions {
   readonly delimiter?: string | undefined;
   /** The unquoted string that means NULL. Default: an empty field. */
   readonly null?: string | undefined;
-  /** Overrides the inferred column types of a new table: `{ zip: 'TEXT' }` or `'zip=TEXT,age=INTEGER'`. */
+  /**
+   * Overrides the inferred column types of a new table: `{ zip: 'TEXT' }` or `'zip=TEXT,age=INTEGER'`. For a numeric column of
+   * an existing table, it accepts conversions that lose digits, such as `007` to 7.
+   */
   readonly types?: string | { readonly [column: string]: string } | undefined;
   /**
    * The decimal separator. If it is set, thousands separators are accepted too. Default: a point, or a comma in

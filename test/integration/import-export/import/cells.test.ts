@@ -133,13 +133,12 @@ test('the same table gives the same columns, rows, notes and errors in every for
     const hasSecond = columns.some(({ name }) => name === 'a_2');
     const existing =
       mode === 'existing' ? `${definitions.reverse()}, n${hasSecond ? '' : ', a_2'}` : undefined;
-    const outcome = await loadEach(
-      db,
-      ['n', ...columns.map(({ name }) => name)],
-      rows,
-      options,
-      existing,
-    );
+    const names = ['n', ...columns.map(({ name }) => name)];
+    let outcome = await loadEach(db, names, rows, options, existing);
+    if (outcome.error?.includes('would lose')) {
+      const types = ['BLOB', ...columns.map(({ type }) => type)].join();
+      outcome = await loadEach(db, names, rows, { ...options, types }, existing);
+    }
     if (outcome.rows?.length === rows.length) imported++;
   }
   expect(imported).toBeGreaterThan((2 * numRuns) / 3);
@@ -153,9 +152,27 @@ describe('values', () => {
       "'12345678901234567891'",
       /exceeds 64 bits, and is imported as text$/,
     ],
-    [['12345678901234567891'], 'v INTEGER', /^1.23.*e\+19$/, /^[^\n]* rounds [^\n]*$/],
-    [['9007199254740993'], 'v REAL', /^9\.?007199254740992/, /rounds "9007199254740993" in line 2/],
-    ['9007199254740993', 'v DOUBLE', /^9\.?007199254740992/, /converts.*\n.*rounds/],
+    [
+      ['12345678901234567891'],
+      'v BIGINT',
+      /^1.23.*e\+19$/,
+      /^[^\n]* rounds [^\n]*$/,
+      { types: 'INTEGER' },
+    ],
+    [
+      ['9007199254740993'],
+      'v REAL',
+      /^9\.?007199254740992/,
+      /rounds "9007199254740993" in line 2/,
+      { types: 'REAL' },
+    ],
+    [
+      '9007199254740993',
+      'v DOUBLE',
+      /^9\.?007199254740992/,
+      /converts.*\n.*rounds/,
+      { types: 'REAL' },
+    ],
     [['1234567890.1234567891'], 'v TEXT', "'1234567890.1234567891'", /^$/],
     [['1.000000000000000001'], undefined, "'1.000000000000000001'", /does not fit a REAL/],
     [['99999999.999999991'], undefined, /^9\.?9999/, /rounds/],
@@ -163,7 +180,11 @@ describe('values', () => {
     [['12.999999999999999999'], undefined, /^13\.0$/, /rounds/],
     [['9.9999999999999999999'], undefined, /^10\.0$/, /rounds/],
     [['7.0'], undefined, /^7$/, /^$/, { types: 'INTEGER' }],
-    ['007', 'v INTEGER', /^7$/, /converts "007"/],
+    ['007', 'v INTEGER', /^7$/, /converts "007"/, { types: 'INTEGER' }],
+    [['0.1'], 'v REAL', /^0\.1$/, /^$/],
+    [['99999999.999999991'], 'v REAL', /^9\.?9999/, /rounds/],
+    [['9007199254740993'], 'v DECIMAL(20)', /^9007199254740993$/, /^$/],
+    ['007', 'v', "'007'", /^$/],
     [['12e3'], 'v INTEGER', /^12000$/, /^$/],
     [['1E5'], undefined, /^100000\.0$/, /^$/, { types: 'REAL' }],
     ['12e3', 'v INTEGER', /^12000$/, /converts/],
@@ -185,6 +206,22 @@ describe('values', () => {
     }
   }, 120_000);
 
+  test('an existing column refuses a value that would lose digits', async () => {
+    const { db } = await nodeWith();
+    const cases: [Value, string][] = [
+      ['007', 'v INTEGER'],
+      ['+49', 'v DECIMAL(10, 2)'],
+      [['12345678901234567891'], 'v BIGINT'],
+      [['1234567890.1234567891'], 'v NUMERIC'],
+      [['9007199254740993'], 'v DOUBLE'],
+    ];
+    for (const [value, existing] of cases) {
+      const { error } = await loadEach(db, ['v'], [[['1']], [value]], {}, existing);
+      expect(error).toContain(`:3: "${value}" would lose`);
+      expect(await db.queryValue('SELECT count(*) FROM t')).toBe(0);
+    }
+  });
+
   test('a TEXT column keeps the spelling of JSON numbers', async () => {
     const { db } = await nodeWith();
     const { rows } = await load(db, '{"v": 1.10} {"v": 1E3} {"v": "-"}', {
@@ -196,7 +233,13 @@ describe('values', () => {
 
   test('text in a column does not hide the note for a converted value', async () => {
     const { db } = await nodeWith();
-    const { notes } = await loadEach(db, ['v'], [['x'], ['007']], {}, 'v INTEGER');
+    const { notes } = await loadEach(
+      db,
+      ['v'],
+      [['x'], ['007']],
+      { types: 'INTEGER' },
+      'v INTEGER',
+    );
     expect(notes).toMatch(/converts "007".*\n.*has the text "x"/);
   });
 });

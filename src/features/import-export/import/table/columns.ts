@@ -8,6 +8,7 @@ import type { TargetColumn } from '../source.ts';
 import { errorAt, type Grid } from './grid.ts';
 import { matchedNames, type NamedField, newNames } from './names.ts';
 import { earliest, hasText, type Kind, type KindExamples } from './survey.ts';
+import { storedTypeOf } from './values.ts';
 
 /** The types that the option `types` accepts, and the kinds of value that each rejects. */
 const TYPES: ReadonlyMap<string, readonly Kind[]> = new Map([
@@ -77,6 +78,7 @@ export function mapColumns(
       seen,
     };
     if (existing === null && given !== undefined) checkGivenType(grid, column, notes);
+    if (existing !== null && !chosen.has(foldCase(name))) refuseLostDigits(grid, column);
     return column;
   });
 }
@@ -88,12 +90,28 @@ function refuseOtherTypes(
 ): void {
   for (const { name, type } of existing ?? []) {
     const wanted = chosen.get(foldCase(name));
-    if (wanted === undefined || wanted === type.toUpperCase()) continue;
+    if (wanted === undefined || wanted === storedTypeOf(type)) continue;
     throw badRequest(
       `table ${JSON.stringify(table)} already exists, and its column ${JSON.stringify(name)} is not ${wanted}`,
       'an import keeps the definition of a table: omit `types`, or drop the table first',
     );
   }
+}
+
+/** A numeric column rounds long numbers, and drops the zeros of `007`. A decimal of up to 17 digits is an ordinary REAL. */
+function refuseLostDigits({ fileName }: Grid, { name, type, seen }: MappedColumn): void {
+  const stored = storedTypeOf(type);
+  if (stored === 'TEXT' || stored === 'BLOB') return;
+  const asReal = stored === 'REAL' ? seen.roundedAsReal : undefined;
+  const changed = earliest(seen.code, seen.roundedAsNumber, asReal);
+  if (changed === undefined) return;
+  const loss = changed === seen.code ? 'its leading zero or plus sign' : 'digits';
+  throw errorAt(
+    fileName,
+    changed.line,
+    `${changed.shown} would lose ${loss} in column ${JSON.stringify(name)} (${type})`,
+    `import it into a TEXT column, or accept the conversion with \`types: '${name}=${stored}'\``,
+  );
 }
 
 /** The column of the field with exactly this title. It has another name if the title is repeated in another case. */

@@ -1,7 +1,7 @@
 /** Reports the values that a column converts, rounds, or keeps as text although they may be numbers. */
 import type { MappedColumn } from './columns.ts';
 import { type Example, earliest } from './survey.ts';
-import { affinityOf, type Notation } from './values.ts';
+import { affinityOf, type Notation, storedTypeOf } from './values.ts';
 
 /** The notes for one column. */
 export function columnNotes(column: MappedColumn, { decimal }: Notation): string[] {
@@ -21,7 +21,7 @@ export function columnNotes(column: MappedColumn, { decimal }: Notation): string
   const rounded = earliest(
     affinity === 'text' ? undefined : seen.rounded,
     converts ? seen.roundedAsNumber : undefined,
-    converts && /^(?!.*int).*(?:real|floa|doub)/i.test(type) ? seen.roundedAsReal : undefined,
+    storedTypeOf(type) === 'REAL' ? seen.roundedAsReal : undefined,
   );
   if (rounded) {
     notes.push(

@@ -34,10 +34,18 @@ const INFINITY = /^-?[19](?:\.0)?e\+?999$/i;
 /** Significant digits: that every REAL holds, that identify a REAL, and that `sqlite3 -json` prints. */
 const DIGITS = { exact: 15, unique: 17, printed: 20 } as const;
 
+/** SQLite's affinity for a declared type. `ANY` converts nothing, as in a STRICT table. */
+export function storedTypeOf(type: string): 'INTEGER' | 'TEXT' | 'BLOB' | 'REAL' | 'NUMERIC' {
+  if (/int/i.test(type)) return 'INTEGER';
+  if (/char|clob|text/i.test(type)) return 'TEXT';
+  if (/blob|^(?:any)?$/i.test(type)) return 'BLOB';
+  return /real|floa|doub/i.test(type) ? 'REAL' : 'NUMERIC';
+}
+
 export function affinityOf(type: string): Affinity {
-  if (/int/i.test(type)) return 'number';
-  if (/char|clob|text/i.test(type)) return 'text';
-  return /blob|^(?:any)?$/i.test(type) ? 'none' : 'number';
+  const stored = storedTypeOf(type);
+  if (stored === 'TEXT') return 'text';
+  return stored === 'BLOB' ? 'none' : 'number';
 }
 
 export function fieldValue(field: Field, affinity: Affinity, notation: Notation): BoundValue {
