@@ -21,7 +21,7 @@ const KINDS = process.argv[3] ? [process.argv[3]] : ['opfs', 'indexedDb'];
 const TITLES = ['Write, 1 caller', 'Write, 64 callers', 'Cached read', 'Restart', 'First scan'];
 
 /** Runs in the page. Returns milliseconds per operation, in the order of `TITLES`. */
-async function measure({ kind, encryptionKey }) {
+async function measure({ kind, encryptionKey = 'none' }) {
   const Q = await import('/quorlite.js');
   const storage = Q[kind]('bench');
   const start = (options) => Q.startNode({ storage, encryptionKey, ...options });

@@ -41,6 +41,14 @@ function isKeyOrReference(value: unknown): boolean {
   return typeof value === 'string' && (KEY.test(value) || REFERENCE.test(value));
 }
 
+/** `encryptionKey: process.env.NAME` with an unset variable must not start a node unencrypted. Throws `CONFIG_INVALID`. */
+export function refuseUndefinedKey(config: Pick<NodeConfig, 'encryptionKey'>): void {
+  if (!('encryptionKey' in config) || config.encryptionKey !== undefined) return;
+  throw configError('encryptionKey', 'is undefined', {
+    hint: "nothing was started; pass a key, or 'none' to store data unencrypted",
+  });
+}
+
 /** Validates both options, and reads `file:` and `env:` references. Throws `CONFIG_INVALID`. */
 export function resolveEncryptionKeys(
   given: Pick<NodeConfig, keyof EncryptionKeys>,

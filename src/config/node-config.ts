@@ -79,7 +79,7 @@ export interface NodeConfig {
    * Key that encrypts and authenticates everything that this node stores: 64 hex digits, as printed by
    * `quorlite keygen`. On servers, `file:PATH` and `env:NAME` read it from a file or an environment variable. Each node
    * can have its own key. `'none'` with `previousEncryptionKeys` turns encryption off. Default: on servers,
-   * `QUORLITE_ENCRYPTION_KEY`; otherwise no encryption.
+   * `QUORLITE_ENCRYPTION_KEY`; otherwise no encryption. An explicit `undefined` without that variable is refused.
    *
    * @example
    * const node = await startNode({ encryptionKey: 'env:DATABASE_KEY' });

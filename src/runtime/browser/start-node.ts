@@ -4,6 +4,7 @@
  */
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { Client, SharingDefinition } from '../../client/contract.ts';
+import { refuseUndefinedKey } from '../../config/encryption.ts';
 import type { OfflineNode } from '../../features/devices/offline/contract.ts';
 import type { OnApplied } from '../../node/contract.ts';
 import { parseWatchedTables } from '../../node/observers/on-applied.ts';
@@ -78,6 +79,8 @@ export function startNode<S extends SharingDefinition = SharingDefinition>(
   config?: BrowserNodeConfig,
 ): Promise<BrowserNode<S>>;
 export async function startNode(config: BrowserNodeConfig = {}): Promise<BrowserNode> {
+  const isDurable = config.storage?.kind !== 'memory';
+  if (isDurable) refuseUndefinedKey(config);
   const inWorker = config.inWorker ?? isPage();
   // The download runs while the node starts.
   const offlineCode = config.offline
@@ -94,7 +97,6 @@ export async function startNode(config: BrowserNodeConfig = {}): Promise<Browser
   const stopped = new Promise<QuorliteError | null>((resolve) => {
     settle = resolve;
   });
-  const isDurable = config.storage?.kind !== 'memory';
   const canFreeze = isPage() && 'onfreeze' in Reflect.get(globalThis, 'document');
   const standby = inWorker && isDurable && canFreeze ? new Standby() : undefined;
   const retained: Retained = {};

@@ -1,4 +1,5 @@
 /** Resolves the options of `startNode` together with the security variables of the environment. */
+import { refuseUndefinedKey } from '../../config/encryption.ts';
 import { environmentName } from '../../config/key-syntax.ts';
 import type { ConfigLayer } from '../../config/layers.ts';
 import { checkProtections } from '../../config/protections.ts';
@@ -40,7 +41,9 @@ function readsVariables({ log }: StartOptions): boolean {
 
 function resolveWithEnvironment(options: StartOptions): ResolvedConfig {
   const { values, origins } = variablesFor(options);
-  const resolved = resolveNodeConfig({ ...options, ...values }, { origins });
+  const config = { ...options, ...values };
+  if (config.storage !== 'memory') refuseUndefinedKey(config);
+  const resolved = resolveNodeConfig(config, { origins });
   const warnings = [...resolved.warnings];
   for (const key of ['encryptionKey', 'secretApi'] as const) {
     const name = environmentName(key);

@@ -290,6 +290,18 @@ describe('startNode with the variables of encryption', () => {
     expect(await runOnce(folder, rotation)).toMatchObject({ rows: 4, isEncrypted: true });
   });
 
+  test('refuses an undefined option, unless the variable has a key or nothing is stored', async () => {
+    const folder = scratch()();
+    const unset = { encryptionKey: undefined };
+    await expect(runOnce(folder, {}, unset)).rejects.toMatchObject({
+      code: 'CONFIG_INVALID',
+      hint: expect.stringContaining("'none'"),
+    });
+    expect(resolverFor({})({ ...unset, storage: 'memory' }).encryptionKey).toBeNull();
+    const env = { QUORLITE_ENCRYPTION_KEY: KEY };
+    expect(await runOnce(folder, env, unset)).toMatchObject({ rows: 1, isEncrypted: true });
+  });
+
   test.each(['', 'a passphrase', 'file:missing.key'])('refuses %j', async (text) => {
     const folder = scratch()();
     const env = { QUORLITE_ENCRYPTION_KEY: text };
