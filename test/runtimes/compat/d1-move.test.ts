@@ -175,7 +175,8 @@ describe.skipIf(MISSING_MINIFLARE)(`miniflare ${MISSING_MINIFLARE}`, { timeout: 
   });
 
   test("Wrangler's export is imported, and the check finds the value that it has rounded", async () => {
-    await follow('wrangler d1 export');
+    await shell(`wrangler d1 export app --local --output app.sql
+      quorlite import app.sql --dialect d1`);
     await expect(follow('compare app --')).rejects.toThrow(
       /no value\ntable odd values differs in "v", at D1's row rowid = 1\n$/,
     );
