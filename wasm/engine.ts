@@ -357,8 +357,8 @@ export type CompileMode = 'inline' | 'ordinary' | 'thread';
 export interface Reader extends Connection {
   /** Initially `ordinary`. */
   compileMode: CompileMode;
-  /** Whether `'localtime'` is the time zone of the process. Initially it is UTC. */
-  isLocalTime: boolean;
+  /** The time zone of `'localtime'`, as in `time-zone.ts`. Initially undefined, which is UTC. */
+  timeZone: string | undefined;
   /**
    * If set, a statement that works far past its deadline without a chance to interrupt it ends the instance, and fails
    * with `timeout`. Returns the engine time in milliseconds that it gets in any case.

@@ -105,8 +105,8 @@ export interface QueryRequest extends FreshRequest {
   readonly call?: boolean | undefined;
   /** An operator's read, which the database's `readMs` does not limit. It requires the `admin` right. */
   readonly isUnlimited?: boolean | undefined;
-  /** See `ReadRequest.isLocalTime`. Only the node's own clients set it. */
-  readonly isLocalTime?: boolean | undefined;
+  /** See `ReadRequest.timeZone`. Only the node's own clients set it, and the other processes that share its directory. */
+  readonly timeZone?: string | undefined;
   /** The node's own read, which also runs while the database is held. */
   readonly isMaintenance?: boolean | undefined;
   /** The caller also needs the tables that the query reads. */

@@ -105,8 +105,8 @@ export interface ReadRequest {
    * `ThreadRequired`. `thread` is only for `detachRead`, which then compiles nothing.
    */
   readonly compileMode?: CompileMode | undefined;
-  /** Whether `'localtime'` is the time zone of this process instead of UTC. */
-  readonly isLocalTime?: boolean | undefined;
+  /** The time zone of `'localtime'`, as in `wasm/time-zone.ts`. Default: UTC. */
+  readonly timeZone?: string | undefined;
   /** It throws `heldError` while the database is held. */
   readonly respectsHold?: boolean | undefined;
   /** Whether a thread that compiles the statement also reports what `tablesRead` would return. */

@@ -101,8 +101,8 @@ export interface ReadMessage extends PageSnapshot {
   readonly deadlineMs: number;
   readonly maxRows: number;
   readonly maxBytes: number;
-  /** See `Reader.isLocalTime`. */
-  readonly isLocalTime?: boolean | undefined;
+  /** See `Reader.timeZone`. */
+  readonly timeZone?: string | undefined;
 }
 
 export type ToThread = LoadMessage | ReadMessage;

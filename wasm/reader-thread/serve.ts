@@ -118,7 +118,7 @@ class ReadingThread {
     const start = this.#sleeper.engineMs();
     reader.setMemoryLimit(memoryBytes);
     reader.compileMode = 'thread';
-    reader.isLocalTime = read.isLocalTime === true;
+    reader.timeZone = read.timeZone;
     let statement: Statement | null;
     if (unchecked === undefined) {
       statement = reader.prepare(sql);

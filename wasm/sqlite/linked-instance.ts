@@ -7,7 +7,7 @@ import * as Since from '../../src/wire/since.ts';
 import type { EngineHost, InstanceOptions } from '../engine.ts';
 import { CHARGE_BYTES, HOST_FUEL, TRIGGERS_MAX } from '../limits.ts';
 import type { PageStore } from '../page-store.ts';
-import { localOffset } from '../time-zone.ts';
+import { offsetIn } from '../time-zone.ts';
 import {
   ACTION,
   isEncodingProbe,
@@ -75,8 +75,8 @@ export class LinkedInstance {
   registerLocal: ((db: Pointer) => void) | undefined;
   /** Set when the first reader opens. */
   registerCounters: ((db: Pointer) => void) | undefined;
-  /** `Reader.isLocalTime` of the running statement's connection. */
-  isLocalTime = false;
+  /** `Reader.timeZone` of the running statement's connection. */
+  timeZone: string | undefined = undefined;
   /** Set whenever SQLite converts to or from local time. */
   hasReadTimeZone = false;
   readonly #connections = new Map<number, Authorized>();
@@ -134,7 +134,7 @@ export class LinkedInstance {
       monotonicMs: () => host.monotonicMs(),
       utcOffset: (seconds) => {
         this.hasReadTimeZone = true;
-        return this.isLocalTime ? localOffset(seconds) : 0;
+        return this.timeZone === undefined ? 0 : offsetIn(this.timeZone, seconds);
       },
     };
   }

@@ -70,7 +70,7 @@ export class Readers implements ReaderHost {
 export class ReaderConnection extends Connection implements Reader {
   readonly interruptKind = 'timeout' as const;
   compileMode: CompileMode = 'ordinary';
-  isLocalTime = false;
+  timeZone: string | undefined = undefined;
   graceMs: (() => number) | undefined;
   readonly #file: Pointer;
   readonly #timer: ReadTimer;
@@ -161,7 +161,7 @@ export class ReaderConnection extends Connection implements Reader {
   step(statement: Pointer): number {
     const { instance } = this;
     instance.alive();
-    this.linked.isLocalTime = this.isLocalTime;
+    this.linked.timeZone = this.timeZone;
     const timed = this.#timer.leftMs !== Infinity && !this.unlimited;
     const words = instance.i32;
     const at = instance.control >> 2;

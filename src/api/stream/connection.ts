@@ -4,11 +4,13 @@
  * stays silent (`limits.ts`).
  */
 
+import { isTimeZone } from '../../../wasm/time-zone.ts';
 import { flowRuntime } from '../../flow/contract.ts';
 import { FlowMessage } from '../../flow/messages.ts';
 import type { PartialMessages } from '../../flow/partial-messages.ts';
 import { StreamFlow } from '../../flow/stream-flow.ts';
 import { ADMIN } from '../../node/pools.ts';
+import { withTimeZone } from '../../node/time-zone-service.ts';
 import type { TimerHandle } from '../../platform/contract.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
@@ -299,8 +301,12 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   #accept({ caller = this.context.gate?.owner, signature }: Proved): void {
     if (this.#state !== 'handshake') return;
     const { platform, logger } = this.context;
+    const { timeZone } = this.#handshake;
+    if (timeZone !== undefined && !isTimeZone(timeZone)) throw unknownTimeZone();
     this.#disconnect = caller?.connect(this.context.database, caller.isSyncOnly ? 'sync' : 'read');
     this.#open(caller);
+    if (timeZone !== undefined)
+      this.context = { ...this.context, service: withTimeZone(this.context.service, timeZone) };
     this.#link.limitIncoming?.(null);
     platform.timers.cancel(this.#deadline);
     logger.debug('client connected', { remote: this.remote, agent: this.#handshake.agent });
@@ -519,6 +525,12 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
     this.#inbox.takeAll();
     this.claim?.close();
   }
+}
+
+function unknownTimeZone(): QuorliteError {
+  return new QuorliteError('NOT_SUPPORTED', "the node does not know this process's time zone", {
+    hint: 'run all processes on the same version of their runtime, or choose another zone with TZ',
+  });
 }
 
 function unknownFrame(type: number): QuorliteError {

@@ -33,6 +33,10 @@ export class ServerHandshake {
     return this.#hello?.agent ?? '';
   }
 
+  get timeZone(): string | undefined {
+    return this.#hello?.timeZone;
+  }
+
   /** The highest feature level that the client supports. */
   get level(): number {
     return this.#hello?.level ?? FIRST_LEVELS[1];

@@ -266,8 +266,9 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
       if (!this.#link.carriesToken) this.#startHandshakeTimer();
       this.#askedAt = this.#options.runtime.monotonicMs();
       const nonce = new Uint8Array(NONCE_BYTES);
-      this.#options.runtime.entropy.fill(nonce);
-      this.#handshake.hello(this.frames, nonce, this.#options.agent, this.#withholdsToken);
+      const { runtime, agent } = this.#options;
+      runtime.entropy.fill(nonce);
+      this.#handshake.hello(this.frames, nonce, agent, this.#withholdsToken, runtime.timeZone);
     } catch (error) {
       this.threw(error);
     }

@@ -129,6 +129,7 @@ export class Dispatcher implements Dispatching {
       timers: this.#timers,
       entropy: runtime.entropy,
       keepsTimers: runtime.keepsTimers,
+      timeZone: runtime.timeZone,
       codec: runtime.codec,
       findHashing: runtime.findHashing,
     };

@@ -30,7 +30,13 @@ export class ClientHandshake {
    * Appends the hello frame. With `withholds` it carries no identity, so the token is verified as
    * the API secret.
    */
-  hello(frames: FrameWriter, nonce: Uint8Array, agent: string, withholds: boolean = false): void {
+  hello(
+    frames: FrameWriter,
+    nonce: Uint8Array,
+    agent: string,
+    withholds: boolean = false,
+    timeZone?: string,
+  ): void {
     if (nonce.length !== NONCE_BYTES) throw malformed('nonce');
     frames.begin(StreamFrame.hello, 0);
     const bodyAt = frames.length;
@@ -43,6 +49,7 @@ export class ClientHandshake {
       agent,
       nonce,
       level,
+      timeZone,
     });
     this.#hello = frames.out.bytes.slice(bodyAt, frames.length);
     frames.end();

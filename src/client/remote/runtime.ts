@@ -56,6 +56,8 @@ export interface ClientRuntime extends ClientClock {
   dial(url: string, events: ClientLinkEvents, token?: string): ClientLink;
   /** Pending timers keep no process alive, so the timer for deadlines may stay set between calls. */
   readonly keepsTimers?: boolean | undefined;
+  /** The time zone of `'localtime'`, for a process that shares the node's data directory. Default: UTC. */
+  readonly timeZone?: string | undefined;
   readonly codec?: Codec | undefined;
   /** Default: WebCrypto, or a JavaScript implementation where it is missing. */
   readonly findHashing?: (() => Promise<Hashing>) | undefined;

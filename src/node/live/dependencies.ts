@@ -19,7 +19,7 @@ import type { QueryRequest } from '../contract.ts';
 
 /** A statement with its parameters and the caller's limits. */
 export type Query = Pick<ReadRequest, 'sql' | 'params'> &
-  Pick<QueryRequest, 'database' | 'scope' | 'isLocalTime' | 'deadlineMs' | 'maxRows' | 'maxBytes'>;
+  Pick<QueryRequest, 'database' | 'scope' | 'timeZone' | 'deadlineMs' | 'maxRows' | 'maxBytes'>;
 
 /** The dependencies of a query. Valid until the schema changes. */
 export interface Sources {

@@ -43,15 +43,7 @@ export class TrackedReads {
       const params = readParams(new MeteredReader(STATEMENT_OVERHEAD_BYTES, encoded));
       const query = { database, sql, params: toSqlParams(params as Params) };
       if (request.sql === CACHED) return this.#cached(request, query, version, done);
-      const {
-        timeoutMs,
-        scope,
-        isLocalTime,
-        deadlineMs,
-        maxRows,
-        maxBytes,
-        owner = ADMIN,
-      } = request;
+      const { timeoutMs, scope, timeZone, deadlineMs, maxRows, maxBytes, owner = ADMIN } = request;
       const follower = {
         owner,
         database,
@@ -61,7 +53,7 @@ export class TrackedReads {
         done,
       };
       // Only callers with the same scope, time zone and limits share a result.
-      const bounds = { scope, isLocalTime, deadlineMs, maxRows, maxBytes };
+      const bounds = { scope, timeZone, deadlineMs, maxRows, maxBytes };
       const key = valuesText([database, sql, encoded, JSON.stringify(bounds)]);
       return this.#live.follow(key, { ...query, ...bounds }, follower);
     } catch (error) {

@@ -9,7 +9,7 @@ const VIEW_WITH_ZONE = `SELECT 1 FROM sqlite_schema
 
 /** Every date function counts, because its modifier may come from a parameter or a row. */
 export function mayReadTimeZone(request: QueryRequest, schema: SchemaSource | undefined): boolean {
-  if (!request.isLocalTime) return false;
+  if (!request.timeZone) return false;
   const sql = sqlOf(request);
   if (sql === null) return false;
   return DATE_FUNCTION.test(sql) || schema?.ask(VIEW_WITH_ZONE, [])?.length !== 0;

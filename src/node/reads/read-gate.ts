@@ -614,7 +614,7 @@ export class ReadGate {
       sql: request.sql,
       params: toSqlParams(request.params),
       scope: request.scope,
-      isLocalTime: request.isLocalTime,
+      timeZone: request.timeZone,
       respectsHold: !request.isMaintenance,
       compileMode: this.#deps.threads?.isUsable ? 'inline' : 'ordinary',
       tables: request.tables,

@@ -30,7 +30,7 @@ export interface ThreadBounds {
   readonly maxRows: number;
   readonly maxBytes: number;
   readonly memoryBytes: number;
-  readonly isLocalTime?: boolean | undefined;
+  readonly timeZone?: string | undefined;
 }
 
 /** No event follows `ended` or `lost`. */

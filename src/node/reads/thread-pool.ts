@@ -197,12 +197,12 @@ export class ThreadPool {
       return;
     }
     const { request, events } = job.read;
-    const { deadlineMs, maxRows, maxBytes, isLocalTime } = request;
+    const { deadlineMs, maxRows, maxBytes, timeZone } = request;
     const memoryBytes = Math.floor(this.#options.limits.maxReadMemoryBytes / this.#concurrency);
     let columns: readonly Column[] = [];
     try {
       const detached = job.read.detach();
-      const bounds = { deadlineMs, maxRows, maxBytes, memoryBytes, isLocalTime };
+      const bounds = { deadlineMs, maxRows, maxBytes, memoryBytes, timeZone };
       this.#running.add(job);
       this.started++;
       job.running = member.thread.start(detached, bounds, {

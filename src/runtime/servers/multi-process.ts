@@ -7,8 +7,6 @@ import type { Socket } from 'node:net';
 import { resolve } from 'node:path';
 import type { Client } from '../../client/contract.ts';
 import type { ClientRuntime } from '../../client/remote/runtime.ts';
-import { webClock } from '../../client/remote/web-clock.ts';
-import { dialWebSocket } from '../../client/remote/websocket.ts';
 import { configError } from '../../config/config-error.ts';
 import type { NodeConfig } from '../../config/node-config.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
@@ -17,7 +15,7 @@ import { allClosed } from './closing.ts';
 import { connect } from './connect.ts';
 import { credentialsOf } from './credentials.ts';
 import { variablesFor } from './environment.ts';
-import { findWebSocket } from './find-websocket.ts';
+import { ownerRuntime } from './owner-runtime.ts';
 import { ProcessLog } from './process-log.ts';
 import type { StartedNode } from './reuse.ts';
 import type { RunningNode, StartOptions } from './running-node.ts';
@@ -28,7 +26,6 @@ import {
   isLocked,
   type OwnerAddress,
   ownerStopped,
-  readAddress,
   secretOf,
 } from './shared-directory.ts';
 
@@ -55,7 +52,11 @@ export async function startMultiProcess(
     throw isLocked(error) ? ownerUnreachable(dataDir, error) : error;
   });
   if (access.owner !== null) return { ...access.owner, node: withoutNodeApi(access.owner.node) };
-  const guest = new Guest(config, access.address, enter, new ProcessLog(resolved, {}));
+  const runtime = await ownerRuntime(config, access.address).catch((error) => {
+    access.socket?.destroy();
+    throw error;
+  });
+  const guest = new Guest(config, access.address, runtime, enter, new ProcessLog(resolved, {}));
   guest.follow(access.socket);
   return {
     node: withoutNodeApi(guest),
@@ -102,6 +103,7 @@ class Guest implements Common {
   readonly stopped: Promise<QuorliteError | null>;
   readonly #config: DirectoryConfig;
   readonly #first: OwnerAddress;
+  readonly #runtime: ClientRuntime;
   readonly #enter: Enter;
   readonly #log: ProcessLog;
   readonly #lifetime = new AbortController();
@@ -110,11 +112,18 @@ class Guest implements Common {
   #takeover: Promise<RunningNode | null> = Promise.resolve(null);
   #stopping: Promise<void> | null = null;
 
-  constructor(config: DirectoryConfig, address: OwnerAddress, enter: Enter, log: ProcessLog) {
+  constructor(
+    config: DirectoryConfig,
+    address: OwnerAddress,
+    runtime: ClientRuntime,
+    enter: Enter,
+    log: ProcessLog,
+  ) {
     this.id = address.id;
     this.url = address.urls[0]!;
     this.#config = config;
     this.#first = address;
+    this.#runtime = runtime;
     this.#enter = enter;
     this.#log = log;
     this.stopped = new Promise((settle) => {
@@ -124,11 +133,8 @@ class Guest implements Common {
   }
 
   openClient(): Client {
-    const { urls } = this.#first;
-    const { token, tls } = credentialsOf(this.#config);
-    const secret = secretOf(this.#first, this.#config) ?? token;
-    if (tls !== undefined || urls.length > 1) return connect(urls, { token: secret, tls });
-    return connect(urls, { token: secret, runtime: toOwner(this.#config.dataDir, this.#first) });
+    const token = secretOf(this.#first, this.#config) ?? credentialsOf(this.#config).token;
+    return connect(this.#first.urls, { token, runtime: this.#runtime });
   }
 
   /** `socket` is null if this process cannot take over. */
@@ -171,22 +177,6 @@ class Guest implements Common {
       this.#settle(null);
     }
   }
-}
-
-/**
- * Dials the directory's current owner, whose port changes if another program has taken the old one. It has no fallback
- * to HTTP, which would send the secret to that program.
- */
-function toOwner(dataDir: string, first: OwnerAddress): ClientRuntime {
-  const webSocket = findWebSocket();
-  return {
-    ...webClock(),
-    dial(url, events) {
-      const target = new URL(url);
-      target.port = String((readAddress(dataDir) ?? first).port);
-      return dialWebSocket(webSocket, target.href, events);
-    },
-  };
 }
 
 /** The owner lacks these methods too, so that a program does not depend on which process has started first. */

@@ -2,6 +2,7 @@
 import type { ConnectOptions } from '../../client/remote/remote-client.ts';
 import type { ClientRuntime } from '../../client/remote/runtime.ts';
 import { webRuntime } from '../../client/remote/web-runtime.ts';
+import { dialWebSocket } from '../../client/remote/websocket.ts';
 import type { ResolvedTls } from '../../config/tls-config.ts';
 import { secureDial, webSocketWith } from './dial.ts';
 import { type DialOptions, openTls } from './tls.ts';
@@ -25,4 +26,12 @@ export async function secureRuntime(
     return runtime.dial;
   });
   return { ...runtime, dial };
+}
+
+/** Dials without the HTTP fallback. Rejects with `CONFIG_INVALID`. */
+export async function secureWebSockets(config: ResolvedTls): Promise<ClientRuntime['dial']> {
+  return secureDial(await openTls(config), (options) => {
+    const webSocket = webSocketWith(() => options);
+    return (url, events) => dialWebSocket(webSocket, url, events);
+  });
 }

@@ -155,12 +155,12 @@ export class Reads {
 
   #prepare(
     reader: Reader,
-    request: Pick<ReadRequest, 'sql' | 'scope' | 'compileMode' | 'isLocalTime'>,
+    request: Pick<ReadRequest, 'sql' | 'scope' | 'compileMode' | 'timeZone'>,
     text?: QueryInfo,
   ): Statement {
     const { sql, scope } = request;
     let { compileMode = 'ordinary' } = request;
-    reader.isLocalTime = request.isLocalTime === true;
+    reader.timeZone = request.timeZone;
     // No thread can take such a read over.
     if (this.functions?.areIn(sql)) compileMode = 'ordinary';
     if (sql.length > INLINE_SQL_LENGTH && compileMode === 'inline') throw new ThreadRequired();

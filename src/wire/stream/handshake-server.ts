@@ -21,6 +21,7 @@ export function readHello(input: ByteReader, end: number): StreamHello {
     agent: input.text(),
     nonce: input.raw(NONCE_BYTES),
     level: input.at < end ? input.uint() : FIRST_LEVELS[1],
+    timeZone: (input.at < end && input.text()) || undefined,
   };
   restOfFrame(input, end);
   return hello;

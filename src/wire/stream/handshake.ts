@@ -23,6 +23,8 @@ export interface StreamHello {
    * For observers: the highest supported feature level. Older clients omit it, which means level 1.
    */
   readonly level: number;
+  /** The time zone of `'localtime'`. Only a process that shares the node's data directory sends it. */
+  readonly timeZone?: string | undefined;
 }
 
 export function writeHello(out: ByteWriter, hello: StreamHello): void {
@@ -33,6 +35,7 @@ export function writeHello(out: ByteWriter, hello: StreamHello): void {
   out.text(hello.agent);
   out.raw(hello.nonce);
   out.uint(hello.level);
+  if (hello.timeZone) out.text(hello.timeZone);
 }
 
 export interface StreamChallenge {

@@ -1,4 +1,7 @@
 /** `'localtime'` and `'utc'` for the own clients of nodes outside UTC. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { connect, type NodeConfig, startNode } from '../../../src/exports/index.ts';
 import { withFastReads } from '../../../wasm/fast/engine.ts';
@@ -111,6 +114,52 @@ test('a node in UTC refuses nothing, and its observer in Tokyo has its own time 
   expect(await all(db.stream('SELECT * FROM days', [], LINEARIZABLE))).toEqual(IN_TOKYO);
   expect((await db.live(DAY, [], LINEARIZABLE).next()).value).toEqual(IN_TOKYO);
   await expectRefusal(db.execute('INSERT INTO events VALUES (2)'));
+});
+
+test.each([
+  ['a generated secret', {}],
+  ['TLS', { secretApi: 's'.repeat(32), secretRaft: 'r'.repeat(32), tls: { auto: true } }],
+])('with multiProcess and %s, each process has its own time zone', async (_, options) => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'quorlite-zones-'));
+  onTestFinished(() => rmSync(dataDir, { recursive: true }));
+  async function startIn(zone: string) {
+    vi.stubEnv('TZ', zone);
+    const shared = { ...options, dataDir, multiProcess: true, reuse: false };
+    const node = await startNode({ ...shared, log: 'silent' });
+    onTestFinished(() => node.shutdown());
+    return node;
+  }
+  const owner = await startIn('Europe/Berlin');
+  const utc = (await startIn('UTC')).client;
+  const tokyo = (await startIn('Asia/Tokyo')).client;
+  const fixed = (await startIn('JST-9')).client;
+  const { client: stJohns } = await startIn('America/St_Johns');
+  // All of them run in this process, whose zone must not matter.
+  vi.stubEnv('TZ', 'Europe/Berlin');
+  await owner.client.batch(SCHEMA);
+  async function check(): Promise<void> {
+    for (const [db, rows] of [
+      [tokyo, IN_TOKYO],
+      [fixed, IN_TOKYO],
+      [utc, IN_UTC],
+    ] as const) {
+      expect(await db.query(DAY)).toEqual(rows);
+      expect(await db.query(DAY, [], { cache: true })).toEqual(rows);
+      expect(await all(db.stream(DAY))).toEqual(rows);
+      expect((await db.live(DAY).next()).value).toEqual(rows);
+    }
+    const noon = "SELECT time(? || ' 12:00', 'localtime')";
+    expect(await stJohns.queryValue(noon, ['2025-01-01'])).toBe('08:30:00');
+    expect(await stJohns.queryValue(noon, ['2025-07-01'])).toBe('09:30:00');
+    const insert = 'INSERT INTO events VALUES (1)';
+    await expectRefusal(tokyo.execute(insert));
+    await expectRefusal(tokyo.batch(insert));
+    await expectRefusal(tokyo.transaction((tx) => tx.execute(insert), { mode: 'immediate' }));
+    await utc.execute(insert);
+  }
+  await check();
+  await owner.shutdown();
+  await check();
 });
 
 test('an offline device refuses the write instead of queueing it', async () => {

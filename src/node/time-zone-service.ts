@@ -1,17 +1,20 @@
-/** Gives a node's own clients the time zone of their process: their reads use it, and their writes refuse it. */
+/** Gives clients the time zone of their process: their reads use it, and their writes refuse it. */
 
-import { isOutsideUtc } from '../../wasm/time-zone.ts';
-import type { NodeService, WriteRequest } from '../node/contract.ts';
-import { wrapService } from '../node/metrics/metered-service.ts';
+import { isOutsideUtc, OWN_ZONE } from '../../wasm/time-zone.ts';
 import { ByteWriter } from '../wire/bytes.ts';
 import { markOutsideUtc, takesTimeZoneMark } from '../wire/time-zone-mark.ts';
+import type { NodeService, WriteRequest } from './contract.ts';
+import { wrapService } from './metrics/metered-service.ts';
 
-/** In UTC, it returns `service` itself. */
+/** For a node's own clients. In UTC, it returns `service` itself. */
 export function withLocalTimeZone(service: NodeService): NodeService {
-  if (!isOutsideUtc()) return service;
+  return isOutsideUtc() ? withTimeZone(service, OWN_ZONE) : service;
+}
+
+export function withTimeZone(service: NodeService, timeZone: string): NodeService {
   return wrapService(service, {
-    query: (request, done) => service.query({ ...request, isLocalTime: true }, done),
-    stream: (request, done) => service.stream({ ...request, isLocalTime: true }, done),
+    query: (request, done) => service.query({ ...request, timeZone }, done),
+    stream: (request, done) => service.stream({ ...request, timeZone }, done),
     write(request, done) {
       if (!takesTimeZoneMark(request.code)) return service.write(request, done);
       return service.write({ ...request, operation: marked(request.operation) }, done);
