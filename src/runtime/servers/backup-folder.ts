@@ -13,6 +13,7 @@ import { QuorliteError } from '../../util/error.ts';
 import { plainBytes } from '../buffers.ts';
 import { DIRECTORY_SYNC_MODE, isDiskFailure, renameEntryAsync } from './directory-entries.ts';
 import { inTurn } from './directory-queue.ts';
+import { createdDirectories, inheritOwnerAsync } from './file-owner.ts';
 import { syncHandle } from './sync-threads.ts';
 import { link, open, readdir, rmdir, unlink } from './unhooked-fs.ts';
 
@@ -49,10 +50,13 @@ export class FolderStore implements BackupStore {
   #write<T>(key: string, bytes: Bytes, name: (from: string, to: string) => Promise<T>): Promise<T> {
     return this.#at(key, 'writing', async (path) => {
       const made = await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+      for (const created of createdDirectories(made, dirname(path)))
+        await inheritOwnerAsync(created);
       const temporary = `${path}.${randomBytes(4).toString('hex')}.tmp`;
       try {
         const file = await open(temporary, 'wx', 0o600);
         try {
+          await inheritOwnerAsync(temporary);
           await file.writeFile(bytes);
           await syncHandle(file);
         } finally {

@@ -26,6 +26,7 @@ import {
   syncDirectory,
   syncDirectoryAsync,
 } from './directory-entries.ts';
+import { inheritOwner } from './file-owner.ts';
 import { syncFile } from './full-sync.ts';
 import { type FolderLock, LOCK_FILE, lockFolder } from './lock.ts';
 import { type SyncThreads, syncThreadsOf } from './sync-threads.ts';
@@ -66,6 +67,7 @@ function createFolder(path: string): void {
     // `recursive` would loop forever where the parent exists but the directory cannot be created
     // (/proc).
     mkdirSync(path, { mode: 0o700 });
+    inheritOwner(path);
   } catch (error) {
     // Another node on this machine created it first.
     if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
@@ -144,7 +146,7 @@ class NodeFolder implements FileFolder {
   open(name: string, options: { create: boolean }): FileHandle {
     const path = this.#path(name);
     return guard(path, () => {
-      const fd = openExisting(path) ?? (options.create ? openSync(path, 'wx+', 0o600) : null);
+      const fd = openExisting(path) ?? (options.create ? createFile(path) : null);
       if (fd === null) throw new FileError('not-found', `${path} does not exist`);
       return new NodeFile(fd, path, this);
     });
@@ -295,6 +297,12 @@ function closeAfterSync(fd: number): void {
   } catch {
     // The sync has reported whether the data is durable.
   }
+}
+
+function createFile(path: string): number {
+  const fd = openSync(path, 'wx+', 0o600);
+  inheritOwner(path);
+  return fd;
 }
 
 function openExisting(path: string): number | null {

@@ -14,6 +14,7 @@ import { spawnSync } from 'node:child_process';
 import { closeSync } from 'node:fs';
 import { QuorliteError } from '../../util/error.ts';
 import { isPermitted } from '../../util/permissions.ts';
+import { inheritOwner } from './file-owner.ts';
 import {
   directoryId,
   type FolderLock,
@@ -51,6 +52,7 @@ export function lockOnLinux(path: string, isFileLocked: boolean): FolderLock {
 
     const fd = openSync(lockFileOf(path), 'a+', 0o600);
     releases.push(() => closeSync(fd));
+    inheritOwner(lockFileOf(path));
     const hasFileLock = isFileLocked || flock(fd, path);
     const needsSocket = isFileLocked ? isFlockMissing() : !hasFileLock;
     const socket = needsSocket ? bindLockSocket(path) : null;

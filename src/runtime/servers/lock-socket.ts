@@ -8,6 +8,7 @@ import { closeSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { join, resolve } from 'node:path';
 import { isPermitted } from '../../util/permissions.ts';
+import { inheritOwner } from './file-owner.ts';
 import { startScriptThread } from './script-thread.ts';
 import { existsSync, openSync, readdirSync, unlinkSync } from './unhooked-fs.ts';
 
@@ -64,6 +65,8 @@ export function bindLockSocket(directory: string): LockSocket | null {
   const server = withAddress(directory, name, listenOn);
   if (server === null) return null;
   const path = resolve(directory, name);
+  // Only a user who may connect can tell that the socket of a killed process is dead.
+  inheritOwner(path);
   return {
     path,
     close() {

@@ -11,6 +11,7 @@
  */
 import { closeSync, constants } from 'node:fs';
 import { QuorliteError } from '../../util/error.ts';
+import { inheritOwner } from './file-owner.ts';
 import { type Kernel, loadKernel, openExclusive } from './lock-bun-windows.ts';
 import {
   directoryId,
@@ -76,6 +77,7 @@ function lockByHandle(path: string, kernel: Kernel): FolderLock {
 function lockOnDeno(path: string, deno: DenoFiles): FolderLock {
   const options = { read: true, write: true, create: true } as const;
   const file = deno.openSync(lockFileOf(path), options);
+  inheritOwner(lockFileOf(path));
   try {
     if (file.tryLockSync === undefined) throw cannotLock();
     if (!file.tryLockSync(true)) throw inUse(path);
@@ -109,6 +111,7 @@ function lockByFlag(path: string): FolderLock {
   try {
     const flags = constants.O_RDWR | constants.O_CREAT | lock;
     const fd = openSync(lockFileOf(path), flags, 0o600);
+    inheritOwner(lockFileOf(path));
     writeHolder(fd);
     return { release: () => closeSync(fd) };
   } catch (error) {

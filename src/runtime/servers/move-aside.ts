@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import type { FileFolder } from '../../platform/files.ts';
 import { replaceFile } from '../../storage/file-io.ts';
 import { removeEntry, renameEntry } from './directory-entries.ts';
+import { inheritOwner } from './file-owner.ts';
 import { isScratchFile } from './thread-scratch.ts';
 import {
   copyFileSync,
@@ -119,6 +120,7 @@ export function linkAside(folder: FileFolder, reason: string): string {
       linkSync(from, to);
     } catch {
       copyFileSync(from, to);
+      inheritOwner(to);
     }
   }
   folder.syncFolder();
@@ -139,7 +141,9 @@ function newFolder(folder: FileFolder, prefix: string, reason: string): string {
   const name = `${prefix}${new Date().toISOString().replace(/[:.]/g, '-')}`;
   const path = join(folder.label, name);
   mkdirSync(path, { mode: 0o700 });
+  inheritOwner(path);
   writeFileSync(join(path, REASON), `${reason}\n`, { mode: 0o600 });
+  inheritOwner(join(path, REASON));
   folder.syncFolder();
   return name;
 }

@@ -26,6 +26,7 @@ function unhooked<Module, Name extends keyof Module>(module: Module, name: Name)
 export const accessSync: typeof fs.accessSync = unhooked(fs, 'accessSync');
 export const copyFileSync: typeof fs.copyFileSync = unhooked(fs, 'copyFileSync');
 export const existsSync: typeof fs.existsSync = unhooked(fs, 'existsSync');
+export const lchownSync: typeof fs.lchownSync = unhooked(fs, 'lchownSync');
 export const linkSync: typeof fs.linkSync = unhooked(fs, 'linkSync');
 export const lstatSync: typeof fs.lstatSync = unhooked(fs, 'lstatSync');
 export const openSync: typeof fs.openSync = unhooked(fs, 'openSync');
@@ -39,9 +40,11 @@ export const truncateSync: typeof fs.truncateSync = unhooked(fs, 'truncateSync')
 export const unlinkSync: typeof fs.unlinkSync = unhooked(fs, 'unlinkSync');
 export const writeFileSync: typeof fs.writeFileSync = unhooked(fs, 'writeFileSync');
 
+export const lchown: typeof promises.lchown = unhooked(promises, 'lchown');
 export const link: typeof promises.link = unhooked(promises, 'link');
 export const open: typeof promises.open = unhooked(promises, 'open');
 export const readdir: typeof promises.readdir = unhooked(promises, 'readdir');
 export const rename: typeof promises.rename = unhooked(promises, 'rename');
 export const rmdir: typeof promises.rmdir = unhooked(promises, 'rmdir');
+export const stat: typeof promises.stat = unhooked(promises, 'stat');
 export const unlink: typeof promises.unlink = unhooked(promises, 'unlink');

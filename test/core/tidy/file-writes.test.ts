@@ -44,7 +44,7 @@ const WRITERS: { readonly [path: string]: string } = {
 
 /** The exports of `node:fs` that cannot put bytes into a file. */
 const HARMLESS =
-  /^(type .*|constants|createReadStream|(access|chmod|close|exists|f?stat|f?sync|fdatasync|lstat|mkdir|mkdtemp|read|readdir|readFile|readlink|realpath|rename|rm|rmdir|statfs|truncate|unlink)(Sync)?)$/;
+  /^(type .*|constants|createReadStream|(access|chmod|close|exists|f?stat|f?sync|fdatasync|lchown|lstat|mkdir|mkdtemp|read|readdir|readFile|readlink|realpath|rename|rm|rmdir|statfs|truncate|unlink)(Sync)?)$/;
 
 function canWrite(source: Source): boolean {
   const { code, text } = source;

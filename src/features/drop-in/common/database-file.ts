@@ -8,6 +8,7 @@ import {
   renameEntry,
   syncDirectory,
 } from '../../../runtime/servers/directory-entries.ts';
+import { inheritOwner } from '../../../runtime/servers/file-owner.ts';
 import { syncFile } from '../../../runtime/servers/full-sync.ts';
 import type { Connection } from '../contract.ts';
 import { FileLock } from '../disk/lock.ts';
@@ -69,6 +70,8 @@ export class FileBackup {
     const existing = statSync(this.#path, { throwIfNoEntry: false });
     if (existing !== undefined) expectDatabase(this.#path, existing);
     this.#descriptor = openSync(this.#temporary, 'wx', existing?.mode ?? 0o644);
+    // SQLite writes into the existing file, which keeps its owner.
+    if (existing !== undefined) inheritOwner(this.#temporary, this.#path);
   }
 
   /** Copies up to `pages` pages. */

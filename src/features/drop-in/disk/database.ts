@@ -10,6 +10,7 @@ import {
   removeEntry,
   syncDirectory,
 } from '../../../runtime/servers/directory-entries.ts';
+import { inheritOwner } from '../../../runtime/servers/file-owner.ts';
 import { existsSync, openSync, statSync } from '../../../runtime/servers/unhooked-fs.ts';
 import { SqliteFailure } from '../engine/errors.ts';
 import { LOCK, type LocalFile, type LockedFile, type OpenFlags } from '../engine/files.ts';
@@ -144,7 +145,10 @@ export class DiskDatabase implements LockedFile {
 
   openJournal(flags: OpenFlags): LocalFile | null {
     const mode = Number(this.#identity.mode) & 0o777;
-    return (this.#journal = openJournal(`${this.path}-journal`, flags, mode));
+    const path = `${this.path}-journal`;
+    this.#journal = openJournal(path, flags, mode);
+    if (flags.create) inheritOwner(path, this.path);
+    return this.#journal;
   }
 
   lock(level: number): boolean {

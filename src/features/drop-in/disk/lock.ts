@@ -10,6 +10,7 @@ import { randomUUID } from 'node:crypto';
 import { closeSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { codeOf, hasSystemCode, removeEntry } from '../../../runtime/servers/directory-entries.ts';
+import { inheritOwner } from '../../../runtime/servers/file-owner.ts';
 import type { FolderLock } from '../../../runtime/servers/lock.ts';
 import { lockFolder } from '../../../runtime/servers/lock.ts';
 import {
@@ -150,7 +151,9 @@ export class FileLock {
       try {
         // Not recursive, because the program may have deleted the file's directory.
         makeDirectory(this.#directory);
+        inheritOwner(this.#directory, this.#path);
         mkdirSync(own);
+        inheritOwner(own);
         this.#alive = lockFolder(own);
       } catch (error) {
         ignoringErrors(() => removeEntry(own));

@@ -5,6 +5,7 @@
 import { copyFileSync, existsSync, statSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { removeEntry, renameEntry } from '../../../runtime/servers/directory-entries.ts';
+import { inheritOwner } from '../../../runtime/servers/file-owner.ts';
 import { QuorliteError } from '../../../util/error.ts';
 import { JOURNAL_SUFFIX } from '../mirror/file-names.ts';
 import { copyPermissions, Sidecar, stateOf } from '../mirror/sidecar.ts';
@@ -103,6 +104,7 @@ export class Overwrite {
     const from = this.#sidecar.newOverwrite();
     try {
       copyFileSync(this.temporary, from);
+      inheritOwner(from, this.temporary);
       const request = { op: 'move', from, to: this.#path, files: null } as const;
       if (yield* this.#files.request(request)) this.#applied = state;
     } finally {

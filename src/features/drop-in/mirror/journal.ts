@@ -10,6 +10,7 @@
 import { closeSync, constants, fstatSync, ftruncateSync, openSync, statSync } from 'node:fs';
 import { PAGE_SIZE } from '../../../../wasm/page-store.ts';
 import { hasSystemCode, syncDirectory } from '../../../runtime/servers/directory-entries.ts';
+import { inheritOwner } from '../../../runtime/servers/file-owner.ts';
 import { crc32c } from '../../../util/crc32c.ts';
 import { QuorliteError } from '../../../util/error.ts';
 import type { LogIndex } from '../../../wire/entry.ts';
@@ -54,6 +55,7 @@ export class Journal {
     const { O_RDWR, O_CREAT, O_TRUNC } = constants;
     const { mode } = statSync(this.#sidecar.file);
     const journal = openSync(this.#path, O_RDWR | O_CREAT | O_TRUNC, mode);
+    if (isNew) inheritOwner(this.#path, this.#sidecar.file);
     try {
       let checksum = 0;
       await inSlices(pages.length, this.#lock, (from, to) => {

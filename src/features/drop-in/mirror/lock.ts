@@ -14,6 +14,7 @@ import {
 } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { codeOf, removeEntry } from '../../../runtime/servers/directory-entries.ts';
+import { inheritOwner } from '../../../runtime/servers/file-owner.ts';
 import { hostName } from '../../../runtime/servers/system.ts';
 import { QuorliteError } from '../../../util/error.ts';
 import { isPermitted, requirePermission } from '../../../util/permissions.ts';
@@ -52,6 +53,7 @@ export class MirrorLock {
   private constructor(path: string, descriptor: number) {
     this.#path = path;
     this.#descriptor = descriptor;
+    inheritOwner(path);
     this.#timer = setInterval(() => this.#touch(), TOUCH_MS).unref();
     try {
       writeSync(descriptor, `${process.pid} ${processSpace()}`);

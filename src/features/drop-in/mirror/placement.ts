@@ -1,8 +1,9 @@
 /** Makes the file at a path that of a database, without reading the database. */
-import { chmodSync, mkdirSync, statSync, utimesSync, writeFileSync } from 'node:fs';
+import { chmodSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { HEADER, headerField } from '../../../../wasm/file-header.ts';
 import { codeOf, removeEntry } from '../../../runtime/servers/directory-entries.ts';
+import { createDirectories, inheritOwner } from '../../../runtime/servers/file-owner.ts';
 import type { LogIndex } from '../../../wire/entry.ts';
 import type { Origin } from '../../../wire/position.ts';
 import { paddedMarker } from './encrypted-copy.ts';
@@ -46,6 +47,7 @@ export function mirrorMode(recorded: number = 0o644): number {
 function writeMarker(path: string, file: MirroredFile, flag: 'w' | 'wx'): void {
   const mode = mirrorMode(file.mode);
   writeFileSync(path, markerOf(file), { flag, mode });
+  inheritOwner(path);
   try {
     if (file.mode !== undefined) chmodSync(path, mode);
   } catch {
@@ -55,7 +57,7 @@ function writeMarker(path: string, file: MirroredFile, flag: 'w' | 'wx'): void {
 
 /** Creates the marker and its directory, unless there is a file. */
 export function createMarker(file: MirroredFile): void {
-  mkdirSync(dirname(file.path), { recursive: true });
+  createDirectories(dirname(file.path));
   try {
     writeMarker(file.path, file, 'wx');
   } catch (error) {

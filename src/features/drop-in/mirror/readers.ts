@@ -10,6 +10,7 @@ import {
   renameEntry,
   syncDirectory,
 } from '../../../runtime/servers/directory-entries.ts';
+import { inheritOwner } from '../../../runtime/servers/file-owner.ts';
 import { QuorliteError } from '../../../util/error.ts';
 import { hasOtherReaders, holdBackReaders } from '../foreign-locks.ts';
 import { closeMirror, openMirror } from './kept-descriptors.ts';
@@ -75,7 +76,8 @@ export async function replaceMirror(
   try {
     const descriptor = openSync(temporary, 'w', 0o644);
     try {
-      if (replaced !== undefined) copyPermissions(replaced, temporary);
+      if (replaced === undefined) inheritOwner(temporary);
+      else copyPermissions(replaced, temporary);
       await write(descriptor);
       await syncData(descriptor);
     } finally {

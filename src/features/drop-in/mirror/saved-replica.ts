@@ -23,6 +23,7 @@ import { formatId } from '../../../node/reports/format-id.ts';
 import { loadRun, saveRun } from '../../../node/space/last-run.ts';
 import type { FileFolder } from '../../../platform/files.ts';
 import { renameEntry } from '../../../runtime/servers/directory-entries.ts';
+import { inheritOwner } from '../../../runtime/servers/file-owner.ts';
 import { diskSpace } from '../../../runtime/servers/system.ts';
 import { VERSION } from '../../../runtime/version.ts';
 import { decodeManifest } from '../../../storage/checkpoint/manifest.ts';
@@ -133,7 +134,10 @@ export class SavedReplica {
     for (const { name } of checkpoint.files) names.set(name, this.#names.get(name) ?? randomUUID());
     const record = this.#encode(checkpoint, identity, names);
     // It fails if the sidecar was removed.
-    if (!existsSync(this.#directory)) mkdirSync(this.#directory);
+    if (!existsSync(this.#directory)) {
+      mkdirSync(this.#directory);
+      inheritOwner(this.#directory);
+    }
     this.#removeWhere((name) => name.endsWith(PART_SUFFIX));
     const parts = new Map<string, string>();
     const partFor = (target: string): string => {

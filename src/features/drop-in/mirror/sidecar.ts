@@ -7,10 +7,10 @@ import { randomUUID } from 'node:crypto';
 import {
   accessSync,
   chmodSync,
-  chownSync,
   constants,
   copyFileSync,
   existsSync,
+  lchownSync,
   mkdirSync,
   readdirSync,
   readFileSync,
@@ -25,6 +25,7 @@ import {
   removeEntry,
   renameEntry,
 } from '../../../runtime/servers/directory-entries.ts';
+import { inheritOwner } from '../../../runtime/servers/file-owner.ts';
 import { QuorliteError } from '../../../util/error.ts';
 import { isPermitted } from '../../../util/permissions.ts';
 import type { DatabaseId } from '../../../wire/databases.ts';
@@ -139,6 +140,7 @@ export class Sidecar {
     if (this.exists) return;
     try {
       mkdirSync(this.directory);
+      inheritOwner(this.directory, this.file);
     } catch (error) {
       if (codeOf(error) !== 'EEXIST') throw error;
       if (readdirSync(this.directory).length > 0 && !this.exists)
@@ -146,8 +148,8 @@ export class Sidecar {
           hint: 'rename that directory',
         });
     }
-    writeFileSync(this.pathOf(SIDECAR_TAG), '');
-    writeFileSync(this.pathOf(IGNORE_FILE), '*\n');
+    writeText(this.pathOf(SIDECAR_TAG), '');
+    writeText(this.pathOf(IGNORE_FILE), '*\n');
   }
 
   readRecord(): FileRecord | null {
@@ -172,7 +174,7 @@ export class Sidecar {
   }
 
   #markIndex(index: LogIndex | undefined): void {
-    if (index !== undefined) writeFileSync(this.pathOf(INDEX_PREFIX + index), '');
+    if (index !== undefined) writeText(this.pathOf(INDEX_PREFIX + index), '');
     for (const marked of this.#markedIndexes())
       if (marked !== index) removeEntry(this.pathOf(INDEX_PREFIX + marked));
   }
@@ -200,7 +202,7 @@ export class Sidecar {
   markWal(isWal: boolean): void {
     if (isWal === this.isWal) return;
     try {
-      if (isWal) writeFileSync(this.pathOf(WAL_FILE), '');
+      if (isWal) writeText(this.pathOf(WAL_FILE), '');
       else removeEntry(this.pathOf(WAL_FILE));
     } catch {
       // A current mirror on a read-only disk can still be read. Each update tries again.
@@ -236,7 +238,7 @@ export class Sidecar {
    */
   addHold(): string {
     const path = this.pathOf(HOLD_PREFIX + randomUUID());
-    writeFileSync(path, '');
+    writeText(path, '');
     return path;
   }
 
@@ -319,8 +321,13 @@ export class Sidecar {
   }
 }
 
+function writeText(path: string, text: string): void {
+  writeFileSync(path, text);
+  inheritOwner(path);
+}
+
 function replaceText(path: string, text: string): void {
-  writeFileSync(`${path}.new`, text);
+  writeText(`${path}.new`, text);
   renameEntry(`${path}.new`, path);
 }
 
@@ -332,7 +339,7 @@ export function expectWritable(path: string): void {
 export function copyPermissions({ mode, uid, gid }: Stats, path: string): void {
   chmodSync(path, mode & 0o777);
   try {
-    chownSync(path, uid, gid);
+    lchownSync(path, uid, gid);
   } catch {
     // Only root can give a file away.
   }
@@ -345,5 +352,6 @@ function moveOrCopy(from: string, to: string): void {
   } catch (error) {
     if (!hasSystemCode(error, 'EBUSY', 'EXDEV')) throw error;
     copyFileSync(from, to);
+    inheritOwner(to, from);
   }
 }

@@ -1,11 +1,12 @@
 /** Opens and reads the application's files, and shares their mirrors. */
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { dirname, relative, sep } from 'node:path';
 import {
   codeOf,
   hasSystemCode,
   isSystemCode,
 } from '../../../../../runtime/servers/directory-entries.ts';
+import { createDirectories, inheritOwner } from '../../../../../runtime/servers/file-owner.ts';
 import { type ErrorCode, QuorliteError } from '../../../../../util/error.ts';
 import { isSameOrigin } from '../../../../../wire/position.ts';
 import type { DeclaredFiles } from '../../../declared-files.ts';
@@ -427,6 +428,7 @@ function isLocalFailure(error: unknown): boolean {
 }
 
 function placeEmptyFile(path: string): void {
-  mkdirSync(dirname(path), { recursive: true });
+  createDirectories(dirname(path));
   writeFileSync(path, '', { flag: 'a' });
+  inheritOwner(path);
 }

@@ -8,6 +8,7 @@ import { PAGE_SIZE, readPages } from '../../../../../../wasm/page-store.ts';
 import { lockWrites } from '../../../../../client/connection-commits.ts';
 import type { ImportFile } from '../../../../../client/import-contract.ts';
 import { removeEntry, renameEntry } from '../../../../../runtime/servers/directory-entries.ts';
+import { inheritOwner } from '../../../../../runtime/servers/file-owner.ts';
 import { QuorliteError } from '../../../../../util/error.ts';
 import {
   markIfWal,
@@ -360,6 +361,7 @@ export class FileChanges {
     await this.#withoutWriters([target], () => this.#deleteWithUndo(target));
     await this.#removeFile(target);
     writeFileSync(target.path, '');
+    inheritOwner(target.path);
   }
 
   async #replace(target: Location, file: ImportFile, wal?: ImportFile): Promise<void> {

@@ -1,8 +1,9 @@
 /** The operator's commands on a file (`quorlite file`). They also opt a database of release 0.4 in. */
 
-import { existsSync, mkdirSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { removeEntry } from '../../../../../runtime/servers/directory-entries.ts';
+import { createDirectories } from '../../../../../runtime/servers/file-owner.ts';
 import { badRequest, QuorliteError } from '../../../../../util/error.ts';
 import { databaseProtected, noSuchDatabase } from '../../../../../wire/databases.ts';
 import * as Since from '../../../../../wire/since.ts';
@@ -91,7 +92,7 @@ export class FileCommands {
     const { sidecar, name } = location;
     if (location.id === null) throw noSuchDatabase(name);
     await this.#optIn(location);
-    mkdirSync(dirname(path), { recursive: true });
+    createDirectories(dirname(path));
     await this.#files.withMirror(location, async (mirror) => {
       try {
         if (location.relation === 'own') return await this.#update(location, mirror);
@@ -185,7 +186,7 @@ export class FileCommands {
     const { locator, provisioner } = this.#access;
     const location = await this.#locateReplicated(path);
     const { name, found } = location;
-    mkdirSync(dirname(path), { recursive: true });
+    createDirectories(dirname(path));
     // A new database gets its record only after the commit, so that it is absent again after a failure.
     const isNew = found.kind === 'missing' && isUnused(location);
     if (isNew) await provisioner.provide({ name, path, create: true }, false);

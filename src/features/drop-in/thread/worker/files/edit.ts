@@ -1,5 +1,5 @@
 /** One `quorlite file edit`: it holds the database's write lock, makes ordinary copies of the database, and commits the first. */
-import { mkdirSync, mkdtempSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import {
@@ -8,6 +8,7 @@ import {
   isAdmin,
   lockWrites,
 } from '../../../../../client/connection-commits.ts';
+import { createDirectories, inheritOwner } from '../../../../../runtime/servers/file-owner.ts';
 import { QuorliteError } from '../../../../../util/error.ts';
 import type { LogIndex } from '../../../../../wire/entry.ts';
 import { isSameOrigin } from '../../../../../wire/position.ts';
@@ -48,17 +49,19 @@ export class Edit {
     this.#timer = setInterval(() => this.#followHost().catch(() => {}), FOLLOW_MS);
     await this.#files.read(path, false);
     this.#editLock = await lockEdits(sidecar, this.#files.settings.timeoutMs);
-    mkdirSync(sidecar.pathOf(EDIT_DIRECTORY), { recursive: true, mode: 0o700 });
+    createDirectories(sidecar.pathOf(EDIT_DIRECTORY), 0o700);
   }
 
   /** Each copy has a new path, because the command of a killed edit may still be running. */
   addCopy(): Promise<string> {
     const { sidecar } = this.#location;
     const directory = mkdtempSync(join(sidecar.pathOf(EDIT_DIRECTORY), 'copy-'));
+    inheritOwner(directory);
     const path = join(directory, basename(sidecar.file));
     return this.#withBase(async ({ pin }) => {
       expectSpace(directory, pin.pageCount);
       await writeFile(path, chunksOf(fileOf(path, pin)));
+      inheritOwner(path);
       // Any write then changes the time, also on a file system with a coarse clock.
       keepTimes(path, new Date(), new Date(0));
       this.#copy ??= { path, hash: pin.hash };

@@ -1,7 +1,8 @@
 /** Makes a directory show the files whose databases the cluster has, before the application lists, copies or removes it. */
 
-import { existsSync, lstatSync, mkdirSync, statSync } from 'node:fs';
+import { existsSync, lstatSync, statSync } from 'node:fs';
 import { dirname, join, relative, sep } from 'node:path';
+import { createDirectories } from '../../../../../runtime/servers/file-owner.ts';
 import type { DatabaseInfo } from '../../../../../wire/databases.ts';
 import { mirrorMode } from '../../../mirror/placement.ts';
 import { glance, isBareMarker } from '../../../mirror/stamp.ts';
@@ -78,7 +79,7 @@ export async function listDirectory(
       else if (!existsSync(path) || isBareMarker(glance(path))) missing.push(path);
     } else directories.add(join(directory, relative(directory, path).split(sep)[0]!));
   }
-  for (const path of directories) mkdirSync(path, { recursive: true });
+  for (const path of directories) createDirectories(path);
   while (missing.length > 0)
     await Promise.all(missing.splice(0, CONCURRENT_DOWNLOADS).map((path) => files.exists(path)));
   return [...found];
@@ -93,7 +94,7 @@ export async function describeRemote(
   const location = await locator.locate(path, glance);
   if (location.found.kind !== 'missing' || !(await locator.isMirrored(location))) return undefined;
   const { id, bytes, file } = location.info!;
-  mkdirSync(dirname(path), { recursive: true });
+  createDirectories(dirname(path));
   return {
     path,
     id,

@@ -1,5 +1,6 @@
 /** Watches the file of a database that is not mirrored, as under release 0.4. The file is never written. */
 import { writeFileSync } from 'node:fs';
+import { inheritOwner } from '../../../../../runtime/servers/file-owner.ts';
 import { QuorliteError } from '../../../../../util/error.ts';
 import { stateOf } from '../../../mirror/sidecar.ts';
 import type { Host } from '../host.ts';
@@ -20,7 +21,10 @@ export function reportUntouched(location: Location, opening: Opening): string[] 
   const isRecorded = record?.path === path && record.id === id && record.cluster === cluster;
   try {
     // For programs that test whether their file exists.
-    if (found.kind === 'missing' && !isReadOnly) writeFileSync(path, '', { flag: 'a' });
+    if (found.kind === 'missing' && !isReadOnly) {
+      writeFileSync(path, '', { flag: 'a' });
+      inheritOwner(path);
+    }
     if (!isRecorded && !(found.kind === 'missing' && isReadOnly)) {
       sidecar.create();
       sidecar.writeRecord({ cluster, id: id!, database: name });
