@@ -16,6 +16,7 @@ import { resolveNodeConfig } from './config.ts';
 import { keysOf } from './credentials.ts';
 import { renameEntry } from './directory-entries.ts';
 import { storedKeys } from './encryption.ts';
+import { inheritOwner } from './file-owner.ts';
 import { lockFolder } from './lock.ts';
 import { MAX_CURRENT_MS } from './owner-lease.ts';
 import type { RunningNode } from './running-node.ts';
@@ -193,6 +194,7 @@ function announce(node: RunningNode, config: DirectoryConfig, secret?: string): 
   const path = join(config.dataDir, ADDRESS_FILE);
   try {
     writeFileSync(`${path}.new`, JSON.stringify(address), { mode: 0o600 });
+    inheritOwner(`${path}.new`);
     renameEntry(`${path}.new`, path);
   } catch {
     // The node must also start on a full disk. Other processes then report that the directory is in use.

@@ -9,6 +9,8 @@ import type { NodeConfig } from '../../../../config/node-config.ts';
 import type { Logger } from '../../../../platform/logger.ts';
 import { resolveNodeConfig } from '../../../../runtime/servers/config.ts';
 import { credentialsOf, keysOf } from '../../../../runtime/servers/credentials.ts';
+import { inheritOwner } from '../../../../runtime/servers/file-owner.ts';
+import { MAX_CURRENT_MS } from '../../../../runtime/servers/owner-lease.ts';
 import type { RunningNode } from '../../../../runtime/servers/running-node.ts';
 import { loadStartNode } from '../../../../runtime/servers/select-runtime.ts';
 import {
@@ -19,7 +21,7 @@ import {
   ownerStopped,
   secretOf,
 } from '../../../../runtime/servers/shared-directory.ts';
-import { QuorliteError } from '../../../../util/error.ts';
+import { amendError, QuorliteError } from '../../../../util/error.ts';
 import { encryptTemporaryFiles } from '../../host.ts';
 import { type CopyKeys, copyKeys } from '../../mirror/encrypted-copy.ts';
 import type { Settings } from '../protocol.ts';
@@ -35,6 +37,9 @@ import type { Host } from './host.ts';
 import { notice, openLog } from './log.ts';
 import { Member } from './member.ts';
 import type { ObserversOptions } from './observers.ts';
+
+/** How long a process whose node has failed leaves the data directory to the others. */
+const FAILURE_PAUSE_MS = 2000;
 
 interface Guest {
   readonly host: Host;
@@ -54,6 +59,8 @@ export class Hosts {
   readonly #open = new Set<Host>();
   /** Aborted by `close`. */
   #lifetime = new AbortController();
+  /** Why this process has given up the data directory, and until when. */
+  #failure: { readonly error: QuorliteError; readonly until: number } | null = null;
 
   constructor(settings: Settings) {
     this.#settings = settings;
@@ -62,6 +69,8 @@ export class Hosts {
   /** Starts the host if there is none, as after a failed start. */
   current(): Promise<Host> {
     if (this.#current !== null) return this.#current;
+    if (this.#failure !== null && performance.now() < this.#failure.until)
+      return Promise.reject(this.#failure.error);
     const starting = this.#start();
     starting.catch(() => {
       if (this.#current === starting) this.#current = null;
@@ -144,6 +153,7 @@ export class Hosts {
     if (dataDir !== join(this.#settings.root, DEFAULT_DATA_DIRECTORY) || !existsSync(dataDir))
       return;
     writeFileSync(join(dataDir, '.gitignore'), '*\n');
+    inheritOwner(join(dataDir, '.gitignore'));
     notice(
       `databases are stored in ${dataDir}. Keep this directory, or choose another with QUORLITE_DATA_DIR`,
     );
@@ -154,11 +164,25 @@ export class Hosts {
     this.#open.add(member);
     try {
       await member.ready(this.#settings.timeoutMs, config.log as Logger);
+      void this.#resignOnFailure(node, member);
       return member;
     } catch (error) {
       await this.#close(member);
       throw error;
     }
+  }
+
+  /** Only a later call enters the directory again, so idle processes do not pass a broken disk back and forth. */
+  async #resignOnFailure(node: RunningNode, member: Member): Promise<void> {
+    const failure = await node.stopped;
+    if (failure === null) return;
+    // The calling thread may still read under the node's lease.
+    await sleep(MAX_CURRENT_MS);
+    if (!this.#open.has(member)) return;
+    const error = amendError(failure, { outcome: 'not-applied' });
+    this.#failure = { error, until: performance.now() + FAILURE_PAUSE_MS };
+    this.#current = null;
+    await this.#close(member);
   }
 
   /** Waits until the owner stops, and enters the directory again. */
@@ -184,6 +208,7 @@ export class Hosts {
     this.#lifetime.abort();
     this.#lifetime = new AbortController();
     this.#current = null;
+    this.#failure = null;
     await Promise.all([...this.#open].map((host) => this.#close(host)));
   }
 }

@@ -133,7 +133,7 @@ export class Member implements Host {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    if (this.#conversion !== null) await this.#conversion;
+    if (this.#conversion !== null) await Promise.race([this.#conversion, this.#node.stopped]);
     await this.#node.shutdown();
   }
 }
