@@ -1,10 +1,11 @@
 /** The drivers' worker thread with a single embedded node: the link, snapshots, and a shared data directory. */
-import { readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { chownSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { ensureBuilt } from '../../../support/build.ts';
 import { ciOrCampaign } from '../../../support/campaign.ts';
 import { DriverProcess, scratchDirectory } from '../../../support/driver-process.ts';
+import { CAN_CHANGE_OWNERS, notOwnedByServer, SERVER } from '../../../support/file-owners.ts';
 import { eventually, ProcessCluster } from '../../../support/process-cluster.ts';
 import { DISTINCT_RUNTIMES, SERVER_RUNTIMES } from '../../../support/runtimes.ts';
 
@@ -225,6 +226,47 @@ test('processes and threads share a data directory, and outlive its owner', asyn
     total + 2,
   );
 });
+
+test('an owner whose disk fails gives up the data directory, and later continues', async () => {
+  const cwd = scratchDirectory();
+  // The only preload that the worker keeps.
+  writeFileSync(
+    join(cwd, '.pnp.cjs'),
+    `const fs = require('fs');
+    const { writeSync } = fs;
+    fs.writeSync = (...args) => {
+      if (args.length < 5 || !fs.existsSync('broken')) return writeSync(...args);
+      throw Object.assign(new Error('EIO: i/o error'), { code: 'EIO' });
+    };
+    require('module').syncBuiltinESMExports()`,
+  );
+  const owner = new DriverProcess({ cwd, env: { NODE_OPTIONS: `-r ${join(cwd, '.pnp.cjs')}` } });
+  const guest = new DriverProcess({ cwd });
+  const increment = 'return increment(self.file)';
+  for (const app of [owner, guest]) await app.run(`increment((self.file = open('app.db')))`);
+  writeFileSync(join(cwd, 'broken'), '');
+  expect(await owner.failure(increment)).toMatchObject({
+    code: 'STORAGE_FAILED',
+    message: expect.stringContaining('EIO'),
+  });
+  rmSync(join(cwd, 'broken'));
+  expect(await eventually(() => guest.run(increment).catch(() => null))).toBe(3);
+  expect(await eventually(() => owner.run(increment).catch(() => null))).toBe(4);
+  expect(await guest.end()).toBe(0);
+  expect(await owner.run(increment)).toBe(5);
+});
+
+if (CAN_CHANGE_OWNERS) {
+  test("root leaves its files to the owner of the application's directory", async () => {
+    const cwd = scratchDirectory();
+    chownSync(cwd, SERVER, SERVER);
+    const app = new DriverProcess({ cwd });
+    await app.run(`increment(open('app.db'))`);
+    await app.run(`increment(open('app.db')); fs.readFileSync('app.db')`);
+    expect(await app.end()).toBe(0);
+    expect(notOwnedByServer(cwd)).toEqual(['tmp']);
+  });
+}
 
 test('a process keeps its lock when it takes the data directory over', async () => {
   const cwd = scratchDirectory();
