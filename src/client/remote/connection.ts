@@ -338,6 +338,11 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
     this.#end(new QuorliteError(code, detail, this.isBlocked ? { hint, retryable } : { hint }));
   }
 
+  /** Whether a ping has been without a response for a while. */
+  get isSilent(): boolean {
+    return this.#pingAgeMs > 0;
+  }
+
   threw(error: unknown): void {
     this.failedLocally = true;
     this.#fail(asClientError(error));

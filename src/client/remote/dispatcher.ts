@@ -130,6 +130,7 @@ export class Dispatcher implements Dispatching {
       entropy: runtime.entropy,
       keepsTimers: runtime.keepsTimers,
       timeZone: runtime.timeZone,
+      explainSilence: runtime.explainSilence,
       codec: runtime.codec,
       findHashing: runtime.findHashing,
     };
@@ -606,11 +607,12 @@ export class Dispatcher implements Dispatching {
     const isServed = call.connection !== null && reason?.code !== 'NO_QUORUM';
     const hasObstacle = reason !== null || this.#router.active === null;
     if (call.connection) this.#router.timedOut(call.connection);
-    if (!isServed && hasObstacle) {
-      this.#cancel(call, notServed(reason, outcome));
-      return;
-    }
-    this.#cancel(call, timedOut(outcome, reason ?? undefined));
+    const error =
+      !isServed && hasObstacle
+        ? notServed(reason, outcome)
+        : timedOut(outcome, reason ?? undefined);
+    const isSilent = connection?.isSilent ?? true;
+    this.#cancel(call, (isSilent && this.runtime.explainSilence?.(error)) || error);
   }
 
   #cancel(call: Call, error: QuorliteError): void {

@@ -1,7 +1,7 @@
 /** The interfaces between a remote client and its runtime. */
 import type { Codec, Entropy, Timers } from '../../platform/contract.ts';
 import type { Link, LinkEvents } from '../../platform/links.ts';
-import type { ErrorCode } from '../../util/error.ts';
+import type { ErrorCode, QuorliteError } from '../../util/error.ts';
 import type { Hashing } from './hashing.ts';
 
 export interface ClientLink extends Link {
@@ -58,6 +58,8 @@ export interface ClientRuntime extends ClientClock {
   readonly keepsTimers?: boolean | undefined;
   /** The time zone of `'localtime'`, for a process that shares the node's data directory. Default: UTC. */
   readonly timeZone?: string | undefined;
+  /** Rewords the error of a call that has timed out while its node was silent or unreachable. */
+  readonly explainSilence?: ((error: QuorliteError) => QuorliteError) | undefined;
   readonly codec?: Codec | undefined;
   /** Default: WebCrypto, or a JavaScript implementation where it is missing. */
   readonly findHashing?: (() => Promise<Hashing>) | undefined;
