@@ -119,7 +119,11 @@ export function createEmbeddedDriver(
   async function readLocal<T>(limits: CallLimits, read: () => T): Promise<T> {
     const refused = refusal(limits);
     if (refused) throw refused;
-    return read();
+    try {
+      return read();
+    } catch (error) {
+      throw asQuorliteError(error, 'not-applied');
+    }
   }
 
   async function* exportChunks(

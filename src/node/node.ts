@@ -527,11 +527,14 @@ export class Node {
   #stopParts(error: QuorliteError): void {
     this.#stopError = error;
     this.#ticker.stop();
-    this.options.storage.identity.cancel?.();
-    for (const part of this.#parts) part.stop?.(error);
-    this.options.transport.close();
-    this.stopWatchers.changed();
-    this.watchers.changed();
+    try {
+      this.options.storage.identity.cancel?.();
+      for (const part of this.#parts) part.stop?.(error);
+    } finally {
+      this.options.transport.close();
+      this.stopWatchers.changed();
+      this.watchers.changed();
+    }
   }
 }
 

@@ -29,6 +29,13 @@ export function isFileFailure(error: unknown): boolean {
   return error instanceof FileError || (error instanceof Error && isFileFailure(error.cause));
 }
 
+/** Whether a file could not be opened for lack of descriptors. That says nothing about the disk, and usually passes. */
+export function isDescriptorShortage(error: unknown): boolean {
+  if (!(error instanceof Error)) return false;
+  const { code, cause } = error as Error & { readonly code?: unknown };
+  return code === 'EMFILE' || code === 'ENFILE' || isDescriptorShortage(cause);
+}
+
 export interface FileHandle {
   size(): number;
   /** Reads up to `out.length` bytes at `position`. Returns the number of bytes read. */

@@ -58,6 +58,10 @@ export const IDENTITY_BYTES_MAX: number = 1024 * 1024;
 export const VERSIONED_MAP_SWEEP: number = 4;
 /** Idle time after which the log writes a claim that its last record is synced. */
 export const LOG_CLAIM_MS: number = 5;
+/** Without a free descriptor for its next segment, the log retries at this interval. */
+export const LOG_SHORTAGE_RETRY_MS: number = 50;
+/** The log fails if a batch has waited this long for a descriptor. */
+export const LOG_SHORTAGE_MS: number = 30_000;
 
 /** The file for pages that are evicted from the cache. */
 export const SCRATCH_FILE: string = 'pages.scratch';

@@ -27,7 +27,10 @@ export class BackupCheck {
     if (backups?.bootstrapRefusal === undefined) return true;
     if (backups.isReplaying && this.refusal !== null) return false;
     if (!this.#hasPassed && this.#node.now() >= this.#checkAt)
-      this.running ??= backups.bootstrapRefusal().then((found) => this.#finish(found));
+      this.running ??= backups
+        .bootstrapRefusal()
+        .then((found) => this.#finish(found))
+        .catch((error) => this.#node.replica.fail(error));
     return this.#hasPassed;
   }
 

@@ -1,4 +1,5 @@
 /** Persists the node's identity, including the log progress that it has seen of each peer. */
+import { isDescriptorShortage } from '../../platform/files.ts';
 import type { Identity, IdentityStore } from '../../storage/contract.ts';
 import type { PeerDirectory } from '../peers/peer-directory.ts';
 import type { Replica } from '../replica/replica.ts';
@@ -52,7 +53,7 @@ export class NodeIdentity {
 
   /**
    * Persists the recorded progress of the current members. It only helps to detect a peer's data
-   * loss, so it is not worth stopping a node whose disk is nearly out of space.
+   * loss, so it is not worth stopping a node whose disk is nearly out of space, or that has no free descriptor.
    */
   savePeers({ inBackground = false }: { inBackground?: boolean } = {}): void {
     if (this.#disk.isCritical) return;
@@ -61,9 +62,19 @@ export class NodeIdentity {
     const identity = { ...this.#identity, peers };
     const replica = this.#replica;
     const avoidsBlocking = inBackground || replica.diskHealth.isSlow;
+    function failed(error: Error): void {
+      if (!isDescriptorShortage(error)) replica.fail(error);
+    }
     if (this.#store.saveInBackground && avoidsBlocking && !replica.stopped) {
       this.#identity = identity;
-      this.#store.saveInBackground(identity, (error) => replica.fail(error));
-    } else if (!replica.diskHealth.hungError) this.save(identity);
+      this.#store.saveInBackground(identity, failed);
+    } else if (!replica.diskHealth.hungError) {
+      try {
+        this.#store.save(identity);
+        this.#identity = identity;
+      } catch (error) {
+        failed(error as Error);
+      }
+    }
   }
 }

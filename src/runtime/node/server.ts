@@ -144,6 +144,8 @@ function bind(server: Listener, host: string, port: number): Promise<void> {
     // seconds.
     server.listen({ host, port, backlog: server.maxConnections }, () => {
       server.off('error', failed);
+      // `accept` has failed, for example without free descriptors. The server keeps listening, and the client retries.
+      server.on('error', () => {});
       resolve();
     });
   });

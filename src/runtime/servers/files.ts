@@ -26,6 +26,8 @@ import {
   syncDirectory,
   syncDirectoryAsync,
 } from './directory-entries.ts';
+import { watchDirectory } from './directory-watch.ts';
+import type { EventGuard } from './event-guard.ts';
 import { inheritOwner } from './file-owner.ts';
 import { syncFile } from './full-sync.ts';
 import { type FolderLock, LOCK_FILE, lockFolder } from './lock.ts';
@@ -33,14 +35,20 @@ import { type SyncThreads, syncThreadsOf } from './sync-threads.ts';
 import { diskSpace } from './system.ts';
 import { existsSync, lstatSync, openSync, readdirSync, unlinkSync } from './unhooked-fs.ts';
 
+export interface FolderOptions {
+  readonly isScratch?: boolean;
+  /** Runs the callbacks of background syncs. It also stops the node if the locked directory is deleted or replaced. */
+  readonly guard?: EventGuard | undefined;
+}
+
 /**
  * Opens the directory at `path`, creating it if necessary. `label` is its absolute path. Lock it
  * before use. The syncs of a scratch directory, which nothing reads after a crash, do nothing.
  */
-export function openNodeFolder(path: string, options: { isScratch?: boolean } = {}): FileFolder {
+export function openNodeFolder(path: string, options: FolderOptions = {}): FileFolder {
   const absolute = resolve(path);
   guard(absolute, () => createFolder(absolute));
-  return new NodeFolder(absolute, options.isScratch === true);
+  return new NodeFolder(absolute, options);
 }
 
 /**
@@ -130,6 +138,8 @@ function finishRemoval(path: string): void {
   }
 }
 
+type SyncDone = (error: FileError | null) => void;
+
 class NodeFolder implements FileFolder {
   readonly label: string;
   readonly isScratch: boolean;
@@ -137,13 +147,23 @@ class NodeFolder implements FileFolder {
   /** Background syncs of its files. */
   backgroundCalls = 0;
   #lock: FolderLock | null = null;
+  readonly #guard: EventGuard | undefined;
+  #stopWatching: (() => void) | undefined;
+  /** Set once the path no longer leads to the locked directory. Another node may own what is there now. */
+  #lost: FileError | null = null;
 
-  constructor(path: string, isScratch: boolean) {
+  constructor(path: string, options: FolderOptions) {
     this.label = path;
-    this.isScratch = isScratch;
+    this.isScratch = options.isScratch === true;
+    this.#guard = options.guard;
+  }
+
+  guarded(done: SyncDone): SyncDone {
+    return this.#guard?.wrap(done) ?? done;
   }
 
   open(name: string, options: { create: boolean }): FileHandle {
+    if (this.#lost !== null) throw this.#lost;
     const path = this.#path(name);
     return guard(path, () => {
       const fd = openExisting(path) ?? (options.create ? createFile(path) : null);
@@ -169,10 +189,12 @@ class NodeFolder implements FileFolder {
   }
 
   rename(from: string, to: string): void {
+    if (this.#lost !== null) throw this.#lost;
     guard(this.#path(from), () => renameEntry(this.#path(from), this.#path(to)));
   }
 
   remove(name: string): void {
+    if (this.#lost !== null) throw this.#lost;
     const remove = process.platform === 'win32' ? removeFileOnWindows : removeFile;
     guard(this.#path(name), () => remove(this.#path(name)));
   }
@@ -185,7 +207,8 @@ class NodeFolder implements FileFolder {
     if (!this.isScratch) guard(this.label, () => syncDirectory(this.label));
   }
 
-  syncFolderAsync(done: (error: FileError | null) => void): void {
+  syncFolderAsync(callback: SyncDone): void {
+    const done = this.guarded(callback);
     this.backgroundCalls++;
     syncDirectoryAsync(this.label, (fd, synced) => this.threadsFor(fd).sync(fd, synced, true))
       .finally(() => this.backgroundCalls--)
@@ -209,9 +232,15 @@ class NodeFolder implements FileFolder {
     for (const name of guard(this.label, () => readdirSync(this.label))) {
       if (name.startsWith(REMOVED)) finishRemoval(this.#path(name));
     }
+    if (this.#guard === undefined) return;
+    this.#stopWatching = watchDirectory(this.label, (error) => {
+      this.#lost = error;
+      this.#guard!.fail(error);
+    });
   }
 
   unlock(): void {
+    this.#stopWatching?.();
     this.#lock?.release();
     this.#lock = null;
   }
@@ -256,14 +285,15 @@ class NodeFile implements FileHandle {
     if (!this.#folder.isScratch) guard(this.#path, () => syncFile(fd, 'data'));
   }
 
-  syncAsync(done: (error: FileError | null) => void): void {
+  syncAsync(callback: SyncDone): void {
+    const done = this.#folder.guarded(callback);
     const fd = this.#open();
     this.#syncs++;
     this.#folder.backgroundCalls++;
     const synced = (error: Error | null): void => {
       this.#syncs--;
       this.#folder.backgroundCalls--;
-      if (this.#closed && this.#syncs === 0) closeAfterSync(fd);
+      if (this.#closed && this.#syncs === 0) closeFile(fd);
       done(error === null ? null : fileError(this.#path, error));
     };
     if (this.#folder.isScratch) setImmediate(synced, null);
@@ -273,7 +303,7 @@ class NodeFile implements FileHandle {
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
-    if (this.#syncs === 0) guard(this.#path, () => closeSync(this.#fd));
+    if (this.#syncs === 0) closeFile(this.#fd);
   }
 
   #open(): number {
@@ -291,11 +321,12 @@ function deviceOf(fd: number): number {
   }
 }
 
-function closeAfterSync(fd: number): void {
+/** Never throws, because files are closed while a node stops. The system frees the descriptor even after an error. */
+function closeFile(fd: number): void {
   try {
     blockingCall(() => closeSync(fd));
   } catch {
-    // The sync has reported whether the data is durable.
+    // Only a sync reports whether the data is durable.
   }
 }
 

@@ -21,6 +21,7 @@ import type { Logger } from '../../platform/logger.ts';
 import type { HeldEngines } from '../../state-machine/contract.ts';
 import { observerSettings } from '../node-settings.ts';
 import type { ServerDriver } from './driver.ts';
+import type { EventGuard } from './event-guard.ts';
 import { findWebSocket } from './find-websocket.ts';
 import { withScratch } from './reader-threads.ts';
 
@@ -28,7 +29,7 @@ export interface ObserverParts extends HeldEngines {
   readonly resolved: ResolvedConfig;
   readonly platform: Platform;
   readonly logger: Logger;
-
+  readonly guard: EventGuard;
   readonly storage: ObserverStorage & { readonly folder?: FileFolder | undefined };
   readonly offline?: boolean | undefined;
   readonly shared?: boolean | undefined;
@@ -47,22 +48,26 @@ export async function openNodeObserver(parts: ObserverParts): Promise<{
   readonly observing: Observing;
   readonly offline?: ServerOffline | undefined;
 }> {
-  const { driver, resolved, platform, logger, engine, extraEngines, storage } = parts;
+  const { driver, resolved, platform, logger, engine, extraEngines, storage, guard } = parts;
   if (parts.offline) convertStorage(storage.folder!);
   const runtime = observerRuntime(platform, findWebSocket());
+  const plainDial = driver.dialCluster ?? runtime.dial;
+  const dial: typeof plainDial = (url, events, token) => plainDial(url, guard.link(events), token);
+  const threads = guard.threads(withScratch(driver.threads, resolved));
   const options = {
     ...observerSettings(resolved),
     platform,
-    runtime: { ...runtime, findHashing, dial: driver.dialCluster ?? runtime.dial },
+    runtime: { ...runtime, findHashing, dial },
     engine,
     extraEngines,
     storage,
     logger,
-    openThreads: threadPoolOver(withScratch(driver.threads, resolved)),
-    openApplyThread: applyThreadOver(withScratch(driver.threads, resolved)),
+    openThreads: threadPoolOver(threads),
+    openApplyThread: applyThreadOver(threads),
     user: parts.user,
   };
   const core = parts.shared ? openSharedDevice(options, driver) : openObserver(options);
+  guard.stopWith((error) => core.internals.fail(error));
   return {
     core,
     observing: observingOf(core),

@@ -47,6 +47,7 @@ import { allClosed } from './closing.ts';
 import type { ServerDriver } from './driver.ts';
 import { loadEngines } from './engine.ts';
 import { hiddenKeyNotice } from './environment.ts';
+import { EventGuard } from './event-guard.ts';
 import { filesClosed, rawFolder } from './files.ts';
 import { LazyApi } from './lazy-api.ts';
 import type { ListenOptions, NodeServer } from './listening.ts';
@@ -84,10 +85,12 @@ export async function startUp(
   resolved: ResolvedConfig,
   plain: ServerDriver,
 ): Promise<StartedNode> {
-  const timers = new TimerScope(plain.platform.timers);
-  const platform = { ...plain.platform, timers };
   const { log, id } = resolved;
   const logger = log instanceof ProcessLog ? log : new ProcessLog(resolved, { node: id });
+  const guard = new EventGuard(logger);
+  const guarded = guard.platform(plain.platform);
+  const timers = new TimerScope(guarded.timers);
+  const platform = { ...guarded, timers };
   for (const warning of resolved.warnings) logger.warn(warning);
   const notice = hiddenKeyNotice(config);
   if (notice !== null) logger.info(notice);
@@ -106,24 +109,27 @@ export async function startUp(
     platform,
     checksPages(resolved, engines.engine),
     monitor.syncs,
+    guard,
   );
   const servers: NodeServer[] = [];
   try {
-    return await compose({ ...common, ...engines, timers, driver, storage, servers, backups });
+    const opened = { timers, guard, driver, storage, servers, backups };
+    return await compose({ ...common, ...engines, ...opened });
   } catch (error) {
     removeThreadAddresses(servers);
     await Promise.all(servers.map((server) => server.close()));
     storage.close();
-    await leaveNothingPending(timers);
+    await leaveNothingPending(timers, guard);
     throw error;
   }
 }
 
 /** The last step of a node that has stopped. Callbacks that run during the wait may set timers again. */
-async function leaveNothingPending(timers: TimerScope): Promise<void> {
-  timers.expire();
+async function leaveNothingPending(timers: TimerScope, guard: EventGuard): Promise<void> {
+  const expire = guard.wrap(() => timers.expire());
+  expire();
   await allClosed();
-  timers.expire();
+  expire();
 }
 
 /** Whether a member reads checkpoint pages on demand, verifying each against its hash. */
@@ -135,6 +141,7 @@ function checksPages({ limits, observe, storage }: ResolvedConfig, engine: Engin
 interface Parts extends OperationsOptions, HeldEngines {
   readonly driver: ServerDriver;
   readonly timers: TimerScope;
+  readonly guard: EventGuard;
   readonly storage: OpenStorage;
   readonly servers: NodeServer[];
   readonly offline: boolean | undefined;
@@ -145,14 +152,16 @@ interface Parts extends OperationsOptions, HeldEngines {
 }
 
 async function compose(parts: Parts): Promise<StartedNode> {
-  const { driver, resolved, platform, logger, storage, servers, reloader } = parts;
+  const { driver, resolved, platform, logger, storage, servers, reloader, guard } = parts;
   const api = new LazyApi();
   const { originPolicy } = reloader;
   const takesPeers = resolved.observe === null && acceptsPeers(resolved);
   const upgrade = {
     origins: originPolicy,
-    onRaft: takesPeers ? (link: Link, remote: string) => api.raft(link, remote) : undefined,
-    onStream: api.stream.bind(api),
+    onRaft: takesPeers
+      ? (link: Link, remote: string) => guard.link(api.raft(link, remote))
+      : undefined,
+    onStream: (...accepted: Parameters<LazyApi['stream']>) => guard.link(api.stream(...accepted)),
     raftMessageBytes: resolved.limits.maxFrameBytes,
     streamMessageBytes: resolved.limits.maxBodyBytes,
   };
@@ -219,7 +228,7 @@ async function compose(parts: Parts): Promise<StartedNode> {
       await closing;
       await filesClosed(storage.folder);
       storage.close();
-      await leaveNothingPending(parts.timers);
+      await leaveNothingPending(parts.timers, guard);
     },
   });
   const node: RunningNode = {
@@ -293,8 +302,9 @@ async function openTransport(parts: Parts): Promise<Transport> {
   const { driver, resolved, platform, logger, servers } = parts;
   const openDialer = async () => driver.createDialer({ maxPayload: resolved.limits.maxFrameBytes });
   const isAlone = servers.length === 0 && resolved.nodes.every(({ id }) => id === resolved.id);
+  const dialer = isAlone ? deferredDialer(openDialer) : await openDialer();
   return createLinkTransport({
-    dialer: isAlone ? deferredDialer(openDialer) : await openDialer(),
+    dialer: { dial: (url, events) => dialer.dial(url, parts.guard.link(events)) },
     platform,
     secret: resolved.secretRaft,
     logger,
@@ -352,8 +362,9 @@ async function openMember(parts: Parts, url: string): Promise<Core> {
 }
 
 async function openMemberOn(storage: OpenStorage, parts: Parts, url: string): Promise<Core> {
-  const { driver, resolved, platform, logger, engine, extraEngines } = parts;
+  const { driver, resolved, platform, logger, engine, extraEngines, guard } = parts;
   const transport = await openTransport(parts);
+  const threads = guard.threads(withScratch(driver.threads, resolved));
   const { service: core, inside } = openInspectedNode({
     sendWebhooks,
     openBackups: parts.backups?.open,
@@ -375,9 +386,10 @@ async function openMemberOn(storage: OpenStorage, parts: Parts, url: string): Pr
     engineChangeCode,
     openPulls,
     transport,
-    openThreads: threadPoolOver(withScratch(driver.threads, resolved)),
-    openApplyThread: applyThreadOver(withScratch(driver.threads, resolved)),
+    openThreads: threadPoolOver(threads),
+    openApplyThread: applyThreadOver(threads),
   });
+  guard.stopWith((error) => inside.replica.fail(error));
   await failIfRefused(inside, storage);
   return { core, transport, observing: null };
 }

@@ -22,6 +22,7 @@ import { speedUpCrc32c } from '../../util/crc32c.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { useNativeUtf8 } from '../../wire/bytes.ts';
 import { blockingCall } from './blocking-calls.ts';
+import type { EventGuard } from './event-guard.ts';
 import { quickText } from './fast-utf8.ts';
 import { openNodeFolder } from './files.ts';
 import { allAsides, damageNote, finishMoving } from './move-aside.ts';
@@ -52,8 +53,9 @@ export function openStorage(
   platform: Platform,
   checksPages = false,
   syncs?: Histogram,
+  guard?: EventGuard,
 ): Promise<OpenStorage> {
-  return lockAndOpen({ resolved, platform, checksPages, syncs, changesKey: true });
+  return lockAndOpen({ resolved, platform, checksPages, syncs, guard, changesKey: true });
 }
 
 /** Like `openStorage`, but leaves a change of the encryption key to the node's next start. */
@@ -75,7 +77,7 @@ async function lockAndOpen(options: Omit<StorageOptions, 'raw' | 'decrypt'>): Pr
     refuseEncrypted(raw);
     return raw;
   }
-  const raw = lockedFolder(resolved);
+  const raw = lockedFolder(resolved, options.guard);
   try {
     return storageIn({ ...options, raw, decrypt });
   } catch (error) {
@@ -99,6 +101,7 @@ interface StorageOptions {
   readonly platform: Platform;
   readonly checksPages: boolean;
   readonly syncs?: Histogram | undefined;
+  readonly guard?: EventGuard | undefined;
 }
 
 function storageIn(options: StorageOptions): OpenStorage {
@@ -147,7 +150,7 @@ function onDisk(
   return {
     dataDir: resolved.dataDir,
     asides: () => blockingCall(() => allAsides(folder)),
-    damage: () => blockingCall(() => damageNote(folder)),
+    damage: damageReporter(folder),
     openPages: () => openFileBacking(folder),
     disk: {
       folder,
@@ -161,12 +164,25 @@ function onDisk(
   };
 }
 
-function lockedFolder(resolved: ResolvedConfig): FileFolder {
+/** Data is moved aside only before the storage is opened, so the note can only disappear, when its directory is removed. */
+function damageReporter(folder: FileFolder): () => string {
+  let note: string | undefined;
+  return () => {
+    try {
+      if (note !== '') note = blockingCall(() => damageNote(folder));
+    } catch {
+      // A report must not fail with the disk. It keeps the last note.
+    }
+    return note ?? '';
+  };
+}
+
+function lockedFolder(resolved: ResolvedConfig, guard: EventGuard | undefined): FileFolder {
   try {
     const folder =
       resolved.storage === 'memory'
         ? createMemoryFolder({ crashable: false })
-        : openNodeFolder(resolved.dataDir);
+        : openNodeFolder(resolved.dataDir, { guard });
     folder.lock();
     return folder;
   } catch (error) {

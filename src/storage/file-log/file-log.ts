@@ -8,7 +8,7 @@
  * may call `append`; callbacks always run in append order.
  */
 import type { Clock, Entropy, TimerHandle, Timers } from '../../platform/contract.ts';
-import type { FileError, FileFolder } from '../../platform/files.ts';
+import { type FileError, type FileFolder, isDescriptorShortage } from '../../platform/files.ts';
 import type { StorageWrite } from '../../raft/contract.ts';
 import { assert } from '../../util/assert.ts';
 import { QuorliteError } from '../../util/error.ts';
@@ -20,6 +20,8 @@ import {
   LOG_CLAIM_MS,
   LOG_SEGMENT_BYTES,
   LOG_SEGMENT_BYTES_MIN,
+  LOG_SHORTAGE_MS,
+  LOG_SHORTAGE_RETRY_MS,
   LOG_SLICE_BYTES,
   SLOW_DISK_MS,
   SLOW_SYNC_MS,
@@ -363,10 +365,23 @@ class FileLog implements LogStore {
   #provide(tail: LogTail, bytes: number): SegmentFile | null {
     const provided = (error: FileError | null, file: SegmentFile | null): void => {
       this.#next = file;
-      if (error !== null) this.#fail(error);
-      else this.#run(tail);
+      if (error === null) this.#run(tail);
+      else if (!this.#awaitsDescriptor(tail, error)) this.#fail(error);
     };
-    return this.#pool.provide(bytes, provided, this.#sliced);
+    try {
+      return this.#pool.provide(bytes, provided, this.#sliced);
+    } catch (error) {
+      if (this.#awaitsDescriptor(tail, error)) return null;
+      throw error;
+    }
+  }
+
+  /** Schedules another attempt if `error` is a shortage of descriptors. That is safe, since nothing of the batch is written yet. */
+  #awaitsDescriptor(tail: LogTail, error: unknown): boolean {
+    if (!isDescriptorShortage(error) || this.#error !== null) return false;
+    if (this.#clock.monotonicMs() - this.#batch[0]!.queuedAt >= LOG_SHORTAGE_MS) return false;
+    this.#timers.after(LOG_SHORTAGE_RETRY_MS, () => this.#run(tail));
+    return true;
   }
 
   /** Syncs the active segment. Returns false if the sync continues on a thread. */

@@ -452,14 +452,15 @@ class Observed implements LocalReplica {
     const { snapshots, identity } = this.#storage;
     if (!this.#saved || !this.#isTrusted || snapshots.newest === this.#lastSaved) return;
     this.#lastSaved = snapshots.newest;
-    const checkpoint = snapshots.read()!;
+    let checkpoint: ReturnType<typeof snapshots.read> = null;
     try {
+      checkpoint = snapshots.read()!;
       await this.#saved.save(checkpoint, identity.load()!);
     } catch (error) {
       const reason = (error as Error).message;
       this.#logger.info('a replica was not saved', { database: this.name, reason });
     } finally {
-      checkpoint.close();
+      checkpoint?.close();
     }
   }
 
