@@ -20,6 +20,7 @@ import {
 import { withSharedFiles } from './engine-files.mjs';
 import { PREVIOUS_SQLITE } from './instrumented-sqlite.mjs';
 import { lineMap } from './line-map.mjs';
+import { REAL_GLOBALS, REAL_TIMER_MODULES } from './real-time.mjs';
 import { chunksByProgram, importsOf } from './startup-chunks.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
@@ -78,6 +79,7 @@ const HIDDEN_IMPORT = 'import(/* @vite-ignore */ address)';
 
 /** Text replacements for individual modules. */
 const REPLACEMENTS = {
+  'src/client/remote/web-clock.js': ["Reflect.get(globalThis, 'setImmediate')", 'setImmediate'],
   'src/runtime/servers/engine.js': [HIDDEN_IMPORT, "import('../../../wasm/load/sqljs-node.ts')"],
   'src/runtime/servers/reader-threads.js': [
     "'./reader-thread.js'",
@@ -278,12 +280,16 @@ async function writeModules(folder) {
       Object.entries(ENTRIES).map(([name, path]) => [name, join(root, path)]),
     ),
     platform: 'node',
-    transform: { target: 'node20' },
+    transform: { target: 'node20', inject: REAL_GLOBALS },
     preserveEntrySignatures: 'allow-extension',
     // It would move shared code into the entry points, and add to their exports.
     experimental: { chunkOptimization: false, attachDebugInfo: 'none' },
     optimization: { inlineConst: false },
-    plugins: [{ name: 'sources', load }, bundledPackages(Object.keys(peerDependencies))],
+    plugins: [
+      { name: 'sources', load },
+      REAL_TIMER_MODULES,
+      bundledPackages(Object.keys(peerDependencies)),
+    ],
     checks: { pluginTimings: false },
     write: false,
     output: {

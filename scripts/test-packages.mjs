@@ -17,6 +17,7 @@ export const COMPAT_PACKAGES = [
   'test/compat/bindings',
   'test/compat/edge',
   'test/compat/better-auth',
+  'test/compat/test-runners',
 ];
 
 export function isInstalled(directory) {

@@ -425,7 +425,10 @@ function findWarnings(config: NodeConfig, found: ResolvedConfig): readonly strin
   if (found.electionMs < 5 * found.heartbeatMs) {
     warnings.push('electionMs is under 5 times heartbeatMs: two lost heartbeats start an election');
   }
-  if (config.storage === 'memory')
-    warnings.push('storage is memory: this node loses all its data when it stops');
+  if (config.storage === 'memory' && voters > 1) {
+    warnings.push(
+      'storage is memory: this voter loses its copy of acknowledged writes when it stops, so fewer failures can lose them',
+    );
+  }
   return warnings;
 }

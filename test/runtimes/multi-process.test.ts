@@ -103,10 +103,10 @@ for (const { name, missing, command } of RUNTIMES) {
     `the guide's seed script and tests run beside a server on ${name}`,
     async () => {
       const cwd = emptyProject();
-      const files = samples(
-        ['db.js', 'seed.js', 'users.test.js'],
-        'docs/guides/several-processes.md',
-      );
+      const files = {
+        ...samples(['db.js', 'seed.js'], 'docs/guides/several-processes.md'),
+        ...samples(['users.test.js'], 'docs/guides/testing.md'),
+      };
       const server = "import './db.js'; console.log('ready');";
       writeFiles(cwd, { ...files, 'other.test.js': files['users.test.js']!, 'server.js': server });
       const { run, test: runTests } = COMMANDS[name as keyof typeof COMMANDS];

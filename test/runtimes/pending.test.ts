@@ -25,7 +25,7 @@ for (const runtime of ciOrCampaign(RUNTIMES.slice(1), RUNTIMES)) {
         const cwd = emptyProject();
         onTestFinished(() => rmSync(cwd, { recursive: true }));
         copyFileSync(new URL('./pending-program.mjs', import.meta.url), join(cwd, 'program.mjs'));
-        const sample = fencedBlocks('docs/guides/deno.md').find(({ code }) =>
+        const sample = fencedBlocks('docs/guides/testing.md').find(({ code }) =>
           /Deno.test/.test(code),
         );
         writeFileSync(join(cwd, 'sample.ts'), sample!.code);

@@ -20,7 +20,8 @@ const RETRY_MS = [1, 5, 20, 50, 100, 200, 400, 600, 600];
 
 /** The system's error code, or ''. */
 export function codeOf(error: unknown): string {
-  return error instanceof Error && 'code' in error ? String(error.code) : '';
+  // Under Jest, the errors of `node:fs` are not instances of this context's `Error`.
+  return typeof error === 'object' && error !== null && 'code' in error ? String(error.code) : '';
 }
 
 type SystemCode = keyof typeof import('node:os').constants.errno;

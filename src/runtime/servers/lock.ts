@@ -11,6 +11,7 @@
  */
 import { closeSync, constants } from 'node:fs';
 import { QuorliteError } from '../../util/error.ts';
+import { codeOf } from './directory-entries.ts';
 import { inheritOwner } from './file-owner.ts';
 import { type Kernel, loadKernel, openExclusive } from './lock-bun-windows.ts';
 import {
@@ -115,7 +116,7 @@ function lockByFlag(path: string): FolderLock {
     writeHolder(fd);
     return { release: () => closeSync(fd) };
   } catch (error) {
-    const code = error instanceof Error && 'code' in error ? error.code : '';
+    const code = codeOf(error);
     if (code === 'EAGAIN' || code === 'EBUSY') throw inUse(path);
     throw error;
   }

@@ -17,10 +17,10 @@ export interface NodePlatformOptions {
 
 export function createNodePlatform(options: NodePlatformOptions = {}): Platform {
   // The global is a getter, which costs as much as reading the clock.
-  const { performance } = globalThis;
+  const monotonic = performance;
   return {
     runtime: runtimeName(),
-    clock: { monotonicMs: () => performance.now(), wallMs: () => Date.now(), isReliable: true },
+    clock: { monotonicMs: () => monotonic.now(), wallMs: () => Date.now(), isReliable: true },
     timers: createNodeTimers(options.keepAlive ?? true),
     entropy: createSystemEntropy(),
     codec: linkCodec,

@@ -206,7 +206,7 @@ function checkPair(config: ResolvedTls, leaf: X509Certificate, key: string): voi
   if (fingerprintOfPrivate(config, key) !== fingerprintOf(leaf.publicKey)) {
     throw unusable(config, 'key', 'does not match tls.cert', 'replace both files');
   }
-  const [from, to, now] = [new Date(leaf.validFrom), new Date(leaf.validTo), new Date()];
+  const [from, to, now] = [new Date(leaf.validFrom), new Date(leaf.validTo), new Date(Date.now())];
   const clock = `the system clock (currently ${now.toISOString().slice(0, 10)})`;
   if (now > to) {
     const problem = `expired at ${to.toISOString()}`;
