@@ -48,6 +48,7 @@ export interface BunApi {
     readonly id?: null;
     readonly hostname: string;
     readonly port: number;
+    readonly reusePort?: boolean;
     readonly development?: boolean;
     readonly idleTimeout?: number;
     readonly maxRequestBodySize?: number;

@@ -58,6 +58,8 @@ function bind(options: ListenOptions, mount: BunMount): BunServer {
     return bunApi().serve({
       hostname: host,
       port,
+      // In a worker of `node:cluster`, the default would share the port with other workers.
+      reusePort: false,
       development: false,
       idleTimeout: KEEP_ALIVE_S,
       // The API limits bodies itself, with its own error.

@@ -141,8 +141,8 @@ function bind(server: Listener, host: string, port: number): Promise<void> {
     }
     server.once('error', failed);
     // The clients of a failed node reconnect all together, and a dropped SYN is retried only after
-    // seconds.
-    server.listen({ host, port, backlog: server.maxConnections }, () => {
+    // seconds. Without `exclusive`, the workers of `node:cluster` would share one port, which their primary holds.
+    server.listen({ host, port, backlog: server.maxConnections, exclusive: true }, () => {
       server.off('error', failed);
       // `accept` has failed, for example without free descriptors. The server keeps listening, and the client retries.
       server.on('error', () => {});

@@ -13,8 +13,17 @@ const PROXY_VARIABLES = ['HTTP_PROXY', 'HTTPS_PROXY', 'http_proxy', 'https_proxy
  * process from exiting. It is used only with a configured proxy, which `ws` would bypass.
  */
 export function findWebSocket(protocols: string[] = []): WebSocketConstructor {
-  const { bun, deno } = process.versions;
-  const isNative = bun !== undefined || (deno === undefined && PROXY_VARIABLES.some(variable));
+  const usesProxy = process.versions.deno === undefined && PROXY_VARIABLES.some(variable);
+  return chooseWebSocket(usesProxy, protocols);
+}
+
+/** Ignores the proxy variables. */
+export function directWebSocket(): WebSocketConstructor {
+  return chooseWebSocket(false, []);
+}
+
+function chooseWebSocket(usesProxy: boolean, protocols: string[]): WebSocketConstructor {
+  const isNative = usesProxy || process.versions.bun !== undefined;
   const Base = (isNative && globalThis.WebSocket) || WebSocket;
   return managedWebSocket((url) => new Base(url, protocols) as WebSocket);
 }

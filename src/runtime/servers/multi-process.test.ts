@@ -157,7 +157,3 @@ test.each([
 ])('%j is refused', async (options) => {
   await expect(start(options)).rejects.toThrow(/^multiProcess cannot/);
 });
-
-test('TLS on a random port is refused', async () => {
-  await expect(start({ ...SECURE, listen: '127.0.0.1:0' })).rejects.toThrow(/fixed port/);
-});

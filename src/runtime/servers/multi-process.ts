@@ -15,7 +15,7 @@ import { allClosed } from './closing.ts';
 import { connect } from './connect.ts';
 import { credentialsOf } from './credentials.ts';
 import { variablesFor } from './environment.ts';
-import { ownerRuntime } from './owner-runtime.ts';
+import { firstUrls, ownerRuntime } from './owner-runtime.ts';
 import { ProcessLog } from './process-log.ts';
 import type { StartedNode } from './reuse.ts';
 import type { RunningNode, StartOptions } from './running-node.ts';
@@ -24,6 +24,7 @@ import {
   type DirectoryConfig,
   enterDirectory,
   isLocked,
+  movedError,
   type OwnerAddress,
   ownerStopped,
   secretOf,
@@ -69,9 +70,6 @@ function checkOptions(
   resolved: ResolvedConfig,
 ): void {
   if (observe !== undefined) throw configError('multiProcess', 'cannot be combined with observe');
-  // A client with TLS does not follow the next owner to another port.
-  if (resolved.tls && resolved.listen?.port === 0)
-    throw configError('multiProcess', 'needs a fixed port in listen when tls is set');
   if (listen === false || (advertise !== undefined && resolved.listen === null))
     throw configError(
       'multiProcess',
@@ -134,7 +132,7 @@ class Guest implements Common {
 
   openClient(): Client {
     const token = secretOf(this.#first, this.#config) ?? credentialsOf(this.#config).token;
-    return connect(this.#first.urls, { token, runtime: this.#runtime });
+    return connect(firstUrls(this.#config, this.#first), { token, runtime: this.#runtime });
   }
 
   /** `socket` is null if this process cannot take over. */
@@ -154,6 +152,8 @@ class Guest implements Common {
     while (socket !== null) {
       await ownerStopped(this.#config.dataDir, address, socket, signal);
       if (signal.aborted) break;
+      const moved = movedError(this.#config.dataDir, this.#first);
+      if (moved !== null) throw moved;
       const access = await this.#enter();
       if (access.owner !== null) {
         void access.owner.node.stopped.then(this.#settle);

@@ -44,6 +44,7 @@ import { createLifecycle } from '../shutdown.ts';
 import { SIGN_IN, type SignIn } from '../sign-in.ts';
 import { heal } from './auto-heal.ts';
 import { allClosed } from './closing.ts';
+import { withDirectoryPaths } from './directory-path.ts';
 import type { ServerDriver } from './driver.ts';
 import { loadEngines } from './engine.ts';
 import { hiddenKeyNotice } from './environment.ts';
@@ -169,7 +170,7 @@ async function compose(parts: Parts): Promise<StartedNode> {
   // A reverse proxy may forward or strip the base path.
   await bindAll(parts, api, {
     ...upgrade,
-    basePaths: [...new Set(['', basePath])],
+    basePaths: withDirectoryPaths([...new Set(['', basePath])], resolved),
     onFull: () => logger.warn('refusing client connections: limits.maxConnections is reached'),
   });
   // With port 0, the URL is known only after binding.

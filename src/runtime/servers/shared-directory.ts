@@ -1,7 +1,7 @@
 /**
  * Shares a data directory between processes and threads, for the drop-in drivers and for `multiProcess`. The first one to
  * lock it runs the node, and writes its address there. The others are its clients. A later owner keeps the port and the
- * secret, so their retries reach it.
+ * secret, so their retries reach it. An address counts only in the directory for which it was written, not in a copy.
  */
 import { createHmac, randomBytes } from 'node:crypto';
 import { connect, type Socket } from 'node:net';
@@ -15,6 +15,7 @@ import { requirePermission } from '../../util/permissions.ts';
 import { resolveNodeConfig } from './config.ts';
 import { keysOf } from './credentials.ts';
 import { renameEntry } from './directory-entries.ts';
+import { findDirectoryId } from './directory-path.ts';
 import { storedKeys } from './encryption.ts';
 import { inheritOwner } from './file-owner.ts';
 import { lockFolder } from './lock.ts';
@@ -23,6 +24,8 @@ import type { RunningNode } from './running-node.ts';
 import { readFileSync, writeFileSync } from './unhooked-fs.ts';
 
 const ADDRESS_FILE = 'driver.json';
+/** Format 1 has no `format`, `directory` and `url`. Its readers can use format 2. */
+const FORMAT = 2;
 /** Takes the place of a secret that is derived from the encryption key. */
 const DERIVED = 'derived';
 const LOOPBACK = '127.0.0.1';
@@ -33,6 +36,11 @@ const RECHECK_MS = 10_000;
 
 /** How to reach the node that has the directory. */
 export interface OwnerAddress {
+  readonly format: number;
+  /** The `directoryId` of the directory. */
+  readonly directory: string;
+  /** What the other processes dial. */
+  readonly url: string;
   readonly id: number;
   readonly host: string;
   readonly port: number;
@@ -43,6 +51,9 @@ export interface OwnerAddress {
   /** Identifies the node's encryption key. */
   readonly keyCheck?: string | undefined;
 }
+
+/** The file may be of another format, or copied from another directory. */
+type StoredAddress = Partial<OwnerAddress> & Pick<OwnerAddress, 'port' | 'urls'>;
 
 export type DirectoryAccess<Owner> =
   | { readonly owner: Owner }
@@ -66,9 +77,10 @@ export async function enterDirectory<Owner extends HasNode>(
 ): Promise<DirectoryAccess<Owner>> {
   if (config.storage === 'memory') return { owner: await start({}) };
   const { id } = resolveNodeConfig(config);
-  const known = readAddress(config.dataDir);
   // Without its configuration, a member of a cluster could not be reached by the others.
-  if (known !== null && known.urls.length > 1 && config.nodes === undefined) {
+  if (config.nodes === undefined && (readStored(config.dataDir)?.urls.length ?? 0) > 1) {
+    const known = readAddress(config.dataDir);
+    if (known === null) throw unprovenMember(config.dataDir);
     matchingKey(known, config);
     return { owner: null, address: known, socket: null };
   }
@@ -86,16 +98,39 @@ export async function enterDirectory<Owner extends HasNode>(
       if (address !== null && performance.now() >= mismatchAt) matchingKey(address, config);
       const socket = address && findKey(address, config) !== undefined && (await dial(address));
       if (address && socket) return { owner: null, address, socket };
-      if (performance.now() >= deadline) throw error;
+      if (performance.now() >= deadline) throw otherRelease(config.dataDir, error) ?? error;
     }
     await sleep(RETRY_MS);
   }
 }
 
+function unprovenMember(dataDir: string): QuorliteError {
+  return new QuorliteError(
+    'CONFIG_INVALID',
+    `${dataDir} has the data of a cluster's member, but it may be a copy: no member of this release has run in it`,
+    {
+      hint: 'nothing was changed; first start the member in this directory with its configuration, or connect to the URL of the cluster',
+    },
+  );
+}
+
+function otherRelease(dataDir: string, cause: unknown): QuorliteError | null {
+  const stored = readStored(dataDir);
+  if (stored === null || stored.format === FORMAT) return null;
+  return new QuorliteError(
+    'CONFIG_INVALID',
+    `${dataDir} is in use, and its ${ADDRESS_FILE} is from another release, so this process cannot verify the owner`,
+    {
+      cause,
+      hint: 'nothing was changed; stop all processes that use this directory, and then start them with the same release',
+    },
+  );
+}
+
 /** Throws `CONFIG_INVALID` if starting the node would change its encryption, and `ENCRYPTION_KEY` for a wrong key. */
 export function expectStoredKey(config: DirectoryConfig): void {
   const { dataDir } = config;
-  if (readAddress(dataDir) === null) return;
+  if (!hasBeenShared(dataDir)) return;
   const given = keysOf(config);
   const stored = storedKeys(dataDir, given).encryptionKey;
   if (stored === given.encryptionKey) return;
@@ -124,7 +159,8 @@ async function startOwner<Owner extends HasNode>(
   // No application stands in front of this port.
   const given = config.secretApi === 'none' ? undefined : config.secretApi;
   const isGenerated = given === undefined;
-  const secret = isGenerated && key === null ? (storedSecret(known) ?? newSecret()) : undefined;
+  const secret =
+    isGenerated && key === null ? (storedSecret(config.dataDir) ?? newSecret()) : undefined;
   const startOn = (port: number): Promise<Owner> =>
     start({
       secretRaft: config.secretRaft ?? newSecret(),
@@ -141,7 +177,10 @@ async function startOwner<Owner extends HasNode>(
   return owner;
 }
 
-function storedSecret(address: OwnerAddress | null): string | undefined {
+/** Processes that have read format 1 may still run. They follow the owner to a new port, but not to a new secret. */
+function storedSecret(dataDir: string): string | undefined {
+  const stored = readStored(dataDir);
+  const address = stored?.format === undefined ? stored : readAddress(dataDir);
   return address?.secret === DERIVED ? undefined : address?.secret;
 }
 
@@ -180,13 +219,20 @@ export function secretOf(address: OwnerAddress, config: DirectoryConfig): string
 }
 
 function announce(node: RunningNode, config: DirectoryConfig, secret?: string): void {
-  const { id, listen, nodes, encryptionKey } = resolveNodeConfig(config);
-  if (listen === null) return;
+  const { id, listen, nodes, encryptionKey, tls } = resolveNodeConfig(config);
+  const directory = findDirectoryId(config.dataDir);
+  if (listen === null || directory === null) return;
   const isWildcard = listen.host === '0.0.0.0' || listen.host === '::';
+  const host = isWildcard ? LOOPBACK : listen.host;
+  const port = listen.port || Number(new URL(node.url).port);
   const address: OwnerAddress = {
+    format: FORMAT,
+    directory,
+    // The certificate may cover only the advertised name.
+    url: tls ? node.url : `http://${formatHostPort({ host, port })}`,
     id,
-    host: isWildcard ? LOOPBACK : listen.host,
-    port: listen.port || Number(new URL(node.url).port),
+    host,
+    port,
     urls: [node.url, ...nodes.filter((other) => other.id !== id).map(({ url }) => url)],
     secret,
     keyCheck: encryptionKey === null ? undefined : derived(encryptionKey, 'check'),
@@ -201,10 +247,31 @@ function announce(node: RunningNode, config: DirectoryConfig, secret?: string): 
   }
 }
 
-/** Null unless the directory has been shared before. */
+/** Also true for a copy of such a directory. */
+export function hasBeenShared(dataDir: string): boolean {
+  return readStored(dataDir) !== null;
+}
+
+/** The address of the latest owner of this very directory, if any. */
 export function readAddress(dataDir: string): OwnerAddress | null {
+  const stored = readStored(dataDir);
+  const isOwn = stored?.format === FORMAT && stored.directory === findDirectoryId(dataDir);
+  return isOwn ? (stored as OwnerAddress) : null;
+}
+
+/** The error of a process whose path no longer leads to the directory that it has joined, or else null. */
+export function movedError(dataDir: string, { directory }: OwnerAddress): QuorliteError | null {
+  if (findDirectoryId(dataDir) === directory) return null;
+  return new QuorliteError(
+    'STORAGE_FAILED',
+    `${dataDir} was moved, replaced or deleted after this process opened it`,
+    { hint: 'restart the process' },
+  );
+}
+
+function readStored(dataDir: string): StoredAddress | null {
   try {
-    const address = JSON.parse(readFileSync(join(dataDir, ADDRESS_FILE), 'utf8')) as OwnerAddress;
+    const address = JSON.parse(readFileSync(join(dataDir, ADDRESS_FILE), 'utf8')) as StoredAddress;
     return Number.isInteger(address.port) && Array.isArray(address.urls) ? address : null;
   } catch {
     return null;

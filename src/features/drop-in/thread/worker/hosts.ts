@@ -11,6 +11,7 @@ import { resolveNodeConfig } from '../../../../runtime/servers/config.ts';
 import { credentialsOf, keysOf } from '../../../../runtime/servers/credentials.ts';
 import { inheritOwner } from '../../../../runtime/servers/file-owner.ts';
 import { MAX_CURRENT_MS } from '../../../../runtime/servers/owner-lease.ts';
+import { firstUrls, ownerRuntime } from '../../../../runtime/servers/owner-runtime.ts';
 import type { RunningNode } from '../../../../runtime/servers/running-node.ts';
 import { loadStartNode } from '../../../../runtime/servers/select-runtime.ts';
 import {
@@ -137,7 +138,8 @@ export class Hosts {
       guest !== null && JSON.stringify(guest.address) === JSON.stringify(address)
         ? guest.host
         : await this.#connect({
-            urls: address.urls,
+            urls: firstUrls(config, address),
+            runtime: await ownerRuntime(config, address),
             token: secret ?? token,
             tls,
             config,

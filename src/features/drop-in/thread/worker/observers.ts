@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createFrames } from '../../../../../wasm/page-store/cached/frames.ts';
 import type { Client } from '../../../../client/contract.ts';
+import type { ClientRuntime } from '../../../../client/remote/runtime.ts';
 import { resolveLimits } from '../../../../config/limits.ts';
 import type { NodeConfig } from '../../../../config/node-config.ts';
 import { resolveTls } from '../../../../config/tls.ts';
@@ -15,6 +16,7 @@ import type {
 import { observerRuntime } from '../../../../observer/runtime.ts';
 import { openObserver } from '../../../../observer/service.ts';
 import type { Logger } from '../../../../platform/logger.ts';
+import { allClosed } from '../../../../runtime/servers/closing.ts';
 import { connect } from '../../../../runtime/servers/connect.ts';
 import { type Credentials, keysOf } from '../../../../runtime/servers/credentials.ts';
 import { loadEngines } from '../../../../runtime/servers/engine.ts';
@@ -67,6 +69,8 @@ const LOCAL_FAILURES: readonly ErrorCode[] = [
 
 export interface ObserversOptions extends Credentials, Pick<Host, 'isShared' | 'exportArguments'> {
   readonly urls: readonly string[];
+  /** Given for the owner of the data directory. It applies `tls` itself. */
+  readonly runtime?: ClientRuntime | undefined;
   readonly config: NodeConfig;
   readonly logger: Logger;
   readonly timeoutMs: number;
@@ -106,9 +110,14 @@ export class Observers implements Host {
   #opened = 0;
 
   constructor(options: ObserversOptions) {
-    const { urls, token, tls, timeoutMs } = options;
+    const { urls, token, tls, runtime, timeoutMs } = options;
     this.#options = options;
-    this.client = connect(urls, { token, tls, timeoutMs, agent: 'quorlite driver' });
+    this.client = connect(urls, {
+      token,
+      ...(runtime ? { runtime } : { tls }),
+      timeoutMs,
+      agent: 'quorlite driver',
+    });
     this.isShared = options.isShared;
     this.exportArguments = options.exportArguments;
   }
@@ -225,15 +234,22 @@ export class Observers implements Host {
     clearInterval(this.#saving);
     const stopping = [...this.#unclosed].map((observed) => this.#stop(observed));
     await Promise.all([this.client.close(), ...stopping]);
+    await allClosed();
     (await this.#common)?.directory.remove();
   }
 }
 
-async function prepare({ config, token, tls }: ObserversOptions): Promise<Common> {
+async function prepare({
+  config,
+  token,
+  tls,
+  runtime: toOwner,
+}: ObserversOptions): Promise<Common> {
   speedUpBytes();
   const platform = createNodePlatform();
   const runtime = observerRuntime(platform, findWebSocket());
   const secure =
+    !toOwner &&
     tls &&
     (await (await import('../../../../runtime/tls/client.ts')).secureRuntime(resolveTls(tls), {}));
   const pageCacheBytes =
@@ -252,7 +268,7 @@ async function prepare({ config, token, tls }: ObserversOptions): Promise<Common
     pageCache: createFrames(pageCacheBytes),
     token: token ?? null,
     platform,
-    runtime: { ...runtime, dial: (secure || runtime).dial },
+    runtime: { ...runtime, dial: (toOwner || secure || runtime).dial },
     engine,
     extraEngines,
     limits: { ...resolveLimits(config.limits), pageCacheBytes },

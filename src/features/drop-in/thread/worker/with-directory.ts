@@ -1,6 +1,6 @@
 /** Lets a command of the CLI use the data directory of a driver's node, as a further process of the application would. */
 import type { Client } from '../../../../client/contract.ts';
-import { readAddress } from '../../../../runtime/servers/shared-directory.ts';
+import { hasBeenShared } from '../../../../runtime/servers/shared-directory.ts';
 import { QuorliteError } from '../../../../util/error.ts';
 import type { Environment } from '../../names.ts';
 import { readSettings } from '../settings.ts';
@@ -12,8 +12,7 @@ export async function withDirectory(
   env: Environment,
   body: (client: Client) => Promise<void>,
 ): Promise<void> {
-  const address = readAddress(dataDir);
-  if (address === null) {
+  if (!hasBeenShared(dataDir)) {
     throw new QuorliteError('NOT_FOUND', `no drop-in driver has run a node in ${dataDir}`, {
       hint: 'check the directory and its permissions; for another node, pass its URL instead',
     });
