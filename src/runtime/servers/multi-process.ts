@@ -5,6 +5,7 @@
  */
 import type { Socket } from 'node:net';
 import { resolve } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../../client/contract.ts';
 import type { ClientRuntime } from '../../client/remote/runtime.ts';
 import { configError } from '../../config/config-error.ts';
@@ -32,8 +33,11 @@ import {
 
 /** How long a process waits for an owner that is starting or stopping. */
 const OWNER_WAIT_MS = 15_000;
+/** The length of one attempt to take over. A shutdown waits for it. */
+const ATTEMPT_MS = 3000;
+const RETRY_MS = 100;
 
-type Enter = () => Promise<DirectoryAccess<StartedNode>>;
+type Enter = (waitMs: number) => Promise<DirectoryAccess<StartedNode>>;
 type Common = Pick<RunningNode, 'id' | 'url' | 'client' | 'stopped' | 'shutdown'>;
 
 /** Rejects with `CONFIG_INVALID` if other processes could not reach this kind of node. */
@@ -47,12 +51,17 @@ export async function startMultiProcess(
   const dataDir = resolve(resolved.dataDir);
   const { values } = variablesFor(options);
   const config: DirectoryConfig = { ...options, ...values, ...keysIn(resolved), dataDir };
-  const enter: Enter = () =>
-    enterDirectory(config, OWNER_WAIT_MS, (added) => start({ ...options, dataDir, ...added }));
-  const access = await enter().catch((error) => {
+  const enter: Enter = async (waitMs) => {
+    const access = await enterDirectory(config, waitMs, (added) =>
+      start({ ...options, dataDir, ...added }),
+    );
+    if (access.owner !== null) void resignOnFailure(access.owner.node);
+    return access;
+  };
+  const access = await enter(OWNER_WAIT_MS).catch((error) => {
     throw isLocked(error) ? ownerUnreachable(dataDir, error) : error;
   });
-  if (access.owner !== null) return { ...access.owner, node: withoutNodeApi(access.owner.node) };
+  if (access.owner !== null) return asFirstOwner(access.owner);
   const runtime = await ownerRuntime(config, access.address).catch((error) => {
     access.socket?.destroy();
     throw error;
@@ -63,6 +72,23 @@ export async function startMultiProcess(
     node: withoutNodeApi(guest),
     openClients: async () => ({ client: guest.openClient() }),
   };
+}
+
+/** A failed node would keep its lock and port. Its process does not take over again, so a broken disk causes no loop. */
+async function resignOnFailure(node: RunningNode): Promise<void> {
+  if ((await node.stopped) === null) return;
+  // `stopped` has reported the cause.
+  await node.shutdown().catch(() => {});
+}
+
+/** It has a separate client, which still reports the cause after a failed node has been shut down. */
+async function asFirstOwner({ node, openClients }: StartedNode): Promise<StartedNode> {
+  const { client } = await openClients();
+  async function shutdown(): Promise<void> {
+    await client.close();
+    await node.shutdown();
+  }
+  return { node: withoutNodeApi({ ...node, client, shutdown }), openClients };
 }
 
 function checkOptions(
@@ -106,6 +132,7 @@ class Guest implements Common {
   readonly #log: ProcessLog;
   readonly #lifetime = new AbortController();
   #settle!: (failure: QuorliteError | null) => void;
+  #failure: QuorliteError | null = null;
   /** Resolves with this process's node after a takeover, or with null if there will be none. */
   #takeover: Promise<RunningNode | null> = Promise.resolve(null);
   #stopping: Promise<void> | null = null;
@@ -121,11 +148,20 @@ class Guest implements Common {
     this.url = address.urls[0]!;
     this.#config = config;
     this.#first = address;
-    this.#runtime = runtime;
+    this.#runtime = {
+      ...runtime,
+      dial: (url, events) => {
+        if (this.#failure !== null) throw this.#failure;
+        return runtime.dial(url, events);
+      },
+    };
     this.#enter = enter;
     this.#log = log;
     this.stopped = new Promise((settle) => {
-      this.#settle = settle;
+      this.#settle = (failure) => {
+        this.#failure ??= failure;
+        settle(failure);
+      };
     });
     this.client = this.openClient();
   }
@@ -152,14 +188,32 @@ class Guest implements Common {
     while (socket !== null) {
       await ownerStopped(this.#config.dataDir, address, socket, signal);
       if (signal.aborted) break;
-      const moved = movedError(this.#config.dataDir, this.#first);
-      if (moved !== null) throw moved;
-      const access = await this.#enter();
+      const access = await this.#enterWhenFree(signal);
+      if (access === null) break;
       if (access.owner !== null) {
         void access.owner.node.stopped.then(this.#settle);
         return access.owner.node;
       }
       ({ address, socket } = access);
+    }
+    return null;
+  }
+
+  /** A command, or a node that does not share the directory, may hold the lock for long. Null after a shutdown. */
+  async #enterWhenFree(signal: AbortSignal): Promise<DirectoryAccess<StartedNode> | null> {
+    for (let attempt = 1; !signal.aborted; attempt++) {
+      const moved = movedError(this.#config.dataDir, this.#first);
+      if (moved !== null) throw moved;
+      try {
+        return await this.#enter(ATTEMPT_MS);
+      } catch (error) {
+        if (!isLocked(error)) throw error;
+        if (attempt === 1)
+          this.#log.warn('the data directory is still locked; waiting to take over', {
+            reason: (error as Error).message,
+          });
+      }
+      await sleep(RETRY_MS);
     }
     return null;
   }

@@ -6,9 +6,11 @@ import { dialWebSocket, type WebSocketConstructor } from '../../client/remote/we
 import { resolveTls } from '../../config/tls.ts';
 import type { TlsConfig } from '../../config/tls-config.ts';
 import { webCodec } from '../../flow/web-codec.ts';
+import { amendError, type QuorliteError } from '../../util/error.ts';
 import { credentialsOf } from './credentials.ts';
 import { directoryPath } from './directory-path.ts';
 import { directWebSocket } from './find-websocket.ts';
+import { readHolder } from './lock-holder.ts';
 import {
   type DirectoryConfig,
   movedError,
@@ -36,6 +38,7 @@ export async function ownerRuntime(
   return {
     ...webClock(),
     timeZone: portableTimeZone(),
+    explainSilence: isCluster ? undefined : (error) => ownerIsSilent(dataDir, error),
     codec: isCluster ? webCodec : undefined,
     dial(url, events) {
       const moved = movedError(dataDir, first);
@@ -71,6 +74,17 @@ function failingWebSocket(error: Error): WebSocketConstructor {
       throw error;
     }
   };
+}
+
+/** The client's own error blames the network. */
+function ownerIsSilent(dataDir: string, error: QuorliteError): QuorliteError {
+  if (error.code !== 'NO_QUORUM' && error.code !== 'TIMEOUT') return error;
+  const { pid } = readHolder(dataDir);
+  const owner = pid === '' ? 'another process' : `process ${pid}`;
+  return amendError(error, {
+    message: `${owner}, the owner of ${dataDir}, does not respond: ${error.message}`,
+    hint: 'it may be busy, paused in a debugger, or waiting for this process in a synchronous call such as execSync; let it continue, or stop it so that another process takes over',
+  });
 }
 
 function plainDial(): Dial {
