@@ -517,7 +517,9 @@ export class Node {
   /** Stops the loop, timers and connections. The caller closes the log. */
   halt(): void {
     const { stopped } = this.replica;
-    const error = new QuorliteError('SHUTTING_DOWN', 'this node is shutting down');
+    // A failed node keeps reporting the cause.
+    const error =
+      this.#stopError ?? new QuorliteError('SHUTTING_DOWN', 'this node is shutting down');
     this.replica.stop(error);
     this.#stopParts(error);
     if (!stopped) this.storedIdentity.savePeers();

@@ -228,7 +228,11 @@ class Service implements NodeService {
     const node = this.#node;
     const { request } = attempt;
     const { code } = request;
-    if (node.shuttingDown) throw new QuorliteError('SHUTTING_DOWN', 'this node is shutting down');
+    if (node.shuttingDown) {
+      const failure = this.#failure;
+      if (failure !== undefined) throw amendError(failure, { outcome: 'not-applied' });
+      throw new QuorliteError('SHUTTING_DOWN', 'this node is shutting down');
+    }
     if (node.removedAt !== null) throw removed();
     if (node.pristine && node.joining.refusal) throw node.joining.refusal;
     const isVolatileWrite = code >= VOLATILE_CODES;

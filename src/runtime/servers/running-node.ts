@@ -119,7 +119,7 @@ export interface RunningNode<S extends SharingDefinition = SharingDefinition> {
    * error, with the reason as its `cause`, if the node stopped because its disk failed or an invariant was violated.
    *
    * A failed node responds to every request with an error until `shutdown` closes its port and releases its data
-   * directory. After that you can start it again.
+   * directory. After that you can start it again. With `multiProcess`, it releases both by itself.
    *
    * @example
    * const error = await node.stopped;

@@ -64,8 +64,10 @@ test('another process takes over from each failed owner, whose calls fail with t
   const third = await start();
   await failOwner(second);
   await expect.poll(() => third.client.queryValue('SELECT count(*) FROM t')).toBe(1);
-  for (const { client } of [first, second])
+  for (const { client } of [first, second]) {
     await expect(client.execute(INSERT)).rejects.toMatchObject(DISK_ERROR);
+    await expect(client.query('SELECT 1')).rejects.toMatchObject(DISK_ERROR);
+  }
   await (await start({ reuse: true })).client.execute(INSERT);
 });
 
