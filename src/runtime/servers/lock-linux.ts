@@ -41,7 +41,13 @@ const NAME_CHARS = 'bun' in process.versions ? 106 : 107;
 export function lockOnLinux(path: string, isFileLocked: boolean): FolderLock {
   const releases: (() => void)[] = [];
   function release(): void {
-    for (const step of releases.splice(0).reverse()) step();
+    for (const step of releases.splice(0).reverse()) {
+      try {
+        step();
+      } catch {
+        // A descriptor is freed even if its close fails. The other parts must still be released.
+      }
+    }
   }
   try {
     if (isPermitted('net')) {
