@@ -52,28 +52,27 @@ export function defineTests({ test, fake, restore, setSystemTime, when, hasSocke
     await node.shutdown();
   });
 
-  // A fake `nextTick` of the whole process stops the runtime's own sockets.
-  if (!hasSockets) return;
-
-  scenario('a node on disk and its remote clients', async (before) => {
-    before('import');
-    const { startNode } = await import('quorlite');
-    const { connect } = await import('quorlite/client');
-    before('start');
-    const node = await startNode({
-      dataDir: mkdtempSync('data-'),
-      listen: '127.0.0.1:0',
-      log: 'warn',
+  if (hasSockets) {
+    scenario('a node on disk and its remote clients', async (before) => {
+      before('import');
+      const { startNode } = await import('quorlite');
+      const { connect } = await import('quorlite/client');
+      before('start');
+      const node = await startNode({
+        dataDir: mkdtempSync('data-'),
+        listen: '127.0.0.1:0',
+        log: 'warn',
+      });
+      const db = connect(node.url);
+      const overHttp = connect(node.url, { webSocket: false });
+      before('use');
+      await useClient(db, setSystemTime);
+      await useClient(overHttp, setSystemTime);
+      await db.close();
+      await overHttp.close();
+      await node.shutdown();
     });
-    const db = connect(node.url);
-    const overHttp = connect(node.url, { webSocket: false });
-    before('use');
-    await useClient(db, setSystemTime);
-    await useClient(overHttp, setSystemTime);
-    await db.close();
-    await overHttp.close();
-    await node.shutdown();
-  });
+  }
 
   scenario('the drivers', async (before) => {
     before('import');

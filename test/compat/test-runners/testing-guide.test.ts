@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { ensureBuilt } from '../../support/build.ts';
+import { startBuiltCluster } from '../../support/built-cluster.ts';
 import { fencedBlocks } from '../../support/doc-blocks.ts';
 import { samples, writeFiles } from '../../support/doc-samples.ts';
 import { serverRuntime } from '../../support/runtimes.ts';
@@ -80,6 +81,7 @@ test('Vitest', { timeout: 240_000 }, async () => {
     'vitest.config.js': VITEST_CONFIG,
     'import.test.js': testFile(header, 'import', most),
     'use.test.js': testFile(header, 'use', most),
+    // These two fakes also reach Node.js's own servers and `fetch`, and stop them.
     'all.test.js': testFile(header, 'start', all, false),
   });
   const output = await run(cwd, [
@@ -87,7 +89,7 @@ test('Vitest', { timeout: 240_000 }, async () => {
     join(ROOT, 'node_modules/vitest/vitest.mjs'),
     'run',
   ]);
-  expect(output).toMatch(/Tests +9 passed/);
+  expect(output).toMatch(/Tests +10 passed/);
   expect(output).not.toMatch(/warn/i);
 });
 
@@ -150,6 +152,19 @@ test("the guide's command starts over with a driver's own node", async () => {
   rmSync(join(cwd, 'data/app.db'));
   expect(await count()).toMatch(/^2$/m);
   await run(cwd, ['sh', '-ec', shellSample('rm -rf .quorlite')]);
+  expect(await count()).toMatch(/^1$/m);
+});
+
+test("the guide's commands start over with a driver's database in a cluster", async () => {
+  const cluster = await startBuiltCluster([{ storage: 'memory' }]);
+  onTestFinished(() => cluster.dispose());
+  const cwd = createProject({ 'count.js': COUNT, 'data/.keep': '' });
+  const variables = { QUORLITE_REPLICATED_FILES: 'data/app.db', QUORLITE_URL: cluster.urls[0] };
+  const count = () => run(cwd, [process.execPath, 'count.js', 'data/app.db'], variables);
+  expect(await count()).toMatch(/^1$/m);
+  const cli = `'${process.execPath}' node_modules/quorlite/dist/node/quorlite.js`;
+  const commands = shellSample('npx quorlite databases').replaceAll('npx quorlite', cli);
+  await run(cwd, ['sh', '-ec', commands], variables);
   expect(await count()).toMatch(/^1$/m);
 });
 
