@@ -36,9 +36,14 @@ function captureTime(): RealTime {
   };
 }
 
-export const { setTimeout, clearTimeout, setInterval, clearInterval, performance, wallMs } =
-  'Bun' in globalThis ? createBunTime() : captureTime();
+const time = 'Bun' in globalThis ? createBunTime() : captureTime();
 
+export const setTimeout: RealTime['setTimeout'] = time.setTimeout;
+export const clearTimeout: RealTime['clearTimeout'] = time.clearTimeout;
+export const setInterval: RealTime['setInterval'] = time.setInterval;
+export const clearInterval: RealTime['clearInterval'] = time.clearInterval;
+export const performance: RealTime['performance'] = time.performance;
+export const wallMs: RealTime['wallMs'] = time.wallMs;
 export const setImmediate: typeof globalThis.setImmediate = original(
   builtin('node:timers'),
   'setImmediate',
