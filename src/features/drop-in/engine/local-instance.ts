@@ -7,7 +7,7 @@ import { PAGE_SIZE, type PageStore } from '../../../../wasm/page-store.ts';
 import { WORD } from '../../../../wasm/sqlite/control.ts';
 import type { EngineModules } from '../../../../wasm/sqlite/instance.ts';
 import { LinkedInstance } from '../../../../wasm/sqlite/linked-instance.ts';
-import { isOutsideUtc } from '../../../../wasm/time-zone.ts';
+import { isOutsideUtc, OWN_ZONE } from '../../../../wasm/time-zone.ts';
 import { hasUriKey, keyRefusal } from '../sql-keys.ts';
 import { type Build, startBuild } from './builds.ts';
 import type { FileSystem } from './files.ts';
@@ -93,7 +93,7 @@ export class LocalInstance {
         instance.x.sqlite3_vfs_register(vfs, 0);
     this.build = startBuild(instance, (name) => this.#mayAttach(name));
     // The drivers' build always has the process's time zone.
-    this.linked.isLocalTime = this.build.isOfficial && isOutsideUtc();
+    if (this.build.isOfficial && isOutsideUtc()) this.linked.timeZone = OWN_ZONE;
     this.#startHeapBytes = instance.word(WORD.heapUsed);
   }
 

@@ -101,7 +101,7 @@ export class StatementTransaction extends LocalTransaction {
    */
   #refuseLocalTime(): void {
     const { local } = this.owner;
-    if (!local.linked.isLocalTime || !local.linked.hasReadTimeZone) return;
+    if (local.linked.timeZone === undefined || !local.linked.hasReadTimeZone) return;
     if (!local.isAutocommit) local.rows('ROLLBACK');
     const message = `a write with 'localtime' or 'utc' cannot be replicated as a statement outside UTC, so its transaction was rolled back: give the token the pages right, or store UTC; also check column defaults, triggers and views`;
     throw new RollbackRefusal('SQLITE_AUTH', message, { outcome: 'not-applied' });
