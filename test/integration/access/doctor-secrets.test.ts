@@ -111,7 +111,7 @@ test('for a cluster with a slow query, also with a wrong token or a password in 
     secretApi: secret('api'),
     secretRaft: secret('raft'),
     encryptionKey: KEY,
-    backup: site.backups,
+    backup: { to: site.backups, publicKey: 'none' },
     slowQueryMs: 1,
     log: 'silent',
   });
