@@ -8,8 +8,8 @@ import { WebSocket } from 'ws';
 import { ciOrCampaign } from '../support/campaign.ts';
 import { fencedBlocks } from '../support/doc-blocks.ts';
 import { eventually, freePorts, patientClient } from '../support/process-cluster.ts';
+import { startProgram } from '../support/program-kit.ts';
 import { serverRuntime } from '../support/runtimes.ts';
-import { startProgram } from './program-kit.ts';
 import { WORKER_HOSTS } from './worker-hosts.ts';
 
 const TIMEOUT_MS = 90_000;

@@ -7,8 +7,8 @@ import { ensureBuilt } from '../support/build.ts';
 import { samples, writeFiles } from '../support/doc-samples.ts';
 import { App } from '../support/framework-app.ts';
 import { freePorts } from '../support/process-cluster.ts';
+import { emptyProject } from '../support/program-kit.ts';
 import { serverRuntime } from '../support/runtimes.ts';
-import { emptyProject } from './program-kit.ts';
 
 const bun = serverRuntime('bun');
 const undo: (() => unknown)[] = [];

@@ -7,8 +7,8 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { ensureBuilt } from '../support/build.ts';
 import { fencedBlocks } from '../support/doc-blocks.ts';
 import { freePorts } from '../support/process-cluster.ts';
+import { emptyProject } from '../support/program-kit.ts';
 import { serverRuntime } from '../support/runtimes.ts';
-import { emptyProject } from './program-kit.ts';
 
 /** Becomes the command, with a pseudo-terminal as its standard streams. A child copies the output and kills it at a prompt. */
 const IN_TERMINAL = `import os, sys

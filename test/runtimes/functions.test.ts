@@ -9,10 +9,10 @@ import { ciOrCampaign } from '../support/campaign.ts';
 import { NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
 import { exportHash } from '../support/conformance/runtime.ts';
 import { freePorts, patientClient } from '../support/process-cluster.ts';
+import { startProgram } from '../support/program-kit.ts';
 import { serverRuntime } from '../support/runtimes.ts';
 import { MISSING_WORKERD, WorkerdProcess } from '../support/workerd-kit.ts';
 import { browserNode } from './browser-kit.ts';
-import { startProgram } from './program-kit.ts';
 
 const OPTIONS = { timeout: 120_000 };
 const FUNCTIONS = 'functions: { twice: (n) => 2 * n }';

@@ -7,9 +7,9 @@ import { describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { fencedBlocks } from '../support/doc-blocks.ts';
 import { freePorts, patientClient } from '../support/process-cluster.ts';
+import { startProgram } from '../support/program-kit.ts';
 import { proves } from '../support/proves.ts';
 import { serverRuntime } from '../support/runtimes.ts';
-import { startProgram } from './program-kit.ts';
 
 const GUIDES = [
   { name: 'node 24', guide: 'node', below: '/db', hono: false },

@@ -8,8 +8,8 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ensureBuilt } from '../support/build.ts';
 import { samples, writeFiles } from '../support/doc-samples.ts';
+import { emptyProject } from '../support/program-kit.ts';
 import { serverRuntime } from '../support/runtimes.ts';
-import { emptyProject } from './program-kit.ts';
 
 const RUNTIMES = (['node', 'bun', 'deno'] as const).map(serverRuntime);
 

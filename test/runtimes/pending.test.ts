@@ -7,8 +7,8 @@ import { ensureBuilt } from '../support/build.ts';
 import { ciOrCampaign } from '../support/campaign.ts';
 import { fencedBlocks } from '../support/doc-blocks.ts';
 import { freePorts, SHORT_LIVED } from '../support/process-cluster.ts';
+import { emptyProject } from '../support/program-kit.ts';
 import { serverRuntime } from '../support/runtimes.ts';
-import { emptyProject } from './program-kit.ts';
 
 // Bun has no way to list what is pending.
 const RUNTIMES = (['node', 'node 24', 'deno'] as const).map(serverRuntime);

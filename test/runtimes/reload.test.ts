@@ -6,8 +6,8 @@ import { ensureBuilt } from '../support/build.ts';
 import { writeFiles } from '../support/doc-samples.ts';
 import { withSqlite } from '../support/file-application.ts';
 import { App } from '../support/framework-app.ts';
+import { emptyProject } from '../support/program-kit.ts';
 import { serverRuntime } from '../support/runtimes.ts';
-import { emptyProject } from './program-kit.ts';
 
 const PRELOAD = './node_modules/quorlite/dist/node/register.js';
 const RUNS = 'setInterval(() => {}, 1000);';

@@ -6,6 +6,7 @@ import { mkdirSync, type Stats } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { isPermitted } from '../../util/permissions.ts';
 import { lockFileOf } from './lock-holder.ts';
+import { mayBeRoot } from './system.ts';
 import { lchown, lchownSync, lstatSync, stat, statSync } from './unhooked-fs.ts';
 
 const ROOT = 0;
@@ -54,10 +55,6 @@ export function createdDirectories(first: string | undefined, path: string): str
   const parent = dirname(last);
   const isFirst = last.length <= resolve(first).length || parent === last;
   return isFirst ? [last] : [...createdDirectories(first, parent), last];
-}
-
-function mayBeRoot(): boolean {
-  return !isPermitted('sys', 'uid') || process.geteuid?.() === ROOT;
 }
 
 /** A server may have only group access to its data directory, as on a Kubernetes volume. It then owns the lock file. */

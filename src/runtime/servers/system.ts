@@ -11,6 +11,11 @@ export function processMemory(): number {
   return ifAvailable('systemMemoryInfo', read) ?? 0;
 }
 
+/** True also if Deno hides the user. */
+export function mayBeRoot(): boolean {
+  return !isPermitted('sys', 'uid') || process.geteuid?.() === 0;
+}
+
 /** In bytes; null if unknown. */
 export function machineMemory(): number | null {
   return ifAvailable('systemMemoryInfo', totalmem);

@@ -6,9 +6,9 @@ import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
-import { emptyProject } from '../../runtimes/program-kit.ts';
 import { ensureBuilt } from '../../support/build.ts';
 import { freePorts } from '../../support/process-cluster.ts';
+import { emptyProject } from '../../support/program-kit.ts';
 import { serverRuntime } from '../../support/runtimes.ts';
 
 const PM2 = join(import.meta.dirname, 'node_modules/pm2/bin/pm2');

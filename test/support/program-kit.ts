@@ -4,9 +4,9 @@ import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { ensureBuilt } from '../support/build.ts';
-import type { ServerRuntime } from '../support/runtimes.ts';
-import { ROOT } from '../support/source.ts';
+import { ensureBuilt } from './build.ts';
+import type { ServerRuntime } from './runtimes.ts';
+import { ROOT } from './source.ts';
 
 /** Starts `code` on a runtime; the returned function kills it and removes its folder. */
 export function startProgram(runtime: ServerRuntime, code: string): () => Promise<void> {
