@@ -70,7 +70,7 @@ export class Job {
     if (survey.looksBackTo !== null) survey = await surveyOf(parts, live, survey.looksBackTo);
     const plan = new Plan(survey, live, options, reading.replacedRows);
     if (plan.replacedRows !== null)
-      await checkReplacedRows(cluster, live, plan.replacedRows, reading.preview!);
+      await checkReplacedRows(cluster, live, plan.replacedRows, reading);
     // Most of the pages in use may be those of the earlier attempt.
     const usedPages = earlier ? 0 : await cluster.usedPages();
     let settings = await cluster.settings();

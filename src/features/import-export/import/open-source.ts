@@ -132,6 +132,7 @@ function readingOf(
     placeOf: source.placeOf,
     preview: source.preview,
     replacedRows: source.replacedRows,
+    filledColumns: source.filledColumns,
     get notes() {
       return source.notes;
     },

@@ -38,6 +38,8 @@ export interface Source<Part = SourcePart> {
   readonly preview?: ImportPreview | undefined;
   /** The existing table whose rows are deleted before the input's are inserted. */
   readonly replacedRows?: string | undefined;
+  /** The columns of that table that SQLite would fill in some row. Complete once `parts` has been read. */
+  readonly filledColumns?: ReadonlySet<string> | undefined;
 }
 
 /** A column of an existing table. */

@@ -264,6 +264,7 @@ describe('a CSV or JSON file that replaces a table', () => {
     expect(await failure('id,email\n1,a\n2,a\n')).toMatch(/input:3: .*UNIQUE/);
     expect(await failure('id,email\n2,a\n')).toMatch(/posts → users .*`allowDangling`/);
     expect(await failure('email\na\n')).toContain('rows of posts refer to Users(id)');
+    expect(await failure('id,email\n,eve\n,ada\n')).toContain('its value in some row');
     expect(await failure('id,email,age\n1,a,3\n')).toMatch(/"age".*drop the table first/);
     expect(await failure('id,email\n1,a\n', { types: 'id=TEXT' })).toContain('is not TEXT');
     await db.execute(

@@ -1,10 +1,10 @@
 /** Refuses a replacement of a table's rows that would change the meaning of rows in other tables, or delete them. */
-import type { ImportPreview } from '../../../../client/import-contract.ts';
 import { foldCase, quotedName } from '../../../../sql/names.ts';
 import { Tokens } from '../../../../sql/tokenizer.ts';
 import { QuorliteError } from '../../../../util/error.ts';
 import { objectKey } from '../../../../wire/import-steps.ts';
 import type { ClusterClient } from '../cluster-client.ts';
+import type { Source } from '../source.ts';
 import type { LiveSchema } from './survey.ts';
 
 /** Each child table of ?1, with a column that it refers to and its own column. */
@@ -18,10 +18,14 @@ export async function checkReplacedRows(
   cluster: ClusterClient,
   live: LiveSchema,
   table: string,
-  { columns }: ImportPreview,
+  { preview, filledColumns }: Pick<Source, 'preview' | 'filledColumns'>,
 ): Promise<void> {
   refuseDeletingTriggers(live, table);
-  const given = [...columns.map(({ name }) => name), ...(await cluster.generatedOf(table))];
+  const filled = new Set([...filledColumns!].map(foldCase));
+  const complete = preview!.columns
+    .map(({ name }) => name)
+    .filter((name) => !filled.has(foldCase(name)));
+  const given = [...complete, ...(await cluster.generatedOf(table))];
   const isGiven = new Set(given.map(foldCase));
   const references = await cluster.rows<[string, string | null, string]>(REFERENCES, table);
   for (const [child, key, column] of references) {
@@ -30,8 +34,8 @@ export async function checkReplacedRows(
     if ((await cluster.rows(query)).length === 0) continue;
     // Generated keys could satisfy the foreign key, but belong to other rows.
     throw refusal(
-      `rows of ${child} refer to ${table}(${key}), but the file has no such column`,
-      'add that column to the file',
+      `rows of ${child} refer to ${table}(${key}), but the file lacks that column, or its value in some row`,
+      'give every row of the file its value in that column',
     );
   }
 }

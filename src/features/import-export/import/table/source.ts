@@ -8,10 +8,10 @@ import type {
   ImportOptions,
   ImportPreview,
 } from '../../../../client/import-contract.ts';
-import { quotedName } from '../../../../sql/names.ts';
+import { foldCase, quotedName } from '../../../../sql/names.ts';
 import { badRequest } from '../../../../util/error.ts';
 import type { BoundValue } from '../../../../wire/value.ts';
-import type { Source, SourceRows, Target } from '../source.ts';
+import type { Source, SourceRows, Target, TargetColumn } from '../source.ts';
 import { type Destination, type MappedColumn, mapColumns } from './columns.ts';
 import { errorAt, type Grid } from './grid.ts';
 import { checkHeader } from './header.ts';
@@ -74,16 +74,29 @@ export async function openGrid(
     }
   }
   const list = columns.map(({ name, type }) => `${quotedName(name)} ${type}`.trim()).join(', ');
+  const isReplacing = existing !== null && options.existing === 'replace';
+  const filledColumns = new Set<string>();
   return {
     notes,
     preview: await previewOf(columns, rows()),
-    replacedRows: existing !== null && options.existing === 'replace' ? table : undefined,
+    replacedRows: isReplacing ? table : undefined,
+    filledColumns,
     async *parts() {
       if (existing === null)
         yield { kind: 'statement', sql: `CREATE TABLE ${quotedName(table)} (${list})`, line: 1 };
-      yield* rows();
+      for await (const part of rows()) {
+        if (isReplacing)
+          for (const column of existing) if (isFilled(column, part)) filledColumns.add(column.name);
+        yield part;
+      }
     },
   };
+}
+
+/** SQLite fills a column that a row omits, and an integer primary key that is NULL. */
+function isFilled({ name, isRequired }: TargetColumn, { columns, rows }: SourceRows): boolean {
+  const at = columns!.findIndex((column) => foldCase(column) === foldCase(name));
+  return at < 0 || (isRequired === true && rows.some((row) => row[at] === null));
 }
 
 /**
