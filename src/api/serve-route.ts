@@ -72,11 +72,17 @@ export function serveRoute(api: ApiContext, route: AnyRoute, endpoint: MeteredEn
       const parent = endpoint.traces ? traceOf(request) : null;
       call = openCall(caller ? apiOf(api, caller, endpoint, parent) : api, route, served, caller);
       if (caller?.isSyncOnly) call.claim.add(api.gate.pools.syncRequests, 1);
-      if (route.method === 'DELETE' && !route.foreign) refuseBody(route, request);
+      if (route.foreign) refuseDatabaseParameter(request);
+      else if (route.method === 'DELETE') refuseBody(route, request);
       const reading = route.body && readJson(call);
       const json = reading instanceof Promise ? await reading : reading;
       const hrana1 =
         route.hrana1 && isObject(json) && HRANA_1_FIELDS[route.hrana1] in json && route.hrana1;
+      if (hrana1 && 'lock' in json)
+        throw badRequest(
+          'a libSQL request cannot check a lock',
+          'nothing was applied; use /v1/txn',
+        );
       let id = MAIN_ID;
       if (caller && database !== undefined && !route.unbound) {
         if (hrana1) refusalOf = hranaRefusal;
@@ -251,6 +257,15 @@ function readQuery(route: AnyRoute, url: string): URLSearchParams {
     }
   }
   return query;
+}
+
+/** Other protocols ignore unknown parameters, but with this one the caller means another database. */
+function refuseDatabaseParameter({ url }: ApiRequest): void {
+  if (!/[?&]database=/.test(url)) return;
+  throw badRequest(
+    'the parameter database selects nothing: remove it, and put /databases/NAME before the path',
+    'nothing was applied',
+  );
 }
 
 /** A `dryRun` in the body of a `DELETE` must not be ignored. Some HTTP clients always send `{}`. */

@@ -40,6 +40,7 @@ import { toObjects } from './rows.ts';
 const WRITTEN = '';
 
 const OPTIONS: readonly string[] = ['mode', 'slow', 'decode', ...FENCED_OPTIONS];
+const STATEMENT = 'a statement of this transaction';
 
 const MAX_ATTEMPTS = 10;
 /** Backoff after the first conflict. It doubles, with jitter. */
@@ -163,19 +164,25 @@ class Attempt implements Transaction {
     }
   }
 
-  async query<T = Row>(text: string | Sql, params?: Params): Promise<T[]> {
+  async query<T = Row>(text: string | Sql, params?: Params, options?: never): Promise<T[]> {
+    checkOptions(STATEMENT, options, []);
     return this.#objects(await this.#read(text, params)) as T[];
   }
 
-  async queryOne<T = Row>(text: string | Sql, params?: Params): Promise<T> {
-    return exactlyOne(await this.query<T>(text, params));
+  async queryOne<T = Row>(text: string | Sql, params?: Params, options?: never): Promise<T> {
+    return exactlyOne(await this.query<T>(text, params, options));
   }
 
-  async queryOptional<T = Row>(text: string | Sql, params?: Params): Promise<T | undefined> {
-    return atMostOne(await this.query<T>(text, params));
+  async queryOptional<T = Row>(
+    text: string | Sql,
+    params?: Params,
+    options?: never,
+  ): Promise<T | undefined> {
+    return atMostOne(await this.query<T>(text, params, options));
   }
 
-  execute(text: string | Sql, params?: Params): void {
+  execute(text: string | Sql, params?: Params, options?: never): void {
+    checkOptions(STATEMENT, options, []);
     this.#check();
     this.#writes.push(copyStatement(text, params));
   }

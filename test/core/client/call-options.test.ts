@@ -384,3 +384,26 @@ test('the HTTP API refuses options in an unknown query parameter, or in the body
   expect((await fetch(url, { method: 'DELETE', body: '{"dryRun":true}' })).status).toBe(400);
   expect(await node.client.counter('kept').get()).toBe(1);
 });
+
+test("a buffered transaction's statements refuse options", async () => {
+  for (const call of ['execute', 'query', 'queryOne', 'queryOptional']) {
+    const running = node.client.transaction(async (tx) => {
+      const sql = call === 'execute' ? INSERT : 'SELECT 1';
+      await Reflect.get(tx, call).call(tx, sql, [], { lock: lost });
+    });
+    await expect(running, call).rejects.toMatchObject({ code: 'BAD_REQUEST' });
+  }
+});
+
+test('other protocols refuse a database parameter, and a lock', async () => {
+  const stmt = { sql: INSERT };
+  for (const [path, body] of [
+    ['/db/execute?database=other', [INSERT]],
+    ['/v2/pipeline?database=other', { requests: [{ type: 'execute', stmt }] }],
+    ['/v1/execute', { stmt, lock: { key: lost.key, token: lost.token } }],
+  ]) {
+    const headers = { 'content-type': 'application/json' };
+    const init = { method: 'POST', headers, body: JSON.stringify(body) };
+    expect((await fetch(`${node.url}${path}`, init)).status, `${path}`).toBe(400);
+  }
+});
