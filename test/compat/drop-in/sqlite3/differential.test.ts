@@ -383,8 +383,8 @@ const WITH_FILE_NAMES: Programs = {
       OPEN_URI: uri,
     } = sqlite3;
     for (const [file, mode] of [
-      [`${name}.missing`, read],
-      [`${name}.missing`, write],
+      [`${name}.missing.db`, read],
+      [`${name}.missing.db`, write],
       [`${name}.missing/file`, write | create],
       [name, create],
       [name, read | write],
@@ -395,7 +395,7 @@ const WITH_FILE_NAMES: Programs = {
       ['file:scratch?vfs=memdb', write | create | uri],
       [':memory:', write | create],
       ['', write | create],
-      [`${name}.other`, write | create],
+      [`${name}.other.db`, write | create],
       [`file:${name}`, write | uri],
     ]) {
       let db: Any;
