@@ -37,6 +37,7 @@ const REMOVED_INTERNALS: readonly RegExp[] = [
   /\.backups\.compactableIndex$/,
   /\.openExport\(\)\.createStore$/,
   /\.session\.transaction\(1\)\(1\)\.(open|running|overlapped)$/,
+  /\.connection\.begin\(\)\.watch\.hasReturned$/,
 ];
 
 /** Walks the types of two releases in parallel, and collects the paths that only the older one has. */
