@@ -29,7 +29,8 @@ async function call(namespace: ObjectNamespace, order: Order): Promise<Response>
   const idFromName = (name: string): unknown => namespace.idFromName(name);
   const stub = get(idFromName(options.name ?? 'unused'));
   const target = { namespace: { idFromName, get }, stub, function: (): Fetcher => stub }[via];
-  const result = await connect(target, { ...options, shortLived: true })
+  const name = via === 'namespace' ? options.name : undefined;
+  const result = await connect(target, { ...options, name, shortLived: true })
     .run(sql, [], { format: 'arrays' })
     .then(
       ({ rows }) => ({ rows }),

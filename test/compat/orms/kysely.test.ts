@@ -146,14 +146,14 @@ test('ConcurrentKysely does not retry inserts that return no id', async () => {
   expect((await names()).sort()).toEqual(['1', '2', '3', '4']);
 });
 
-test('ConcurrentKysely commits if a failure is caught after the callback has returned', async () => {
+test('ConcurrentKysely rolls back if a statement fails after the callback has returned', async () => {
   const concurrent = new ConcurrentKysely<Tables>({ dialect: new QuorliteDialect(project.client) });
   const done = concurrent.transaction().execute(async (trx) => {
     await add(trx, 'a');
     add(trx, 'a').catch(() => {});
   });
-  await done;
-  expect(await names()).toEqual(['a']);
+  await expect(done).rejects.toMatchObject({ code: 'SQLITE_CONSTRAINT_UNIQUE' });
+  expect(await names()).toEqual([]);
 });
 
 test("with transactionMode 'concurrent', a plain Kysely reports the conflict", async () => {
