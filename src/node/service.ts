@@ -91,7 +91,7 @@ export function openNode(options: NodeOptions): NodeService {
   return openInspectedNode(options).service;
 }
 
-/** Like `openNode`, but also exposes the node's internals, for the simulator and the demo. */
+/** Like `openNode`, but also exposes the node's internals, for servers, the simulator and the demo. */
 export function openInspectedNode(options: NodeOptions): {
   readonly service: NodeService;
   readonly inside: Node;

@@ -30,14 +30,14 @@ function filesOf(entry: string): string[] {
 
 test.each(['index.js', 'deno.js'])('%s loads a node from a few files', (entry) => {
   const files = filesOf(entry);
-  expect(files.some((text) => text.includes('function openNode('))).toBe(true);
+  expect(files.some((text) => text.includes('function openInspectedNode('))).toBe(true);
   expect(files.length).toBeLessThan(60);
 });
 
 test.each(['bun.js', 'client.js', 'kysely.js', 'better-sqlite3.js', 'reader-thread.js'])(
   'an import of %s does not load a node',
   (entry) => {
-    expect(filesOf(entry).some((text) => text.includes('function openNode('))).toBe(false);
+    expect(filesOf(entry).some((text) => text.includes('function openInspectedNode('))).toBe(false);
   },
 );
 
