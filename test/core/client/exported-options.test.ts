@@ -1,6 +1,6 @@
 /**
  * No exported function ignores an option. The names are read from the entry points, so a new export fails here until it is
- * in one of the lists. `call-options.test.ts` covers the calls of a client.
+ * in one of the lists. `test/integration/cluster/call-options.test.ts` covers the calls of a client.
  */
 import { expect, test } from 'vitest';
 import { connectSql } from '../../../src/client/remote/sql-client.ts';
