@@ -30,7 +30,7 @@ export async function bootstrapRefusal(
     'CONFIG_INVALID',
     `this node has no data, but ${store.label} has backups of cluster ${cluster}, so it does not start empty`,
     {
-      hint: `to get the data back, ${restore}; to start anew, set backup.to to a new path`,
+      hint: `to get the data back, ${restore}; to start empty, set backup.to to a new path`,
       outcome: 'not-applied',
     },
   );

@@ -156,7 +156,7 @@ async function startOwner<Owner extends HasNode>(
   }
   const known = readAddress(config.dataDir);
   const { encryptionKey: key } = keysOf(config);
-  // No application stands in front of this port.
+  // No application protects this port.
   const given = config.secretApi === 'none' ? undefined : config.secretApi;
   const isGenerated = given === undefined;
   const secret =

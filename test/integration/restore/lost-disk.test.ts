@@ -44,16 +44,16 @@ async function members(
 
 test('a node refuses to start empty beside backups, and each remedy works', async () => {
   const site = await lostSite();
-  for (const name of ['command', 'option', 'anew'])
+  for (const name of ['command', 'option', 'empty'])
     await expect(site.start(name, {})).rejects.toMatchObject(HAS_BACKUPS);
-  const shared = { dataDir: site.path('anew'), backup: site.backups, multiProcess: true };
+  const shared = { dataDir: site.path('empty'), backup: site.backups, multiProcess: true };
   await expect(startNode({ ...shared, log: 'silent' })).rejects.toMatchObject(HAS_BACKUPS);
 
   await site.restored('command');
   expect(await numbers((await site.start('command')).client)).toEqual([1]);
   expect(await numbers((await site.start('option', { restoreIfEmpty: true })).client)).toEqual([1]);
   const newPath = { to: site.path('backups', '2') };
-  await (await site.start('anew', newPath)).client.backups.flush();
+  await (await site.start('empty', newPath)).client.backups.flush();
   await expect(site.start('lost-again', newPath)).rejects.toMatchObject(HAS_BACKUPS);
 });
 
