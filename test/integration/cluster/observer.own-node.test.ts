@@ -107,11 +107,11 @@ describe('an observer in Node.js', proves('Read replicas', 'Node 20'), () => {
   });
 
   test('resumes from its stored state after a restart, even while the cluster is unreachable', async () => {
-    const before = await sameHash();
     await observer.shutdown();
     const unreachable = `http://127.0.0.1:${(await freePorts(1))[0]}`;
     observer = await observe(cluster, 'observer', { observe: [...cluster.urls, unreachable] });
     await observer.client.ready();
+    const before = await sameHash();
     await observer.shutdown();
     await cluster.nodes[0]!.client.execute("INSERT INTO t (v) VALUES ('meanwhile')");
     // With the cluster unreachable, stale reads use the stored data and other calls fail with a
