@@ -105,7 +105,7 @@ export class Node {
   readonly invitations: Invitations;
   readonly sleepers: HibernatingLearners;
   readonly lostMajority: LostMajority;
-  readonly features: FeatureLevels = new FeatureLevels(this);
+  readonly featureLevels: FeatureLevels = new FeatureLevels(this);
   readonly engines: EngineSwitch;
   readonly cpuLimit: CpuLimit = new CpuLimit(this);
   /** Null until `membership` is first used. */

@@ -251,7 +251,7 @@ class Service implements NodeService {
   }
 
   #explain(refusal: unknown): QuorliteError {
-    return this.#node.features.explain(asQuorliteError(refusal, 'not-applied'));
+    return this.#node.featureLevels.explain(asQuorliteError(refusal, 'not-applied'));
   }
 
   #submit(request: WriteRequest, done: WriteDone): () => void {
@@ -385,7 +385,7 @@ class Service implements NodeService {
       if (!error) return done(null, result);
       const isTooEarly = error.code === 'NOT_SUPPORTED' && isPremature(this.#node, error);
       if (isTooEarly) done(new QuorliteError('NOT_READY', 'this node has not caught up yet'), null);
-      else done(this.#node.features.explain(error), result);
+      else done(this.#node.featureLevels.explain(error), result);
     });
   }
 

@@ -7,8 +7,8 @@
 import type { ResolvedJwt } from '../../config/jwt-config.ts';
 import type { ClusterStatus } from '../../node/contract.ts';
 import { ADMIN } from '../../node/pools.ts';
-import { reword } from '../../state-machine/legacy/rewording.ts';
 import type { StoredToken } from '../../state-machine/modules/tokens.ts';
+import { reword } from '../../state-machine/replay/rewording.ts';
 import { equalBytes } from '../../util/equal-bytes.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { isSyncOnly } from '../../wire/access/grant.ts';

@@ -24,7 +24,7 @@ import type {
   Verification,
   VerifyRequest,
 } from '../../node/restore-contract.ts';
-import { reword } from '../../state-machine/legacy/rewording.ts';
+import { reword } from '../../state-machine/replay/rewording.ts';
 import { anotherRestore } from '../../state-machine/steps/restore/state.ts';
 import { must } from '../../util/assert.ts';
 import { asQuorliteError, badRequest, QuorliteError } from '../../util/error.ts';

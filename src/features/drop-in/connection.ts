@@ -24,10 +24,10 @@ import type { LocalHost } from './engine/local-instance.ts';
 import { LocalPages } from './engine/pages.ts';
 import type { OpenDatabase, OpenFlags } from './engine/vfs.ts';
 import { asFailure, isClusterError, needsPages, notReplicable } from './errors.ts';
-import { copyState, hasLocalData, STAYS_ON_ENGINE } from './legacy/engine-move.ts';
 import { warnOnce } from './register/warnings.ts';
 import { type Cursor, Replicator } from './replicator.ts';
 import { DriverStatement, type StatementOwner } from './statement.ts';
+import { copyState, hasLocalData, STAYS_ON_ENGINE } from './statement-commits/engine-move.ts';
 import { runAsync, runBlocking, type Task } from './task.ts';
 import { allRows } from './transaction.ts';
 

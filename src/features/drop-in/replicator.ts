@@ -20,9 +20,12 @@ import {
   notReplicable,
 } from './errors.ts';
 import { IndexMarks, rebuildFailure, wrongIndex } from './index-marks.ts';
-import { StatementTransaction, vacuumOnReplicas } from './legacy/statement-transaction.ts';
 import { PageTransaction } from './page-transaction.ts';
 import { readSettings } from './pragmas.ts';
+import {
+  StatementTransaction,
+  vacuumOnReplicas,
+} from './statement-commits/statement-transaction.ts';
 import type { Task } from './task.ts';
 import {
   allRows,

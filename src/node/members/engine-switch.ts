@@ -110,13 +110,13 @@ export class EngineSwitch {
    * (`recovery/recover.ts`), and then switches before it accepts a write.
    */
   lead(): void {
-    const { replica, options, features } = this.#node;
+    const { replica, options, featureLevels } = this.#node;
     const { lacksEngine, engineName } = replica.stateMachine;
     const to = engineOf(options.engine);
     const isAlone = replica.raft.membership.members.length === 1;
     if (!lacksEngine || !isAlone || !isUpgrade(engineName, to) || this.#coming !== engineName)
       return;
-    features.raise();
+    featureLevels.raise();
     this.#propose(to);
   }
 

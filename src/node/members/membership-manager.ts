@@ -272,10 +272,10 @@ export class MembershipManager {
     advertised: LevelRange | undefined,
   ): QuorliteError | undefined {
     if (proposed || known(this.#raft, member.replica)) return undefined;
-    const { peers, features } = this.#node;
+    const { peers, featureLevels } = this.#node;
     const hello = peers.connected(member.replica)?.peer.hello;
     const levels = hello ? levelsOf(hello) : advertised;
-    const refusal = levels && levelRefusal(features.coming, member.node, levels);
+    const refusal = levels && levelRefusal(featureLevels.coming, member.node, levels);
     const reason = refusal ?? databasesRefusal(this.#node, hello);
     return reason
       ? new QuorliteError('NOT_SUPPORTED', reason)

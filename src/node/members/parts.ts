@@ -101,9 +101,9 @@ export function progress(node: Node): NodePart {
 export function featureLevels(node: Node): NodePart {
   return {
     maintain(isLeader) {
-      if (isLeader) node.features.step();
+      if (isLeader) node.featureLevels.step();
     },
-    status: () => ({ features: node.features.status() }),
+    status: () => ({ features: node.featureLevels.status() }),
   };
 }
 

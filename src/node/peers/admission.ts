@@ -9,7 +9,9 @@ import type { PeerRecord } from './peer-directory.ts';
 
 /** The reason to reject an authenticated peer, or null. */
 export function refusalOf(node: Node, hello: Hello): string | null {
-  const level = node.pristine ? null : levelRefusal(node.features.coming, hello.node, hello.levels);
+  const level = node.pristine
+    ? null
+    : levelRefusal(node.featureLevels.coming, hello.node, hello.levels);
   const mismatch = engineRefusal(node, hello);
   if (mismatch !== null) return level ?? mismatch;
   if (hello.node === node.options.node) {

@@ -409,12 +409,12 @@ export class PeerTraffic {
 
   #join(request: PeerRequest & { readonly op: 'join' }, reply: Reply): void {
     const { member, voter } = request;
-    const { replica, membership, requests, features, cpuLimit } = this.#node;
+    const { replica, membership, requests, featureLevels, cpuLimit } = this.#node;
     const { role, leader } = replica.raft;
     if (role === 'leader') {
       // The member that accepted its connection may not know the newest level yet.
       const { levels = FIRST_LEVELS } = request;
-      const refusal = levelRefusal(features.coming, member.node, levels);
+      const refusal = levelRefusal(featureLevels.coming, member.node, levels);
       if (refusal) reply(new QuorliteError('NOT_SUPPORTED', refusal));
       else if (!cpuLimit.prepareFor(member, request.cpuMs))
         reply(

@@ -3,8 +3,8 @@
  * store, and replaces the stored wording.
  */
 import type { SchemaSource } from '../../state-machine/contract.ts';
-import { reword } from '../../state-machine/legacy/rewording.ts';
 import { Constraints } from '../../state-machine/reads/constraints.ts';
+import { reword } from '../../state-machine/replay/rewording.ts';
 import { withDatabaseLimit, withHint } from '../../state-machine/validation/refusal-hints.ts';
 import { amendError, type QuorliteError, withParsedDetails } from '../../util/error.ts';
 import { parseSqliteError } from '../../util/sqlite-error-details.ts';

@@ -1,7 +1,7 @@
 /** Carries out the effects of `transitions.ts` on the node's views, write locks and log, and feeds their results back. */
 
 import type { StateMachine } from '../../state-machine/contract.ts';
-import { reword } from '../../state-machine/legacy/rewording.ts';
+import { reword } from '../../state-machine/replay/rewording.ts';
 import type { ClusterSettings } from '../../state-machine/settings/settings.ts';
 import { must, unreachable } from '../../util/assert.ts';
 import { amendError, asQuorliteError, type QuorliteError } from '../../util/error.ts';

@@ -122,14 +122,16 @@ export class VolatileGroup {
    * that succeeded.
    */
   #confirm(done: (isConfirmed: boolean) => void): void {
-    const { replica: main, timeouts, features } = this.#node;
+    const { replica: main, timeouts, featureLevels } = this.#node;
     main.reads.whenFresh(
       { consistency: 'linearizable', timeoutMs: timeouts.requestMs },
       (error) => {
         if (error === null && main.stateMachine.level < EPOCH.since) {
           this.#phase = 'refused';
           const message = `volatile caches need ${releaseOf(EPOCH.since)} on all nodes`;
-          this.replica.refuseAll(features.explain(new QuorliteError('NOT_SUPPORTED', message)));
+          this.replica.refuseAll(
+            featureLevels.explain(new QuorliteError('NOT_SUPPORTED', message)),
+          );
         } else if (error === null) {
           this.#phase = 'runs';
           this.#enterEpoch();

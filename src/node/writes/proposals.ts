@@ -771,7 +771,7 @@ export class Proposals {
 
 /**
  * Validating locally encoded bytes would cost a third of a write. So it is limited to module calls, which must be
- * valid to enter the log, and to the cases in `legacy/validation.ts`.
+ * valid to enter the log, and to the cases in `replay/validation.ts`.
  */
 function needsValidation(
   code: number,

@@ -10,7 +10,7 @@ import { hexOf } from '../../util/hex.ts';
 import { LAYOUTS, MIGRATIONS, type Migration as SentMigration } from '../../wire/operation.ts';
 import type { OperationResult } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
-import { runLegacyMigration } from '../legacy/migrations.ts';
+import { runLegacyMigration } from '../replay/migrations.ts';
 import type { Sliced } from '../time-slicing.ts';
 import { damagedTable, isCrash, isLimit, PartFailed, publicError } from './errors.ts';
 import type { CommandContext } from './executor.ts';

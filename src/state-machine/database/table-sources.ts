@@ -8,8 +8,8 @@ import { Inspector } from '../../../wasm/sqlite/inspector.ts';
 import { ownerOfShadow } from '../../sql/full-text.ts';
 import { foldCase } from '../../sql/names.ts';
 import * as Since from '../../wire/since.ts';
-import { sourceAtLevel } from '../legacy/virtual-tables.ts';
 import { TOP_K, VECTOR_SCHEMA, VectorSources } from '../reads/vector-sources.ts';
+import { sourceAtLevel } from '../replay/virtual-tables.ts';
 import { selectAllOf } from './sql-text.ts';
 
 const SCHEMA =

@@ -11,8 +11,8 @@ import { foldCase } from '../../sql/names.ts';
 import * as Since from '../../wire/since.ts';
 import { pragmaAt } from '../database/pragmas.ts';
 import { firstTokens, selectAllOf, skipBlank } from '../database/sql-text.ts';
-import { sourceAtLevel } from '../legacy/virtual-tables.ts';
 import { TOP_K, TOP_K_CALL, VECTOR_SCHEMA, VectorSources } from '../reads/vector-sources.ts';
+import { sourceAtLevel } from '../replay/virtual-tables.ts';
 import { ConflictClauses, type Evasion } from './conflict-clauses.ts';
 import { writeAt } from './write-syntax.ts';
 

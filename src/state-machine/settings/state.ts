@@ -17,7 +17,7 @@ import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import type { DatabaseLimits } from '../../wire/databases.ts';
 import { FIRST_LEVELS, type LevelChange, requireLevel } from '../../wire/feature-level.ts';
 import * as Since from '../../wire/since.ts';
-import { STORED_SETTING_TEXTS } from '../legacy/stored-setting-texts.ts';
+import { STORED_SETTING_TEXTS } from '../replay/stored-setting-texts.ts';
 import type { FrozenModule, ModuleMark, SectionPair, StateModule } from '../state-module.ts';
 import {
   type ClusterSettings,

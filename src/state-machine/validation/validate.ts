@@ -14,10 +14,10 @@ import { decodeOperation } from '../../wire/operation-reader.ts';
 import * as Since from '../../wire/since.ts';
 import { carriedOperation } from '../../wire/transaction-steps.ts';
 import { type Features, featureOperationAt } from '../features.ts';
-import { refuseLoosened, refuseManyNames } from '../legacy/validation.ts';
 import { type EncodedContent, readArguments } from '../modules/cache/encoded.ts';
 import { maxValueBytes, refuseLargeValue } from '../modules/cache/rules.ts';
 import { refuseCalls } from '../modules/dispatch.ts';
+import { refuseLoosened, refuseManyNames } from '../replay/validation.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
 import { refuseMalformed } from './well-formed.ts';
 

@@ -75,7 +75,7 @@ const FEATURE_NAMES = new RegExp(
   ].join('|'),
 );
 /** They have text for users, which may mention a feature: the messages of all stored errors, and the help of settings. */
-const TEXTS = ['src/state-machine/legacy/rewording.ts', 'src/state-machine/settings/settings.ts'];
+const TEXTS = ['src/state-machine/replay/rewording.ts', 'src/state-machine/settings/settings.ts'];
 
 const page = readFileSync(join(ROOT, 'docs/architecture.md'), 'utf8');
 

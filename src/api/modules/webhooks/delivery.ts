@@ -13,7 +13,6 @@ import { ModuleReads } from '../../../node/reads/module-reads.ts';
 import { formatId } from '../../../node/reports/format-id.ts';
 import { writeOf } from '../../../node/writes/encode-command.ts';
 import { randomId } from '../../../platform/contract.ts';
-import { reword } from '../../../state-machine/legacy/rewording.ts';
 import { HEAD } from '../../../state-machine/modules/changes/segments.ts';
 import { changes } from '../../../state-machine/modules/changes/state.ts';
 import {
@@ -24,6 +23,7 @@ import {
   type Webhook,
   webhooks,
 } from '../../../state-machine/modules/webhooks.ts';
+import { reword } from '../../../state-machine/replay/rewording.ts';
 import { crc32c } from '../../../util/crc32c.ts';
 import { asQuorliteError } from '../../../util/error.ts';
 import { backoff } from '../../../util/retry.ts';

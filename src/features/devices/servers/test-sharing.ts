@@ -9,7 +9,7 @@ import type { NodeConfig } from '../../../config/node-config.ts';
 import type { Callback, NodeService } from '../../../node/contract.ts';
 import { ProcessLog } from '../../../runtime/servers/process-log.ts';
 import { loadStartNode } from '../../../runtime/servers/select-runtime.ts';
-import { reword } from '../../../state-machine/legacy/rewording.ts';
+import { reword } from '../../../state-machine/replay/rewording.ts';
 import { checkOptions } from '../../../util/check-options.ts';
 import { amendError, badRequest, QuorliteError } from '../../../util/error.ts';
 import type { ActionRequest } from '../../../wire/action.ts';

@@ -11,7 +11,7 @@ import {
   textResponse,
 } from '../../../../api/responses.ts';
 import { type AnyRoute, type BodyOf, bodyShape, route } from '../../../../api/route.ts';
-import { reword } from '../../../../state-machine/legacy/rewording.ts';
+import { reword } from '../../../../state-machine/replay/rewording.ts';
 import { QuorliteError } from '../../../../util/error.ts';
 import { integer, isObject, refuse, type Shape, text } from '../../../../wire/json/shape.ts';
 import { jsonOf } from '../../../../wire/json/values.ts';
