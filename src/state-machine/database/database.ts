@@ -35,11 +35,13 @@ import { Budgets, LOOP_STEPS } from './budgets.ts';
 import { EntryTransaction, type FinishedCommand } from './entry-transaction.ts';
 import {
   damageError,
+  FreshRunRequired,
   isCrash,
   isLimit,
-  OffloadRequired,
   PartFailed,
   publicError,
+  RestartRequired,
+  ThreadRequired,
 } from './errors.ts';
 import { CommandContext, type CommandModules, runExecute, runLongExecute } from './executor.ts';
 import { LONG_FUEL_PER_STEP } from './fuel.ts';
@@ -183,10 +185,10 @@ export class Database {
         if (admission.calls > 0) yield* this.#runCommands(admission);
         return this.#endEntry();
       }
-      if (context.mayOffload && this.#needsThread(admission)) throw new OffloadRequired();
+      if (context.mayOffload && this.#needsThread(admission)) throw new ThreadRequired();
 
       const lone = loneStatement(context, admission);
-      if (lone !== null && this.#needsFreshRun(lone)) throw new OffloadRequired();
+      if (lone !== null && this.#needsFreshRun(lone)) throw new FreshRunRequired();
 
       // Prepare the writer.
       if (isLong) transaction.setSpills(true);
@@ -219,10 +221,10 @@ export class Database {
       if (isLong) transaction.setSpills(false);
       this.#slowEntries = 0;
     } catch (error) {
-      if (error instanceof OffloadRequired) return yield* this.#offload(admission, index);
+      if (error instanceof RestartRequired) return yield* this.#restart(admission, index);
       if (!transaction.isSharedDamage(error)) throw error;
       // Only a fresh run meets a damaged page at the same point on every replica.
-      if (!transaction.fuel.isFreshRun) return yield* this.#offload(admission, index);
+      if (!transaction.fuel.isFreshRun) return yield* this.#restart(admission, index);
       this.#failSql(admission, damageError(error));
     }
     return this.#endEntry();
@@ -283,7 +285,7 @@ export class Database {
   }
 
   /** Abandons the local attempt and applies the entry in a thread, or locally if no thread can. */
-  *#offload(admission: AdmittedEntry, index: number): Sliced<boolean> {
+  *#restart(admission: AdmittedEntry, index: number): Sliced<boolean> {
     // The instance's page cache is about to become stale.
     this.#transaction.dropInstance();
     this.tables.revert();
@@ -305,7 +307,7 @@ export class Database {
   #prepareOptimize(): void {
     // PRAGMA optimize counts the rows of a table without an index in one uninterruptible step.
     const mayBlock = this.store.pageCount > VACUUM_PAGES;
-    if (mayBlock && this.context.mayOffload) throw new OffloadRequired();
+    if (mayBlock && this.context.mayOffload) throw new ThreadRequired();
     // It depends on the connection's history, so every replica clears that first.
     this.#transaction.forgetSchema();
   }
@@ -492,7 +494,7 @@ export class Database {
     this.#endCommand();
     // A virtual table reports damage without a crash, and what it notices depends on its caches.
     const needsFreshRun = writer.hasMetDamage && !fuel.isFreshRun;
-    if (needsFreshRun && this.context.level >= Since.damagedPages) throw new OffloadRequired();
+    if (needsFreshRun && this.context.level >= Since.damagedPages) throw new FreshRunRequired();
     const changedSchema = writer.schemaOrStatisticsChanged();
     if (changedSchema && this.#schemaChange === 'none') this.#schemaChange = 'attempted';
     return changedSchema;
@@ -607,7 +609,7 @@ export class Database {
   ): Sliced<QuorliteError | null> {
     const transaction = this.#transaction;
     const { error, canonical } = attempt;
-    if (error instanceof OffloadRequired) throw error;
+    if (error instanceof RestartRequired) throw error;
     if (isOutOfFuel(error)) return yield* this.#failOutOfFuel(ordinal, error);
     if (transaction.isSharedDamage(error) && transaction.fuel.isFreshRun)
       return yield* this.#recoverFromDamage(ordinal, error, skipped);
@@ -621,10 +623,10 @@ export class Database {
 
     // A soft limit decides nothing. The next attempt is the canonical one.
     if (isLimit(error) && !canonical) {
-      if (this.context.mayOffload) throw new OffloadRequired();
+      if (this.context.mayOffload) throw new ThreadRequired();
       transaction.stats.canonicalRuns++;
       // In an ordinary run, that attempt could run out of fuel, and a third would follow.
-      if (this.#admission!.runs === 1 && this.#mayRestartFresh) throw new OffloadRequired();
+      if (this.#admission!.runs === 1 && this.#mayRestartFresh) throw new FreshRunRequired();
       if (this.context.slicer.due()) yield;
       yield* transaction.renew();
       return null;
@@ -655,7 +657,7 @@ export class Database {
   /** Only a fresh run uses the same fuel on every replica, so any other run starts the entry again. */
   *#failOutOfFuel(ordinal: number, error: unknown): Sliced<QuorliteError> {
     this.#endCommand();
-    if (!this.#transaction.fuel.isFreshRun) throw new OffloadRequired();
+    if (!this.#transaction.fuel.isFreshRun) throw new FreshRunRequired();
     const failure = exceedsSchemaLimit(error)
       ? schemaTooLarge(this.context.settings.schemaSteps)
       : this.#failureOf(ordinal, error);
@@ -774,7 +776,7 @@ export class Database {
       }
 
       if (isSharedCrash) {
-        if (!transaction.fuel.isFreshRun) throw new OffloadRequired();
+        if (!transaction.fuel.isFreshRun) throw new FreshRunRequired();
         transaction.dropInstance();
       }
       if (this.#pass === 'first') {

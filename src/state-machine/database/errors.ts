@@ -16,9 +16,17 @@ export class CannotApply extends Error {
   override readonly name = 'CannotApply';
 }
 
-/** The entry would block the event loop for too long, or is out of fuel. A fresh run applies it from the start, in a thread if there is one. */
-export class OffloadRequired extends Error {
-  override readonly name = 'OffloadRequired';
+/** The attempt is abandoned. A fresh run applies the entry from the start, in a thread if there is one. */
+export abstract class RestartRequired extends Error {}
+
+/** The entry would block the event loop for too long, and a thread is available. */
+export class ThreadRequired extends RestartRequired {
+  override readonly name = 'ThreadRequired';
+}
+
+/** The entry needs a new instance, on which fuel and damage have the same effect on every replica. */
+export class FreshRunRequired extends RestartRequired {
+  override readonly name = 'FreshRunRequired';
 }
 
 /**

@@ -14,7 +14,7 @@ import {
 import { PAGE_SIZE, type PageStore } from '../../../wasm/page-store.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { Sliced } from '../time-slicing.ts';
-import { isCrash, isLimit, OffloadRequired } from './errors.ts';
+import { isCrash, isLimit, RestartRequired } from './errors.ts';
 import type { CommandContext } from './executor.ts';
 import { flushVirtualTables } from './savepoint.ts';
 
@@ -62,7 +62,7 @@ export function* withSchemaCheck<T>(
   try {
     result = yield* command;
   } catch (error) {
-    const isUndone = isCrash(error) || isLimit(error) || error instanceof OffloadRequired;
+    const isUndone = isCrash(error) || isLimit(error) || error instanceof RestartRequired;
     if (!isUndone && !context.writer.autocommit()) checkSchema(context, fuel);
     throw error;
   }
