@@ -222,3 +222,5 @@ export const timeZoneMarks = 8;
 export const ambiguousDistance = 8;
 /** `PRAGMA locking_mode = EXCLUSIVE` fails if it is sent alone. */
 export const exclusiveMode = 8;
+/** Hashed state, and the limits that decide whether a write is applied, do not depend on the wording of an error. */
+export const wordingFreeState = 8;

@@ -74,7 +74,7 @@ function* replay(
       for (const id of rowIdsOf(answer)) finalIds.push({ rowsAffected: 0, lastInsertRowid: id });
       answer = withAnyIds(answer);
     }
-    if ((yield* digestOf(answer, seed, context.slicer)) !== digest) {
+    if ((yield* digestOf(answer, seed, context)) !== digest) {
       const code = 'code' in answer ? answer.code : '';
       // The view has no statement hooks, so their refusal shows only here. Another attempt would get it too.
       const isRefused = code === 'SQL_NOT_ALLOWED' && context.level >= Since.losslessRebuilds;

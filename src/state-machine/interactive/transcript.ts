@@ -23,8 +23,11 @@ import {
   writeStatement,
 } from '../../wire/operation.ts';
 import type { StatementResult } from '../../wire/result.ts';
+import * as Since from '../../wire/since.ts';
+import type { CommandContext } from '../database/executor.ts';
 import { type IdRanges, writeIdRanges } from '../sequences/id-ranges.ts';
-import type { Sliced, TimeSlicer } from '../time-slicing.ts';
+import type { Sliced } from '../time-slicing.ts';
+import { engineMessage } from '../wording.ts';
 
 /** The SQL may contain several statements. Shares a byte with `FLAG_DISTINCT`. */
 export const FLAG_SCRIPT = 1;
@@ -121,11 +124,16 @@ export function withAnyIds(answer: Answer): Answer {
  * A 53-bit digest of everything that a caller can observe in a result, keyed by the transaction's
  * seed.
  */
-export function* digestOf(answer: Answer, seed: Uint8Array, slicer: TimeSlicer): Sliced<number> {
+export function* digestOf(
+  answer: Answer,
+  seed: Uint8Array,
+  { slicer, level }: Pick<CommandContext, 'slicer' | 'level'>,
+): Sliced<number> {
   const digest = new Digest(seed);
   if ('code' in answer) {
     const { code, sqliteCode = null, statement = null, message } = answer;
-    digest.add([code, sqliteCode, statement, code === 'SQL_CONSTRAINT' ? message : null]);
+    const text = level >= Since.wordingFreeState ? engineMessage(answer) : message;
+    digest.add([code, sqliteCode, statement, code === 'SQL_CONSTRAINT' ? text : null]);
     return digest.value;
   }
   for (const { rowsAffected, lastInsertRowid, columns = [], rows = [] } of answer) {

@@ -244,10 +244,10 @@ export class View {
       answer = [];
     }
     if (source.shortages !== null) throw new NeedsIds(statement.position, source.shortages);
-    const digest = yield* digestOf(answer, opening.seed, context.slicer);
+    const digest = yield* digestOf(answer, opening.seed, context);
     const anyIdDigest =
       opening.mayWrite !== 'nothing' && rowIdsOf(answer).length > 0
-        ? yield* digestOf(withAnyIds(answer), opening.seed, context.slicer)
+        ? yield* digestOf(withAnyIds(answer), opening.seed, context)
         : digest;
     const { writer, hasWritten, host } = context;
     if (opening.mayWrite === 'rows' && (writer.hasTemp || writer.schemaOrStatisticsChanged()))

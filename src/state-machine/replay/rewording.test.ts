@@ -19,7 +19,7 @@ import { failureOf } from '../../wire/result.ts';
 import type { SqlInput } from '../../wire/value.ts';
 import { COMMON_RULES, HINT_RULES, MESSAGE_RULES, type Rule, reword } from './rewording.ts';
 
-/** The literals of stored errors, by source file. Add to it when you add one. Never edit or remove an entry. */
+/** The literals of errors that logs below feature level 8 can store, by source file. Never edit or remove an entry. */
 const PINNED: { readonly [path: string]: readonly string[] } = JSON.parse(
   readFileSync(join(ROOT, 'test/support/stored-wording.json'), 'utf8'),
 );

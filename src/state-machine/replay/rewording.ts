@@ -1,10 +1,10 @@
 /**
  * Translates the stored wording of errors into the wording that callers see.
  *
- * An error that arises while a log entry is applied is replicated state. Its message and hint enter transaction digests,
- * checkpoints and the size of results that are retained for retries, so every release must produce the same bytes at the
- * same feature level. The literals in the state machine, the engine and the modules are therefore frozen
- * (`rewording.test.ts` pins them). To improve one, add a rule here. Never call this while applying an entry.
+ * Below feature level 8, the message and hint of an error that arises in a log entry enter the table of uploads, transaction
+ * digests and the budget of short keys. A replay must produce the same bytes, so the literals of those levels are frozen
+ * (`rewording.test.ts` pins them). To improve one, add a rule here. Never call this while applying an entry. Errors that
+ * begin with level 8 need no rule (`../wording.ts`).
  *
  * Clients and adapters, including released ones, match these fragments, so a rule must preserve them:
  * `migration N "name"`, `BEGIN is not allowed` (and the other transaction keywords), `malformed bytes: …`.

@@ -44,15 +44,16 @@ export function tableBytes({ columns, rows }: Partial<StatementResult>): number 
   return bytes;
 }
 
-export function outcomeBytes(outcome: CommandOutcome): number {
-  if (!outcome.ok) return errorBytes(outcome.error);
+/** With `bytesPerError`, the size does not depend on the wording of errors. */
+export function outcomeBytes(outcome: CommandOutcome, bytesPerError?: number): number {
+  if (!outcome.ok) return bytesPerError ?? errorBytes(outcome.error);
   const { result } = outcome;
   switch (result.type) {
     case 'statement':
       return statementBytes(result.result);
     case 'statements': {
       let bytes = BASE_BYTES;
-      for (const one of result.results) bytes += statementBytes(one);
+      for (const one of result.results) bytes += statementBytes(one, bytesPerError);
       return bytes;
     }
     case 'migrated': {
@@ -66,8 +67,11 @@ export function outcomeBytes(outcome: CommandOutcome): number {
   }
 }
 
-function statementBytes(result: StatementResult | StatementFailure): number {
-  if ('error' in result) return errorBytes(result.error);
+function statementBytes(
+  result: StatementResult | StatementFailure,
+  bytesPerError?: number,
+): number {
+  if ('error' in result) return bytesPerError ?? errorBytes(result.error);
   if (result.columns === undefined) return BASE_BYTES;
   return BASE_BYTES + tableBytes(result);
 }

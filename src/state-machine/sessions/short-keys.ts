@@ -19,9 +19,11 @@ import { type IdempotencyKey, KEY_HASH_BYTES } from '../../wire/command.ts';
 import type { DatabaseId, DatabaseInfo } from '../../wire/databases.ts';
 import { type CommandOutcome, readOutcome, writeOutcome } from '../../wire/result.ts';
 import { dateOfShortKey, SHORT_KEY_RETRY_MS } from '../../wire/short-key.ts';
+import * as Since from '../../wire/since.ts';
 import { movedKeyOf } from '../history/arrival.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
 import { MapSection, requireFormat, type SectionPair, type StateModule } from '../state-module.ts';
+import { ERROR_BYTES } from '../wording.ts';
 import { isUnresolved } from './deferral.ts';
 import { hashOf, sentBefore } from './deleted-keys.ts';
 import {
@@ -58,12 +60,14 @@ const SHORTER_TTL_FROM = 1 / 16;
 /** Above this part of the budget, results over `SMALL_RESULT_BYTES` are not stored, so that they cannot stop writes. */
 const SMALL_RESULTS_FROM = 1 / 2;
 const SMALL_RESULT_BYTES = 512;
+/** An error has a fixed charge. Messages that exceed it by this factor are not stored. */
+const MAX_BYTES_PER_CHARGE = 6;
 /** A horizon moves as a record of `movedKeys`: this prefix and its date. */
 const MOVED_HORIZON = '^';
 
 /** What short keys need from the cluster's state. */
 interface Cluster {
-  readonly settings: { readonly current: ClusterSettings };
+  readonly settings: { readonly current: ClusterSettings; readonly level: number };
   readonly wall: number;
   readonly elapsed: number;
 }
@@ -154,19 +158,28 @@ export class ShortKeys extends MapSection<string, string> implements StateModule
     const { keyMs } = this.#cluster.settings.current;
     for (const [key, record] of this.#running) {
       const outcome = this.#toKeep(outcomes[record.outcome]!, record.database, databases);
-      const resultBytes = outcomeBytes(outcome);
+      const resultBytes = this.#chargeFor(outcome);
       // An unresolved write needs its record until it runs, which never happens if its client has gone.
       const at = isUnresolved(outcome) ? record.at + keyMs : record.at;
       this.#shares.charge(record.database, resultBytes);
-      this.map.set(key, packRecord({ ...record, at, bytes: record.bytes + resultBytes, outcome }));
+      const isBounded = outcomeBytes(outcome) <= MAX_BYTES_PER_CHARGE * resultBytes;
+      const stored = isBounded ? outcome : notKept(outcome, false);
+      const bytes = record.bytes + resultBytes;
+      this.map.set(key, packRecord({ ...record, at, bytes, outcome: stored }));
       this.#ages.add(key, at);
     }
     this.#running.clear();
     this.isOmitted = false;
   }
 
+  /** A full budget refuses writes, so the charge must not depend on wording. */
+  #chargeFor(outcome: CommandOutcome): number {
+    const isFixed = this.#cluster.settings.level >= Since.wordingFreeState;
+    return outcomeBytes(outcome, isFixed ? ERROR_BYTES : undefined);
+  }
+
   #toKeep(outcome: CommandOutcome, database: DatabaseId, databases: number): CommandOutcome {
-    const bytes = outcomeBytes(outcome);
+    const bytes = this.#chargeFor(outcome);
     const isAllowed = bytes <= Math.max(BASE_BYTES, this.#cluster.settings.current.keptResultBytes);
     const fits =
       bytes <= SMALL_RESULT_BYTES || this.#fits(database, bytes, SMALL_RESULTS_FROM, databases);

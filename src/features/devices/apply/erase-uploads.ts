@@ -10,13 +10,12 @@ import { Trusted } from '../../../../wasm/sqlite/trusted.ts';
 import { damagedTable } from '../../../state-machine/database/errors.ts';
 import type { CommandContext } from '../../../state-machine/database/executor.ts';
 import type { Sliced } from '../../../state-machine/time-slicing.ts';
-import { QuorliteError } from '../../../util/error.ts';
 import { ByteReader, ByteWriter } from '../../../wire/bytes.ts';
 import type { CleaningResult } from '../../../wire/cleaning.ts';
 import { encode } from '../../../wire/layout.ts';
-import { decodeOutcome, encodeOutcome } from '../../../wire/result.ts';
 import * as Since from '../../../wire/since.ts';
 import { HAS_UPLOADS, RESULTS, type Settled, UPLOADS_TABLE } from '../../../wire/upload.ts';
+import { erasedRejection, isErasedRejection } from './rejections.ts';
 
 type Key = [epoch: string, user: string, sequence: number];
 
@@ -32,16 +31,15 @@ const STEP_BYTES = 1024 * 1024;
 const NEXT_ROW = `SELECT rejection, results, epoch, user, sequence FROM ${UPLOADS_TABLE}
   WHERE (epoch, user, sequence) > (?, ?, ?) ORDER BY epoch, user, sequence LIMIT 1`;
 const SET_RESULTS = `UPDATE ${UPLOADS_TABLE} SET results = ? WHERE epoch = ? AND user = ? AND sequence = ?`;
-const ERASED = 'its message has been erased';
 
-export function* eraseUploads({ writer, slicer }: CommandContext): Sliced<void> {
+export function* eraseUploads({ writer, slicer, level }: CommandContext): Sliced<void> {
   const sql = new Trusted(writer);
   if (sql.run(HAS_UPLOADS).length === 0) return;
   for (let after: Key = ['', '', 0]; ; ) {
     const rows: [Uint8Array | null, ...Key][] = sql.run(NEXT_ROWS, ...after);
     if (rows.length === 0) return;
     for (const [rejection, ...key] of rows) {
-      sql.run(ERASE_ROW, rejection === null ? null : withoutMessage(rejection), ...key);
+      sql.run(ERASE_ROW, rejection === null ? null : erasedRejection(rejection, level), ...key);
       after = key;
     }
     if (slicer.due()) yield;
@@ -53,7 +51,8 @@ export function expireUploads(
   context: CommandContext,
   after: readonly (string | number)[] = ['', '', 0],
 ): CleaningResult {
-  const sql = new Trusted(context.writer);
+  const { writer, level } = context;
+  const sql = new Trusted(writer);
   let isPending = false;
   for (let rows = 0, bytes = 0; rows < STEP_ROWS && bytes < STEP_BYTES; rows++) {
     const [row] = sql.run<[Uint8Array | null, Uint8Array | null, ...Key]>(NEXT_ROW, ...after);
@@ -61,11 +60,11 @@ export function expireUploads(
     const [rejection, results, ...key] = row;
     after = key;
     bytes += (rejection?.length ?? 0) + (results?.length ?? 0);
-    if (results === null && (rejection === null || errorOf(rejection).message === ERASED)) continue;
+    if (results === null && (rejection === null || isErasedRejection(rejection, level))) continue;
     const stored = resultsOf(results);
     const seenAt = stored[0]?.sequence === 0 ? stored[0].outcome : null;
     if (seenAt !== null && hasExpired(seenAt, context)) {
-      sql.run(ERASE_ROW, rejection === null ? null : withoutMessage(rejection), ...key);
+      sql.run(ERASE_ROW, rejection === null ? null : erasedRejection(rejection, level), ...key);
       continue;
     }
     isPending = true;
@@ -102,18 +101,4 @@ function resultsOf(results: Uint8Array | null): readonly Settled[] {
   if (results === null) return [];
   if (!(results instanceof Uint8Array)) throw damagedTable(UPLOADS_TABLE);
   return RESULTS.read(new ByteReader(results));
-}
-
-function errorOf(rejection: Uint8Array): QuorliteError {
-  const decoded = rejection instanceof Uint8Array ? decodeOutcome(rejection) : null;
-  if (decoded?.ok !== false) throw damagedTable(UPLOADS_TABLE);
-  return decoded.error;
-}
-
-function withoutMessage(rejection: Uint8Array): Uint8Array {
-  const { code, outcome, retryable, sqliteCode, sqliteErrno, statement, offset } =
-    errorOf(rejection);
-  const details = { outcome, retryable, sqliteCode, sqliteErrno, statement, offset };
-  const error = new QuorliteError(code, ERASED, details);
-  return encodeOutcome({ ok: false, index: 0, error });
 }

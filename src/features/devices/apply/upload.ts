@@ -24,6 +24,7 @@ import { slicedSavepoint } from '../../../state-machine/database/savepoint.ts';
 import { runTxn } from '../../../state-machine/database/txn.ts';
 import { clean } from '../../../state-machine/steps/erasure/cleaning.ts';
 import type { Sliced } from '../../../state-machine/time-slicing.ts';
+import { ERROR_BYTES } from '../../../state-machine/wording.ts';
 import { QuorliteError } from '../../../util/error.ts';
 import { ByteReader, malformed } from '../../../wire/bytes.ts';
 import {
@@ -59,6 +60,7 @@ import { resultNotKept } from '../../../wire/upload-results.ts';
 import { cleanUsage } from './clean-usage.ts';
 import { eraseUploads, expireUploads, onlyTimeOf } from './erase-uploads.ts';
 import { expireEpochs } from './expire-epochs.ts';
+import { repeatedRejection, skippedRejection, storedRejection } from './rejections.ts';
 
 /** The results of an epoch's last upload are retained up to this size per 1,024 writes, in case its response is lost. */
 const RETAINED_RESULT_BYTES = 32 * 1024;
@@ -145,11 +147,17 @@ function* runWrites(context: CommandContext, policy?: UploadPolicy): Sliced<Uint
       if (write.isDependent && hasFailure) break;
       if (settled.length === 0 && progress?.hasTable) policy?.admit();
       outcome = yield* runWrite(context, write, input.at, outcomes.length, isOptimistic, policy);
-      settled.push({ sequence, outcome });
+      // The message of a device's own rejection is in the log.
+      const isOurs = !isApplied(outcome) && !write.isRejected;
+      settled.push({
+        sequence,
+        outcome: isOurs ? storedRejection(outcome, context.level) : outcome,
+      });
     }
     outcomes.push(outcome);
     hasFailure ||= !isApplied(outcome);
-    bytes += outcome.length;
+    const hasFixedSize = !isApplied(outcome) && context.level >= Since.wordingFreeState;
+    bytes += hasFixedSize ? ERROR_BYTES : outcome.length;
     // Each write that rolls the transaction back makes the whole entry run again, so such a sender gets only one.
     const hasRolledBack = context.skip?.has(outcomes.length - 1);
     if (policy && (hasRolledBack || outcomes.length === MAX_UPLOAD_WRITES)) break;
@@ -295,7 +303,8 @@ class Progress {
       this.#sql.run<[Uint8Array | null]>(UPLOAD_REJECTION, ...this.#key, sequence)[0]?.[0];
     this.#expect(isBlobOrNull(outcome ?? null));
     // A device gives up on a write if the token may not receive its result.
-    return !outcome || (isRejected && isApplied(outcome)) ? resultNotKept() : outcome;
+    if (!outcome || (isRejected && isApplied(outcome))) return resultNotKept();
+    return isApplied(outcome) ? outcome : repeatedRejection(outcome, this.#context.level);
   }
 
   /** Returns the approximate growth of the table in bytes. */
@@ -326,7 +335,8 @@ class Progress {
     for (const [at, { sequence, outcome }] of settled.entries()) {
       // A copy of the device may still send the writes that this one has skipped, and must not take them for applied.
       const skipped = sequence - 1 - (settled[at - 1]?.sequence ?? this.#last);
-      if (skipped > 0) insert(sequence - 1, skipped - 1, skippedOutcome(), null);
+      if (skipped > 0)
+        insert(sequence - 1, skipped - 1, skippedRejection(this.#context.level), null);
       const isLast = at === settled.length - 1;
       if (isApplied(outcome) && !isLast) continue;
       const retained = isLast && results.length <= limit ? results : null;
@@ -350,13 +360,4 @@ function isBlobOrNull(value: unknown): boolean {
 
 function isApplied(outcome: Uint8Array): boolean {
   return outcome[0] === 1;
-}
-
-function skippedOutcome(): Uint8Array {
-  const error = new QuorliteError(
-    'ABORTED',
-    'another copy of this device has discarded the write, or a restore has removed it',
-    { outcome: 'not-applied' },
-  );
-  return encodeOutcome({ ok: false, index: 0, error });
 }

@@ -1,14 +1,7 @@
 /** What the device's replica shows about the uploads that the cluster has applied. */
 import type { SqlValue } from '../../../../wasm/engine.ts';
 import type { ReadableState } from '../../../state-machine/contract.ts';
-import {
-  HAS_UPLOADS,
-  LAST_UPLOAD,
-  UPLOAD_HORIZON,
-  UPLOAD_REJECTION,
-  type WritePosition,
-} from '../../../wire/upload.ts';
-import { resultNotKept } from '../../../wire/upload-results.ts';
+import { HAS_UPLOADS, LAST_UPLOAD, UPLOAD_HORIZON } from '../../../wire/upload.ts';
 
 const UNLIMITED = { deadlineMs: Infinity, maxRows: Infinity, maxBytes: Infinity };
 
@@ -53,12 +46,5 @@ export class UploadProgress {
       this.#last.set(epoch, last);
     }
     return last;
-  }
-
-  /** The encoded outcome of a write that the replica contains, without its result; null for any other write. */
-  outcomeOf({ epoch, sequence }: WritePosition): Uint8Array | null {
-    if (sequence > this.lastOf(epoch)) return null;
-    const [row] = readAll(this.#state!, UPLOAD_REJECTION, [epoch, this.#user, sequence]);
-    return (row?.[0] as Uint8Array | null | undefined) ?? resultNotKept();
   }
 }

@@ -240,7 +240,7 @@ test.each([true, false])(
         error: {
           code: 'SQL_CONSTRAINT',
           outcome: 'not-applied',
-          message: 'its message has been erased',
+          message: expect.stringContaining('its message is no longer available'),
         },
       },
     ]);

@@ -41,7 +41,7 @@ export const TRANSACTIONS: readonly Mutant[] = [
   {
     name: 'an interactive one commits although its reads have changed',
     file: 'src/state-machine/interactive/replay.ts',
-    find: '(yield* digestOf(answer, seed, context.slicer)) !== digest',
+    find: '(yield* digestOf(answer, seed, context)) !== digest',
     put: 'digest < 0',
     runs: nodes({ workloads: ['interactive'], faults: ['deposed', 'isolate'] }),
   },
