@@ -51,7 +51,7 @@ export interface CommitOptions {
 export interface HeldLock {
   /** Covers every write that precedes the lock. The local replica may not have applied it yet. */
   readonly index: LogIndex;
-  /** An exclusive lock has no time limit but its database's. Below feature level 5, no lock is exclusive. */
+  /** An exclusive lock has no time limit but its database's. */
   readonly isExclusive: boolean;
   /** Asked for each keep-alive. See `FLAG_WORKING`. */
   isWorking: () => boolean;

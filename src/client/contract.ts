@@ -513,13 +513,13 @@ export interface Client<S extends SharingDefinition = SharingDefinition>
     remove(id: number, options?: MemberOptions): Promise<ClusterStatus>;
     /** Promotes a learner to voter. */
     promote(id: number, options?: MemberOptions): Promise<ClusterStatus>;
-    /** Demotes a voter to learner. It stays a learner until it is promoted. Requires feature level 3. */
+    /** Demotes a voter to learner. It stays a learner until it is promoted. */
     demote(id: number, options?: MemberOptions): Promise<ClusterStatus>;
     /** Transfers leadership to node `to`, or by default to the most up-to-date voter. */
     transfer(to?: number, options?: CallOptions): Promise<ClusterStatus>;
     /**
      * Switches the cluster to another SQL engine, named like `sqlite` or `sqlite/3.54.1`. Fails with `CONFLICT` unless
-     * every member is reachable and has it, and with `NOT_SUPPORTED` if it cannot use the schema. Requires feature level 3.
+     * every member is reachable and has it, and with `NOT_SUPPORTED` if it cannot use the schema.
      *
      * @example
      * await db.cluster.switchEngine('sqlite', { dryRun: true });

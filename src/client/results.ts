@@ -15,10 +15,7 @@ export function wantsArrays(options: ExecuteOptions | undefined): boolean {
   throw badRequest("format must be 'objects' or 'arrays'");
 }
 
-/**
- * Throws `BAD_REQUEST` with the outcome `applied` for duplicate column names, which a cluster at
- * feature level 1 does not check.
- */
+/** Throws `BAD_REQUEST` with the outcome `applied` for duplicate column names that the cluster has not refused. */
 export function toExecuteResult<T>(
   result: StatementResult,
   index: number,

@@ -1,6 +1,6 @@
 /** The client of `db.sequences`. It only sends SQL. */
 
-import { amendError, badRequest, type QuorliteError } from '../util/error.ts';
+import { badRequest } from '../util/error.ts';
 import {
   DISABLE_SEQUENCE,
   ENABLE_SEQUENCE,
@@ -72,16 +72,7 @@ export function createSequences(
     checkOptions('a change of a sequence', options, FENCED_OPTIONS);
     if (typeof table !== 'string' || table === '')
       throw badRequest('a table name must be a string that is not empty');
-    try {
-      return { index: (await execute(sequenceSql(pragma, table), [], options)).index };
-    } catch (error) {
-      const failure = error as QuorliteError;
-      if (failure.code !== 'SQL_NOT_ALLOWED' || !failure.message.includes(pragma)) throw error;
-      throw amendError(failure, {
-        message: 'this cluster does not support sequences yet',
-        hint: 'they need feature level 5: upgrade all nodes to Quorlite 0.5 or newer',
-      });
-    }
+    return { index: (await execute(sequenceSql(pragma, table), [], options)).index };
   }
 
   return {

@@ -50,7 +50,7 @@ export interface FencingOptions extends CallOptions {
 /** Options of SQL writes. */
 export interface WriteOptions extends FencingOptions {
   /**
-   * Raises the step limit from `hardSteps` to `slowSteps` on a leader without worker threads, or below feature level 3.
+   * Raises the step limit from `hardSteps` to `slowSteps` on a leader without worker threads.
    * Elsewhere long writes need no option.
    */
   readonly slow?: boolean | undefined;

@@ -51,7 +51,6 @@ import type {
 import type { Dates } from './dates.ts';
 import type { Driver, WriteOutcome } from './driver.ts';
 import type { CachedReads } from './live/query-cache.ts';
-import { driverTarget, needsLevel, requireMigrationLevel } from './migration-level.ts';
 import { explainOldNode } from './module-calls.ts';
 import {
   migratedOf,
@@ -232,8 +231,6 @@ export function createWrites(
       checkOptions('migrate', options, FENCED_OPTIONS);
       const lock = checkLock(options?.lock, driver.database);
       const checked = checkMigrations(migrations);
-      if (checked.some(needsLevel))
-        await requireMigrationLevel(checked, driverTarget(driver, callLimits(options)));
       return submitFenced({ op: 'migrate', migrations: checked, lock }, options, (result) => {
         const { applied, current } = migratedOf(result);
         return { applied, current };

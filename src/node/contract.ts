@@ -421,8 +421,6 @@ export interface OutageWatch {
 export interface MemberState {
   readonly replica: {
     readonly stateMachine: ClusterMachine;
-    /** The cluster's feature level, which a replica that is catching up may not have reached. */
-    readonly clusterLevel?: number;
     readonly slowLink?: string;
   };
   /** The leader's recent status, while this node is catching up. */

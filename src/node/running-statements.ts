@@ -11,10 +11,7 @@ import { hexOf } from '../util/hex.ts';
 import { ByteReader } from '../wire/bytes.ts';
 import { readBatchHeader, readCommand } from '../wire/command.ts';
 import { type Entry, EntryKind, entryPayload } from '../wire/entry.ts';
-import { releaseOf } from '../wire/feature-level.ts';
-import * as Since from '../wire/since.ts';
 import type { Callback } from './contract.ts';
-import { levelsOf } from './members/feature-levels.ts';
 import type { Node } from './node.ts';
 import type { ReadGate } from './reads/read-gate.ts';
 import type {
@@ -192,11 +189,6 @@ function askMember(
     const isMember = node.status().members.some(({ id }) => id === member);
     if (isMember) refuse('NOT_READY', `is not connected to node ${node.options.node}`);
     else refuse('NOT_FOUND', 'is not a member of the cluster');
-  } else if (levelsOf(hello)[1] < Since.maintenanceRequests) {
-    refuse(
-      'NOT_SUPPORTED',
-      `needs ${releaseOf(Since.maintenanceRequests)}, at feature level ${Since.maintenanceRequests}`,
-    );
   } else {
     node.requests.ask(hello.replica, { op: 'statements', cancel }, timeoutMs, (error, list) => {
       if (error) refuse('TIMEOUT', 'did not respond', 'unknown');

@@ -32,7 +32,7 @@ type FeatureOp = (typeof Op)[FeatureOpName];
 export interface Features {
   readonly operations: { readonly [code in FeatureOp]: FeatureOperation };
   /** The operation that is encoded as a `txn` with these flags, if any. Below its feature level, it runs as a `txn`. */
-  flaggedTransaction(flags: number): FeatureOperation | undefined;
+  flaggedTransaction(flags: number): FlaggedOperation | undefined;
   /** Modules without operations, whose records are in checkpoints. Observers do not receive them, and no hash covers them. */
   readonly privateModules: readonly AnyModule[];
   /** The pages that a database may have beyond its own `maxBytes`. */
@@ -41,15 +41,15 @@ export interface Features {
   missingInEngine(writer: Writer, objects: readonly string[]): string | undefined;
 }
 
+export interface FlaggedOperation extends FeatureOperation {
+  /** Below this feature level, the flags have no meaning and the transaction is an ordinary one. */
+  readonly since: number;
+}
+
 /** A SQL operation of a feature, with its rules. */
 export interface FeatureOperation {
-  /** The feature level that introduces it. */
-  readonly since: number;
-
   // Before it is proposed. Safety never depends on these.
 
-  /** The error for its sender below that level. `release` is the release that introduces the level. */
-  unsupported(release: string): QuorliteError;
   /** Takes the place of the kernel's check of the encoded operation. Throws `BAD_REQUEST`. */
   refuseMalformed?(body: Uint8Array): void;
   /** Whether an operation of this size is proposed alone. */

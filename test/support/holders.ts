@@ -33,7 +33,7 @@ export interface FakeSnapshot extends Snapshot {
   readonly pages: Snapshot['pages'] & { isExpired: boolean; bytesHeld: number; isClosed: boolean };
 }
 
-export function fakeSnapshot(index: number = 1, level: number = 4): FakeSnapshot {
+export function fakeSnapshot(index: number = 1): FakeSnapshot {
   const pages = {
     isExpired: false,
     bytesHeld: 0,
@@ -43,12 +43,12 @@ export function fakeSnapshot(index: number = 1, level: number = 4): FakeSnapshot
     },
   };
   const settings = { entryBytes: 10_000 };
-  return { pages, index, level, settings, schemaAt: 0, ahead: 0 } as unknown as FakeSnapshot;
+  return { pages, index, settings, schemaAt: 0, ahead: 0 } as unknown as FakeSnapshot;
 }
 
 /** A holder in `main`, with an idle limit of five seconds. */
-export function holderOf(begin: Request, database: ActiveDatabase, now = 0, level = 4): Holder {
-  const machine = { level, isDeleted: false, database: { id: 0, limits: {} } } as StateMachine;
+export function holderOf(begin: Request, database: ActiveDatabase, now = 0): Holder {
+  const machine = { isDeleted: false, database: { id: 0, limits: {} } } as StateMachine;
   const given = {
     machine,
     database,

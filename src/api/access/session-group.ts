@@ -3,7 +3,6 @@ import type { NodeService } from '../../node/contract.ts';
 import { operationBytes } from '../../node/writes/encode-command.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import { Op, writeOperation } from '../../wire/operation.ts';
-import * as Since from '../../wire/since.ts';
 
 const EVICTION_TIMEOUT_MS = 10_000;
 
@@ -35,7 +34,7 @@ export class SessionGroup {
     const main = service.inside!.replica.stateMachine.main;
     const counted = this.sweep(main);
     for (let count = counted.length; count >= max; count--) {
-      const victim = main.level >= Since.sessionEviction && chooseVictim(counted, service);
+      const victim = chooseVictim(counted, service);
       if (!victim) return false;
       evict(victim, service);
     }

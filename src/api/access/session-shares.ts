@@ -10,7 +10,6 @@ import { QuorliteError } from '../../util/error.ts';
 import { fitsShare } from '../../util/shares.ts';
 import type { Grant } from '../../wire/access/grant.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
-import * as Since from '../../wire/since.ts';
 import { RateLimiter } from './rate-limiter.ts';
 import { type CountedSession, SessionGroup } from './session-group.ts';
 
@@ -60,8 +59,7 @@ export class SessionShares {
     if (fits(group.members.size)) return undefined;
     const held = group.sweep(main).length;
     // The abandoned sessions of others may fill the cluster, which then evicts one of those.
-    const guaranteed = main.level >= Since.sessionEviction ? reserve : 0;
-    if (fits(held) || group.makeRoom(Math.max(held, guaranteed), service)) return undefined;
+    if (fits(held) || group.makeRoom(Math.max(held, reserve), service)) return undefined;
     return new QuorliteError(
       'OVERLOADED',
       `this database has used up its share of the ${all} sessions of the cluster`,

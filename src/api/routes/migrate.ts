@@ -1,8 +1,6 @@
 /** `POST /v1/migrate`. */
 
-import { requireMigrationLevel } from '../../client/migration-level.ts';
 import { withInvalidated } from '../../features/devices/sharing/client/invalidated.ts';
-import type { QueryResult } from '../../node/contract.ts';
 import { integer, list, text } from '../../wire/json/shape.ts';
 import type { Call } from '../context.ts';
 import type { ApiResponse } from '../http-types.ts';
@@ -14,7 +12,6 @@ import {
   indexedSchema,
   objectSchema,
   restartingTimeoutOf,
-  resultOf,
   timeoutShape,
 } from '../responses.ts';
 import { type AnyRoute, type BodyOf, bodyShape, route } from '../route.ts';
@@ -56,16 +53,6 @@ async function migrate(call: Call<BodyOf<typeof migrateBody>>): Promise<ApiRespo
   const { migrations, lock } = call.body;
   const timeout = restartingTimeoutOf(call, call.body.timeoutMs, TIMEOUT_FACTOR);
   const { service } = call.api;
-  await requireMigrationLevel(migrations, {
-    status: async () => service.status(),
-    query: (sql) =>
-      resultOf<QueryResult>(call, (done) =>
-        service.query(
-          { sql, consistency: 'linearizable', ...timeout, failover: call.failover },
-          done,
-        ),
-      ),
-  });
   const migrating = write(call, { op: 'migrate', migrations, lock }, timeout, 'migrated').then(
     ({ index, result: { applied, current } }) => ({ index, applied, current }),
   );

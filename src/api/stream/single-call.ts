@@ -5,7 +5,6 @@ import { ByteReader, malformed } from '../../wire/bytes.ts';
 import { type IdempotencyKey, KEY_HASH_BYTES } from '../../wire/command.ts';
 import { databaseNameIn } from '../../wire/databases.ts';
 import { dateOfShortKey } from '../../wire/short-key.ts';
-import * as Since from '../../wire/since.ts';
 import { frameAt } from '../../wire/stream/frame-splitter.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
 import { LEVELS } from '../../wire/stream/requests.ts';
@@ -77,11 +76,6 @@ export async function admitSingleCall(
   // An observer has no `inside`, and refuses keys.
   if (frame.length > limits.messageBytes || (key && !service.inside))
     return decide('needs-connection');
-  if (key && !hasShortKeys(service)) {
-    // A node that has just started does not know the level yet.
-    await catchUp();
-    if (!hasShortKeys(service)) return decide('needs-connection');
-  }
   if (head.excludedFormats !== 0) {
     const status = service.status();
     formats = formatsOf(status);
@@ -101,10 +95,6 @@ export async function admitSingleCall(
   }
   if (historyOf(service) === '' && (isLinearizable || head.history !== '')) await catchUp();
   return decide('admitted');
-}
-
-function hasShortKeys({ inside }: NodeService): boolean {
-  return (inside!.replica.clusterLevel ?? 1) >= Since.shortKeys;
 }
 
 function historyOf(service: NodeService): string {

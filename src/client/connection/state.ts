@@ -93,17 +93,12 @@ export class ConnectionState {
   ): Promise<R[]> {
     const keys = this.#keyPragmas;
     this.defersKeys = false;
-    const attempt = (pragmas: readonly string[]): Promise<R[]> =>
-      send([...pragmas.map(plain), ...statements], pragmas).then(
-        (results) => results.slice(pragmas.length),
-        (error) => Promise.reject(withoutPragmas(error, pragmas.length)),
-      );
-    const running = statements.some(({ sql }) => this.readsCounters(sql))
-      ? attempt([this.#counterPragma, ...keys]).catch((error) =>
-          lacksCounters(error) ? attempt(keys) : Promise.reject(error),
-        )
-      : attempt(keys);
-    const results = await running.catch((error) => this.#failed(error));
+    const readsCounters = statements.some(({ sql }) => this.readsCounters(sql));
+    const pragmas = readsCounters ? [this.#counterPragma, ...keys] : keys;
+    const results = await send([...pragmas.map(plain), ...statements], pragmas).then(
+      (all) => all.slice(pragmas.length),
+      (error) => this.#failed(withoutPragmas(error, pragmas.length)),
+    );
     for (const [i, result] of results.entries()) this.#note(statements[i]?.sql ?? '', result);
     return results;
   }
@@ -137,9 +132,7 @@ export class ConnectionState {
     }
     if (pending?.counters && callsCounter(sql)) {
       pending.counters = false;
-      await execute(this.#counterPragma).catch((error) => {
-        if (!lacksCounters(error)) throw error;
-      });
+      await execute(this.#counterPragma);
     }
   }
 
@@ -165,12 +158,6 @@ export class ConnectionState {
 function writesRows(sql: string, hasColumns: boolean): boolean {
   const [verb = ''] = firstTokens(sql, 0, 1);
   return verb === 'WITH' ? !hasColumns || /\breturning\b/i.test(sql) : WRITES_ROWS.test(verb);
-}
-
-/** Below feature level 3 the cluster rejects the PRAGMA, and the counters start at 0 in every command. */
-function lacksCounters(error: unknown): boolean {
-  const { code, message } = error as QuorliteError;
-  return code === 'SQL_NOT_ALLOWED' && message.includes(SET_COUNTERS);
 }
 
 function withoutPragmas(error: unknown, count: number): unknown {

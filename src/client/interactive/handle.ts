@@ -134,7 +134,6 @@ export class TransactionHandle {
     if (isLocked) this.rowIds?.freeze();
     await this.#enqueue(false, async () => {
       const results = await this.#runStep(action, limits, flags);
-      // A cluster that is restored from a backup can have a lower level than before.
       if (this.#pipelining) this.#pipelining.isSupported = decodePipelining(results);
     });
   }

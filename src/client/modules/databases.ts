@@ -56,7 +56,7 @@ export interface ListDatabasesOptions extends FreshnessOptions {
   readonly checkLimits?: boolean | undefined;
 }
 
-/** The databases of a cluster, available as `db.databases`. Changes require the `admin` right and feature level 4. */
+/** The databases of a cluster, available as `db.databases`. Changes require the `admin` right. */
 export interface Databases {
   /**
    * Creates an empty database. Rejects with `CONFLICT` if the name is in use.
@@ -96,7 +96,7 @@ export interface Databases {
   ): Promise<DatabaseInfo>;
   /**
    * Makes a database refuse all writes with `READ_ONLY`, or accept them again. The pending writes of offline devices stay
-   * pending. Requires feature level 5.
+   * pending.
    *
    * @example
    * await db.databases.setReadOnly('acme', true);
@@ -104,7 +104,7 @@ export interface Databases {
   setReadOnly(name: string, readOnly: boolean, options?: CallOptions): Promise<DatabaseInfo>;
   /**
    * Makes deletes, restores, moves and replacing imports of a database fail with `FORBIDDEN`. SQL is not restricted.
-   * The `pages` right is enough, unless the database was unprotected. Requires feature level 6.
+   * The `pages` right is enough, unless the database was unprotected.
    *
    * @example
    * await db.databases.protect('acme');

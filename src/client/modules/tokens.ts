@@ -1,6 +1,5 @@
 /** The client of `db.tokens`. */
 
-import { QuorliteError } from '../../util/error.ts';
 import { hexOf } from '../../util/hex.ts';
 import type { Grant } from '../../wire/access/grant.ts';
 import { tokenId } from '../../wire/access/token-format.ts';
@@ -74,7 +73,7 @@ export function createTokens(
       const { storedKey, serverKey } = keysOfRandomToken(token);
       const verifier = Uint8Array.of(...storedKey, ...serverKey);
       const params = [name, tokenId(token)!, verifier, JSON.stringify(grant), ttlMs];
-      const entry = await send<TokenEntry>({ operation: CREATE, params }, options).catch(explain);
+      const entry = await send<TokenEntry>({ operation: CREATE, params }, options);
       return { ...entry, token };
     },
     async revoke(name, options) {
@@ -87,12 +86,4 @@ export function createTokens(
       return send({ operation: LIST, params: [prefix, after, limit] }, options);
     },
   };
-}
-
-/** Below feature level 4, `databases` is refused like a misspelt field. */
-function explain(error: QuorliteError): never {
-  if (error.code !== 'BAD_REQUEST' || !error.message.includes('field "databases"')) throw error;
-  throw new QuorliteError('NOT_SUPPORTED', 'a token with databases requires feature level 4', {
-    hint: 'no token was created; finish the upgrade of all nodes',
-  });
 }

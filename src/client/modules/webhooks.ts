@@ -41,7 +41,7 @@ export interface WebhookUpdate {
   readonly maxBodyBytes?: number | undefined;
 }
 
-/** A webhook and its delivery status, as listed by `Webhooks.list`. The optional fields need feature level 3. */
+/** A webhook and its delivery status, as listed by `Webhooks.list`. */
 export interface WebhookEntry {
   /** The webhook name. */
   readonly name: string;
@@ -83,8 +83,7 @@ export interface Webhooks {
   ): Promise<{ readonly index: number }>;
   /**
    * Rotates the secret of a webhook, or changes its position or body size. Every update also resumes a disabled
-   * webhook and ends a backoff. Returns the log index of the change. Throws `NOT_FOUND`, and `NOT_SUPPORTED` until
-   * all nodes run Quorlite 0.3 or newer.
+   * webhook and ends a backoff. Returns the log index of the change. Throws `NOT_FOUND`.
    *
    * @example
    * await db.webhooks.update('search', { secret, overlapMs: 3_600_000 });

@@ -38,7 +38,6 @@ export interface LockOptions {
 
 /** The database's write lock. Unless it is exclusive, it only prevents conflicts, and losing it is not an error. */
 export interface WriteLock {
-  /** False in a cluster below feature level 5, whatever was requested. */
   readonly isExclusive: boolean;
   /** Includes every write that precedes the lock. */
   readonly snapshot: Snapshot;

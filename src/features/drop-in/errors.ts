@@ -58,10 +58,7 @@ export function asFailure(error: unknown): unknown {
 
 /** For a connection that commits statements, and could do it if it committed pages. */
 export function needsPages(what: string, alternative: string): SqliteFailure {
-  return notReplicable(
-    what,
-    `${alternative}, or use a token with the pages right in a cluster of release 0.5`,
-  );
+  return notReplicable(what, `${alternative}, or use a token with the pages right`);
 }
 
 export function notReplicable(what: string, alternative: string): SqliteFailure {

@@ -2,11 +2,10 @@
 import type { Engine } from '../../../wasm/engine.ts';
 import { quotedName } from '../../sql/names.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
-import { asQuorliteError, QuorliteError } from '../../util/error.ts';
+import { asQuorliteError } from '../../util/error.ts';
 import { backoff } from '../../util/retry.ts';
 import { cleaningOperation } from '../../wire/cleaning.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
-import * as Since from '../../wire/since.ts';
 import { reportedName } from '../in-database.ts';
 import type { Node } from '../node.ts';
 import { type ChangedDefault, changedDefaults, hasChangedRows } from './changed-defaults.ts';
@@ -22,7 +21,6 @@ interface Pending {
   failure?: {
     readonly text: string;
     readonly count: number;
-    readonly level: number;
     readonly retryAt: number;
   };
 }
@@ -55,17 +53,13 @@ export class DefaultsKeeper {
   /** A database whose rows cannot be rewritten. */
   get problem(): { readonly database: DatabaseId; readonly text: string } | null {
     for (const [database, { failure }] of this.#pending)
-      if (failure?.level === this.#level) return { database, text: failure.text };
+      if (failure) return { database, text: failure.text };
     return null;
-  }
-
-  get #level(): number {
-    return this.#node.replica.stateMachine.level;
   }
 
   /** Continues the work, and returns the number of unfinished databases. A dry run writes nothing. */
   step(isDryRun: boolean): number {
-    if (isDryRun && this.#level >= Since.engineChanges) return 0;
+    if (isDryRun) return 0;
     if (!this.#isRunning && this.#pending.size > 0 && isLeading(this.#node)) {
       this.#isRunning = true;
       void this.#round(new LeaderWork(this.#node)).finally(() => {
@@ -78,8 +72,7 @@ export class DefaultsKeeper {
   async #round(work: LeaderWork): Promise<void> {
     for (const [id, pending] of [...this.#pending]) {
       const { failure, machine, columns } = pending;
-      if (failure?.level === this.#level && this.#node.now() < failure.retryAt) continue;
-      const level = this.#level;
+      if (failure && this.#node.now() < failure.retryAt) continue;
       try {
         for (; columns.length > 0; columns.shift()) await this.#keep(work, machine, columns[0]!);
         if (this.#pending.get(id) === pending) this.#pending.delete(id);
@@ -88,7 +81,7 @@ export class DefaultsKeeper {
         const text = problemText(machine, columns[0]!, asQuorliteError(error).message);
         const count = (failure?.count ?? 0) + 1;
         const retryAt = this.#node.now() + backoff(RETRY_MS, count);
-        pending.failure = { text, count, level, retryAt };
+        pending.failure = { text, count, retryAt };
         if (text !== failure?.text)
           this.#node.options.logger.warn('engine not switched yet', { reason: text });
       }
@@ -98,11 +91,8 @@ export class DefaultsKeeper {
   async #keep(work: LeaderWork, machine: StateMachine, column: ChangedDefault): Promise<void> {
     const { id } = machine.database;
     try {
-      for await (const step of rewriteSteps(column, (sql, params) => work.query(id, sql, params))) {
-        if (this.#level < Since.engineChanges)
-          throw new QuorliteError('NOT_SUPPORTED', `it needs feature level ${Since.engineChanges}`);
+      for await (const step of rewriteSteps(column, (sql, params) => work.query(id, sql, params)))
         await work.write(id, cleaningOperation(step));
-      }
     } catch (error) {
       // The application may have rewritten the rows itself.
       if (work.isAbandoned || hasChangedRows(machine, this.#target, column)) throw error;

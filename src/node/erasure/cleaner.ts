@@ -15,7 +15,6 @@ import type { DatabaseId } from '../../wire/databases.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { list, record, TEXT, UINT } from '../../wire/layout.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
-import * as Since from '../../wire/since.ts';
 import { reportedName } from '../in-database.ts';
 import type { Node } from '../node.ts';
 import { loadRun, type RunFile, saveRun } from '../space/last-run.ts';
@@ -77,7 +76,7 @@ export class Cleaner {
   consider(): void {
     const { replica, options } = this.#node;
     const { eraseMs } = options.limits;
-    if (this.#isRunning || eraseMs === 0 || replica.stateMachine.level < Since.erasure) return;
+    if (this.#isRunning || eraseMs === 0) return;
     const wallMs = options.platform.clock.wallMs();
     this.#last ??= loadRun(options.storage, FILE, { wallMs, hash: '', unerased: [] });
     if (!this.#isLeading) return;

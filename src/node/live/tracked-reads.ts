@@ -3,13 +3,11 @@
  * current.
  */
 
-import { asQuorliteError, badRequest, QuorliteError } from '../../util/error.ts';
+import { asQuorliteError, badRequest, type QuorliteError } from '../../util/error.ts';
 import { type DatabaseId, MAIN_ID } from '../../wire/databases.ts';
-import { releaseOf } from '../../wire/feature-level.ts';
 import { CACHED, LIVE, withHead } from '../../wire/live.ts';
 import { MeteredReader, STATEMENT_OVERHEAD_BYTES } from '../../wire/metered-reader.ts';
 import { valuesText } from '../../wire/row-diff.ts';
-import * as Since from '../../wire/since.ts';
 import { type Params, readParams, toSqlParams } from '../../wire/value.ts';
 import type { Callback, QueryRequest, QueryResult } from '../contract.ts';
 import { ADMIN } from '../pools.ts';
@@ -35,10 +33,6 @@ export class TrackedReads {
   run(request: QueryRequest, done: Callback<QueryResult>): () => void {
     try {
       const { database = MAIN_ID } = request;
-      if (this.#deps.stateMachine(database).level < Since.liveQueries) {
-        const what = `${request.sql} needs ${releaseOf(Since.liveQueries)} on all nodes`;
-        throw new QuorliteError('NOT_SUPPORTED', what);
-      }
       const [sql, encoded, version, wait] = argumentsOf(request);
       const params = readParams(new MeteredReader(STATEMENT_OVERHEAD_BYTES, encoded));
       const query = { database, sql, params: toSqlParams(params as Params) };

@@ -135,7 +135,7 @@ export class CacheTouches {
 
   #bytesToTouch(database: DatabaseId, cache: string, key: string): number {
     const { stateMachine, stopped } = this.#node.replica;
-    if (stopped || stateMachine.level < this.#caches.operation.since) return 0;
+    if (stopped) return 0;
     const own = database ? stateMachine.databases.get(database) : stateMachine.main;
     if (own === undefined) return 0;
     const room = (this.#caches.isShared

@@ -11,12 +11,10 @@ import type { LogIndex } from '../../wire/entry.ts';
 import type { MemberInfo } from '../../wire/membership.ts';
 import { ERASE } from '../../wire/modules/erasures.ts';
 import type { Operation } from '../../wire/operation.ts';
-import type { CommandOutcome, OperationResult } from '../../wire/result.ts';
-import * as Since from '../../wire/since.ts';
+import type { CommandOutcome } from '../../wire/result.ts';
 import { ERASING_HEAD, HAS_UPLOADS } from '../../wire/upload.ts';
 import type { BackupEntry } from '../backup-contract.ts';
 import type { Callback, NodeService } from '../contract.ts';
-import { levelsOf } from '../members/feature-levels.ts';
 import type { Node } from '../node.ts';
 import type { KnownObserver } from '../observers/known-observers.ts';
 import { writeOf } from '../writes/encode-command.ts';
@@ -36,13 +34,6 @@ const STEP_MS = 86_400_000;
 /** Timeout for a member to report its size, and to apply its next entry while it is not busy. */
 const RESPONSE_MS = 10_000;
 const POLL_MS = 50;
-/** Finds a table that VACUUM renumbers below feature level 4, if there is a virtual table that may store its rowids. */
-const RENUMBERED = `SELECT name FROM sqlite_schema AS t
-  WHERE type = 'table' AND rootpage > 0 AND name NOT GLOB 'sqlite_*' AND name NOT GLOB 'quorlite_*'
-    AND EXISTS (SELECT 1 FROM sqlite_schema WHERE type = 'table' AND rootpage = 0)
-    AND NOT EXISTS (SELECT 1 FROM pragma_index_list(t.name))
-    AND NOT EXISTS (SELECT 1 FROM pragma_table_info(t.name) WHERE pk)
-  LIMIT 1`;
 
 const UNFINISHED_CHANGE =
   'files from before its change of encryption are still in use; retry later';
@@ -197,13 +188,6 @@ export class Compaction {
       askAll('after', index, takeBackup);
     };
     const reclaim = (): void => {
-      if (replica.stateMachine.level < Since.erasure) {
-        const message =
-          'below feature level 5, the results that are stored for retries stay until they expire, and observers are not reached';
-        retained.push({ kind: 'results', message });
-        compactMembers(replica.stateMachine.applied.index);
-        return;
-      }
       this.#run({ op: 'call', code: ERASE.code, params: [] }, (outcome) => {
         if (outcome.ok) erasedAt = outcome.index;
         else note('erasing the stored results', outcome.error);
@@ -226,9 +210,9 @@ export class Compaction {
         report.error ||= `deleted data was not erased: ${message}`;
       };
       this.#cleanTables(retained, keeps, () =>
-        this.#vacuum((error) => {
-          if (error === null) return reclaim();
-          note('VACUUM', error);
+        this.#run({ op: 'execute', sql: 'VACUUM', slow: true }, (outcome) => {
+          if (outcome.ok) return reclaim();
+          note('VACUUM', outcome.error);
           skipVacuum();
         }),
       );
@@ -260,10 +244,6 @@ export class Compaction {
       }
       done();
     };
-    if (this.#node.replica.stateMachine.level < Since.erasure) {
-      done();
-      return;
-    }
     this.#run({ op: 'execute', sql: HAS_UPLOADS }, (found) => {
       if (found.ok && found.result.type === 'statement' && found.result.result.rows?.length)
         this.#run({ op: 'upload', head: ERASING_HEAD, writes: [] }, finish);
@@ -307,7 +287,7 @@ export class Compaction {
       if (!found.ok)
         retained.push({ kind: 'table', message: 'virtual tables and statistics were not checked' });
       const rows = found.ok && found.result.type === 'statement' ? found.result.result.rows : [];
-      clean(rows?.map((row) => cleanupOf(row, this.#node.replica.stateMachine.level)) ?? []);
+      clean(rows?.map(cleanupOf) ?? []);
     });
   }
 
@@ -328,39 +308,17 @@ export class Compaction {
     step();
   }
 
-  #vacuum(done: (error: Error | null) => void): void {
-    const execute = (sql: string, next: (result: OperationResult) => void): void =>
-      this.#run({ op: 'execute', sql, slow: true }, (outcome) =>
-        outcome.ok ? next(outcome.result) : done(outcome.error),
-      );
-    const run = (): void => execute('VACUUM', () => done(null));
-    if (this.#node.replica.stateMachine.level >= Since.vacuumKeepsRowids) {
-      run();
-      return;
-    }
-    execute(RENUMBERED, (found) => {
-      const table = found.type === 'statement' ? found.result.rows?.[0]?.[0] : undefined;
-      if (table === undefined) return run();
-      const message = `it was not run, because it would change the rowids of table ${table}, to which a full-text or R-Tree index may refer; raise the feature level to 4, or create any index on that table`;
-      done(new QuorliteError('NOT_SUPPORTED', message));
-    });
-  }
-
   #askMember({ replica }: MemberInfo, index: LogIndex | null, done: Callback<MemberResult>): void {
     const { self, peers, requests } = this.#node;
     const request = { index, database: this.#database };
-    const hello = peers.connected(replica)?.peer.hello;
+    const isReachable = peers.connected(replica)?.peer.hello !== undefined;
     if (replica === self) compactMember(this.#node, request, done);
-    else if (hello === undefined) done(new QuorliteError('NOT_READY', 'it is unreachable'), null);
-    else if (levelsOf(hello)[1] < Since.maintenanceRequests) {
-      done(new QuorliteError('NOT_SUPPORTED', 'it does not support feature level 3'), null);
-    } else {
+    else if (!isReachable) done(new QuorliteError('NOT_READY', 'it is unreachable'), null);
+    else {
       const timeoutMs = index === null ? RESPONSE_MS : STEP_MS;
-      requests.ask(replica, { op: 'compact', ...request }, timeoutMs, (error, result) => {
-        if (typeof result !== 'number') return done(error, result as MemberResult | null);
-        const holders = index === null ? [] : ['releases before 0.5 do not erase their log'];
-        done(null, { bytes: result, holders, observers: [] });
-      });
+      requests.ask(replica, { op: 'compact', ...request }, timeoutMs, (error, result) =>
+        done(error, result as MemberResult | null),
+      );
     }
   }
 }

@@ -10,7 +10,6 @@ import { USAGE_TABLE } from '../../wire/action-tables.ts';
 import type { CleaningStep } from '../../wire/cleaning.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
 import { JOURNAL } from '../../wire/import-steps.ts';
-import * as Since from '../../wire/since.ts';
 import type { SqlValue } from '../../wire/value.ts';
 import type { Retained } from './contract.ts';
 
@@ -34,10 +33,7 @@ export function stepKindOf(module: string | undefined): CleaningStep['kind'] | u
 }
 
 /** For a row of `SPECIAL_TABLES`: the statement or first step that erases those parts, if any, and the finding if it does not run. */
-export function cleanupOf(
-  [table, sql]: readonly SqlValue[],
-  level: number,
-): {
+export function cleanupOf([table, sql]: readonly SqlValue[]): {
   readonly sql?: string;
   readonly step?: CleaningStep;
   readonly retained?: Retained;
@@ -64,9 +60,7 @@ export function cleanupOf(
   const left = retained(`the virtual table ${name} may hold parts of deleted rows; rebuild it`);
   const kind = stepKindOf(module);
   if (kind === undefined) return { checked: [String(table), module] };
-  if (level >= Since.erasure) return { step: { kind, table: String(table) }, retained: left };
-  if (module !== 'fts5') return { retained: left };
-  return { sql: `INSERT INTO ${name} (${name}) VALUES ('optimize')`, retained: left };
+  return { step: { kind, table: String(table) }, retained: left };
 }
 
 /** What may still hold rows of the compacted database, or of deleted ones. */

@@ -13,7 +13,6 @@ import type { ClusterSettings } from '../../state-machine/settings/settings.ts';
 import { engineLimits } from '../../state-machine/settings/state.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
 import { STAGED } from '../../wire/import-steps.ts';
-import * as Since from '../../wire/since.ts';
 import { ChangedDatabases } from '../database-watchers.ts';
 import { reportedName } from '../in-database.ts';
 import type { Node } from '../node.ts';
@@ -61,7 +60,7 @@ export class PlannerStatistics {
     const { autoAnalyzeBytes } = options.limits;
     // Entries of earlier terms are not new writes.
     const isLeading = raft.role === 'leader' && stateMachine.applied.term === raft.term;
-    if (!isLeading || stateMachine.level < Since.autoAnalyze || autoAnalyzeBytes === 0) {
+    if (!isLeading || autoAnalyzeBytes === 0) {
       this.#main.reset();
       this.#changed.stop();
       return;

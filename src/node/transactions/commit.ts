@@ -8,7 +8,6 @@ import {
   FLAG_ANY_ID,
   FLAG_ENTRY_TIME,
 } from '../../state-machine/interactive/transcript.ts';
-import * as Since from '../../wire/since.ts';
 import type { Transaction } from './holder.ts';
 import type { Host } from './host.ts';
 
@@ -31,10 +30,8 @@ export interface Commit {
 
 export function encodeCommit(commit: Commit, replica: Host['replica']): Uint8Array {
   const { transaction, isSlow, isOvertaken, takesAnyIds } = commit;
-  // Below level 4, this is the closest that a transcript gets to the time of its entry.
   if (isOvertaken) restamp(transaction, replica.proposals.wall());
-  const mayMove = isOvertaken && replica.stateMachine.level >= Since.commitTime;
-  const flags = mayMove ? FLAG_ENTRY_TIME | (takesAnyIds ? FLAG_ANY_ID : 0) : 0;
+  const flags = isOvertaken ? FLAG_ENTRY_TIME | (takesAnyIds ? FLAG_ANY_ID : 0) : 0;
   const { seed, transcript, fence } = transaction;
   return encodeTranscript(seed, transcript, isSlow, flags, fence);
 }

@@ -6,7 +6,6 @@ import type { ClusterSettings } from '../../state-machine/settings/settings.ts';
 import { must, unreachable } from '../../util/assert.ts';
 import { amendError, asQuorliteError, type QuorliteError } from '../../util/error.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
-import * as Since from '../../wire/since.ts';
 import { transactionEnded } from '../../wire/transaction-steps.ts';
 import type { PendingWrite } from '../writes/pending-write.ts';
 import { isLeaderChange } from '../writes/write-errors.ts';
@@ -63,8 +62,7 @@ export class Executor {
     this.#transitions = new Transitions({
       limits: options.limits,
       mustConfirmTokens: hooks.confirmTokens !== undefined,
-      hasLongWrites: () =>
-        replica.stateMachine.level >= Since.longWrites && engine().capabilities.stepLimit,
+      hasLongWrites: () => engine().capabilities.stepLimit,
       isShuttingDown: () => host.shuttingDown,
       turnOf: (transaction, statement) => this.turns.admit(transaction, statement),
     });

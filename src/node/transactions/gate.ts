@@ -421,7 +421,7 @@ export class TransactionGate implements WriteGate {
     // Its statement or result may be crossing a slow link between nodes.
     if (timeouts.movingLink(holder.steps.origin)?.bytesPerSecond)
       this.#executor.send(holder, { type: 'heard' });
-    const outlivesNode = holder.kind === 'lock' && holder.record !== 'unsupported';
+    const outlivesNode = holder.kind === 'lock';
     const why =
       shuttingDown && holder.state.name !== 'beginning' && !outlivesNode
         ? transactionEnded('the node that runs it is shutting down')

@@ -8,7 +8,6 @@ import { type IdSupply, noSupply } from '../../state-machine/sequences/id-ranges
 import { type Command, SEED_BYTES } from '../../wire/command.ts';
 import type { HeldLock } from '../../wire/held-lock.ts';
 import { FLAG_SLOW } from '../../wire/operation.ts';
-import * as Since from '../../wire/since.ts';
 import * as Steps from '../../wire/transaction-steps.ts';
 import type { Claim } from '../pools.ts';
 import type { PendingWrite } from '../writes/pending-write.ts';
@@ -118,8 +117,8 @@ export class BareLock extends Common {
   /** For the transaction that replaces it if a statement arrives. Null if it was restored from its record. */
   readonly terms: Terms | null;
   readonly isExclusive: boolean;
-  /** The state of its replicated record. Below feature level 5, it cannot have one. */
-  record: 'unsupported' | 'none' | 'pending' | 'stored';
+  /** The state of its replicated record. */
+  record: 'none' | 'pending' | 'stored';
   /** Whether it has outlasted a commit. */
   isKept: boolean = false;
   /** The time that its driver has reported as work. It does not count towards the node's `transactionMs`. */
@@ -127,10 +126,9 @@ export class BareLock extends Common {
 
   constructor(identity: Identity, terms: Terms | null, isExclusive: boolean) {
     super(identity);
-    const isSupported = identity.machine.level >= Since.durableWriteLocks;
     this.terms = terms;
-    this.isExclusive = isExclusive && isSupported;
-    this.record = terms === null ? 'stored' : isSupported ? 'none' : 'unsupported';
+    this.isExclusive = isExclusive;
+    this.record = terms === null ? 'stored' : 'none';
   }
 
   get isRestored(): boolean {
@@ -159,8 +157,6 @@ export class Transaction extends Common {
   turn: Turn | null = null;
   /** Whether it lost the lock because its turn took too long. */
   hasOverrun: boolean = false;
-  /** Whether one of its statements has read the time. */
-  hasReadClock: boolean = false;
   /** Its commit goes through the log. */
   needsLog: boolean = false;
 
@@ -190,9 +186,7 @@ export function newHolder(begin: Request, given: Admission, random: Uint8Array):
   const has = (flag: number): boolean => (flags & flag) !== 0;
   const isBare = Steps.isLockOnly(action, flags);
   const ticket = random.slice(SEED_BYTES).reduce((ticket, byte) => ticket * 256 + byte, 1);
-  // From level 3 on, every future leader supports pipelining.
-  const isPipelined = has(Steps.FLAG_PIPELINED) && machine.level >= Since.pipelinedTransactions;
-  const steps = new Sequencer(begin.write, number, isPipelined);
+  const steps = new Sequencer(begin.write, number, has(Steps.FLAG_PIPELINED));
   const idleMs = Math.min(given.maxIdleMs, isBare ? LOCK_IDLE_MS : Infinity);
   const maxIdleMs = Steps.idleLimitMs(flags, idleMs);
   const user = subject ? `sub:${subject}` : claim.owner;

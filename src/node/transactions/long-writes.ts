@@ -34,7 +34,6 @@ import {
 } from '../../wire/command.ts';
 import { type DatabaseId, MAIN_ID } from '../../wire/databases.ts';
 import { isImportRequest, isUserWrite, Op, operationIsSlow } from '../../wire/operation.ts';
-import * as Since from '../../wire/since.ts';
 import type { WriteOrder } from '../../wire/write-order.ts';
 import { reportedName } from '../in-database.ts';
 import { lowestCpuMs } from '../members/cpu-limit.ts';
@@ -259,8 +258,7 @@ export class LongWrites {
   #promote(write: PendingWrite): void {
     this.add(write);
     const job = this.#jobs[0]!;
-    const { level, sessions } = this.#host.replica.stateMachine;
-    if (level < Since.writeOrder) return;
+    const { sessions } = this.#host.replica.stateMachine;
     const { session, sequence } = job.command;
     const skipped = sessions.unresolvedBefore(session, sequence, write.database);
     if (skipped.length > 0) job.order = { predecessor: 0, skipped };
@@ -430,14 +428,10 @@ export class LongWrites {
     );
   }
 
-  /**
-   * An abandoned write stays deferred, as after a change of leader, so its retry starts a new trial. At feature levels
-   * that could not keep that retry in order, the write fails instead.
-   */
+  /** An abandoned write stays deferred, as after a change of leader, so its retry starts a new trial. */
   #stop(job: Job): void {
-    const keepsOrder = this.#host.replica.stateMachine.level >= Since.writeOrder;
-    if (job.failure === null && keepsOrder) this.#finish(job, 'ABORTED');
-    else this.#resolve(job, { error: job.failure ?? abandoned() });
+    if (job.failure === null) this.#finish(job, 'ABORTED');
+    else this.#resolve(job, { error: job.failure });
   }
 
   #resolve(job: Job, resolution: Resolution, trialMs: number = 0): void {
@@ -449,9 +443,7 @@ export class LongWrites {
     job.failure = isLong ? null : resolution.error;
     if (isLong) for (const write of job.writes) write.attempts++;
     else this.#discard?.();
-    const mayBeRefused =
-      this.#machine.database.readOnly || this.#machine.level >= Since.engineChanges;
-    const isExempt = isLong && isMaintenance(job) && mayBeRefused;
+    const isExempt = isLong && isMaintenance(job);
     const extras = {
       database: command.database,
       resolution,
@@ -505,13 +497,6 @@ function overCpuLimit(reason: string): QuorliteError {
     sqliteCode: 'SQLITE_INTERRUPT',
     hint: 'send it in smaller pieces, or raise limits.cpu_ms and QUORLITE_CPU_MS of the Durable Objects; if no member is one, raise the cluster setting cpuMs',
   });
-}
-
-function abandoned(): QuorliteError {
-  return new QuorliteError(
-    'ABORTED',
-    'the caller aborted this long write or timed out, and nothing was applied',
-  );
 }
 
 function isMaintenance({ command }: Job): boolean {

@@ -30,7 +30,6 @@ import { ByteReader, malformed } from '../../wire/bytes.ts';
 import { encodeLockGrant, encodePipelining } from '../../wire/control-results.ts';
 import { COMMIT_CODE, FLAG_DISTINCT, Op } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
-import * as Since from '../../wire/since.ts';
 import { OUTSIDE_UTC } from '../../wire/time-zone-mark.ts';
 import {
   FLAG_KEEP_LOCK,
@@ -257,8 +256,7 @@ export class Transitions {
     const startsConcurrently = holder.draft !== null && holder.snapshot === null;
     if (startsConcurrently) {
       holder.startedAt = this.#now;
-      // A turn that a write overtakes must be able to commit at the time of its entry.
-      if (holder.machine.level >= Since.commitTime) holder.turn = this.#facts.turnOf(holder, bytes);
+      holder.turn = this.#facts.turnOf(holder, bytes);
       if (holder.turn !== null) return awaitLock(holder, work);
     }
     const mustConfirmToken = holder.scope !== '' && this.#facts.mustConfirmTokens;
@@ -304,12 +302,6 @@ export class Transitions {
       if (transaction.mode === 'readonly') return this.#idle(transaction, cannotWrite());
       return awaitLock(transaction, work);
     }
-    transaction.hasReadClock ||= result.hasReadClock;
-    const { draft, hasReadClock, needsLog } = transaction;
-    // Below level 4 a commit cannot take the time of its entry, so only the lock keeps times in commit order.
-    const mayStoreTime = hasReadClock && (needsLog || result.hasWritten);
-    const needsLock = draft !== null && mayStoreTime && snapshot.level < Since.commitTime;
-    if (needsLock) return awaitLock(transaction, work);
     work.statement.digest = result.digest;
     work.statement.anyIdDigest = result.anyIdDigest;
     // Reads of uncommitted transactions are valid only if the log confirms them.

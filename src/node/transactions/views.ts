@@ -30,7 +30,6 @@ import { tablesPart } from '../../wire/access/scope.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
 import { readLongOutcome } from '../../wire/long-result.ts';
-import * as Since from '../../wire/since.ts';
 import { type OpenMachineOptions, threadOf } from '../open-machine.ts';
 import type { Transaction } from './holder.ts';
 import { longWriteSteps } from './long-writes.ts';
@@ -172,7 +171,7 @@ class Lane {
     const past = needsAll ? transcript.slice(draft?.statements) : transaction.settings;
     if (draft) draft.reruns += past.length;
     const slow = budget.slow || this.#thread !== undefined;
-    const mayBeLong = level >= Since.longWrites && holdsLock && this.#thread !== undefined;
+    const mayBeLong = holdsLock && this.#thread !== undefined;
     const longSteps = mayBeLong ? longWriteSteps(settings, pages.pageCount) : settings.slowSteps;
     const steps = Math.min(budget.isBrief ? settings.hardSteps : longSteps, budget.maxSteps);
     return {

@@ -2,15 +2,10 @@
 
 import type { SharingDefinition } from '../../client/contract.ts';
 import { createEmbeddedClient } from '../../client/embedded.ts';
-import {
-  type MigrationTarget,
-  needsLevel,
-  requireMigrationLevel,
-} from '../../client/migration-level.ts';
 import { checkMigrations } from '../../client/writes.ts';
 import { findInvalidated } from '../../features/devices/sharing/client/invalidated.ts';
 import { canonicalJson, onlyExtends } from '../../features/devices/sharing/definition/versions.ts';
-import type { NodeService } from '../../node/contract.ts';
+import type { NodeService, QueryResult } from '../../node/contract.ts';
 import { writeOf } from '../../node/writes/encode-command.ts';
 import { restarting } from '../../util/deadline.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
@@ -141,9 +136,7 @@ async function succeeds(
 }
 
 async function schemaVersionOf(service: NodeService): Promise<unknown> {
-  const result = await targetOf(service)
-    .query('PRAGMA schema_version')
-    .catch(() => null);
+  const result = await query(service, 'PRAGMA schema_version').catch(() => null);
   return result?.rows[0]?.[0];
 }
 
@@ -161,10 +154,8 @@ async function logInvalidated({ service, platform, logger }: ObjectNode): Promis
 }
 
 async function applyList(service: NodeService, migrations: readonly Migration[]): Promise<void> {
-  const target = targetOf(service);
-  const applied = await appliedIds(target);
+  const applied = await appliedIds(service);
   if (migrations.every(({ id }) => applied.has(id))) return;
-  if (migrations.some(needsLevel)) await requireMigrationLevel(migrations, target);
   await new Promise<void>((resolve, reject) => {
     service.write({ ...LIMITS, ...writeOf({ op: 'migrate', migrations }) }, (outcome) =>
       outcome.ok ? resolve() : reject(outcome.error),
@@ -178,9 +169,8 @@ async function applySharing(
   sharing: SharingDefinition,
   isMigrated: boolean,
 ): Promise<void> {
-  const target = targetOf(service);
-  const exists = (await target.query(HAS_SHARING)).rows.length > 0;
-  const [version, stored] = (exists && (await target.query(READ_SHARING)).rows[0]) || [];
+  const exists = (await query(service, HAS_SHARING)).rows.length > 0;
+  const [version, stored] = (exists && (await query(service, READ_SHARING)).rows[0]) || [];
   // `share` would not write either, but its checks would slow every wake.
   if (stored === canonicalJson(sharing)) return;
   // A rollback cannot lower the version, because devices may have queued calls under the higher one.
@@ -204,22 +194,19 @@ async function applySharing(
   for (const warning of warnings) logger.warn('sharing definition', { warning });
 }
 
-async function appliedIds(target: MigrationTarget): Promise<Set<unknown>> {
-  const tables = await target.query(
+async function appliedIds(service: NodeService): Promise<Set<unknown>> {
+  const tables = await query(
+    service,
     "SELECT 1 FROM sqlite_schema WHERE name = 'quorlite_migrations'",
   );
   if (tables.rows.length === 0) return new Set();
-  return new Set((await target.query('SELECT id FROM quorlite_migrations')).rows.flat());
+  return new Set((await query(service, 'SELECT id FROM quorlite_migrations')).rows.flat());
 }
 
-function targetOf(service: NodeService): MigrationTarget {
-  return {
-    status: async () => service.status(),
-    query: (sql) =>
-      new Promise((resolve, reject) => {
-        service.query({ ...LIMITS, sql, consistency: 'linearizable' }, (error, result) =>
-          result ? resolve(result) : reject(error),
-        );
-      }),
-  };
+function query(service: NodeService, sql: string): Promise<QueryResult> {
+  return new Promise((resolve, reject) => {
+    service.query({ ...LIMITS, sql, consistency: 'linearizable' }, (error, result) =>
+      result ? resolve(result) : reject(error),
+    );
+  });
 }

@@ -2,12 +2,11 @@
  * Checks that an operation is well-formed without creating its strings, of which it may have a
  * hundred thousand.
  */
-import { ByteReader, refuseInvalidUtf8, SQL_TEXT } from '../../wire/bytes.ts';
+import { ByteReader, refuseInvalidUtf8 } from '../../wire/bytes.ts';
 import { HELD_LOCK } from '../../wire/held-lock.ts';
 import { HOLD } from '../../wire/modules/locks/fencing.ts';
-import { type DecodedStatement, isStep, lockOffset, Op } from '../../wire/operation.ts';
+import { type DecodedStatement, lockOffset, Op } from '../../wire/operation.ts';
 import { readOperation, readStatement, readTransaction } from '../../wire/operation-reader.ts';
-import { decodeStep } from '../../wire/transaction-steps.ts';
 import { readParams } from '../../wire/value.ts';
 import { type Features, featureOperationAt } from '../features.ts';
 
@@ -65,27 +64,6 @@ export class ValidatingReader extends ByteReader {
   override wholeText(): string {
     return this.text();
   }
-}
-
-/** The SQL strings of at least `minBytes` in a well-formed operation or transaction step. */
-export function longSqlOf(body: Uint8Array, minBytes: number): string[] {
-  const found: string[] = [];
-  class Collector extends ValidatingReader {
-    override text(label?: string): string {
-      const { at } = this;
-      const length = this.uint();
-      if (label === SQL_TEXT && length >= minBytes)
-        found.push(new ByteReader(this.bytes, at).text());
-      this.skip(length);
-      return '';
-    }
-  }
-  if (!isStep(body[0])) readOperation(new Collector(body));
-  else {
-    const { statement } = decodeStep(body);
-    if (statement !== undefined) new Collector(statement).text(SQL_TEXT);
-  }
-  return found;
 }
 
 function isAscii(bytes: Uint8Array, from: number, to: number): boolean {

@@ -54,8 +54,6 @@ export async function checkLimits(
     );
     for (const info of listed) warnOfExcess(output, info);
   } catch (error) {
-    // A cluster below feature level 4 has no catalog.
-    if ((error as QuorliteError).code !== 'NOT_SUPPORTED')
-      output.note(`the limits were not checked: ${reasonOf(error)}`, 'warn');
+    output.note(`the limits were not checked: ${reasonOf(error)}`, 'warn');
   }
 }

@@ -115,7 +115,7 @@ export interface Incoming extends Arriving {
 /** A cluster and one of its databases. */
 export interface MoveFacts {
   readonly engine: string;
-  /** The feature level. Release 0.5 omits it. */
+  /** The feature level. Only the CLI of release 0.7 reads it, and `hasShortKeys`. */
   readonly level?: number;
   /** Whether the database has records or a horizon of short idempotency keys. */
   readonly hasShortKeys?: boolean;

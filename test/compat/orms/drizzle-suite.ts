@@ -88,6 +88,15 @@ export function testDrizzle(project: Project, version: DrizzleVersion): void {
       expect(await names()).toEqual(['b', 'z']);
     });
 
+    test('LIMIT counts rows, also if a column named _rowid_ has equal values', async () => {
+      await project.client.execute('ALTER TABLE users ADD COLUMN _rowid_ DEFAULT 0');
+      await add(db, 'a', 'b', 'c');
+      await db.delete(users).orderBy(users.name).limit(1);
+      expect(await names()).toEqual(['b', 'c']);
+      await db.batch([db.update(users).set({ name: 'z' }).orderBy(users.name).limit(1)]);
+      expect(await names()).toEqual(['z', 'c']);
+    });
+
     test("errors have SQLite's names", async () => {
       const error = await add(db, 'a', 'a').catch((thrown) => thrown);
       expect(error).toBeInstanceOf(DrizzleQueryError);

@@ -62,6 +62,21 @@ test('returns ids, row counts, values and SQLite error codes', async () => {
   ).toEqual([{ name: 'b' }]);
 });
 
+test('LIMIT counts rows, also if a column named _rowid_ has equal values', async () => {
+  await sql`CREATE TABLE t (x, _rowid_)`.execute(db);
+  await sql`INSERT INTO t VALUES (1, 0), (2, 0), (3, 0)`.execute(db);
+  const own = db.withTables<{ t: { x: number } }>();
+  const deleted = await own.deleteFrom('t').orderBy('x').limit(1).executeTakeFirst();
+  expect(deleted.numDeletedRows).toBe(1n);
+  await own
+    .transaction()
+    .execute((trx) => trx.updateTable('t').set({ x: 4 }).orderBy('x').limit(1).execute());
+  expect(await own.selectFrom('t').select('x').orderBy('x').execute()).toEqual([
+    { x: 3 },
+    { x: 4 },
+  ]);
+});
+
 test('blobs are buffers', async () => {
   const query = db.selectNoFrom(sql`x'ff'`.as('blob'));
   const rows = await query.execute();

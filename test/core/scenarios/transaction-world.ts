@@ -2,14 +2,14 @@
  * The transitions of transactions and one real write lock, driven by the commands of a transcript. It prints every
  * change of state and every effect. The transcript supplies the results of effects, apart from those of the lock.
  *
- *     set level=N | follower | noLongWrites              before the first begin
+ *     set follower | noLongWrites                        before the first begin
  *     set shuttingDown
  *     turns [blocking] | endTurn A                       concurrent transactions take turns from now on
  *     begin A MODE|lock|exclusive [pipelined] [forwarded] [token]      repeating it sends a duplicate
  *     statement A NUMBER SQL
  *     commit A NUMBER [unreadIds] | operation A [keep] | rollback A | heard A | disconnect A
  *     snapshot A | token A | wake A | expire A | recorded A
- *     ran A [wrote] [clock] [needsLock] [fails] [bytes=N]
+ *     ran A [wrote] [needsLock] [fails] [bytes=N]
  *     left A [kept] [slow]
  *     write | apply | reserve | unreserve                a plain write, the log, and long writes
  *     pass MS                                            advances the clock, and checks all holders
@@ -133,17 +133,13 @@ export class TransactionWorld {
     const request = requestOf({ id, ...fields }, words.includes('token') ? 'token' : '');
     if (words.includes('forwarded')) request.write.deadline = Infinity;
     const known = this.#holders.get(id);
-    const holder = known ?? holderOf(request, this.#database, this.#now, this.#level);
+    const holder = known ?? holderOf(request, this.#database, this.#now);
     this.#holders.set(id, holder);
     this.#send(holder, known ? { type: 'step', request } : { type: 'begin' });
   }
 
-  get #level(): number {
-    return [3, 5].find((level) => this.#settings.has(`level=${level}`)) ?? 4;
-  }
-
   #snapshot(): FakeSnapshot {
-    return fakeSnapshot(this.#index, this.#level);
+    return fakeSnapshot(this.#index);
   }
 
   #enqueue(line: string): void {
@@ -225,7 +221,6 @@ function resultOf(words: readonly string[]): ViewResult {
     digest: 0,
     anyIdDigest: 0,
     hasWritten: words.includes('wrote'),
-    hasReadClock: words.includes('clock'),
     isSetting: false,
   };
 }

@@ -24,7 +24,6 @@ import {
 import { type TableScope, tableScopeOf, writtenTablesOf } from '../../../wire/access/scope.ts';
 import { MAINTENANCE_STEPS } from '../../../wire/command.ts';
 import { type DatabaseId, MAIN_ID } from '../../../wire/databases.ts';
-import * as Since from '../../../wire/since.ts';
 import type { ResultTable } from '../../json/response-budget.ts';
 import type { Holder, Lifetime } from '../contract.ts';
 import type { ApiPools } from '../pools.ts';
@@ -158,18 +157,15 @@ export class Guard {
     return Math.max(steps, this.context.service.settings()['hardSteps']!);
   }
 
-  /** Whether its writes have only the ordinary budget. The log carries `writeSteps` from feature level 3. */
+  /** Whether its writes have only the ordinary budget. */
   get isBrief(): boolean {
     const { timeMs, writeSteps } = this.limits;
-    if (writeSteps === undefined) return timeMs !== undefined;
-    return (this.context.service.inside?.replica.clusterLevel ?? 1) < Since.longWrites;
+    return timeMs !== undefined && writeSteps === undefined;
   }
 
   /** The `subject` of its idempotency keys. It is a hash, so that the log does not name the user. */
   get keySubject(): string | undefined {
     if (this.holder.kind !== 'jwt') return undefined;
-    const level = this.context.service.inside?.replica.clusterLevel ?? 1;
-    if (level < Since.subjectKeys) return undefined;
     return hexOf(sha256(new TextEncoder().encode(this.holder.name)).subarray(0, 16));
   }
 

@@ -7,11 +7,10 @@ import type { NodeService, WriteRequest } from '../../../node/contract.ts';
 import { ADMIN } from '../../../node/pools.ts';
 import { operationBytes } from '../../../node/writes/encode-command.ts';
 import { QuorliteError } from '../../../util/error.ts';
-import { editsOnly, hasRight } from '../../../wire/access/grant.ts';
+import { hasRight } from '../../../wire/access/grant.ts';
 import { tableScopeOf } from '../../../wire/access/scope.ts';
 import { ByteReader, ByteWriter } from '../../../wire/bytes.ts';
 import { CLUSTER_SHARE, type DatabaseId, MAIN_ID } from '../../../wire/databases.ts';
-import { releaseOf } from '../../../wire/feature-level.ts';
 import { readLoggedStatements } from '../../../wire/logged-statements.ts';
 import {
   MAX_OVERHEAD_PER_BYTE,
@@ -31,7 +30,6 @@ import {
 } from '../../../wire/operation.ts';
 import { readOperation, readStatement, readTransaction } from '../../../wire/operation-reader.ts';
 import { type CommandOutcome, failureOf, type OperationResult } from '../../../wire/result.ts';
-import * as Since from '../../../wire/since.ts';
 import {
   decodeStep,
   FLAG_WORKING,
@@ -295,8 +293,7 @@ function admitStep(guard: Guard, step: Uint8Array): Uint8Array {
     checkDecodedSize(statement ?? NOTHING, STATEMENT_OVERHEAD_BYTES, readStatement);
   }
   const { id, kind, name } = guard.holder;
-  const level = guard.context.service.inside?.replica.clusterLevel ?? 1;
-  const subject = kind === 'jwt' && level >= Since.beginSubjects ? name : undefined;
+  const subject = kind === 'jwt' ? name : undefined;
   return ownedStep(step, id, mayWrite, guard.isBrief, guard.grant.begin, subject);
 }
 
@@ -334,24 +331,6 @@ function checkBounds(guard: Guard, operation: Uint8Array, isSlow: boolean): void
       'FORBIDDEN',
       'a token with a timeMs limit cannot run slow writes or migrations',
       { hint: 'use a token that also has a writeSteps limit' },
-    );
-  }
-  if (!guard.writeScope) return;
-  const level = guard.context.service.inside?.replica.clusterLevel ?? 1;
-  if (level < Since.editRight && editsOnly(guard.grant)) {
-    throw new QuorliteError(
-      'NOT_SUPPORTED',
-      `the edit right requires ${releaseOf(Since.editRight)} on all nodes`,
-      {
-        hint: 'finish the upgrade, so that the cluster reaches feature level 3',
-      },
-    );
-  }
-  // Older nodes cannot decode a command with a scope.
-  if (level < Since.scopes) {
-    throw new QuorliteError(
-      'NOT_SUPPORTED',
-      `a write with a restricted token requires ${releaseOf(Since.scopes)} on all nodes`,
     );
   }
 }

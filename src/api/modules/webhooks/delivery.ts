@@ -30,7 +30,6 @@ import { backoff } from '../../../util/retry.ts';
 import { type DatabaseId, MAIN_ID } from '../../../wire/databases.ts';
 import { CHANGES } from '../../../wire/modules/changes/operations.ts';
 import { TRIED } from '../../../wire/modules/webhooks.ts';
-import * as Since from '../../../wire/since.ts';
 import { changeJson } from '../changes/json.ts';
 import { type Failure, type Message, type Post, post } from './post.ts';
 
@@ -196,9 +195,8 @@ export class Delivery {
   }
 
   async #step(webhook: Webhook): Promise<void> {
-    // An idle webhook from before level 4 reports immediately, so that its next message names the cluster.
-    const isOutdated =
-      !webhook.namesCluster && this.#node.replica.stateMachine.level >= Since.webhookClusterId;
+    // An idle webhook that was stored before feature level 4 reports immediately, so that its next message names the cluster.
+    const isOutdated = !webhook.namesCluster;
     const batch = await this.#next(webhook, isOutdated ? 0 : QUIET_MS);
     // A new leader may have applied more meanwhile.
     if (this.#webhook?.turn !== webhook.turn) return;
@@ -343,9 +341,7 @@ export class Delivery {
     error: string | null,
     retryAt?: number,
   ): Promise<void> {
-    const hasTime =
-      retryAt !== undefined && this.#node.replica.stateMachine.level >= Since.webhookOptions;
-    const params = [this.#name, turn, reached, error, ...(hasTime ? [retryAt] : [])];
+    const params = [this.#name, turn, reached, error, ...(retryAt === undefined ? [] : [retryAt])];
     const call = { op: 'call', code: TRIED.code, params } as const;
     return this.#until((resolve, reject) => {
       this.#node.session.write(

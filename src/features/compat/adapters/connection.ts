@@ -19,7 +19,6 @@ import { amendError, badRequest, QuorliteError } from '../../../util/error.ts';
 import type { Statement } from '../../../wire/operation.ts';
 import { MODES, type TransactionMode } from '../../../wire/transaction-steps.ts';
 import type { SqlInput, SqlValue } from '../../../wire/value.ts';
-import { lacksRowid, sendLimited, withoutLimit } from './limited-writes.ts';
 import { bindDeferred } from './number-binding.ts';
 
 /**
@@ -132,7 +131,7 @@ export class Connection implements Runner {
     const defaults = isWrite ? this.#forWrites : this.#forRun;
     const options = signal === undefined ? defaults : { ...defaults, signal };
     const send = isWrite ? this.client.execute : this.#run;
-    return sendLimited(sql, (text) => send(text, params as SqlInput[], options));
+    return send(sql, params as SqlInput[], options);
   }
 
   /**
@@ -140,18 +139,11 @@ export class Connection implements Runner {
    * write right.
    */
   async atomically(statements: readonly OrmStatement[]): Promise<ArrayResult[]> {
-    const list = statements.map(({ sql, params }) => ({
-      sql: withoutLimit(sql),
-      params: params as SqlInput[],
-    }));
+    const list = statements.map(({ sql, params }) => ({ sql, params: params as SqlInput[] }));
     const isRead = list.every(({ sql }) => mayRead(sql) && !/foreign_keys/i.test(sql));
     const read = isRead && (await this.#read(list));
     if (read) return read;
-    return this.client.txn(list, this.#forWrites).catch((error) => {
-      if (!lacksRowid(error)) throw error;
-      const given = list.map(({ params }, at) => ({ sql: statements[at]!.sql, params }));
-      return this.client.txn(given, this.#forWrites);
-    });
+    return this.client.txn(list, this.#forWrites);
   }
 
   /** Sends statements unchanged, as one atomic write. */
@@ -245,9 +237,7 @@ export class OpenTransaction implements Runner {
   }
 
   run(sql: string, params: readonly unknown[], signal?: AbortSignal): Promise<ArrayResult> {
-    return sendLimited(sql, (text) =>
-      this.tx.execute(text, params as SqlInput[], { format: 'arrays', signal }),
-    );
+    return this.tx.execute(sql, params as SqlInput[], { format: 'arrays', signal });
   }
 }
 

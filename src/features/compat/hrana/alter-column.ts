@@ -77,8 +77,7 @@ async function rebuild(
   await run(`DROP TABLE ${table}`);
   await run(create);
   if (counter) {
-    // Below feature level 3 sqlite_sequence is not writable, but an insert advances the counter
-    // even if its row is ignored.
+    // An insert advances the counter even if its row is ignored.
     await run(`INSERT OR IGNORE INTO ${table} (${columns[0]}) VALUES (?)`, counter[0]!);
     await run(`DELETE FROM ${table}`);
   }

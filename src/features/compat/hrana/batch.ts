@@ -82,14 +82,13 @@ export class Batch {
     );
   }
 
-  /** Null if the batch has no rebuild, or the cluster does not protect one. */
+  /** Null if the batch has no rebuild. */
   async #rebuildsOf(): Promise<RebuildSpans | null> {
     if (this.#spans !== undefined) return this.#spans;
     const { slice } = this.#executor;
     const steps = this.#steps;
     this.#spans = null;
     if (!steps.some(({ stmt }) => tableChangeAt(stmt.sql))) return null;
-    if (!this.#executor.protectsRebuilds) return null;
     this.#spans = new RebuildSpans();
     for (const [at, { stmt }] of steps.entries()) {
       this.#spans.add(stmt.sql);

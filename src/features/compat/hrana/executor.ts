@@ -17,7 +17,6 @@ import { tableBytes } from '../../../state-machine/sessions/result-sizes.ts';
 import type { Deadline } from '../../../util/deadline.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../../../util/error.ts';
 import type { Column, StatementResult } from '../../../wire/result.ts';
-import * as Since from '../../../wire/since.ts';
 import type { SqlValue } from '../../../wire/value.ts';
 import type { Stmt } from './requests.ts';
 import { HRANA_ENCODING, HRANA_ROWS, type StepOutcome } from './results.ts';
@@ -45,15 +44,7 @@ export class Executor {
   /** False for a token whose writes have only the ordinary budget. */
   get mayBeSlow(): boolean {
     const { timeMs, writeSteps } = this.call.caller.holder.grant.limits ?? {};
-    if (writeSteps === undefined) return timeMs === undefined;
-    return (this.call.api.service.status().features?.level ?? 1) >= Since.longWrites;
-  }
-
-  /**
-   * Whether the cluster preserves child rows in table rebuilds, which it does from feature level 3.
-   */
-  get protectsRebuilds(): boolean {
-    return (this.call.api.service.status().features?.level ?? 1) >= Since.safeRebuilds;
+    return timeMs === undefined || writeSteps !== undefined;
   }
 
   /** Throws if the statement is too long or the response is already full. */

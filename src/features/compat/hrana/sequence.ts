@@ -22,17 +22,14 @@ const CHARS_PER_YIELD = 64 * 1024;
 
 /** Throws the first error. */
 export async function runSequence(executor: Executor, stream: Stream, sql: string): Promise<void> {
-  const statements = await runInSlices(
-    statementsOf(sql, stream.isAutocommit, executor),
-    executor.slice,
-  );
+  const statements = await runInSlices(statementsOf(sql, stream.isAutocommit), executor.slice);
   const steps = await runInSlices(chained(statements), executor.slice);
   const outcomes = await new Batch(executor, stream, steps).finish();
   const error = outcomes.find((outcome) => outcome instanceof QuorliteError);
   if (error !== undefined) throw error;
 }
 
-function* statementsOf(sql: string, isAutocommit: boolean, executor: Executor): Steps<string[]> {
+function* statementsOf(sql: string, isAutocommit: boolean): Steps<string[]> {
   const statements: string[] = [];
   const scope = new CommandScope();
   let isAtomic = false;
@@ -54,7 +51,6 @@ function* statementsOf(sql: string, isAutocommit: boolean, executor: Executor): 
     yield;
   }
   if (!isAtomic || hasTransaction) return statements;
-  if (!executor.protectsRebuilds) return ['BEGIN IMMEDIATE', ...statements, 'COMMIT'];
   return onlyPragmas ? statements : ['BEGIN IMMEDIATE', ...statements, 'COMMIT', ...lastSwitch];
 }
 

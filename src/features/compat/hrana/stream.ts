@@ -130,23 +130,20 @@ export class Stream extends SqliteConnection<StatementResult, Executor> {
       await this.beginFor('immediate', kind, bound, executor);
       return this.run({ verb: 'commit' }, plain('COMMIT'), executor);
     }
-    return this.#setsDeferral(executor, bound.sql)
-      ? NO_RESULT
-      : super.runOther(kind, bound, executor);
+    return this.#setsDeferral(bound.sql) ? NO_RESULT : super.runOther(kind, bound, executor);
   }
 
   /** Applies `PRAGMA defer_foreign_keys = …` to the stream's next transaction. False for any other statement. */
-  #setsDeferral(executor: Executor, sql: string): boolean {
+  #setsDeferral(sql: string): boolean {
     const pragma = pragmaAt(sql);
     const on = pragma?.name === 'defer_foreign_keys' ? switchOf(pragma) : null;
-    if (on === null || !executor.protectsRebuilds) return false;
+    if (on === null) return false;
     refuseMore(sql);
     this.state.defersKeys = on;
     return true;
   }
 
   protected override async isRebuilding(table: string, executor: Executor): Promise<boolean> {
-    if (!executor.protectsRebuilds) return false;
     const read = async (sql: string) => (await executor.read(plain(sql))).rows!;
     return this.state.loosensKeys || isStepOfRebuild(table, read);
   }

@@ -6,47 +6,33 @@ import { publicError } from '../../../state-machine/database/errors.ts';
 import type { CommandContext } from '../../../state-machine/database/executor.ts';
 import type { FeatureOperation } from '../../../state-machine/features.ts';
 import { isLargeOperation } from '../../../state-machine/validation/own-entry.ts';
-import { amendError, QuorliteError } from '../../../util/error.ts';
+import { amendError, type QuorliteError } from '../../../util/error.ts';
 import { SHARING_TABLE } from '../../../wire/action-tables.ts';
-import * as Since from '../../../wire/since.ts';
 import { runAction } from './action.ts';
 import { runShare } from './stored-rules.ts';
 import { runUpload } from './upload.ts';
 import { runUserUpload } from './user-upload.ts';
 
 export const UPLOAD_OPERATION: FeatureOperation = {
-  since: Since.offlineWrites,
-  unsupported: (release) =>
-    new QuorliteError('NOT_SUPPORTED', `offline writes need ${release} on all nodes`),
   needsOwnEntry: isLargeOperation,
   run: runUpload,
 };
 
 export const SHARE_OPERATION: FeatureOperation = {
-  since: Since.sharing,
-  unsupported: sharingUnsupported,
   needsOwnEntry: () => true,
   run: runShare,
 };
 
 export const ACTION_OPERATION: FeatureOperation = {
-  since: Since.sharing,
-  unsupported: sharingUnsupported,
   run: runAction,
   onLimit: onUserLimit,
 };
 
 export const USER_UPLOAD_OPERATION: FeatureOperation = {
-  since: Since.sharing,
-  unsupported: sharingUnsupported,
   needsOwnEntry: isLargeOperation,
   run: runUserUpload,
   onLimit: onUserLimit,
 };
-
-function sharingUnsupported(release: string): QuorliteError {
-  return new QuorliteError('NOT_SUPPORTED', `shared data needs ${release} on all nodes`);
-}
 
 /** A user gets only the ordinary budget. If others may have used it up, the write runs again alone, with the same steps. */
 function onUserLimit(

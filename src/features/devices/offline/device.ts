@@ -160,7 +160,6 @@ export class Device implements ObserverFollower {
       now: host.monotonicMs,
       random: () => randomFraction(entropy),
       maySend: () => this.#maySend(),
-      level: () => this.#overlay.level,
       settled: (writes, outcomes, index) => this.#settled(writes, outcomes, index),
       failed: () => this.watchers.changed(),
     });

@@ -11,7 +11,6 @@ import { backoff } from '../../../util/retry.ts';
 import { ByteWriter } from '../../../wire/bytes.ts';
 import { Op, writeOperation } from '../../../wire/operation.ts';
 import { type CommandOutcome, encodeOutcome } from '../../../wire/result.ts';
-import * as Since from '../../../wire/since.ts';
 import { MAX_LARGE_UPLOAD_WRITES, MAX_UPLOAD_WRITES, OUTCOMES } from '../../../wire/upload.ts';
 import { resultBlob } from '../../../wire/upload-results.ts';
 import { neededWriteRejected } from './keys/given-keys.ts';
@@ -50,8 +49,6 @@ export interface UploaderOptions {
   /** A number from 0 to 1. */
   random(): number;
   maySend(): boolean;
-  /** The feature level of the replica. */
-  level(): number;
   /** The cluster has settled the first `outcomes.length` of `writes`, at or before the log index `index`. */
   settled(writes: readonly Write[], outcomes: readonly Uint8Array[], index: number): void;
   /** `lastError` has changed. */
@@ -129,8 +126,7 @@ export class Uploader {
 
   #nextWrites(): Write[] {
     const { pending, durableId } = this.#options.outbox;
-    const level = this.#options.level();
-    const isLarge = this.#maxBytes > UPLOAD_BYTES.usual && level >= Since.largeUploads;
+    const isLarge = this.#maxBytes > UPLOAD_BYTES.usual;
     const most = Math.min(this.#maxWrites, isLarge ? Infinity : MAX_UPLOAD_WRITES);
     const writes: Write[] = [];
     let bytes = 0;
@@ -138,7 +134,6 @@ export class Uploader {
       const [first = write] = writes;
       bytes += (write.uploaded ?? write.operation).length;
       if (write.id > durableId || write.epoch !== first.epoch) break;
-      if (needsFrom(first, write) && level < Since.dependentOfflineWrites) break;
       if (write !== first && (writes.length === most || bytes > this.#maxBytes)) break;
       writes.push(write);
     }

@@ -14,7 +14,7 @@ export function loadExtension(local: LocalDatabase, path: string, entryPoint?: s
   if (loadSqliteVec === null)
     throw new SqliteFailure(
       SQLITE.ERROR,
-      "sqlite-vec cannot be loaded on this connection, because the cluster's nodes repeat its statements and lack the extension. Upgrade all nodes to release 0.5, and use a token with the pages right",
+      "sqlite-vec cannot be loaded on this connection, because the cluster's nodes repeat its statements and lack the extension. Use a token with the pages right",
     );
   local.check(loadSqliteVec(local.db));
 }

@@ -1,6 +1,6 @@
 /**
  * A transaction that commits its statements, which every replica runs again (decision 0055). It serves tokens without the
- * `pages` right and clusters below feature level 5, and gets no new features.
+ * `pages` right, and gets no new features.
  */
 
 import { SQLITE } from '../../../../wasm/sqlite/codes.ts';

@@ -1,9 +1,8 @@
 /** A request of an import, with its rules. It is encoded as a `txn` with `FLAG_IMPORT`. */
 
 import type { DatabaseState } from '../../../state-machine/database-state.ts';
-import type { FeatureOperation } from '../../../state-machine/features.ts';
+import type { FlaggedOperation } from '../../../state-machine/features.ts';
 import type { AdmittedEntry } from '../../../state-machine/sessions/admission.ts';
-import { QuorliteError } from '../../../util/error.ts';
 import { ByteReader } from '../../../wire/bytes.ts';
 import * as Since from '../../../wire/since.ts';
 import { allowanceOf, grownAllowance, importAllowance, NO_ALLOWANCE } from './allowance.ts';
@@ -12,10 +11,8 @@ import { endsImport, replacesObjects, runImport } from './run-import.ts';
 /** The op code and the flags. */
 const HEAD_BYTES = 2;
 
-export const IMPORT_OPERATION: FeatureOperation = {
+export const IMPORT_OPERATION: FlaggedOperation = {
   since: Since.imports,
-  unsupported: (release) =>
-    new QuorliteError('NOT_SUPPORTED', `import needs ${release} on all nodes`),
   replacesData: (body) => replacesObjects(new ByteReader(body, HEAD_BYTES)),
   run: runImport,
   sizeExemption: { applies: isExempt, record: updateAllowance },

@@ -8,7 +8,6 @@ import { toArrays, toObjects } from '../../../client/rows.ts';
 import { resolveDeadline } from '../../../util/deadline.ts';
 import { amendError, type ErrorCode, QuorliteError } from '../../../util/error.ts';
 import { retry } from '../../../util/retry.ts';
-import { releaseOf } from '../../../wire/feature-level.ts';
 import {
   encodeImportRequest,
   type ImportRequest,
@@ -18,7 +17,6 @@ import {
 } from '../../../wire/import-steps.ts';
 import { operationCode, writeOperation } from '../../../wire/operation.ts';
 import type { CommandOutcome } from '../../../wire/result.ts';
-import * as Since from '../../../wire/since.ts';
 import type { SqlValue } from '../../../wire/value.ts';
 import type { LiveSchema } from './plan/survey.ts';
 import type { Target, TargetColumn } from './source.ts';
@@ -119,12 +117,6 @@ export class ClusterClient implements Target {
     );
   }
 
-  /** Whether an import may exceed the `maxBytes` of its database. */
-  async mayExceedMaxBytes(): Promise<boolean> {
-    const { features } = await this.#withRetries(() => this.#client.cluster.status(this.#limits));
-    return (features?.level ?? 1) >= Since.unlimitedImports;
-  }
-
   async columnsOf(table: string): Promise<TargetColumn[] | null> {
     const rows = await this.rows<[string, string, number]>(
       `SELECT name, type, "notnull" OR (pk AND type = 'INTEGER') FROM pragma_table_info(?)`,
@@ -159,13 +151,7 @@ export class ClusterClient implements Target {
   }
 
   async usedPages(): Promise<number> {
-    try {
-      return (
-        (await this.number('PRAGMA page_count')) - (await this.number('PRAGMA freelist_count'))
-      );
-    } catch (error) {
-      throw (error as QuorliteError).code === 'SQL_NOT_ALLOWED' ? tooOld() : error;
-    }
+    return (await this.number('PRAGMA page_count')) - (await this.number('PRAGMA freelist_count'));
   }
 
   /** Deletes staging data, which aborts an unpublished import. Resolves to the log index. */
@@ -197,7 +183,7 @@ export class ClusterClient implements Target {
           operationCode(operation),
         ),
       );
-      if (!outcome.ok) throw outcome.error.statement === 0 ? tooOld() : outcome.error;
+      if (!outcome.ok) throw outcome.error;
       const [result] = statementsOf(outcome.result) as unknown as [{ rows?: [string, number][] }];
       return { counts: new Map(result.rows), index: outcome.index };
     });
@@ -224,12 +210,4 @@ export class ClusterClient implements Target {
 
 function isTransient(error: unknown): error is QuorliteError {
   return error instanceof QuorliteError && (error.retryable || ALSO_RETRIED.includes(error.code));
-}
-
-/** Nodes of release 0.1 reject the page count PRAGMAs, and parse an import request as SQL. */
-function tooOld(): QuorliteError {
-  return new QuorliteError(
-    'NOT_SUPPORTED',
-    `import needs ${releaseOf(Since.imports)} on all nodes`,
-  );
 }

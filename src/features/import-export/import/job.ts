@@ -77,7 +77,7 @@ export class Job {
     const limits = limitsOf(plan, { settings, usedPages }, String);
     const isTooLarge = limits.some(({ setting }) => setting === 'maxPageCount');
     // An empty patch returns the cluster's values, which the database's limits do not lower.
-    if (isTooLarge && (await cluster.mayExceedMaxBytes())) settings = await cluster.settings({});
+    if (isTooLarge) settings = await cluster.settings({});
     return new Job(parts, plan, await pragmasOf(parts, plan), { settings, usedPages });
   }
 

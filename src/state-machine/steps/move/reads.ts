@@ -7,7 +7,6 @@ import { badRequest, QuorliteError } from '../../../util/error.ts';
 import { ByteReader, ByteWriter, malformed, repeated } from '../../../wire/bytes.ts';
 import { noSuchDatabase } from '../../../wire/databases.ts';
 import type { LogIndex } from '../../../wire/entry.ts';
-import { releaseOf } from '../../../wire/feature-level.ts';
 import type { Steps } from '../../../wire/long-result.ts';
 import {
   DESCRIBE,
@@ -20,7 +19,6 @@ import {
   READ_RECORDS,
 } from '../../../wire/modules/moves.ts';
 import { LAST_SERIES } from '../../../wire/modules/positions.ts';
-import * as Since from '../../../wire/since.ts';
 import type { BoundValue, SqlValue } from '../../../wire/value.ts';
 import { isHidden } from '../../catalog/availability.ts';
 import type { DatabaseState } from '../../database-state.ts';
@@ -54,14 +52,12 @@ const USAGE = {
   locks: 'locks',
 } as const;
 
-/** Returns one row, or the steps that produce it. Throws `BAD_REQUEST`, `NOT_FOUND`, `NOT_SUPPORTED`, `SNAPSHOT_TOO_OLD`. */
+/** Returns one row, or the steps that produce it. Throws `BAD_REQUEST`, `NOT_FOUND`, `SNAPSHOT_TOO_OLD`. */
 export function readForMove(
   host: StepHost,
   read: string,
   given: unknown,
 ): SqlValue[] | Steps<SqlValue[]> {
-  if (host.cluster.settings.level < Since.moves)
-    throw new QuorliteError('NOT_SUPPORTED', `a move needs ${releaseOf(Since.moves)} on all nodes`);
   if (!Array.isArray(given)) throw badRequest(`${read} takes a list of values`);
   const [name, request, ...args] = given as BoundValue[];
   const state = host.catalog.find(movableNameIn(name));

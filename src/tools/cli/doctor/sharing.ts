@@ -4,7 +4,6 @@ import { inspectSharing } from '../../../features/devices/sharing/client/share.t
 import { misfitsOf } from '../../../features/devices/sharing/definition/misfits.ts';
 import { asQuorliteError } from '../../../util/error.ts';
 import { MAIN } from '../../../wire/databases.ts';
-import * as Since from '../../../wire/since.ts';
 import { type Target, withClient } from '../connection.ts';
 import { reasonOf } from '../errors.ts';
 import { counted } from '../shell/tally.ts';
@@ -16,8 +15,7 @@ import { type Finding, finding } from './finding.ts';
 const MAX_DATABASES = 100;
 
 export async function checkSharing({ best }: Survey, target: Target): Promise<Finding[]> {
-  const { leader, features } = best.status;
-  if (leader === null || (features?.level ?? 1) < Since.sharing) return [];
+  if (best.status.leader === null) return [];
   const hasNamed = (total(best.samples, 'databases') ?? 1) > 1;
   // Stale reads do not wait for a cluster that is losing its quorum.
   return withClient(target, (db, { timeoutMs }) =>

@@ -4,7 +4,6 @@ import { mkdtempSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { CallOptions, Client } from '../../../client/contract.ts';
-import { requireMigrationLevel } from '../../../client/migration-level.ts';
 import { removeEntry } from '../../../runtime/servers/directory-entries.ts';
 import { generateEncryptionKey } from '../../../runtime/servers/encryption.ts';
 import { migrateFiles } from '../../../runtime/servers/migration-folder.ts';
@@ -19,7 +18,6 @@ import { oneLine } from '../../../util/control-characters.ts';
 import { type Deadline, deadlineOf, resolveDeadline } from '../../../util/deadline.ts';
 import { amendError, badRequest, QuorliteError } from '../../../util/error.ts';
 import { MAIN } from '../../../wire/databases.ts';
-import * as Since from '../../../wire/since.ts';
 import {
   type Command,
   type Definition,
@@ -314,13 +312,6 @@ async function status(job: Job): Promise<number> {
 
 async function check(job: Job, client: Client | null, target?: Target): Promise<void> {
   const pending = pendingOf(job);
-  if (client !== null) {
-    // The dry run itself always has the newest feature level.
-    await requireMigrationLevel(pending, {
-      status: () => client.status(),
-      query: (sql) => client.queryRaw(sql),
-    });
-  }
   if (client !== null && pending.length === 0) await requireValidSharing(client, callOptions(job));
   const name = target ? await selectedDatabase(target) : MAIN;
   const ms = pending.length > 0 ? await dryRun(pending, client, name, callOptions(job)) : 0;
@@ -334,12 +325,6 @@ async function check(job: Job, client: Client | null, target?: Target): Promise<
 }
 
 async function baseline(job: Job, client: Client): Promise<void> {
-  const { features } = await client.status();
-  if ((features?.level ?? 1) < Since.migrationBaselines) {
-    throw new QuorliteError('NOT_SUPPORTED', 'a baseline needs feature level 2', {
-      hint: 'nothing was recorded; quorlite cluster status shows what blocks the feature level',
-    });
-  }
   const files = job.files.map((file) => ({ ...file, sql: BASELINE + file.sql }));
   // Directives do not matter in a file that does not run.
   const compared = job.compared.map(

@@ -1,8 +1,6 @@
 /** What a target cluster must have, so that a database behaves there as it did before and loses nothing. */
 import { QuorliteError } from '../../../util/error.ts';
-import { releaseOf } from '../../../wire/feature-level.ts';
 import type { MoveFacts } from '../../../wire/modules/moves.ts';
-import * as Since from '../../../wire/since.ts';
 
 /** They decide how values are stored, and can hardly be changed once a cluster has data. */
 const EQUAL_SETTINGS = ['dateForm', 'numberBinding'];
@@ -13,13 +11,6 @@ export function requireFit(source: MoveFacts, target: MoveFacts): void {
     const what = `the source runs the engine ${source.engine}, but the target ${target.engine}`;
     throw new QuorliteError('NOT_SUPPORTED', what, {
       hint: 'upgrade the cluster with the older release, or switch one of them to the other engine',
-    });
-  }
-  if (source.hasShortKeys && (target.level ?? Since.moves) < Since.shortKeys) {
-    const what =
-      'the target cannot recognize all retries of the short idempotency keys of this database';
-    throw new QuorliteError('NOT_SUPPORTED', what, {
-      hint: `the target needs feature level ${Since.shortKeys}: run ${releaseOf(Since.shortKeys)} on all its nodes`,
     });
   }
   const [from, to] = [source.settings, target.settings];

@@ -1,7 +1,7 @@
 /**
  * Restores the AUTOINCREMENT counters of a dump (`INSERT INTO sqlite_sequence VALUES('t',7)`). A row
  * with that rowid is inserted into the new table and deleted again; SQLite records the rowid even if a
- * constraint rejects the row. This works at every feature level, and keeps the counters of other tables.
+ * constraint rejects the row. This keeps the counters of other tables.
  */
 import { foldCase, quotedName } from '../../../sql/names.ts';
 import { Tokens } from '../../../sql/tokenizer.ts';

@@ -56,11 +56,6 @@ export class BatchingSplitter extends ScriptSplitter {
     return last ? this.#rest() : null;
   }
 
-  /** Starts buffering at a BEGIN that was passed through, until its COMMIT. */
-  bufferFrom({ line }: ScriptPart): void {
-    this.#takeControl({ kind: 'statement', text: 'BEGIN', line });
-  }
-
   get #isFree(): boolean {
     return this.#open === null && !this.scope.isOpen;
   }

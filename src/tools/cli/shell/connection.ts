@@ -100,14 +100,10 @@ export class ShellConnection extends SqliteConnection<ShellResult, Signal> {
     return this.#client.txn(all, this.writeOptions(signal));
   }
 
-  /**
-   * Even a transaction that fails to begin is attached, so that pasted input cannot take effect outside it. The exception
-   * is `NOT_SUPPORTED`, from a cluster without interactive transactions.
-   */
+  /** Even a transaction that fails to begin is attached, so that pasted input cannot take effect outside it. */
   protected async begin(mode: TransactionMode | undefined, signal: Signal): Promise<void> {
     const options = { ...this.#limits, signal, mode, slow: this.#settings.slow };
     const transaction = await this.#client.begin(options).catch((error: QuorliteError) => {
-      if (error.code === 'NOT_SUPPORTED') throw error;
       const failure = transactionEnded('BEGIN failed');
       this.attach({
         run: () => Promise.reject(withRollbackHint(failure)),

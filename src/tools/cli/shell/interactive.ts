@@ -2,7 +2,6 @@
 
 import { createInterface, type Interface } from 'node:readline';
 import { controlOf } from '../../../state-machine/interactive/control.ts';
-import type { QuorliteError } from '../../../util/error.ts';
 import { Fifo } from '../../../util/fifo.ts';
 import { ExitCode } from '../command.ts';
 import { notInTransaction, runSql } from './batch.ts';
@@ -152,16 +151,10 @@ class Repl {
     const handled = connection.isAutocommit ? ['begin'] : ['commit', 'rollback'];
     if (control === null || !handled.includes(control.verb))
       return runStatement(this.#shell, part.text, signal, true);
-    try {
-      const { index } = await connection.control(control, signal);
-      if (control.verb === 'begin') this.#note(HOLDS_WRITERS);
-      if (control.verb === 'commit')
-        this.#note(index ? `committed, log index ${index}` : 'committed');
-    } catch (error) {
-      if (control.verb !== 'begin' || (error as QuorliteError).code !== 'NOT_SUPPORTED')
-        throw error;
-      this.#splitter.bufferFrom(part);
-    }
+    const { index } = await connection.control(control, signal);
+    if (control.verb === 'begin') this.#note(HOLDS_WRITERS);
+    if (control.verb === 'commit')
+      this.#note(index ? `committed, log index ${index}` : 'committed');
   }
 
   #note(text: string): void {

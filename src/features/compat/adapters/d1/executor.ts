@@ -18,7 +18,6 @@ import {
   type OrmStatement,
   type StatementDefaults,
 } from '../connection.ts';
-import { withoutLimit } from '../limited-writes.ts';
 import { bindingOfCall, bindNumbers, hasWholeNumber } from '../number-binding.ts';
 import { withPositions } from '../positional-params.ts';
 import type { ClientSource } from './client-source.ts';
@@ -32,7 +31,7 @@ const DOUBLE_QUOTED_MAX = 100;
 export interface D1Options extends StatementDefaults {
   /**
    * With `'d1'`, statements and scripts follow D1's rules for double-quoted strings, PRAGMAs, `$1`, `last_insert_rowid()` and
-   * `meta.changes`. It needs feature level 7. Default: `'d1'` with a binding, and `'quorlite'` with a client.
+   * `meta.changes`. Default: `'d1'` with a binding, and `'quorlite'` with a client.
    */
   readonly dialect?: 'd1' | 'quorlite' | undefined;
   /**
@@ -250,13 +249,13 @@ function requote(statements: OrmStatement[], error: unknown): boolean {
   const { statement = 0, offset = 0, message } = error;
   const failed = statements[statement];
   if (failed === undefined || !message.startsWith('no such column: "')) return false;
-  const sql = withoutLimit(failed.sql);
+  const { sql } = failed;
   const end = endOfToken(sql, offset);
   const text = sql.slice(offset + 1, end - 1).replaceAll('""', '"');
   const isOwn = sql[offset] === '"' && message.startsWith(`no such column: "${text}" - `);
   const rewritten = isOwn
     ? `${sql.slice(0, offset)} ${quotedText(text)} ${sql.slice(end)}`
-    : withD1Marker(failed.sql);
+    : withD1Marker(sql);
   statements[statement] = { ...failed, sql: rewritten };
-  return rewritten !== failed.sql;
+  return rewritten !== sql;
 }

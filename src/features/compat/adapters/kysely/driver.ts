@@ -33,7 +33,6 @@ import {
   openSource,
   requireMethod,
 } from '../connection.ts';
-import { sendLimited } from '../limited-writes.ts';
 import { throwAsSqlite } from '../sqlite-error.ts';
 
 const BEGIN = 'begin';
@@ -225,16 +224,12 @@ export class KyselyConnection
     return this.read(bound, signal);
   }
 
-  /** The statements are PRAGMAs and one query. */
   protected writeAll(
     all: readonly Bound[],
     _slow: boolean,
     signal: Signal,
   ): Promise<ArrayResult[]> {
-    const query = all.at(-1)!;
-    return sendLimited(query.sql, (sql) =>
-      this.#connection.writeAll(all.with(-1, { ...query, sql }), signal),
-    );
+    return this.#connection.writeAll(all, signal);
   }
 
   protected async begin(mode: TransactionMode | undefined): Promise<void> {

@@ -49,8 +49,7 @@ export async function pipeline(call: Call, version: number): Promise<ApiResponse
     try {
       if (staysOpen && request.type === 'store_sql')
         call.claim.set(call.api.gate.pools.hranaState, open.stored.bytes(request));
-      const isLast = requests[results.length + 1] === CLOSE;
-      const response = await run(executor, open, request, isLast, failures);
+      const response = await run(executor, open, request, failures);
       results.push(joined('{"type":"ok","response":', response, '}'));
     } catch (error) {
       results.push(`{"type":"error","error":${errorJson(executor.explain(error))}}`);
@@ -68,12 +67,11 @@ function run(
   executor: Executor,
   { stream, stored }: HttpStream,
   request: PipelineRequest,
-  isLast: boolean,
   knownFailures: number,
 ): JsonText | Promise<JsonText> {
   if (request.type === 'close') stream.close();
   else if ('id' in request) stored.change(request);
-  else return respond(executor, stream, stored.resolve(request), isLast, knownFailures);
+  else return respond(executor, stream, stored.resolve(request), knownFailures);
   return done(request);
 }
 

@@ -30,7 +30,7 @@ export async function serveVersion1(call: Call<unknown>, type: Hrana1Type): Prom
       executor.slice,
     );
     const request = new StoredSql().resolve(given as StreamRequest<SqlSource>);
-    const text = await respond(executor, stream, request, true);
+    const text = await respond(executor, stream, request);
     return textResponse(text, call.api, headers);
   } catch (thrown) {
     const error = executor.explain(thrown);

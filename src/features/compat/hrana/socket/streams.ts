@@ -116,7 +116,7 @@ export class Streams {
     const queue = this.#idleQueue(fields);
     const resolved = this.#stored.resolve(request);
     const { failures } = queue.stream;
-    return { queue, run: () => respond(executor, queue.stream, resolved, true, failures) };
+    return { queue, run: () => respond(executor, queue.stream, resolved, failures) };
   }
 
   /** Rolls back open transactions. Queued requests will fail. */

@@ -5,7 +5,6 @@
 
 import type { Client, ReadOptions } from '../../../../client/contract.ts';
 import type { CallLimits, Driver } from '../../../../client/driver.ts';
-import { driverTarget } from '../../../../client/migration-level.ts';
 import { statementOf } from '../../../../client/results.ts';
 import { startCountdown } from '../../../../util/deadline.ts';
 import { badRequest, QuorliteError } from '../../../../util/error.ts';
@@ -42,7 +41,7 @@ export async function share(
   const limits = (): CallLimits => ({ ...callLimits, timeoutMs: leftMs() });
   for (let attempt = 1; ; attempt++) {
     const { stored, schemaVersion, problems, ...notes } = await run(survey(definition), (sql) =>
-      driverTarget(driver, limits()).query(sql),
+      linearizableRead(driver, sql, limits()),
     );
     const replaces = stored?.version ?? 0;
     if (replaces === version && canonicalJson(stored) !== json) {
@@ -125,15 +124,21 @@ async function run<T>(
   return step.value;
 }
 
-/** The part of a definition that needs the highest feature level, and that level. */
-function newestPart({ cascades, actions }: SharingDefinition): [name: string, level: number] {
-  if (Object.values(actions).some(({ reads }) => reads !== undefined))
-    return ['reads', Since.fencedReads];
-  if (cascades !== undefined) return ['cascades', Since.sharingCascades];
-  const hasNewGroupIf = Object.values(actions).some(
-    ({ allow }) => typeof allow === 'object' && 'newGroupIf' in allow,
-  );
-  return hasNewGroupIf ? ['newGroupIf', Since.sharingCascades] : ['share', Since.sharing];
+function linearizableRead(
+  driver: Driver,
+  sql: string,
+  limits: CallLimits,
+): Promise<{ readonly rows: Rows }> {
+  const query = {
+    sql,
+    params: undefined,
+    consistency: 'linearizable',
+    minIndex: undefined,
+    tables: false,
+  } as const;
+  return new Promise((resolve, reject) => {
+    driver.query(query, limits, (error, result) => (error ? reject(error) : resolve(result!)));
+  });
 }
 
 async function requireSupport(
@@ -142,11 +147,10 @@ async function requireSupport(
   limits: CallLimits,
 ): Promise<void> {
   const { features, engines } = await driver.status(limits);
-  const [part, level] = newestPart(definition);
-  if ((features?.level ?? 1) < level) {
-    const meanwhile = part === 'reads' ? ', and until then name those tables in unfenced' : '';
-    throw new QuorliteError('NOT_SUPPORTED', `${part} needs feature level ${level}`, {
-      hint: `nothing was stored; upgrade all nodes to ${releaseOf(level)}${meanwhile}`,
+  const hasReads = Object.values(definition.actions).some(({ reads }) => reads !== undefined);
+  if (hasReads && features!.level < Since.fencedReads) {
+    throw new QuorliteError('NOT_SUPPORTED', `reads needs feature level ${Since.fencedReads}`, {
+      hint: `nothing was stored; upgrade all nodes to ${releaseOf(Since.fencedReads)}, and until then name those tables in unfenced`,
     });
   }
   if (engines?.current.startsWith('sqljs')) {

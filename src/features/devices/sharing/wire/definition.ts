@@ -14,7 +14,7 @@ export interface SharingDefinition {
   readonly actions: { readonly [action: string]: SharingAction };
   /**
    * Tables in which `ON DELETE` and `ON UPDATE` actions of foreign keys may change rows of any group or user. The statements
-   * of actions and triggers stay fenced. Needs feature level 7.
+   * of actions and triggers stay fenced.
    */
   readonly cascades?: readonly string[] | undefined;
   /** The bytes that one user's actions may store. Default: 64 MiB, or 1/16 of the database's size limit if that is less. */
@@ -50,7 +50,7 @@ export interface SharingAction {
   /**
    * Who can call it: members of `:group` with one of these roles; any user, without a group (`'self'`); any user, with
    * an unused group key of their own (`'new-group'`); or a user for whom the query `if` returns a row. `newGroupIf` is
-   * `'new-group'` for a user for whom its query returns a row, and needs feature level 7.
+   * `'new-group'` for a user for whom its query returns a row.
    */
   readonly allow:
     | readonly string[]

@@ -16,7 +16,6 @@ import type { Counter } from '../../../../client/modules/counters.ts';
 import type { Lock } from '../../../../client/modules/locks/client.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../../../../util/error.ts';
 import { JOURNAL } from '../../../../wire/import-steps.ts';
-import * as Since from '../../../../wire/since.ts';
 import {
   markImported,
   mirroredMark,
@@ -150,24 +149,15 @@ export class Provisioner {
     if (await this.canCommitPages(database)) await mirroredMark(database).set(1, this.#limits);
   }
 
-  async canCommitPages(database: Client): Promise<boolean> {
-    const level = (await database.status(this.#limits)).features?.level ?? 1;
-    return this.commitsPages(database, level, false);
-  }
-
-  /** Whether this process can commit pages in a cluster of that feature level. With `reports`, it says once why not. */
-  async commitsPages(database: Client, level: number, reports: boolean): Promise<boolean> {
-    const isSupported = level >= Since.pageCommits;
-    this.#hasRight ??= isSupported
-      ? await withRetries(this.#limits.timeoutMs, (leftMs) => mayCommitPages(database, leftMs))
-      : undefined;
-    if (this.#hasRight || !reports || this.#hasReportedStatements) return this.#hasRight === true;
+  /** Whether this process can commit pages. With `reports`, it says once why not. */
+  async canCommitPages(database: Client, reports: boolean = false): Promise<boolean> {
+    this.#hasRight ??= await withRetries(this.#limits.timeoutMs, (leftMs) =>
+      mayCommitPages(database, leftMs),
+    );
+    if (this.#hasRight || !reports || this.#hasReportedStatements) return this.#hasRight;
     this.#hasReportedStatements = true;
-    const why = isSupported
-      ? 'the token lacks the pages right'
-      : `the cluster is below feature level ${Since.pageCommits}`;
     notice(
-      `${why}, so commits contain statements instead of pages. Writes cannot call the application's functions, and a transaction is limited to one log entry. See the guide to the drop-in drivers`,
+      "the token lacks the pages right, so commits contain statements instead of pages. Writes cannot call the application's functions, and a transaction is limited to one log entry. See the guide to the drop-in drivers",
     );
     return false;
   }

@@ -157,13 +157,8 @@ export class Requests {
       const first = finish() as SnapshotUpdate;
       const { host, locator, provisioner } = await this.#paths.access();
       const replica = await file.replicaOn(host);
-      const { level } = replica.machine();
       const isWal = isWalIn(replica.machine());
-      const commitsPages = await provisioner.commitsPages(
-        replica.client,
-        level,
-        !request.isReadOnly,
-      );
+      const commitsPages = await provisioner.canCommitPages(replica.client, !request.isReadOnly);
       this.#files.set(request.file, file);
       const { pageCacheBytes } = replica;
       const isEncrypted = locator.encryption === 'on';

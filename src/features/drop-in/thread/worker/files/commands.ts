@@ -6,7 +6,6 @@ import { removeEntry } from '../../../../../runtime/servers/directory-entries.ts
 import { createDirectories } from '../../../../../runtime/servers/file-owner.ts';
 import { badRequest, QuorliteError } from '../../../../../util/error.ts';
 import { databaseProtected, noSuchDatabase } from '../../../../../wire/databases.ts';
-import * as Since from '../../../../../wire/since.ts';
 import { mirroredMark } from '../../../../import-export/import/sqlite/file-marks.ts';
 import { Journal } from '../../../mirror/journal.ts';
 import { type MirrorLock, withMirrorLock } from '../../../mirror/lock.ts';
@@ -260,11 +259,9 @@ export class FileCommands {
   async #expectSupported({ name }: Location): Promise<void> {
     const { locator, provisioner } = this.#access;
     if (await provisioner.canCommitPages(locator.database(name))) return;
-    throw new QuorliteError(
-      'NOT_SUPPORTED',
-      `this needs feature level ${Since.pageCommits}, and a token with the pages right`,
-      { hint: 'nothing was changed; upgrade all nodes to 0.5 first' },
-    );
+    throw new QuorliteError('NOT_SUPPORTED', 'this command needs a token with the pages right', {
+      hint: 'nothing was changed',
+    });
   }
 }
 

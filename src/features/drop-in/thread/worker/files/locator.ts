@@ -1,16 +1,10 @@
 /** Finds the database of a path, and how the file at that path relates to it. */
 
-import { PAGE_SIZE } from '../../../../../../wasm/page-store.ts';
 import { isAdmin } from '../../../../../client/connection-commits.ts';
 import type { Client } from '../../../../../client/contract.ts';
 import type { ListDatabasesOptions } from '../../../../../client/modules/databases.ts';
 import { amendError } from '../../../../../util/error.ts';
-import {
-  type DatabaseId,
-  type DatabaseInfo,
-  MAIN,
-  MAIN_ID,
-} from '../../../../../wire/databases.ts';
+import type { DatabaseId, DatabaseInfo } from '../../../../../wire/databases.ts';
 import { mirroredMark, TOMBSTONES } from '../../../../import-export/import/sqlite/file-marks.ts';
 import { endAbandonedEdit } from '../../../mirror/edit-copies.ts';
 import type { CopyKeys } from '../../../mirror/encrypted-copy.ts';
@@ -43,14 +37,6 @@ const TOMBSTONE_MS = 365 * 86_400_000;
 const LIST_LIMIT = 1000;
 /** Finding other spellings reads the whole catalog, so the result is reused for a time that grows with that. */
 const SPELLINGS_MS = { least: 1000, perDatabase: 20 } as const;
-/** A cluster below feature level 4 has no catalog. Its only database counts as used. */
-const UNLISTED_MAIN: DatabaseInfo = {
-  name: MAIN,
-  id: MAIN_ID,
-  createdAt: null,
-  bytes: PAGE_SIZE,
-  limits: {},
-};
 
 /** Records that the application has deleted a database. */
 interface Tombstone {
@@ -298,11 +284,8 @@ export class Locator {
   }
 
   async infoOf(name: string): Promise<DatabaseInfo | null> {
-    // The read waits until the cluster has its id.
-    if (name === MAIN && this.#cluster === undefined) await this.#hasMirroredMark(UNLISTED_MAIN);
     const [first] = await this.#list({ prefix: name, limit: 1 });
-    if (first?.name === name) return first;
-    return name === MAIN ? UNLISTED_MAIN : null;
+    return first?.name === name ? first : null;
   }
 
   async *databases(...prefixes: readonly string[]): AsyncIterable<DatabaseInfo> {
@@ -315,15 +298,8 @@ export class Locator {
     }
   }
 
-  async #list(filter: ListDatabasesOptions): Promise<DatabaseInfo[]> {
-    try {
-      return await this.read((options) =>
-        this.host.client.databases.list({ ...options, ...filter }),
-      );
-    } catch (error) {
-      if (hasCode(error, 'NOT_SUPPORTED')) return [];
-      throw error;
-    }
+  #list(filter: ListDatabasesOptions): Promise<DatabaseInfo[]> {
+    return this.read((options) => this.host.client.databases.list({ ...options, ...filter }));
   }
 
   /** The databases that have another name than their recorded file would get now, by path. */

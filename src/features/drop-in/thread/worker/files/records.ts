@@ -10,7 +10,6 @@ import {
   type DatabaseInfo,
   fitsCatalog,
 } from '../../../../../wire/databases.ts';
-import * as Since from '../../../../../wire/since.ts';
 import type { DeclaredFiles } from '../../../declared-files.ts';
 import type { MirroredFile } from '../../../mirror/placement.ts';
 import { Sidecar } from '../../../mirror/sidecar.ts';
@@ -47,7 +46,6 @@ export class FileRecords {
   readonly #pending = new Map<DatabaseId, Change>();
   #dueAt = Infinity;
   #storing: Promise<void> | null = null;
-  #isSupported = false;
   #isForbidden = false;
 
   constructor(files: Files) {
@@ -62,11 +60,6 @@ export class FileRecords {
     const file = isMirrored ? this.#newRecord(location) : undefined;
     if (file === undefined && !protects) return;
     try {
-      if (!(await this.#hasLevel(locator, location.name))) {
-        if (protects)
-          this.#reportUnprotected(`the cluster is below feature level ${Since.protection}`);
-        return;
-      }
       if (!this.#isForbidden) await update(locator, info!, { file, protects });
     } catch (thrown) {
       const { code, message } = asQuorliteError(thrown);
@@ -76,7 +69,10 @@ export class FileRecords {
           `${path} may not be ${protects ? 'protected' : 'recorded'} in the cluster until it is opened again: ${message}`,
         );
     }
-    if (protects && this.#isForbidden) this.#reportUnprotected('the token lacks the pages right');
+    if (protects && this.#isForbidden)
+      this.#files.noticeOnce(
+        'the token lacks the pages right, so this process cannot protect the declared databases there. It refuses to delete or replace them, but a program with other settings can',
+      );
   }
 
   /** The first record stays, so that instances in different directories do not keep replacing it. */
@@ -94,19 +90,6 @@ export class FileRecords {
     const { mode = 0o644, modifiedAt = Date.now() } = attributesOf(path) ?? {};
     const file = { path, declaredPath, root: names.root, prefix, mode, modifiedAt };
     return fitsCatalog(file) ? file : undefined;
-  }
-
-  async #hasLevel(locator: Locator, name: string): Promise<boolean> {
-    if (this.#isSupported) return true;
-    const { features } = await locator.database(name).status(locator.limits);
-    this.#isSupported = (features?.level ?? 0) >= Since.fileRecords;
-    return this.#isSupported;
-  }
-
-  #reportUnprotected(reason: string): void {
-    this.#files.noticeOnce(
-      `${reason}, so this process cannot protect the declared databases there. It refuses to delete or replace them, but a program with other settings can`,
-    );
   }
 
   /** Follows a commit. */

@@ -4,7 +4,6 @@ import { randomBytes } from 'node:crypto';
 import { DELETE_AGED, type InternalDatabases } from '../../../../../client/modules/databases.ts';
 import { QuorliteError } from '../../../../../util/error.ts';
 import type { DatabaseInfo } from '../../../../../wire/databases.ts';
-import * as Since from '../../../../../wire/since.ts';
 import { undoPrefix } from '../../../names.ts';
 import type { FileStatus } from '../../protocol.ts';
 import { notice } from '../log.ts';
@@ -80,16 +79,7 @@ export class UndoPoints {
     const { host, limits } = this.#locator;
     const databases = host.client.databases as InternalDatabases;
     for (const info of await this.#list(prefix))
-      if (await this.#mayHaveExpired(info))
-        await databases[DELETE_AGED](info, keepMsOf(info), limits);
-  }
-
-  /** The date only selects candidates. From feature level 6, the cluster decides by elapsed time. */
-  async #mayHaveExpired(info: DatabaseInfo): Promise<boolean> {
-    if (!Number.isSafeInteger(keepMsOf(info))) return false;
-    if (info.createdAt! <= Date.now() + SKEW_MS) return expiryOf(info) <= Date.now();
-    const { features } = await this.#locator.host.client.status();
-    return (features?.level ?? 0) >= Since.dateCorrections;
+      if (mayHaveExpired(info)) await databases[DELETE_AGED](info, keepMsOf(info), limits);
   }
 
   #list(prefix: string): Promise<DatabaseInfo[]> {
@@ -112,6 +102,13 @@ function pointOf(info: DatabaseInfo): UndoPoint {
     createdAt: info.createdAt!,
     expiresAt: expiryOf(info),
   };
+}
+
+/** The date only selects candidates. The cluster decides by elapsed time. */
+function mayHaveExpired(info: DatabaseInfo): boolean {
+  if (!Number.isSafeInteger(keepMsOf(info))) return false;
+  const isMisdated = info.createdAt! > Date.now() + SKEW_MS;
+  return isMisdated || expiryOf(info) <= Date.now();
 }
 
 function expiryOf(info: DatabaseInfo): number {
