@@ -37,7 +37,7 @@ export const KEY_HELP: { readonly [K in ConfigKey]: string } = {
   autoHeal: 'On corruption, move the data aside and rejoin, if the other nodes form a majority',
   foundWith: 'Bootstrap with only these nodes instead of waiting for all. Risks split brain',
   featureLevel:
-    'Highest feature level the cluster may enable; a lower level keeps a downgrade possible',
+    'Highest feature level the cluster may enable, at least 7; a lower level keeps a downgrade possible',
   leaderPriority: 'Leadership moves to the healthy voter with the highest priority, from 0 to 100',
   readLeases: 'Hold a read lease while reading, if the cluster setting readLeaseMs is above 0',
   heartbeatMs: "Interval between the leader's heartbeats",

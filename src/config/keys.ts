@@ -1,5 +1,5 @@
 /** Validation of each configuration key's value. `KEY_SYNTAX` has their syntax, and `KEY_HELP` their help texts. */
-import { FEATURE_LEVELS } from '../wire/feature-level.ts';
+import { FEATURE_LEVELS, LEVEL_FLOOR } from '../wire/feature-level.ts';
 import { checkEncryptionKey, checkPreviousKeys } from './encryption.ts';
 import { NODE_LIMITS } from './limits.ts';
 import type { NodeConfig } from './node-config.ts';
@@ -69,7 +69,7 @@ export const KEY_CHECKS: { readonly [K in ConfigKey]: Check } = {
   expectExisting: checkBoolean,
   autoHeal: checkBoolean,
   foundWith: listOf(integerWithin(1, MAX_NODE_ID)),
-  featureLevel: integerWithin(1, FEATURE_LEVELS[1]),
+  featureLevel: checkFeatureLevel,
   leaderPriority: integerWithin(0, 100),
   readLeases: checkBoolean,
   heartbeatMs: integerWithin(5, 60_000, 'ms'),
@@ -142,4 +142,10 @@ function checkSecret(value: unknown): string | null {
   if (typeof value !== 'string') return 'must be a non-empty string';
   if (/^(file|env):./.test(value) || value.length >= MIN_SECRET_LENGTH) return null;
   return `must have at least ${MIN_SECRET_LENGTH} characters, or be file:PATH or env:NAME`;
+}
+
+function checkFeatureLevel(value: unknown): string | null {
+  const problem = integerWithin(LEVEL_FLOOR, FEATURE_LEVELS[1])(value);
+  const isBelowFloor = typeof value === 'number' && value < LEVEL_FLOOR;
+  return isBelowFloor ? `${problem}: remove the option, or set it to ${LEVEL_FLOOR}` : problem;
 }

@@ -130,7 +130,7 @@ export interface NodeConfig {
    */
   readonly foundWith?: readonly number[] | undefined;
   /**
-   * Highest feature level the cluster may enable. A lower level keeps a downgrade to an older release possible.
+   * Highest feature level the cluster may enable, at least 7. A lower level keeps a downgrade to the previous release possible.
    * Default: the highest level of this release.
    */
   readonly featureLevel?: number | undefined;

@@ -39,7 +39,7 @@ const EXAMPLES: { readonly [K in ConfigKey]?: string } = {
   expectExisting: 'false',
   autoHeal: 'true',
   foundWith: '[1, 2]',
-  featureLevel: '1',
+  featureLevel: '7',
   leaderPriority: '0',
   readLeases: 'true',
   heartbeatMs: '150',

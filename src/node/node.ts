@@ -18,8 +18,8 @@ import { Availability } from './availability.ts';
 import type { BackupPart } from './backup-contract.ts';
 import type { ClusterStatus, NodeService } from './contract.ts';
 import { Cleaner } from './erasure/cleaner.ts';
-import { adoptEngine } from './members/adopt-engine.ts';
 import { CpuLimit } from './members/cpu-limit.ts';
+import { downloadEngine } from './members/download-engine.ts';
 import { EngineSwitch } from './members/engine-switch.ts';
 import { FeatureLevels } from './members/feature-levels.ts';
 import { HibernatingLearners } from './members/hibernation.ts';
@@ -294,10 +294,7 @@ export class Node {
     });
     transport.start({
       hello: () => ownHello(this),
-      admit: (peer) => {
-        adoptEngine(this, peer.engine);
-        return this.options.peerCode().refusalOf(this, peer);
-      },
+      admit: (peer) => this.options.peerCode().refusalOf(this, peer),
       up: (peer) => this.#peerUp(peer),
       changed: (peer) => this.#peerHello(peer),
       down: (peer, reason, clean) => this.#peerDown(peer, reason, clean),
@@ -305,7 +302,7 @@ export class Node {
       refused: (url, reason) => {
         if (this.replica.raft.leader === 0) this.#refusal = reason;
         logger.warn('connection refused', { url, reason });
-        adoptEngine(this, reason);
+        downloadEngine(this, reason);
       },
     });
     this.updatePeers();
@@ -502,7 +499,7 @@ export class Node {
   }
 
   #maintain(): void {
-    const isLeader = this.replica.raft.role === 'leader';
+    const isLeader = this.replica.raft.role === 'leader' && !this.replica.isBelowFloor;
     try {
       if (this.options.storage.guard?.maintain() === false) return;
       for (const part of this.#parts) part.maintain?.(isLeader);

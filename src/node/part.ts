@@ -12,7 +12,7 @@ export interface NodePart {
   tick?(count: number): void;
   /**
    * Called about twice a second, and on the first tick after a peer's hello. While `node.pristine` is true, the node has
-   * no cluster and no data yet.
+   * no cluster and no data yet. `isLeader` is false until a new leader has reached the floor of the feature levels.
    */
   maintain?(isLeader: boolean): void;
   /** A peer connected. `peerHello` follows. */

@@ -27,8 +27,6 @@ import { GET, isVolatile, TOUCH, VOLATILE_CODES } from '../wire/modules/cache.ts
 import { LIST, SET_READ_ONLY } from '../wire/modules/databases.ts';
 import { COMMIT_CODE, STEP_CODE } from '../wire/operation.ts';
 import { type CommandOutcome, failureOf } from '../wire/result.ts';
-import * as Since from '../wire/since.ts';
-import { outOfOrder } from '../wire/write-order.ts';
 import { admitWrite } from './admit-write.ts';
 import type { BackupPart } from './backup-contract.ts';
 import type {
@@ -117,7 +115,6 @@ class Service implements NodeService {
   #touches: CacheTouches | null = null;
   #feeds: NodeFeeds | null = null;
   #compaction: Compaction | null = null;
-  #knowsLevel = false;
 
   constructor(node: Node) {
     this.#node = node;
@@ -268,18 +265,8 @@ class Service implements NodeService {
 
   #headerOf({ session, key }: WriteRequest): CommandHeader {
     if (!session) return { session: 0, sequence: 0, acknowledged: 0, key };
-    const { id, sequence, acknowledged } = session;
-    const order = session.order && this.#checksOrder() ? session.order : undefined;
+    const { id, sequence, acknowledged, order } = session;
     return { session: id, sequence, acknowledged, order, key };
-  }
-
-  /** Whether commands can name a predecessor. Throws while a restarted node cannot tell, so that the client waits for it. */
-  #checksOrder(): boolean {
-    const { replica, viewOfLeader } = this.#node;
-    if (replica.clusterLevel >= Since.writeOrder) return true;
-    this.#knowsLevel ||= viewOfLeader !== null || !isCatchingUp(this.#node);
-    if (!this.#knowsLevel) throw outOfOrder();
-    return false;
   }
 
   /**
@@ -362,8 +349,11 @@ class Service implements NodeService {
       done(refusal, null);
       return nothing;
     }
-    if (request.call) return this.#queryModule(request, done);
-    return this.#node.replica.reads.query(request, done);
+    const { reads, isBelowFloor } = this.#node.replica;
+    if (!request.call) return reads.query(request, done);
+    // An old state may lack the operation, and a linearizable read waits for the floor.
+    const call = isBelowFloor ? ({ ...request, consistency: 'linearizable' } as const) : request;
+    return this.#queryModule(call, done);
   }
 
   /** For a call, `request.sql` names the operation. */
@@ -436,7 +426,6 @@ class Service implements NodeService {
     const { replica, volatile } = this.#node;
     const isStarting = replica.applyWaiters.applied < (replica.reads.deps.firstIndex ?? 0);
     if (replica.stopped || isStarting) return undefined;
-    if (this.#machine().level < GET.since) return undefined;
     const machine = this.#machine(database);
     if (inMemory) return volatile?.peek(cache, key, true, database);
     if (this.#node.options.storage.guard?.refuseExpired()) return undefined;

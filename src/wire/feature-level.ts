@@ -11,8 +11,14 @@ import * as Since from './since.ts';
 /** Oldest and newest level that a release can apply. */
 export type LevelRange = readonly [oldest: number, newest: number];
 
-/** The levels that this release supports. */
+/** The levels that this release can apply. */
 export const FEATURE_LEVELS: LevelRange = [1, 8];
+
+/**
+ * The lowest level at which this release serves. Lower levels are only replayed: a leader raises them to this one before
+ * anything else, and peers that lack it are refused.
+ */
+export const LEVEL_FLOOR = 7;
 
 /** Assumed for a peer that reports no levels. */
 export const FIRST_LEVELS: LevelRange = [1, 1];
@@ -24,6 +30,14 @@ const RELEASES: readonly string[] = ['', '0.1', '0.2', '0.3', '0.4', '0.5', '0.6
 export function releaseOf(level: number): string {
   const release = RELEASES[level];
   return release === undefined ? 'a newer release' : `Quorlite ${release} or newer`;
+}
+
+/** The reason to refuse a node whose newest level is below the floor. Both nodes log it. */
+export function floorRefusal(node: number, newest: number): string {
+  return (
+    `NOT_SUPPORTED: node ${node} supports feature levels up to ${newest}, but its peer requires level ${LEVEL_FLOOR}: ` +
+    `run ${releaseOf(LEVEL_FLOOR)} on node ${node}, and remove its featureLevel option if it has one`
+  );
 }
 
 /** The payload of a `level` entry. */

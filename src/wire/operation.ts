@@ -75,19 +75,6 @@ export function runsSql(code: number, level: number = Infinity): boolean {
   return code <= Op.migrate || (code === Op.upload && level >= Since.offlineWrites);
 }
 
-/**
- * Whether a node must validate the operation even if it has encoded it itself, because this feature level lacks the
- * operation, or would apply some of its forms badly.
- */
-export function isUnsafeAt(code: number, level: number): boolean {
-  const isTooNew = runsSql(code) && !runsSql(code, level);
-  if (isTooNew) return true;
-  const isScript = code === Op.batch || isStep(code);
-  if (isScript && level < Since.emulatedPragmas) return true;
-  const mayHaveConnectionLog = code === Op.connection || code === COMMIT_CODE;
-  return mayHaveConnectionLog && level < Since.pageCommits;
-}
-
 /** One statement with its parameters. */
 export interface Statement {
   /** One SQL statement. */

@@ -6,7 +6,6 @@ import { exceedsCpu, isLongEntry } from '../../state-machine/settings/cpu-budget
 import { ByteWriter } from '../../wire/bytes.ts';
 import type { MemberInfo } from '../../wire/membership.ts';
 import { writeOperation } from '../../wire/operation.ts';
-import * as Since from '../../wire/since.ts';
 import type { Node } from '../node.ts';
 import { JOIN_MS } from '../replica/timing.ts';
 import { encodeCommand, NO_SESSION } from '../writes/encode-command.ts';
@@ -33,8 +32,8 @@ export class CpuLimit {
   /** Called on the leader when it has applied its log, and periodically. */
   step(): void {
     const node = this.#node;
-    const { raft, stateMachine, proposals } = node.replica;
-    if (!raft.ready || stateMachine.level < Since.cpuLimit || node.now() < this.#notBefore) return;
+    const { raft, proposals } = node.replica;
+    if (!raft.ready || node.now() < this.#notBefore) return;
     const cpuMs = this.#wanted();
     if (cpuMs === this.#setting) return;
     const out = new ByteWriter();
@@ -72,9 +71,9 @@ export class CpuLimit {
    */
   prepareFor({ replica: id }: MemberInfo, cpuMs: number = 0): boolean {
     const { replica, checkpointer } = this.#node;
-    const { raft, stateMachine } = replica;
+    const { raft } = replica;
     const isMember = raft.membership.members.some((member) => member.replica === id);
-    if (cpuMs === 0 || isMember || stateMachine.level < Since.cpuLimit) return true;
+    if (cpuMs === 0 || isMember) return true;
     this.#joiner = { cpuMs, until: this.#node.now() + JOIN_MS };
     if (exceedsCpu(this.#setting, cpuMs)) return false;
     if (!raft.entries(raft.firstIndex, raft.lastIndex, Infinity).some(isLongEntry)) return true;

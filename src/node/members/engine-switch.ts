@@ -32,7 +32,7 @@ const COMPACT_MAX_MS = 60_000;
 
 type Done = (error: QuorliteError | null) => void;
 
-/** The engine fields of a node's hello. With a single engine, they are those of release 0.2. */
+/** The engine fields of a node's hello. */
 export function helloEngines(
   held: HeldEngines,
   identity?: Identity | null,
@@ -107,16 +107,15 @@ export class EngineSwitch {
 
   /**
    * Called when this node becomes leader. A sole member may have started without the engine in force
-   * (`recovery/recover.ts`), and then switches before it accepts a write.
+   * (`recovery/recover.ts`), and then switches before it accepts a write. The entry that raises its level is in the log already.
    */
   lead(): void {
-    const { replica, options, featureLevels } = this.#node;
+    const { replica, options } = this.#node;
     const { lacksEngine, engineName } = replica.stateMachine;
     const to = engineOf(options.engine);
     const isAlone = replica.raft.membership.members.length === 1;
     if (!lacksEngine || !isAlone || !isUpgrade(engineName, to) || this.#coming !== engineName)
       return;
-    featureLevels.raise();
     this.#propose(to);
   }
 
@@ -169,9 +168,8 @@ export class EngineSwitch {
     const known = this.#known();
     const selected = known.filter((name) => selectsEngine(selector, name));
     if (selected.length === 1) return selected[0]!;
-    // The name `sqlite` includes the previous engine, but means it only at the levels of earlier releases.
-    const meansPrevious = this.#node.replica.stateMachine.level < Since.currentSqlite;
-    const meant = selected.filter((name) => namesPrevious(name) === meansPrevious);
+    // The name `sqlite` also matches the previous engine, but does not mean it.
+    const meant = selected.filter((name) => !namesPrevious(name));
     if (meant.length === 1) return meant[0]!;
     const [code, what] =
       selected.length === 0
@@ -184,7 +182,6 @@ export class EngineSwitch {
   }
 
   #refusal(to: string, isDryRun: boolean): QuorliteError | null {
-    if (this.#node.replica.stateMachine.level < Since.engineSwitches) return cannotSwitch();
     const refuse = (code: QuorliteError['code'], why: string): QuorliteError =>
       new QuorliteError(code, `cannot switch to ${to}: ${why}. Nothing was changed`, {
         retryable: false,
@@ -205,9 +202,6 @@ export class EngineSwitch {
 
   /** Why the cluster cannot upgrade to `to`, apart from its schema; otherwise ''. */
   #upgradeObstacle(to: string): string {
-    if (this.#node.replica.stateMachine.level < Since.engineSwitches) {
-      return `feature level ${Since.engineSwitches} is not in force`;
-    }
     const others = this.#membersWithout(([configured]) => configured === to);
     return this.#describe(others, 'is configured with another engine');
   }
@@ -223,10 +217,11 @@ export class EngineSwitch {
 
   /** A member that an unapplied change adds has not been checked for the engine. A new level may allow a rewrite of rows. */
   get #isBusy(): boolean {
-    const { raft, applying } = this.#node.replica;
+    const { raft, applying, isBelowFloor } = this.#node.replica;
     const isChange = (kind: EntryKind): boolean =>
       kind === EntryKind.membership || kind === EntryKind.engine || kind === EntryKind.level;
-    return !raft.ready || applying || this.#unapplied().some(({ kind }) => isChange(kind));
+    if (!raft.ready || applying || isBelowFloor) return true;
+    return this.#unapplied().some(({ kind }) => isChange(kind));
   }
 
   #unapplied() {

@@ -1,15 +1,24 @@
 /**
- * Feature level upgrades. The leader proposes a higher level when every member, including learners,
- * supports it (`wire/feature-level.ts`). A node that does not support the cluster's level is
- * rejected (rule C8).
+ * Feature level upgrades (`wire/feature-level.ts`, rule C8). A new leader raises a level below the floor immediately. That
+ * is safe without the absent members, because only nodes that support the floor can form a quorum with this one. It
+ * proposes a higher level when every member, including learners, supports it.
  */
 import type { Hello } from '../../transport/contract.ts';
 import { amendError, type QuorliteError } from '../../util/error.ts';
-import { EntryKind, type LogIndex, makeEntry, type ReplicaId } from '../../wire/entry.ts';
 import {
+  type Entry,
+  EntryKind,
+  entryPayload,
+  makeEntry,
+  type ReplicaId,
+} from '../../wire/entry.ts';
+import {
+  decodeLevelChange,
   encodeLevelChange,
   FEATURE_LEVELS,
   FIRST_LEVELS,
+  floorRefusal,
+  LEVEL_FLOOR,
   type LevelRange,
   releaseOf,
 } from '../../wire/feature-level.ts';
@@ -36,6 +45,7 @@ export function levelRefusal(
   node: number,
   [oldest, newest]: LevelRange = FIRST_LEVELS,
 ): string | null {
+  if (newest < LEVEL_FLOOR) return floorRefusal(node, newest);
   if (level >= oldest && level <= newest) return null;
   const can = oldest === newest ? `level ${newest}` : `levels ${oldest} to ${newest}`;
   const fix = level > newest ? `run ${releaseOf(level)} on it` : 'run an older release on it first';
@@ -49,23 +59,27 @@ export function commonLevel(ranges: readonly LevelRange[]): number {
 
 export class FeatureLevels {
   readonly #node: Node;
-  /** The upgrade that was proposed last. */
-  #proposed: { readonly term: number; readonly index: LogIndex; readonly level: number } | null =
-    null;
 
   constructor(node: Node) {
     this.#node = node;
   }
 
-  /** Proposes an upgrade if one is possible. Called periodically on the leader. */
-  step(): void {
-    if (this.#node.replica.raft.ready) this.raise();
+  /** Appends the level entry that a leader below the floor needs before any other. Does nothing if the log has one. */
+  raiseToFloor(): void {
+    const { raft, isBelowFloor } = this.#node.replica;
+    if (isBelowFloor && raft.role === 'leader' && this.coming < LEVEL_FLOOR)
+      this.#propose(LEVEL_FLOOR);
   }
 
-  /** Like `step`, for a sole member that has just become leader. */
-  raise(): void {
+  /** Proposes an upgrade if all members support one. Called periodically on the leader. */
+  step(): void {
     const level = this.#common();
-    if (level === null || level <= this.coming || this.#isMembershipChanging()) return;
+    if (level === null || level <= this.coming || !this.#node.replica.raft.ready) return;
+    // A member added by an unapplied change has not been checked for the new level.
+    if (this.#unapplied(EntryKind.membership).length === 0) this.#propose(level);
+  }
+
+  #propose(level: number): void {
     const payload = encodeLevelChange({
       level,
       isBootstrap: false,
@@ -74,24 +88,23 @@ export class FeatureLevels {
     const { bytes } = makeEntry(0, 0, EntryKind.level, payload);
     const entry = this.#node.replica.withRaft((core) => core.propose(bytes, EntryKind.level));
     if (typeof entry === 'string') return;
-    this.#proposed = { term: entry.term, index: entry.index, level };
     this.#node.options.logger.info('raising feature level', { to: level, index: entry.index });
   }
 
-  /** A member added by an unapplied change has not been checked for the new level. */
-  #isMembershipChanging(): boolean {
+  #unapplied(kind: EntryKind): Entry[] {
     const { raft, stateMachine } = this.#node.replica;
     const from = Math.max(raft.firstIndex, stateMachine.applied.index + 1);
     const pending = raft.entries(from, raft.lastIndex, Number.POSITIVE_INFINITY);
-    return pending.some(({ kind }) => kind === EntryKind.membership);
+    return pending.filter((entry) => entry.kind === kind);
   }
 
-  /** The current level, or the proposed one. A joining node must support it. */
+  /** The current level or, on a leader, the level at the end of its log. A joining node must support it. */
   get coming(): number {
     const { raft, stateMachine } = this.#node.replica;
-    const proposed = this.#proposed;
-    const isUnderWay = proposed?.term === raft.term && proposed.index > stateMachine.applied.index;
-    return isUnderWay ? proposed.level : stateMachine.level;
+    if (raft.role !== 'leader') return stateMachine.level;
+    const entries = this.#unapplied(EntryKind.level);
+    const levels = entries.map((entry) => decodeLevelChange(entryPayload(entry)).level);
+    return Math.max(stateMachine.level, ...levels);
   }
 
   /** The highest level that all members support, or null if that is unknown for some member. */
@@ -111,6 +124,7 @@ export class FeatureLevels {
     return hello === undefined ? null : levelsOf(hello);
   }
 
+  /** An absent member may be a Durable Object, which has too little memory for the defaults of servers. */
   #isOnServers(): boolean {
     const { self, options, replica } = this.#node;
     return replica.raft.membership.members.every(

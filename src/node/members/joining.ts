@@ -8,11 +8,10 @@ import type { QuorliteError } from '../../util/error.ts';
 import { backoff } from '../../util/retry.ts';
 import { BatchBuilder, SEED_BYTES } from '../../wire/command.ts';
 import { type Entry, EntryKind, type LogIndex, makeEntry, stampEntry } from '../../wire/entry.ts';
-import { encodeLevelChange, FIRST_LEVELS } from '../../wire/feature-level.ts';
+import { encodeLevelChange, LEVEL_FLOOR } from '../../wire/feature-level.ts';
 import type { MemberInfo } from '../../wire/membership.ts';
 import { encodeMembershipEntry } from '../../wire/membership-encoding.ts';
 import { writeOperation } from '../../wire/operation.ts';
-import * as Since from '../../wire/since.ts';
 import type { Node } from '../node.ts';
 import { ownHello } from '../peers/hello.ts';
 import { formatId } from '../reports/format-id.ts';
@@ -118,8 +117,8 @@ export class Joining {
   }
 
   /**
-   * The membership, the feature level if all members support more than the first, and any
-   * non-default settings. They are written atomically.
+   * The membership, the highest feature level that all members support, and any non-default
+   * settings. They are written atomically.
    */
   #firstEntries(members: readonly MemberInfo[]): Entry[] {
     const { peers, self } = this.#node;
@@ -128,27 +127,23 @@ export class Joining {
       replica === self ? own : peers.connected(replica)?.peer.hello,
     );
     const payload = encodeMembershipEntry({ type: 'found', members });
-    const entries = [makeEntry(1, 1, EntryKind.membership, payload)];
-    const level = commonLevel(hellos.map((hello) => (hello ? levelsOf(hello) : FIRST_LEVELS)));
-    if (level >= Since.featureLevels) {
-      const onServers = hellos.every((hello) => hello?.server);
-      const change = encodeLevelChange({ level, isBootstrap: true, onServers });
-      entries.push(makeEntry(1, 2, EntryKind.level, change));
-    }
-    const settings = this.#firstSettings(hellos, level, entries.length + 1);
+    const level = commonLevel(hellos.map((hello) => (hello ? levelsOf(hello) : [1, LEVEL_FLOOR])));
+    const onServers = hellos.every((hello) => hello?.server);
+    const change = encodeLevelChange({ level, isBootstrap: true, onServers });
+    const entries = [
+      makeEntry(1, 1, EntryKind.membership, payload),
+      makeEntry(1, 2, EntryKind.level, change),
+    ];
+    const settings = this.#firstSettings(hellos, entries.length + 1);
     return settings === null ? entries : [...entries, settings];
   }
 
-  #firstSettings(
-    hellos: readonly (Hello | undefined)[],
-    level: number,
-    index: LogIndex,
-  ): Entry | null {
+  #firstSettings(hellos: readonly (Hello | undefined)[], index: LogIndex): Entry | null {
     const { options } = this.#node;
     const bounds = hellos.map((hello) => hello?.engineBytes);
     const cpuMs = lowestCpuMs(hellos.map((hello) => hello?.cpuMs));
     const patch = {
-      ...(level >= Since.cpuLimit && cpuMs > 0 && { cpuMs }),
+      ...(cpuMs > 0 && { cpuMs }),
       ...bootstrapSettings(bounds.map((bytes) => bytes ?? 0)),
       ...(hellos.every((hello) => hello?.large) && { maxPageCount: LARGE_PAGE_COUNT }),
     };

@@ -174,9 +174,6 @@ export class MembershipManager {
   #leaver({ op, id }: MemberRequest): MemberInfo {
     const { voters } = this.#raft.membership;
     const isDemotion = op === 'demote';
-    if (isDemotion && this.#node.replica.stateMachine.level < Since.demotions) {
-      throw cannotDemote();
-    }
     // Prefer the lost replica to the new one that is about to replace it.
     const member =
       this.#holders(id).find((one) =>
@@ -244,7 +241,8 @@ export class MembershipManager {
         return isSealed && isDemoted(raft, task.member) ? null : this.#notLeft(task, waiter);
       });
     }
-    if (raft.membership.outgoing.length === 0) this.#proposeNext(raft);
+    const mayPropose = raft.membership.outgoing.length === 0 && !this.#node.replica.isBelowFloor;
+    if (mayPropose) this.#proposeNext(raft);
   }
 
   /**
@@ -339,8 +337,6 @@ export class MembershipManager {
   }
 
   #proposeNext(raft: Raft): void {
-    // Older feature levels cannot bar a node id from rejoining.
-    const bars = this.#node.replica.stateMachine.level >= Since.barredNodeIds;
     for (const tasks of [this.#removing, this.#demoting]) {
       for (const task of tasks.values()) {
         const { member } = task;
@@ -350,7 +346,7 @@ export class MembershipManager {
         const { replica } = member;
         if (replica === this.#node.self) this.#handOver(tasks, task);
         else if (isDemotion) this.#propose([{ type: 'learner', member, bars: true }], task);
-        else this.#propose([{ type: 'remove', replica, ...(bars && { bars }) }], task);
+        else this.#propose([{ type: 'remove', replica, bars: true }], task);
         return;
       }
     }

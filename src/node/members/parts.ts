@@ -100,6 +100,9 @@ export function progress(node: Node): NodePart {
 
 export function featureLevels(node: Node): NodePart {
   return {
+    roleChanged: () => node.featureLevels.raiseToFloor(),
+    // Raft may have refused the entry.
+    tick: () => node.featureLevels.raiseToFloor(),
     maintain(isLeader) {
       if (isLeader) node.featureLevels.step();
     },

@@ -1,5 +1,6 @@
 /** Checks a peer's hello for a duplicate node id, another engine or release, too little memory, and lost data (rule D13). */
 import type { Hello } from '../../transport/contract.ts';
+import { LEVEL_FLOOR } from '../../wire/feature-level.ts';
 import { memoryRefusal } from '../members/engine-memory.ts';
 import { enginesOf } from '../members/engine-switch.ts';
 import { levelRefusal } from '../members/feature-levels.ts';
@@ -9,9 +10,9 @@ import type { PeerRecord } from './peer-directory.ts';
 
 /** The reason to reject an authenticated peer, or null. */
 export function refusalOf(node: Node, hello: Hello): string | null {
-  const level = node.pristine
-    ? null
-    : levelRefusal(node.featureLevels.coming, hello.node, hello.levels);
+  // A pristine node does not know its cluster's level yet.
+  const required = node.pristine ? LEVEL_FLOOR : node.featureLevels.coming;
+  const level = levelRefusal(required, hello.node, hello.levels);
   const mismatch = engineRefusal(node, hello);
   if (mismatch !== null) return level ?? mismatch;
   if (hello.node === node.options.node) {

@@ -6,9 +6,7 @@ import { restartMs } from '../../util/deadline.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
-import * as Since from '../../wire/since.ts';
 import type { ClusterStatus, WriteRequest } from '../contract.ts';
-import { levelsOf } from '../members/feature-levels.ts';
 import type { Node } from '../node.ts';
 import { cannotServe, mayHandBack } from '../replica/outage.ts';
 import { writeTimeout } from '../writes/write-errors.ts';
@@ -52,7 +50,8 @@ export class LeaderRelay {
     requests.ask(leader, { op: 'status' }, timeouts.requestMs, (error, status) => {
       if (error) return;
       this.status = status as ClusterStatus;
-      replica.leaderLevel = Math.max(replica.leaderLevel, this.status.features?.level ?? 1);
+      replica.leaderLevel = Math.max(replica.leaderLevel, this.status.features!.level);
+      replica.wake();
       watchers.changed();
     });
   }
@@ -66,8 +65,7 @@ export class LeaderRelay {
     // A later write must not overtake the relayed ones.
     if (!availability.isCatchingUp && this.#relayed.size === 0) return null;
     const to = replica.raft.leader;
-    const hello = peers.connected(to)?.peer.hello;
-    if (!hello || levelsOf(hello)[1] < Since.relayedWrites) return null;
+    if (!peers.connected(to)) return null;
     const finish = (outcome: CommandOutcome): void => {
       if (!this.#relayed.delete(relayed)) return;
       replica.reads.saw(outcome.index);

@@ -1,7 +1,6 @@
 /** The components that a node creates when its first peer connects. It gets them through `peer-code.ts`. */
 
 import { QuorliteError } from '../../util/error.ts';
-import * as Since from '../../wire/since.ts';
 import type { NodeService } from '../contract.ts';
 import { LeaderPriority } from '../members/leader-priority.ts';
 import type { Node } from '../node.ts';
@@ -44,20 +43,14 @@ export class Peering {
     return new VolatileTraffic(this.#node, options);
   }
 
-  /** Whether another node leads, and the feature level guarantees that it can read the calls below. */
-  get #canCallLeader(): boolean {
-    const { raft, stateMachine } = this.#node.replica;
-    const isFollowing = raft.leader !== 0 && raft.role !== 'leader';
-    // A node without data does not know the level yet, but the leader's release tells as much.
-    const hello = this.#node.pristine
-      ? this.#node.peers.connected(raft.leader)?.peer.hello
-      : undefined;
-    return isFollowing && (hello?.levels?.[1] ?? stateMachine.level) >= Since.forwardedReads;
+  get #isFollowing(): boolean {
+    const { leader, role } = this.#node.replica.raft;
+    return leader !== 0 && role !== 'leader';
   }
 
-  /** The leader, if it can run this follower's reads. */
+  /** The leader, which can run this follower's reads. */
   leaderReads(): Pick<NodeService, 'query' | 'stream'> | null {
-    if (!this.#canCallLeader) return null;
+    if (!this.#isFollowing) return null;
     const { leader } = this.#node.replica.raft;
     const reads = this.traffic.leaderReads;
     return {
@@ -68,13 +61,13 @@ export class Peering {
 
   /** Reports to the leader that the callers of these forwarded writes have stopped waiting. */
   abandon(writes: readonly WriteName[]): void {
-    if (!this.#canCallLeader) return;
+    if (!this.#isFollowing) return;
     this.traffic.leaderReads.notify(this.#node.replica.raft.leader, { op: 'abandon', writes });
   }
 
   /** Checks that the leader has the same tokens as this node. Returns false, and never calls `done`, if it cannot ask. */
   confirmTokens(timeoutMs: number, done: (error: QuorliteError | null) => void): boolean {
-    if (!this.#canCallLeader) return false;
+    if (!this.#isFollowing) return false;
     const { timers } = this.#node.options.platform;
     const { leader } = this.#node.replica.raft;
     const notReady = (why: string): void => done(new QuorliteError('NOT_READY', why));

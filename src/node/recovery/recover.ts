@@ -35,7 +35,6 @@ import {
 } from '../../wire/entry.ts';
 import { EMPTY_MEMBERSHIP } from '../../wire/membership.ts';
 import { decodeMembershipEntry } from '../../wire/membership-encoding.ts';
-import * as Since from '../../wire/since.ts';
 import { openMachine } from '../open-machine.ts';
 import type { OpenApplyThread } from '../replica/apply-thread.ts';
 import type { StorageGuard } from '../replica/storage-guard.ts';
@@ -164,7 +163,6 @@ export interface RecoverOptions extends HeldEngines {
   readonly nodes?: ReadonlyMap<number, string> | undefined;
   readonly platform: Platform;
   readonly storage: NodeStorage;
-  readonly featureLevel?: number | undefined;
   readonly limits: NodeLimits;
   readonly timing: Timing;
   readonly logger: Logger;
@@ -264,10 +262,7 @@ function checkEngines({ stateMachine, start }: Recovered, options: RecoverOption
     isHeld = findEngine(options, name) !== undefined;
   }
   const canUpgrade =
-    isAlone &&
-    name === stateMachine.engineName &&
-    isUpgrade(name, engineOf(options.engine)) &&
-    Math.max(stateMachine.level, options.featureLevel ?? Infinity) >= Since.engineSwitches;
+    isAlone && name === stateMachine.engineName && isUpgrade(name, engineOf(options.engine));
   if (isReplayable && (isHeld || canUpgrade)) return;
   stateMachine.close();
   throw missingEngine('this data directory', name, options);

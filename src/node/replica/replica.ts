@@ -5,6 +5,9 @@
  * read index for the queued reads. It then executes Raft's effects until none are left: it sends messages, appends to
  * the log, and applies committed entries. Work that completes synchronously, such as a blocking fsync, continues in the
  * same iteration.
+ *
+ * Below the floor of the feature levels, the loop only replicates and applies. Writes and linearizable reads wait as they
+ * do for a leader (`isBelowFloor`), so the code that serves them never sees a lower level.
  */
 
 import { measuredClock } from '../../platform/contract.ts';
@@ -28,6 +31,7 @@ import {
   verifyEntry,
   verifyInSteps,
 } from '../../wire/entry.ts';
+import { LEVEL_FLOOR } from '../../wire/feature-level.ts';
 import { type Membership, onlyVoter } from '../../wire/membership.ts';
 import type { Message } from '../../wire/message.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
@@ -137,6 +141,9 @@ export class Replica {
         return seed;
       },
       wake,
+      // A follower only forwards, so the level of its leader is enough.
+      mustWait: () =>
+        this.isBelowFloor && (this.raft.role === 'leader' || this.leaderLevel < LEVEL_FLOOR),
       openGate: hooks.openGate,
       needsTrials: () => guard?.isFull === true && guard.refusal === null,
       takeLocally: hooks.takeLocally,
@@ -153,10 +160,10 @@ export class Replica {
       validate: (body, id, isRemote) => {
         const { main } = this.stateMachine;
         const machine = id ? (main.databases.get(id) ?? main) : main;
-        machine.validate(body, isRemote ? this.clusterLevel : main.level);
+        // A remote caller does not depend on this replica, and gets the level of the cluster.
+        machine.validate(body, isRemote ? this.clusterLevel : Math.max(main.level, LEVEL_FLOOR));
         checkHistory(body, hooks.history);
       },
-      level: (isRemote) => (isRemote ? this.clusterLevel : this.stateMachine.level),
       maxEntryBytes: () =>
         this.stateMachine.main.settings()['entryBytes'] ?? Number.POSITIVE_INFINITY,
       timeouts: options.timeouts,
@@ -239,7 +246,12 @@ export class Replica {
 
   /** The level at which a new write will be applied, as far as this node knows. */
   get clusterLevel(): number {
-    return Math.max(this.stateMachine.level, this.leaderLevel);
+    return Math.max(this.stateMachine.level, this.leaderLevel, LEVEL_FLOOR);
+  }
+
+  /** Whether the applied state is empty or from an old release, and has not reached the lowest level at which nodes serve. */
+  get isBelowFloor(): boolean {
+    return this.stateMachine.level < LEVEL_FLOOR;
   }
 
   get stopped(): boolean {
@@ -408,7 +420,7 @@ export class Replica {
 
       // Then the requests that have queued since the last iteration.
       if (!proposals.isIdle) this.#flushWrites();
-      if (reads.nextRound.length > 0) reads.flush(this.raft);
+      if (reads.nextRound.length > 0 && !this.isBelowFloor) reads.flush(this.raft);
 
       // Finally the effects of both.
       this.#drain();
@@ -590,7 +602,8 @@ export class Replica {
     this.raft.applied(index);
     this.applyWaiters.advance(index);
     hooks.applied(index);
-    if (!this.#running) this.wake();
+    // Requests may have waited for a level entry.
+    if (!this.#running || entry.kind === EntryKind.level) this.wake();
   }
 
   // Elections and leadership.
@@ -628,8 +641,7 @@ export class Replica {
     const isAlone = raft.membership.voters.length + raft.membership.outgoing.length === 1;
     const mayHavePredecessor = !isAlone && term > 1;
     if (isNewLeader && mayHavePredecessor) this.succeededAt = Infinity;
-    const dates = { voters: this.dates, level: () => this.stateMachine.level };
-    const stamper = newStamper(clock, raft, stateMachine, isAlone, this.#idle.ms, dates);
+    const stamper = newStamper(clock, raft, stateMachine, isAlone, this.#idle.ms, this.dates);
     this.proposals.lead(stamper);
     // Waiting writes are routed before the entries of earlier leaders are applied, which may have further records.
     hooks.restoreLocks();
@@ -648,7 +660,7 @@ export class Replica {
 
   /** See `ReadDeps`. A leader's log ends in its own term, so applying all of it satisfies rule L1 and leaves no membership change open. */
   #isIdleSoleVoter(): boolean {
-    if (this.#scheduled || this.#running || this.#stopped) return false;
+    if (this.#scheduled || this.#running || this.#stopped || this.isBelowFloor) return false;
     const { raft } = this;
     if (raft.role !== 'leader' || onlyVoter(raft.membership) !== raft.id) return false;
     return this.applyWaiters.applied === raft.lastIndex && this.proposals.pending === 0;
@@ -656,6 +668,7 @@ export class Replica {
 
   /** See `ReadDeps`. */
   #leasedIndex(database: DatabaseId | null): LogIndex | null {
+    if (this.isBelowFloor) return null;
     const last = this.leases.held.admit(this.raft);
     if (last === null || database === null) return last;
     return this.#lastEntryFor(database, last);

@@ -1,5 +1,6 @@
 /** Explains why a node is not ready, for `/readyz` and the log. */
 
+import { LEVEL_FLOOR } from '../../wire/feature-level.ts';
 import { lostMajorityNote } from '../members/majority.ts';
 import type { Node } from '../node.ts';
 
@@ -14,6 +15,7 @@ export function notReadyReason(node: Node, refusal: string): string {
   const missing = node.pristine
     ? node.joining.waiting()
     : node.catchUp.missing(raft, stateMachine.applied.index);
+  if (missing === '' && node.replica.isBelowFloor) return belowFloor(node);
   if (missing === '') return node.availability.problem || (node.volatile?.waiting ?? '');
   const problem = node.peering?.installer.problem;
   return [
@@ -24,4 +26,12 @@ export function notReadyReason(node: Node, refusal: string): string {
   ]
     .filter(Boolean)
     .join('; ');
+}
+
+/** A leader of this release raises the level at the start of its term. An older one waits for all members. */
+function belowFloor({ replica }: Node): string {
+  const { raft, stateMachine } = replica;
+  const what = `waiting for the feature level to rise from ${stateMachine.level} to ${LEVEL_FLOOR}`;
+  if (raft.role === 'leader') return what;
+  return `${what}: if this lasts, transfer the leadership to an upgraded node`;
 }

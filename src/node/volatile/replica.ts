@@ -119,7 +119,6 @@ export class VolatileReplica implements TransferReplica {
         if (refusal) throw refusal;
       },
       needsOwnEntry: () => false,
-      level: () => node.replica.stateMachine.level,
       maxEntryBytes: () => node.replica.stateMachine.main.settings()['entryBytes']!,
       whenApplied: (index, run) => void this.#waiters.wait(index, run),
     });

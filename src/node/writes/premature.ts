@@ -15,5 +15,5 @@ export function isPremature(node: Node, { code }: QuorliteError): boolean {
 export function isCatchingUp({ replica, catchUp }: Node): boolean {
   const { raft, stateMachine } = replica;
   const { index, term } = stateMachine.applied;
-  return term !== raft.term || catchUp.missing(raft, index) !== '';
+  return replica.isBelowFloor || term !== raft.term || catchUp.missing(raft, index) !== '';
 }

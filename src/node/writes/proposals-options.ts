@@ -13,6 +13,8 @@ export interface ProposalsOptions extends ForwardingOptions {
   readonly limits: NodeLimits;
   /** Returns the random seed of a new entry. */
   seed(): Uint8Array;
+  /** Whether writes can neither run nor be forwarded yet. They wait in their order, as they do for a leader. */
+  mustWait?(): boolean;
   /** Creates the gate for interactive transactions. Absent if the group has none. */
   openGate?(): WriteGate;
   /** Whether every SQL write must pass a trial before it enters the log, because there may be no space to apply it. */
@@ -32,8 +34,6 @@ export interface ProposalsOptions extends ForwardingOptions {
   validate?(body: Uint8Array, database: DatabaseId, isRemote?: boolean): void;
   /** A new leader also validates the writes that it had accepted as a follower. */
   readonly validatesResent?: true;
-  /** The feature level of this replica. A remote caller does not depend on that, and gets the cluster's. */
-  level(isRemote?: boolean): number;
   maxEntryBytes(): number;
   whenApplied(index: LogIndex, run: () => void): void;
   /** Absent if the group has no long writes. */

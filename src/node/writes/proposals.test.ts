@@ -45,7 +45,6 @@ class Stage {
       wake: () => {},
       needsOwnEntry: () => false,
       validate: () => {},
-      level: () => 1,
       maxEntryBytes: () => 1e6,
       forward: (_, writes) => {
         this.frames.push([...writes]);

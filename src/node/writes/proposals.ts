@@ -10,7 +10,6 @@
  */
 
 import type { Raft } from '../../raft/contract.ts';
-import { NAME_WORK_MIN_LENGTH } from '../../sql/cost.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
 import { isDeferred, isPostponed } from '../../state-machine/sessions/deferral.ts';
 import { equalBytes } from '../../util/equal-bytes.ts';
@@ -35,14 +34,12 @@ import {
   COMMIT_CODE,
   hasCalls,
   isStep,
-  isUnsafeAt,
   Op,
   operationIsSlow,
   runsSql,
   STEP_CODE,
 } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
-import * as Since from '../../wire/since.ts';
 import type { WriteRequest } from '../contract.ts';
 import { cannotServe, mayHandBack, type Outage } from '../replica/outage.ts';
 import type { Batch } from './batches.ts';
@@ -108,6 +105,8 @@ export class Proposals {
   /** Forwarded writes that were abandoned since the last `expire`. */
   #withdrawn: PendingWrite[] = [];
   #isLeader = false;
+  /** `mustWait` as of the last `flush`, so that no new write overtakes those that have waited. */
+  #isPaused: boolean;
   #gate: WriteGate | null = null;
   /** Raft rejected a batch. It is retried in the next iteration, but does not schedule one. */
   #wasRejected = false;
@@ -118,6 +117,7 @@ export class Proposals {
 
   constructor(options: ProposalsOptions) {
     this.#options = options;
+    this.#isPaused = options.mustWait?.() === true;
     this.queues = new WriteQueues(options);
     this.#pending = new PendingWrites(options.limits);
     this.#forwarding = new Forwarding(options);
@@ -130,7 +130,7 @@ export class Proposals {
 
   /** Whether `flush` would now propose a batch. */
   get canPropose(): boolean {
-    if (!this.#isLeader || this.queues.isEmpty) return false;
+    if (!this.#isLeader || this.#isPaused || this.queues.isEmpty) return false;
     if (this.#wasRejected || this.#isWaiting) return false;
     return this.#inFlight < this.#maxInFlight;
   }
@@ -200,8 +200,7 @@ export class Proposals {
     const { builder } = batch;
     const { writer } = builder;
     const { scope, maxSteps } = request;
-    const hasBudget = maxSteps !== undefined && options.level(true) >= Since.longWrites;
-    const extras = database || hasBudget ? { database, maxSteps } : undefined;
+    const extras = database || maxSteps !== undefined ? { database, maxSteps } : undefined;
     const { session, sequence, acknowledged, key, order } = header;
     builder.begin(session, sequence, acknowledged, key, scope, extras, order);
     const bodyAt = writer.length;
@@ -236,7 +235,8 @@ export class Proposals {
     // Leave it in the batch, unless it takes another route. A follower forwards the writes of all databases in arrival order.
     const isForwarded = database !== MAIN_ID && !this.#isLeader;
     const isRedirected = !isSql && this.queues.isRedirected(code);
-    if (isForwarded || isRedirected || this.#isForGate(code, database) || this.#needsTrial(code)) {
+    const leavesBatch = isForwarded || isRedirected || this.#isPaused;
+    if (leavesBatch || this.#isForGate(code, database) || this.#needsTrial(code)) {
       batches.takeOut(batch, write);
       write.submitted = write.command;
       this.route(write, write.command!.subarray(bodyAt - start));
@@ -262,13 +262,14 @@ export class Proposals {
 
   /** Appends the operation to the command that `builder` has begun, and checks its form and size. */
   #encode(builder: BatchBuilder, request: WriteRequest, database: DatabaseId): void {
-    const { code, operation, scope, isRemote } = request;
+    const { operation, scope, isRemote } = request;
     const options = this.#options;
     const { writer } = builder;
     const bodyAt = writer.length;
     if (typeof operation === 'function') {
       operation(writer);
-      if (needsValidation(code, builder, bodyAt, options.level(isRemote))) {
+      // Validating locally encoded bytes would cost a third of a write. Only module calls must be valid to enter the log.
+      if (hasCalls(writer.bytes, bodyAt)) {
         options.validate?.(writer.bytes.subarray(bodyAt, writer.length), database, isRemote);
       }
     } else {
@@ -355,6 +356,9 @@ export class Proposals {
       this.#unsent.push(...this.queues.drain());
       this.#requeue(write);
       this.#options.wake();
+    } else if (this.#isPaused) {
+      this.#unsent.push(write);
+      this.#options.wake();
     } else if (this.#needsTrial(body[0]!)) {
       this.openGate().defer(write, true);
     } else if (this.#isForGate(body[0]!, write.database)) {
@@ -365,9 +369,7 @@ export class Proposals {
   }
 
   #needsTrial(code: number): boolean {
-    const options = this.#options;
-    if (!options.needsTrials?.()) return false;
-    return runsSql(code) && code !== Op.pages && options.level() >= Since.longWrites;
+    return this.#options.needsTrials?.() === true && runsSql(code) && code !== Op.pages;
   }
 
   #isForGate(code: number, database: DatabaseId): boolean {
@@ -393,6 +395,8 @@ export class Proposals {
 
   /** Proposes or forwards the queued writes. A leader fails them with `refusal`, if its log has one. */
   flush(raft: Raft, refusal?: QuorliteError | null): void {
+    this.#isPaused = this.#options.mustWait?.() === true;
+    if (this.#isPaused) return;
     if (this.#isLeader) this.#flushAsLeader(raft, refusal);
     else this.#flushAsFollower(raft.leader);
     const hasWrites = this.pending > 0 || this.#unsent.length > 0;
@@ -586,6 +590,7 @@ export class Proposals {
   /** This node became the leader. */
   lead(stamper: Stamper): void {
     this.#isLeader = true;
+    this.#isPaused ||= this.#options.mustWait?.() === true;
     this.#stamper = stamper;
     this.#unsent.push(...this.#forwarding.drain());
   }
@@ -596,6 +601,7 @@ export class Proposals {
     this.#isLeader = false;
     this.#stamper = null;
     if (wasLeader) {
+      for (const write of this.#takeUnsent()) this.#requeue(write);
       // The entries stay in `#proposed`, because they may still commit.
       const inDoubt: PendingWrite[] = [];
       for (const proposed of this.#proposed.values()) {
@@ -660,6 +666,7 @@ export class Proposals {
     const mayHaveOthers = queues.isShared || this.hasLongWrite;
     const isAdvancing = mayHaveOthers ? queues.isAdvancing(queues.of(database)) : this.pending > 0;
     if (!this.#isLeader || this.#closed || isAdvancing) return Infinity;
+    if (this.#options.mustWait?.()) return Infinity;
     const remainingMs = due - this.#stamper!.elapsed();
     if (remainingMs > 0) return remainingMs;
     this.tick(() => {}, database);
@@ -767,19 +774,4 @@ export class Proposals {
       this.answer(write, failedOutcome(error.code, error.message, outcome));
     }
   }
-}
-
-/**
- * Validating locally encoded bytes would cost a third of a write. So it is limited to module calls, which must be
- * valid to enter the log, and to the cases in `replay/validation.ts`.
- */
-function needsValidation(
-  code: number,
-  { writer, textBytes }: BatchBuilder,
-  bodyAt: number,
-  level: number,
-): boolean {
-  if (hasCalls(writer.bytes, bodyAt) || isUnsafeAt(code, level)) return true;
-  const isLong = writer.length - bodyAt >= NAME_WORK_MIN_LENGTH && textBytes === 0;
-  return isLong && level < Since.nameLimits;
 }

@@ -14,17 +14,10 @@ import { isPlausibleDate } from '../../util/plausible-date.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import { readBatchHeader } from '../../wire/command.ts';
 import { type Entry, EntryKind, entryPayload } from '../../wire/entry.ts';
-import * as Since from '../../wire/since.ts';
 import type { VoterDates } from './voter-dates.ts';
 
 /** A date that is ahead by less stands still until the clocks reach it. */
 const CORRECTION_MS = 60_000;
-
-/** The volatile log has none, because nothing reads its dates. */
-export interface DateSource {
-  readonly voters: VoterDates;
-  level(): number;
-}
 
 export interface Stamp {
   readonly wall: number;
@@ -43,7 +36,8 @@ export class Stamper {
   readonly wokeAt: number;
   readonly #clock: Clock;
   readonly #now: () => number;
-  readonly #source: DateSource | undefined;
+  /** The volatile log has none, because nothing reads its dates. */
+  readonly #voters: VoterDates | undefined;
   #last: Stamp;
   /** The `elapsed` at which `#last.wall` was the date. */
   #datedAt: number;
@@ -55,10 +49,10 @@ export class Stamper {
     last: Stamp,
     sleptMs: number = 0,
     idleMs: number = 0,
-    source?: DateSource,
+    voters?: VoterDates,
   ) {
     this.#clock = clock;
-    this.#source = source;
+    this.#voters = voters;
     this.#datedAt = last.elapsed;
     this.#last = { wall: last.wall, elapsed: last.elapsed + (sleptMs || idleMs) };
     this.wokeAt = sleptMs && this.#last.elapsed;
@@ -76,14 +70,13 @@ export class Stamper {
   date(now: number = this.#now()): number {
     const own = Math.floor(this.#clock.wallMs());
     const last = this.#last.wall;
-    const source = this.#source;
-    if (source === undefined) return Math.max(last, own);
+    const voters = this.#voters;
+    if (voters === undefined) return Math.max(last, own);
     const expected = Math.floor(last + this.elapsed(now) - this.#datedAt);
-    const agreed = source.voters.median(own, now, expected);
+    const agreed = voters.median(own, now, expected);
     if (agreed === undefined) return isPlausibleDate(last) ? expected : Math.max(last, own);
     if (agreed >= last) return agreed;
-    const mayCorrect = source.level() >= Since.dateCorrections;
-    return mayCorrect && source.voters.areBefore(last - CORRECTION_MS, own, now) ? agreed : last;
+    return voters.areBefore(last - CORRECTION_MS, own, now) ? agreed : last;
   }
 
   /** The time for a statement that runs before its entry exists. No later stamp is earlier, except in a correction. */
@@ -114,12 +107,12 @@ export function newStamper(
   clock: Clock,
   raft: Pick<Raft, 'firstIndex' | 'lastIndex' | 'entries'>,
   stateMachine: Pick<StateMachine, 'applied' | 'wall' | 'elapsed'> &
-    Partial<Pick<StateMachine, 'level' | 'corrections'>>,
+    Partial<Pick<StateMachine, 'corrections'>>,
   isAlone: boolean = false,
   idleMs: number = 0,
-  source?: DateSource,
+  voters?: VoterDates,
 ): Stamper {
-  const { applied, wall, elapsed, level = 1 } = stateMachine;
+  const { applied, wall, elapsed } = stateMachine;
   const from = Math.max(raft.firstIndex, applied.index + 1);
   const entries =
     from > raft.lastIndex ? [] : raft.entries(from, raft.lastIndex, Number.POSITIVE_INFINITY);
@@ -131,13 +124,10 @@ export function newStamper(
     if (stamp.wall < last.wall) formerOffset = last.wall - last.elapsed;
     last = stamp;
   }
-  // At feature level 1 downtime does not count towards expiry.
-  const isRaised =
-    level >= Since.downtimeExpiry || entries.some(({ kind }) => kind === EntryKind.level);
   const now = Math.floor(clock.wallMs());
-  const counts = isAlone && isRaised && isPlausibleDate(last.wall) && isPlausibleDate(now);
+  const counts = isAlone && isPlausibleDate(last.wall) && isPlausibleDate(now);
   const sleptMs = counts ? downtimeMs(last, now, formerOffset) : 0;
-  return new Stamper(clock, last, sleptMs, Math.floor(idleMs), source);
+  return new Stamper(clock, last, sleptMs, Math.floor(idleMs), voters);
 }
 
 /**

@@ -28,7 +28,7 @@ import { speedUpCrc32c } from '../../util/crc32c.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { loggedService, openLog } from '../logging.ts';
 import { nodeSettings, observerSettings } from '../node-settings.ts';
-import { includesPrevious, staysOnPrevious, withPrevious } from '../previous-engine.ts';
+import { includesPrevious } from '../previous-engine.ts';
 import { createLifecycle, type Lifecycle } from '../shutdown.ts';
 import type { ResolvedBrowserConfig } from './config.ts';
 import {
@@ -204,8 +204,6 @@ export async function loadEngines(config: ResolvedBrowserConfig): Promise<Browse
   const held = { engine: engine!, extraEngines };
   if (!includesPrevious(node)) return held;
   const current = await load('sqlite');
-  if (staysOnPrevious(node))
-    return withPrevious(node, held, await fetchPreviousEngine(current, wasm));
   let adding: Promise<void> | undefined;
   async function addPrevious(): Promise<void> {
     try {

@@ -56,7 +56,7 @@ export async function loadEngines(config: EngineConfig): Promise<HeldEngines> {
   const engine = await loadEngine(config.engine);
   const held = { engine, extraEngines: await Promise.all(config.extraEngines.map(loadEngine)) };
   if (!includesPrevious(config)) return held;
-  return withPrevious(config, held, loadPreviousEngine(await embeddedSqlite('sqlite3-cold.wasm')));
+  return withPrevious(held, loadPreviousEngine(await embeddedSqlite('sqlite3-cold.wasm')));
 }
 
 /** In a single-file bundle, which has SQLite embedded, returns a function that unpacks it. */

@@ -147,7 +147,7 @@ export function openObject(
   const engine = load(resolved.engine);
   const held = { engine, extraEngines: resolved.extraEngines.map(load) };
   const engines = includesPrevious(resolved)
-    ? withPrevious(resolved, held, load(loadPreviousModuleEngine()))
+    ? withPrevious(held, load(loadPreviousModuleEngine()))
     : held;
   const monitor = openMonitor(resolved, platform);
   const rows = platform.clock.countStorage(sql);

@@ -4,19 +4,27 @@
  *
  * | Refused write | Effect |
  * | --- | --- |
- * | The vote and the empty entry of its start | They count as durable, so that it can read (rule L8) |
+ * | The vote and the entries of its start | They count as durable, so that it can read (rule L8) |
  * | Commands | Their callers get `not-applied`, and the node restarts without them |
  * | Any other | It stays incomplete until it is stored, as on a slow disk |
  *
- * The first is safe because the vote and the entry are stored together, and before anything else. If they are lost, the
- * next start finds the same storage, and so creates the same vote and the same entry.
+ * The entries of a start are the empty one and, in an old database, the one that raises the feature level to the floor.
+ * That is safe because the vote and these entries are stored together, and before anything else. If they are lost, the
+ * next start finds the same storage, and so creates the same vote and the same entries.
  */
 
 import type { Node } from '../../../node/node.ts';
 import type { StorageWrite } from '../../../raft/contract.ts';
 import type { Done, LogStore, RecoveredLog } from '../../../storage/contract.ts';
 import type { QuorliteError } from '../../../util/error.ts';
-import { EntryKind, type LogIndex, type Term } from '../../../wire/entry.ts';
+import {
+  type Entry,
+  EntryKind,
+  entryPayload,
+  type LogIndex,
+  type Term,
+} from '../../../wire/entry.ts';
+import { decodeLevelChange, LEVEL_FLOOR } from '../../../wire/feature-level.ts';
 import type { QueuedRows } from './queued-rows.ts';
 
 /** The longest that a node with refused commands waits for its other requests. */
@@ -47,7 +55,8 @@ export class QueuedLog implements LogStore {
     this.#hasAppended = true;
     this.#rows.enqueue(() => this.#log.append(write, this.#noteFailure));
     if (this.#isOfStart(write)) {
-      if (entries.length > 0) this.flush();
+      const isLast = entries.at(-1)?.index === this.#node()!.replica.raft.lastIndex;
+      if (isLast) this.flush();
       done(this.#failure);
       return;
     }
@@ -122,8 +131,11 @@ export class QueuedLog implements LogStore {
     if (!mustSync || !this.#isAlone || this.#waiting.length > 0) return false;
     const { raft, start, stateMachine } = this.#node()!.replica;
     const first = start.compacted.index + start.entries.length + 1;
-    const isEmpty = entries.every(({ kind, index }) => kind === EntryKind.empty && index === first);
-    if (!isEmpty || raft.lastIndex > first || raft.term !== start.hardState.term + 1) return false;
+    if (raft.term !== start.hardState.term + 1 || raft.lastIndex > first + 1) return false;
+    const last = raft.lastIndex > first ? raft.entries(first + 1, first + 1, Infinity) : [];
+    const isOwn = (entry: Entry): boolean =>
+      entry.index === first ? entry.kind === EntryKind.empty : raisesToFloor(entry);
+    if (![...entries, ...last].every(isOwn)) return false;
     const applied = stateMachine.applied.index;
     return !start.entries.some(
       ({ kind, index }) => kind === EntryKind.membership && index > applied,
@@ -146,4 +158,9 @@ export class QueuedLog implements LogStore {
       }),
     );
   }
+}
+
+function raisesToFloor(entry: Entry): boolean {
+  if (entry.kind !== EntryKind.level) return false;
+  return decodeLevelChange(entryPayload(entry)).level === LEVEL_FLOOR;
 }
