@@ -4,7 +4,7 @@ import { parseFlags } from './parse-flags.ts';
 
 const SPECS: FlagSpecs = {
   id: { type: 'integer', help: '' },
-  'data-dir': { type: 'text', short: 'd', help: '' },
+  'data-dir': { type: 'text', short: 'd', alias: 'dir', help: '' },
   json: { type: 'boolean', short: 'j', help: '' },
   format: { type: 'text', choices: ['table', 'csv'], help: '' },
 };
@@ -29,6 +29,8 @@ describe('parseFlags', () => {
     ]);
     expect(parseFlags(['--json=false'], SPECS).flags.on('json')).toBe(false);
     expect(parseFlags(['-d', '-5'], SPECS).flags.text('data-dir')).toBe('-5');
+    expect(parseFlags(['--dir', '-- note'], SPECS).flags.text('data-dir')).toBe('-- note');
+    expect(parseFlags(['--dir=--json'], SPECS).flags.text('data-dir')).toBe('--json');
   });
 
   test.each([
@@ -39,6 +41,8 @@ describe('parseFlags', () => {
     [['--data-dir', '--json'], 'needs a value'],
     [['--json=maybe'], 'takes no value'],
     [['--no-id'], 'unknown flag --no-id'],
+    [['--dir', 'a', '-d', 'b'], '-d is given twice'],
+    [['--d', 'a'], 'unknown flag --d'],
     [['-x'], 'unknown flag -x'],
     [['--format', 'tabel'], 'did you mean table?'],
     [['--__proto__', 'x'], 'unknown flag'],

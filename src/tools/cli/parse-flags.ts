@@ -1,4 +1,5 @@
-/** Strict argument parser. An unknown flag is an error that suggests the nearest known one. */
+/** Checks the tokens of `parseArgs` against a command's flags. An unknown flag is an error that suggests the nearest one. */
+import { type ParseArgsConfig, parseArgs } from 'node:util';
 import { didYouMean } from '../../util/did-you-mean.ts';
 import type { FlagSpec, FlagSpecs, Flags } from './command.ts';
 import { UsageError } from './usage.ts';
@@ -13,32 +14,31 @@ export interface ParsedArguments {
  * `UsageError`.
  */
 export function parseFlags(args: readonly string[], specs: FlagSpecs): ParsedArguments {
+  const spellings = spellingsOf(specs);
+  // Strict mode would reject `--json=false` and `-d -5`, and its errors suggest no flag.
+  const { tokens, positionals } = parseArgs({
+    args: [...args],
+    options: optionsOf(specs),
+    strict: false,
+    tokens: true,
+  });
   const values = new Map<string, string | boolean>();
-  const positionals: string[] = [];
-  for (let i = 0; i < args.length; i++) {
-    const arg = args[i]!;
-    if (arg === '--') {
-      positionals.push(...args.slice(i + 1));
-      break;
-    }
-    if (!arg.startsWith('-') || arg === '-') {
-      positionals.push(arg);
+  for (const token of tokens) {
+    if (token.kind !== 'option') continue;
+    const { rawName: written, value, inlineValue } = token;
+    const flag = spellings.get(written);
+    if (flag === undefined) throw unknownFlag(written, specs);
+    const { name, spec, negated } = flag;
+    if (values.has(name)) throw new UsageError(`${written} is given twice`);
+    if (spec.type === 'boolean') {
+      values.set(name, readSwitch(written, value) !== negated);
       continue;
     }
-    const given = splitFlag(arg, specs);
-    if (values.has(given.name)) throw new UsageError(`${given.written} is given twice`);
-    if (given.spec.type === 'boolean') {
-      values.set(given.name, readSwitch(given));
-      continue;
-    }
-    const value = given.value ?? args[++i];
     // A following flag is not a value: in `--id --nodes …`, the value is missing.
-    if (value === undefined || (given.value === undefined && /^--?[a-z]/i.test(value))) {
-      throw new UsageError(
-        `${given.written} needs a value: ${given.written} ${shapeOf(given.spec)}`,
-      );
+    if (value === undefined || (!inlineValue && /^--?[a-z]/i.test(value))) {
+      throw new UsageError(`${written} needs a value: ${written} ${shapeOf(spec)}`);
     }
-    values.set(given.name, checkValue(given.written, given.spec, value));
+    values.set(name, checkValue(written, spec, value));
   }
   return { positionals, flags: accessors(values, specs) };
 }
@@ -47,52 +47,51 @@ export function shapeOf(spec: FlagSpec): string {
   return spec.choices?.join('|') ?? spec.placeholder ?? (spec.type === 'integer' ? 'N' : 'TEXT');
 }
 
-interface GivenFlag {
+interface Spelling {
   readonly name: string;
   readonly spec: FlagSpec;
-  /** The flag as typed, without its value. */
-  readonly written: string;
-  readonly value: string | undefined;
   readonly negated: boolean;
 }
 
-function splitFlag(arg: string, specs: FlagSpecs): GivenFlag {
-  if (!arg.startsWith('--')) {
-    const written = arg.slice(0, 2);
-    const found = Object.entries(specs).find(([, spec]) => spec.short === arg[1]);
-    if (found === undefined) throw new UsageError(`unknown flag ${written}`);
-    const value = arg.length > 2 ? arg.slice(2) : undefined;
-    return { name: found[0], spec: found[1], written, value, negated: false };
+/** Every way to write a flag, with its dashes. */
+function spellingsOf(specs: FlagSpecs): Map<string, Spelling> {
+  const spellings = new Map<string, Spelling>();
+  for (const [name, spec] of Object.entries(specs)) {
+    const flag = { name, spec, negated: false };
+    for (const long of longNames(name, spec)) spellings.set(`--${long}`, flag);
+    if (spec.short !== undefined) spellings.set(`-${spec.short}`, flag);
+    const hasNegation = spec.type === 'boolean' && !Object.hasOwn(specs, `no-${name}`);
+    if (hasNegation) spellings.set(`--no-${name}`, { ...flag, negated: true });
   }
-  const cut = arg.indexOf('=');
-  const written = cut < 0 ? arg : arg.slice(0, cut);
-  const value = cut < 0 ? undefined : arg.slice(cut + 1);
-  const name = written.slice(2);
-  const found = Object.entries(specs).find(([key, { alias }]) => key === name || alias === name);
-  if (found !== undefined)
-    return { name: found[0], spec: found[1], written, value, negated: false };
-  const positive = name.startsWith('no-') ? specs[name.slice(3)] : undefined;
-  if (positive?.type === 'boolean') {
-    return { name: name.slice(3), spec: positive, written, value, negated: true };
-  }
-  const known = Object.entries(specs)
-    .filter(([, { hidden }]) => hidden !== true)
-    .flatMap(([key, { alias }]) => (alias === undefined ? [key] : [alias, key]));
-  const near = didYouMean(
-    written,
-    known.map((key) => `--${key}`),
-  );
-  throw new UsageError(`unknown flag ${written}${near}`);
+  return spellings;
 }
 
-function readSwitch(given: GivenFlag): boolean {
-  if (given.value === undefined) return !given.negated;
-  if (given.value === 'true' || given.value === 'false') {
-    return (given.value === 'true') !== given.negated;
+/** Tells `parseArgs` which flags take a value. It treats all others as boolean. */
+function optionsOf(specs: FlagSpecs): NonNullable<ParseArgsConfig['options']> {
+  const options: ParseArgsConfig['options'] = {};
+  for (const [name, spec] of Object.entries(specs)) {
+    if (spec.type === 'boolean') continue;
+    for (const long of longNames(name, spec))
+      options[long] = { type: 'string', ...(spec.short && { short: spec.short }) };
   }
-  throw new UsageError(
-    `${given.written} is a boolean flag: it takes no value other than true or false`,
-  );
+  return options;
+}
+
+function longNames(name: string, { alias }: FlagSpec): string[] {
+  return alias === undefined ? [name] : [alias, name];
+}
+
+function unknownFlag(written: string, specs: FlagSpecs): UsageError {
+  const known = Object.entries(specs)
+    .filter(([, { hidden }]) => hidden !== true)
+    .flatMap(([name, spec]) => longNames(name, spec).map((long) => `--${long}`));
+  const near = written.startsWith('--') ? didYouMean(written, known) : '';
+  return new UsageError(`unknown flag ${written}${near}`);
+}
+
+function readSwitch(written: string, value = 'true'): boolean {
+  if (value === 'true' || value === 'false') return value === 'true';
+  throw new UsageError(`${written} is a boolean flag: it takes no value other than true or false`);
 }
 
 function checkValue(written: string, spec: FlagSpec, value: string): string {
