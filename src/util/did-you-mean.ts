@@ -1,4 +1,7 @@
-/** "Did you mean …?" suggestions for misspelt names. */
+/**
+ * "Did you mean …?" suggestions for misspelt names. Errors in token grants and sharing rules contain them, and arise while
+ * a log entry is applied. The choice of a suggestion is therefore replicated state, and a change needs a new feature level.
+ */
 
 /**
  * The candidate closest to `name`, ignoring case and separators; null if none is close enough.
@@ -30,7 +33,7 @@ export function didYouMean(name: string, candidates: Iterable<string>): string {
  * Optimal string alignment distance: insertions, deletions, replacements and swaps of neighbours, each 1
  * (Damerau 1964, restricted).
  */
-export function editDistance(a: string, b: string): number {
+function editDistance(a: string, b: string): number {
   const width = b.length + 1;
   const rows: number[][] = [Array.from({ length: width }, (_, j) => j)];
   for (let i = 1; i <= a.length; i++) {
