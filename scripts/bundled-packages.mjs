@@ -25,14 +25,18 @@ export function bundledPackages(peers) {
     if (name === 'ws' && importer !== RUNTIME_WS) return RUNTIME_WS;
     // This repository installs Drizzle 1.0 under an alias.
     const id = name.replace('drizzle-orm-1', 'drizzle-orm');
-    const isExternal = isBuiltin(id) || peers.some((peer) => `${id}/`.startsWith(`${peer}/`));
-    return isExternal ? { id, external: true, moduleSideEffects: false } : null;
+    if (isBuiltin(id)) return external(id.replace(/^(node:)?/, 'node:'));
+    return peers.some((peer) => `${id}/`.startsWith(`${peer}/`)) ? external(id) : null;
   }
   function load(path) {
     if (path === RUNTIME_WS) return RUNTIME_WS_CODE;
     return PACKAGE_DIRECTORY.test(path) ? withoutRequire(readFileSync(path, 'utf8')) : null;
   }
   return { name: 'packages', resolveId, load, renderChunk: shortenVariables };
+}
+
+function external(id) {
+  return { id, external: true, moduleSideEffects: false };
 }
 
 /** A group for rolldown's `codeSplitting`, which gives each package its own file. */

@@ -4,7 +4,9 @@
  */
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { buildSync } from 'esbuild';
 import { minifySync, transformSync } from 'rolldown/utils';
+import { licenceNotices } from './bundled-packages.mjs';
 import { readInlined } from './inline-constants.mjs';
 
 const SOURCE = /(?<!\.test|\.d)\.ts$/;
@@ -31,6 +33,21 @@ export function compileModules(root) {
       writeFileSync(output, compile(join(root, folder, name)));
     }
   }
+  includeEvents(root);
+}
+
+/** `events` is a CommonJS package. Vite's dev server cannot load one for a package in `optimizeDeps.exclude`. */
+function includeEvents(root) {
+  const module = 'src/features/drop-in/sqlite3/emitter';
+  const licence = licenceNotices([join(root, 'node_modules/events/events.js')]);
+  buildSync({
+    absWorkingDir: root,
+    entryPoints: [`${module}.ts`],
+    outfile: `dist/${module}.js`,
+    bundle: true,
+    format: 'esm',
+    banner: { js: `/*!\n${licence}*/` },
+  });
 }
 
 function compile(path) {

@@ -18,6 +18,7 @@ const USE = `import { createDriver } from 'quorlite/sqlite3';
 export function use(client) {
   const db = new (createDriver(client).verbose().Database)('quorlite');
   const seen = [];
+  db.once('open', () => seen.push('open'));
   db.exec('CREATE TABLE t (a UNIQUE, b); BEGIN');
   db.serialize(() => {
     const insert = db.prepare('INSERT INTO t VALUES ($a, $b)');
@@ -30,7 +31,7 @@ export function use(client) {
   });
   return new Promise((done) => db.close(() => done(JSON.stringify(seen))));
 }`;
-const SEEN = JSON.stringify([1, 1, 'Statement', 'SQLITE_CONSTRAINT', 19, 5, [1, 2]]);
+const SEEN = JSON.stringify(['open', 1, 1, 'Statement', 'SQLITE_CONSTRAINT', 19, 5, [1, 2]]);
 
 const project = useProject(0);
 

@@ -10,7 +10,6 @@ import { ERROR_CODES, ERROR_STATUS, QuorliteError } from '../../../util/error.ts
 import type { AnyClient } from '../../compat/adapters/connection.ts';
 import { BaseDatabase as Database, type DriverOptions } from './database.ts';
 import { createDriver } from './driver.ts';
-import { Emitter } from './emitter.ts';
 import { Sqlite3Error } from './errors.ts';
 
 let node: RunningNode;
@@ -120,30 +119,10 @@ test('every callback runs in the asynchronous context of its call', async () => 
   expect(await Promise.all(contexts)).toEqual([...calls.keys()]);
 });
 
-test('databases and statements are event emitters, also where the runtime has no such class', () => {
+test('databases and statements are event emitters', () => {
   const { db } = open();
   expect(db).toBeInstanceOf(EventEmitter);
   expect(db.prepare('SELECT 1')).toBeInstanceOf(EventEmitter);
-  const methods = Object.keys(EventEmitter.prototype).filter((name) => !name.startsWith('_'));
-  expect(methods.filter((name) => !(name in Emitter.prototype))).toEqual([]);
-
-  function exercise(emitter: Emitter): unknown[] {
-    const log: unknown[] = [];
-    const [a, b, c] = ['a', 'b', 'c'].map(
-      (name) => (value: unknown) => void log.push([name, value]),
-    );
-    emitter.on('removeListener', (event) => log.push(['removed', event]));
-    emitter.on('newListener', (event) => log.push(['added', event]));
-    emitter.on('x', a!).once('x', b!).prependListener('x', c!).prependOnceListener('x', a!);
-    log.push(
-      emitter.listeners('x').map((one) => [a, b, c].indexOf(one as never)),
-      emitter.eventNames().sort(),
-    );
-    log.push(emitter.emit('x', 1), emitter.off('x', c!).emit('x', 2), emitter.listenerCount('x'));
-    log.push(emitter.removeAllListeners('x').emit('x', 3), emitter.getMaxListeners());
-    return [...log, emitter.setMaxListeners(3).getMaxListeners()];
-  }
-  expect(exercise(new Emitter())).toEqual(exercise(new EventEmitter() as never));
 });
 
 test('a bigint keeps its value, and an object is rejected', async () => {

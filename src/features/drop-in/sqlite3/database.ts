@@ -10,7 +10,7 @@ import {
 import { Calls, type Request, splitCallback } from './calls.ts';
 import { ClientSession } from './client-session.ts';
 import { OPEN_CREATE, OPEN_FULLMUTEX, OPEN_READONLY, OPEN_READWRITE } from './constants.ts';
-import { type EventName, type Listener, RuntimeEmitter } from './emitter.ts';
+import { BaseEmitter, type EventName, type Listener } from './emitter.ts';
 import { asSqlite3Error, driverError } from './errors.ts';
 import type { Session } from './session.ts';
 import {
@@ -66,7 +66,7 @@ export function stateFor(client: AnyClient, options: DriverOptions): DriverState
  * const db = new Database(connect('http://127.0.0.1:4001'));
  * db.get('SELECT * FROM users WHERE id = ?', 7, (error, user) => console.log(error ?? user));
  */
-export class BaseDatabase extends RuntimeEmitter {
+export class BaseDatabase extends BaseEmitter {
   /** The name that it was opened with, or `quorlite`. */
   readonly filename: string;
   /** The open flags. */

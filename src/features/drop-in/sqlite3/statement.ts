@@ -3,7 +3,7 @@ import type { Row } from '../../../client/contract.ts';
 import { endOfStatement } from '../../../sql/statements.ts';
 import { type Calls, type Request, splitCallback } from './calls.ts';
 import { isIndependent } from './client-session.ts';
-import { type Emitter, type Listener, RuntimeEmitter } from './emitter.ts';
+import { BaseEmitter, type Emitter, type Listener } from './emitter.ts';
 import { driverError, type Sqlite3Error } from './errors.ts';
 import type { Call } from './scheduler.ts';
 import type { Session } from './session.ts';
@@ -37,7 +37,7 @@ export type EachArgs<T> = [
 export type Use = 'prepared' | 'once' | 'parallel';
 
 /** A prepared statement, returned by `Database.prepare`. Its calls run in order. */
-export class Statement<Owner extends Emitter = Emitter> extends RuntimeEmitter {
+export class Statement<Owner extends Emitter = Emitter> extends BaseEmitter {
   /** The SQL of the statement. */
   readonly sql: string;
   /** After `run`, the last rowid that the connection inserted. */

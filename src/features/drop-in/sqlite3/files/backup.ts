@@ -5,7 +5,7 @@ import { FileBackup } from '../../common/database-file.ts';
 import type { Connection } from '../../contract.ts';
 import type { Calls } from '../calls.ts';
 import { BUSY, LOCKED } from '../constants.ts';
-import { type Listener, RuntimeEmitter } from '../emitter.ts';
+import { BaseEmitter, type Listener } from '../emitter.ts';
 import { asSqlite3Error, driverError, type Sqlite3Error } from '../errors.ts';
 import type { Callback } from '../statement.ts';
 import type { FileSession } from './session.ts';
@@ -17,7 +17,7 @@ const PAGES_PER_TURN = 256;
  * A copy of a database to a file, returned by `Database.backup`. Steps only count pages. The last one writes the whole
  * file from one snapshot, so other writers never restart a backup.
  */
-export class Backup extends RuntimeEmitter {
+export class Backup extends BaseEmitter {
   /** The file that is written. */
   readonly filename: string;
   /** The `errno` values after which `step` may be called again. */
