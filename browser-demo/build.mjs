@@ -18,7 +18,6 @@ import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { build } from 'esbuild';
 import { writeBundle } from '../scripts/bundle-browser.mjs';
-import { readInlined } from '../scripts/inline-constants.mjs';
 import { PREVIOUS_SQLITE, WEB_SQLITE } from '../scripts/instrumented-sqlite.mjs';
 import { chunksByProgram, importsOf } from '../scripts/startup-chunks.mjs';
 import { buildDocs } from './docs.mjs';
@@ -53,17 +52,6 @@ const TYPES = {
   '.js': 'text/javascript; charset=utf-8',
   '.png': 'image/png',
   '.wasm': 'application/wasm',
-};
-
-/** The demo bundles Quorlite's sources, so it inlines their constants as the package's build does. */
-const INLINE_CONSTANTS = {
-  name: 'inline-constants',
-  setup(bundler) {
-    bundler.onLoad({ filter: /\.ts$/ }, ({ path }) => ({
-      contents: readInlined(path),
-      loader: 'ts',
-    }));
-  },
 };
 
 /** The static imports of each output file. */
@@ -110,7 +98,6 @@ async function buildDemo() {
     logLevel: 'warning',
     outdir: out,
     tsconfig: join(here, 'tsconfig.json'),
-    plugins: [INLINE_CONSTANTS],
   };
   const split = { splitting: true, chunkNames: '[name]-[hash]', metafile: true };
   const builds = await Promise.all([

@@ -4,11 +4,9 @@
  */
 import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { basename, dirname, join, relative, sep } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'rolldown';
-import { scan } from 'rolldown/experimental';
-import { readInlined } from './inline-constants.mjs';
 import { PREVIOUS_SQLITE, WEB_SQLITE } from './instrumented-sqlite.mjs';
 import { lineMap } from './line-map.mjs';
 import { importsOf } from './startup-chunks.mjs';
@@ -35,9 +33,9 @@ const NAMES_ENGINE_FILES = /(wasm[\\/]load[\\/]browser|exports[\\/]sqljs-fetch)\
 const IGNORE = '/* @vite-ignore */ /* webpackIgnore: true */';
 const IGNORE_NAME = 'IGNORE'.padEnd(IGNORE.length, '_');
 
-/** Inlines constants, and rewrites the URLs of the .wasm files, which are next to the bundle. */
+/** Rewrites the URLs of the .wasm files, which are next to the bundle. */
 function prepareSource(path) {
-  const text = readInlined(path).replace(`${IGNORE} href`, `${IGNORE_NAME}(href)`);
+  const text = readFileSync(path, 'utf8').replace(`${IGNORE} href`, `${IGNORE_NAME}(href)`);
   if (!NAMES_ENGINE_FILES.test(path)) return text;
   const rewritten = text.replace(/URL\('[./]+(wasm\/)?(sqlite|sqljs)\//g, "URL('./");
   if (rewritten === text) throw new Error(`${path} does not name the engine's files`);
@@ -48,66 +46,6 @@ const SOURCES = {
   name: 'sources',
   load: (path) => (path.endsWith('.ts') ? prepareSource(path) : null),
 };
-
-/** Directories, roughly in the order of their dependencies. Other modules follow them. */
-const LAYERS = [
-  'node_modules',
-  'src/util',
-  'src/platform',
-  'src/config',
-  'src/wire',
-  'src/flow',
-  'src/storage',
-  'wasm/page-store',
-  'wasm/functions',
-  'src/sql',
-  'wasm/sqlite',
-  'wasm',
-  'src/state-machine/reads',
-  'src/features/drop-in/apply',
-  'src/features/devices/apply',
-  'src/features/import-export/export',
-  'src/features/import-export/apply',
-  'src/features/devices/sharing',
-  'src/state-machine/database',
-  'src/state-machine/modules',
-  'src/state-machine/steps',
-  'src/state-machine',
-  'src/raft',
-  'src/node/replica',
-  'src/node/writes',
-  'src/node/transactions',
-  'src/node/reads',
-  'src/node/volatile',
-  'src/node',
-  'src/api',
-];
-
-/**
- * Makes each of `entries` import its modules layer by layer, and a bundle has them in that order. Neighbours then share
- * more words, which compresses better. The order is free, because the modules have no side effects and no cycles.
- */
-async function inLayers(entries, options) {
-  const imports = new Map();
-  function buildEnd() {
-    for (const entry of entries) imports.set(entry, [...importsOf([entry], this)].sort(byLayer));
-  }
-  await scan({ ...options, input: entries, plugins: [SOURCES, { name: 'graph', buildEnd }] });
-  function handler(code, id) {
-    const first = imports.get(id).map((path) => `import ${JSON.stringify(path)};`);
-    return { code: first.join('') + code, map: null };
-  }
-  return { name: 'layers', transform: (code, id) => (imports.has(id) ? handler(code, id) : null) };
-}
-
-function byLayer(...paths) {
-  const [a, b] = paths.map((path) => {
-    const name = relative(root, path).replaceAll(sep, '/');
-    const layer = LAYERS.findIndex((folder) => name.startsWith(`${folder}/`));
-    return { name, layer: layer < 0 ? LAYERS.length : layer };
-  });
-  return a.layer - b.layer || (a.name < b.name ? -1 : 1);
-}
 
 /**
  * Puts the modules that every start needs into four chunks: the page's, the worker's, their common one, and the client
@@ -144,7 +82,6 @@ const BUNDLES = [
   // The page and its worker are built together, so that they download their common code once.
   {
     input: { quorlite: PAGE, worker: WORKER_LOADER, bundled: BUNDLERS_WORKER },
-    sorted: [PAGE, WORKER],
     output: { codeSplitting: startupChunks() },
   },
   {
@@ -168,21 +105,17 @@ const BUNDLES = [
   },
 ];
 
-/** Bundles sources for browsers, and returns the files that it wrote. The imports of the `sorted` modules are in layers. */
-export async function writeBundle(folder, { input, define = {}, sorted, output }) {
-  const options = {
+/** Bundles sources for browsers, and returns the files that it wrote. */
+export async function writeBundle(folder, { input, define = {}, output }) {
+  const result = await build({
     cwd: root,
+    input,
     platform: 'browser',
-    // With the project's settings, an import of only inlined constants would remain.
     tsconfig: false,
     transform: { target: 'es2022', define },
     preserveEntrySignatures: 'allow-extension',
     checks: { pluginTimings: false },
-  };
-  const result = await build({
-    ...options,
-    input,
-    plugins: [SOURCES, sorted && (await inLayers(sorted, options))],
+    plugins: [SOURCES],
     write: false,
     output: {
       dir: folder,

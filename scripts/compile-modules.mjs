@@ -2,12 +2,11 @@
  * Compiles `src` and `wasm` to the unbundled modules in `dist`, which users' bundlers read. The modules keep their names
  * and line breaks. Editors take the comments from the declarations.
  */
-import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { buildSync } from 'esbuild';
 import { minifySync, transformSync } from 'rolldown/utils';
 import { licenceNotices } from './bundled-packages.mjs';
-import { readInlined } from './inline-constants.mjs';
 
 const SOURCE = /(?<!\.test|\.d)\.ts$/;
 const TRANSFORM = {
@@ -51,7 +50,7 @@ function includeEvents(root) {
 }
 
 function compile(path) {
-  const source = readInlined(path);
+  const source = readFileSync(path, 'utf8');
   const code = codeOf(path, transformSync(path, source, TRANSFORM));
   return ANNOTATION.test(source) ? code : codeOf(path, minifySync('module.js', code, COMPRESS));
 }
