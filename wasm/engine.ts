@@ -94,6 +94,8 @@ export interface EngineLimits {
   readonly hasExtensions: boolean;
   /** Whether views and triggers can use full-text search, as from feature level 7. It is read only when a connection opens. */
   readonly hasSearchInSchema?: boolean | undefined;
+  /** Whether a writer reports `unknownCountersRead`, as from feature level 8. It is read only when the writer opens. */
+  readonly tracksCounters?: boolean | undefined;
   /** Whether a writer refuses malformed pages, as from feature level 5. It is read only when the writer opens. */
   readonly checksPages?: boolean | undefined;
 }
@@ -290,8 +292,10 @@ export interface Writer extends Connection, Evictable {
   setCounters(lastInsertRowid: bigint, changes: number, total?: number, known?: number): void;
   /** The functions whose values the command has set, as bits of `COUNTER`. Its caller adds to them. */
   knownCounters: number;
-  /** From feature level 8: whether the last statement called `last_insert_rowid()` before any row was inserted. */
-  readonly hasReadUnsetRowid: boolean;
+  /** With `tracksCounters`: those of the other functions that the last statement has called, also in its triggers. */
+  readonly unknownCountersRead: number;
+  /** With `tracksCounters`: whether the last statement has inserted a row with a rowid. */
+  readonly hasInserted: boolean;
   /** Whether the last statement converted to or from local time, which is UTC for a writer. */
   readonly hasReadTimeZone: boolean;
   /** `SQLITE_DBSTATUS_DEFERRED_FKS`: true when a COMMIT would fail on a deferred foreign key. */
@@ -400,8 +404,6 @@ export interface Statement {
   readonly explain: boolean;
   /** Whether it was compiled in D1's dialect. */
   readonly isD1?: boolean;
-  /** Which of `changes()` and `total_changes()` its own SQL calls, as bits of `COUNTER`. */
-  readonly rowCountsRead: number;
   /** Number of the largest parameter. */
   readonly parameterCount: number;
   /** Name with its prefix (`:a`, `@a`, `$a`, `?5`), or null for a plain `?`. Parameters count from 1. */

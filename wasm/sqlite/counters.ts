@@ -2,7 +2,6 @@
  * Refuses `last_insert_rowid()`, `changes()` and `total_changes()` where their value would come from an earlier command.
  * No connection outlasts a command, so that value is unknown.
  */
-import { skipBlank, Tokens } from '../../src/sql/tokenizer.ts';
 import { SQLITE } from './codes.ts';
 import { refusedError, SqlFailure, UNKNOWN_COUNTER } from './errors.ts';
 import type { ScalarFunction } from './extension.ts';
@@ -28,29 +27,4 @@ export const READER_COUNTERS: readonly ScalarFunction[] = NAMES.map((name) => ({
 /** The error for the first of these counters. */
 export function unknownCounter(counters: number): Error {
   return refusedError(`${NAMES.find((name) => counters & COUNTER[name])}() ${UNKNOWN_COUNTER}`);
-}
-
-/** The bits of `changes()` and `total_changes()`, if a statement itself calls them when it runs. */
-export function rowCountsIn(sql: string): number {
-  if (!/changes/i.test(sql)) return 0;
-  const tokens = new Tokens(sql, skipBlank(sql, 0, true));
-  if (tokens.take('CREATE') && !isTableFromQuery(tokens)) return 0;
-  if (tokens.take('ALTER') || tokens.take('EXPLAIN')) return 0;
-  let counters = 0;
-  while (tokens.token !== '') {
-    const name = tokens.name().toLowerCase();
-    const isCount = name === 'changes' || name === 'total_changes';
-    if (isCount && tokens.take('(', ')')) counters |= COUNTER[name];
-  }
-  return counters;
-}
-
-/** `tokens` is positioned after CREATE. */
-function isTableFromQuery(tokens: Tokens): boolean {
-  if (!tokens.take('TEMP')) tokens.take('TEMPORARY');
-  if (!tokens.take('TABLE')) return false;
-  while (tokens.token !== '' && tokens.token !== '(') {
-    if (tokens.next().toUpperCase() === 'AS') return true;
-  }
-  return false;
 }

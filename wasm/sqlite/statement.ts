@@ -5,7 +5,6 @@ import { INT64_MAX, INT64_MIN } from '../../src/wire/value.ts';
 import type { Real, SqlValue, Statement } from '../engine.ts';
 import type { StatementRights } from './authorizer.ts';
 import { SQLITE, TRANSIENT } from './codes.ts';
-import { rowCountsIn } from './counters.ts';
 import { plainError, readError } from './errors.ts';
 import type { Pointer } from './exports.ts';
 import type { Instance } from './instance.ts';
@@ -90,7 +89,6 @@ export class CompiledStatement implements Statement {
   #pointer: Pointer;
   #retired = false;
   #tables: StatementTables | null = null;
-  #rowCountsRead = -1;
 
   constructor(
     connection: StatementOwner,
@@ -119,14 +117,6 @@ export class CompiledStatement implements Statement {
   /** 0 once it is finalized. */
   get pointer(): Pointer {
     return this.#pointer;
-  }
-
-  get rowCountsRead(): number {
-    if (this.#rowCountsRead < 0) {
-      const { sql, from, end } = this.text;
-      this.#rowCountsRead = rowCountsIn(sql.slice(from, end));
-    }
-    return this.#rowCountsRead;
   }
 
   parameterName(index: number): string | null {

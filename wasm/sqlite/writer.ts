@@ -26,8 +26,10 @@ import {
 import type { PageStore } from '../page-store.ts';
 import { Connection } from './connection.ts';
 import { ASK, NO_HEAP_LIMIT, WORD } from './control.ts';
+import { COUNTER } from './counters.ts';
 import { takeOverCursors } from './cursor-numbers.ts';
 import type { Pointer } from './exports.ts';
+import { installFunctions } from './extension.ts';
 import type { CounterOffsets } from './find-counters.ts';
 import type { LinkedInstance, OnRelease } from './linked-instance.ts';
 import { loadSchema } from './load-schema.ts';
@@ -50,6 +52,8 @@ const HEAP_MAX = 0xffffffff;
 const TWO_32 = 4294967296;
 /** A sentinel rowid, in two halves, that means "this statement has inserted nothing". */
 const NONE = { low: 0x2f6c91a3, high: -0x4b1d5e72 } as const;
+/** A sentinel in the high half of the count of changes. SQLite overwrites it when a statement ends, also one in a trigger. */
+const NO_COUNT = -1;
 
 /**
  * Chosen by measurement; see the decision record on the page store. A new database's header is
@@ -69,7 +73,8 @@ export class WriterConnection extends Connection implements Writer {
   /** Whether the command has run a user's statement that may add to the schema, or has edited it. */
   hasDefined = false;
   knownCounters = 0;
-  hasReadUnsetRowid = false;
+  unknownCountersRead = 0;
+  readonly #tracksCounters: boolean;
   readonly #store: PageStore;
   /**
    * Indexes in `instance.i32` of SQLite's 64-bit counters, which are read and reset in place. Two have no reset call,
@@ -114,6 +119,8 @@ export class WriterConnection extends Connection implements Writer {
       deferredImmediate: word(counters.deferredImmediate),
     };
     this.#onClose = onClose;
+    this.#tracksCounters = limits.tracksCounters === true;
+    if (this.#tracksCounters) this.#replaceChanges();
     if (limits.checksPages) {
       linked.files.checks = new PageChecks();
       const stack = this.instance.word(WORD.stackLimit) + STACK_BYTES_MAX;
@@ -125,6 +132,19 @@ export class WriterConnection extends Connection implements Writer {
     this.setLimits(limits);
     this.#loadSchema();
     this.clearStatements();
+  }
+
+  #replaceChanges(): void {
+    const call = (context: Pointer): void => {
+      if (this.instance.i32[this.#counters.changes + 1] === NO_COUNT) this.#read(COUNTER.changes);
+      this.instance.x.sqlite3_result_int64(context, BigInt(this.changes()));
+    };
+    const changes = { name: 'changes', args: 0, isDeterministic: false, call };
+    installFunctions(this.linked, [changes])(this.db);
+  }
+
+  #read(counter: number): void {
+    this.unknownCountersRead |= counter & ~this.knownCounters;
   }
 
   setLimits(limits: EngineLimits): void {
@@ -261,12 +281,17 @@ export class WriterConnection extends Connection implements Writer {
   }
 
   protected override changedInCommand(): number {
+    this.#read(COUNTER.total_changes);
+    return this.#changedInCommand;
+  }
+
+  get #changedInCommand(): number {
     return (this.totalChanges() - this.#totalAtBegin) | 0;
   }
 
   protected override insertedInCommand(): bigint {
     const rowid = this.#lastRowid();
-    if (rowid === 0n && this.#insertedNothing) this.hasReadUnsetRowid = true;
+    if (rowid === 0n && this.#insertedNothing) this.#read(COUNTER.last_insert_rowid);
     return rowid;
   }
 
@@ -281,6 +306,10 @@ export class WriterConnection extends Connection implements Writer {
     return words[at] === NONE.low && words[at + 1] === NONE.high;
   }
 
+  get hasInserted(): boolean {
+    return !this.#insertedNothing;
+  }
+
   lastInsertRowid(): number | bigint {
     if (this.#insertedNothing) return 0;
     const words = this.instance.i32;
@@ -292,13 +321,24 @@ export class WriterConnection extends Connection implements Writer {
   beginStatement(): void {
     // Compiling may have advanced the generator, and only on some replicas.
     if (this.featureLevel >= Since.stableRandomness) this.instance.forgetRandomness();
+    this.unknownCountersRead = 0;
+    this.linked.hasReadTimeZone = false;
+    this.#markUnknownChanges();
+    this.#markNoInsert();
+  }
+
+  #markUnknownChanges(): void {
+    if (this.#tracksCounters && (this.knownCounters & COUNTER.changes) === 0)
+      this.instance.i32[this.#counters.changes + 1] = NO_COUNT;
+  }
+
+  #markNoInsert(): void {
+    if (this.#insertedNothing) return;
     const words = this.instance.i32;
     const at = this.#counters.lastInsertRowid;
-    this.hasReadUnsetRowid = this.linked.hasReadTimeZone = false;
-    if (this.#insertedNothing) return;
-    // From level 8, the sentinel also tells "no row yet" from a row with the rowid 0.
+    // With `tracksCounters`, the sentinel also tells "no row yet" from a row with the rowid 0.
     const isZero = words[at] === 0 && words[at + 1] === 0;
-    if (isZero && this.featureLevel < Since.unknownCounters) return;
+    if (isZero && !this.#tracksCounters) return;
     this.#inserted.low = words[at]!;
     this.#inserted.high = words[at + 1]!;
     words[at] = NONE.low;
@@ -306,7 +346,7 @@ export class WriterConnection extends Connection implements Writer {
   }
 
   counters(): Counters {
-    return [this.#lastRowid(), this.changes(), this.changedInCommand(), this.knownCounters];
+    return [this.#lastRowid(), this.changes(), this.#changedInCommand, this.knownCounters];
   }
 
   setCounters(lastInsertRowid: bigint, changes: number, total?: number, known: number = 0): void {
@@ -318,6 +358,9 @@ export class WriterConnection extends Connection implements Writer {
     words[at.lastInsertRowid + 1] = Number(BigInt.asIntN(32, lastInsertRowid >> 32n));
     words[at.changes] = changes;
     words[at.changes + 1] = 0;
+    // Quorlite's own writes restore the counters in the middle of a statement.
+    this.#markUnknownChanges();
+    if (lastInsertRowid === 0n) this.#markNoInsert();
   }
 
   deferredForeignKeysPending(): boolean {

@@ -96,11 +96,25 @@ describe('ids and counts', () => {
     ['CREATE TABLE copied AS SELECT last_insert_rowid()'],
     ['CREATE TABLE copied AS SELECT changes()'],
     ['UPDATE b SET n = 1', 'UPDATE b SET n = last_insert_rowid()'],
+    ["INSERT OR IGNORE INTO b (k) VALUES ('x')", 'UPDATE b SET n = last_insert_rowid()'],
+    ['INSERT INTO keyed VALUES (1)', 'UPDATE b SET n = last_insert_rowid()'],
+    ['INSERT INTO b (n) SELECT * FROM counted'],
+    ["INSERT INTO asks (what) VALUES ('changes')"],
+    ["INSERT INTO asks (what) VALUES ('total')"],
+    ["INSERT INTO asks (what) VALUES ('rowid')"],
     ["PRAGMA quorlite_counters = '1,7'", 'UPDATE b SET n = total_changes()'],
   ])('a counter of an earlier command is refused: %s %s', (...sql) => {
     raiseLevel(machine);
     run(machine, 'CREATE VIEW latest AS SELECT last_insert_rowid()');
     run(machine, 'CREATE TABLE linked (b DEFAULT (last_insert_rowid()))');
+    run(machine, 'CREATE VIEW counted AS SELECT changes()');
+    run(machine, 'CREATE TABLE keyed (k PRIMARY KEY) WITHOUT ROWID');
+    run(machine, 'CREATE TABLE asks (id INTEGER PRIMARY KEY AUTOINCREMENT, what)');
+    run(
+      machine,
+      `CREATE TRIGGER answers BEFORE INSERT ON asks BEGIN UPDATE b SET n = CASE new.what
+        WHEN 'changes' THEN changes() WHEN 'total' THEN total_changes() ELSE last_insert_rowid() END; END`,
+    );
     const before = machine.databaseHash();
     const outcomes = applyNext(
       machine,
@@ -133,9 +147,10 @@ describe('ids and counts', () => {
     expect(run(machine, 'SELECT n FROM b').rows).toEqual([[2]]);
     const returning = "INSERT INTO b (k) VALUES ('changes()') RETURNING last_insert_rowid()";
     expect(run(machine, returning).rows).toEqual([[8]]);
-    const sql = "INSERT OR IGNORE INTO b (k) VALUES ('x'); SELECT changes(), last_insert_rowid()";
+    const sql = `INSERT INTO b (id) VALUES (0); INSERT OR IGNORE INTO b (k) VALUES ('x');
+      SELECT changes(), last_insert_rowid(), total_changes()`;
     expect(applyNext(machine, { op: 'batch', atomic: true, sql })).toMatchObject([
-      { result: { results: [{}, { rows: [[0, 0]] }] } },
+      { result: { results: [{}, {}, { rows: [[0, 0, 1]] }] } },
     ]);
   });
 

@@ -64,12 +64,8 @@ export interface CommandModules {
 /** The value of `PRAGMA quorlite_counters`: the number of changed rows and the last inserted rowid. */
 const COUNTERS = /^(\d{1,10}),(-?\d{1,19})$/;
 
-/** The counters that a statement sets, even if it changes no row or fails. */
-const SET_COUNTERS: { readonly [effect in Effect]: number } = {
-  none: 0,
-  rows: COUNTER.changes | COUNTER.total_changes,
-  inserts: COUNTER.changes | COUNTER.total_changes | COUNTER.last_insert_rowid,
-};
+/** The counters that an INSERT, UPDATE or DELETE sets, even if it changes no row or fails. */
+const ROW_COUNTS = COUNTER.changes | COUNTER.total_changes;
 
 const NO_ANSWERS: readonly never[] = [];
 
@@ -463,11 +459,6 @@ export class CommandContext {
     const hasOwnCounters = level >= Since.statementResults;
     const mayWrite = !statement.readonly && !statement.explain;
     const mayDrawIds = mayWrite && level >= Since.sequences;
-    const unknownCounters = level >= Since.unknownCounters ? ~writer.knownCounters : 0;
-    if (unknownCounters & COUNTER.total_changes && unknownCounters & statement.rowCountsRead) {
-      statement.clearBindings();
-      throw unknownCounter(unknownCounters & statement.rowCountsRead);
-    }
 
     // Notify the steps, the foreign keys and the change capture.
     if (hasOwnCounters) writer.beginStatement();
@@ -483,12 +474,14 @@ export class CommandContext {
       if (mayDrawIds) this.sequences.before(written, effect);
       if (mayDrawIds && this.markedIndexes.exist) rows = this.#stepMarked(statement, written);
       else rows = this.#step(statement);
-      if (writer.hasReadUnsetRowid && unknownCounters & COUNTER.last_insert_rowid)
-        this.#refuseAfterRun(unknownCounter(COUNTER.last_insert_rowid), mayWrite);
+      if (writer.unknownCountersRead !== 0 && level >= Since.unknownCounters)
+        this.#refuseAfterRun(unknownCounter(writer.unknownCountersRead), mayWrite);
       if (writer.hasReadTimeZone && this.refusesTimeZone)
         this.#refuseAfterRun(timeZoneError(), mayWrite);
     } finally {
-      if (mayWrite) writer.knownCounters |= SET_COUNTERS[effect];
+      if (mayWrite && effect !== 'none') writer.knownCounters |= ROW_COUNTS;
+      if (effect === 'inserts' && writer.hasInserted)
+        writer.knownCounters |= COUNTER.last_insert_rowid;
       if (mayDrawIds) this.sequences.unhook();
       statement.reset();
       if (boundBytes > RETAINED_BYTES) statement.clearBindings();

@@ -240,5 +240,7 @@ export function engineLimits(settings: ClusterSettings, level: number = Infinity
   const sizes = { valueBytes, patternBytes, maxPageCount, cachePages, sqlBytes };
   const [hasExtensions, checksPages] = [level >= Since.extensions, level >= Since.damagedPages];
   const hasSearchInSchema = level >= Since.searchInSchema;
-  return { ...sizes, columns, compoundTerms, hasExtensions, checksPages, hasSearchInSchema };
+  const tracksCounters = level >= Since.unknownCounters;
+  const features = { hasExtensions, checksPages, hasSearchInSchema, tracksCounters };
+  return { ...sizes, columns, compoundTerms, ...features };
 }
