@@ -9,7 +9,7 @@ import {
 } from '../../test/support/conformance/log-store.ts';
 import { RowDatabase } from '../../test/support/row-storage.ts';
 import type { Entry } from '../wire/entry.ts';
-import { ROW_PACK_BYTES, ROW_PART_BYTES } from './limits.ts';
+import { ROW_PACK_BYTES, ROW_PART_BYTES, ROW_PARTS_MAX } from './limits.ts';
 import { createRowLogStore } from './row-log.ts';
 import { decodePack, isPack } from './row-pack.ts';
 import { blobOf, firstRow, numberOf } from './row-storage.ts';
@@ -19,6 +19,21 @@ testLogStore('rows', () => {
   // The storage commits after every event-loop iteration, so a kill loses nothing.
   return { store: () => createRowLogStore(rows), slackBytes: 0, kill: () => {}, destroy: () => {} };
 });
+
+/** Rewrites the log as releases before 0.6 stored it: a row for each entry, and the commit index in the state. */
+function unpack(rows: RowDatabase): void {
+  for (const row of [...rows.exec('SELECT id, bytes FROM log_parts')]) {
+    const bytes = blobOf(row['bytes'])!;
+    if (!isPack(bytes)) continue;
+    const pack = decodePack(bytes);
+    rows.exec('INSERT OR IGNORE INTO log_state VALUES (1, 0, 0, 0, 0, 0)');
+    rows.exec('UPDATE log_state SET known_commit = max(known_commit, ?)', pack.commit);
+    for (const [at, entry] of pack.entries.entries()) {
+      const id = numberOf(row['id']) + at * ROW_PARTS_MAX;
+      rows.exec('INSERT OR REPLACE INTO log_parts VALUES (?, ?)', id, entry.bytes);
+    }
+  }
+}
 
 test('an entry larger than a row round-trips', async () => {
   const rows = new RowDatabase();
@@ -33,7 +48,7 @@ test('an entry larger than a row round-trips', async () => {
 
 test.each([false, true])(
   'a missing or modified row is CORRUPT, not a shorter log (rule D5; packs: %s)',
-  async (mayPack) => {
+  async (isPacked) => {
     const damages = [
       'DELETE FROM log_parts WHERE id = 512',
       "UPDATE log_parts SET bytes = CAST(x'00' AS BLOB) WHERE id = 512",
@@ -41,9 +56,10 @@ test.each([false, true])(
     ];
     for (const damage of damages) {
       const rows = new RowDatabase();
-      const log = createRowLogStore(rows, () => mayPack);
+      const log = createRowLogStore(rows);
       log.open();
       await wait((done) => log.append(write(entries(1, 4, 1, ROW_PACK_BYTES)), done));
+      if (!isPacked) unpack(rows);
       rows.exec(damage);
       expect(() => createRowLogStore(rows).open()).toThrow(
         expect.objectContaining({ code: 'CORRUPT' }),
@@ -52,15 +68,16 @@ test.each([false, true])(
   },
 );
 
-test.each([false, true])('the indexes of a restored cluster fit (packs: %s)', async (mayPack) => {
+test.each([false, true])('the indexes of a restored cluster fit (packs: %s)', async (isPacked) => {
   const base = 2 ** 47 + 5;
   const rows = new RowDatabase();
-  const log = createRowLogStore(rows, () => mayPack);
+  const log = createRowLogStore(rows);
   log.open();
   await wait((done) => log.reset(base, 1, done));
   await wait((done) => log.append(write(entries(base + 1, base + 4, 1)), done));
   log.compact(base + 1, 1);
-  const reopened = createRowLogStore(rows, () => mayPack);
+  if (!isPacked) unpack(rows);
+  const reopened = createRowLogStore(rows);
   reopened.open();
   const large = entries(base + 4, base + 4, 2, ROW_PART_BYTES + 1);
   await wait((done) => reopened.append(write(large), done));
@@ -110,15 +127,18 @@ test('a kill after any change keeps the entries, the vote and the commit index, 
   const property = fc.asyncProperty(steps, fc.nat(10), async (list, upgradeAt) => {
     rows.exec('DROP TABLE IF EXISTS log_parts');
     rows.exec('DROP TABLE IF EXISTS log_state');
-    let mayPack = false;
-    let log = createRowLogStore(rows, () => mayPack);
+    let log = createRowLogStore(rows);
     let { hardState, compacted } = log.open();
     let kept: Entry[] = [];
     for (const [at, { action, count, size, commits }] of list.entries()) {
-      mayPack = at >= upgradeAt;
+      if (at === upgradeAt) {
+        unpack(rows);
+        log = createRowLogStore(rows);
+        log.open();
+      }
       const last = compacted.index + kept.length;
       if (action === 'kill') {
-        log = createRowLogStore(rows, () => mayPack);
+        log = createRowLogStore(rows);
         log.open();
       } else if (action === 'reset') {
         compacted = { index: last + count, term: 0 };
@@ -150,7 +170,6 @@ test('a kill after any change keeps the entries, the vote and the commit index, 
           isPack(row) ? decodePack(row).entries : [row],
         ),
       ).toHaveLength(kept.length);
-      if (!mayPack) expect(stored.some(isPack)).toBe(false);
     }
   });
   await fc.assert(property, { numRuns: 60 });

@@ -4,7 +4,8 @@
  *
  * The platform bills each row that is written or deleted. An append therefore rewrites the last row,
  * a pack (`row-pack.ts`), with the new entries and the commit index, and compaction deletes many
- * entries with one row. An entry that is too large for a pack is split over rows of its own.
+ * entries with one row. An entry that is too large for a pack is split over rows of its own. In a
+ * log from before release 0.6, every entry has its own rows.
  *
  * The statements of one event-loop iteration commit atomically, and output gates hold all messages
  * until they are durable. An append is therefore complete as soon as its statements have run (rules
@@ -32,20 +33,15 @@ const OFFSET_FROM = 2 ** 52 / ROW_PARTS_MAX;
 /**
  * Makes the log over `storage`, whose tables `log_state` and `log_parts` are this log's.
  *
- * @param mayPack Whether a downgrade to a release that cannot read packs is ruled out.
  * @example
  * const log = createRowLogStore(ctx.storage.sql);
  */
-export function createRowLogStore(
-  storage: RowStorage,
-  mayPack: () => boolean = () => true,
-): LogStore {
-  return new RowLog(storage, mayPack);
+export function createRowLogStore(storage: RowStorage): LogStore {
+  return new RowLog(storage);
 }
 
 class RowLog implements LogStore {
   readonly #storage: RowStorage;
-  readonly #mayPack: () => boolean;
   #extent = new LogExtent();
   /** The hard state that `open` would find. A commit hint alone waits for the next synced write. */
   #stored: HardState = EMPTY_LOG.hardState;
@@ -58,8 +54,7 @@ class RowLog implements LogStore {
   readonly #callbacks: (() => void)[] = [];
   #delivering = false;
 
-  constructor(storage: RowStorage, mayPack: () => boolean) {
-    this.#mayPack = mayPack;
+  constructor(storage: RowStorage) {
     this.#storage = storage;
   }
 
@@ -131,10 +126,9 @@ class RowLog implements LogStore {
 
   /** Every entry is stored with the current commit index, or after it. Rule M4 depends on that. */
   #writeEntries(entries: readonly Entry[]): void {
-    const mayPack = this.#tail.length > 0 || this.#mayPack();
     for (let at = 0; at < entries.length; ) {
       const first = entries[at++]!;
-      if (!mayPack || first.bytes.length > ROW_PART_BYTES) {
+      if (first.bytes.length > ROW_PART_BYTES) {
         this.#flushState();
         writeEntry(this.#storage, first.index - this.#offset, first.bytes);
         this.#tail = [];

@@ -105,11 +105,12 @@ export class VirtualCluster {
     for (const id of started) this.start(id);
   }
 
-  /** Starts a node for the first time. */
-  start(id: number): VirtualMember {
+  /** Starts a node for the first time. `prepare` runs in its place until the process is restarted. */
+  start(id: number, prepare?: (runtime: VirtualProcess) => void): VirtualMember {
     const member = { id } as { -readonly [K in keyof VirtualMember]: VirtualMember[K] };
     this.members.push(member);
     member.process = this.world.createProcess(`n${id}`, (runtime) => {
+      if (prepare && runtime.starts === 1) return prepare(runtime);
       member.service = this.#open(id, runtime);
       member.life = runtime.starts;
       this.#options.opened?.(id, member.service, runtime);

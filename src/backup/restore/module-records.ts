@@ -27,7 +27,6 @@ import { QuorliteError } from '../../util/error.ts';
 import type { ByteWriter } from '../../wire/bytes.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { LAST_SERIES, SERIES_STEP } from '../../wire/modules/positions.ts';
-import * as Since from '../../wire/since.ts';
 import { stagedRecords } from './staged-bytes.ts';
 
 /** The running cluster that receives the records. */
@@ -39,7 +38,6 @@ export interface Destination {
   readonly numbering: Arrival;
   /** For the backup of another cluster: the last log index of that cluster in the store. */
   readonly otherEnd: LogIndex | undefined;
-  readonly level: number;
   /** A fork gets only the counters. */
   readonly isFork: boolean;
 }
@@ -59,7 +57,6 @@ const STAGED_ENTRY = {
 
 /** Yields the module records to stage in a running cluster. */
 export function* stagedModules(machine: StateMachine, to: Destination): Generator<Uint8Array> {
-  if (machine.level < Since.modules) return;
   yield* stagedRecords(counters, allShifted(recordsIn(machine, counters).all(), to));
   if (to.isFork) return;
   yield* stagedRecords(STAGED_ENTRY, allShifted(entriesOf(cachesOf(machine)), to));
@@ -67,20 +64,18 @@ export function* stagedModules(machine: StateMachine, to: Destination): Generato
   const hasEvents = !recordsIn(machine, topics).isEmpty || !recordsIn(machine, changes).isEmpty;
   const renumbers = hasEvents && !hasIdsOf(to, backup);
   let { numbering } = to;
-  if (to.level >= Since.moves) {
-    // A new series makes the listeners fail whose ids have lost their meaning.
-    if (renumbers) numbering = { ...numbering, ...afterRenumbering(to, backup) };
-    if (numbering.start >= LAST_SERIES + SERIES_STEP) throw noIdsLeft();
-    if (to.otherEnd !== undefined) {
-      // Indexes up to the pause precede the restore in either log.
-      const others = [[0, to.otherEnd] as const, ...earlierIndexes(backup.numbering)];
-      numbering = withLost(
-        numbering,
-        ...others.map(([first, last]) => [Math.max(first, to.index + 1), last] as const),
-      );
-    }
-    if (numbering !== to.numbering) yield* stagedRecords(arrival, [['', numbering]]);
+  // A new series makes the listeners fail whose ids have lost their meaning.
+  if (renumbers) numbering = { ...numbering, ...afterRenumbering(to, backup) };
+  if (numbering.start >= LAST_SERIES + SERIES_STEP) throw noIdsLeft();
+  if (to.otherEnd !== undefined) {
+    // Indexes up to the pause precede the restore in either log.
+    const others = [[0, to.otherEnd] as const, ...earlierIndexes(backup.numbering)];
+    numbering = withLost(
+      numbering,
+      ...others.map(([first, last]) => [Math.max(first, to.index + 1), last] as const),
+    );
   }
+  if (numbering !== to.numbering) yield* stagedRecords(arrival, [['', numbering]]);
   const position = renumbers ? positionAt({ ...to, numbering }) : null;
   yield* stagedRecords(topics, restoredTopics(machine, to, position));
 }

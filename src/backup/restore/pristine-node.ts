@@ -33,7 +33,12 @@ export async function restorePristine(
     const result = { ...report, warnings, appliedIndex: null, undo: null };
     if (request.dryRun) return result;
     dropAll(machine, tokens);
-    await renewState(replayed, machine.applied.term + 1, options.platform);
+    await renewState(
+      replayed,
+      machine.applied.term + 1,
+      options.platform,
+      node.options.server === true,
+    );
     options.signal?.throwIfAborted();
     if (node.joining.refusal === null) {
       throw new QuorliteError('CONFLICT', 'this node has found a cluster during the restore', {

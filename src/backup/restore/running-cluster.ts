@@ -33,7 +33,6 @@ import type { ModuleOperation } from '../../wire/module-operation.ts';
 import { CANCEL, PAUSE, STAGE, SWITCH } from '../../wire/modules/restore.ts';
 import { type Operation, writeOperation } from '../../wire/operation.ts';
 import type { CommandOutcome } from '../../wire/result.ts';
-import * as Since from '../../wire/since.ts';
 import type { SqlInput } from '../../wire/value.ts';
 import {
   nameField,
@@ -147,10 +146,6 @@ function versionFloor(
 /** Throws `NOT_SUPPORTED`, `TRANSACTION_TOO_LARGE`. */
 export function requireCompatible(restored: StateMachine, current: StateMachine): void {
   const hint = 'stop all nodes and restore into a data directory instead';
-  if (current.level < Since.modules) {
-    const message = 'a restore into a running cluster needs Quorlite 0.2 or newer on all nodes';
-    throw new QuorliteError('NOT_SUPPORTED', message, { hint });
-  }
   if (restored.level > current.level) {
     const message = `the backup has feature level ${restored.level}, but this cluster has ${current.level}`;
     throw new QuorliteError('NOT_SUPPORTED', message, {
@@ -329,7 +324,6 @@ class Replacement {
       index: this.#since,
       numbering: arrivalIn(running?.modules?.recordsIfAny(arrival)),
       otherEnd: report.cluster === this.#node.cluster ? undefined : endIndex,
-      level: this.#node.replica.stateMachine.level,
       isFork: this.#isFork,
     });
   }

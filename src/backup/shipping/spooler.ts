@@ -7,7 +7,6 @@ import { fileErrorOf } from '../../storage/file-io.ts';
 import { CHECKPOINT_RESERVE_BYTES } from '../../storage/limits.ts';
 import { must } from '../../util/assert.ts';
 import type { LogIndex } from '../../wire/entry.ts';
-import * as Since from '../../wire/since.ts';
 import type { BackupSetup } from '../setup.ts';
 import type { Spool } from './spool.ts';
 
@@ -145,7 +144,6 @@ export class Spooler {
     const index = spool.uploaded;
     // A failed save would stop the node.
     if (identity.uploaded?.index === index || node.disk.isCritical) return;
-    if (node.replica.stateMachine.level < Since.backupSpool) return;
     const crc = spool.crcAt(index);
     if (crc !== null) node.storedIdentity.save({ ...identity, uploaded: { index, crc } });
   }

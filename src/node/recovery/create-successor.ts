@@ -16,7 +16,7 @@ import { soleVoter } from '../../wire/membership.ts';
 import { END_DRAFT } from '../../wire/modules/databases.ts';
 import type { Outgoing } from '../../wire/modules/moves.ts';
 import { formatId } from '../reports/format-id.ts';
-import { applyAt, fastForward, idleDraft, recordsIn } from './fast-forward.ts';
+import { applyAt, fastForward, idleDraft, raiseToFloor, recordsIn } from './fast-forward.ts';
 import { floorsAfter, renewNumbers, trustsClock } from './renew-numbers.ts';
 import { settled, successorIdentity } from './successor-cluster.ts';
 
@@ -53,7 +53,8 @@ export async function createSuccessor(old: Predecessor, first: FirstNode): Promi
   const { machine, hardState } = old;
   const { node, url, platform, snapshots, log } = first;
   const term = Math.max(hardState?.term ?? 0, machine.applied.term) + 1;
-  await renewState(old, term, platform);
+  // Only servers have a data directory.
+  await renewState(old, term, platform, true);
   const identity = successorIdentity(old.identity, platform);
   first.identity.save(identity);
   if (typeof log !== 'function') await storeTerm(log, term, hardState?.commit ?? 0);
@@ -74,16 +75,18 @@ export function clockWarnings(machine: StateMachine, { clock }: Platform): strin
   ];
 }
 
-/** Advances a state to the first index of the new cluster, and renews its numbers. */
+/** Advances a state to the first index of the new cluster and at least the floor of the feature levels, and renews its numbers. */
 export async function renewState(
   { machine, lastIndex, moves }: Predecessor,
   term: Term,
   platform: Platform,
+  onServers: boolean,
 ): Promise<void> {
   replaceMissingEngine(machine);
   const floors = floorsAfter(machine, lastIndex, platform);
   const now = platform.clock.wallMs();
   await cancelRestores(machine, trustsClock(machine, now) ? now : machine.wall);
+  await raiseToFloor(machine, onServers);
   machine.skipTo({ index: floors.index, term, wall: machine.wall, elapsed: machine.elapsed });
   renewNumbers(machine, floors);
   dropAll(machine, writeLocks);

@@ -7,7 +7,8 @@ import type { ModuleRecords } from '../../state-machine/modules/records.ts';
 import { restore } from '../../state-machine/steps/restore/state.ts';
 import { BatchBuilder, SEED_BYTES } from '../../wire/command.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
-import { EntryKind, stampEntry } from '../../wire/entry.ts';
+import { EntryKind, makeEntry, stampEntry } from '../../wire/entry.ts';
+import { encodeLevelChange, LEVEL_FLOOR } from '../../wire/feature-level.ts';
 import { CANCEL } from '../../wire/modules/restore.ts';
 import { type Operation, writeOperation } from '../../wire/operation.ts';
 import { settled } from './successor-cluster.ts';
@@ -35,7 +36,16 @@ export function applyAt(machine: StateMachine, now: number, operation: Operation
   return settled((done) => machine.apply(entry, null, done));
 }
 
-/** Requires feature level 2. */
+/** Raises the feature level of an old state to the floor, as a new leader would. */
+export async function raiseToFloor(main: StateMachine, onServers: boolean): Promise<void> {
+  if (main.level >= LEVEL_FLOOR) return;
+  const { term, index } = main.applied;
+  const change = encodeLevelChange({ level: LEVEL_FLOOR, isBootstrap: false, onServers });
+  await settled((done) =>
+    main.apply(makeEntry(term, index + 1, EntryKind.level, change), null, done),
+  );
+}
+
 export function recordsIn<V>(machine: StateMachine, module: RecordModule<V>): ModuleRecords<V> {
   return machine.section(module.section) as ModuleRecords<V>;
 }

@@ -19,7 +19,6 @@ import { epochs, NO_EPOCH } from '../../state-machine/modules/volatile.ts';
 import { ByteReader, ByteWriter } from '../../wire/bytes.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { RESERVED_VERSIONS } from '../../wire/modules/volatile.ts';
-import * as Since from '../../wire/since.ts';
 import { recordsIn } from './fast-forward.ts';
 
 const DAY_MS = 86_400_000;
@@ -78,7 +77,6 @@ export function floorsAfter(
 }
 
 function highestVersion(machine: StateMachine): number {
-  if (machine.level < Since.modules) return 0;
   let highest = 0;
   for (const database of machine.databases.all()) {
     const [, , ceiling] = database.modules?.recordsIfAny(epochs)?.get('') ?? NO_EPOCH;
@@ -93,19 +91,16 @@ function highestVersion(machine: StateMachine): number {
   return highest;
 }
 
-/** Stores only what the state's feature level has. `Catalog.storeFloors` adds the rest when the level rises. */
 export function renewNumbers(main: StateMachine, { index, version }: Floors): void {
   for (const database of main.databases.all()) {
     // A guard may rest on a read of lost rows.
     (database.section('tables') as TableMarks).schemaChanged(index);
-    if (main.level < Since.modules) continue;
     raiseNumbers(database, version);
     orphanLocks(database);
     renewVersions(cachesOf(database));
     // The positions of a hidden database end at its cutover, and continue in a new series.
     if (!isHidden(database.database)) restartFeed(unstaged(database), index);
   }
-  if (main.level < Since.modules) return;
   recordsIn(main, epochs).put('', [0, 0, version]);
   const catalog = main.modules?.recordsIfAny(databases);
   const newest = catalog?.get(NEWEST);

@@ -15,11 +15,8 @@ import { malformed } from '../../wire/bytes.ts';
 import type { CommandHeader } from '../../wire/command.ts';
 import type { DatabaseId } from '../../wire/databases.ts';
 import { MAIN_ID } from '../../wire/databases.ts';
-import { releaseOf } from '../../wire/feature-level.ts';
-import { GET, KEYS, ofKind, SET, TOUCH } from '../../wire/modules/cache.ts';
-import { moduleOperation } from '../../wire/modules/operations.ts';
+import { GET, KEYS, ofKind, TOUCH } from '../../wire/modules/cache.ts';
 import type { CommandOutcome, StatementResult } from '../../wire/result.ts';
-import * as Since from '../../wire/since.ts';
 import type { BoundValue } from '../../wire/value.ts';
 import type { Callback, QueryRequest, QueryResult, WriteRequest } from '../contract.ts';
 import { machineOf } from '../in-database.ts';
@@ -89,8 +86,7 @@ export class VolatileCaches implements VolatilePart {
   }
 
   write(request: WriteRequest, done: (outcome: CommandOutcome) => void): () => void {
-    this.#requireLevel(request);
-    const { level, database } = machineOf(this.#node.replica.stateMachine, request.database);
+    const { database } = machineOf(this.#node.replica.stateMachine, request.database);
     this.#touches.flush(request.database);
     const { proposals } = this.group.replica;
     const header = this.#headerOf(request);
@@ -103,8 +99,7 @@ export class VolatileCaches implements VolatilePart {
     ) {
       throw new QuorliteError('OVERLOADED', 'too many pending writes to volatile caches');
     }
-    const hasName = request.database && level >= Since.volatileCatalog;
-    const named = hasName ? { ...request, scope: database.name } : request;
+    const named = request.database ? { ...request, scope: database.name } : request;
     const write = proposals.submit(named, header, (outcome) => {
       done(outcome.ok ? { ok: true, index: 0, result: outcome.result } : { ...outcome, index: 0 });
     });
@@ -128,13 +123,6 @@ export class VolatileCaches implements VolatilePart {
       NO_SESSION,
       done,
     );
-  }
-
-  /** The group itself waits for the first level that has volatile caches. Operations of later levels are refused here. */
-  #requireLevel(request: WriteRequest): void {
-    const { name, since } = moduleOperation(request.code) ?? SET;
-    if (since === SET.since || since <= this.#node.replica.stateMachine.level) return;
-    throw new QuorliteError('NOT_SUPPORTED', `${name} needs ${releaseOf(since)} on all nodes`);
   }
 
   #headerOf({ session, key }: WriteRequest): CommandHeader {

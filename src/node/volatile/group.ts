@@ -8,7 +8,6 @@ import { NODE_STOPPING, type Peer, REPLACED } from '../../transport/contract.ts'
 import { QuorliteError } from '../../util/error.ts';
 import { ByteReader } from '../../wire/bytes.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
-import { releaseOf } from '../../wire/feature-level.ts';
 import { onlyVoter } from '../../wire/membership.ts';
 import type { ModuleOperation } from '../../wire/module-operation.ts';
 import { EPOCH, RESERVE, RESERVED_VERSIONS, START_EPOCH } from '../../wire/modules/volatile.ts';
@@ -35,7 +34,7 @@ export class VolatileGroup {
    * The group runs only after the main group has confirmed the epoch, because the local log may
    * name an obsolete one.
    */
-  #phase: 'starts' | 'refused' | 'runs' = 'starts';
+  #isRunning = false;
   /** A request to the main group is in flight. */
   #isAsking = false;
   #ceiling = 0;
@@ -77,7 +76,7 @@ export class VolatileGroup {
 
   /** Whether this replica votes, or is known not to become a voter. */
   get hasArrived(): boolean {
-    if (this.#phase !== 'runs') return this.#phase === 'refused';
+    if (!this.#isRunning) return false;
     return this.votes || !this.#node.replica.raft.membership.voters.includes(this.#node.self);
   }
 
@@ -111,7 +110,7 @@ export class VolatileGroup {
     this.#isAsking = true;
     this.#confirm(() => {
       this.#isAsking = false;
-      if (this.#phase !== 'runs') return;
+      if (!this.#isRunning) return;
       this.#watch.seekLeader();
       this.#maintain();
     });
@@ -122,21 +121,15 @@ export class VolatileGroup {
    * that succeeded.
    */
   #confirm(done: (isConfirmed: boolean) => void): void {
-    const { replica: main, timeouts, featureLevels } = this.#node;
+    const { replica: main, timeouts } = this.#node;
     main.reads.whenFresh(
       { consistency: 'linearizable', timeoutMs: timeouts.requestMs },
       (error) => {
-        if (error === null && main.stateMachine.level < EPOCH.since) {
-          this.#phase = 'refused';
-          const message = `volatile caches need ${releaseOf(EPOCH.since)} on all nodes`;
-          this.replica.refuseAll(
-            featureLevels.explain(new QuorliteError('NOT_SUPPORTED', message)),
-          );
-        } else if (error === null) {
-          this.#phase = 'runs';
+        if (error === null) {
+          this.#isRunning = true;
           this.#enterEpoch();
         }
-        done(error === null && this.#phase === 'runs');
+        done(error === null);
       },
     );
   }
@@ -160,8 +153,8 @@ export class VolatileGroup {
 
   tick(count: number): void {
     const { replica } = this;
-    if (this.#phase !== 'runs') {
-      if (this.#phase === 'starts' || replica.pending > 0) this.#start();
+    if (!this.#isRunning) {
+      this.#start();
       return;
     }
     this.#enterEpoch();

@@ -79,8 +79,7 @@ export function writeBounds(out: ByteWriter, bounds: Bounds): void {
   out.u53(bounds.cacheEntries);
   out.u53(bounds.cacheBytes);
   out.u32(bounds.valueBytes);
-  // The first level is stored as 0, because release 0.2 reads this field as part of `valueBytes`.
-  out.u32(bounds.level > Since.modules ? bounds.level : 0);
+  out.u32(bounds.level);
   out.u53(bounds.ceiling);
 }
 
@@ -89,6 +88,7 @@ function readBounds(input: ByteReader): Bounds & CacheContext['settings'] {
     cacheEntries: input.u53(),
     cacheBytes: input.u53(),
     valueBytes: input.u32(),
+    // An epoch may have begun under release 0.7 at a lower level. It stores the first one as 0.
     level: input.u32() || Since.modules,
     ceiling: input.u53(),
     resultBytes: 0,

@@ -326,11 +326,6 @@ export class VolatileReplica implements TransferReplica {
     this.#hooks.changed();
   }
 
-  refuseAll(error: QuorliteError): void {
-    this.proposals.answerAll(error);
-    this.reads.refuse(Infinity, () => error);
-  }
-
   stop(error: QuorliteError): void {
     this.#stopped = true;
     this.#pacer.drop();
@@ -338,7 +333,7 @@ export class VolatileReplica implements TransferReplica {
     this.clock.end();
     if (this.#alarm !== null) this.#node.options.platform.timers.cancel(this.#alarm);
     this.proposals.close(error);
-    this.refuseAll(error);
+    this.reads.refuse(Infinity, () => error);
   }
 }
 

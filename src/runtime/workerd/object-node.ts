@@ -26,7 +26,6 @@ import { numberOf, type RowStorage } from '../../storage/row-storage.ts';
 import { transportLimits } from '../../transport/limits.ts';
 import { createLinkTransport } from '../../transport/link-transport.ts';
 import { QuorliteError } from '../../util/error.ts';
-import * as Since from '../../wire/since.ts';
 import { openLog } from '../logging.ts';
 import { openMonitor } from '../monitoring.ts';
 import { nodeSettings } from '../node-settings.ts';
@@ -75,9 +74,7 @@ export function openObjectNode(options: ObjectNodeOptions): ObjectNode {
 function openGuardedNode(options: ObjectNodeOptions, guard: ObjectGuard): ObjectNode {
   const { resolved, storage, namespace } = options;
   const mayHibernate = resolved.role === 'learner' && resolved.wakeMs > 0;
-  // The storage opens before the state machine exists.
-  let level = (): number => 0;
-  const parts = openObject(resolved, storage, options.ownsAlarm, () => level(), guard);
+  const parts = openObject(resolved, storage, options.ownsAlarm, guard);
   const { platform, logger } = parts;
   const transport = createLinkTransport({
     dialer: createFetchDialer((url) => siblingOf(url, resolved, namespace)),
@@ -104,7 +101,6 @@ function openGuardedNode(options: ObjectNodeOptions, guard: ObjectGuard): Object
     openPulls,
     transport,
   });
-  level = () => inside.replica.stateMachine.level;
   guard.attach(inside, resolved.backup !== null);
   return serveInObject({
     ...parts,
@@ -128,12 +124,11 @@ function isCurrent(service: NodeService): boolean {
   return lagMs !== null && lagMs <= CAUGHT_UP_MS;
 }
 
-/** Opens the parts that members and observers share. `level` returns the feature level in force. */
+/** Opens the parts that members and observers share. */
 export function openObject(
   resolved: ResolvedConfig,
   storage: ObjectStorage,
   ownsAlarm: boolean = false,
-  level: () => number = () => 0,
   sql: RowStorage = storage.sql,
 ): HeldEngines & { platform: Platform; logger: Logger; monitor: Monitor; storage: NodeStorage } {
   const platform = createWorkerdPlatform(storage, ownsAlarm ? resolved.cpuMs : 0);
@@ -156,7 +151,7 @@ export function openObject(
     logger,
     monitor,
     ...engines,
-    storage: openObjectStorage(rows, resolved, engine, level),
+    storage: openObjectStorage(rows, resolved, engine),
   };
 }
 
@@ -165,14 +160,13 @@ function openObjectStorage(
   sql: RowStorage,
   { limits: { pageCacheBytes }, nodes }: ResolvedConfig,
   engine: Engine,
-  level: () => number,
 ): NodeStorage {
   const checksOnRead = pageCacheBytes > 0 && engine.pageHash !== undefined;
   const folder = openRowFolder(sql, 'Durable Object storage');
   return {
     folder,
     identity: createIdentityStore(folder),
-    log: createRowLogStore(sql, () => level() >= Since.packedRows),
+    log: createRowLogStore(sql),
     snapshots: createSnapshotStore({ folder, checksOnRead }),
     sync: { mode: 'durable' },
     openPages: () => openRowBacking(sql),

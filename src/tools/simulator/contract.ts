@@ -27,9 +27,9 @@ export interface Workload {
    */
   readonly name: string;
   /**
-   * The required feature level. In an upgrade run, setup waits until the cluster has reached it.
+   * The required feature level, if it is above the floor. In an upgrade run, setup waits until the cluster has reached it.
    */
-  readonly level: number;
+  readonly level?: number;
   /** The workload needs authentication and `createToken`. */
   readonly needsSecret?: boolean;
   /** The workload needs `addDevice`. */
@@ -131,8 +131,6 @@ export interface Conditions {
   readonly lacksThreads?: boolean;
   /** The cluster has continuous backups. */
   readonly backups?: boolean;
-  /** The feature level at bootstrap. */
-  readonly firstLevel: number;
 }
 
 export interface WorkloadContext {

@@ -5,8 +5,7 @@
 
 import type { Engine } from '../../../wasm/engine.ts';
 import { MAIN } from '../../wire/databases.ts';
-import { FEATURE_LEVELS } from '../../wire/feature-level.ts';
-import * as Since from '../../wire/since.ts';
+import { FEATURE_LEVELS, LEVEL_FLOOR } from '../../wire/feature-level.ts';
 import { Bucket } from './backups/bucket.ts';
 import { RestoreDrill } from './backups/drill.ts';
 import { OutageDrill } from './backups/outage.ts';
@@ -74,8 +73,6 @@ export function swarmOf(seed: number, options: Omit<NodeRunOptions, 'engine'>): 
   const { workloads = WORKLOADS, faults = FAULTS } = options;
   const drawn = drawSwarm(createRandom(seed).split('swarm'), workloads, faults);
   const swarm = { ...drawn, ...options.swarm };
-  // The load starts before the upgrade, when only `main` exists.
-  if (swarm.upgrade) swarm.database = MAIN;
   // A jump by days would start the periodic erasure, which changes pages that the checks expect to stay.
   if (swarm.faults.includes(clockJump.name))
     swarm.limits = { eraseMs: Number.MAX_SAFE_INTEGER, ...swarm.limits };
@@ -143,7 +140,6 @@ class Scenario {
       faultFree: options.faults.length === 0,
       lacksThreads: swarm.threads !== 'all',
       backups: swarm.backups,
-      firstLevel: swarm.upgrade ? swarm.upgradeFrom : NEWEST_LEVEL,
     });
     this.#load.observer = observer;
   }
@@ -194,19 +190,23 @@ class Scenario {
 
   /** Waits for the feature level `to`, then starts the load that needs a level above `from` and at most `to`. */
   async #beginLoad(from: number, to: number): Promise<void> {
-    const isNew = (level: number): boolean => level > from && level <= to;
     await this.#waitFor('the feature level does not rise', () => this.#level === to);
-    if (this.#cluster.swarm.access === 'token' && isNew(Since.modules))
-      await this.#withTimeout('no token is created', this.#load.useToken());
-    if (this.#cluster.swarm.readLeaseMs > 0 && isNew(Since.readLeases))
+    if (from === 0) await this.#prepareLoad();
+    const isNew = ({ level = LEVEL_FLOOR }: Workload): boolean => level > from && level <= to;
+    const added = this.#options.clusterWorkload?.(this.#cluster) ?? [];
+    const workloads = this.#options.workloads.concat(added).filter(isNew);
+    await this.#withTimeout('the setup does not finish', this.#load.begin(workloads));
+  }
+
+  async #prepareLoad(): Promise<void> {
+    const { access, readLeaseMs, database } = this.#cluster.swarm;
+    if (access === 'token') await this.#withTimeout('no token is created', this.#load.useToken());
+    if (readLeaseMs > 0)
       await this.#withTimeout('read leases are not enabled', this.#load.useReadLeases());
-    if (this.#cluster.swarm.database !== MAIN) {
+    if (database !== MAIN) {
       await this.#withTimeout('no database is created', this.#load.createDatabase());
       this.#load.observer = this.#openObserver();
     }
-    const added = this.#options.clusterWorkload?.(this.#cluster) ?? [];
-    const workloads = this.#options.workloads.concat(added).filter(({ level }) => isNew(level));
-    await this.#withTimeout('the setup does not finish', this.#load.begin(workloads));
   }
 
   /**

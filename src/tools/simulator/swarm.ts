@@ -7,7 +7,7 @@ import type { NodeLimits } from '../../config/limits.ts';
 import type { PartOptions } from '../../node/part-options.ts';
 import type { SyncMode } from '../../storage/contract.ts';
 import { MAIN } from '../../wire/databases.ts';
-import { FEATURE_LEVELS } from '../../wire/feature-level.ts';
+import { FEATURE_LEVELS, LEVEL_FLOOR } from '../../wire/feature-level.ts';
 import { TENANT } from './contract.ts';
 import type { Range } from './virtual/contract.ts';
 import type { Random } from './virtual/random.ts';
@@ -34,7 +34,7 @@ export interface Swarm {
   readonly upgradeFrom: number;
   /** The leader uploads backups. At the end, one is verified and restored into the cluster. */
   readonly backups: boolean;
-  /** The clients' credential: none, the API secret, or a token (from feature level 2). */
+  /** The clients' credential: none, the API secret, or a token. */
   readonly access: 'open' | 'secret' | 'token';
   /** An observer follows the cluster and serves some clients. */
   readonly observer: boolean;
@@ -125,7 +125,7 @@ export function drawSwarm(
     faultsMs: 2000 + random.between(12, 20) * electionMs,
     roughFounding: random.chance(0.2),
     upgrade: random.chance(0.15),
-    upgradeFrom: random.split('upgrade').between(FEATURE_LEVELS[0], FEATURE_LEVELS[1] - 1),
+    upgradeFrom: random.split('upgrade').between(LEVEL_FLOOR, FEATURE_LEVELS[1] - 1),
     backups: random.chance(0.15),
     access: needsSecret && access === 'open' ? 'secret' : access,
     observer: random.split('observer').chance(0.25),

@@ -10,7 +10,6 @@ import { connect } from '../../../src/runtime/servers/connect.ts';
 import type { PostedWrite, WorkloadContext } from '../../../src/tools/simulator/contract.ts';
 import type { Random } from '../../../src/tools/simulator/virtual/random.ts';
 import { type ErrorCode, type Outcome, QuorliteError } from '../../../src/util/error.ts';
-import { FEATURE_LEVELS } from '../../../src/wire/feature-level.ts';
 import type { CommandOutcome, StatementResult } from '../../../src/wire/result.ts';
 import { CallRecord } from '../../support/call-record.ts';
 
@@ -44,7 +43,6 @@ export class Load {
         driftPpm: 0,
         restarts: true,
         soleVoter: false,
-        firstLevel: FEATURE_LEVELS[1],
       },
       get running() {
         return load.running;

@@ -21,7 +21,7 @@ const TIMEOUTS_MS = [500, 3000, 20_000];
 const BALLAST_ROWS = 100;
 
 /** Counts `acknowledged`. */
-export const steadyWrites: Workload = { name: 'steady', level: 1, create };
+export const steadyWrites: Workload = { name: 'steady', create };
 
 /** Resolves when further steady writes have been acknowledged. */
 export async function untilProgress(site: Site, load: Load): Promise<void> {

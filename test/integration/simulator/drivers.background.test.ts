@@ -5,7 +5,6 @@ import type { RunResult } from '../../../src/tools/simulator/result.ts';
 import { simulate } from '../../../src/tools/simulator/simulate.ts';
 import type { Swarm } from '../../../src/tools/simulator/swarm.ts';
 import { WORKLOADS } from '../../../src/tools/simulator/workloads/registry.ts';
-import * as Since from '../../../src/wire/since.ts';
 import { loadSqliteEngine } from '../../../wasm/load/node.ts';
 import { ciOrCampaign, seeds } from '../../support/campaign.ts';
 import { DRIVER_WORKLOADS } from '../../support/simulated-drivers/registry.ts';
@@ -72,8 +71,7 @@ test.each(seeds(1))(
 );
 
 test.each(seeds(1))('through a rolling upgrade, seed %i', SLOW, async (seed) => {
-  const upgrade = { upgrade: true, upgradeFrom: Since.connectionLogs };
-  const result = await run(1 + seed, { workloads: ['drivers'], ...upgrade });
+  const result = await run(1 + seed, { workloads: ['drivers'], upgrade: true });
   if (seed === 1) expectCounts(result, 'drivers', ['statement commits', 'page commits']);
 });
 

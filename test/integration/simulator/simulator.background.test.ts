@@ -10,7 +10,7 @@ import { FAULTS } from '../../../src/tools/simulator/faults/registry.ts';
 import { heldAt } from '../../../src/tools/simulator/faults/upgrade.ts';
 import { type SimulateOptions, simulate } from '../../../src/tools/simulator/simulate.ts';
 import { register } from '../../../src/tools/simulator/workloads/register.ts';
-import { FEATURE_LEVELS } from '../../../src/wire/feature-level.ts';
+import { FEATURE_LEVELS, LEVEL_FLOOR } from '../../../src/wire/feature-level.ts';
 import { ciOrCampaign, seeds } from '../../support/campaign.ts';
 import { engineUnderTest } from '../../support/engine.ts';
 
@@ -21,7 +21,6 @@ const engine = engineUnderTest();
 function trickle(last: (context: WorkloadContext) => Promise<void> = async () => {}): Workload {
   return {
     name: 'trickle',
-    level: 1,
     create(context) {
       const db = context.connect();
       async function write(): Promise<void> {
@@ -124,32 +123,29 @@ test('an outage of the backup store under crashes leaves no gap', LONG, async ()
   expect(spooled).toBe(1);
 });
 
-test.each(ciOrCampaign([1, 3], [1, 2, 3]))(
-  'an upgrade from level %i runs load before the level rises',
-  LONG,
-  async (from) => {
-    const levels: unknown[] = [];
-    const noting = (level: number): Workload => ({
-      name: `level-${level}`,
-      level,
-      create: (context) => ({
-        async setup() {
-          levels.push((await context.connect().cluster.status()).features?.level);
-        },
-        actors: [],
-        check: async () => {},
-      }),
-    });
-    const workloads = [noting(from), noting(from + 1)];
-    const swarm = {
-      upgrade: true,
-      upgradeFrom: from,
-      workloads: workloads.map(({ name }) => name),
-    };
-    expect((await simulate(1, small({ workloads, swarm }))).failure).toBeNull();
-    expect(levels).toEqual([from, FEATURE_LEVELS[1]]);
-  },
-);
+test('an upgrade runs load before the level rises', LONG, async () => {
+  const from = LEVEL_FLOOR;
+  const levels: unknown[] = [];
+  const noting = (level: number): Workload => ({
+    name: `level-${level}`,
+    level,
+    create: (context) => ({
+      async setup() {
+        levels.push((await context.connect().cluster.status()).features?.level);
+      },
+      actors: [],
+      check: async () => {},
+    }),
+  });
+  const workloads = [noting(from), noting(from + 1)];
+  const swarm = {
+    upgrade: true,
+    upgradeFrom: from,
+    workloads: workloads.map(({ name }) => name),
+  };
+  expect((await simulate(1, small({ workloads, swarm }))).failure).toBeNull();
+  expect(levels).toEqual([from, FEATURE_LEVELS[1]]);
+});
 
 test("clients authenticate with the run's token", LONG, async () => {
   let refusal: unknown;
@@ -195,11 +191,11 @@ describe('failure classification', () => {
   /** Starts node 2 on a release that has `flaw`. */
   function flawed(flaw: (node: ReturnType<Release>) => void): Partial<SimulateOptions> {
     const earlierRelease: Release = (runtime, given) => {
-      const node = heldAt(1)(runtime, given);
+      const node = heldAt(LEVEL_FLOOR)(runtime, given);
       if (given.node === 2) runtime.platform.timers.after(1, () => flaw(node));
       return node;
     };
-    return { earlierRelease, swarm: { upgrade: true, upgradeFrom: 1, roughFounding: false } };
+    return { earlierRelease, swarm: { upgrade: true, roughFounding: false } };
   }
 
   test('a node that stops without an injected cause is a crash', LONG, async () => {

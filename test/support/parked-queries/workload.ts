@@ -15,7 +15,6 @@ import { type Actor, actors } from '../../../src/tools/simulator/workloads/kit/a
 import { eventually } from '../../../src/tools/simulator/workloads/kit/attempt.ts';
 import { demandEqual } from '../../../src/tools/simulator/workloads/kit/oracles.ts';
 import { SMALL_BUDGETS } from '../../../src/tools/simulator/workloads/long-writes.ts';
-import * as Since from '../../../src/wire/since.ts';
 import type { SqlValue } from '../../../src/wire/value.ts';
 import { QUERIES, randomWrite, SCHEMA } from './data.ts';
 
@@ -24,7 +23,7 @@ const UNLIMITED = { deadlineMs: Infinity, maxRows: Infinity, maxBytes: Infinity 
 export const COSTLY =
   "SELECT sum(instr(zeroblob(1000000 + value), x'00')) FROM generate_series(1, 5)";
 
-export const parkedWorkload: Workload = { name: 'parked', level: Since.extensions, create };
+export const parkedWorkload: Workload = { name: 'parked', create };
 
 function create(context: WorkloadContext): WorkloadRun {
   const replicas = [...context.nodes, ...(context.observer ? [context.observer] : [])];

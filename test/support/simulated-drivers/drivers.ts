@@ -16,7 +16,6 @@ import { columnOf, eventually } from '../../../src/tools/simulator/workloads/kit
 import { demandEqual, Ledger } from '../../../src/tools/simulator/workloads/kit/oracles.ts';
 import { must } from '../../../src/util/assert.ts';
 import type { ErrorCode, QuorliteError } from '../../../src/util/error.ts';
-import * as Since from '../../../src/wire/since.ts';
 import type { SqlValue } from '../../../src/wire/value.ts';
 import { PAGE_SIZE } from '../../../wasm/page-store.ts';
 import { Application } from './application.ts';
@@ -48,7 +47,6 @@ interface Totals {
 
 export const drivers: Workload = {
   name: 'drivers',
-  level: Since.connectionLogs,
   needsEngine: true,
   create,
 };

@@ -14,13 +14,12 @@ import { Actor, actors } from '../../../src/tools/simulator/workloads/kit/actor.
 import { columnOf, eventually } from '../../../src/tools/simulator/workloads/kit/attempt.ts';
 import { demandEqual, Ledger } from '../../../src/tools/simulator/workloads/kit/oracles.ts';
 import { MARKS_TABLE } from '../../../src/wire/index-marks.ts';
-import * as Since from '../../../src/wire/since.ts';
 import { BAD_HEADERS, commitOfHeader } from '../page-commits.ts';
 import { Application } from './application.ts';
 import { DRIVER_ERRORS } from './drivers.ts';
 import { SimulatedFile } from './file.ts';
 
-export const foreignPages: Workload = { name: 'foreign-pages', level: Since.pageCommits, create };
+export const foreignPages: Workload = { name: 'foreign-pages', create };
 
 function create(context: WorkloadContext): WorkloadRun {
   const ledger = new Ledger();

@@ -20,7 +20,6 @@ import {
   eventually,
 } from '../../../src/tools/simulator/workloads/kit/attempt.ts';
 import { demandEqual, Ledger } from '../../../src/tools/simulator/workloads/kit/oracles.ts';
-import * as Since from '../../../src/wire/since.ts';
 
 const SETTINGS = { sessions: 16, sessionMs: 60_000 };
 const INSERT = 'INSERT INTO visits VALUES (?)';
@@ -30,7 +29,6 @@ const SETTLE_MS = 300;
 export function sessionWorkload(connectWith: typeof connect = connect): Workload {
   return {
     name: 'sessions',
-    level: Since.sessionEviction,
     create: (context) => create(context, connectWith),
   };
 }

@@ -1,6 +1,5 @@
 /** Engine switches, between the run's engine and a twin of it. */
 import type { Engine } from '../../../../wasm/engine.ts';
-import * as Since from '../../../wire/since.ts';
 import { sendAdminRequest } from '../cluster/operator.ts';
 import type { Fault } from './contract.ts';
 
@@ -34,7 +33,7 @@ export const engineSwitch: Fault = {
   async inject({ cluster, random }) {
     const machine = () => cluster.leader?.node?.inside.replica.stateMachine;
     const before = machine();
-    if (before === undefined || before.level < Since.engineSwitches) return false;
+    if (before === undefined) return false;
     const engine = cluster.engines.find((one) => one !== before.engine);
     if (engine === undefined) return false;
     const { electionMs } = cluster.swarm;

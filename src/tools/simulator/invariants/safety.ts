@@ -8,7 +8,6 @@ import type { StateMachine } from '../../../state-machine/contract.ts';
 import { stagedCommit } from '../../../state-machine/pages/staged.ts';
 import { MAIN } from '../../../wire/databases.ts';
 import type { LogIndex, Term } from '../../../wire/entry.ts';
-import * as Since from '../../../wire/since.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Machine } from '../cluster/machine.ts';
 import { Violation } from '../contract.ts';
@@ -137,8 +136,7 @@ export class Invariants {
       this.#cluster.run.count('cluster entries');
       if (wall < (this.#states.get(index - 1)?.wall ?? 0)) {
         const hasCause = this.#cluster.swarm.faults.includes(clockJump.name);
-        if (!hasCause || stateMachine.level < Since.dateCorrections)
-          return `sets the log's date back at index ${index}`;
+        if (!hasCause) return `sets the log's date back at index ${index}`;
         this.#cluster.run.count('cluster date corrections');
       }
       const before = this.#states.get(index - 1)?.elapsed ?? 0;

@@ -6,7 +6,7 @@ import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
 import { actors } from './kit/actor.ts';
 import { CacheRegisters } from './kit/cache-registers.ts';
 
-export const cache: Workload = { name: 'cache', level: 2, create };
+export const cache: Workload = { name: 'cache', create };
 
 function create(context: WorkloadContext): WorkloadRun {
   const registers = new CacheRegisters(context, false);

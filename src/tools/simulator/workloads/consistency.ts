@@ -37,7 +37,7 @@ interface Freshness {
   readonly cache?: boolean;
 }
 
-export const consistency: Workload = { name: 'consistency', level: 1, create };
+export const consistency: Workload = { name: 'consistency', create };
 
 function show({ wrote, number, index, atMs }: Observation): string {
   return `${wrote ? 'a write' : 'a read'} of ${number} at index ${index}, completed at ${atMs} ms`;

@@ -38,7 +38,7 @@ const COUNTER: Model<number, Input, Output> = {
   },
 };
 
-export const counters: Workload = { name: 'counters', level: 2, create };
+export const counters: Workload = { name: 'counters', create };
 
 function create(context: WorkloadContext): WorkloadRun {
   const history = new History<Input, Output>();

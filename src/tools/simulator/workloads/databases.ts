@@ -10,7 +10,6 @@ import { ref } from '../../../client/ref.ts';
 import type { Consistency } from '../../../node/contract.ts';
 import type { ErrorCode, QuorliteError } from '../../../util/error.ts';
 import { isDatabaseProtected, MAIN } from '../../../wire/databases.ts';
-import * as Since from '../../../wire/since.ts';
 import {
   type Append,
   type Generation,
@@ -90,7 +89,6 @@ interface Slot {
 
 export const databases: Workload = {
   name: 'databases',
-  level: Since.databases,
   managesDatabases: true,
   create: (context) => new DatabasesRun(context),
 };
@@ -316,8 +314,6 @@ class DatabasesRun implements WorkloadRun {
 
   async #checkProtection(name: string, db: Client): Promise<void> {
     const context = this.#context;
-    const { features } = await eventually(context, 'the status', () => db.status());
-    if ((features?.level ?? 0) < Since.protection) return;
     await eventually(context, 'a protection', () => db.databases.protect(name));
     const result = await eventually(context, 'a refusal', () =>
       db.databases.delete(name).catch((error) => {

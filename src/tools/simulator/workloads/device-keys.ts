@@ -5,7 +5,6 @@
  * only a write whose keys would move or are taken is rejected.
  */
 import type { OfflineNode } from '../../../features/devices/offline/contract.ts';
-import * as Since from '../../../wire/since.ts';
 import { demand, type SimulatedDevice, type WorkloadContext } from '../contract.ts';
 import { attempt, columnOf, eventually, unlessTooOld } from './kit/attempt.ts';
 import { demandEqual } from './kit/oracles.ts';
@@ -143,12 +142,11 @@ export class KeyRounds {
           () => `a device changed another client's row of ${table} in round ${round}`,
         );
     }
-    const { firstLevel, engineSwitches } = context.conditions;
+    const { engineSwitches } = context.conditions;
     for (const { statements, error } of await sync.rejected()) {
       if (/device_names/.test(statements[0]!.sql)) continue;
       const [round] = Object.values(statements[0]!.params ?? []);
-      const mayMove =
-        this.#reordered.has(round) || firstLevel < Since.statementSeeds || engineSwitches === true;
+      const mayMove = this.#reordered.has(round) || engineSwitches === true;
       demand(error.code === 'CONFLICT' && mayMove, () => `a needless rejection: ${error.message}`);
     }
   }

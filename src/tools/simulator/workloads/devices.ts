@@ -50,7 +50,7 @@ interface History {
   readonly tags: Map<number, string>;
 }
 
-export const devices: Workload = { name: 'devices', level: 3, needsDevices: true, create };
+export const devices: Workload = { name: 'devices', needsDevices: true, create };
 
 function idsOf(rows: readonly Row[]): number[] {
   return rows.map(({ id }) => id);

@@ -34,7 +34,7 @@ interface Listing {
   readonly keys: readonly string[];
 }
 
-export const eviction: Workload = { name: 'eviction', level: 2, create };
+export const eviction: Workload = { name: 'eviction', create };
 
 function create(context: WorkloadContext): WorkloadRun {
   const writes: Write[] = [];

@@ -14,7 +14,7 @@ import { type Actor, actors } from './kit/actor.ts';
 import { attempt, eventually, unlessTooOld } from './kit/attempt.ts';
 import { demandEqual } from './kit/oracles.ts';
 import { Sequence } from './kit/sequence.ts';
-import { inTransaction, transactionErrors } from './kit/transactions.ts';
+import { inTransaction, TRANSACTION_ERRORS } from './kit/transactions.ts';
 import { WebhookReceiver } from './kit/webhook-receiver.ts';
 
 const TABLES = ['goods'];
@@ -35,7 +35,7 @@ interface Reading {
   readonly rows: readonly unknown[];
 }
 
-export const feed: Workload = { name: 'feed', level: 2, create };
+export const feed: Workload = { name: 'feed', create };
 
 function anyChange(random: Random): string {
   const [id, other, price] = [random.below(IDS), random.below(IDS), random.below(1000)];
@@ -72,7 +72,7 @@ function create(context: WorkloadContext): WorkloadRun {
 
   /** Statements that fail or are rolled back to a savepoint must not appear in the feed. */
   function writeInteractively(actor: Actor): Promise<unknown> {
-    const ends: ErrorCode[] = ['SQL_CONSTRAINT', ...transactionErrors(context)];
+    const ends: ErrorCode[] = ['SQL_CONSTRAINT', ...TRANSACTION_ERRORS];
     const call = inTransaction(actor.db, async (tx) => {
       for (const undoes of [false, true, false]) {
         if (undoes) await tx.savepoint('before');

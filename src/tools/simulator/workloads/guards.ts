@@ -8,9 +8,9 @@ import type { ListStep } from '../checkers/list-append.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
 import { Lists, stepWith } from './kit/lists.ts';
-import { inTransaction, transactionErrors } from './kit/transactions.ts';
+import { inTransaction, TRANSACTION_ERRORS } from './kit/transactions.ts';
 
-export const guards: Workload = { name: 'guards', level: 1, create };
+export const guards: Workload = { name: 'guards', create };
 
 function create(context: WorkloadContext): WorkloadRun {
   const lists = new Lists(context, 'guarded');
@@ -41,7 +41,7 @@ function create(context: WorkloadContext): WorkloadRun {
       );
       return steps;
     }
-    return lists.record(actor, 'in steps', steps, call, transactionErrors(context));
+    return lists.record(actor, 'in steps', steps, call, TRANSACTION_ERRORS);
   }
 
   return {

@@ -10,7 +10,7 @@ import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '.
 import { type Actor, actors, clientsAtEachNode } from './kit/actor.ts';
 import { eventually } from './kit/attempt.ts';
 import { Ascending, demandEqual, Ledger } from './kit/oracles.ts';
-import { inTransaction, transactionErrors } from './kit/transactions.ts';
+import { inTransaction, TRANSACTION_ERRORS } from './kit/transactions.ts';
 
 const TICKET = 'INSERT INTO tickets DEFAULT VALUES RETURNING id, at';
 const ISSUE = 'INSERT INTO issues (id, at, write) VALUES (?, ?, ?) RETURNING *';
@@ -22,7 +22,7 @@ interface Issue {
   readonly at: number;
 }
 
-export const ids: Workload = { name: 'ids', level: 1, create };
+export const ids: Workload = { name: 'ids', create };
 
 function inOneTxn(db: Client, write: number): Promise<ExecuteResult[]> {
   return db.txn([{ sql: TICKET }, { sql: ISSUE, params: [ref(0, 'id'), ref(0, 'at'), write] }]);
@@ -51,11 +51,7 @@ function create(context: WorkloadContext): WorkloadRun {
     const write = ledger.next();
     const given = ascending.ask();
     const result = actor.random.chance(0.2)
-      ? await actor.attempt(
-          'ids in steps',
-          interactively(actor.db, write),
-          transactionErrors(context),
-        )
+      ? await actor.attempt('ids in steps', interactively(actor.db, write), TRANSACTION_ERRORS)
       : await actor.attempt('ids', inOneTxn(actor.db, write));
     ledger.note(write, result);
     if (result.ending !== 'ok') return;

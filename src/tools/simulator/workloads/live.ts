@@ -9,7 +9,7 @@ import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '.
 import { Actor, actors } from './kit/actor.ts';
 import { columnOf, eventually } from './kit/attempt.ts';
 import { demandEqual, Ledger } from './kit/oracles.ts';
-import { inTransaction, transactionErrors } from './kit/transactions.ts';
+import { inTransaction, TRANSACTION_ERRORS } from './kit/transactions.ts';
 
 const IDS = [0, 1, 2, 3, 4, 5, 6];
 const QUERY = 'SELECT id, write FROM shown ORDER BY id';
@@ -21,7 +21,7 @@ interface Cell {
 
 type AtIndex<T> = readonly [index: number, what: T];
 
-export const live: Workload = { name: 'live', level: 2, create };
+export const live: Workload = { name: 'live', create };
 
 /** The rows that a write sets to its number. */
 function idsOf(write: number): number[] {
@@ -68,7 +68,7 @@ function create(context: WorkloadContext): WorkloadRun {
     const call: Promise<{ readonly index: number }> = actor.random.chance(0.2)
       ? inTransaction(actor.db, (tx) => tx.batch(script))
       : actor.db.batch(script);
-    const result = await actor.attempt('writes', call, transactionErrors(context));
+    const result = await actor.attempt('writes', call, TRANSACTION_ERRORS);
     ledger.note(id, result);
     if (result.ending === 'ok') acknowledged.push([result.value.index, id]);
   }

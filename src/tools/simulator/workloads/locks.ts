@@ -22,7 +22,7 @@ interface Tenure {
   refusedAt: number;
 }
 
-export const locks: Workload = { name: 'locks', level: 2, create };
+export const locks: Workload = { name: 'locks', create };
 
 function create(context: WorkloadContext): WorkloadRun {
   const ledger = new Ledger();

@@ -7,7 +7,6 @@
  */
 import { ref } from '../../../client/ref.ts';
 import { amendError, type ErrorCode, QuorliteError } from '../../../util/error.ts';
-import * as Since from '../../../wire/since.ts';
 import { demand, type Workload, type WorkloadContext, type WorkloadRun } from '../contract.ts';
 import { type Actor, actors, clientsAtEachNode } from './kit/actor.ts';
 import { type Attempt, columnOf, eventually } from './kit/attempt.ts';
@@ -41,7 +40,7 @@ const FAILING = `UPDATE long_rows SET total = iif(id < ${ROWS}, -total - 1, NULL
 
 type Row = [write: number, weight: number, number: number | null, token: string];
 
-export const longWrites: Workload = { name: 'long-writes', level: 3, create };
+export const longWrites: Workload = { name: 'long-writes', create };
 
 /** The alias shows the write's id in the list of running statements, which hides values. */
 function insert(id: number, weight: number, number: string = 'NULL'): string {
@@ -158,8 +157,6 @@ function create(context: WorkloadContext): WorkloadRun {
 
   /** Writes that only their fuel makes long, or too long. */
   async function metered(actor: Actor): Promise<void> {
-    const status = await actor.attempt('looks', actor.db.status());
-    if (status.ending !== 'ok' || (status.value.features?.level ?? 0) < Since.fuel) return;
     const [id, fits] = [ledger.next(), actor.random.chance(0.5)];
     // A leader without a thread adds a margin to the budget, which only the first script exceeds.
     const excess = OVER_FUEL[context.conditions.lacksThreads ? 0 : id % OVER_FUEL.length];

@@ -20,7 +20,7 @@ const REBUILD = `PRAGMA foreign_keys = OFF;
 const INSERT = 'INSERT INTO people (write, migrations) SELECT ?, count(*) FROM deployments';
 const READ = 'SELECT (SELECT count(*) FROM deployments), * FROM people LIMIT 1';
 
-export const migrations: Workload = { name: 'migrations', level: 1, create };
+export const migrations: Workload = { name: 'migrations', create };
 
 /** A migration whose effects reveal a repeated or partial run. */
 function migration(id: number): Migration {

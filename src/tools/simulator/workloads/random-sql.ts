@@ -5,13 +5,12 @@
  */
 import type { Client } from '../../../client/contract.ts';
 import type { ErrorCode } from '../../../util/error.ts';
-import * as Since from '../../../wire/since.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
 import type { Random } from '../virtual/random.ts';
 import { type Actor, actors, clientsAtEachNode } from './kit/actor.ts';
 import { attempt, columnOf, eventually } from './kit/attempt.ts';
 import { demandEqual, Ledger } from './kit/oracles.ts';
-import { inTransaction, transactionErrors } from './kit/transactions.ts';
+import { inTransaction, TRANSACTION_ERRORS } from './kit/transactions.ts';
 
 /** Each is created with the columns `id`, `a` and `b`. */
 const RANDOM_TABLES: readonly string[] = ['random_0', 'random_1', 'random_2'];
@@ -24,11 +23,11 @@ const CONTENT = RANDOM_TABLES.map(
   .concat("SELECT id || ' ' || hex(e) FROM random_vectors")
   .join(' UNION ALL ');
 
-export const randomSql: Workload = { name: 'random-sql', level: 1, create };
+export const randomSql: Workload = { name: 'random-sql', create };
 
 function create(context: WorkloadContext): WorkloadRun {
   const ledger = new Ledger();
-  const ends = [...REFUSALS, ...transactionErrors(context)];
+  const ends = [...REFUSALS, ...TRANSACTION_ERRORS];
 
   async function batch(actor: Actor): Promise<void> {
     const { db, random } = actor;
@@ -98,7 +97,6 @@ function create(context: WorkloadContext): WorkloadRun {
       const last = await columnOf(context, "SELECT write FROM marks WHERE which = 'last'");
       demandEqual('last marks against first ones', last, first);
       ledger.check(first);
-      if (context.conditions.firstLevel < Since.vacuumKeepsRowids) return;
       const kept = await columnOf(context, "SELECT rowid FROM marks WHERE which = 'gap'");
       demandEqual('a rowid after VACUUM', kept, [7]);
     },
@@ -127,7 +125,6 @@ const VALUES = [
   "json_object('r', random() % 9)",
   'sin(random() % 100)',
   "printf('%.17g', random() / 7.0)",
-  // These fail below feature level 3.
   'uuid4()',
   'uuid7() || uuid7()',
   'sha256(random())',
@@ -175,7 +172,6 @@ function rowChange(random: Random, table: string): string {
   return random.chance(0.3) ? `${change} RETURNING id, length(a), random()` : change;
 }
 
-/** Most of these fail below feature level 3. */
 function vectorChange(random: Random): string {
   const vector = `vector32(json_array(${Array(4).fill('random() % 9 + 0.5')}))`;
   const insert = `INSERT INTO random_vectors (e) SELECT ${vector} FROM generate_series(1, 4)`;

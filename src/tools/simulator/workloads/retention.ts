@@ -21,7 +21,7 @@ type Step =
   | { readonly last: number; readonly next: number }
   | { readonly last: number; readonly sent: number };
 
-export const retention: Workload = { name: 'retention', level: 2, create };
+export const retention: Workload = { name: 'retention', create };
 
 function create(context: WorkloadContext): WorkloadRun {
   const ledger = new Ledger();

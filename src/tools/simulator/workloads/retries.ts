@@ -22,7 +22,7 @@ const PAY = 'INSERT INTO payments (write) VALUES (?) RETURNING token';
 const PAY_LARGE = `${PAY}, zeroblob(70000)`;
 const DECLINED: ErrorCode = 'SQL_CONSTRAINT';
 
-export const retries: Workload = { name: 'retries', level: 1, create };
+export const retries: Workload = { name: 'retries', create };
 
 function create(context: WorkloadContext): WorkloadRun {
   const ledger = new Ledger();

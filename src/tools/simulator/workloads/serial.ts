@@ -9,7 +9,6 @@ import type { InteractiveTransaction } from '../../../client/interactive/contrac
 import { must } from '../../../util/assert.ts';
 import type { ErrorCode, QuorliteError } from '../../../util/error.ts';
 import { ENABLE_SEQUENCE, sequenceSql } from '../../../wire/sequences.ts';
-import * as Since from '../../../wire/since.ts';
 import type { SqlValue } from '../../../wire/value.ts';
 import { GeneratedIds, ID_LOG, idLogTrigger } from '../checkers/sequence-ids.ts';
 import { type Seen, SerialReplay } from '../checkers/serial.ts';
@@ -41,7 +40,7 @@ interface Step {
   result?: ExecuteResult<SqlValue[]>;
 }
 
-export const serial: Workload = { name: 'serial', level: 2, needsEngine: true, create };
+export const serial: Workload = { name: 'serial', needsEngine: true, create };
 
 function append(txn: number): string {
   return `INSERT INTO serial_order SELECT coalesce(max(n), 0) + 1, ${txn} FROM serial_order`;
@@ -58,13 +57,12 @@ function readId({ sql, result, seen }: Step): void {
 }
 
 function drawSequences(
-  { random, conditions, engine }: WorkloadContext,
+  { random, engine }: WorkloadContext,
   tables: readonly LedgerTable[],
 ): string[] {
   const choice = random.split('sequences');
   const hasHook = [SQLITE_HASH, PREVIOUS_HASH].includes(engine?.id.hash ?? '');
-  const isPossible = conditions.firstLevel >= Since.sequences && hasHook;
-  if (!isPossible || choice.chance(0.5)) return [];
+  if (!hasHook || choice.chance(0.5)) return [];
   return tables.filter(({ hasKey }) => hasKey && choice.chance(0.8)).map(({ name }) => name);
 }
 
@@ -127,8 +125,7 @@ function create(context: WorkloadContext): WorkloadRun {
       await context.sleep(random.below(12));
     }
     // A TEMP table moves a concurrent transaction under the lock.
-    if (context.conditions.firstLevel >= Since.tempObjects && random.chance(0.1))
-      await tx.query('CREATE TEMP TABLE serial_temp (a)');
+    if (random.chance(0.1)) await tx.query('CREATE TEMP TABLE serial_temp (a)');
     await tx.query(append(txn));
   }
 

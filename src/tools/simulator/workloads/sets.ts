@@ -19,7 +19,7 @@ interface Element {
   goneSince: number;
 }
 
-export const sets: Workload = { name: 'sets', level: 1, create };
+export const sets: Workload = { name: 'sets', create };
 
 function create(context: WorkloadContext): WorkloadRun {
   const ledger = new Ledger();

@@ -4,7 +4,6 @@
  * Oracle: each write takes effect at most once, and never if it was `not-applied`.
  */
 import { SHORT_KEY_RETRY_MS, shortKey } from '../../../wire/short-key.ts';
-import * as Since from '../../../wire/since.ts';
 import type { Workload, WorkloadContext, WorkloadRun } from '../contract.ts';
 import { type Actor, actors } from './kit/actor.ts';
 import { type Attempt, attempt, columnOf, neverExpiresEarly } from './kit/attempt.ts';
@@ -22,7 +21,7 @@ interface Write {
   readonly key: string;
 }
 
-export const shortKeys: Workload = { name: 'short-keys', level: Since.shortKeys, create };
+export const shortKeys: Workload = { name: 'short-keys', create };
 
 function create(context: WorkloadContext): WorkloadRun {
   const { random } = context;

@@ -24,7 +24,7 @@ interface Issued {
   revokedAt: number;
 }
 
-export const tokens: Workload = { name: 'tokens', level: 2, needsSecret: true, create };
+export const tokens: Workload = { name: 'tokens', needsSecret: true, create };
 
 function create(context: WorkloadContext): WorkloadRun {
   const ledger = new Ledger();

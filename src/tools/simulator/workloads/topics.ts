@@ -17,7 +17,7 @@ import { Sequence } from './kit/sequence.ts';
 const TOPIC = 'orders';
 const LEASE_MS = 600;
 
-export const topics: Workload = { name: 'topics', level: 2, create };
+export const topics: Workload = { name: 'topics', create };
 
 function create(context: WorkloadContext): WorkloadRun {
   const ledger = new Ledger();

@@ -15,7 +15,7 @@ import { demandGood } from './kit/oracles.ts';
 
 const BALLAST = new Uint8Array(30_000);
 
-export const volatile: Workload = { name: 'volatile', level: 2, create };
+export const volatile: Workload = { name: 'volatile', create };
 
 function cacheOf(db: Client): Cache {
   return db.cache('epochs', { volatile: true });

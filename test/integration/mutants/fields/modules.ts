@@ -34,8 +34,8 @@ export const MODULES: readonly Mutant[] = [
   {
     name: 'a new leader shortens leases by its calendar',
     file: 'src/node/writes/timestamps.ts',
-    find: 'isAlone && isRaised && ',
-    put: 'isRaised && ',
+    find: 'isAlone && isPlausibleDate',
+    put: 'isPlausibleDate',
     runs: nodes({ workloads: ['locks'], faults: ['clock-jump', 'transfer'] }),
   },
   {
@@ -48,14 +48,14 @@ export const MODULES: readonly Mutant[] = [
   {
     name: "the log's date is never corrected",
     file: 'src/node/writes/timestamps.ts',
-    find: 'source.level() >= Since.dateCorrections',
+    find: 'voters.areBefore(last - CORRECTION_MS, own, now)',
     put: 'false',
     runs: nodes({ workloads: ['ids'], faults: ['clock-jump'] }),
   },
   {
     name: "the log's date ignores the other voters",
     file: 'src/node/writes/timestamps.ts',
-    find: 'source.voters.median(own, now, expected)',
+    find: 'voters.median(own, now, expected)',
     put: 'own',
     runs: nodes({ workloads: ['ids'], faults: ['clock-jump'] }),
   },

@@ -1,4 +1,4 @@
-/** Mistakes in how the feature level rises, and in what is done below it. */
+/** Mistakes in how the feature level rises. */
 import { type Mutant, nodes } from '../mutant.ts';
 
 /** `npm test` hunts the first. */
@@ -31,9 +31,9 @@ export const UPGRADES: readonly Mutant[] = [
   {
     name: 'a cluster of older nodes is founded at the newest level',
     file: 'src/node/members/joining.ts',
-    find: 'commonLevel(hellos.map((hello) => (hello ? levelsOf(hello) : FIRST_LEVELS)))',
-    put: '2',
-    runs: nodes({ workloads: ['ids'], faults: ['kill'], swarm: { upgrade: true, upgradeFrom: 1 } }),
+    find: 'commonLevel(hellos.map((hello) => (hello ? levelsOf(hello) : [1, LEVEL_FLOOR])))',
+    put: 'LEVEL_FLOOR + 1',
+    runs: nodes({ workloads: ['ids'], faults: ['kill'], swarm: { upgrade: true } }),
   },
   {
     name: 'the level is not in a checkpoint',
@@ -48,17 +48,6 @@ export const UPGRADES: readonly Mutant[] = [
     find: 'this.level = level;\n    this.#version++;',
     put: 'this.level = level;\n',
     runs: nodes({ workloads: ['ids'], faults: ['kill', 'crash'], swarm: { upgrade: true } }),
-  },
-  {
-    name: 'SQL goes on at the old level until the next start',
-    file: 'src/state-machine/state-machine.ts',
-    find: 'this.useSettings(entry.index);',
-    put: '',
-    runs: nodes({
-      workloads: ['migrations'],
-      faults: ['kill', 'crash'],
-      swarm: { upgrade: true, upgradeFrom: 1 },
-    }),
   },
   {
     name: 'a checkpoint opens on the configured engine',

@@ -5,8 +5,6 @@
 import type { Client } from '../../../../client/contract.ts';
 import type { InteractiveTransaction } from '../../../../client/interactive/contract.ts';
 import type { ErrorCode } from '../../../../util/error.ts';
-import * as Since from '../../../../wire/since.ts';
-import type { WorkloadContext } from '../../contract.ts';
 
 /**
  * Runs `body`, whose first statement must write, in a transaction. Returns its result and the
@@ -27,10 +25,6 @@ export async function inTransaction<T>(
 
 /**
  * The errors expected of such a transaction. A commit conflicts if it reaches another leader's log
- * after other writes, or if the commit that it built on is abandoned. A workload of feature level 1
- * may start before transactions are supported.
+ * after other writes, or if the commit that it built on is abandoned.
  */
-export function transactionErrors({ conditions }: WorkloadContext): ErrorCode[] {
-  const ends: ErrorCode[] = ['TRANSACTION_ENDED', 'CONFLICT'];
-  return conditions.firstLevel < Since.interactiveTransactions ? [...ends, 'NOT_SUPPORTED'] : ends;
-}
+export const TRANSACTION_ERRORS: readonly ErrorCode[] = ['TRANSACTION_ENDED', 'CONFLICT'];

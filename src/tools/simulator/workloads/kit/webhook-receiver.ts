@@ -3,7 +3,6 @@
  * listeners' sequence, in order and at least once, and a message id always has the same events.
  */
 import type { ChangeEvent } from '../../../../client/modules/changes/client.ts';
-import * as Since from '../../../../wire/since.ts';
 import { demand, type Receiver, Violation, type WorkloadContext } from '../../contract.ts';
 import type { Random } from '../../virtual/random.ts';
 import { demandEqual } from './oracles.ts';
@@ -32,8 +31,7 @@ export class WebhookReceiver {
     if (this.#isChecked) return true;
     demandEqual(`the body of message ${id}`, body, this.#bodies.get(id) ?? body);
     this.#bodies.set(id, body);
-    if (context.conditions.firstLevel >= Since.webhookClusterId)
-      demand(id.includes(`_${JSON.parse(body).cluster}_`), () => `message ${id} names no cluster`);
+    demand(id.includes(`_${JSON.parse(body).cluster}_`), () => `message ${id} names no cluster`);
     const fails = context.running && random.chance(0.2);
     if (!fails || random.chance(0.5)) {
       const { events, gap } = JSON.parse(body);
