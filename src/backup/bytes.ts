@@ -1,5 +1,5 @@
 /** Byte helpers for backup objects. */
-import { hexOf } from '../util/hex.ts';
+import { bytesToHex } from '@noble/hashes/utils.js';
 import type { Bytes } from './stores/contract.ts';
 
 /** Limit for an object, stored or decompressed; above the largest configurable entry. */
@@ -17,7 +17,7 @@ export function join(chunks: readonly Uint8Array[]): Bytes {
 
 /** Returns the digest in hexadecimal. */
 export async function sha256(bytes: Bytes): Promise<string> {
-  return hexOf(new Uint8Array(await crypto.subtle.digest('SHA-256', bytes)));
+  return bytesToHex(new Uint8Array(await crypto.subtle.digest('SHA-256', bytes)));
 }
 
 /** Passes each chunk of a stream to `take`. Throws beyond `MAX_OBJECT_BYTES`. */

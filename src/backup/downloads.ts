@@ -1,6 +1,6 @@
 /** Serves a backup as a tar file, one cursor-addressed result page per request. */
+import { toBase64 } from '@exodus/bytes/base64.js';
 import type { ArchivePage } from '../node/backup-contract.ts';
-import { encodeBase64 } from '../util/base64.ts';
 import { QuorliteError } from '../util/error.ts';
 import { join } from './bytes.ts';
 import { storedBase } from './format/base.ts';
@@ -86,7 +86,7 @@ export class Downloads {
     });
     download.reading--;
     download.readAt = performance.now();
-    if (!done) return { base64: encodeBase64(value), cursor, window: WINDOW };
+    if (!done) return { base64: toBase64(value), cursor, window: WINDOW };
     // A generator is also done after an error.
     if (!this.#all.has(download.id)) throw expired();
     download.isFinished = true;

@@ -1,6 +1,6 @@
 /** Downloads a backup in chunks, and closes the node's cursor if the caller stops early. */
+import { fromBase64 } from '@exodus/bytes/base64.js';
 import type { ArchivePage, BackupRequest } from '../node/backup-contract.ts';
-import { decodeBase64 } from '../util/base64.ts';
 import type { QuorliteError } from '../util/error.ts';
 
 /** A result page that takes this long fills the link by itself. */
@@ -53,7 +53,7 @@ export async function* download(
       const page = await ahead.shift()!.catch(readAlone);
       cursor = page.cursor ?? undefined;
       window = page.window;
-      const bytes = page.bytes ?? decodeBase64(page.base64)!;
+      const bytes = page.bytes ?? fromBase64(page.base64);
       if (bytes.length > 0) yield bytes;
     } while (cursor !== undefined);
   } finally {

@@ -7,11 +7,12 @@
  *
  * The user is unknown while a token function fails and `user` is not set, so the data stays hidden.
  */
+
 import { sha256 } from '@noble/hashes/sha2.js';
+import { bytesToHex } from '@noble/hashes/utils.js';
 import { type Credentials, credentialsFor } from '../client/remote/credentials.ts';
 import { subjectOf, TokenSource } from '../client/remote/token-source.ts';
 import type { ErrorCode, QuorliteError } from '../util/error.ts';
-import { hexOf } from '../util/hex.ts';
 import { userId } from '../wire/access/user-id.ts';
 import type { ObserverLogin, ObserverOptions } from './contract.ts';
 import type { ObserverStore } from './observer-store.ts';
@@ -26,7 +27,9 @@ export const USER_HINT = 'to start without a token, pass the option user to star
 
 /** A hash that is salted with the id of the storage, because the text may be secret. */
 export function loginDigest(replica: number, text: string): string {
-  return hexOf(sha256(new TextEncoder().encode(`${replica} ${text}`)).subarray(0, DIGEST_BYTES));
+  return bytesToHex(
+    sha256(new TextEncoder().encode(`${replica} ${text}`)).subarray(0, DIGEST_BYTES),
+  );
 }
 
 /** With the option `user`, a token function may return no JWT of another subject. */

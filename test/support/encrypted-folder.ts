@@ -1,5 +1,7 @@
 /** Opens folders with encryption, as a start of a node does. */
+
 import { randomFillSync } from 'node:crypto';
+import { bytesToHex } from '@noble/hashes/utils.js';
 import { expect } from 'vitest';
 import { OutboxFile } from '../../src/features/devices/offline/outbox-file.ts';
 import type { FileFolder } from '../../src/platform/files.ts';
@@ -12,7 +14,6 @@ import { SimulatedCrash } from '../../src/storage/faulty-folder.ts';
 import { writeFully } from '../../src/storage/file-io.ts';
 import { createIdentityStore } from '../../src/storage/identity.ts';
 import { createMemoryFolder, type MemoryFolder } from '../../src/storage/memory-folder.ts';
-import { hexOf } from '../../src/util/hex.ts';
 import { type Entry, EntryKind, makeEntry } from '../../src/wire/entry.ts';
 import type { Later } from './checkpoint-runs.ts';
 import { write } from './conformance/log-store.ts';
@@ -88,7 +89,8 @@ export class Stores {
     const boot = this.#identity.load()?.boot ?? 0;
     this.#log = openStore(folder, { mode: 'durable' }, new ManualTime());
     const { compacted, entries } = this.#log.open(durable.log > 0);
-    for (const entry of entries) expect(hexOf(entry.bytes)).toBe(hexOf(entryOf(entry.index).bytes));
+    for (const entry of entries)
+      expect(bytesToHex(entry.bytes)).toBe(bytesToHex(entryOf(entry.index).bytes));
     this.#snapshots = createSnapshotStore({ folder });
     const found = this.#snapshots.open();
     const checkpoint = found?.content.meta.index ?? 0;

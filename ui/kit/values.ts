@@ -1,4 +1,6 @@
 /** Formats SQL values for display and as CSV. */
+import { fromBase64 } from '@exodus/bytes/base64.js';
+import { bytesToHex } from '@noble/hashes/utils.js';
 import { csvField, withoutFormulas } from '../../src/util/csv.ts';
 import { vectorPreview } from '../../src/wire/vector-value.ts';
 
@@ -36,13 +38,13 @@ export function cellText(
   declared?: string,
 ): { readonly text: string; readonly cut: boolean } {
   if (value !== null && typeof value === 'object' && '$blob' in value) {
-    const bytes = blobBytes(value.$blob);
+    const bytes = fromBase64(value.$blob);
     const vector = vectorPreview(declared, bytes);
     if (vector !== null) return { text: vector, cut: vector.includes('…') };
     const cut = bytes.length > CELL_BYTES;
     const unit = bytes.length === 1 ? 'byte' : 'bytes';
     return {
-      text: `x'${hex(bytes.subarray(0, CELL_BYTES))}${cut ? '…' : ''}' ${bytes.length} ${unit}`,
+      text: `x'${bytesToHex(bytes.subarray(0, CELL_BYTES))}${cut ? '…' : ''}' ${bytes.length} ${unit}`,
       cut,
     };
   }
@@ -57,15 +59,7 @@ export function fullText(value: JsonValue): string {
   if (typeof value !== 'object') return Object.is(value, -0) ? '-0.0' : String(value);
   if ('$int' in value) return value.$int;
   if ('$real' in value) return value.$real;
-  return `x'${hex(blobBytes(value.$blob))}'`;
-}
-
-function blobBytes(base64: string): Uint8Array {
-  return Uint8Array.from(atob(base64), (char) => char.charCodeAt(0));
-}
-
-function hex(bytes: Uint8Array): string {
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
+  return `x'${bytesToHex(fromBase64(value.$blob))}'`;
 }
 
 /**

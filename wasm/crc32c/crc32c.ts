@@ -2,6 +2,7 @@
  * CRC-32C in WebAssembly. For inputs long enough to justify the copy, it is about four times as
  * fast as JavaScript.
  */
+import { fromBase64 } from '@exodus/bytes/base64.js';
 import { CRC32C_TABLES } from '../../src/util/crc32c.ts';
 
 /** `crc32c.wat`, assembled and in base64. A test compares the two. */
@@ -22,7 +23,7 @@ export type AlignedCrc32c = (bytes: Uint8Array, previous: number) => number;
 
 /** Throws on runtimes that forbid compiling WebAssembly. */
 export function createCrc32c(): AlignedCrc32c {
-  const code = Uint8Array.from(atob(CRC32C_MODULE), (letter) => letter.charCodeAt(0));
+  const code = fromBase64(CRC32C_MODULE);
   const { exports } = new WebAssembly.Instance(new WebAssembly.Module(code));
   const { memory, sum } = exports as unknown as Exports;
   for (const [k, table] of CRC32C_TABLES.entries())

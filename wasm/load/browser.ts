@@ -5,8 +5,9 @@
  * copy scripts and service workers. The complete `sqlite3.wasm` is therefore published under the first name, and the
  * previous engine under the second (decision 0020).
  */
+
 import { sha256 } from '@noble/hashes/sha2.js';
-import { hexOf } from '../../src/util/hex.ts';
+import { bytesToHex } from '@noble/hashes/utils.js';
 import type { Engine } from '../engine.ts';
 import { hasRowidHook } from '../meter/meter.ts';
 import { createSqliteEngine } from '../sqlite/engine.ts';
@@ -83,6 +84,6 @@ async function fetchSqlite(
 /** Insecure contexts have no `crypto.subtle`. */
 async function hashOf(bytes: ArrayBuffer): Promise<string> {
   const subtle = globalThis.crypto?.subtle;
-  if (subtle === undefined) return hexOf(sha256(new Uint8Array(bytes)));
-  return hexOf(new Uint8Array(await subtle.digest('SHA-256', bytes)));
+  if (subtle === undefined) return bytesToHex(sha256(new Uint8Array(bytes)));
+  return bytesToHex(new Uint8Array(await subtle.digest('SHA-256', bytes)));
 }

@@ -1,8 +1,9 @@
 /** Loads another published build of SQLite's official `sqlite3.wasm`, on servers and in browsers. */
+
 import { sha256 } from '@noble/hashes/sha2.js';
+import { bytesToHex } from '@noble/hashes/utils.js';
 import { must } from '../../src/util/assert.ts';
 import { QuorliteError } from '../../src/util/error.ts';
-import { hexOf } from '../../src/util/hex.ts';
 import type { Engine } from '../engine.ts';
 import { createSqliteEngine } from '../sqlite/engine.ts';
 import { withProbed } from '../sqlite/known.ts';
@@ -20,7 +21,7 @@ export async function loadOtherBuild(
     const sqlite = await WebAssembly.compile(instrument(bytes));
     const trampolines = must(base.parts!.modules['trampolines']);
     return createSqliteEngine(
-      await withProbed({ sqlite, trampolines, hash: engineHash(hexOf(sha256(bytes))) }),
+      await withProbed({ sqlite, trampolines, hash: engineHash(bytesToHex(sha256(bytes))) }),
     );
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause);

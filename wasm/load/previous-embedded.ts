@@ -2,7 +2,7 @@
  * Replaces `previous-module.ts` in a bundle without the `worker` condition, because released workerd configurations
  * list no module for the previous engine (decision 0050).
  */
-import { decodeBase64 } from '../../src/util/base64.ts';
+import { fromBase64 } from '@exodus/bytes/base64.js';
 import { QuorliteError } from '../../src/util/error.ts';
 
 /** The build inserts it. */
@@ -13,7 +13,7 @@ const sqlite = compile();
 
 function compile(): WebAssembly.Module | null {
   try {
-    return new WebAssembly.Module(decodeBase64(PREVIOUS_BASE64) as Uint8Array<ArrayBuffer>);
+    return new WebAssembly.Module(fromBase64(PREVIOUS_BASE64));
   } catch {
     return null;
   }

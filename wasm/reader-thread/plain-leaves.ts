@@ -1,4 +1,5 @@
 /** Recognizes most sound leaf pages in WebAssembly, for the apply thread, where a statement may check millions of cells. */
+import { fromBase64 } from '@exodus/bytes/base64.js';
 import type { LeafFilter } from '../sqlite/page-checks.ts';
 
 /** `plain-leaves.wat`, assembled and in base64. A test compares the two. */
@@ -11,7 +12,7 @@ interface Exports {
 }
 
 export function createLeafFilter(): LeafFilter {
-  const code = Uint8Array.from(atob(PLAIN_LEAVES_MODULE), (letter) => letter.charCodeAt(0));
+  const code = fromBase64(PLAIN_LEAVES_MODULE);
   const { exports } = new WebAssembly.Instance(new WebAssembly.Module(code));
   const { memory, isPlainLeaf } = exports as unknown as Exports;
   const buffer = new Uint8Array(memory.buffer);

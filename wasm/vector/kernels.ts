@@ -2,7 +2,7 @@
  * Starts the vector kernels on a memory of their own, and lays it out. All engine instances of a
  * thread share it, because calls are synchronous and leave no state.
  */
-import { decodeBase64 } from '../../src/util/base64.ts';
+import { fromBase64 } from '@exodus/bytes/base64.js';
 import type { Instance } from '../sqlite/instance.ts';
 import { KERNELS_MODULE } from './kernels-module.ts';
 import { type Kernels, scalarKernels } from './scalar-kernels.ts';
@@ -44,7 +44,7 @@ const linkedKernels = new WeakMap<object, Kernels | null>();
 export function compileKernels(): WebAssembly.Module | null {
   if (compiled !== undefined) return compiled;
   try {
-    compiled = new WebAssembly.Module(decodeBase64(KERNELS_MODULE) as Uint8Array<ArrayBuffer>);
+    compiled = new WebAssembly.Module(fromBase64(KERNELS_MODULE));
   } catch {
     compiled = null;
   }

@@ -1,4 +1,5 @@
 /** Shareable links: a run's seed and inputs, deflated, in the URL fragment. */
+import { fromBase64any, toBase64url } from '@exodus/bytes/base64.js';
 import type { Run } from '../sim/protocol.ts';
 
 /** In characters. A longer run is shared as a file. */
@@ -19,16 +20,13 @@ export async function writeLink(linked: LinkedRun): Promise<string> {
   const text = JSON.stringify({ v: 1, s: run.seed, i: run.inputs, t: Math.floor(at) });
   const stream = new Blob([text]).stream().pipeThrough(new CompressionStream('deflate-raw'));
   const bytes = new Uint8Array(await new Response(stream).arrayBuffer());
-  let binary = '';
-  for (const byte of bytes) binary += String.fromCharCode(byte);
-  return PREFIX + btoa(binary).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
+  return PREFIX + toBase64url(bytes);
 }
 
 /** Returns null if the fragment has no run. Throws if the run is malformed. */
 export async function readLink(hash: string): Promise<LinkedRun | null> {
   if (!hash.startsWith(PREFIX)) return null;
-  const text = hash.slice(PREFIX.length).replaceAll('-', '+').replaceAll('_', '/');
-  const bytes = Uint8Array.from(atob(text), (char) => char.charCodeAt(0));
+  const bytes = fromBase64any(hash.slice(PREFIX.length));
   const stream = new Blob([bytes]).stream().pipeThrough(new DecompressionStream('deflate-raw'));
   return parseRun(await new Response(stream).text());
 }

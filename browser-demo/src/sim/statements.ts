@@ -1,5 +1,6 @@
 /** Runs the visitor's SQL statements and counter commands. */
 
+import { bytesToHex } from '@noble/hashes/utils.js';
 import type { NodeService, QueryRequest, QueryResult } from '../../../src/node/contract.ts';
 import { writeOf } from '../../../src/node/writes/encode-command.ts';
 import { mayRead } from '../../../src/sql/may-read.ts';
@@ -186,7 +187,7 @@ function errorText(error: QuorliteError): string {
 export function valueText(value: SqlValue): string {
   if (value === null) return 'NULL';
   if (value instanceof Uint8Array) {
-    return `x'${Array.from(value.subarray(0, 32), (byte) => byte.toString(16).padStart(2, '0')).join('')}'`;
+    return `x'${bytesToHex(value.subarray(0, 32))}'`;
   }
   return String(value);
 }

@@ -1,9 +1,9 @@
 /** Runs the visitor's SQL statements. */
 
+import { toBase64 } from '@exodus/bytes/base64.js';
 import type { Client, ExecuteResult } from '../../../src/client/contract.ts';
 import { mayRead } from '../../../src/sql/may-read.ts';
 import { splitStatements } from '../../../src/sql/statements.ts';
-import { encodeBase64 } from '../../../src/util/base64.ts';
 import { asQuorliteError, type QuorliteError } from '../../../src/util/error.ts';
 import type { SqlValue } from '../../../src/wire/value.ts';
 import type { JsonValue } from '../../../ui/kit/values.ts';
@@ -118,7 +118,7 @@ export function errorText({ code, message, outcome, hint }: QuorliteError): stri
 
 function jsonValue(value: SqlValue): JsonValue {
   if (typeof value === 'bigint') return { $int: String(value) };
-  if (value instanceof Uint8Array) return { $blob: encodeBase64(value) };
+  if (value instanceof Uint8Array) return { $blob: toBase64(value) };
   if (typeof value === 'number' && !Number.isFinite(value)) return { $real: String(value) };
   return value;
 }

@@ -1,4 +1,5 @@
 /** The state of a tab's page, and its messages to and from the worker. */
+import { bytesToHex } from '@noble/hashes/utils.js';
 import { batch, computed, type ReadonlySignal, type Signal, signal } from '@preact/signals';
 import { defaultStorage } from '../../../src/runtime/browser/storage/default-storage.ts';
 import { removeBrowserStorage } from '../../../src/runtime/browser/storage/locations.ts';
@@ -76,9 +77,7 @@ let worker: Worker | null = null;
 let promises: AcknowledgedWrites | null = null;
 let promisesOf = '';
 /** Identifies the rows that this page writes. */
-const writer = Array.from(crypto.getRandomValues(new Uint8Array(6)), (byte) =>
-  byte.toString(16).padStart(2, '0'),
-).join('');
+const writer = bytesToHex(crypto.getRandomValues(new Uint8Array(6)));
 let rows = 0;
 let calls = 0;
 let checking = 0;

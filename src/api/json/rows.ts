@@ -1,6 +1,6 @@
 /** Encodes rows as JSON, in pieces if they are long. */
+import { toBase64 } from '@exodus/bytes/base64.js';
 import { rowBytes, valueBytes } from '../../state-machine/sessions/result-sizes.ts';
-import { encodeBase64 } from '../../util/base64.ts';
 import { type Outcome, QuorliteError } from '../../util/error.ts';
 import { isPlain, jsonOf } from '../../wire/json/values.ts';
 import { type Column, repeatedColumn } from '../../wire/result.ts';
@@ -100,7 +100,7 @@ function* blobPieces(bytes: Uint8Array): Generator<string> {
 /** Only the last piece may have padding. */
 export function* base64Pieces(bytes: Uint8Array): Generator<string> {
   for (let at = 0; at < bytes.length; at += BLOB_BYTES) {
-    yield encodeBase64(bytes.subarray(at, at + BLOB_BYTES));
+    yield toBase64(bytes.subarray(at, at + BLOB_BYTES));
   }
 }
 

@@ -1,7 +1,7 @@
 /** The `/v1/cache` routes, and cache operations in `POST /v1/txn`. */
 
+import { toBase64 } from '@exodus/bytes/base64.js';
 import type { QueryResult } from '../../node/contract.ts';
-import { encodeBase64 } from '../../util/base64.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import { WholeReal } from '../../wire/json/exact-numbers.ts';
 import { flag, integer, object, refuse, type Shape, text } from '../../wire/json/shape.ts';
@@ -142,9 +142,7 @@ async function getMany(call: Call): Promise<ApiResponse> {
   const entries = rows.map(([value, version]) => {
     if (value === null) return 'null';
     const content =
-      typeof value === 'string'
-        ? `"value":${value}`
-        : `"bytes":"${encodeBase64(value as Uint8Array)}"`;
+      typeof value === 'string' ? `"value":${value}` : `"bytes":"${toBase64(value as Uint8Array)}"`;
     return `{"version":${version},${content}}`;
   });
   return indexedResponse(call, `"entries":[${entries}]`, index);

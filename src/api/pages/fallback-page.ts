@@ -1,6 +1,6 @@
 /** The fallback for `GET /` on a node without the console: a self-contained page of links. */
+import { toBase64 } from '@exodus/bytes/base64.js';
 import { sha256 } from '@noble/hashes/sha2.js';
-import { encodeBase64 } from '../../util/base64.ts';
 import { PRIVATE_HEADERS } from '../../wire/private-headers.ts';
 import type { Call } from '../context.ts';
 
@@ -31,10 +31,7 @@ let policy = '';
 
 /** Allows the inline style by its hash. The hash is computed on first use, to keep startup fast. */
 function contentSecurityPolicy(): string {
-  policy ||= POLICY.join('; ').replace(
-    'STYLE',
-    encodeBase64(sha256(new TextEncoder().encode(STYLE))),
-  );
+  policy ||= POLICY.join('; ').replace('STYLE', toBase64(sha256(new TextEncoder().encode(STYLE))));
   return policy;
 }
 

@@ -3,10 +3,10 @@
  * go to any node.
  */
 
+import { bytesToHex } from '@noble/hashes/utils.js';
 import type { WriteRequest } from '../../node/contract.ts';
 import { operationBytes } from '../../node/writes/encode-command.ts';
 import { amendError, badRequest, type QuorliteError } from '../../util/error.ts';
-import { hexOf } from '../../util/hex.ts';
 import { flag, integer, oneOf, text } from '../../wire/json/shape.ts';
 import { paramsShape, sqlShape } from '../../wire/json/values.ts';
 import { COMMIT_CODE, FLAG_DISTINCT, FLAG_SLOW, STEP_CODE } from '../../wire/operation.ts';
@@ -174,7 +174,7 @@ function encoded(code: number, step: Step): Uint8Array {
 }
 
 function randomHex(bytes: number): string {
-  return hexOf(crypto.getRandomValues(new Uint8Array(bytes)));
+  return bytesToHex(crypto.getRandomValues(new Uint8Array(bytes)));
 }
 
 const transactionSchema = indexedSchema('TransactionAnswer', ['id'], {

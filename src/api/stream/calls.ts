@@ -3,12 +3,12 @@
  * running statements and membership changes.
  */
 
+import { fromBase64 } from '@exodus/bytes/base64.js';
 import { askBackups, isDatabaseBackupRequest } from '../../node/ask-backups.ts';
 import type { ArchivePage, BackupRequest } from '../../node/backup-contract.ts';
 import type { AdminRequest } from '../../node/contract.ts';
 import type { StatementsRequest } from '../../node/statements-contract.ts';
 import { settingsAtLevel } from '../../state-machine/settings/settings.ts';
-import { decodeBase64 } from '../../util/base64.ts';
 import { asQuorliteError, badRequest, QuorliteError } from '../../util/error.ts';
 import { MAIN_ID } from '../../wire/databases.ts';
 import { isObject } from '../../wire/json/shape.ts';
@@ -206,7 +206,7 @@ function reply(requests: OpenRequests, request: number, value: unknown, isBinary
   frames.begin(StreamFrame.reply, request);
   try {
     frames.out.text(JSON.stringify(base64 ? { ...(value as object), base64: '' } : value));
-    if (base64) frames.out.raw(decodeBase64(base64)!);
+    if (base64) frames.out.raw(fromBase64(base64));
   } catch (error) {
     frames.cancel();
     requests.fail(request, asQuorliteError(error));

@@ -3,10 +3,10 @@
  * so a client that resumes one receives the same bytes as without the interruption.
  */
 
+import { bytesToHex } from '@noble/hashes/utils.js';
 import type { Platform, TimerHandle } from '../../platform/contract.ts';
 import type { DatabaseExport } from '../../state-machine/reads/export.ts';
 import { QuorliteError } from '../../util/error.ts';
-import { hexOf } from '../../util/hex.ts';
 import { UnreadBytes } from '../../util/slow-transfer.ts';
 import type { Caller } from '../access/contract.ts';
 import type { StreamLimits } from './limits.ts';
@@ -69,7 +69,7 @@ export class ResumableExport {
     const { exports, platform, service } = context;
     const id = new Uint8Array(ID_BYTES);
     platform.entropy.fill(id);
-    this.id = `${service.id}.${hexOf(id)}`;
+    this.id = `${service.id}.${bytesToHex(id)}`;
     this.owner = ownerOf(context);
     this.database = service.databaseId;
     this.#context = context;

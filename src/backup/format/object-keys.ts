@@ -14,8 +14,8 @@
  *     deleted/CLUSTER             record that the cluster's Durable Object was deleted
  *     undo/CLUSTER                undo point of the cluster's most recent restore
  */
+import { bytesToHex } from '@noble/hashes/utils.js';
 import type { Entropy } from '../../platform/contract.ts';
-import { hexOf } from '../../util/hex.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 
 export const NEWEST = 'newest';
@@ -81,5 +81,5 @@ function padded(index: LogIndex): string {
 function random(entropy: Entropy): string {
   const bytes = new Uint8Array(3);
   entropy.fill(bytes);
-  return hexOf(bytes);
+  return bytesToHex(bytes);
 }

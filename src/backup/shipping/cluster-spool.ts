@@ -2,11 +2,10 @@
  * The spools of all members. A leader that joined or installed a snapshot during an outage of the store lacks some of the
  * waiting entries, and reads them from another member.
  */
+import { fromBase64, toBase64 } from '@exodus/bytes/base64.js';
 import type { SpoolRequest } from '../../node/backup-contract.ts';
 import { levelsOf } from '../../node/members/feature-levels.ts';
 import type { Node } from '../../node/node.ts';
-import { must } from '../../util/assert.ts';
-import { decodeBase64, encodeBase64 } from '../../util/base64.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
 import * as Since from '../../wire/since.ts';
@@ -85,7 +84,7 @@ export class ClusterSpool {
     const { header, bytes } = piece;
     const end = offset + PAGE_BYTES;
     this.#served = end < bytes.length ? piece : null;
-    return { header, size: bytes.length, base64: encodeBase64(bytes.subarray(offset, end)) };
+    return { header, size: bytes.length, base64: toBase64(bytes.subarray(offset, end)) };
   }
 
   async #fromAny<T>(
@@ -117,12 +116,12 @@ export class ClusterSpool {
   async #download(member: ReplicaId, request: PieceRequest): Promise<Piece | null> {
     const first = await this.#ask<Page>(member, { ...request, offset: 0 });
     if (first === null) return null;
-    const parts = [must(decodeBase64(first.base64))];
+    const parts = [fromBase64(first.base64)];
     for (let offset = PAGE_BYTES; offset < first.size; offset += PAGE_BYTES) {
       const page = await this.#ask<Page>(member, { ...request, offset });
       if (page?.size !== first.size || page.header.index !== first.header.index)
         throw new QuorliteError('CONFLICT', 'the spool changed while it was read');
-      parts.push(must(decodeBase64(page.base64)));
+      parts.push(fromBase64(page.base64));
     }
     return { header: first.header, bytes: join(parts) };
   }

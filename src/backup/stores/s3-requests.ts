@@ -2,10 +2,10 @@
  * S3 requests: signing, timeouts, retries and clock skew. An interrupted download resumes with a
  * range request.
  */
+import { toBase64 } from '@exodus/bytes/base64.js';
 import { md5 } from '@noble/hashes/legacy.js';
 import { AwsV4Signer } from 'aws4fetch';
 import type { S3Credentials, S3CredentialsProvider } from '../../config/backup-config.ts';
-import { encodeBase64 } from '../../util/base64.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { requireNetPermission } from '../../util/permissions.ts';
 import { backoff, retry } from '../../util/retry.ts';
@@ -147,7 +147,7 @@ export class S3Requests {
     const hash = { 'x-amz-content-sha256': await sha256(body ?? new Uint8Array(0)) };
     if (body === undefined) return hash;
     const { address, md5: digest = md5 } = this.#options;
-    return { ...hash, 'content-md5': encodeBase64(digest(body)), ...address.uploadHeaders };
+    return { ...hash, 'content-md5': toBase64(digest(body)), ...address.uploadHeaders };
   }
 
   async #currentCredentials(request: S3Request): Promise<S3Credentials> {

@@ -2,8 +2,8 @@
  * Live queries of Drizzle and Kysely. Their builders are recognised by shape, so the client imports neither library, and
  * the adapters map the rows as they do for an ordinary query.
  */
+import { bytesToHex } from '@noble/hashes/utils.js';
 import { badRequest, QuorliteError } from '../../util/error.ts';
-import { hexOf } from '../../util/hex.ts';
 import { bytesOf } from '../../wire/parameter-input.ts';
 import type { Column } from '../../wire/result.ts';
 import type { SqlInput, SqlValue } from '../../wire/value.ts';
@@ -184,6 +184,6 @@ export function identityOf(data: unknown): string {
     if (typeof value !== 'object')
       return `${typeof value} ${Object.is(value, -0) ? '-0' : String(value)}`;
     const bytes = value === null ? null : bytesOf(value);
-    return bytes === null ? converted : `bytes ${hexOf(bytes)}`;
+    return bytes === null ? converted : `bytes ${bytesToHex(bytes)}`;
   });
 }

@@ -3,9 +3,9 @@
  * however many queries read it, and passes over the parked ones. The bounds are in `limits.ts`.
  */
 
+import { bytesToHex } from '@noble/hashes/utils.js';
 import type { Platform, TimerHandle } from '../../platform/contract.ts';
 import { amendError, asQuorliteError, type QuorliteError } from '../../util/error.ts';
-import { hexOf } from '../../util/hex.ts';
 import { type DatabaseId, MAIN_ID } from '../../wire/databases.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { memoryOf, type Table } from '../../wire/live.ts';
@@ -67,7 +67,7 @@ export class LiveQueries implements LiveRegistry {
     this.#answers = new ListenerThrottle(deps.platform.timers);
     const name = new Uint8Array(8);
     deps.platform.entropy.fill(name);
-    this.#name = hexOf(name);
+    this.#name = bytesToHex(name);
   }
 
   /**

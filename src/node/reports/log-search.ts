@@ -1,7 +1,7 @@
 /** Finds writes in the log by SQL, time and index, so that an operator can choose a restore point. */
 
+import { bytesToHex } from '@noble/hashes/utils.js';
 import { badRequest } from '../../util/error.ts';
-import { hexOf } from '../../util/hex.ts';
 import { isDatabaseName } from '../../wire/databases.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { changesCatalog } from '../../wire/modules/databases.ts';
@@ -135,7 +135,7 @@ function formatValue(value: unknown): string {
   if (typeof value === 'string')
     return value.length > MAX_VALUE ? `(${value.length} characters)` : JSON.stringify(value);
   if (value instanceof Uint8Array)
-    return value.length > MAX_VALUE ? `(${value.length} bytes)` : `x'${hexOf(value)}'`;
+    return value.length > MAX_VALUE ? `(${value.length} bytes)` : `x'${bytesToHex(value)}'`;
   if (typeof value !== 'object') return String(value);
   return '$real' in value ? String(value.$real) : JSON.stringify(value);
 }

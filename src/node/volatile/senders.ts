@@ -16,10 +16,10 @@
  * are the rules of levels 2 and 3. A leader may also stamp an older level on the first attempt than on the retry.
  */
 
+import { bytesToHex } from '@noble/hashes/utils.js';
 import { sentBefore } from '../../state-machine/sessions/deleted-keys.ts';
 import { sentWithOtherToken } from '../../state-machine/sessions/idempotency-keys.ts';
 import { QuorliteError } from '../../util/error.ts';
-import { hexOf } from '../../util/hex.ts';
 import { type ByteReader, type ByteWriter, malformed } from '../../wire/bytes.ts';
 import type { CommandHeader, IdempotencyKey } from '../../wire/command.ts';
 import { type DatabaseId, MAIN_ID } from '../../wire/databases.ts';
@@ -178,7 +178,11 @@ export class Senders {
     run: () => Answer,
     database: DatabaseId,
   ): Answer {
-    const shared = { scope: `${key.subject} ${hexOf(key.hash)}`, key: key.key, hash: key.hash };
+    const shared = {
+      scope: `${key.subject} ${bytesToHex(key.hash)}`,
+      key: key.key,
+      hash: key.hash,
+    };
     const command = { session: 0, sequence: 0, acknowledged: 0, key: shared };
     let answer: Answer | undefined;
     function runFirst(): Answer {

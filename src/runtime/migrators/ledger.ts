@@ -3,13 +3,13 @@
  * servers start concurrently. The tool's own table determines what is pending, so an imported
  * database resumes where it was.
  */
+import { bytesToHex } from '@noble/hashes/utils.js';
 import { checkOptions, FENCED_OPTIONS } from '../../client/call-options.ts';
 import type { Client, FencingOptions } from '../../client/contract.ts';
 import { sectionError, upSectionOf } from '../../sql/migration-sections.ts';
 import { quotedName, quotedText } from '../../sql/names.ts';
 import { resolveDeadline } from '../../util/deadline.ts';
 import { amendError, badRequest, isClientError } from '../../util/error.ts';
-import { hexOf } from '../../util/hex.ts';
 import type { SqlValue } from '../../wire/value.ts';
 
 /** Default timeout per file. */
@@ -123,7 +123,7 @@ ${ledger.statementsOf?.(up) ?? up}`;
 /** The hash by which Drizzle and Prisma record a file, in hexadecimal. */
 export async function sha256Of(sql: string): Promise<string> {
   const digest = await crypto.subtle.digest('SHA-256', new TextEncoder().encode(sql));
-  return hexOf(new Uint8Array(digest));
+  return bytesToHex(new Uint8Array(digest));
 }
 
 /** Returns no rows and no columns if the table does not exist. */

@@ -2,9 +2,9 @@
  * JWTs that a Worker signs for one standalone database. The key is derived from the API secret and
  * the database's identity, so the database needs no configuration and no other database accepts them.
  */
+import { fromBase64any, fromBase64url, toBase64url } from '@exodus/bytes/base64.js';
 import type { JwtClaims, ResolvedJwt } from '../../config/jwt-config.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
-import { decodeBase64, encodeBase64 } from '../../util/base64.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { PROOF_ITERATIONS } from '../../wire/access/token-limits.ts';
 
@@ -23,10 +23,10 @@ export async function signToken(
   database: DatabaseIdentity,
   claims: JwtClaims,
 ): Promise<string> {
-  const signed = `${HEADER}.${toBase64Url(encoder.encode(JSON.stringify(claims)))}`;
+  const signed = `${HEADER}.${toBase64url(encoder.encode(JSON.stringify(claims)))}`;
   const key = await keyOf(secret, database);
   const signature = await crypto.subtle.sign('HMAC', key, encoder.encode(signed));
-  return `${signed}.${toBase64Url(new Uint8Array(signature))}`;
+  return `${signed}.${toBase64url(new Uint8Array(signature))}`;
 }
 
 /** Makes a database accept its issued tokens, beside the JWTs of a configured provider. */
@@ -63,8 +63,8 @@ async function verified(
   const signed = encoder.encode(`${header}.${payload}`);
   for (const secret of secrets) {
     const key = await keyOf(secret, database);
-    if (await crypto.subtle.verify('HMAC', key, fromBase64Url(signature), signed))
-      return JSON.parse(new TextDecoder().decode(fromBase64Url(payload)));
+    if (await crypto.subtle.verify('HMAC', key, signatureBytes(signature), signed))
+      return JSON.parse(new TextDecoder().decode(fromBase64url(payload)));
   }
   throw new QuorliteError('UNAUTHENTICATED', 'it was not issued for this database with its secret');
 }
@@ -82,10 +82,11 @@ async function keyOf(secret: string, database: DatabaseIdentity): Promise<Crypto
   );
 }
 
-function toBase64Url(bytes: Uint8Array): string {
-  return encodeBase64(bytes).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
-}
-
-function fromBase64Url(text: string): Uint8Array<ArrayBuffer> {
-  return new Uint8Array(decodeBase64(text.replaceAll('-', '+').replaceAll('_', '/')) ?? []);
+/** Empty if the signature is not Base64, so that it fails the verification. */
+function signatureBytes(signature: string): Uint8Array<ArrayBuffer> {
+  try {
+    return fromBase64any(signature);
+  } catch {
+    return new Uint8Array(0);
+  }
 }

@@ -3,8 +3,9 @@
  * equal, because editors, formatters and version control change line endings, indentation, blank
  * lines and comments.
  */
+
 import { sha256 } from '@noble/hashes/sha2.js';
-import { hexOf } from '../../util/hex.ts';
+import { bytesToHex } from '@noble/hashes/utils.js';
 import type { Sliced, TimeSlicer } from '../time-slicing.ts';
 import { endOfToken, skipBlank } from './sql-text.ts';
 
@@ -71,7 +72,7 @@ export function* hashOf(slicer: TimeSlicer, sql: string): Sliced<string> {
     hash.update(bytes.subarray(at, at + PIECE));
     if (slicer.due()) yield;
   }
-  return hexOf(hash.digest());
+  return bytesToHex(hash.digest());
 }
 
 /**

@@ -4,9 +4,9 @@
  * savepoint: a failing file is rolled back and ends the command, and earlier files stay applied.
  */
 
+import { bytesToHex } from '@noble/hashes/utils.js';
 import { BASELINE, findUpSection, sectionError } from '../../sql/migration-sections.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
-import { hexOf } from '../../util/hex.ts';
 import { LAYOUTS, MIGRATIONS, type Migration as SentMigration } from '../../wire/operation.ts';
 import type { OperationResult } from '../../wire/result.ts';
 import * as Since from '../../wire/since.ts';
@@ -208,7 +208,7 @@ function* rowOf(
   { level, wall, slicer }: CommandContext,
   { id, name, sql }: Migration,
 ): Sliced<string> {
-  const text = hexOf(new TextEncoder().encode(name));
+  const text = bytesToHex(new TextEncoder().encode(name));
   const hash = yield* hashOf(
     slicer,
     level < Since.normalizedMigrations ? sql : yield* statementsText(slicer, sql),

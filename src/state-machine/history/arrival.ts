@@ -1,7 +1,7 @@
 /** What a database remembers of the clusters that it was moved or restored from. */
 
+import { bytesToHex } from '@noble/hashes/utils.js';
 import { QuorliteError } from '../../util/error.ts';
-import { hexOf } from '../../util/hex.ts';
 import type { IdempotencyKey } from '../../wire/command.ts';
 import { readJsonText } from '../../wire/json-text.ts';
 import type { RecordModule } from '../modules/contract.ts';
@@ -60,7 +60,7 @@ export const movedKeys: RecordModule<{ readonly endsAt: number }> = {
 
 /** The caller has another token in each cluster, so a retry is recognised by its key and its body alone. */
 export function movedKeyOf({ key, hash }: Pick<IdempotencyKey, 'key' | 'hash'>): string {
-  return hexOf(hash) + key;
+  return bytesToHex(hash) + key;
 }
 
 export function keyUsedBeforeMove(): QuorliteError {

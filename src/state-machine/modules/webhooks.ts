@@ -1,6 +1,6 @@
 /** Webhooks in the state machine: their configuration and delivery position. */
 
-import { decodeBase64 } from '../../util/base64.ts';
+import { fromBase64 } from '@exodus/bytes/base64.js';
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import { readJsonText } from '../../wire/json-text.ts';
 import { DELETE, LIST, SET, TRIED, UPDATE } from '../../wire/modules/webhooks.ts';
@@ -218,7 +218,11 @@ export function previousAt(
 }
 
 function keyOf(secret: string): Uint8Array | null {
-  return decodeBase64(secret.slice(SECRET_PREFIX.length));
+  try {
+    return fromBase64(secret.slice(SECRET_PREFIX.length));
+  } catch {
+    return null;
+  }
 }
 
 /** Accepts only the form of the specification, which all of its libraries can read. */

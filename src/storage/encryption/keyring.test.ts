@@ -1,11 +1,11 @@
 /** No AES key is used twice with one nonce, whatever happens to the stored state. */
+import { bytesToHex } from '@noble/hashes/utils.js';
 import { expect, it } from 'vitest';
 import { chooser, Later } from '../../../test/support/checkpoint-runs.ts';
 import { CIPHER, copyOf, KEY_A, Stores } from '../../../test/support/encrypted-folder.ts';
 import { Dice } from '../../../test/support/random.ts';
 import type { Entropy } from '../../platform/contract.ts';
 import { createRandom } from '../../tools/simulator/virtual/random.ts';
-import { hexOf } from '../../util/hex.ts';
 import { createFaultyFolder, SimulatedCrash } from '../faulty-folder.ts';
 import { createMemoryFolder } from '../memory-folder.ts';
 import type { Cipher } from './contract.ts';
@@ -25,14 +25,14 @@ function encryptions(entropyOf: (start: number) => Entropy) {
   const volumes = [createMemoryFolder({ later: later.push })];
   for (let start = 0; start < 40; start++) {
     const cipher: Cipher = (bytes) => {
-      const [key, real] = [hexOf(bytes), CIPHER.cipher(bytes)];
+      const [key, real] = [bytesToHex(bytes), CIPHER.cipher(bytes)];
       return {
         decrypt: real.decrypt,
         encrypt(nonce, ...rest) {
           counts.all++;
-          if (seen.has(key + hexOf(nonce))) counts.repeated++;
+          if (seen.has(key + bytesToHex(nonce))) counts.repeated++;
           if ((startOfKey.get(key) ?? start) !== start) counts.sharedKeys++;
-          seen.add(key + hexOf(nonce));
+          seen.add(key + bytesToHex(nonce));
           startOfKey.set(key, start);
           real.encrypt(nonce, ...rest);
         },
@@ -75,7 +75,7 @@ it('uses each prepared cipher once, with the nonce that it stores', () => {
   const keys = singleKey(new Uint8Array(32), CIPHER);
   const plain = Uint8Array.of(1, 2, 3);
   const sealed = Array.from({ length: 200 }, () => keys.seal('name', 0, plain));
-  expect(new Set(sealed.map((one) => hexOf(one))).size).toBe(200);
+  expect(new Set(sealed.map((one) => bytesToHex(one))).size).toBe(200);
   for (const one of sealed) expect(keys.open('name', 0, one)).toEqual(plain);
 });
 

@@ -2,7 +2,6 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { anyText } from '../../../test/support/any-text.ts';
 import { parseJson } from '../../api/json/parse.ts';
-import { decodeBase64, encodeBase64 } from '../../util/base64.ts';
 import type { SqlValue } from '../value.ts';
 import { readExactly } from './exact-numbers.ts';
 import { jsonOf, paramsShape, readJsonValue, txnParamsShape } from './values.ts';
@@ -90,27 +89,24 @@ describe('values', () => {
   });
 });
 
-describe('base64', () => {
-  test('encoding matches Buffer, and round-trips', () => {
+describe('Base64 in $blob', () => {
+  test('encoding matches Buffer, and decoding accepts it with or without padding', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
-        const text = encodeBase64(bytes);
-        expect(text).toBe(Buffer.from(bytes).toString('base64'));
-        expect(decodeBase64(text)).toEqual(bytes);
-        expect(decodeBase64(text.replace(/=+$/, ''))).toEqual(bytes);
+        const text = Buffer.from(bytes).toString('base64');
+        expect(jsonOf(bytes)).toBe(`{"$blob":"${text}"}`);
+        for (const $blob of [text, text.replace(/=+$/, '')])
+          expect(readJsonValue({ $blob }, [])).toStrictEqual(bytes);
       }),
     );
   });
 
-  test('only canonical Base64 is decoded', () => {
-    fc.assert(
-      fc.property(fc.string({ maxLength: 12 }), (text) => {
-        const bytes = decodeBase64(text);
-        if (bytes !== null)
-          expect(encodeBase64(bytes).replace(/=+$/, '')).toBe(text.replace(/=+$/, ''));
-      }),
-    );
-  });
+  test.each(['A', 'AQ=', 'AR==', 'AQ==AQ==', 'AQ I=', 'AQI=\n', '-_-_', '====', 'AQ\u0149=', 1234])(
+    '%j is refused',
+    ($blob) => {
+      expect(() => readJsonValue({ $blob }, [])).toThrow('must have a Base64 string');
+    },
+  );
 });
 
 describe('parsing', () => {

@@ -14,7 +14,7 @@
  * and booleans as 1 and 0.
  */
 
-import { decodeBase64, encodeBase64 } from '../../util/base64.ts';
+import { fromBase64, toBase64 } from '@exodus/bytes/base64.js';
 import {
   INT64_MAX,
   INT64_MIN,
@@ -80,11 +80,12 @@ function readTagged(value: { [tag: string]: unknown }, path: Path, refs: boolean
   switch (tag) {
     case '$int':
       return readInt(content, path);
-    case '$blob': {
-      const bytes = typeof content === 'string' ? decodeBase64(content) : null;
-      if (bytes === null) throw refuse(path, 'must have a Base64 string in $blob');
-      return bytes;
-    }
+    case '$blob':
+      try {
+        return fromBase64(content as string);
+      } catch {
+        throw refuse(path, 'must have a Base64 string in $blob');
+      }
     case '$real':
       return readReal(content, path);
     case '$ref':
@@ -254,7 +255,7 @@ export function jsonOf(value: SqlValue): string {
       return Number.isSafeInteger(number) ? String(number) : `{"$int":"${value}"}`;
     }
     default:
-      return value === null ? 'null' : `{"$blob":"${encodeBase64(value)}"}`;
+      return value === null ? 'null' : `{"$blob":"${toBase64(value)}"}`;
   }
 }
 

@@ -2,7 +2,7 @@
  * The `structured` encoding of cache values and events. A value that JSON lacks becomes an object with a single tag, such as
  * `{"$date": "…"}`. Everything else keeps its shape and position, so any JSON reader can use the rest of the value.
  */
-import { decodeBase64, encodeBase64 } from '../../util/base64.ts';
+import { fromBase64, toBase64 } from '@exodus/bytes/base64.js';
 import { badRequest } from '../../util/error.ts';
 
 type Fields = { readonly [name: string]: unknown };
@@ -60,11 +60,11 @@ function objectToTagged(value: object, convert: (child: unknown) => unknown): un
   const kind = kindOf(value);
   if (ArrayBuffer.isView(value) && isTaggable(value)) {
     const bytes = new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
-    return { [kind === 'Uint8Array' ? '$blob' : `$${kind}`]: encodeBase64(bytes) };
+    return { [kind === 'Uint8Array' ? '$blob' : `$${kind}`]: toBase64(bytes) };
   }
   switch (kind) {
     case 'ArrayBuffer':
-      return { $ArrayBuffer: encodeBase64(new Uint8Array(value as ArrayBuffer)) };
+      return { $ArrayBuffer: toBase64(new Uint8Array(value as ArrayBuffer)) };
     case 'Date':
       return { $date: Date.prototype.toJSON.call(value) };
     case 'Map':
@@ -110,15 +110,14 @@ function untagString(tag: string, content: string): unknown {
   if (tag === '$date') return Number.isNaN(Date.parse(content)) ? null : new Date(content);
   if (tag === '$int') return /^-?\d+$/.test(content) ? BigInt(content) : null;
   if (tag === '$number') return SPECIAL_NUMBERS.includes(content) ? Number(content) : null;
-  const bytes = decodeBase64(content);
-  if (bytes === null || tag === '$blob') return bytes;
-  const buffer = bytes.buffer as ArrayBuffer;
-  if (tag === '$ArrayBuffer') return buffer;
-  const View = VIEWS.get(tag.slice(1));
   try {
+    if (tag === '$blob') return fromBase64(content);
+    const buffer = fromBase64(content, { format: 'arraybuffer' });
+    if (tag === '$ArrayBuffer') return buffer;
+    const View = VIEWS.get(tag.slice(1));
     return View ? new View(buffer) : null;
   } catch {
-    // The length is not a multiple of the element size.
+    // The content is not Base64, or its length is not a multiple of the element size.
     return null;
   }
 }

@@ -1,7 +1,7 @@
 /** Tests the console's cells: exact round trips through SQLite, typed input, links and JSON. */
+import { toBase64 } from '@exodus/bytes/base64.js';
 import fc from 'fast-check';
 import { afterAll, expect, test } from 'vitest';
-import { encodeBase64 } from '../../../src/util/base64.ts';
 import {
   type Cell,
   cellExpression,
@@ -32,9 +32,7 @@ function selected(sql: string, params: SqlValue[] = [], maxBytes?: number): Cell
   const query = `SELECT ${cellExpression('v', maxBytes)} FROM (SELECT ${sql} AS v)`;
   const value = command(writer, () => all(writer, query, params))[0]![0];
   const cell = storedCell(
-    value instanceof Uint8Array
-      ? { $blob: encodeBase64(value) }
-      : (value as string | number | null),
+    value instanceof Uint8Array ? { $blob: toBase64(value) } : (value as string | number | null),
   );
   expect(validationError(cell)).toBe('');
   return cell;
@@ -53,7 +51,7 @@ test('stored values keep their type and content', () => {
       (integer, real, blob, text) => {
         expect(parameterOf(selected('?', [integer]))).toEqual({ $int: String(integer) });
         expect(parameterOf(storedCell(real))).toEqual({ $real: fullText(real) });
-        expect(parameterOf(selected('?', [blob]))).toEqual({ $blob: encodeBase64(blob) });
+        expect(parameterOf(selected('?', [blob]))).toEqual({ $blob: toBase64(blob) });
         expect(parameterOf(selected('CAST(? AS TEXT)', [new TextEncoder().encode(text)]))).toBe(
           text,
         );
@@ -139,7 +137,7 @@ test('the grid and the result table show the elements of a vector column', () =>
   const cell = selected('?1', [bytes]);
   expect(previewOf(cell, 'F32_BLOB(2)')).toBe('[0.5, -2]');
   expect(previewOf(cell, 'BLOB')).toMatch(/^x'0000003f/);
-  expect(cellText({ $blob: encodeBase64(bytes) }, 'FLOAT32(2)')).toEqual({
+  expect(cellText({ $blob: toBase64(bytes) }, 'FLOAT32(2)')).toEqual({
     text: '[0.5, -2]',
     cut: false,
   });

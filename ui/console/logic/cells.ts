@@ -2,7 +2,8 @@
  * Converts between SQL values and editable cells. A cell has an explicit type, so that NULL, '', 7,
  * 7.0 and '7' remain distinct.
  */
-import { decodeBase64, encodeBase64 } from '../../../src/util/base64.ts';
+import { fromBase64, toBase64 } from '@exodus/bytes/base64.js';
+import { fromHex } from '@exodus/bytes/hex.js';
 import { isVectorType, vectorPreview } from '../../../src/wire/vector-value.ts';
 import { bytes as sizeText } from '../../kit/format.ts';
 import { CELL_CHARS, fullText, type JsonValue, kindOf, type ValueKind } from '../../kit/values.ts';
@@ -60,7 +61,7 @@ export function storedCell(value: JsonValue): Cell {
   if (typeof value === 'number' || !('$blob' in value)) {
     return { kind: 'real', text: fullText(value).replace(/^-?\d+$/, '$&.0') };
   }
-  const text = decoded(decodeBase64(value.$blob)!);
+  const text = decoded(fromBase64(value.$blob));
   return text.includes('\ufffd') ? { kind: 'text', text, raw: value } : { kind: 'text', text };
 }
 
@@ -77,10 +78,7 @@ function decoded(bytes: Uint8Array): string {
 
 /** `hex` must be valid, but may contain white space between bytes. */
 export function bytesOf(hex: string): Uint8Array<ArrayBuffer> {
-  const digits = hex.replace(/\s/g, '');
-  return new Uint8Array(digits.length / 2).map((_, i) =>
-    Number.parseInt(digits.slice(2 * i, 2 * i + 2), 16),
-  );
+  return fromHex(hex.replace(/\s/g, ''));
 }
 
 /**
@@ -133,7 +131,7 @@ export function parameterOf({ kind, text }: Cell): JsonValue {
   if (kind === 'integer') return { $int: String(BigInt(text)) };
   if (kind === 'real') return { $real: fullText(Number(text)) };
   if (kind !== 'blob') return null;
-  return { $blob: encodeBase64(bytesOf(text)) };
+  return { $blob: toBase64(bytesOf(text)) };
 }
 
 export function isSameCell(one: Cell, other: Cell): boolean {

@@ -1,4 +1,5 @@
 /** Runs the scripts of the SQL view, and holds their results. */
+import { bytesToHex } from '@noble/hashes/utils.js';
 import { batch, computed, type ReadonlySignal, type Signal, signal } from '@preact/signals';
 import { mayRead } from '../../../src/sql/may-read.ts';
 import { splitStatements } from '../../../src/sql/statements.ts';
@@ -315,6 +316,5 @@ function retryOf(
 
 /** Returns an idempotency key. `crypto.randomUUID` exists only in secure contexts. */
 export function newKey(): string {
-  const bytes = crypto.getRandomValues(new Uint8Array(16));
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
+  return bytesToHex(crypto.getRandomValues(new Uint8Array(16)));
 }

@@ -2,10 +2,11 @@
  * Derives a grant from a JWT's `quorlite` claim, or else from the scopes in `jwt.scopes`, or else from
  * `jwt.defaultGrant`, or else from the scope `quorlite:sync`. The grant may not exceed `jwt.rights`.
  */
+
 import { sha256 } from '@noble/hashes/sha2.js';
+import { bytesToHex } from '@noble/hashes/utils.js';
 import type { JwtClaims, ResolvedJwt } from '../../../config/jwt-config.ts';
 import { badRequest } from '../../../util/error.ts';
-import { hexOf } from '../../../util/hex.ts';
 import {
   hasRight,
   JWT_RIGHTS,
@@ -45,7 +46,7 @@ export function holderOfClaims(claims: JwtClaims, config: ResolvedJwt): Holder {
   const hashed =
     given === undefined ? { rights: rights.filter((right) => right !== 'sync') } : grant;
   const hash = sha256(new TextEncoder().encode(JSON.stringify([sub, hashed])));
-  const id = `jwt:${hexOf(hash.subarray(0, 16))}`;
+  const id = `jwt:${bytesToHex(hash.subarray(0, 16))}`;
   return { kind: 'jwt', name: sub, id, grant, expiresAt: Math.floor(Number(exp) * 1000) };
 }
 

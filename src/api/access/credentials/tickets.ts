@@ -3,10 +3,10 @@
  * holder and is signed with the node's secrets. Any node can therefore verify it without a write,
  * and its key is not in the database.
  */
+import { fromBase64, toBase64 } from '@exodus/bytes/base64.js';
 import { hmac } from '@noble/hashes/hmac.js';
 import { sha256 } from '@noble/hashes/sha2.js';
-import { decodeBase64, encodeBase64 } from '../../../util/base64.ts';
-import { hexOf } from '../../../util/hex.ts';
+import { bytesToHex } from '@noble/hashes/utils.js';
 import type { Stretch } from '../../../wire/access/token-proof.ts';
 import { createTokenVerifier } from '../../../wire/access/token-verifier.ts';
 import type { Holder } from '../contract.ts';
@@ -35,7 +35,7 @@ export class Tickets {
   }
 
   issue(holder: TicketHolder, expiresAt: number): string {
-    const base64 = encodeBase64(encoder.encode(JSON.stringify(holder)));
+    const base64 = toBase64(encoder.encode(JSON.stringify(holder)));
     // Releases before 0.4 would ignore `databases` and open `main`, so they must not parse such a ticket.
     const mark = typeof holder !== 'string' && holder.grant.databases ? 'd' : '';
     const signed = `qls_${mark}${expiresAt}.${translated(base64, '+/=', '-_~')}`;
@@ -51,11 +51,11 @@ export class Tickets {
     const leftMs = Number(expiresAt) - now;
     if (!(leftMs > 0 && leftMs <= 2 * TICKET_MS && equalsSecret(signature, this.#sign(signed))))
       return null;
-    return JSON.parse(new TextDecoder().decode(decodeBase64(translated(holder, '-_~', '+/='))!));
+    return JSON.parse(new TextDecoder().decode(fromBase64(translated(holder, '-_~', '+/='))));
   }
 
   #sign(text: string): string {
-    return hexOf(hmac(sha256, this.#key, encoder.encode(text)));
+    return bytesToHex(hmac(sha256, this.#key, encoder.encode(text)));
   }
 }
 

@@ -3,13 +3,13 @@
  * are always omitted. Refusals are logged at every level, subject to a rate limit.
  */
 
+import { bytesToHex } from '@noble/hashes/utils.js';
 import type { QueryRequest } from '../../../node/contract.ts';
 import { MAX_SQL_LENGTH, shorten, statementOf } from '../../../node/reports/statement-text.ts';
 import type { LogFields } from '../../../platform/logger.ts';
 import { mayBeString, previousWords } from '../../../sql/shape.ts';
 import { endOfToken, skipBlank } from '../../../state-machine/database/sql-text.ts';
 import type { QuorliteError } from '../../../util/error.ts';
-import { hexOf } from '../../../util/hex.ts';
 import { ByteReader, SQL_TEXT } from '../../../wire/bytes.ts';
 import { CACHED, LIVE } from '../../../wire/live.ts';
 import { FORK } from '../../../wire/modules/databases.ts';
@@ -249,7 +249,7 @@ function valuesOf(operation: Uint8Array): string | undefined {
 
 function paramsJson(params: unknown): string | undefined {
   const json = JSON.stringify(params, (_, value) => {
-    if (value instanceof Uint8Array) return `x'${hexOf(value.subarray(0, 64))}'`;
+    if (value instanceof Uint8Array) return `x'${bytesToHex(value.subarray(0, 64))}'`;
     return typeof value === 'bigint' ? String(value) : value;
   });
   return json && shorten(json);

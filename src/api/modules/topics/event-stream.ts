@@ -3,8 +3,8 @@
  * event, and resumes at the oldest retained one.
  */
 
+import { toBase64 } from '@exodus/bytes/base64.js';
 import { LAG_MS, POLL_MARGIN_MS } from '../../../client/modules/retry-wait.ts';
-import { encodeBase64 } from '../../../util/base64.ts';
 import { afterId, positionArgs } from '../../../wire/modules/positions.ts';
 import { EVENTS } from '../../../wire/modules/topics/operations.ts';
 import type { SqlValue } from '../../../wire/value.ts';
@@ -45,5 +45,5 @@ async function readPage(call: Call, after: string | null, waitMs: number): Promi
 }
 
 export function eventJson(value: SqlValue): string {
-  return value instanceof Uint8Array ? `{"$blob":"${encodeBase64(value)}"}` : String(value);
+  return value instanceof Uint8Array ? `{"$blob":"${toBase64(value)}"}` : String(value);
 }

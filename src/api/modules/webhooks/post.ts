@@ -1,8 +1,8 @@
 /** Sends one webhook request, signed according to the Standard Webhooks specification. */
 
+import { toBase64 } from '@exodus/bytes/base64.js';
 import type { Platform } from '../../../platform/contract.ts';
 import { SECRET_PREFIX, type Webhook } from '../../../state-machine/modules/webhooks.ts';
-import { encodeBase64 } from '../../../util/base64.ts';
 import { QuorliteError } from '../../../util/error.ts';
 import { requireNetPermission } from '../../../util/permissions.ts';
 
@@ -98,5 +98,5 @@ async function sign(secret: string, text: string): Promise<string> {
   const hmac = { name: 'HMAC', hash: 'SHA-256' };
   const key = await crypto.subtle.importKey('raw', bytes.slice(), hmac, false, ['sign']);
   const mac = await crypto.subtle.sign(hmac, key, encoder.encode(text));
-  return `v1,${encodeBase64(new Uint8Array(mac))}`;
+  return `v1,${toBase64(new Uint8Array(mac))}`;
 }

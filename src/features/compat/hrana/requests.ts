@@ -3,9 +3,9 @@
  * and null means absent.
  */
 
+import { fromBase64 } from '@exodus/bytes/base64.js';
 import type { ApiContext } from '../../../api/context.ts';
 import type { Claim } from '../../../node/pools.ts';
-import { decodeBase64 } from '../../../util/base64.ts';
 import { QuorliteError } from '../../../util/error.ts';
 import { WholeReal } from '../../../wire/json/exact-numbers.ts';
 import { flag, integer, isObject, kindOf, refuse, text } from '../../../wire/json/shape.ts';
@@ -183,9 +183,12 @@ function readValue(given: unknown): BoundValue {
     case 'text':
       return textIn(fields, 'value');
     case 'blob': {
-      const bytes = decodeBase64(textIn(fields, 'base64'));
-      if (bytes === null) throw refuse(['a blob'], 'must be Base64');
-      return bytes;
+      const base64 = textIn(fields, 'base64');
+      try {
+        return fromBase64(base64);
+      } catch {
+        throw refuse(['a blob'], 'must be Base64');
+      }
     }
     default:
       throw unknownType('value', type);

@@ -3,11 +3,11 @@
  * are streamed.
  */
 
+import { toBase64 } from '@exodus/bytes/base64.js';
 import type { ResultEncoding } from '../../../api/json/response-budget.ts';
 import { base64Pieces, PIECE_BYTES, textPieces } from '../../../api/json/rows.ts';
 import { inPieces, type JsonText, joined } from '../../../api/json/streaming.ts';
 import { rowBytes, valueBytes } from '../../../state-machine/sessions/result-sizes.ts';
-import { encodeBase64 } from '../../../util/base64.ts';
 import { QuorliteError } from '../../../util/error.ts';
 import { areLong } from '../../../wire/long-result.ts';
 import type { Column, StatementResult } from '../../../wire/result.ts';
@@ -94,7 +94,7 @@ function valueJson(row: readonly SqlValue[], column: number): string {
   if (value === null) return '{"type":"null"}';
   if (value instanceof Uint8Array) {
     // Without padding, as libSQL's server writes it.
-    const base64 = encodeBase64(value).slice(0, Math.ceil((value.length * 4) / 3));
+    const base64 = toBase64(value, { padding: false });
     return `{"type":"blob","base64":"${base64}"}`;
   }
   if (typeof value === 'bigint' || (Number.isSafeInteger(value) && !isWholeReal(row, column))) {

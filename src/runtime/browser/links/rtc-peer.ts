@@ -2,8 +2,8 @@
  * The WebRTC connection to one other node: signaling, retries and timeouts. There is one connection
  * at a time, and it carries all links between the two nodes.
  */
+import { bytesToHex } from '@noble/hashes/utils.js';
 import type { Link, LinkEvents } from '../../../platform/links.ts';
-import { hexOf } from '../../../util/hex.ts';
 import { backoff } from '../../../util/retry.ts';
 import { RtcLink } from './rtc-link.ts';
 import type { Connection, Description } from './rtc-types.ts';
@@ -301,5 +301,5 @@ export class RtcPeer {
 }
 
 function randomSessionId(): string {
-  return hexOf(crypto.getRandomValues(new Uint8Array(6)));
+  return bytesToHex(crypto.getRandomValues(new Uint8Array(6)));
 }

@@ -2,8 +2,8 @@
  * The WebRTC transport of one node. It routes signaling messages to one `RtcPeer` per remote node.
  * Of two nodes, the one whose host name sorts first makes the offers.
  */
+import { bytesToHex } from '@noble/hashes/utils.js';
 import type { Link, LinkEvents } from '../../../platform/links.ts';
-import { hexOf } from '../../../util/hex.ts';
 import type { OpenLinks } from './custom-links.ts';
 import { RtcPeer, type SignalBody } from './rtc-peer.ts';
 import type { ConnectionConstructor } from './rtc-types.ts';
@@ -45,7 +45,7 @@ export interface RtcTransportOptions {
 export class RtcTransport implements OpenLinks {
   readonly #parts: RtcTransportOptions;
   readonly #self: string;
-  readonly #agent = hexOf(crypto.getRandomValues(new Uint8Array(12)));
+  readonly #agent = bytesToHex(crypto.getRandomValues(new Uint8Array(12)));
   readonly #peers: Map<string, RtcPeer> = new Map();
   readonly #stop: () => void;
 

@@ -3,8 +3,8 @@
  * holds a Web Lock for its lifetime, and the other side waits for that lock to detect immediately
  * that the tab is gone. A suspended web page counts as gone: it loses its links and releases its lock.
  */
+import { bytesToHex } from '@noble/hashes/utils.js';
 import type { Dialer, Link, LinkEvents } from '../../../platform/links.ts';
-import { hexOf } from '../../../util/hex.ts';
 import { isSuspended, whileActive } from '../page-lifecycle.ts';
 import { holdLock } from '../web-locks.ts';
 import { type LinkMessage, MessageLink } from './message-link.ts';
@@ -26,7 +26,7 @@ const PREFIX = 'quorlite';
 
 /** The links of this agent (a web page or a worker), which gets a random name. */
 export class TabLinks implements Dialer {
-  readonly #name = hexOf(crypto.getRandomValues(new Uint8Array(12)));
+  readonly #name = bytesToHex(crypto.getRandomValues(new Uint8Array(12)));
   readonly #exchanges: Set<Exchange> = new Set();
   /** Resolves when the agent holds its lock. It sends nothing earlier. */
   #ready!: Promise<void>;

@@ -2,9 +2,10 @@
  * Makes sure that the tabs of a node have one encryption key. Otherwise a tab could read without the key, or write
  * unencrypted data although it has one. Each tab holds a shared Web Lock that is named after a hash of its key.
  */
+
 import { sha256 } from '@noble/hashes/sha2.js';
+import { bytesToHex } from '@noble/hashes/utils.js';
 import { QuorliteError } from '../../../util/error.ts';
-import { hexOf } from '../../../util/hex.ts';
 import type { ResolvedBrowserConfig } from '../config.ts';
 import { nodeLockName, RELEASE_MS } from '../storage/locations.ts';
 import { withLock } from '../web-locks.ts';
@@ -17,7 +18,7 @@ export function withSameKey(
   work: () => Promise<void>,
 ): Promise<void> {
   const prefix = `${nodeLockName(storage)}:key:`;
-  const own = prefix + hexOf(sha256(new TextEncoder().encode(prefix + node.encryptionKey)));
+  const own = prefix + bytesToHex(sha256(new TextEncoder().encode(prefix + node.encryptionKey)));
   return withLock(own, { mode: 'shared' }, released, async () => {
     const signal = AbortSignal.timeout(RELEASE_MS);
     for (const { name } of (await locks.query()).held ?? []) {

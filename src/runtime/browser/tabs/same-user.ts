@@ -2,12 +2,13 @@
  * Makes sure that the tabs of an observer have one user and one database, because all of them read and write with the token
  * and the URLs of the tab that runs the node. Each tab holds shared Web Locks that are named after its user and its URLs.
  */
+
 import { sha256 } from '@noble/hashes/sha2.js';
+import { bytesToHex } from '@noble/hashes/utils.js';
 import { DEFAULT_TIMEOUT_MS } from '../../../client/call-options.ts';
 import type { ClientClock } from '../../../client/remote/runtime.ts';
 import { subjectOf, TokenSource, tokenWithin } from '../../../client/remote/token-source.ts';
 import { amendError, QuorliteError } from '../../../util/error.ts';
-import { hexOf } from '../../../util/hex.ts';
 import type { BrowserNodeConfig } from '../config.ts';
 import {
   hasOpfs,
@@ -37,7 +38,7 @@ export async function withSameUser(
     throw new QuorliteError('UNAUTHENTICATED', 'a shared device needs a JWT');
   const userPrefix = `${nodeLockName(storage)}:user:`;
   const urlsPrefix = `${nodeLockName(storage)}:urls:`;
-  const tokenHash = hexOf(sha256(new TextEncoder().encode(userPrefix + token)));
+  const tokenHash = bytesToHex(sha256(new TextEncoder().encode(userPrefix + token)));
   const userLock = userPrefix + (subjectOf(token) ?? user ?? tokenHash);
   await holdLock(userLock, 'shared', released);
   await holdLock(urlsPrefix + JSON.stringify(observe), 'shared', released);

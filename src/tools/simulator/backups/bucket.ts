@@ -1,7 +1,9 @@
 /**
  * A simulated object store for backups. Requests take time, can fail, and can outlive their sender.
  */
+
 import { sha256 } from '@noble/hashes/sha2.js';
+import { bytesToHex } from '@noble/hashes/utils.js';
 import { collect } from '../../../backup/async-helpers.ts';
 import { join } from '../../../backup/bytes.ts';
 import type { Codec } from '../../../backup/format/codec.ts';
@@ -11,7 +13,6 @@ import type { ResolvedBackup } from '../../../config/backup-config.ts';
 import type { OpenBackups } from '../../../node/node-options.ts';
 import type { Timers } from '../../../platform/contract.ts';
 import { QuorliteError } from '../../../util/error.ts';
-import { hexOf } from '../../../util/hex.ts';
 import type { FaultContext } from '../faults/contract.ts';
 import type { Run } from '../run.ts';
 import type { Random } from '../virtual/random.ts';
@@ -103,7 +104,7 @@ export class Bucket {
     const keys = (): string[] => [...objects.keys()].sort();
     return {
       label: CONFIG.to,
-      sha256: async (bytes) => hexOf(sha256(bytes)),
+      sha256: async (bytes) => bytesToHex(sha256(bytes)),
       put: (key, bytes) => request(() => void objects.set(key, bytes.slice())),
       create: (key, bytes) =>
         request(() => !objects.has(key) && objects.set(key, bytes.slice()).has(key)),

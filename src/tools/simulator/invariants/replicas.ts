@@ -3,11 +3,11 @@
  * trusting their hashes.
  */
 
+import { bytesToHex } from '@noble/hashes/utils.js';
 import { isZeroPage, PAGE_SIZE } from '../../../../wasm/page-store.ts';
 import type { StateMachine } from '../../../state-machine/contract.ts';
 import type { CheckpointCut } from '../../../storage/contract.ts';
 import { crc32c } from '../../../util/crc32c.ts';
-import { hexOf } from '../../../util/hex.ts';
 import type { Membership } from '../../../wire/membership.ts';
 import { demand, Violation } from '../contract.ts';
 
@@ -98,7 +98,7 @@ function contentOf(cut: CheckpointCut): Content {
   const records = new Map<string, string>();
   for (const { section, entries } of cut.sections) {
     for (const [key, value] of entries()) {
-      if (value !== null) records.set(`record ${hexOf(key)} of ${section}`, hexOf(value));
+      if (value !== null) records.set(`record ${bytesToHex(key)} of ${section}`, bytesToHex(value));
     }
   }
   cut.release();

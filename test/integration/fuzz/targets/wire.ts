@@ -2,16 +2,18 @@
  * Fuzz targets for the log's encodings: integers, operations, commands, entries, outcomes,
  * memberships and steps.
  */
+
 import assert from 'node:assert/strict';
+import { toBase64 } from '@exodus/bytes/base64.js';
 import { FEATURES } from '../../../../src/features/apply.ts';
 import { runToCompletion } from '../../../../src/state-machine/time-slicing.ts';
 import { needsOwnEntry } from '../../../../src/state-machine/validation/own-entry.ts';
 import { refuseMalformed } from '../../../../src/state-machine/validation/well-formed.ts';
-import { decodeBase64, encodeBase64 } from '../../../../src/util/base64.ts';
 import { amendError } from '../../../../src/util/error.ts';
 import { ByteReader } from '../../../../src/wire/bytes.ts';
 import { BatchBuilder, type Command, decodeCommand } from '../../../../src/wire/command.ts';
 import { readEntry, verifyEntry } from '../../../../src/wire/entry.ts';
+import { readJsonValue } from '../../../../src/wire/json/values.ts';
 import { decodeLevelChange, encodeLevelChange } from '../../../../src/wire/feature-level.ts';
 import {
   encodeImportRequest,
@@ -44,7 +46,7 @@ import {
 } from '../../../../src/wire/transaction-steps.ts';
 import * as any from '../../../support/generated-values.ts';
 import { agreed, roundTrip, written } from '../harness/oracles.ts';
-import { REFUSED, type Target } from '../harness/target.ts';
+import type { Target } from '../harness/target.ts';
 import { SEALED_ENTRY } from '../inputs/checksums.ts';
 
 /** The oracle uses exact arithmetic. */
@@ -67,11 +69,10 @@ const integers: Target = {
 const base64: Target = {
   name: 'wire/base64',
   trials: 1500,
-  refusals: [],
+  refusals: ['BAD_REQUEST'],
   open: () => (trial) => {
-    const text = trial.text(encodeBase64(any.bytes(trial.random)), ['=', '==', 'A', 'AAAA']);
-    const bytes = decodeBase64(text);
-    if (bytes === null) return REFUSED;
+    const text = trial.text(toBase64(any.bytes(trial.random)), ['=', '==', 'A', 'AAAA']);
+    const bytes = readJsonValue({ $blob: text }, []) as Uint8Array;
     const canonical = Buffer.from(bytes).toString('base64');
     return assert([canonical, canonical.replaceAll('=', '')].includes(text));
   },

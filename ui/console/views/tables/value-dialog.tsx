@@ -1,7 +1,7 @@
 /** Shows or edits one value in full: its type, multi-line text, JSON, or a blob's bytes. */
+import { bytesToHex } from '@noble/hashes/utils.js';
 import type { JSX } from 'preact';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { hexOf } from '../../../../src/util/hex.ts';
 import { Icon } from '../../../icons.tsx';
 import { Dialog } from '../../../kit/dialog.tsx';
 import { bytes } from '../../../kit/format.ts';
@@ -83,7 +83,7 @@ export function ValueDialog(props: {
     if (file.size > MAX_VALUE_BYTES)
       return setNote(`The file exceeds ${bytes(MAX_VALUE_BYTES)}. Store it with a client.`);
     setNote('');
-    setValue({ kind: 'blob', text: hexOf(new Uint8Array(await file.arrayBuffer())) });
+    setValue({ kind: 'blob', text: bytesToHex(new Uint8Array(await file.arrayBuffer())) });
   }
   function download(): void {
     const isBlob = cell.kind === 'blob';

@@ -1,5 +1,6 @@
 /** Runs one Drizzle query, and maps its rows to the selected fields. */
 
+import { fromBase64, toBase64 } from '@exodus/bytes/base64.js';
 import * as orm from 'drizzle-orm';
 import { Column, fillPlaceholders, type Logger } from 'drizzle-orm';
 import type { Cache } from 'drizzle-orm/cache/core';
@@ -14,7 +15,6 @@ import type { ExecuteResult } from '../../../../client/contract.ts';
 import { withRows } from '../../../../client/interactive/row-ids.ts';
 import { lastWins } from '../../../../client/rows.ts';
 import { withBuffers } from '../../../../runtime/buffers.ts';
-import { decodeBase64, encodeBase64 } from '../../../../util/base64.ts';
 import { isClientError } from '../../../../util/error.ts';
 import { bytesOf } from '../../../../wire/parameter-input.ts';
 import type { SqlValue } from '../../../../wire/value.ts';
@@ -187,7 +187,7 @@ function toCachedValue(value: unknown): unknown {
   if (Object.is(value, -0)) return { $real: '-0' };
   if (typeof value === 'number') return Number.isFinite(value) ? value : { $real: String(value) };
   const bytes = typeof value === 'object' && value !== null ? bytesOf(value) : null;
-  return bytes === null ? value : { $blob: encodeBase64(bytes) };
+  return bytes === null ? value : { $blob: toBase64(bytes) };
 }
 
 function toCached(result: ArrayResult): CachedResult {
@@ -203,5 +203,5 @@ function fromCachedValue(value: unknown): SqlValue {
   const { $int, $real, $blob } = value as Tagged;
   if ($int !== undefined) return BigInt($int);
   if ($real !== undefined) return Number($real);
-  return $blob === undefined ? (value as SqlValue) : decodeBase64($blob);
+  return $blob === undefined ? (value as SqlValue) : fromBase64($blob);
 }

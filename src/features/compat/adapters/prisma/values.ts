@@ -2,7 +2,7 @@
  * Converts Prisma's dates, decimals, bytes and big integers, and infers the column types that
  * Prisma needs.
  */
-import { decodeBase64 } from '../../../../util/base64.ts';
+import { fromBase64 } from '@exodus/bytes/base64.js';
 import type { SqlValue } from '../../../../wire/value.ts';
 import { isWholeReal } from '../../../../wire/whole-reals.ts';
 import type { ArrayResult } from '../connection.ts';
@@ -45,7 +45,11 @@ export function toParameter(
     case 'datetime':
       return stored(new Date(value), format);
     case 'bytes':
-      return decodeBase64(value) ?? value;
+      try {
+        return fromBase64(value);
+      } catch {
+        return value;
+      }
     default:
       return value;
   }

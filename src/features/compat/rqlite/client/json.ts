@@ -1,8 +1,8 @@
 /** Encodes statements and decodes results in rqlite's JSON, without losing integer precision. */
 
+import { bytesToHex } from '@noble/hashes/utils.js';
 import { endOfToken, firstTokens, skipBlank } from '../../../../sql/tokenizer.ts';
 import { badRequest, QuorliteError } from '../../../../util/error.ts';
-import { hexOf } from '../../../../util/hex.ts';
 import type { DecodedStatement } from '../../../../wire/operation.ts';
 import type { StatementResult } from '../../../../wire/result.ts';
 import type { BoundValue, Ref, SqlValue } from '../../../../wire/value.ts';
@@ -67,7 +67,7 @@ function valueJson(value: BoundValue | Ref): string {
     );
   }
   if (typeof value === 'string' || value === null) return JSON.stringify(value);
-  if (value instanceof Uint8Array) return value.length === 0 ? '[]' : `"x'${hexOf(value)}'"`;
+  if (value instanceof Uint8Array) return value.length === 0 ? '[]' : `"x'${bytesToHex(value)}'"`;
   if (typeof value === 'bigint' || Number.isSafeInteger(value)) return String(value);
   if (typeof value === 'object' && '$ref' in value) {
     throw new QuorliteError(

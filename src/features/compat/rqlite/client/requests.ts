@@ -4,6 +4,7 @@
  * rqlite does not deduplicate retries.
  */
 
+import { toBase64 } from '@exodus/bytes/base64.js';
 import { clientClosed } from '../../../../client/abort.ts';
 import type { CallLimits } from '../../../../client/driver.ts';
 import { LocalError } from '../../../../client/local-error.ts';
@@ -20,7 +21,6 @@ import type { SilenceWatch } from '../../../../client/remote/http/silence.ts';
 import type { ClientClock } from '../../../../client/remote/runtime.ts';
 import { TokenSource } from '../../../../client/remote/token-source.ts';
 import { responseText } from '../../../../client/response-text.ts';
-import { encodeBase64 } from '../../../../util/base64.ts';
 import { type Outcome, QuorliteError } from '../../../../util/error.ts';
 import { requestError, unexpectedResponse, unsettled } from './errors.ts';
 import { parseResponse, type RqliteResponse } from './json.ts';
@@ -292,7 +292,7 @@ function headersFor(login: string | undefined): Record<string, string> {
   const headers = { 'content-type': 'application/json' };
   if (login === undefined) return headers;
   const pair = new TextEncoder().encode(login.includes(':') ? login : `:${login}`);
-  return { ...headers, authorization: `Basic ${encodeBase64(pair)}` };
+  return { ...headers, authorization: `Basic ${toBase64(pair)}` };
 }
 
 function isRedirect({ type, status }: Response): boolean {

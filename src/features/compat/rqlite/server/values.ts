@@ -3,9 +3,9 @@
  * strings by the declared column type.
  */
 
+import { toBase64 } from '@exodus/bytes/base64.js';
 import { textPieces } from '../../../../api/json/rows.ts';
 import type { JsonText } from '../../../../api/json/streaming.ts';
-import { encodeBase64 } from '../../../../util/base64.ts';
 import type { SqlValue } from '../../../../wire/value.ts';
 
 /** Longer values are encoded in pieces. A multiple of three, for Base64. */
@@ -52,7 +52,7 @@ function* blobPieces(bytes: Uint8Array, asArray: boolean): Generator<string> {
   yield asArray ? '[' : '"';
   for (let at = 0; at < bytes.length; at += PIECE) {
     const piece = bytes.subarray(at, at + PIECE);
-    yield asArray ? (at > 0 ? ',' : '') + piece.join() : encodeBase64(piece);
+    yield asArray ? (at > 0 ? ',' : '') + piece.join() : toBase64(piece);
   }
   yield asArray ? ']' : '"';
 }

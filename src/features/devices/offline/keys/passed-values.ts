@@ -1,5 +1,5 @@
 /** The values that the application has put into a write, as parameters or literals, also inside JSON. */
-import { hexOf } from '../../../../util/hex.ts';
+import { bytesToHex } from '@noble/hashes/utils.js';
 import { Op, type Statement } from '../../../../wire/operation.ts';
 import type { Ref } from '../../../../wire/value.ts';
 import { stringsIn } from '../insert-syntax.ts';
@@ -13,7 +13,7 @@ const KEY_LENGTH = 256;
 
 /** Equal for the values that a column's affinity or collation can make equal. */
 export function keyText(value: unknown): string {
-  if (value instanceof Uint8Array) return hexOf(value.subarray(0, KEY_LENGTH));
+  if (value instanceof Uint8Array) return bytesToHex(value.subarray(0, KEY_LENGTH));
   const text = `${(value as { $real?: number } | null)?.$real ?? value}`;
   return text.slice(0, KEY_LENGTH).toLowerCase();
 }

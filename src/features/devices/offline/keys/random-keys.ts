@@ -3,9 +3,10 @@
  * to other rows. The device therefore appends queries to the write, which fail it unless each key is unused or names a
  * row like the one on the device.
  */
+
 import { sha256 } from '@noble/hashes/sha2.js';
+import { bytesToHex } from '@noble/hashes/utils.js';
 import { quotedName } from '../../../../sql/names.ts';
-import { hexOf } from '../../../../util/hex.ts';
 import type { Statement } from '../../../../wire/operation.ts';
 import type { SqlValue } from '../../../../wire/value.ts';
 import type { RowChange, RowValues, TracedStatement } from '../../apply/row-trace.ts';
@@ -276,7 +277,7 @@ function digestOf(value: SqlValue | undefined): Uint8Array | null {
 /** Equal for equal values. */
 function textOf(value: SqlValue | undefined): string {
   const short = digestOf(value) ?? value;
-  return short instanceof Uint8Array ? `x${hexOf(short)}` : `${typeof short} ${short}`;
+  return short instanceof Uint8Array ? `x${bytesToHex(short)}` : `${typeof short} ${short}`;
 }
 
 function textsOf(values: RowValues, names: readonly string[]): string {

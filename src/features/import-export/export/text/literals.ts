@@ -1,11 +1,10 @@
 /** Formats values as SQL literals that read back with the same type and bits. */
 
+import { toHex } from '@exodus/bytes/hex.js';
 import { quotedText } from '../../../../sql/names.ts';
 import type { SqlValue } from '../../../../wire/value.ts';
 
 const encoder = new TextEncoder();
-const decoder = new TextDecoder();
-const DIGITS = encoder.encode('0123456789abcdef');
 
 /** `isWholeReal` marks a REAL with an integer value. */
 export function sqlLiteral(value: SqlValue, isWholeReal: boolean): string {
@@ -47,12 +46,6 @@ function realLiteral(value: number): string {
   return /[.e]/.test(text) ? text : `${text}.0`;
 }
 
-/** Uses bytes, because string concatenation would block the event loop for a large blob. */
 function blobLiteral(bytes: Uint8Array): string {
-  const digits = new Uint8Array(2 * bytes.length);
-  for (let i = 0; i < bytes.length; i++) {
-    digits[2 * i] = DIGITS[bytes[i]! >> 4]!;
-    digits[2 * i + 1] = DIGITS[bytes[i]! & 15]!;
-  }
-  return `X'${decoder.decode(digits)}'`;
+  return `X'${toHex(bytes)}'`;
 }

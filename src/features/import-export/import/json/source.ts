@@ -1,8 +1,8 @@
 /** A JSON or JSON Lines file as the source of an import. Each object is a row, and each key is a column. */
 
+import { fromBase64 } from '@exodus/bytes/base64.js';
 import type { ImportFile, ImportOptions } from '../../../../client/import-contract.ts';
 import { foldCase } from '../../../../sql/names.ts';
-import { decodeBase64 } from '../../../../util/base64.ts';
 import { COLUMNS_MAX } from '../../apply/limits.ts';
 import { detectEncoding, textPieces } from '../csv/encoding.ts';
 import type { Source, Target } from '../source.ts';
@@ -139,8 +139,14 @@ function taggedField(json: string): TypedField | null {
   if (tag === undefined) return null;
   const text = JSON.parse(quoted!) as string;
   if (tag === 'real') return NUMBER.test(text) ? { text, value: { $real: Number(text) } } : null;
-  if (tag === 'int' && !/^-?\d{1,19}$/.test(text)) return null;
-  const value = tag === 'int' ? integerOf(text) : decodeBase64(text);
+  if (tag === 'blob') {
+    try {
+      return { text, value: fromBase64(text) };
+    } catch {
+      return null;
+    }
+  }
+  const value = /^-?\d{1,19}$/.test(text) ? integerOf(text) : null;
   return value === null ? null : { text, value };
 }
 

@@ -3,6 +3,7 @@
  * dumps use for control characters: `replace`, `char`, `unistr`, `||` and `CAST(X'…' AS TEXT)`.
  */
 
+import { fromHex } from '@exodus/bytes/hex.js';
 import { skipBlank } from '../../../../sql/tokenizer.ts';
 import type { ByteWriter } from '../../../../wire/bytes.ts';
 import { type BoundValue, TAG_POSITIVE, TAG_TEXT, writeValue } from '../../../../wire/value.ts';
@@ -149,10 +150,7 @@ function numberOf(text: string): BoundValue {
 
 function bytesOf(hex: string | undefined): Uint8Array | undefined {
   if (hex === undefined || hex.length % 2 === 1 || /[^\da-f]/i.test(hex)) return undefined;
-  const digit = (at: number): number => (hex.charCodeAt(at) & 15) + 9 * (hex.charCodeAt(at) >> 6);
-  const bytes = new Uint8Array(hex.length / 2);
-  for (let at = 0; at < bytes.length; at++) bytes[at] = 16 * digit(2 * at) + digit(2 * at + 1);
-  return bytes;
+  return fromHex(hex);
 }
 
 function isCodePoint(value: Literal): value is number {

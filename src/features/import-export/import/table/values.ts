@@ -1,4 +1,5 @@
 /** Converts a field to a SQL value. It never becomes a number that would lose digits. */
+import { fromHex } from '@exodus/bytes/hex.js';
 import type { BoundValue } from '../../../../wire/value.ts';
 import { type Field, type TypedField, textOf } from './grid.ts';
 
@@ -60,7 +61,7 @@ export function fieldValue(field: Field, affinity: Affinity, notation: Notation)
     return text;
   if (notation.null === undefined ? field === '' : text === notation.null) return null;
   if (text[1] === "'" && text.length % 2 === 1 && /^X'[\da-fA-F]*'$/.test(text))
-    return blobOf(text);
+    return fromHex(text.slice(2, -1));
   if (affinity === 'text' || (notation.exact && /^\s|\s$|^-?\.|\.\d+0$/.test(text))) return text;
   const count = smallIntegerOf(text);
   if (count > 0) return count;
@@ -158,12 +159,4 @@ function isPrintedReal(digits: string, real: number): boolean {
 /** The significant digits of a numeral. */
 function digitsOf(numeral: string): string {
   return /[1-9](?:\d*[1-9])?/.exec(numeral.replace(/e.*|\D/gi, ''))?.[0] ?? '';
-}
-
-function blobOf(literal: string): Uint8Array {
-  const bytes = new Uint8Array((literal.length - 3) / 2);
-  const digit = (at: number): number =>
-    (literal.charCodeAt(at) & 15) + 9 * (literal.charCodeAt(at) >> 6);
-  for (let i = 0; i < bytes.length; i++) bytes[i] = 16 * digit(2 * i + 2) + digit(2 * i + 3);
-  return bytes;
 }
