@@ -4,7 +4,6 @@
  */
 
 import { badRequest } from '../../util/error.ts';
-import { setField } from '../../util/json-reader.ts';
 import { readExactly } from '../../wire/json/exact-numbers.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import { endOfString, notJson, notUtf8, roundsNumbers } from './parse.ts';
@@ -238,6 +237,16 @@ function append(part: Container, piece: unknown): number {
   }
   for (const [name, item] of fields) setField(value, name, item);
   return fields.length;
+}
+
+/** Sets a property as `JSON.parse` does, treating `__proto__` as an ordinary name. */
+function setField(object: Fields, name: string, value: unknown): void {
+  if (name === '__proto__') {
+    const field = { value, writable: true, enumerable: true, configurable: true };
+    Object.defineProperty(object, name, field);
+  } else {
+    object[name] = value;
+  }
 }
 
 const BACKSLASH = 92;

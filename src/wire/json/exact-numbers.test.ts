@@ -107,6 +107,22 @@ describe('exact JSON', () => {
     expect(parse(`{"a":"","b":\n${text}}`)).toStrictEqual({ a: '', b: value });
   });
 
+  test('numbers are exact under duplicate, escaped and special names', () => {
+    const text = String.raw`{"a":1,"a":{"\\":2.0,"\"" :3.0,"":":"},"__proto__":{"7":4.0,"isLosslessNumber":true,"b":"c"}}`;
+    const body = parse(text) as object;
+    expect(Object.getPrototypeOf(body)).toBe(Object.prototype);
+    expect(Object.entries(body)).toStrictEqual([
+      ['a', { '\\': new WholeReal(2), '"': new WholeReal(3), '': ':' }],
+      ['__proto__', { 7: new WholeReal(4), isLosslessNumber: true, b: 'c' }],
+    ]);
+  });
+
+  test('a number is exact at the greatest depth that a node can allow', () => {
+    const text = `${'['.repeat(1000)}5.0${']'.repeat(1000)}`;
+    const body = parseJson(new TextEncoder().encode(text), 1000) as unknown[];
+    expect(body.flat(1000)).toStrictEqual([new WholeReal(5)]);
+  });
+
   test.each(['9223372036854775808', '-123456789012345678901234567890', '1'.repeat(1_000_000)])(
     'an integer that would be rounded is refused (%#)',
     (text) => {

@@ -4,8 +4,8 @@
  * with such numbers is therefore parsed a second time here.
  */
 import { badRequest } from '../../util/error.ts';
-import { readJson } from '../../util/json-reader.ts';
 import { INT64_MAX, INT64_MIN, type Real } from '../value.ts';
+import { parseWithNumbers } from './source-numbers.ts';
 
 /** A whole number written with a point or an exponent. Only the parser creates instances. */
 export class WholeReal implements Real {
@@ -27,7 +27,7 @@ const INT64_CHARS = 20;
  * readExactly('[5, 5.0, 1234567890123456789]'); // [5, WholeReal 5, 1234567890123456789n]
  */
 export function readExactly(text: string): unknown {
-  return readJson(text, exactNumber);
+  return parseWithNumbers(text, exactNumber);
 }
 
 function exactNumber(source: string): number | bigint | WholeReal {

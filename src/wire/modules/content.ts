@@ -1,6 +1,6 @@
 /** Converts cache values and topic events to and from their stored form: bytes, or a JSON string. */
 import { badRequest, QuorliteError } from '../../util/error.ts';
-import { readJson } from '../../util/json-reader.ts';
+import { parseWithNumbers } from '../json/source-numbers.ts';
 import type { SqlValue } from '../value.ts';
 import { fromTagged, isTaggable, kindOf, toTagged } from './structured.ts';
 
@@ -91,7 +91,7 @@ function refuseLoss(this: { [key: string]: unknown }, key: string, value: unknow
 export function readContent<T>(content: SqlValue, encoding?: ValueEncoding): T {
   if (typeof content !== 'string') return content as T;
   let value: unknown = JSON.parse(content);
-  if (LONG_INTEGER.test(content)) value = readJson(content, exactNumber);
+  if (LONG_INTEGER.test(content)) value = parseWithNumbers(content, exactNumber);
   return (encoding === 'structured' ? fromTagged(value) : value) as T;
 }
 
