@@ -3,11 +3,11 @@
  * the state that reads, transactions and writes keep anyway, and a statement gets its id when it is first listed.
  */
 
+import { bytesToHex } from '@noble/hashes/utils.js';
 import type { Platform } from '../platform/contract.ts';
 import { shapeOf } from '../sql/shape.ts';
 import type { ClusterMachine } from '../state-machine/contract.ts';
 import { badRequest, QuorliteError } from '../util/error.ts';
-import { hexOf } from '../util/hex.ts';
 import { ByteReader } from '../wire/bytes.ts';
 import { readBatchHeader, readCommand } from '../wire/command.ts';
 import { type Entry, EntryKind, entryPayload } from '../wire/entry.ts';
@@ -76,7 +76,7 @@ export class LocalStatements {
     if (!this.#ids.has(key)) {
       const random = new Uint8Array(ID_BYTES);
       this.#platform.entropy.fill(random);
-      this.#ids.set(key, `${this.#node}-${hexOf(random)}`);
+      this.#ids.set(key, `${this.#node}-${bytesToHex(random)}`);
     }
     return this.#ids.get(key)!;
   }

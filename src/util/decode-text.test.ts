@@ -68,35 +68,25 @@ test('an empty file or a lone byte-order mark decodes to an empty string', () =>
   expect(decodeText(utf8.encode('a'), 'a')).toBe('a');
 });
 
-describe('invalid input is refused with its position', () => {
+describe('invalid input is refused with its line', () => {
   test.each([
+    ['a legacy code page', latin1('one\ntwo M\xfcnchen\n'), 'a.sql:2: the file is not valid UTF-8'],
+    ['behind a mark', latin1('\xef\xbb\xbfa\xfc'), 'a.sql:1: the file is not valid UTF-8'],
+    ['an end amid a character', latin1('\n\xc3'), 'a.sql:2: the file is not valid UTF-8'],
     [
-      'a legacy code page',
-      latin1('one\ntwo M\xfcnchen\n'),
-      'a.sql:2: byte 10 of the file is not UTF-8',
+      'after a valid U+FFFD',
+      latin1('\xef\xbf\xbd\n\xc3\xa9\n\xe9\n'),
+      'a.sql:3: the file is not valid',
     ],
-    ['behind a mark', latin1('\xef\xbb\xbfa\xfc'), 'a.sql:1: byte 5 of the file is not UTF-8'],
-    ['an end amid a character', latin1('\n\xc3'), 'a.sql:2: byte 2 of the file is not UTF-8'],
-    ['a surrogate', latin1('\xed\xa0\x80'), 'a.sql:1: byte 1 of the file is not UTF-8'],
-    [
-      'half a unit',
-      utf16('a\n', false).subarray(0, 5),
-      'a.sql:1: byte 5 of the file is not UTF-16',
-    ],
-    [
-      'half a pair',
-      utf16('\n🗼', true).subarray(0, 6),
-      'a.sql:2: byte 5 of the file is not UTF-16',
-    ],
-    [
-      'UTF-16 without a mark',
-      utf16('ab', false).subarray(2),
-      'a.sql:1: byte 2 of the file is zero',
-    ],
-    ['UTF-32', latin1('\xff\xfe\0\0a\0\0\0'), 'a.sql:1: byte 3 of the file is zero'],
+    ['NUL in a later line', latin1('a\nb\0'), 'a.sql:2: this is not a text file'],
+    ['a surrogate', latin1('\xed\xa0\x80'), 'a.sql:1: the file is not valid UTF-8'],
+    ['half a unit', utf16('a\n', false).subarray(0, 5), 'a.sql:1: the file is not valid UTF-16'],
+    ['half a pair', utf16('\n🗼', true).subarray(0, 6), 'a.sql:2: the file is not valid UTF-16'],
+    ['UTF-16 without a mark', utf16('ab', false).subarray(2), 'a.sql:1: this is not a text file'],
+    ['UTF-32', latin1('\xff\xfe\0\0a\0\0\0'), 'a.sql:1: this is not a text file'],
   ])('%s', (_, bytes, message) => {
     for (const size of [1, 2, 3, bytes.length]) {
-      const decoding = new TextDecoding('a.sql', 'CONFIG_INVALID');
+      const decoding = new TextDecoding('a.sql', { code: 'CONFIG_INVALID' });
       const read = () => {
         for (let at = 0; at < bytes.length; at += size) {
           decoding.push(bytes.subarray(at, at + size));

@@ -1,19 +1,25 @@
 /**
- * Decodes SQL and configuration files: UTF-8, or UTF-16 with a byte-order mark. Anything else is
- * rejected with file name, line and byte, because guessing the encoding could store wrong
- * characters.
+ * Decodes users' files. A byte-order mark decides the encoding, and the default is UTF-8. Invalid
+ * input is rejected with its file name and line, and never replaced.
  */
+import { getBOMEncoding, TextDecoder } from '@exodus/bytes/encoding-browser.js';
 import { type ErrorCode, QuorliteError } from './error.ts';
 
-interface Encoding {
-  readonly name: 'UTF-8' | 'UTF-16';
-  readonly markBytes: number;
-  readonly bigEndian: boolean;
+export interface DecodingOptions {
+  /** The encoding of a file without a byte-order mark. Default: UTF-8. */
+  readonly encoding?: string | undefined;
+  /** Whether values may contain NUL. In the first line, it still means that the file is not text. */
+  readonly allowsNul?: boolean;
+  /** The code and the hint of errors. */
+  readonly code?: ErrorCode;
+  readonly hint?: string;
 }
 
-const NOTHING = new Uint8Array(0);
+type Decoder = InstanceType<typeof TextDecoder>;
+
+const MARK_BYTES_MAX = 3;
 /** Ctrl-Z, the DOS end-of-file marker. `copy a.sql+b.sql` still appends it. */
-const END_OF_FILE = 0x1a;
+const END_OF_FILE = '\x1a';
 
 /**
  * Decodes a whole file, without its byte-order mark and a trailing Ctrl-Z. Lines end in LF or CRLF.
@@ -27,7 +33,7 @@ export function decodeText(
   name: string,
   code: ErrorCode = 'BAD_REQUEST',
 ): string {
-  const text = new TextDecoding(name, code).push(bytes, true);
+  const text = new TextDecoding(name, { code }).push(bytes, true);
   // With CR-only line ends, a line comment would extend to the end of the file.
   return text.includes('\n') ? text : text.replaceAll('\r', '\n');
 }
@@ -35,65 +41,72 @@ export function decodeText(
 /** A streaming decoder. Chunks may be split at any byte. */
 export class TextDecoding {
   readonly #name: string;
-  readonly #code: ErrorCode;
-  #encoding: Encoding | null = null;
-  /** An incomplete byte-order mark or character. */
-  #held: Uint8Array = NOTHING;
-  /** Bytes and line ends before `#held`. */
-  #bytes = 0;
-  #lineEnds = 0;
+  readonly #options: DecodingOptions;
+  /** `lagging` gets each chunk after `main`, so that it can repeat one that fails. */
+  #decoders: { readonly main: Decoder; readonly lagging: Decoder } | null = null;
+  /** The first bytes, while they are too few for a byte-order mark. */
+  #head: number[] = [];
+  /** A Ctrl-Z that may be the last character. */
+  #tail = '';
+  #line = 1;
 
-  constructor(name: string, code: ErrorCode = 'BAD_REQUEST') {
+  constructor(name: string, options: DecodingOptions = {}) {
     this.#name = name;
-    this.#code = code;
+    this.#options = options;
   }
 
   /**
    * Returns the characters that are now complete. Set `last` for the final chunk. Throws for
    * invalid input.
    */
-  push(bytes: Uint8Array, last: boolean = false): string {
-    let piece = join(this.#held, bytes);
-    if (this.#encoding === null) {
-      // Three bytes identify any byte-order mark.
-      if (piece.length < 3 && !last) {
-        this.#held = new Uint8Array(piece);
-        return '';
-      }
-      this.#encoding = encodingOf(piece);
-      this.#bytes = this.#encoding.markBytes;
-      piece = piece.subarray(this.#bytes);
-    }
-    const encoding = this.#encoding;
-    const ordered = encoding.bigEndian ? swapPairs(piece) : piece;
-    const end = last ? piece.length : endOfCharacters(ordered, encoding);
-    // Copy, because a stream may reuse its buffer.
-    this.#held = new Uint8Array(piece.subarray(end));
-    const text = this.#decode(ordered.subarray(0, end), encoding);
-    return last && text.charCodeAt(text.length - 1) === END_OF_FILE ? text.slice(0, -1) : text;
+  push(chunk: Uint8Array, last: boolean = false): string {
+    const bytes = this.#head.length > 0 ? Uint8Array.from([...this.#head, ...chunk]) : chunk;
+    const isShort = this.#decoders === null && bytes.length < MARK_BYTES_MAX && !last;
+    this.#head = isShort ? [...bytes] : [];
+    if (isShort) return '';
+    const text = this.#tail + this.#decode(bytes, last);
+    this.#refuseNul(text);
+    this.#line += countLineEnds(text);
+    this.#tail = text.endsWith(END_OF_FILE) ? END_OF_FILE : '';
+    return text.slice(0, text.length - this.#tail.length);
   }
 
-  #decode(bytes: Uint8Array, encoding: Encoding): string {
-    let text: string;
+  #decode(bytes: Uint8Array, last: boolean): string {
+    this.#decoders ??= { main: this.#decoderFor(bytes), lagging: this.#decoderFor(bytes) };
+    const { main, lagging } = this.#decoders;
     try {
-      text = decoderOf(encoding).decode(bytes);
+      const text = main.decode(bytes, { stream: !last });
+      if (!last) lagging.decode(bytes, { stream: true });
+      return text;
     } catch {
-      throw this.#refusal(bytes, firstWrong(bytes, encoding), `is not ${encoding.name}`);
+      const problem = `the file is not valid ${main.encoding.toUpperCase()}`;
+      throw this.#refusal(validLineEnds(lagging, bytes), problem);
     }
-    if (text.includes('\0')) {
-      const why = 'is zero: the file is binary, or UTF-16 without a byte-order mark';
-      throw this.#refusal(bytes, firstZero(bytes, encoding), why);
-    }
-    this.#bytes += bytes.length;
-    this.#lineEnds += countLineEnds(text);
-    return text;
   }
 
-  #refusal(bytes: Uint8Array, at: number, why: string): QuorliteError {
-    const before = decoderOf(this.#encoding!).decode(bytes.subarray(0, at));
-    const line = this.#lineEnds + countLineEnds(before) + 1;
-    const place = `${this.#name}:${line}: byte ${this.#bytes + at + 1} of the file`;
-    return new QuorliteError(this.#code, `${place} ${why}`, { hint: 'save the file as UTF-8' });
+  #decoderFor(head: Uint8Array): Decoder {
+    const { encoding = 'utf-8', code = 'BAD_REQUEST' } = this.#options;
+    try {
+      return new TextDecoder(getBOMEncoding(head) ?? encoding, { fatal: true });
+    } catch {
+      const problem = `this runtime does not support the encoding ${JSON.stringify(encoding)}`;
+      throw new QuorliteError(code, problem);
+    }
+  }
+
+  #refuseNul(text: string): void {
+    const at = text.indexOf('\0');
+    if (at < 0) return;
+    const isInFirstLine = this.#line === 1 && !/[\r\n]/.test(text.slice(0, at));
+    if (this.#options.allowsNul && !isInFirstLine) return;
+    const problem = 'this is not a text file, or it is UTF-16 without a byte-order mark';
+    throw this.#refusal(countLineEnds(text, 0, at), problem);
+  }
+
+  /** `lineEnds` counts those of the current chunk that precede the problem. */
+  #refusal(lineEnds: number, problem: string): QuorliteError {
+    const { code = 'BAD_REQUEST', hint = 'save the file as UTF-8' } = this.#options;
+    return new QuorliteError(code, `${this.#name}:${this.#line + lineEnds}: ${problem}`, { hint });
   }
 }
 
@@ -105,83 +118,14 @@ export function countLineEnds(text: string, from: number = 0, to: number = text.
   return count;
 }
 
-function encodingOf([first, second, third]: Uint8Array): Encoding {
-  if (first === 0xff && second === 0xfe) return { name: 'UTF-16', markBytes: 2, bigEndian: false };
-  if (first === 0xfe && second === 0xff) return { name: 'UTF-16', markBytes: 2, bigEndian: true };
-  const marked = first === 0xef && second === 0xbb && third === 0xbf;
-  return { name: 'UTF-8', markBytes: marked ? 3 : 0, bigEndian: false };
-}
-
-/** The byte-order mark was already removed, so another one is content. */
-function decoderOf({ name }: Encoding): TextDecoder {
-  const label = name === 'UTF-8' ? 'utf-8' : 'utf-16le';
-  return new TextDecoder(label, { fatal: true, ignoreBOM: true });
-}
-
-/** The end of the last complete character, excluding a trailing Ctrl-Z. */
-function endOfCharacters(bytes: Uint8Array, encoding: Encoding): number {
-  const { length } = bytes;
-  if (encoding.name === 'UTF-16') {
-    const end = length - (length % 2);
-    const isEnd = bytes[end - 2] === END_OF_FILE && bytes[end - 1] === 0;
-    return end > 0 && (isEnd || isHighSurrogate(bytes, end - 2)) ? end - 2 : end;
+/** Counts the line ends before the first invalid byte, whose position a decoder does not report. */
+function validLineEnds(decoder: Decoder, bytes: Uint8Array): number {
+  let count = 0;
+  try {
+    for (const byte of bytes)
+      count += countLineEnds(decoder.decode(Uint8Array.of(byte), { stream: true }));
+  } catch {
+    // This is the invalid byte.
   }
-  if (bytes[length - 1] === END_OF_FILE) return length - 1;
-  for (let back = 1; back <= 3 && back <= length; back++) {
-    const isFirst = (bytes[length - back]! & 0xc0) !== 0x80;
-    if (isFirst)
-      return characterBytes(bytes, length - back, encoding) > back ? length - back : length;
-  }
-  return length;
-}
-
-/** The expected length of the character at `at`; 1 for an invalid lead byte. */
-function characterBytes(bytes: Uint8Array, at: number, encoding: Encoding): number {
-  if (encoding.name === 'UTF-16') return isHighSurrogate(bytes, at) ? 4 : 2;
-  const first = bytes[at]!;
-  if (first < 0xc2 || first > 0xf4) return 1;
-  return first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
-}
-
-function isHighSurrogate(bytes: Uint8Array, at: number): boolean {
-  return (bytes[at + 1]! & 0xfc) === 0xd8;
-}
-
-/** Offset of the first invalid character. */
-function firstWrong(bytes: Uint8Array, encoding: Encoding): number {
-  const decoder = decoderOf(encoding);
-  for (let at = 0; at < bytes.length; ) {
-    const end = at + characterBytes(bytes, at, encoding);
-    try {
-      if (end > at + 1 || bytes[at]! >= 0x80) decoder.decode(bytes.subarray(at, end));
-    } catch {
-      return at;
-    }
-    at = end;
-  }
-  return bytes.length;
-}
-
-function firstZero(bytes: Uint8Array, { name }: Encoding): number {
-  if (name === 'UTF-8') return bytes.indexOf(0);
-  let at = 0;
-  while (bytes[at] !== 0 || bytes[at + 1] !== 0) at += 2;
-  return at;
-}
-
-function swapPairs(bytes: Uint8Array): Uint8Array {
-  const swapped = new Uint8Array(bytes);
-  for (let i = 0; i + 1 < bytes.length; i += 2) {
-    swapped[i] = bytes[i + 1]!;
-    swapped[i + 1] = bytes[i]!;
-  }
-  return swapped;
-}
-
-function join(first: Uint8Array, second: Uint8Array): Uint8Array {
-  if (first.length === 0) return second;
-  const both = new Uint8Array(first.length + second.length);
-  both.set(first);
-  both.set(second, first.length);
-  return both;
+  return count;
 }

@@ -3,10 +3,10 @@
  * cluster supports pipelining, a statement does not wait for the response to the previous one. A commit always waits.
  */
 
+import { bytesToHex } from '@noble/hashes/utils.js';
 import type { NodeService } from '../../node/contract.ts';
 import { deadlineOf } from '../../util/deadline.ts';
 import { amendError, QuorliteError } from '../../util/error.ts';
-import { hexOf } from '../../util/hex.ts';
 import { decodePipelining } from '../../wire/control-results.ts';
 import { explainLockRefusal, type HeldLock } from '../../wire/held-lock.ts';
 import { COMMIT_CODE, FLAG_DISTINCT, FLAG_SLOW, STEP_CODE } from '../../wire/operation.ts';
@@ -329,7 +329,7 @@ export function handleOver(service: Pick<NodeService, 'write'>): TransactionHand
   const handle = new TransactionHandle(
     (operation, limits, done, code) =>
       service.write({ operation, code, ...deadlineOf(limits) }, done),
-    hexOf(fillRandom(new Uint8Array(12))),
+    bytesToHex(fillRandom(new Uint8Array(12))),
   );
   handle.isSticky = true;
   return handle;

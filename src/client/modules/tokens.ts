@@ -1,6 +1,6 @@
 /** The client of `db.tokens`. */
 
-import { hexOf } from '../../util/hex.ts';
+import { bytesToHex } from '@noble/hashes/utils.js';
 import type { Grant } from '../../wire/access/grant.ts';
 import { tokenId } from '../../wire/access/token-format.ts';
 import { keysOfRandomToken } from '../../wire/access/token-proof.ts';
@@ -69,7 +69,7 @@ export function createTokens(
       const { ttlMs = null, ...grant } = { ...what };
       const random = new Uint8Array(RANDOM_BYTES);
       fill(random);
-      const token = `qlt_${hexOf(random)}`;
+      const token = `qlt_${bytesToHex(random)}`;
       const { storedKey, serverKey } = keysOfRandomToken(token);
       const verifier = Uint8Array.of(...storedKey, ...serverKey);
       const params = [name, tokenId(token)!, verifier, JSON.stringify(grant), ttlMs];

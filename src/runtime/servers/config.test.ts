@@ -29,7 +29,7 @@ describe('secrets from files', () => {
 
   test('a legacy code page is rejected without revealing the secret', () => {
     const bytes = Buffer.from(SECRET, 'latin1');
-    expect(() => read(bytes)).toThrow(/secretRaft is file:.*byte 5 of the file is not UTF-8/);
+    expect(() => read(bytes)).toThrow(/secretRaft is file:.*:1: the file is not valid UTF-8/);
     expect(() => read(bytes)).not.toThrow(/Knoten/);
   });
 

@@ -2,7 +2,9 @@
  * Resolves a node's configuration on servers: secrets from `file:` and `env:`, the default page
  * cache size, and the data directory.
  */
+
 import { isUtf8 } from 'node:buffer';
+import { getBOMEncoding } from '@exodus/bytes/encoding-browser.js';
 import { DEFAULT_LISTEN } from '../../config/address.ts';
 import { resolveBackup } from '../../config/backup.ts';
 import { configError, type Origins } from '../../config/config-error.ts';
@@ -122,8 +124,7 @@ function readSecretFile(path: string, refusal: (problem: string) => Error): stri
 
 /** A file of random bytes is a valid secret, since every node decodes it to the same string. */
 function isBinary(bytes: Uint8Array): boolean {
-  const marked =
-    (bytes[0] === 0xff && bytes[1] === 0xfe) || (bytes[0] === 0xfe && bytes[1] === 0xff);
+  const marked = getBOMEncoding(bytes)?.startsWith('utf-16');
   return !marked && !isUtf8(bytes) && bytes.some((byte) => byte < 9 || (byte > 13 && byte < 32));
 }
 

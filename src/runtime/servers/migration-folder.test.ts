@@ -89,8 +89,12 @@ describe('invalid input is rejected with its path', () => {
     ['1_a.sql.txt', 'SELECT 1', '1_a.sql.txt does not end with .sql'],
     ['1_a.txt', 'SELECT 1', '1_a.txt does not end with .sql'],
     ['1_a.SQL~', 'SELECT 1', '1_a.SQL~ does not end with .sql'],
-    ['1_a.sql', Buffer.from("\nSELECT 'M\xfcnchen'", 'latin1'), '1_a.sql:2: byte 11 of the file'],
-    ['1_a.sql', utf16('SELECT 1').subarray(2), '1_a.sql:1: byte 2 of the file is zero'],
+    [
+      '1_a.sql',
+      Buffer.from("\nSELECT 'M\xfcnchen'", 'latin1'),
+      '1_a.sql:2: the file is not valid UTF-8',
+    ],
+    ['1_a.sql', utf16('SELECT 1').subarray(2), '1_a.sql:1: this is not a text file'],
   ])('%s', async (file, text, message) => {
     save(file, text);
     await expect(db.migrate(folder)).rejects.toMatchObject({

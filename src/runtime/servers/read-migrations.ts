@@ -1,6 +1,8 @@
 /** Reads and validates the migration files of a directory. */
+
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { getBOMEncoding } from '@exodus/bytes/encoding-browser.js';
 import { decodeText } from '../../util/decode-text.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import type { Migration } from '../../wire/operation.ts';
@@ -67,6 +69,6 @@ export async function readMigrations(folder: string): Promise<MigrationFile[]> {
 
 /** The SQL that is sent and hashed. It includes a UTF-8 byte-order mark. */
 function sqlOf(bytes: Uint8Array, path: string): string {
-  const marked = bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf;
+  const marked = getBOMEncoding(bytes) === 'utf-8';
   return `${marked ? '\ufeff' : ''}${decodeText(bytes, path)}`;
 }

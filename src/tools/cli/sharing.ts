@@ -13,6 +13,7 @@ import {
 import type { UserPreview } from '../../features/devices/sharing/node/contract.ts';
 import type { SharingDefinition } from '../../features/devices/sharing/wire/definition.ts';
 import { oneLine } from '../../util/control-characters.ts';
+import { decodeText } from '../../util/decode-text.ts';
 import { isObject } from '../../wire/json/shape.ts';
 import { readJsonValue } from '../../wire/json/values.ts';
 import type { Problem } from '../../wire/problem.ts';
@@ -183,8 +184,7 @@ async function apply(invocation: Invocation): Promise<void> {
 async function readDefinition(file: string): Promise<SharingDefinition> {
   let found: unknown;
   try {
-    // The decoder drops a byte order mark.
-    if (/\.json$/i.test(file)) found = JSON.parse(new TextDecoder().decode(await readFile(file)));
+    if (/\.json$/i.test(file)) found = JSON.parse(decodeText(await readFile(file), file));
     else {
       const module = await import(pathToFileURL(file).href);
       found = module.sharing ?? module.default;

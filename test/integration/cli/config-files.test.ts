@@ -58,7 +58,7 @@ describe('the TOML file', () => {
     expect({ code, stdout }).toEqual({ code: 2, stdout: '' });
     expect(JSON.parse(stderr).error).toMatchObject({
       code: 'CONFIG_INVALID',
-      message: `${join(folder, 'my node.toml')}:2: byte 12 of the file is not UTF-8`,
+      message: `${join(folder, 'my node.toml')}:2: the file is not valid UTF-8`,
       hint: 'save the file as UTF-8',
     });
   });

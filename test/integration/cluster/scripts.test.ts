@@ -145,13 +145,13 @@ describe('encodings', () => {
       const { code, stdout, stderr } = await sqlHere(args);
       expect({ code, stdout }).toEqual({ code: 1, stdout: '' });
       expect(stderr).toMatch(
-        /^error BAD_REQUEST: .*legacy\.sql:20003: byte 200093 of the file is not UTF-8\n/,
+        /^error BAD_REQUEST: .*legacy\.sql:20003: the file is not valid UTF-8\n/,
       );
       expect(stderr).toMatch(/save the file as UTF-8/);
     }
     expect(await node.client.query("SELECT 1 FROM sqlite_schema WHERE name = 'half'")).toEqual([]);
     expect((await sql([], { input: latin })).stderr).toMatch(
-      /standard input:2: byte 70 of the file/,
+      /standard input:2: the file is not valid UTF-8/,
     );
   });
 });

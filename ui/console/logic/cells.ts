@@ -102,7 +102,8 @@ export function previewOf({ kind, text, longBytes }: Cell, declared?: string): s
   if (kind === 'null' || kind === 'default') return kind.toUpperCase();
   if (kind === 'blob') {
     const hex = text.replace(/\s/g, '');
-    const vector = isVectorType(declared) && !longBytes && vectorPreview(declared, bytesOf(hex));
+    const isVector = isVectorType(declared) && !longBytes && validationError({ kind, text }) === '';
+    const vector = isVector && vectorPreview(declared, bytesOf(hex));
     if (vector) return vector;
     const more = hex.length > 2 * BLOB_PREVIEW ? '…' : '';
     return `x'${hex.slice(0, 2 * BLOB_PREVIEW)}${more}' ${sizeText(longBytes ?? hex.length >> 1)}`;

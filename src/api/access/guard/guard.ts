@@ -4,6 +4,7 @@
  */
 
 import { sha256 } from '@noble/hashes/sha2.js';
+import { bytesToHex } from '@noble/hashes/utils.js';
 import type { Callback } from '../../../node/contract.ts';
 import { reportedName } from '../../../node/in-database.ts';
 import { ADMIN, Claim, type SharedPool } from '../../../node/pools.ts';
@@ -11,7 +12,6 @@ import { tokenEnded } from '../../../state-machine/modules/tokens.ts';
 import { reword } from '../../../state-machine/replay/rewording.ts';
 import type { Deadline } from '../../../util/deadline.ts';
 import { asQuorliteError, type Outcome, QuorliteError } from '../../../util/error.ts';
-import { hexOf } from '../../../util/hex.ts';
 import type { ShareKey } from '../../../util/shares.ts';
 import {
   type Grant,
@@ -166,7 +166,7 @@ export class Guard {
   /** The `subject` of its idempotency keys. It is a hash, so that the log does not name the user. */
   get keySubject(): string | undefined {
     if (this.holder.kind !== 'jwt') return undefined;
-    return hexOf(sha256(new TextEncoder().encode(this.holder.name)).subarray(0, 16));
+    return bytesToHex(sha256(new TextEncoder().encode(this.holder.name)).subarray(0, 16));
   }
 
   get isBounded(): boolean {

@@ -10,6 +10,7 @@
  * whether or not the response was lost. No write is therefore shown twice, or disappears in between.
  */
 
+import { bytesToHex } from '@noble/hashes/utils.js';
 import { randomFraction } from '../../../client/remote/runtime.ts';
 import { explain } from '../../../node/reports/explain.ts';
 import { Watchers } from '../../../node/watchers.ts';
@@ -25,7 +26,6 @@ import type { StateMachine } from '../../../state-machine/contract.ts';
 import { arrival } from '../../../state-machine/history/arrival.ts';
 import { type Deadline, deadlineOf } from '../../../util/deadline.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../../../util/error.ts';
-import { hexOf } from '../../../util/hex.ts';
 import { releaseOf } from '../../../wire/feature-level.ts';
 import { Op } from '../../../wire/operation.ts';
 import { parseOrigin } from '../../../wire/position.ts';
@@ -376,7 +376,7 @@ export class Device implements ObserverFollower {
       const { machine } = this.#observer;
       // With a clock that is far behind, the cluster would forget the epoch early. A horizon can outlast a corrected date.
       const start = Math.max(now, machine.wall, startOfEpoch(this.#horizon) + 1);
-      const id = epochPrefix(start) + hexOf(random);
+      const id = epochPrefix(start) + bytesToHex(random);
       this.#epoch = { id, startedAt: now, sequence: 0 };
     }
     return { epoch: this.#epoch.id, sequence: ++this.#epoch.sequence };

@@ -1,8 +1,8 @@
 /** Detects the format of an input before it is parsed, and names the formats that cannot be imported. */
 
+import { getBOMEncoding, legacyHookDecode } from '@exodus/bytes/encoding-browser.js';
 import type { ImportFile, ImportFormat, ImportOptions } from '../../../client/import-contract.ts';
 import { badRequest, type QuorliteError } from '../../../util/error.ts';
-import { markedEncodingOf } from './csv/encoding.ts';
 import { misplacedOption } from './options.ts';
 import { piecesOf } from './source.ts';
 import { classifyStatement } from './sql/statements.ts';
@@ -74,7 +74,7 @@ export async function formatOf(file: ImportFile, options: ImportOptions): Promis
   if (options.format !== undefined) return options.format;
   if (signature.startsWith(MAGIC)) return 'sqlite';
 
-  const head = new TextDecoder(markedEncodingOf(bytes)).decode(bytes).trimStart();
+  const head = legacyHookDecode(bytes).trimStart();
   refuseForeign(file, head, [[/^<(?:\?xml|!doctype|html|table)\b/i, 'XML or HTML', CONVERT]]);
   const format = textFormatOf(file.name, head, options);
   if (format === 'sql') await refuseForeignDump(file, head);
@@ -113,7 +113,7 @@ async function refuseForeignDump(file: ImportFile, head: string): Promise<void> 
   // mysqldump --compact writes no header. Its strings would load without an error, but with the wrong content.
   if (first.verb === 'begin' || !/^INSERT INTO `[^`\n]+` (?:\(`.*`\) )?VALUES\s?\(/m.test(code))
     return;
-  const decoder = new TextDecoder(markedEncodingOf(await file.read(0, 3)));
+  const decoder = new TextDecoder(getBOMEncoding(await file.read(0, 3)) ?? 'utf-8');
   let last = '';
   for await (const piece of piecesOf(file)) {
     const text = last + decoder.decode(piece, { stream: true });

@@ -1,7 +1,7 @@
 /** `quorlite d1`: the steps of a move between Cloudflare D1 and Quorlite. */
 import { readFolder } from '../../../features/compat/adapters/d1/migrator.ts';
-import { readText } from '../../../runtime/local-files.ts';
 import { scriptOfFile } from '../../../runtime/migrators/wrangler.ts';
+import { readTextFile } from '../../../runtime/servers/text-file.ts';
 import { deadlineOf } from '../../../util/deadline.ts';
 import { type Definition, ExitCode, type Invocation } from '../command.ts';
 import { DATABASE_FLAGS, databaseTargetOf, URL_DETAILS, withClient } from '../connection.ts';
@@ -107,7 +107,7 @@ async function runCompare(invocation: Invocation): Promise<number> {
 
 async function execute(invocation: Invocation): Promise<void> {
   const { positionals, output } = invocation;
-  const script = scriptOfFile(readText(argument(invocation, 0, 'FILE')), 'd1');
+  const script = scriptOfFile(readTextFile(argument(invocation, 0, 'FILE'), 'BAD_REQUEST'), 'd1');
   const target = databaseTargetOf(invocation, positionals.slice(1));
   const { results } = await withClient(target, (client) =>
     client.batch(script, deadlineOf(target)),

@@ -36,7 +36,7 @@ export const OFFLINE: readonly Mutant[] = [
   {
     name: 'all runs of a device share an epoch',
     file: 'src/features/devices/offline/device.ts',
-    find: 'const id = epochPrefix(start) + hexOf(random);',
+    find: 'const id = epochPrefix(start) + bytesToHex(random);',
     put: "const id = this.#observer.boot.split('.')[0].padStart(32, 'f');",
     runs: DEVICES,
   },

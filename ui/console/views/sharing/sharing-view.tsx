@@ -9,6 +9,7 @@ import {
   describeOwner,
 } from '../../../../src/features/devices/sharing/describe.ts';
 import type { SharingDefinition } from '../../../../src/features/devices/sharing/wire/definition.ts';
+import { decodeText } from '../../../../src/util/decode-text.ts';
 import { Dialog } from '../../../kit/dialog.tsx';
 import { send } from '../../state/session.ts';
 import { useJson } from '../../state/watch.ts';
@@ -134,7 +135,8 @@ function ApplyDialog(props: {
   const { value, problem, isBusy, start } = useRequest<{ version: number; changed: boolean }>();
   function apply(): void {
     void start(async () => {
-      const definition = parseJson(await file.text(), 'the file');
+      const text = decodeText(new Uint8Array(await file.arrayBuffer()), file.name);
+      const definition = parseJson(text, 'the file');
       return send('v1/sharing', { definition }, { method: 'PUT' });
     }).then(done);
   }

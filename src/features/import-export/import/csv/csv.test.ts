@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import type { ImportOptions, ImportPreview } from '../../../../client/import-contract.ts';
 import { quotedField } from '../../../../util/csv.ts';
 import { type Field, type Row, textOf } from '../table/grid.ts';
@@ -92,6 +92,51 @@ test.each<[string, Input, ImportOptions?]>([
   });
 });
 
+/** A table whose last row is `bytes`, after `plainRows` ASCII rows. */
+function endingWith(bytes: string, plainRows: number): Buffer {
+  return Buffer.from(`name\n${`${'plain '.repeat(100)}\n`.repeat(plainRows)}${bytes}\n`, 'latin1');
+}
+
+// With 120 rows, the first byte above 127 is in the second chunk.
+describe.each([0, 120])('encodings after %i ASCII rows', (plainRows) => {
+  test.each([
+    ['\xe9', 'é'],
+    ['in \x80', 'in €'],
+    ['\x93it\x92s\x94 \x96 ok\x85', '“it’s” – ok…'],
+    ['\x8akoda', 'Škoda'],
+    ['\xbfQu\xe9?', '¿Qué?'],
+    ['S\xe3o Tom\xe9', 'São Tomé'],
+  ])('Windows-1252 %j is read as %s, with a note', async (bytes, text) => {
+    const { rows, notes } = await read(endingWith(bytes, plainRows));
+    expect(rows.at(-1)).toEqual([text]);
+    expect(notes).toEqual([expect.stringContaining('Windows-1252')]);
+  });
+
+  test.each([
+    ['windows-1251', '\xcc\xee\xf1\xea\xe2\xe0', 'Москва'],
+    ['windows-1253', '\xc1\xe8\xde\xed\xe1', 'Αθήνα'],
+    ['windows-1250', 'Wroc\xb3aw', 'Wrocław'],
+    ['macintosh', 'M\x9fller', 'Müller'],
+    ['shift_jis', '\x93\x8c\x8b\x9e', '東京'],
+    ['gbk', '\xb1\xb1\xbe\xa9', '北京'],
+  ])('%s is refused until the option names it', async (encoding, bytes, text) => {
+    const file = endingWith(bytes, plainRows);
+    await expect(read(file)).rejects.toThrow(`:${plainRows + 2}: the file is not valid UTF-8`);
+    expect((await read(file, { encoding })).rows.at(-1)).toEqual([text]);
+  });
+
+  test.each([
+    ['UTF-8 mixed with Windows-1252', 'Zo\xc3\xab\nZo\xeb'],
+    ['truncated UTF-8', 'Zo\xc3\xab\n\xe6\x9d'],
+  ])('%s is refused', async (_name, bytes) => {
+    await expect(read(endingWith(bytes, plainRows))).rejects.toThrow(`:${plainRows + 3}: `);
+  });
+
+  test('a value may contain NUL', async () => {
+    expect((await read(endingWith('a\0b', plainRows))).rows.at(-1)).toEqual(['a\0b']);
+  });
+});
+
 test.each([
   '007',
   '+49',
@@ -144,6 +189,7 @@ test.each<[Input, RegExp, ImportOptions?]>([
   [Buffer.from('a\nb\nZoë\n', 'latin1'), /:3: .*`encoding`/, { encoding: 'utf-8' }],
   [Buffer.from('a,b\n', 'utf16le'), /not a text file/],
   [PLAIN, /:2: .*not a valid INTEGER/, { types: { price: 'INTEGER' } }],
+  [PLAIN, /not support the encoding "utf-9"/, { encoding: 'utf-9' }],
   [PLAIN, /not one of/, { types: { id: 'TEXT); DROP' } }],
   [PLAIN, /no column "prize"/, { types: 'prize=REAL' }],
 ])(

@@ -1,10 +1,10 @@
 /** Streams the XML files of a zip archive, within limits that stop zip bombs. */
+import { getBOMEncoding } from '@exodus/bytes/encoding-browser.js';
 import { type FileEntry, Reader, ZipReader } from '@zip.js/zip.js/lib/zip-core-custom.js';
 import { SaxesParser } from 'saxes';
 import type { ImportFile } from '../../../../client/import-contract.ts';
 import { lacksWorkerFlag } from '../../../../util/byte-stream.ts';
 import { badRequest, QuorliteError } from '../../../../util/error.ts';
-import { markedEncodingOf } from '../csv/encoding.ts';
 
 const MIB = 1024 * 1024;
 const ENTRIES_MAX = 10_000;
@@ -211,7 +211,7 @@ function percentDecoded(path: string): string {
 /** A part is UTF-8 or UTF-16. Without a byte-order mark, its first character is ASCII. */
 function encodingOf(start: Uint8Array): string {
   if (start[0] === 0) return 'utf-16be';
-  return start[1] === 0 ? 'utf-16le' : (markedEncodingOf(start) ?? 'utf-8');
+  return start[1] === 0 ? 'utf-16le' : (getBOMEncoding(start) ?? 'utf-8');
 }
 
 function localName(name: string): string {
