@@ -96,7 +96,7 @@ describe('Base64 in $blob', () => {
         const text = Buffer.from(bytes).toString('base64');
         expect(jsonOf(bytes)).toBe(`{"$blob":"${text}"}`);
         for (const $blob of [text, text.replace(/=+$/, '')])
-          expect(readJsonValue({ $blob }, [])).toStrictEqual(bytes);
+          expect(readJsonValue({ $blob }, [], false)).toStrictEqual(bytes);
       }),
     );
   });
@@ -104,7 +104,7 @@ describe('Base64 in $blob', () => {
   test.each(['A', 'AQ=', 'AR==', 'AQ==AQ==', 'AQ I=', 'AQI=\n', '-_-_', '====', 'AQ\u0149=', 1234])(
     '%j is refused',
     ($blob) => {
-      expect(() => readJsonValue({ $blob }, [])).toThrow('must have a Base64 string');
+      expect(() => readJsonValue({ $blob }, [], false)).toThrow('must have a Base64 string');
     },
   );
 });

@@ -72,7 +72,7 @@ const base64: Target = {
   refusals: ['BAD_REQUEST'],
   open: () => (trial) => {
     const text = trial.text(toBase64(any.bytes(trial.random)), ['=', '==', 'A', 'AAAA']);
-    const bytes = readJsonValue({ $blob: text }, []) as Uint8Array;
+    const bytes = readJsonValue({ $blob: text }, [], false) as Uint8Array;
     const canonical = Buffer.from(bytes).toString('base64');
     return assert([canonical, canonical.replaceAll('=', '')].includes(text));
   },
