@@ -14,10 +14,9 @@ import { groupKey } from './sharing.ts';
 const KINDS = ['single node', 'observer', 'offline device', 'shared device'] as const;
 type Kind = (typeof KINDS)[number];
 
-/** The last release whose nodes do not check the owner of their storage. */
-const RELEASE_0_6 = '8a7f93b5';
-/** Release 0.6 cannot open a database with a higher level. */
-const LEVEL_OF_0_6 = 'featureLevel: 6';
+const RELEASE_0_7 = '7ba2ab57';
+/** Release 0.7 cannot open a database with a higher level. */
+const LEVEL_OF_0_7 = 'featureLevel: 7';
 const SLOW = { timeout: 240_000 };
 const POLL = { timeout: 60_000 };
 const GROUP = groupKey('ada');
@@ -28,8 +27,8 @@ const STOPPED = 'node.stopped.then(({ code }) => code)';
 const FENCINGS = [
   { name: 'a node that has lost its lock' },
   { name: 'a node, also if the next one cannot store its token', isDiskFull: true },
-  { name: 'a node of release 0.6', first: '/old' },
-  { name: 'a node when one of release 0.6 has taken over', second: '/old' },
+  { name: 'a node of release 0.7', first: '/old' },
+  { name: 'a node when one of release 0.7 has taken over', second: '/old' },
 ];
 
 const REFUSE_TOKEN = `void (IDBObjectStore.prototype.put = new Proxy(IDBObjectStore.prototype.put, {
@@ -134,8 +133,8 @@ interface App {
 }
 
 async function openApp(site: Site, kind: Kind, inWorker: boolean, usualBuild = ''): Promise<App> {
-  // An observer of release 0.6 cannot follow a higher level. A shared device can.
-  const level = usualBuild && kind !== 'shared device' ? { featureLevel: 6 } : {};
+  // An observer of release 0.7 cannot follow a higher level. A shared device can.
+  const level = usualBuild && kind !== 'shared device' ? { featureLevel: 7 } : {};
   const remote =
     kind === 'single node' ? null : await startSharingServer({ origins: [site.url], ...level });
   const isDevice = kind.endsWith('device');
@@ -176,7 +175,7 @@ async function openApp(site: Site, kind: Kind, inWorker: boolean, usualBuild = '
   }
 
   async function start(tab: SiteTab, options = '', build = usualBuild): Promise<void> {
-    // Earlier releases accept `user` only on a shared device.
+    // Release 0.7 accepts `user` only on a shared device.
     const user = isDevice && !build ? "user: 'ada'," : '';
     await tab.evaluate(`globalThis.node ? 0 : import('${build}/quorlite.js').then(async (Q) => {
       globalThis.Q = Q;
@@ -644,10 +643,10 @@ export function describeNavigation(
         await loser.evaluate(
           "void Object.defineProperty(navigator, 'locks', { value: undefined })",
         );
-        await app.start(loser, LEVEL_OF_0_6);
+        await app.start(loser, LEVEL_OF_0_7);
         await add(loser, '1');
         if (isDiskFull) await winner.evaluate(REFUSE_TOKEN);
-        await (await openApp(site, 'single node', false, second)).start(winner, LEVEL_OF_0_6);
+        await (await openApp(site, 'single node', false, second)).start(winner, LEVEL_OF_0_7);
         await add(winner, '2');
         expect(await loser.evaluate("add('lost', { timeoutMs: 1500 })")).not.toBe('ok');
         expect(await loser.evaluate(STOPPED)).toBe('STORAGE_FAILED');
@@ -656,7 +655,7 @@ export function describeNavigation(
       });
     }
 
-    define('a restored page of release 0.6 cannot write over the next page', async () => {
+    define('a restored page of release 0.7 cannot write over the next page', async () => {
       const site = await openSiteWithOldBuild();
       const app = await openApp(site, 'single node', false);
       const tab = await site.openTab();
@@ -670,13 +669,13 @@ export function describeNavigation(
       await app.expectStored(tab, ['1', '2']);
     });
 
-    define('tabs of release 0.6 and of this one take the node over from each other', async () => {
+    define('tabs of release 0.7 and of this one take the node over from each other', async () => {
       const site = await openSiteWithOldBuild();
       const [old, current] = [
         await openApp(site, 'single node', true, '/old'),
         await openApp(site, 'single node', true),
       ];
-      const storage = `storage: Q.indexedDb(), ${LEVEL_OF_0_6}`;
+      const storage = `storage: Q.indexedDb(), ${LEVEL_OF_0_7}`;
       const [first, second, third] = [
         await site.openTab(),
         await site.openTab(),
@@ -698,7 +697,7 @@ export function describeNavigation(
     });
 
     for (const kind of ['offline device', 'shared device'] as const) {
-      define(`${kind}: a tab writes through the node in a tab of release 0.6`, async () => {
+      define(`${kind}: a tab writes through the node in a tab of release 0.7`, async () => {
         const site = await openSiteWithOldBuild();
         const app = await openApp(site, kind, true, '/old');
         const [host, guest] = [await site.openTab(), await site.openTab()];
@@ -728,6 +727,6 @@ export function describeNavigation(
 
 function buildOldRelease(): string {
   const folder = mkdtempSync(join(tmpdir(), 'quorlite-release-'));
-  bundleReleaseForBrowsers(RELEASE_0_6, folder);
+  bundleReleaseForBrowsers(RELEASE_0_7, folder);
   return folder;
 }

@@ -41,8 +41,8 @@ export async function withDevice(
   return { ...parts, device, db: device.node.client, sync: device.node.sync };
 }
 
-export async function offlineWith(schema: string, level = 4) {
-  const parts = await withDevice({ ...ANY_SIZE, featureLevel: { 1: level, 2: level, 3: level } });
+export async function offlineWith(schema: string) {
+  const parts = await withDevice(ANY_SIZE);
   const { device } = parts;
   await device.node.online.batch(schema);
   await device.disconnect();

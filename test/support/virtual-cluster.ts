@@ -14,7 +14,11 @@ import type { PartOptions } from '../../src/node/part-options.ts';
 import type { OpenApplyThread } from '../../src/node/replica/apply-thread.ts';
 import { writeOf } from '../../src/node/writes/encode-command.ts';
 import type { SyncMode } from '../../src/storage/contract.ts';
-import { openVirtualNode, urlOf } from '../../src/tools/simulator/cluster/virtual-node.ts';
+import {
+  openVirtualNode,
+  openVirtualStorage,
+  urlOf,
+} from '../../src/tools/simulator/cluster/virtual-node.ts';
 import type { VirtualProcess } from '../../src/tools/simulator/virtual/process.ts';
 import {
   createVirtualWorld,
@@ -28,6 +32,7 @@ import type { Operation } from '../../src/wire/operation.ts';
 import type { CommandOutcome } from '../../src/wire/result.ts';
 import type { Engine } from '../../wasm/engine.ts';
 import { engineUnderTest } from './engine.ts';
+import { type OldLog, storeOldLog } from './old-log.ts';
 
 export { urlOf };
 
@@ -64,6 +69,8 @@ export interface VirtualClusterOptions {
   readonly expectExisting?: { readonly [node: number]: boolean };
   /** Maximum feature level by node, as of each start. */
   readonly featureLevel?: { readonly [node: number]: number };
+  /** The log that all members have stored before their first start. */
+  readonly oldLog?: OldLog;
   /** URLs that nodes advertise instead of their own, as of each start. */
   readonly advertised?: { readonly [node: number]: string };
   /** The options `engine` and `extraEngines` by node, as of each start. */
@@ -90,6 +97,8 @@ export interface VirtualMember {
 }
 
 const MEMORY_SEGMENT_BYTES = 256 * 1024;
+/** Enough for the first start of a process to write `oldLog`. */
+const OLD_LOG_MS = 500;
 
 export class VirtualCluster {
   readonly world: VirtualWorld;
@@ -102,7 +111,15 @@ export class VirtualCluster {
     this.#size = options.size ?? 3;
     this.world = createVirtualWorld(seed, options.world);
     const started = options.started ?? Array.from({ length: this.#size }, (_, i) => i + 1);
-    for (const id of started) this.start(id);
+    const { oldLog } = options;
+    for (const id of started)
+      this.start(id, oldLog && ((runtime) => this.#storeOldLog(id, runtime, oldLog)));
+    if (oldLog === undefined) return;
+    this.world.run(OLD_LOG_MS);
+    for (const { process } of this.members) {
+      process.kill();
+      process.restart();
+    }
   }
 
   /** Starts a node for the first time. `prepare` runs in its place until the process is restarted. */
@@ -116,6 +133,20 @@ export class VirtualCluster {
       this.#options.opened?.(id, member.service, runtime);
     });
     return member;
+  }
+
+  #storeOldLog(id: number, runtime: VirtualProcess, old: OldLog): void {
+    const sync = { mode: 'durable' } as const;
+    const storage = openVirtualStorage(runtime, { sync, segmentBytes: MEMORY_SEGMENT_BYTES });
+    const members = Array.from({ length: this.#size }, (_, i) => ({
+      replica: i + 1,
+      node: i + 1,
+      url: urlOf(i + 1),
+    }));
+    const wall = runtime.platform.clock.wallMs();
+    storeOldLog(storage, id, members, { wall, ...old }, (error) => {
+      if (error) throw error;
+    });
   }
 
   #open(id: number, runtime: VirtualProcess): NodeService {

@@ -1,6 +1,9 @@
 /** Indexes that a driver's connection evaluates differently from the nodes stay intact under writes from any client. */
+
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { openTestConnection, TestFile } from '../../../test/support/driver-files.ts';
+import { rowsOf } from '../../../test/support/entries.ts';
+import { replayAtLevel } from '../../../test/support/old-log.ts';
 import { Site } from '../../../test/support/restores.ts';
 import { startNode } from '../../runtime/node/start-node.ts';
 import type { RunningNode } from '../../runtime/servers/running-node.ts';
@@ -28,8 +31,8 @@ function replace(name: string, argumentCount = 1) {
   defineFunction(app.connection.local, signature, (args) => args.join().toLowerCase());
 }
 
-async function start(featureLevel?: number) {
-  node = await startNode({ storage: 'memory', log: 'error', featureLevel });
+async function start() {
+  node = await startNode({ storage: 'memory', log: 'error' });
   await node.client.batch(TABLES);
   app = connect();
   replace('lower');
@@ -44,7 +47,7 @@ async function expectIntact() {
   expect(await app.all('PRAGMA integrity_check')).toEqual([['ok']]);
 }
 
-beforeEach(() => start());
+beforeEach(start);
 afterEach(stop);
 
 test.each([
@@ -349,9 +352,10 @@ describe('an index with LIKE', () => {
   });
 });
 
-test('nodes ignore the marks below feature level 6', async () => {
-  await stop();
-  await start(5);
+test('a log of feature level 5 ignores the marks', async () => {
   await app.exec(INDEX);
-  expect(await node.client.execute(INSERT)).toMatchObject({ rowsAffected: 1 });
+  await expect(node.client.execute(INSERT)).rejects.toMatchObject(REFUSED);
+  const { machine } = replayAtLevel(node.service, 5);
+  expect(rowsOf(machine, 'SELECT v FROM t')).toEqual([['Ä']]);
+  machine.close();
 });

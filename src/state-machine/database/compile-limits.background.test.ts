@@ -12,9 +12,7 @@ import {
 } from '../../../test/support/entries.ts';
 import { doubling, list, MANY_NAMES, manyCtes } from '../../../test/support/large-sql.ts';
 import { Trio } from '../../../test/support/trio.ts';
-import { ByteWriter } from '../../wire/bytes.ts';
-import { type Operation, STEP_CODE } from '../../wire/operation.ts';
-import { writeStep } from '../../wire/transaction-steps.ts';
+import type { Operation } from '../../wire/operation.ts';
 import type { StateMachine } from '../contract.ts';
 import { ThreadRequired } from '../reads/prepare.ts';
 
@@ -47,15 +45,6 @@ describe('a write with too many names', () => {
     machine.close();
   });
 
-  test.each([1, 2])('is kept out of the log at level %i', (level) => {
-    const machine = machineAt(level);
-    const bodies = operations.map(operationBytes);
-    if (level === 2) bodies.push(stepOf(sql));
-    for (const body of bodies)
-      expect(() => machine.validate(body)).toThrow(expect.objectContaining(NOT_ALLOWED));
-    machine.close();
-  });
-
   test('keeps its effect if it is in the log of level 2', () => {
     const machine = machineAt(2);
     expect(run(machine, sql).rowsAffected).toBe(1);
@@ -71,15 +60,6 @@ describe('a write with too many names', () => {
     machine.close();
   });
 });
-
-function stepOf(sql: string): Uint8Array {
-  const statement = new ByteWriter();
-  statement.text(sql);
-  const out = new ByteWriter();
-  const step = { id: 'a', ticket: 0, number: 1, flags: 0, statement: statement.take() };
-  writeStep(out, STEP_CODE, { ...step, action: 'statement' });
-  return out.take();
-}
 
 test.each([
   { level: 2, columns: 500, terms: 100 },

@@ -52,7 +52,6 @@ export type ViewResult =
       readonly digest: number;
       readonly anyIdDigest: number;
       readonly hasWritten: boolean;
-      readonly hasReadClock: boolean;
       /** Whether the statement was a savepoint operation or a PRAGMA. */
       readonly isSetting: boolean;
     }

@@ -25,7 +25,7 @@ import { transactionEnded } from '../../wire/transaction-steps.ts';
 import { LOOP_STEPS } from '../database/budgets.ts';
 import { awaitWriter } from '../database/entry-transaction.ts';
 import { damageError, isCrash, isLimit, publicError } from '../database/errors.ts';
-import { CommandContext, type CommandModules, EntryHost } from '../database/executor.ts';
+import { CommandContext, type CommandModules } from '../database/executor.ts';
 import { longFuel } from '../database/fuel.ts';
 import { flushVirtualTables } from '../database/savepoint.ts';
 import { TableMarks } from '../database/table-marks.ts';
@@ -58,21 +58,7 @@ class NeedsIds {
 /** A view runs only SQL. */
 const NO_MODULES = {} as CommandModules;
 
-class ViewHost extends EntryHost {
-  hasReadClock = false;
-
-  override wallMs(): number {
-    this.hasReadClock = true;
-    return super.wallMs();
-  }
-
-  override idMs(): number {
-    return this.wallMs();
-  }
-}
-
 class ViewContext extends CommandContext {
-  override readonly host: ViewHost = new ViewHost();
   mayWrite = false;
   hasWritten = false;
 
@@ -232,7 +218,6 @@ export class View {
     const { opening, statements, past } = must(this.#open);
     const before = statements.settings;
     context.begin(new ByteReader(statement.bytes));
-    context.host.hasReadClock = false;
     const source = new IdSource(statement, this.#supply);
     context.sequences.source = source;
     let answer: Answer;
@@ -249,13 +234,12 @@ export class View {
       opening.mayWrite !== 'nothing' && rowIdsOf(answer).length > 0
         ? yield* digestOf(withAnyIds(answer), opening.seed, context)
         : digest;
-    const { writer, hasWritten, host } = context;
+    const { writer, hasWritten } = context;
     if (opening.mayWrite === 'rows' && (writer.hasTemp || writer.schemaOrStatisticsChanged()))
       throw WRITES;
     if (opening.mayWrite !== 'nothing') past.push({ ...statement, digest });
     const isSetting = statements.settings !== before;
-    const { hasReadClock } = host;
-    return { type: 'answered', answer, digest, anyIdDigest, hasWritten, hasReadClock, isSetting };
+    return { type: 'answered', answer, digest, anyIdDigest, hasWritten, isSetting };
   }
 
   /**

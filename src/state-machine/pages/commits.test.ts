@@ -203,13 +203,10 @@ describe('a commit is refused', () => {
     ]);
   });
 
-  test('below feature level 5, before it is proposed and when it is applied', () => {
+  test('below feature level 5', () => {
     machine.close();
     machine = filled(Since.pageCommits - 1);
     const operation = partsOf(machine, fileAfter(machine, SMALL))[0]!(0);
-    expect(() => machine.validate(operation)).toThrow(
-      expect.objectContaining({ code: 'NOT_SUPPORTED' }),
-    );
     expectRefusal(operation, 'BAD_REQUEST', /operation 7/);
   });
 });

@@ -12,7 +12,6 @@ interface Plan {
   readonly offline: number;
   readonly nodes: number;
   readonly seed: number;
-  readonly level?: number;
 }
 
 /** The peaks of a period, as sums over all nodes. */
@@ -33,7 +32,7 @@ const plan: Plan = JSON.parse(process.argv[2]!);
 const durationMs = plan.hours * 60 * MINUTE_MS;
 const world = createVirtualWorld(plan.seed);
 const time = new VirtualTime(world);
-const site = new Site(world, plan.nodes, plan.level);
+const site = new Site(world, plan.nodes);
 const visitors = new Visitors(site);
 let completed = 0;
 

@@ -89,7 +89,8 @@ export function testDrizzle(project: Project, version: DrizzleVersion): void {
     });
 
     test('LIMIT counts rows, also if a column named _rowid_ has equal values', async () => {
-      await project.client.execute('ALTER TABLE users ADD COLUMN _rowid_ DEFAULT 0');
+      await project.client.batch(`DROP TABLE users;
+        CREATE TABLE users (id INTEGER PRIMARY KEY, name, admin, born_at, tags, big, photo, _rowid_ DEFAULT 0)`);
       await add(db, 'a', 'b', 'c');
       await db.delete(users).orderBy(users.name).limit(1);
       expect(await names()).toEqual(['b', 'c']);

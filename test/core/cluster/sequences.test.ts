@@ -469,12 +469,6 @@ describe('refusals', () => {
     expect(await tablesOf(db)).toEqual([]);
   });
 
-  test('a cluster below feature level 5', async () => {
-    await expect(withOrders({ featureLevel: { 1: 4 } })).rejects.toThrow(
-      'does not support sequences yet',
-    );
-  });
-
   test('an engine without the hook', async () => {
     const engines = { 1: [await loadSqljsEngine()] };
     await expect(withOrders({ engines })).rejects.toThrow(

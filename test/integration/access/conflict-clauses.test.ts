@@ -393,12 +393,10 @@ test.each([
 });
 
 test.each([
-  [5, 'edit', 'OK'],
-  [6, 'write', 'OK'],
-  [6, 'edit', 'FORBIDDEN'],
-] as const)('at level %d, a new trigger makes a REPLACE with %s %s', async (level, right, code) => {
-  const featureLevel = { 1: level, 2: level, 3: level };
-  const { cluster } = runningCluster('levels', { token: SECRET, featureLevel });
+  ['write', 'OK'],
+  ['edit', 'FORBIDDEN'],
+] as const)('a new trigger makes a REPLACE with %s %s', async (right, code) => {
+  const { cluster } = runningCluster('levels', { token: SECRET });
   const admin = cluster.connect([1, 2, 3], { token: SECRET });
   await admin.execute('CREATE TABLE t (id PRIMARY KEY)');
   const { token } = await admin.tokens.create('member', { rights: [right], tables: ['t'] });
@@ -416,19 +414,17 @@ const RELAYED = `CREATE TRIGGER relay AFTER INSERT ON relay BEGIN SELECT 1; REPL
   CREATE TRIGGER log AFTER INSERT ON t BEGIN INSERT INTO relay VALUES (new.id); END`;
 
 test.each([
-  [6, IS_FINAL, undefined, '', 'FORBIDDEN'],
-  [7, IS_FINAL, ['t'], '', 'OK'],
-  [7, IS_LISTED, undefined, '', 'OK'],
+  [IS_FINAL, ['t'], '', 'OK'],
+  [IS_LISTED, undefined, '', 'OK'],
   // The outcome would reveal the other table.
-  [7, IS_LISTED, ['t'], '', 'FORBIDDEN'],
+  [IS_LISTED, ['t'], '', 'FORBIDDEN'],
   // The trigger's own REPLACE must not fire DELETE triggers.
-  [7, IS_FINAL, undefined, RELAYED, 'FORBIDDEN'],
+  [IS_FINAL, undefined, RELAYED, 'FORBIDDEN'],
 ])(
-  'at level %d, replacing a row for which %s is false, with the tables %j (%#)',
-  async (level, condition, tables, more, usual) => {
+  'replacing a row for which %s is false, with the tables %j (%#)',
+  async (condition, tables, more, usual) => {
     const code = engineUnderTest().id.name === 'sqljs' ? 'FORBIDDEN' : usual;
-    const featureLevel = { 1: level, 2: level, 3: level };
-    const { cluster } = runningCluster('conditions', { token: SECRET, featureLevel });
+    const { cluster } = runningCluster('conditions', { token: SECRET });
     const admin = cluster.connect([1, 2, 3], { token: SECRET });
     await admin.batch(
       `${DRAFTS} CREATE TRIGGER keep DELETE ON t WHEN ${condition} BEGIN SELECT RAISE(IGNORE); END; ${more}`,

@@ -1,9 +1,8 @@
 /** The `edit` right changes rows and nothing else, and all replicas agree on what it did. */
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
 import type { Caller } from '../../../src/api/access/contract.ts';
 import { userOf } from '../../../src/api/stream/uploads.ts';
 import type { Client } from '../../../src/client/contract.ts';
-import { connect, startNode } from '../../../src/exports/index.ts';
 import { operationBytes } from '../../../src/node/writes/encode-command.ts';
 import { ByteReader, type ByteWriter } from '../../../src/wire/bytes.ts';
 import { Op, writeOperation } from '../../../src/wire/operation.ts';
@@ -16,9 +15,8 @@ import {
   WRITE_SEED_BYTES,
 } from '../../../src/wire/upload.ts';
 import { resultBlob } from '../../../src/wire/upload-results.ts';
-import { codeOf, inTransaction, SECRET, secured } from '../../support/access.ts';
+import { codeOf, inTransaction, secured } from '../../support/access.ts';
 import { engineUnderTest } from '../../support/engine.ts';
-import { Provider } from '../../support/jwt-provider.ts';
 import { VirtualObserver } from '../../support/virtual-observers.ts';
 
 const SCHEMA = `
@@ -168,24 +166,4 @@ test('an edit token reads caches, counters, topics and locks, but changes none',
   expect(await Promise.all(writes.map(codeOf))).toEqual(writes.map(() => 'FORBIDDEN'));
   expect([await db.locks(), await db.topics()]).toEqual([[], []]);
   expect(await db.queryValue('SELECT count(*) FROM sqlite_schema')).toBe(1);
-});
-
-test('below feature level 3, no edit token can be created, and an edit JWT only reads', async () => {
-  const provider = new Provider();
-  onTestFinished(() => provider.close());
-  const jwt = await provider.listen();
-  const config = { storage: 'memory', listen: '127.0.0.1:0', log: 'silent', jwt } as const;
-  const node = await startNode({ ...config, secretApi: SECRET, featureLevel: 2 });
-  onTestFinished(() => node.shutdown());
-  await node.client.execute('CREATE TABLE t (a)');
-  await expect(node.client.tokens.create('device', { rights: ['edit'] })).rejects.toMatchObject({
-    code: 'BAD_REQUEST',
-    message: expect.stringContaining('feature level 3'),
-  });
-  const db = connect(node.url, { token: provider.issue({ quorlite: { rights: ['edit'] } }) });
-  onTestFinished(() => db.close());
-  const { index } = await node.client.status();
-  for (const run of Object.values(WAYS))
-    expect(await codeOf(run(db, 'INSERT INTO t VALUES (1)'))).toBe('NOT_SUPPORTED');
-  expect([await db.query('SELECT * FROM t'), (await db.status()).index]).toEqual([[], index]);
 });

@@ -242,14 +242,6 @@ test('a connection closes when its JWT expires', async () => {
   expect(await ended).toBe('UNAUTHENTICATED');
 });
 
-test('at feature level 1 no scope is written to the log', async () => {
-  const { provider, url } = await start({ featureLevel: 1 });
-  const jwt = provider.issue({ quorlite: { rights: ['write'], tables: ['t'] } });
-  expect((await ask(url, jwt, '/v1/query', { sql: 'SELECT * FROM t' })).status).toBe(200);
-  expect((await ask(url, jwt, '/v1/execute', { sql: 'DELETE FROM t' })).status).toBe(501);
-  expect((await ask(url, SECRET, '/v1/tokens', { name: 'a', rights: ['read'] })).status).toBe(501);
-});
-
 test('a client does not send a JWT unencrypted', async () => {
   const { cluster } = await secured('plain');
   await expect(

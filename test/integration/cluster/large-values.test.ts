@@ -1,10 +1,12 @@
 /** A value of 10 MiB passes through every interface of a node on a server, with the default settings. */
+
 import { createHash, randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { type Client, connect, type RunningNode, startNode } from '../../../src/exports/index.ts';
+import { writeOldDirectory } from '../../support/old-log.ts';
 import { testThreads } from '../../support/reader-threads.ts';
 import { startThreaded } from '../../support/threaded-node.ts';
 
@@ -105,10 +107,8 @@ test.each([
   async (patch, expected) => {
     const dataDir = mkdtempSync(join(tmpdir(), 'quorlite-values-'));
     onTestFinished(() => rmSync(dataDir, { recursive: true }));
-    const old = await startNode({ dataDir, log: 'silent', featureLevel: 2 });
-    expect(await old.client.settings.get()).toMatchObject({ valueBytes: 2 * MIB });
-    await old.client.settings.set({ resultRows: 5, ...patch });
-    await old.shutdown();
+    const settings = { op: 'settings', patch: { resultRows: 5, ...patch } } as const;
+    await writeOldDirectory(dataDir, { level: 2, commands: [settings] });
     const { client, service, shutdown } = await startNode({ dataDir, log: 'silent' });
     await expect
       .poll(() => service.status().features?.level, { timeout: 20_000 })

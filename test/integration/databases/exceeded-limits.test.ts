@@ -97,11 +97,3 @@ test('a schema far above its new limit is measured up to a bound, and stays usab
   await db.batch('DROP VIEW v; DROP VIEW w');
   expect(await databases.setLimits('acme', { schemaSteps: 250 })).not.toHaveProperty('exceeded');
 });
-
-test('below feature level 6, only a listing reports it', async () => {
-  const { databases, db } = await start({ storage: 'memory', featureLevel: 5 });
-  await databases.create('acme');
-  await db.batch(FILL);
-  expect(await databases.setLimits('acme', { maxBytes: 262_144 })).not.toHaveProperty('exceeded');
-  expect((await databases.list({ checkLimits: true }))[0]!.exceeded).toHaveLength(1);
-});

@@ -13,6 +13,7 @@ import { UNTRUSTED_LIMITS } from '../../../src/wire/limit-presets.ts';
 import { PageCommitWriter } from '../../../src/wire/page-commit-writer.ts';
 import { SECRET } from '../../support/access.ts';
 import { collect, expectCode, join } from '../../support/conformance/client-support.ts';
+import { replayAtLevel } from '../../support/old-log.ts';
 import { testThreads } from '../../support/reader-threads.ts';
 import { runningCluster } from '../../support/running-cluster.ts';
 import { startThreaded } from '../../support/threaded-node.ts';
@@ -107,26 +108,26 @@ test("an import and a compaction exceed a tenant's limits, and its own token doe
   expect(report).toMatchObject({ state: 'done', error: '' });
 }, 120_000);
 
-test.for([4, 5])(
-  'an import exceeds maxBytes only from level 5, on all replicas (%i)',
-  async (level) => {
-    const { cluster } = runningCluster('import', {
-      featureLevel: { 1: level, 2: level, 3: level },
-    });
-    const db = cluster.connect([1, 2, 3]);
-    await db.databases.create('a', { limits: { maxBytes: 262_144 } });
-    // The rows fit, and their index does not.
-    const rows = Array.from({ length: 200 }, (_, i) => `('${i}${'x'.repeat(900)}')`).join();
-    const script = `CREATE TABLE t (v); CREATE INDEX i ON t (v); INSERT INTO t VALUES ${rows};`;
-    const imported = db.database('a').import(new TextEncoder().encode(script), { format: 'sql' });
-    await (level === 5 ? imported : expectCode(imported, 'TRANSACTION_TOO_LARGE'));
-    const big = 'CREATE TABLE big AS SELECT zeroblob(500000)';
-    await expectCode(db.database('a').execute(big), 'TRANSACTION_TOO_LARGE');
-    cluster.converge();
-    const hashes = cluster.alive.map(({ service }) => service.databaseHash(1).hash);
-    expect(new Set(hashes).size).toBe(1);
-  },
-);
+test('an import exceeds maxBytes on all replicas, except in a log of level 4', async () => {
+  const { cluster } = runningCluster('import');
+  const db = cluster.connect([1, 2, 3]);
+  await db.databases.create('a', { limits: { maxBytes: 262_144 } });
+  // The rows fit, and their index does not.
+  const rows = Array.from({ length: 200 }, (_, i) => `('${i}${'x'.repeat(900)}')`).join();
+  const script = `CREATE TABLE t (v); CREATE INDEX i ON t (v); INSERT INTO t VALUES ${rows};`;
+  await db.database('a').import(new TextEncoder().encode(script), { format: 'sql' });
+  for (const level of [4, 5]) {
+    const { machine, outcomes } = replayAtLevel(cluster.leader()!.service, level);
+    machine.close();
+    const codes = outcomes.flatMap((outcome) => (outcome.ok ? [] : outcome.error.code));
+    expect(codes[0]).toBe(level === 4 ? 'TRANSACTION_TOO_LARGE' : undefined);
+  }
+  const big = 'CREATE TABLE big AS SELECT zeroblob(500000)';
+  await expectCode(db.database('a').execute(big), 'TRANSACTION_TOO_LARGE');
+  cluster.converge();
+  const hashes = cluster.alive.map(({ service }) => service.databaseHash(1).hash);
+  expect(new Set(hashes).size).toBe(1);
+});
 
 const SMALL = { maxBytes: 262_144 };
 const encoded = (script: string) => new TextEncoder().encode(script);

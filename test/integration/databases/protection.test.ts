@@ -184,11 +184,3 @@ test('protection stops a move until its pause, and the file record moves along',
   expect(moved!.file).toEqual(FILE);
   expect(await declare(to.db, moved!)).toMatchObject({ protected: true });
 });
-
-test('protection and file records need feature level 6', async () => {
-  const { db } = await realSite(SECRET, { featureLevel: 5 });
-  const shop = await db.databases.create('shop');
-  expect(await codeOf(db.databases.protect('shop'))).toBe('NOT_SUPPORTED');
-  expect(await codeOf(declare(db, shop))).toBe('NOT_SUPPORTED');
-  expect(await db.databases.delete('shop')).toBe(true);
-});

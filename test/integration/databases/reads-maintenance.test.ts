@@ -137,11 +137,3 @@ test('a Durable Object cannot join while there are several databases', async () 
   await db.databases.delete('a');
   cluster.until(() => cluster.status(1).members.length === 2, 30_000, 'did not join');
 });
-
-test('below feature level 4, the error names the release and the node', async () => {
-  const { db } = begin({ size: 3, featureLevel: { 2: 3 } });
-  await expect(db.databases.create('a')).rejects.toMatchObject({
-    code: 'NOT_SUPPORTED',
-    message: expect.stringMatching(/0\.4.*node 2/),
-  });
-});

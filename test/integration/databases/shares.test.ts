@@ -230,27 +230,6 @@ test('the users of a limited database evict their own sessions, and leave some f
   expect(metric(1, 'sessions')).toBe(16);
 });
 
-test('below level 6, the users of a limited database wait at its share', async () => {
-  const { admin, connect, tokenFor, pass } = await begin({ featureLevel: { 1: 5 } });
-  await admin.settings.set({ sessions: 16 });
-  for (const name of ['a', 'b']) await admin.databases.setLimits(name, { locks: 1 });
-  const user = async (name: string) => connect(await tokenFor([name]));
-  const users: Client[] = [];
-  let refusal: unknown;
-  while (refusal === undefined) {
-    users.push(await user('a'));
-    const write = users.at(-1)!.database('a').execute(INSERT, [1], { timeoutMs: 1000 });
-    await write.catch((error) => (refusal = error));
-  }
-  expect(refusal).toMatchObject({ code: 'OVERLOADED', message: expect.stringContaining('share') });
-  expect(users.length).toBeGreaterThan(8);
-  await (await user('b')).database('b').execute(INSERT, [1]);
-  const waiting = users.at(-1)!.database('a').execute(INSERT, [1]);
-  await pass(1000);
-  for (const one of users.slice(0, 2)) await one.close();
-  await waiting;
-});
-
 test("one database's devices leave capacity for those of another", async () => {
   const { cluster, deviceOf, pass } = await withTenants({ streamLimits: { observers: 2 } });
   const atOneNode = (name: string) => ({ urls: urlsOf(name).slice(0, 1) });

@@ -141,29 +141,12 @@ function rowidAt(db: Client): Promise<unknown> {
   return db.queryValue('SELECT rowid FROM docs');
 }
 
-test.each([
-  [{ engine: 'sqljs' }, 7],
-  [{ engine: EARLIER_FILE }, 7],
-  [{ featureLevel: 3 }, 1],
-] as const)('VACUUM keeps rowids on every engine, from level 4 (%#)', async (config, rowid) => {
-  const { client: db } = await new Site().start('node', undefined, config);
-  await db.batch(KEYLESS);
-  await db.execute('VACUUM');
-  expect(await rowidAt(db)).toBe(rowid);
-});
-
-test.each([1, 3])(
-  'at level %i, compact omits a VACUUM that breaks an index',
-  async (featureLevel) => {
-    const { client: db, url } = await new Site().start('node', undefined, {
-      ...LISTEN,
-      featureLevel,
-    });
-    await db.batch(`${KEYLESS}; ${external('words', 'docs', 'rowid')}`);
-    const refusal = { code: 1, stderr: expect.stringContaining('table docs') };
-    expect(await runHere(['compact', url!])).toMatchObject(refusal);
-    await db.execute('CREATE INDEX by_body ON docs (body)');
-    await cli('compact', url!);
+test.each([{ engine: 'sqljs' }, { engine: EARLIER_FILE }] as const)(
+  'VACUUM keeps rowids on every engine (%#)',
+  async (config) => {
+    const { client: db } = await new Site().start('node', undefined, config);
+    await db.batch(KEYLESS);
+    await db.execute('VACUUM');
     expect(await rowidAt(db)).toBe(7);
   },
 );

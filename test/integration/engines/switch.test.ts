@@ -129,13 +129,10 @@ describe('an operator', () => {
     cluster.expectMarks(sqljs, sqlite, sqlite);
   });
 
-  test('must name one engine, and needs feature level 3', async () => {
-    const cluster = new Switching([sqljs, sqlite, earlier], { featureLevel: { 1: 2 } });
+  test('must name one engine', async () => {
+    const cluster = new Switching([sqljs, sqlite, earlier]);
     await expect(cluster.switchTo('sqlite')).rejects.toMatchObject({ code: 'BAD_REQUEST' });
     await expect(cluster.switchTo('sql')).rejects.toMatchObject({ code: 'NOT_FOUND' });
-    await expect(cluster.switchTo(`sqlite/${EARLIER_VERSION}`)).rejects.toMatchObject({
-      code: 'NOT_SUPPORTED',
-    });
   });
 
   test.each([
@@ -226,29 +223,22 @@ describe('a newer build of the same engine', () => {
     cluster.expectMarks(sqlite, sqlite);
   });
 
-  test.each([2, 3])(
-    'opens the checkpoint of a sole member at level %i without the old build',
-    async (level) => {
-      const featureLevel: { [node: number]: number } = { 1: level };
-      const cluster = new Switching([earlier], { size: 1, featureLevel });
-      cluster.mark();
-      delete featureLevel[1];
-      expect(cluster.refusedStart(1, [sqlite])).toMatchObject({ code: 'ENGINE_MISMATCH' });
-      featureLevel[1] = level;
-      cluster.restart(1, [earlier]);
-      await drive(cluster.world, cluster.db.snapshot());
-      delete featureLevel[1];
-      expect(cluster.refusedStart(1, [sqljs])).toMatchObject({ code: 'ENGINE_MISMATCH' });
+  test('opens the checkpoint of a sole member without the old build', async () => {
+    const cluster = new Switching([earlier], { size: 1 });
+    cluster.mark();
+    expect(cluster.refusedStart(1, [sqlite])).toMatchObject({ code: 'ENGINE_MISMATCH' });
+    cluster.restart(1, [earlier]);
+    await drive(cluster.world, cluster.db.snapshot());
+    expect(cluster.refusedStart(1, [sqljs])).toMatchObject({ code: 'ENGINE_MISMATCH' });
 
-      cluster.engines[1] = [sqlite];
-      cluster.member(1).process.kill();
-      cluster.member(1).process.restart();
-      cluster.execute(1, `INSERT INTO t VALUES (${MARK})`);
-      // The switch is still in the log.
-      cluster.restart(1, [sqlite]);
-      cluster.expectMarks(earlier, sqlite);
-    },
-  );
+    cluster.engines[1] = [sqlite];
+    cluster.member(1).process.kill();
+    cluster.member(1).process.restart();
+    cluster.execute(1, `INSERT INTO t VALUES (${MARK})`);
+    // The switch is still in the log.
+    cluster.restart(1, [sqlite]);
+    cluster.expectMarks(earlier, sqlite);
+  });
 
   test('leaves the hello readable for earlier releases, with the engine that they compare', () => {
     const cluster = new Switching([earlier]);

@@ -1,4 +1,5 @@
 /** Migrations with Up and Down sections, and the number 0, through every entry point. */
+
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,6 +13,7 @@ import type { RunningNode } from '../../../src/runtime/servers/running-node.ts';
 import { ByteWriter } from '../../../src/wire/bytes.ts';
 import { type Migration, writeOperation } from '../../../src/wire/operation.ts';
 import { runHere } from '../../support/cli.ts';
+import { writeOldDirectory } from '../../support/old-log.ts';
 
 const GOOSE = '-- +goose Up\nCREATE TABLE notes (body);\n\n-- +goose Down\nDROP TABLE notes;\n';
 const DBMATE = '-- migrate:up\nINSERT INTO notes VALUES (1)\n-- migrate:down\nDELETE FROM notes\n';
@@ -23,14 +25,11 @@ function temporaryFolder(): string {
   return folder;
 }
 
-async function start(featureLevel: number, dataDir?: string): Promise<RunningNode> {
+async function start(dataDir?: string): Promise<RunningNode> {
   const storage = dataDir === undefined ? { storage: 'memory' as const } : { dataDir };
-  const node = await startNode({ ...storage, featureLevel, listen: '127.0.0.1:0', log: 'silent' });
+  const node = await startNode({ ...storage, listen: '127.0.0.1:0', log: 'silent' });
   onTestFinished(() => node.shutdown());
   await node.client.ready();
-  await expect
-    .poll(() => node.service.status().features?.level, { timeout: 20_000 })
-    .toBe(featureLevel);
   return node;
 }
 
@@ -62,8 +61,8 @@ function tables(node: RunningNode): Promise<string[]> {
 
 type EntryPoint = (node: RunningNode, migrations: Migration[]) => Promise<unknown>;
 
-/** Sends the operation unchecked, as the clients of earlier releases do. */
-const earlierClient: EntryPoint = (node, migrations) => {
+/** Sends the operation without the checks of a client. */
+const unchecked: EntryPoint = (node, migrations) => {
   const out = new ByteWriter();
   writeOperation(out, { op: 'migrate', migrations });
   return new Promise((resolve, reject) => {
@@ -100,22 +99,22 @@ const ADAPTERS: { readonly [name: string]: EntryPoint } = {
     }),
 };
 
-test.each([
-  ...Object.entries({ ...NATIVE, ...ADAPTERS, earlierClient }).map((one) => [...one, 3] as const),
-  ...Object.entries(ADAPTERS).map((one) => [...one, 2] as const),
-])('%s applies only Up sections, once (%#)', async (_, migrate, level) => {
-  const node = await start(level);
-  await expect(migrate(node, numbered(0, UNSUPPORTED))).rejects.toMatchObject({
-    code: 'BAD_REQUEST',
-  });
-  expect(await tables(node)).toEqual([]);
-  await migrate(node, numbered(0, GOOSE, DBMATE));
-  await migrate(node, numbered(0, GOOSE, DBMATE));
-  expect(await node.client.queryColumn('SELECT body FROM notes')).toEqual([1]);
-});
+test.each(Object.entries({ ...NATIVE, ...ADAPTERS, unchecked }))(
+  '%s applies only Up sections, once',
+  async (_, migrate) => {
+    const node = await start();
+    await expect(migrate(node, numbered(0, UNSUPPORTED))).rejects.toMatchObject({
+      code: 'BAD_REQUEST',
+    });
+    expect(await tables(node)).toEqual([]);
+    await migrate(node, numbered(0, GOOSE, DBMATE));
+    await migrate(node, numbered(0, GOOSE, DBMATE));
+    expect(await node.client.queryColumn('SELECT body FROM notes')).toEqual([1]);
+  },
+);
 
 test('the number 0 is out of order once another migration is applied', async () => {
-  const node = await start(3);
+  const node = await start();
   await node.client.migrate(numbered(1, GOOSE));
   const migrations = numbered(0, 'SELECT 1', GOOSE);
   await expect(node.client.migrate(migrations)).rejects.toMatchObject({
@@ -126,7 +125,7 @@ test('the number 0 is out of order once another migration is applied', async () 
 
 describe('quorlite migrate', () => {
   test('checks and applies only Up sections', async () => {
-    const node = await start(3);
+    const node = await start();
     const migrations = numbered(0, GOOSE, DBMATE);
     expect(await states(node, migrations)).toEqual(['pending', 'pending']);
     for (const words of [['check', '--empty'], ['up', '--to', '0'], ['check'], ['up']])
@@ -136,7 +135,7 @@ describe('quorlite migrate', () => {
   });
 
   test('refuses an unsupported directive, except in a baseline', async () => {
-    const node = await start(3);
+    const node = await start();
     const migrations = numbered(0, UNSUPPORTED);
     expect(await states(node, migrations)).toEqual(['invalid']);
     for (const words of [['status'], ['check', '--empty'], ['check'], ['up']])
@@ -147,43 +146,20 @@ describe('quorlite migrate', () => {
   });
 });
 
-describe.each([1, 2])('at feature level %i', (level) => {
-  test('pending files that need level 3 are refused before anything is applied', async () => {
-    const node = await start(level);
-    const first = 'CREATE TABLE notes (body)';
-    for (const [migrations, code] of [
-      [numbered(1, first, DBMATE), 'NOT_SUPPORTED'],
-      [numbered(0, first), 'NOT_SUPPORTED'],
-      [numbered(1, first, UNSUPPORTED), 'BAD_REQUEST'],
-    ] as const) {
-      for (const migrate of Object.values(NATIVE))
-        await expect(migrate(node, migrations)).rejects.toMatchObject({
-          code,
-          outcome: 'not-applied',
-        });
-      for (const word of ['check', 'up'])
-        expect(await command(node, migrations, word)).toMatchObject({ code: 1 });
-    }
-    expect(await tables(node)).toEqual([]);
-    await node.client.migrate(numbered(1, `-- migrate:up\n${first}\n-- migrate:down`));
-    expect(await tables(node)).toEqual(['notes']);
-  });
-
-  test('log entries keep their effect, and recorded files match before and after an upgrade', async () => {
+test.each([1, 2])(
+  'log entries of feature level %i keep their effect, and their recorded files still match',
+  async (level) => {
     const dataDir = join(temporaryFolder(), 'data');
     const migrations = numbered(1, GOOSE);
-    async function expectRecorded(node: RunningNode): Promise<void> {
-      expect(await tables(node)).toEqual([]);
-      expect(await states(node, migrations)).toEqual(['applied']);
-      for (const migrate of Object.values(NATIVE)) await migrate(node, migrations);
-    }
-    const old = await start(level, dataDir);
-    await expect(earlierClient(old, numbered(0, GOOSE))).rejects.toMatchObject({
-      code: 'MIGRATION_MISMATCH',
-    });
-    await earlierClient(old, migrations);
-    await expectRecorded(old);
-    await old.shutdown();
-    await expectRecorded(await start(3, dataDir));
-  }, 60_000);
-});
+    // Those levels refuse the number 0, and run the Down section too.
+    const commands = [numbered(0, GOOSE), migrations].map(
+      (list) => ({ op: 'migrate', migrations: list }) as const,
+    );
+    await writeOldDirectory(dataDir, { level, commands });
+    const node = await start(dataDir);
+    expect(await node.client.queryColumn('SELECT id FROM quorlite_migrations')).toEqual([1]);
+    expect(await states(node, migrations)).toEqual(['applied']);
+    for (const migrate of Object.values(NATIVE)) await migrate(node, migrations);
+    expect(await tables(node)).toEqual([]);
+  },
+);

@@ -7,18 +7,15 @@ import { expect, onTestFinished, test } from 'vitest';
 import { getObject, putObject } from '../../../src/backup/format/object.ts';
 import { createServerCodec, openServerStore } from '../../../src/runtime/servers/backup-store.ts';
 import { ensureBuilt } from '../../support/build.ts';
-import { ciOrCampaign } from '../../support/campaign.ts';
 import { COMMAND, runHere } from '../../support/cli.ts';
 import { insert, numbers, Site } from '../../support/restores.ts';
 import { canMount, mountSmallDisk } from '../../support/small-disk.ts';
 
-const LEVELS = ciOrCampaign([4, 1], [4, 3, 2, 1]);
-
-test.each([...LEVELS.map((level) => ['sqlite', level] as const), ['sqljs', 4] as const])(
-  'a restore to any index or time has the original hash: %s, level %i',
-  async (engine, featureLevel) => {
+test.each(['sqlite', 'sqljs'])(
+  'a restore to any index or time has the original hash: %s',
+  async (engine) => {
     const site = new Site();
-    const { client: db, service } = await site.begin({}, { engine, featureLevel });
+    const { client: db, service } = await site.begin({}, { engine });
     const moments = [];
     for (let n = 0; n < 3; n++) {
       await db.execute('INSERT INTO t (n) VALUES (?)', [n]);

@@ -114,7 +114,7 @@ test('a backup of a higher feature level is rejected', async () => {
   await newer.settings.set({ numberBinding: 0 });
   await insert(newer, 1);
   const { clusterId: cluster } = await newer.status();
-  const { client: db } = await site.startBeside('new', { featureLevel: 2 });
+  const { client: db } = await site.startBeside('new', { featureLevel: FEATURE_LEVELS[1] - 1 });
   await db.ready();
   await expect(db.backups.restore({ cluster })).rejects.toMatchObject({
     code: 'NOT_SUPPORTED',
@@ -122,7 +122,7 @@ test('a backup of a higher feature level is rejected', async () => {
   });
 });
 
-test('a concurrent restore, a mistyped option, a missing --yes and a 0.1 cluster are rejected', async () => {
+test('a concurrent restore, a mistyped option and a missing --yes are rejected', async () => {
   const { client: db, url } = await new Site().begin({}, { listen: '127.0.0.1:0' });
   const index = await insert(db, 1);
   const both = await Promise.allSettled([
@@ -135,8 +135,6 @@ test('a concurrent restore, a mistyped option, a missing --yes and a 0.1 cluster
   expect((await runHere(['backup', 'verify', url])).stdout).toContain('matches the recorded hash');
   expect((await runHere(['restore', url])).stderr).toContain('--yes');
   expect((await runHere(['restore', url, '--yes', '--from', 'x'])).stderr).toContain('not both');
-  const { client: first } = await new Site().begin({}, { featureLevel: 1 });
-  await expect(first.backups.restore({})).rejects.toThrow('Quorlite 0.2');
 });
 
 test('an external verification updates the metric, and a scheduled one detects corruption and takes a new full backup', async () => {

@@ -1,10 +1,13 @@
 /** Recoveries and restores never issue a number of the lost history again. */
+
 import { cpSync, rmSync } from 'node:fs';
 import { expect, test, vi } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
 import { IssuedNumbers } from '../../../src/tools/simulator/checkers/issued-numbers.ts';
 import { FEATURE_LEVELS } from '../../../src/wire/feature-level.ts';
 import { runHere } from '../../support/cli.ts';
+import { execute } from '../../support/entries.ts';
+import { writeOldDirectory } from '../../support/old-log.ts';
 import { insert, Site } from '../../support/restores.ts';
 
 const WRITE = 'INSERT INTO t (n) VALUES (1)';
@@ -33,12 +36,17 @@ test.for([
   ['recover', 1, null],
   ['recover', 5, 1970],
   ['salvage', 3, 2400],
-  ['restore', 2, 1970],
-  ['restore', 6, 2400],
+  ['restore', 7, 1970],
+  ['restore', 7, 2400],
 ] as const)('%s twice, from level %i, in the year %s', async ([how, featureLevel, year]) => {
   const site = new Site();
-  const early = await site.begin({}, { featureLevel });
-  await early.shutdown();
+  if (how === 'restore') {
+    const early = await site.begin({}, { featureLevel });
+    await early.shutdown();
+  } else {
+    const commands = [execute('CREATE TABLE t (n)')];
+    await writeOldDirectory(site.path('old'), { level: featureLevel, commands });
+  }
   cpSync(site.path('old'), site.path('survivor'), { recursive: true });
   if (how === 'salvage') rmSync(site.path('survivor', 'identity'));
   const { client: old } = await site.start('old');
@@ -91,20 +99,4 @@ test('in a successor, forks and recreated databases exceed the earlier fencing t
   await db.databases.delete('a');
   await db.databases.create('a');
   expect((await db.database('a').lock('l')).token).toBeGreaterThan(token);
-});
-
-test('a database exceeds the fencing tokens of one that was deleted before the upgrade', async () => {
-  const site = new Site();
-  const numbers = new IssuedNumbers();
-  for (const featureLevel of [5, 5, 6]) {
-    const node = await site.start('data', undefined, { featureLevel });
-    const db = node.client;
-    await expect.poll(async () => (await db.status()).features?.level).toBe(featureLevel);
-    await db.databases.create('a');
-    const lock = await db.database('a').lock('l');
-    await lock.release();
-    numbers.add('token', lock.token);
-    await db.databases.delete('a');
-    await node.shutdown();
-  }
 });

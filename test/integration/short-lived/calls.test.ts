@@ -18,6 +18,7 @@ import { connect } from '../../../src/runtime/workerd/connect.ts';
 import { SINGLE_CALL_MEDIA_TYPE } from '../../../src/wire/stream/single-call.ts';
 import { all, SECRET } from '../../support/access.ts';
 import { loseResponse } from '../../support/mock-binding.ts';
+import { writeOldDirectory } from '../../support/old-log.ts';
 import { endOf, INSERT, servedNode } from './served-node.ts';
 
 const table = sqliteTable('t', { a: integer() });
@@ -125,7 +126,7 @@ test('dates and whole numbers follow the settings of the cluster on every path',
   // A cluster from release 0.1 has the other value of both.
   const dataDir = mkdtempSync(join(tmpdir(), 'quorlite-formats-'));
   onTestFinished(() => rmSync(dataDir, { recursive: true }));
-  await (await servedNode({ storage: 'file', dataDir, featureLevel: 1 })).node.shutdown();
+  await writeOldDirectory(dataDir, { level: 1 });
   const { binding, admin, values } = await servedNode({ storage: 'file', dataDir });
   await expect.poll(async () => (await admin.status()).features?.level).toBeGreaterThan(5);
   const text = await admin.queryValue('SELECT ?', [DATE]);

@@ -116,17 +116,15 @@ test('a wrong clock does not double a write', async () => {
   expect(await values()).toEqual([-400, 400]);
 });
 
-test('an observer and a cluster below level 6 read in one request, and write in a session', async () => {
+test('an observer reads in one request, and writes in a session', async () => {
   const { node } = await servedNode();
-  for (const config of [{ featureLevel: 5 }, { observe: [node.url], token: SECRET }]) {
-    const { binding, values } = await servedNode(config);
-    const db = binding.connect();
-    expect(await db.query('SELECT * FROM t')).toEqual([]);
-    expect(binding.counts).toEqual({ single: 1, connected: 0 });
-    await db.execute(INSERT, [1]);
-    expect(binding.counts.connected).toBeGreaterThan(0);
-    expect(await values()).toEqual([1]);
-  }
+  const { binding, values } = await servedNode({ observe: [node.url], token: SECRET });
+  const db = binding.connect();
+  expect(await db.query('SELECT * FROM t')).toEqual([]);
+  expect(binding.counts).toEqual({ single: 1, connected: 0 });
+  await db.execute(INSERT, [1]);
+  expect(binding.counts.connected).toBeGreaterThan(0);
+  expect(await values()).toEqual([1]);
 });
 
 test('a refusal that records no key does not rule out a delayed attempt', async () => {

@@ -190,15 +190,6 @@ test('the backup continues after its last entry was erased, and checkpoints have
   await site.expectNoGap(index);
 });
 
-test('below feature level 6, a quiet node continues its backup after an erasure and a restart', async () => {
-  const site = await begin({ ...SOLE, featureLevel: { 1: 5 } });
-  await site.erase();
-  site.crash();
-  const index = site.write();
-  await site.pass(2000);
-  await site.expectNoGap(index);
-});
-
 /** The node gets the entries of the outage only as a snapshot. */
 async function missErasure(site: Site, id: number): Promise<number> {
   const { process } = site.cluster.member(id);

@@ -2,14 +2,10 @@
 import { describe, expect, test } from 'vitest';
 import type { Node } from '../../../src/node/node.ts';
 import { createVirtualWorld } from '../../../src/tools/simulator/virtual/world.ts';
-import { GET, ofKind, RESERVE_KEY, TOUCH } from '../../../src/wire/modules/cache.ts';
-import { writeOperation } from '../../../src/wire/operation.ts';
-import type { CommandOutcome } from '../../../src/wire/result.ts';
+import { GET, ofKind } from '../../../src/wire/modules/cache.ts';
 import { founded, others, restartAll } from '../../support/cluster-setup.ts';
 import type { VirtualCluster, VirtualClusterOptions } from '../../support/virtual-cluster.ts';
 import { type Change, change, getRequest, type Row } from '../../support/volatile.ts';
-
-const LEVEL_2 = { featureLevel: { 1: 2, 2: 2, 3: 2 } };
 
 /** Returns a generator of keys whose probability is proportional to 1 / rank. */
 function zipf(keys: number): () => string {
@@ -105,29 +101,6 @@ describe.each([false, true])('volatile: %s', (volatile) => {
       expect(cluster.opened(leader).service.peek!('c', 'hot', volatile)).toBe('1');
     }
     expect(get(cluster, leader, 'cold 0')[0]).toBe(null);
-  });
-
-  test('below feature level 3, eviction goes by write time and the new operations are refused', () => {
-    const { cluster, leader, set } = start({ cacheEntries: 4 }, LEVEL_2);
-    for (const key of ['a', 'b', 'c', 'd']) set(key);
-    get(cluster, leader, 'a');
-    cluster.world.run(100);
-    set('e');
-    expect(keysEverywhere(cluster)).toEqual(Array(3).fill('b,c,d,e'));
-    for (const operation of [TOUCH, RESERVE_KEY]) {
-      const { code } = ofKind(operation, volatile);
-      const outcomes: CommandOutcome[] = [];
-      cluster.opened(leader).service.write(
-        {
-          operation: (out) => writeOperation(out, { op: 'call', code, params: ['c', 'k'] }),
-          code,
-          timeoutMs: 1000,
-        },
-        (outcome) => outcomes.push(outcome),
-      );
-      cluster.world.run(1000);
-      expect(outcomes).toMatchObject([{ index: 0, error: { code: 'NOT_SUPPORTED' } }]);
-    }
   });
 
   test.skipIf(volatile)('reads are logged only near capacity, and in batches', () => {

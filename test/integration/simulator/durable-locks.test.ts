@@ -245,17 +245,6 @@ describe('an exclusive lock', () => {
     await run(rivals);
     expect(await values()).toEqual(['first', 200_000, 200_000, 'last', 'rival', 'rival']);
   });
-
-  test('is not granted below feature level 5', async () => {
-    const { cluster, follower, run, pass, records } = setUp(1, {
-      featureLevel: { 1: 4, 2: 4, 3: 4 },
-    });
-    const client = cluster.embedded(follower);
-    const lock = await run(lockWrites(client, EXCLUSIVE));
-    await pass(500);
-    expect([lock.isExclusive, records()]).toEqual([false, 0]);
-    await run(insert(client, lock, 'holder'));
-  });
 });
 
 test.each(['leader', 'follower', 'observer'] as const)(

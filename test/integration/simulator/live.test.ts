@@ -171,13 +171,6 @@ test('live queries end when their client closes or their embedded node stops', a
   await ended;
 });
 
-test('below feature level 2 live queries are rejected, and cached queries run uncached', async () => {
-  const { db } = await begin('level', { featureLevel: { 1: 1, 2: 1, 3: 1 } });
-  expect((await expectCode(db.live(COUNT).next(), 'NOT_SUPPORTED')).message).toContain('0.2');
-  for (const _ of [1, 2]) expect(await db.query(COUNT, [], { cache: true })).toEqual([{ n: 0 }]);
-  expect(await db.queryCache.stats()).toMatchObject({ uncacheable: 2, entries: 0 });
-});
-
 test('malformed arguments are rejected', async () => {
   const { cluster, id } = await begin('arguments');
   const none = new Uint8Array([0]);

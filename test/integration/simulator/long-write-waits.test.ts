@@ -299,18 +299,6 @@ test("a write that was abandoned after a long one does not use up its token's se
   expect(await admin.queryColumn(VALUES)).toEqual(['short']);
 });
 
-test('below feature level 3, a token cannot have a writeSteps limit', async () => {
-  await stop();
-  cluster = new ServedCluster(1, { featureLevel: { 1: 2, 2: 2, 3: 2 } });
-  const { tokens } = cluster.embedded(cluster.elect().id);
-  stop = keepDriving(cluster.world);
-  await tokens.create('brief', { rights: ['write'], limits: { timeMs: 1000 } });
-  await expectCode(
-    tokens.create('long', { rights: ['write'], limits: { writeSteps: 9000 } }),
-    'BAD_REQUEST',
-  );
-});
-
 test('a long upload is not restarted by a lost connection, and is applied once and in order', async () => {
   await leader.execute('CREATE TABLE steps (n)');
   await leader.execute('CREATE TABLE uploaded (id TEXT PRIMARY KEY)');

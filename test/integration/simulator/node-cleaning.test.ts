@@ -144,25 +144,12 @@ test.each(['cleaning', 'compaction'])(
   },
 );
 
-test('below feature level 5 they stay, and leave after the upgrade', async () => {
-  const featureLevel = { 1: 4, 2: 4, 3: 4 };
-  // Those levels run on the previous SQLite, and only that leaves copies of these rows.
+test('they also leave the pages of the previous SQLite', async () => {
+  // Only that engine leaves copies of these rows.
   const engine = loadPreviousEngine();
-  const { cluster, server, pass } = await withCluster({
-    limits: LIMITS,
-    featureLevel,
-    engine: () => engine,
-  });
+  const { cluster, server, pass } = await withCluster({ limits: LIMITS, engine: () => engine });
   await fillAndDelete(server);
-  const changes = lastChanges(cluster);
-  await pass(BOUND_MS);
-  expect([found(cluster.members), lastChanges(cluster)]).toEqual([FEATURES, changes]);
-  for (const id of [1, 2, 3] as const) {
-    featureLevel[id] = 5;
-    cluster.member(id).process.kill();
-    cluster.member(id).process.restart();
-    await pass(3000);
-  }
+  expect(found(cluster.members)).toEqual(FEATURES);
   await pass(BOUND_MS);
   expect(found(cluster.members)).toEqual([]);
 });

@@ -1,7 +1,7 @@
 /** Tests clusters with a member whose CPU time is limited: the setting `cpuMs`, what is committed, and joining. */
 import { expect, test } from 'vitest';
 import type { Engine } from '../../../wasm/engine.ts';
-import { founded, others, restartAll } from '../../support/cluster-setup.ts';
+import { founded, others } from '../../support/cluster-setup.ts';
 import type { VirtualCluster } from '../../support/virtual-cluster.ts';
 
 /** Allows a write 2,500 steps and 5,000 pages. */
@@ -48,14 +48,8 @@ test('the setting does not rise while the member with the lowest limit is down',
   expect(cluster.opened(1).service.settings()).toMatchObject({ cpuMs: CPU_MS });
 });
 
-test('below feature level 3 the setting stays out of the log, and the upgrade sets it', () => {
-  const featureLevel = { 1: 2 };
-  const cluster = founded(3, { cpuMs: { 2: CPU_MS }, featureLevel });
-  const { index } = cluster.converge();
-  cluster.world.run(10_000);
-  expect(cluster.converge().index).toBe(index);
-  featureLevel[1] = 3;
-  restartAll(cluster);
+test('a cluster of feature level 2 gets the setting after its upgrade', () => {
+  const cluster = founded(3, { cpuMs: { 2: CPU_MS }, oldLog: { level: 2 } });
   awaitSetting(cluster, CPU_MS);
 });
 

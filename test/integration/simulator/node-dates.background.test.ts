@@ -5,6 +5,7 @@ import { searchNodeLog } from '../../../src/node/reports/log-search.ts';
 import { ADD } from '../../../src/wire/modules/counters.ts';
 import { DELETE, FORK } from '../../../src/wire/modules/databases.ts';
 import { founded } from '../../support/cluster-setup.ts';
+import { execute } from '../../support/entries.ts';
 import type { VirtualClusterOptions, VirtualMember } from '../../support/virtual-cluster.ts';
 
 const START = 1_800_000_000_000;
@@ -89,15 +90,8 @@ test('a date that is less than a minute ahead stands still', () => {
 });
 
 test.each([1, 3])('%i voters correct a date from level 5 once the level rises', (size) => {
-  const featureLevel = { 1: 5 };
-  const { cluster, world, errorMs, restart } = scene({ size, featureLevel });
-  jump(cluster.members, YEAR);
-  world.run(1000);
-  errorMs();
-  restart(-YEAR);
-  expect(errorMs()).toBeGreaterThan(YEAR - HOUR);
-  featureLevel[1] = 6;
-  restart(0);
+  const oldLog = { level: 5, commands: [execute('CREATE TABLE early (a)')], wall: START + YEAR };
+  const { world, errorMs } = scene({ size, oldLog });
   world.run(5000);
   expect(errorMs()).toBe(0);
 });

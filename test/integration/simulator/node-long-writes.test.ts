@@ -209,11 +209,8 @@ test('a retry joins the running trial, and a lower budget travels with a forward
   expect(resolutions()).toEqual(['SQL_TIMEOUT', 'long']);
 });
 
-test.each([
-  [6, 'OVERLOADED'],
-  [5, 'ABORTED'],
-])('at level %i, a late retry does not run after the next write', async (level, code) => {
-  await open(true, { featureLevel: { 1: level, 2: level, 3: level } });
+test('a late retry does not run after the next write', async () => {
+  await open(true);
   const { service } = cluster.leader()!;
   const start = (operation: Operation, sequence?: number) => {
     const session = sequence === undefined ? undefined : { id: 5, sequence, acknowledged: 1 };
@@ -231,7 +228,7 @@ test.each([
   await sleep(500);
   expect(await start(execute(INSERT, ['next']), 2).outcome).toMatchObject({ ok: true });
   expect(await start(execute(LONG), 1).outcome).toMatchObject({
-    error: { code, outcome: 'not-applied' },
+    error: { code: 'OVERLOADED', outcome: 'not-applied' },
   });
   expect(await values()).toEqual(['next']);
 });

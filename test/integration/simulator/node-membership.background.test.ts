@@ -4,11 +4,7 @@ import type { Node } from '../../../src/node/node.ts';
 import type { QuorliteError } from '../../../src/util/error.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
 import { administer, founded, others, startWrite } from '../../support/cluster-setup.ts';
-import {
-  urlOf,
-  VirtualCluster,
-  type VirtualClusterOptions,
-} from '../../support/virtual-cluster.ts';
+import { urlOf, VirtualCluster } from '../../support/virtual-cluster.ts';
 
 function votersSeenBy(cluster: VirtualCluster, id: number): number[] {
   const { members } = cluster.status(id);
@@ -322,11 +318,8 @@ describe('administration', () => {
 
 describe('a removed member that returns with an empty disk', () => {
   /** Takes a follower out, and starts it again without what it had. */
-  function returned(featureLevel?: VirtualClusterOptions['featureLevel']): {
-    cluster: VirtualCluster;
-    gone: number;
-  } {
-    const cluster = founded(8, featureLevel && { featureLevel });
+  function returned(): { cluster: VirtualCluster; gone: number } {
+    const cluster = founded(8);
     const gone = others(cluster, cluster.leader()!.id)[0]!;
     expect(administer(cluster, cluster.leader()!.id, { op: 'removeMember', id: gone })).toBeNull();
     lose(cluster, gone);
@@ -370,11 +363,6 @@ describe('a removed member that returns with an empty disk', () => {
       20_000,
       'did not come back',
     );
-  });
-
-  test('rejoins automatically at a feature level without barred node ids', () => {
-    const { cluster } = returned({ 1: 1, 2: 1, 3: 1 });
-    cluster.until(() => votersSeenBy(cluster, cluster.elect().id).length === 3, 20_000, 'not in');
   });
 });
 

@@ -195,15 +195,3 @@ test('a volatile write is applied once, although its response is lost with the l
   await written;
   expect(await cache.get('key')).toBe(2);
 });
-
-test('with an older leader, volatile writes are handed back', async () => {
-  const featureLevel = { 1: 5, 2: 5, 3: 5 };
-  const { cluster, late, captive, isReceiving } = await receiving('wiped', { featureLevel });
-  const counter = captive().counter('hits');
-  await Promise.all([counter.add(1), counter.add(1)]);
-  expect(await counter.get()).toBe(2);
-  const db = cluster.connect([late], { followLeader: false });
-  await db.cache('c', VOLATILE).set('key', 1);
-  expect((await db.status()).node).not.toBe(late);
-  expect(isReceiving()).toBe(true);
-});

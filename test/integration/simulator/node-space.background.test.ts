@@ -277,11 +277,4 @@ describe('planner statistics', () => {
     expect(cluster.rows(id, STATISTICS)[0]![1]).toBeGreaterThan(5000);
     cluster.converge();
   });
-
-  it('are left alone below feature level 3', () => {
-    const cluster = founded(9, { limits, size: 1, featureLevel: { 1: 2 } });
-    cluster.execute(1, 'CREATE INDEX by_v ON t (v)');
-    grow(cluster, 500);
-    expect(cluster.rows(1, HAS_STATISTICS)).toEqual([[0]]);
-  });
 });

@@ -131,13 +131,6 @@ test('the list names the nodes that it lacks, and needs no quorum', async () => 
   expect(refusal).toMatchObject({ code: 'NOT_READY' });
 });
 
-test('a node that does not support feature level 3 is not asked', async () => {
-  const { cluster } = await start('old', { featureLevel: { 1: 2 } });
-  const db = cluster.embedded(2);
-  expect((await db.statements.list()).missing).toMatchObject([{ node: 1 }]);
-  await expect(db.statements.cancel('1-00000000')).rejects.toMatchObject({ code: 'NOT_SUPPORTED' });
-});
-
 test('the lock holder is listed even if its node has too many older statements', async () => {
   const limits = { maxOpenStreams: 300 };
   const { cluster, pass, leader, at, operator } = await start('many', { limits });

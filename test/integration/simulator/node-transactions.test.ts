@@ -237,12 +237,6 @@ test('exceeding the step, page or byte limit aborts a transaction, and the next 
   await (await writing(db, 'a')).commit();
 });
 
-test('a cluster at feature level 1 rejects transactions', async () => {
-  await open({ featureLevel: { 1: 1, 2: 1, 3: 1 } });
-  for (const client of [db, follower])
-    expect((await expectCode(client.begin(), 'NOT_SUPPORTED')).message).toContain('0.2');
-});
-
 test("writes that fill a transaction's connection and session do not block its commit", async () => {
   await open();
   const remote = cluster.connect([1, 2, 3]);

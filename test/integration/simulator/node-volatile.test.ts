@@ -87,18 +87,6 @@ describe('volatile caches', () => {
     expect(await drive(cluster.world, cache.set('a', 1))).toMatchObject({ changed: true });
   });
 
-  test('are rejected below feature level 2, and work once it has risen', () => {
-    const featureLevel = { 3: 1 };
-    const cluster = founded(2, { featureLevel });
-    const refusal = /volatile caches need Quorlite 0.2 or newer on all nodes: .*3/;
-    expect(() => change(cluster, 1, { key: 'a', set: 1 })).toThrow(refusal);
-    expect(() => valuesAt(cluster, 1, ['a'], STALE)).toThrow(refusal);
-    featureLevel[3] = 2;
-    restartUntilReady(cluster, 3);
-    cluster.world.run(2000);
-    expect(change(cluster, 1, { key: 'a', set: 1 })).toEqual([null, 1]);
-  });
-
   test('are not replicated to an observer, which forwards even stale reads', () => {
     const cluster = new ServedCluster(3);
     cluster.elect();

@@ -11,11 +11,8 @@ const deposit = (amount: number | string, order = 'at'): string =>
   `INSERT INTO ledger (balance) VALUES (${amount} + (SELECT balance FROM ledger ORDER BY ${order} DESC))`;
 const ADD = 'INSERT INTO t (v) VALUES (?)';
 
-async function open(level = 4, limits = {}) {
-  const running = runningCluster('serial', {
-    featureLevel: { 1: level, 2: level, 3: level },
-    limits,
-  });
+async function open(limits = {}) {
+  const running = runningCluster('serial', { limits });
   const db = running.cluster.connect([1, 2, 3]);
   await db.batch(`
     CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT, v CHECK (v >= 0));
@@ -26,13 +23,13 @@ async function open(level = 4, limits = {}) {
   return { ...running, db, balances };
 }
 
-describe.each([3, 4])('at level %i', (level) => {
+describe('a transaction that a write overtakes', () => {
   test.each([
     ['at', 'SELECT 1'],
     ['uuid', 'SELECT 1'],
     ['at', 'CREATE TEMP TABLE takes_the_lock (a)'],
   ])('overlapping deposits ordered by %s both count, before %s', async (order, last) => {
-    const { db, pass, balances, cluster } = await open(level);
+    const { db, pass, balances, cluster } = await open();
     const tx = await db.begin(CONCURRENT);
     await tx.execute(deposit(10, order));
     await pass(50);
@@ -40,12 +37,12 @@ describe.each([3, 4])('at level %i', (level) => {
     await pass(50);
     await tx.execute(last);
     await Promise.all([tx.commit(), other]);
-    expect(await balances(order)).toEqual([100, level === 3 ? 110 : 120, 130]);
+    expect(await balances(order)).toEqual([100, 120, 130]);
     cluster.converge();
   });
 
   test('a time that was read is kept if no SQL write overtakes the transaction', async () => {
-    const { db, pass } = await open(level);
+    const { db, pass } = await open();
     const tx = await db.begin(CONCURRENT);
     const at = await tx.queryValue(`${deposit(1)} RETURNING at`);
     await db.cache('c').set('k', 1);
@@ -55,7 +52,7 @@ describe.each([3, 4])('at level %i', (level) => {
   });
 
   test('a deferred transaction cannot write a time that it read before another write', async () => {
-    const { db, pass } = await open(level);
+    const { db, pass } = await open();
     const tx = await db.begin({ mode: 'deferred' });
     const now = await tx.queryValue("SELECT unixepoch('subsec')");
     await pass(50);
@@ -68,7 +65,7 @@ describe.each([3, 4])('at level %i', (level) => {
     ['inside', 1],
     ['afterwards', 300],
   ])('a row id that is read %s is final, with %i inserts', async (when, count) => {
-    const { db } = await open(level);
+    const { db } = await open();
     let runs = 0;
     const results = await db.transaction(async (tx) => {
       const all = await Promise.all(
@@ -80,7 +77,7 @@ describe.each([3, 4])('at level %i', (level) => {
     const stored = await db.queryColumn<number>('SELECT id FROM t WHERE v = 1');
     expect(results.map(({ lastInsertRowid }) => lastInsertRowid)).toEqual(stored.map(BigInt));
     expect(inspect(results[0])).toContain('lastInsertRowid: 2n');
-    expect(runs).toBe(level === 4 && when === 'afterwards' && count === 1 ? 1 : 2);
+    expect(runs).toBe(when === 'afterwards' && count === 1 ? 1 : 2);
   });
 });
 
@@ -116,7 +113,7 @@ test.each([
   'a commit that %s is not older than a write that passes it',
   async (_, mode, softSteps) => {
     // A write in the same entry would wait for the deferred commit.
-    const { db, pass, balances, cluster } = await open(4, { maxBatchCommands: 1 });
+    const { db, pass, balances, cluster } = await open({ maxBatchCommands: 1 });
     const limit = (steps: number) =>
       db.settings.set({ softSteps: steps, hardSteps: hardStepLimit(steps) });
     await limit(softSteps);

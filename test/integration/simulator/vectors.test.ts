@@ -125,24 +125,3 @@ test('building an index beyond the ordinary budget becomes a long write', async 
   expect(longRuns).toBeGreaterThan(0);
   await run(nearest(db));
 });
-
-test('vector SQL fails until the cluster reaches feature level 3', async () => {
-  const featureLevel: { [node: number]: number } = { 3: 2 };
-  const cluster = new ServedCluster(4, { featureLevel, foundWith: [1, 2, 3] });
-  cluster.elect();
-  expect(cluster.execute(1, TABLE).ok).toBe(true);
-  const early = drive(cluster.world, cluster.embedded(1).execute(INDEX));
-  await expect(early).rejects.toMatchObject({ code: 'SQL_ERROR' });
-  delete featureLevel[3];
-  cluster.member(3).process.kill();
-  cluster.member(3).process.restart();
-  cluster.opened(3);
-  cluster.until(() => cluster.status(1).features!.level >= 3, 30_000, 'the level does not rise');
-  const db = cluster.embedded(1);
-  await drive(cluster.world, db.execute(INDEX));
-  await drive(cluster.world, fill(db, 20));
-  const { hash } = cluster.converge();
-  restartAll(cluster);
-  expect(cluster.converge().hash).toBe(hash);
-  await drive(cluster.world, nearest(cluster.embedded(2)));
-});

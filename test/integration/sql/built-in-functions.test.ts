@@ -1,9 +1,8 @@
-/** The added SQL functions in a cluster: replication, feature levels, tokens, caches, import and export. */
+/** The added SQL functions in a cluster: replication, tokens, caches, import and export. */
 import { expect, onTestFinished, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
 import { startNode } from '../../../src/exports/index.ts';
 import { all, codeOf, SECRET, secured } from '../../support/access.ts';
-import { VirtualCluster } from '../../support/virtual-cluster.ts';
 
 const SCHEMA = `
   CREATE TABLE t (id PRIMARY KEY DEFAULT (uuid7()), other DEFAULT (uuid4()), name CHECK (name REGEXP '^\\pL+\\d*$'), hash AS (sha256(name)) STORED);
@@ -16,43 +15,6 @@ async function embedded(): Promise<Client> {
   onTestFinished(() => node.shutdown());
   return node.client;
 }
-
-test('they appear when the level rises, and replaying the log keeps the earlier failures', () => {
-  const featureLevel = { 1: 2, 2: 2, 3: 2 };
-  const cluster = new VirtualCluster('functions', { featureLevel });
-  cluster.elect();
-  cluster.execute(1, 'CREATE TABLE t (id DEFAULT (uuid7()))');
-  const writes = [
-    'INSERT INTO t DEFAULT VALUES',
-    "INSERT INTO t SELECT uuid4() WHERE 'a' REGEXP 'a'",
-    'INSERT INTO t SELECT value FROM generate_series(1, 1)',
-  ];
-  const succeeds = (sql: string): boolean => cluster.write(1, { op: 'execute', sql }).ok;
-  const count = "INSERT INTO t SELECT count(*) FROM pragma_function_list WHERE name = 'sha256'";
-  expect([...writes, count].map(succeeds)).toEqual([false, false, false, true]);
-  expect(cluster.query(1, 'SELECT uuid4()')).toMatchObject({ code: 'SQL_ERROR' });
-  Object.assign(featureLevel, { 1: 3, 2: 3, 3: 3 });
-  const restart = (id: number): void => {
-    cluster.member(id).process.kill();
-    cluster.member(id).process.restart();
-    cluster.elect();
-  };
-  for (const id of [1, 2, 3]) restart(id);
-  const levels = () =>
-    cluster.alive.map(({ service }) => service.inside!.replica.stateMachine.level);
-  cluster.until(() => `${levels()}` === '3,3,3', 60_000, 'no level 3');
-  expect(writes.map(succeeds)).toEqual([true, true, true]);
-  restart(2);
-  const seen = [1, 2, 3].map((id) => cluster.query(id, 'SELECT id, length(uuid4()) FROM t'));
-  const { rows } = seen[0] as unknown as { rows: readonly unknown[][] };
-  expect(rows).toEqual([
-    [0, 36],
-    [expect.any(String), 36],
-    [expect.any(String), 36],
-    [1, 36],
-  ]);
-  expect(seen).toMatchObject([{ rows }, { rows }, { rows }]);
-});
 
 test('an interactive transaction commits the increasing UUIDs that it returned', async () => {
   const { admin, cluster } = await secured('uuids', SCHEMA);

@@ -163,7 +163,7 @@ test.each([
 });
 
 test('an offline device refuses the write instead of queueing it', async () => {
-  const { db, device } = await offlineWith(SCHEMA, 7);
+  const { db, device } = await offlineWith(SCHEMA);
   await expectRefusal(db.execute("INSERT INTO log (note) VALUES ('offline')"));
   expect(device.node.sync.status().pending).toBe(0);
 });

@@ -1,14 +1,29 @@
 /** How the leader reacts to a receiver's responses, in virtual time. */
+
 import { describe, expect, test } from 'vitest';
+import { execute } from '../../../../test/support/entries.ts';
+import type { OldLog } from '../../../../test/support/old-log.ts';
 import { drive, ServedCluster } from '../../../../test/support/virtual-clients.ts';
 import type { Client } from '../../../client/contract.ts';
 import type { ChangeEvent } from '../../../client/modules/changes/contract.ts';
 import type { WebhookEntry } from '../../../client/modules/webhooks.ts';
+import { SET } from '../../../wire/modules/webhooks.ts';
+import type { Operation } from '../../../wire/operation.ts';
 import { Delivery, sendWebhooks } from './delivery.ts';
 import type { Post } from './post.ts';
 
 /** The delivery code runs, and the HTTP request is replaced, so nothing contacts this URL. */
 const TARGET = { url: 'http://127.0.0.1/hook', secret: `whsec_${'A'.repeat(32)}` };
+
+const SET_UP: readonly Operation[] = [
+  execute('CREATE TABLE t (id INTEGER PRIMARY KEY, v)'),
+  { op: 'settings', patch: { changeMs: 86_400_000 } },
+];
+const SET_WEBHOOK: Operation = {
+  op: 'call',
+  code: SET.code,
+  params: ['w', TARGET.url, TARGET.secret, null, null],
+};
 
 interface Attempt {
   readonly atMs: number;
@@ -26,22 +41,20 @@ class Scene {
   readonly db: Client;
   respond: (bytes: number) => number = () => 200;
   retryAfterMs = 0;
-  readonly #levels: { [node: number]: number };
 
-  constructor(level: number, size = 1, seed = 'webhooks') {
-    this.#levels = { 1: level, 2: level, 3: level };
+  /** With `oldLog`, the schema and the change feed come from that log. */
+  constructor(size = 1, seed = 'webhooks', oldLog?: OldLog) {
     const ids = [1, 2, 3].slice(0, size);
     this.cluster = new ServedCluster(seed, {
       size,
-      featureLevel: this.#levels,
+      ...(oldLog && { oldLog }),
       leading: (node) =>
         sendWebhooks(node, (name, revision, database) =>
           new Delivery(node, name, revision, this.#post, database).run(),
         ),
     });
     const { id } = this.cluster.elect();
-    this.cluster.execute(id, 'CREATE TABLE t (id INTEGER PRIMARY KEY, v)');
-    this.cluster.write(id, { op: 'settings', patch: { changeMs: 86_400_000 } });
+    if (oldLog === undefined) for (const operation of SET_UP) this.cluster.write(id, operation);
     this.db = this.cluster.connect(ids);
   }
 
@@ -100,15 +113,6 @@ class Scene {
     return this.attempts.slice(1).map(({ atMs }, i) => atMs - this.attempts[i]!.atMs);
   }
 
-  async upgrade(): Promise<void> {
-    for (const { id, process } of this.cluster.members) {
-      process.kill();
-      delete this.#levels[id];
-      process.restart();
-      await this.pass(5000);
-    }
-  }
-
   async replaceLeader(): Promise<void> {
     const { process } = this.cluster.leader()!;
     process.kill();
@@ -121,9 +125,9 @@ function upTo(count: number): number[] {
   return Array.from({ length: count }, (_, i) => i + 1);
 }
 
-describe.each([2, 3, 4])('at feature level %i', (level) => {
+describe('failed requests', () => {
   test('413 halves the body, and a message id always has the same body', async () => {
-    const scene = new Scene(level);
+    const scene = new Scene();
     scene.respond = (bytes) => (bytes > 3000 ? 413 : 200);
     await scene.insert(150);
     await scene.hook();
@@ -137,7 +141,7 @@ describe.each([2, 3, 4])('at feature level %i', (level) => {
   });
 
   test('an event that is too large alone is reported and retried until it is skipped', async () => {
-    const scene = new Scene(level);
+    const scene = new Scene();
     scene.respond = (bytes) => (bytes > 3000 ? 413 : 200);
     for (const characters of [10, 2000, 10]) await scene.insert(1, characters);
     await scene.hook();
@@ -152,7 +156,7 @@ describe.each([2, 3, 4])('at feature level %i', (level) => {
   });
 
   test('a retry has the same id and body although newer events exist', async () => {
-    const scene = new Scene(level);
+    const scene = new Scene();
     scene.respond = () => 500;
     await scene.insert(2);
     await scene.hook();
@@ -166,7 +170,7 @@ describe.each([2, 3, 4])('at feature level %i', (level) => {
   });
 
   test('410 disables the webhook under every leader, and it resumes without loss', async () => {
-    const scene = new Scene(level, 3);
+    const scene = new Scene(3);
     const { webhooks } = scene.db;
     scene.respond = () => 410;
     await scene.insert(1);
@@ -178,15 +182,15 @@ describe.each([2, 3, 4])('at feature level %i', (level) => {
     expect(scene.attempts).toHaveLength(1);
     const entry = await scene.entry();
     expect(entry).toMatchObject({ failures: 1, error: expect.stringContaining('410') });
-    expect(entry.disabled).toBe(level > 2 || undefined);
+    expect(entry.disabled).toBe(true);
     scene.respond = () => 200;
-    await scene.run(level > 2 ? webhooks.update('w') : webhooks.set('w', TARGET));
+    await scene.run(webhooks.update('w'));
     await scene.pass(1000);
     expect(scene.rowids).toEqual([1, 2]);
   });
 
   test('Retry-After delays the retry', async () => {
-    const scene = new Scene(level);
+    const scene = new Scene();
     scene.respond = () => 503;
     scene.retryAfterMs = 70_000;
     await scene.insert(1);
@@ -196,18 +200,8 @@ describe.each([2, 3, 4])('at feature level %i', (level) => {
   });
 });
 
-test('level 2 lists the same fields as before, and rejects an update', async () => {
-  const scene = new Scene(2);
-  await scene.hook();
-  expect(Object.keys(await scene.entry()).join()).toBe('name,origin,tables,after,failures,error');
-  await expect(scene.run(scene.db.webhooks.update('w'))).rejects.toMatchObject({
-    code: 'NOT_SUPPORTED',
-    outcome: 'not-applied',
-  });
-});
-
 test('bodies stay within maxBodyBytes, counted in UTF-8', async () => {
-  const scene = new Scene(3);
+  const scene = new Scene();
   await scene.insert(300, 50);
   await scene.hook();
   await scene.pass(2000);
@@ -222,7 +216,7 @@ test('bodies stay within maxBodyBytes, counted in UTF-8', async () => {
 });
 
 test('a rotation keeps the id of the pending message, and a replay gets a new one', async () => {
-  const scene = new Scene(3);
+  const scene = new Scene();
   scene.respond = () => 401;
   scene.retryAfterMs = 60_000;
   await scene.insert(1);
@@ -237,7 +231,7 @@ test('a rotation keeps the id of the pending message, and a replay gets a new on
 });
 
 test('a new leader honours Retry-After, which is at most an hour', async () => {
-  const scene = new Scene(3, 3);
+  const scene = new Scene(3);
   scene.respond = () => 429;
   scene.retryAfterMs = Infinity;
   await scene.insert(1);
@@ -250,23 +244,20 @@ test('a new leader honours Retry-After, which is at most an hour', async () => {
   expect(scene.attempts).toHaveLength(1);
 });
 
-test.each([3, 6])(
-  'at level %i, a new leader whose clock is behind does not prolong a backoff',
-  async (level) => {
-    const scene = new Scene(level, 3);
-    scene.respond = () => (scene.attempts.length === 0 ? 429 : 200);
-    await scene.insert(1);
-    await scene.hook();
-    await scene.pass(1000);
-    for (const { process } of scene.cluster.members) process.clock.jumpWall(-1_800_000);
-    await scene.replaceLeader();
-    await scene.pass(10_000);
-    expect(scene.attempts.map(({ status }) => status)).toEqual([429, 200]);
-  },
-);
+test('a new leader whose clock is behind does not prolong a backoff', async () => {
+  const scene = new Scene(3);
+  scene.respond = () => (scene.attempts.length === 0 ? 429 : 200);
+  await scene.insert(1);
+  await scene.hook();
+  await scene.pass(1000);
+  for (const { process } of scene.cluster.members) process.clock.jumpWall(-1_800_000);
+  await scene.replaceLeader();
+  await scene.pass(10_000);
+  expect(scene.attempts.map(({ status }) => status)).toEqual([429, 200]);
+});
 
 test.each([429, 502, 504, 500])('status %i throttles only if it means overload', async (status) => {
-  const scene = new Scene(3);
+  const scene = new Scene();
   scene.respond = () => (scene.attempts.length === 0 ? status : 200);
   await scene.insert(12, 10_000);
   await scene.hook();
@@ -281,7 +272,7 @@ test.each([429, 502, 504, 500])('status %i throttles only if it means overload',
 test('two clusters with the same history send different ids, and name themselves in the body', async () => {
   const ids = new Set<string>();
   for (const seed of ['ada', 'bob']) {
-    const scene = new Scene(4, 1, seed);
+    const scene = new Scene(1, seed);
     await scene.insert(1);
     await scene.hook();
     await scene.pass(1000);
@@ -293,15 +284,14 @@ test('two clusters with the same history send different ids, and name themselves
 });
 
 test.each([3, 4])(
-  'a message of level %i keeps its id and body through an upgrade and a failover',
+  'a pending message of level %i keeps its id and body through an update and a failover',
   async (level) => {
-    const scene = new Scene(level, 3);
+    const commands = [...SET_UP, SET_WEBHOOK, execute("INSERT INTO t (v) VALUES ('old')")];
+    const scene = new Scene(3, 'webhooks', { level, commands });
     scene.respond = () => 500;
-    await scene.insert(1);
-    await scene.hook();
     await scene.pass(1000);
-    await scene.upgrade();
     const { clusterId } = scene.cluster.status(1);
+    expect(scene.attempts[0]!.id.includes(clusterId)).toBe(level === 4);
     await scene.run(scene.db.webhooks.update('w'));
     await scene.pass(1000);
     await scene.replaceLeader();
@@ -316,16 +306,15 @@ test.each([3, 4])(
 );
 
 test('a webhook that is idle during the upgrade names the cluster in its next message', async () => {
-  const scene = new Scene(3, 3);
-  await scene.run(scene.db.webhooks.set('w', TARGET));
-  await scene.upgrade();
+  const scene = new Scene(3, 'webhooks', { level: 3, commands: [...SET_UP, SET_WEBHOOK] });
+  await scene.pass(1000);
   await scene.insert(1);
   await scene.pass(1000);
   expect(scene.attempts[0]!.id).toContain(scene.cluster.status(1).clusterId);
 });
 
 test('each database delivers its own events, under a new leader too, until it is deleted', async () => {
-  const scene = new Scene(4, 3);
+  const scene = new Scene(3);
   await scene.hook();
   for (const name of ['a', 'b']) {
     await scene.run(scene.db.databases.fork('main', name));
@@ -359,7 +348,7 @@ test('each database delivers its own events, under a new leader too, until it is
 test.each([0, 3_600_000, -3_600_000])(
   'the previous secret signs for its overlap if the date jumps by %i ms',
   async (ms) => {
-    const scene = new Scene(6);
+    const scene = new Scene();
     await scene.hook();
     await scene.run(
       scene.db.webhooks.update('w', { secret: `whsec_${'B'.repeat(32)}`, overlapMs: 3000 }),

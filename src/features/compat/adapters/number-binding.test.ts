@@ -1,8 +1,10 @@
 /** New clusters bind whole numbers as REAL, and existing ones as INTEGER until the setting is changed. */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { writeOldDirectory } from '../../../../test/support/old-log.ts';
 import { connectSql } from '../../../client/remote/sql-client.ts';
 import type { ClusterStatus } from '../../../node/contract.ts';
 import { startNode } from '../../../runtime/node/start-node.ts';
@@ -55,15 +57,7 @@ test('a new cluster binds REAL, and each client reads the setting once', async (
 test('an upgraded cluster binds INTEGER until the setting is changed', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'quorlite-binding-'));
   onTestFinished(() => rmSync(dataDir, { recursive: true }));
-  const old = await start({ dataDir, featureLevel: 2 });
-  expect(await quotients(old.client)).toEqual([19]);
-  await expect(old.client.settings.set({ numberBinding: 1 })).rejects.toMatchObject({
-    code: 'BAD_REQUEST',
-  });
-  // The result is replicated state, so it must equal that of release 0.2.
-  expect(await old.client.settings.set({ keys: 100 })).not.toHaveProperty('numberBinding');
-  await old.shutdown();
-
+  await writeOldDirectory(dataDir, { level: 2 });
   const node = await start({ dataDir });
   await expect
     .poll(() => node.service.status().features?.level, { timeout: 20_000 })

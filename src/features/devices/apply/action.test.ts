@@ -296,14 +296,11 @@ test('the fence follows a column that a migration has moved', () => {
   ]);
 });
 
-test('below feature level 6 the operations are refused, and unknown in the log', () => {
+test('below feature level 6 the operations are unknown in the log', () => {
   const machine = openTestMachine();
   raiseLevel(machine, 5);
   for (const code of [Op.action, Op.share, Op.userUpload]) {
     const operation = Uint8Array.of(code);
-    expect(() => machine.validate(operation)).toThrow(
-      expect.objectContaining({ code: 'NOT_SUPPORTED' }),
-    );
     const message = expect.stringContaining(`operation ${code}`);
     expect(applyNext(machine, { operation })[0]).toMatchObject(failure('BAD_REQUEST', { message }));
   }

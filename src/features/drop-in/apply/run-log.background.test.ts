@@ -463,9 +463,6 @@ describe('refuses', () => {
     startWith(new Trio());
     trio.raise(3);
     const log = logNow(['CREATE TABLE t (v)']);
-    expect(() => trio.live.validate(log.operation)).toThrow(
-      expect.objectContaining({ code: 'NOT_SUPPORTED' }),
-    );
     expect(send(log)).toEqual(['BAD_REQUEST']);
   });
 });

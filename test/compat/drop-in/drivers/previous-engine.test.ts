@@ -1,7 +1,10 @@
 /** A driver has this release's SQLite, while its cluster may still run the previous one. */
+
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { loadSqliteEngine } from '../../../../wasm/load/node.ts';
+import { loadPreviousEngine } from '../../../../wasm/load/previous-node.ts';
 import { scratchDirectory } from '../../../support/driver-process.ts';
 import {
   describeFiles,
@@ -20,11 +23,15 @@ const WRITES = `CREATE TABLE notes (body UNIQUE);
 const STATE = `SELECT sqlite_version() AS version, (SELECT count(*) FROM words('note')) AS notes,
   integrity_check AS verdict FROM pragma_integrity_check`;
 
+function onPrevious() {
+  return { engine: loadPreviousEngine(), extraEngines: [loadSqliteEngine()] };
+}
+
 describeFiles('on a cluster with the previous engine', () => {
   test.for(['pages', 'write'] as const)(
     "a driver with the %s right and the cluster read each other's writes",
     async (right) => {
-      const { env, node } = await startCluster({ ...SECRETS, featureLevel: 5 });
+      const { env, node } = await startCluster({ ...SECRETS, ...onPrevious() });
       await node.client.databases.create('a.db');
       const { token } = await node.client.tokens.create('app', {
         rights: ['observe', right],
@@ -47,7 +54,7 @@ describeFiles('on a cluster with the previous engine', () => {
   test.for(['its own node', 'a cluster'])(
     'the first query of an imported file finds every row, on %s',
     async (where) => {
-      const { node } = await startCluster({ featureLevel: 5 });
+      const { node } = await startCluster(onPrevious());
       const day = "date(due, 'start of day')";
       await node.client.batch(`CREATE TABLE bills (due TEXT); CREATE INDEX by_day ON bills (${day});
         INSERT INTO bills VALUES ('2023-02-31')`);
@@ -62,7 +69,7 @@ describeFiles('on a cluster with the previous engine', () => {
   );
 
   test('a connection that commits statements follows a switch between transactions', async () => {
-    const { env, node } = await startCluster({ ...SECRETS, featureLevel: 5 });
+    const { env, node } = await startCluster({ ...SECRETS, ...onPrevious() });
     await node.client.databases.create('a.db');
     const { token } = await node.client.tokens.create('app', {
       rights: ['observe', 'write'],

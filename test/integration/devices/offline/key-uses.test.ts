@@ -173,14 +173,14 @@ describe.each(['sqlite', 'sqljs'])('on %s', (engine) => {
   });
 });
 
-describe.each([3, 4])('a key that two devices pass, at level %i,', (level) => {
+describe('a key that two devices pass', () => {
   test.each([
     ['(id TEXT PRIMARY KEY COLLATE NOCASE, title)', 'Key'],
     ['(id INTEGER PRIMARY KEY, title)', 1],
     ['(id UNIQUE, title)', new Uint8Array([1])],
     ['(id, title, list DEFAULT 5, PRIMARY KEY (list, id)) WITHOUT ROWID', 1],
   ])('rejects the later writes with it in %s', async (table, id) => {
-    const { server, device, db, upload } = await offlineWith(`CREATE TABLE items ${table}`, level);
+    const { server, device, db, upload } = await offlineWith(`CREATE TABLE items ${table}`);
     const insert = 'INSERT INTO items (id, title) VALUES (?, ?)';
     const where = `WHERE id = ? ${table.includes('list') ? 'AND list = 5' : ''}`;
     await db.execute(insert, [id, 'mine']);
@@ -203,7 +203,6 @@ describe.each([3, 4])('a key that two devices pass, at level %i,', (level) => {
   test('rejects references to it, and the writes that need those', async () => {
     const { server, db, upload } = await offlineWith(
       `${SCHEMA}; CREATE TABLE parts (id TEXT PRIMARY KEY, item REFERENCES items)`,
-      level,
     );
     await db.execute("INSERT INTO items VALUES (70, 'mine')");
     await db.execute("INSERT INTO parts VALUES ('p', 70)");

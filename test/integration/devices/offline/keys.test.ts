@@ -16,17 +16,15 @@ const KEYS = 'SELECT id, title FROM tasks ORDER BY id';
 
 describe('a random key that would move rejects its write', () => {
   test.each([
-    [4, '(id TEXT PRIMARY KEY DEFAULT (uuid7()), title)'],
-    [3, '(id TEXT PRIMARY KEY DEFAULT (uuid7()), title)'],
-    [4, '(title, id TEXT PRIMARY KEY DEFAULT (uuid4())) WITHOUT ROWID'],
-    [4, '(id BLOB UNIQUE DEFAULT (randomblob(16)), title TEXT PRIMARY KEY)'],
-    [4, '(id INTEGER PRIMARY KEY DEFAULT (random()), title) WITHOUT ROWID'],
-    [4, '(list DEFAULT 1, id DEFAULT (random()), title, PRIMARY KEY (list, id))'],
-    [4, '(id DEFAULT (hex(randomblob(8))), title, at DEFAULT CURRENT_TIMESTAMP)'],
-  ])('at level %i in %s', async (level, table) => {
+    '(id TEXT PRIMARY KEY DEFAULT (uuid7()), title)',
+    '(title, id TEXT PRIMARY KEY DEFAULT (uuid4())) WITHOUT ROWID',
+    '(id BLOB UNIQUE DEFAULT (randomblob(16)), title TEXT PRIMARY KEY)',
+    '(id INTEGER PRIMARY KEY DEFAULT (random()), title) WITHOUT ROWID',
+    '(list DEFAULT 1, id DEFAULT (random()), title, PRIMARY KEY (list, id))',
+    '(id DEFAULT (hex(randomblob(8))), title, at DEFAULT CURRENT_TIMESTAMP)',
+  ])('in %s', async (table) => {
     const { server, device, db, upload } = await offlineWith(
       `${TEMPLATE}; CREATE TABLE tasks ${table}`,
-      level,
     );
     const { rows } = await db.execute(`${COPY} RETURNING id`);
     await db.execute('DELETE FROM tasks WHERE id = ?', [rows[1]!['id']!]);
@@ -60,60 +58,50 @@ describe('a random key that would move rejects its write', () => {
 });
 
 describe('random keys stay with their rows', () => {
-  test.each([3, 4])(
-    'although times and values that are looked up differ, at level %i',
-    async (level) => {
-      const { server, db, upload } = await offlineWith(
-        `${TASKS}; INSERT INTO todos VALUES ('a', 'old', 0), ('b', 'old', 0);
+  test('although times and values that are looked up differ', async () => {
+    const { server, db, upload } = await offlineWith(
+      `${TASKS}; INSERT INTO todos VALUES ('a', 'old', 0), ('b', 'old', 0);
       CREATE TABLE labels (id TEXT PRIMARY KEY, name UNIQUE);
       CREATE TABLE links (task REFERENCES tasks, label, PRIMARY KEY (task, label));
       CREATE TABLE history (id UNIQUE DEFAULT (uuid4()), todo, was, at DEFAULT CURRENT_TIMESTAMP);
       CREATE TRIGGER log AFTER UPDATE ON todos BEGIN INSERT INTO history (todo, was) VALUES (OLD.id, OLD.title); END`,
-        level,
-      );
-      const next = '(SELECT count(*) FROM template)';
-      const copy = await db.execute(`${COPY} RETURNING id, title`);
-      await db.execute(`INSERT INTO tasks (title, place) VALUES (?, ${next}), ('y', ${next})`, [
-        'x',
-      ]);
-      await db.execute("INSERT INTO tasks (title, place) SELECT 'z', max(place) + 1 FROM template");
-      await db.execute(
-        "INSERT INTO tasks (title, place) VALUES (?, 1.0), (CAST(x'ff' AS TEXT), x'00')",
-        ['é'.repeat(99)],
-      );
-      await db.execute("UPDATE todos SET title = 'mine'");
-      await db.execute("INSERT OR IGNORE INTO labels VALUES (uuid4(), 'red'), (uuid4(), 'blue')");
-      const linked = await db.txn([
-        { sql: "INSERT INTO tasks (title) VALUES ('p'), ('q') RETURNING id" },
-        { sql: 'INSERT INTO links SELECT ?, title FROM template', params: [ref(0, 'id')] },
-      ]);
-      await db.execute('UPDATE template SET place = random()');
-      const keys = await db.query(KEYS);
-      await server.batch(`INSERT INTO template VALUES ('later', 4); UPDATE todos SET title = 'theirs';
+    );
+    const next = '(SELECT count(*) FROM template)';
+    const copy = await db.execute(`${COPY} RETURNING id, title`);
+    await db.execute(`INSERT INTO tasks (title, place) VALUES (?, ${next}), ('y', ${next})`, ['x']);
+    await db.execute("INSERT INTO tasks (title, place) SELECT 'z', max(place) + 1 FROM template");
+    await db.execute(
+      "INSERT INTO tasks (title, place) VALUES (?, 1.0), (CAST(x'ff' AS TEXT), x'00')",
+      ['é'.repeat(99)],
+    );
+    await db.execute("UPDATE todos SET title = 'mine'");
+    await db.execute("INSERT OR IGNORE INTO labels VALUES (uuid4(), 'red'), (uuid4(), 'blue')");
+    const linked = await db.txn([
+      { sql: "INSERT INTO tasks (title) VALUES ('p'), ('q') RETURNING id" },
+      { sql: 'INSERT INTO links SELECT ?, title FROM template', params: [ref(0, 'id')] },
+    ]);
+    await db.execute('UPDATE template SET place = random()');
+    const keys = await db.query(KEYS);
+    await server.batch(`INSERT INTO template VALUES ('later', 4); UPDATE todos SET title = 'theirs';
       INSERT INTO labels VALUES ('1', 'red'); ALTER TABLE tasks ADD extra DEFAULT 5`);
-      expect(await upload()).toEqual([]);
-      expect((await copy.confirmed).rows.slice(0, 3)).toEqual(copy.rows);
-      expect([linked.length, (await linked.confirmed).length]).toEqual([2, 2]);
-      expect(await server.query(KEYS)).toEqual(expect.arrayContaining(keys));
-    },
-  );
+    expect(await upload()).toEqual([]);
+    expect((await copy.confirmed).rows.slice(0, 3)).toEqual(copy.rows);
+    expect([linked.length, (await linked.confirmed).length]).toEqual([2, 2]);
+    expect(await server.query(KEYS)).toEqual(expect.arrayContaining(keys));
+  });
 
-  test.each([3, 4])(
-    'after a trigger has drawn more values, or level %i rejects the write',
-    async (level) => {
-      const { server, db, upload } = await offlineWith(
-        `${TASKS}; CREATE TABLE notices (id PRIMARY KEY DEFAULT (uuid7()), task, who);
+  test('after a trigger has drawn more values', async () => {
+    const { server, db, upload } = await offlineWith(
+      `${TASKS}; CREATE TABLE notices (id PRIMARY KEY DEFAULT (uuid7()), task, who);
       CREATE TRIGGER notify AFTER INSERT ON tasks BEGIN INSERT INTO notices (task, who) SELECT NEW.id, title FROM template; END`,
-        level,
-      );
-      await db.txn([{ sql: 'INSERT INTO tasks (title) VALUES (?)', many: [['a'], ['b'], ['c']] }]);
-      const keys = await db.query(KEYS);
-      expect(keys.map(({ title }) => title)).toEqual(['a', 'b', 'c']);
-      await server.execute("INSERT INTO template VALUES ('later', 4)");
-      expect(await upload()).toMatchObject(level === 3 ? [MOVED] : []);
-      expect(await server.query(KEYS)).toEqual(level === 3 ? [] : keys);
-    },
-  );
+    );
+    await db.txn([{ sql: 'INSERT INTO tasks (title) VALUES (?)', many: [['a'], ['b'], ['c']] }]);
+    const keys = await db.query(KEYS);
+    expect(keys.map(({ title }) => title)).toEqual(['a', 'b', 'c']);
+    await server.execute("INSERT INTO template VALUES ('later', 4)");
+    expect(await upload()).toMatchObject([]);
+    expect(await server.query(KEYS)).toEqual(keys);
+  });
 
   test('in a write of 10,000 rows', async () => {
     const { server, db, upload } = await offlineWith(TASKS);

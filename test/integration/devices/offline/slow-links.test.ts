@@ -259,33 +259,27 @@ describe('a device with data', () => {
     expect(await server.queryValue(TALLY)).toBe(400);
   });
 
-  test.each([
-    [3, [1024, 1024], 2500],
-    [4, [3000, 6000], 6000],
-  ])(
-    'at level %i, sends %j small writes per long round trip',
-    async (level, [least, most], count) => {
-      const { server, start } = await setUp(1, { featureLevel: { 1: level, 2: level, 3: level } });
-      const { device, db, sync } = await start(SATELLITE);
-      await db.ready();
-      await device.disconnect();
-      const append = 'UPDATE tally SET n = n + 1 WHERE n = ?';
-      const writes = await Promise.all(
-        Array.from({ length: count }, (_, n) => db.execute(append, [n])),
-      );
-      device.reconnect();
-      let largest = 0;
-      for (let left = writes.length; left > 0; left = sync.status().pending) {
-        await device.until(({ pending }) => pending < left);
-        largest = Math.max(largest, left - sync.status().pending);
-      }
-      expect(largest).toBeGreaterThanOrEqual(least!);
-      expect(largest).toBeLessThanOrEqual(most!);
-      expect(await server.queryValue(TALLY)).toBe(writes.length);
-      // A device that has lost the last response gets these.
-      expect(await server.queryValue('SELECT count(results) FROM quorlite_uploads')).toBe(1);
-    },
-  );
+  test('sends thousands of small writes per long round trip', async () => {
+    const count = 6000;
+    const { server, start } = await setUp(1);
+    const { device, db, sync } = await start(SATELLITE);
+    await db.ready();
+    await device.disconnect();
+    const append = 'UPDATE tally SET n = n + 1 WHERE n = ?';
+    const writes = await Promise.all(
+      Array.from({ length: count }, (_, n) => db.execute(append, [n])),
+    );
+    device.reconnect();
+    let largest = 0;
+    for (let left = writes.length; left > 0; left = sync.status().pending) {
+      await device.until(({ pending }) => pending < left);
+      largest = Math.max(largest, left - sync.status().pending);
+    }
+    expect(largest).toBeGreaterThanOrEqual(3000);
+    expect(await server.queryValue(TALLY)).toBe(writes.length);
+    // A device that has lost the last response gets these.
+    expect(await server.queryValue('SELECT count(results) FROM quorlite_uploads')).toBe(1);
+  });
 
   test('reads its forwarded write locally, and a busy cluster extends no timeout', async () => {
     const { server, every, start } = await setUp(1);

@@ -60,28 +60,24 @@ test("each uploaded write counts for the token's writesPerSecond", async () => {
   expect([await server.queryValue(TALLY), sync.status().rejected]).toEqual([600, 0]);
 });
 
-test.for([5, 6])(
-  'reloads of a page leave no session, and never stop its uploads, at level %i',
-  async (level) => {
-    const featureLevel = { 1: level, 2: level, 3: level };
-    const { cluster, server, addDevice } = await withCluster({ token: TOKEN, featureLevel });
-    const sessions = () => cluster.leader()!.service.inside!.replica.stateMachine.sessions.size;
-    const { token } = await server.tokens.create('device', {
-      rights: ['observe', 'edit'],
-      limits: { sessions: 2 },
-    });
-    const device = await addDevice({ token });
-    const before = sessions();
-    for (let load = 0; load < 4; load++) {
-      await device.reload();
-      const { client } = await device.ready();
-      const { confirmed } = await client.execute(INCREMENT);
-      await confirmed;
-      expect(sessions()).toBe(before);
-    }
-    expect(await server.queryValue(TALLY)).toBe(4);
-  },
-);
+test('reloads of a page leave no session, and never stop its uploads', async () => {
+  const { cluster, server, addDevice } = await withCluster({ token: TOKEN });
+  const sessions = () => cluster.leader()!.service.inside!.replica.stateMachine.sessions.size;
+  const { token } = await server.tokens.create('device', {
+    rights: ['observe', 'edit'],
+    limits: { sessions: 2 },
+  });
+  const device = await addDevice({ token });
+  const before = sessions();
+  for (let load = 0; load < 4; load++) {
+    await device.reload();
+    const { client } = await device.ready();
+    const { confirmed } = await client.execute(INCREMENT);
+    await confirmed;
+    expect(sessions()).toBe(before);
+  }
+  expect(await server.queryValue(TALLY)).toBe(4);
+});
 
 test('a write that exhausts its fuel only in the cluster is rejected, and the others are applied', async () => {
   const { server, device, db } = await withDevice(ANY_SIZE);

@@ -377,9 +377,4 @@ describe('what cannot be right offline', () => {
     expect(await errorOf(endless)).toMatchObject({ ...refused, code: 'TRANSACTION_TOO_LARGE' });
     expect((await (await others).confirmed).rowsAffected).toBe(1);
   });
-
-  test('includes any write below feature level 3', async () => {
-    const { db } = await withDevice({ featureLevel: { 1: 2, 2: 2, 3: 2 } });
-    expect(await errorOf(db.execute(INCREMENT))).toMatchObject({ code: 'NOT_SUPPORTED' });
-  });
 });

@@ -121,24 +121,9 @@ test('share needs the write right on all tables', async () => {
   expect((await writer.share(LISTS)).changed).toBe(true);
 });
 
-test('share needs feature level 6, and refuses sqljs', async () => {
-  const old = await withLists({ featureLevel: { 1: 5 } });
-  await expect(old.share(LISTS)).rejects.toThrow('feature level 6');
+test('share refuses sqljs', async () => {
   const other = await withLists({ engines: { 1: [loadSqljsEngine()] } });
   await expect(other.share(LISTS)).rejects.toThrow('sqljs');
-});
-
-test.each([
-  ['cascades', { cascades: [] }],
-  ['newGroupIf', { actions: { a: { allow: { newGroupIf: 'SELECT 1' }, run: ['SELECT 1'] } } }],
-])('%s needs feature level 7', async (name, more) => {
-  const db = await withLists({ featureLevel: { 1: 6 } });
-  await expect(db.share({ ...LISTS, ...more })).rejects.toMatchObject({
-    code: 'NOT_SUPPORTED',
-    message: `${name} needs feature level 7`,
-    hint: expect.stringContaining('nothing was stored; upgrade all nodes to Quorlite 0.7'),
-  });
-  expect((await db.share(LISTS)).changed).toBe(true);
 });
 
 test('reads needs feature level 8, and unfenced names a table until then', async () => {
