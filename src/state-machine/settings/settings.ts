@@ -114,7 +114,7 @@ export const SETTINGS: { readonly [N in SettingName]: SettingSpec } = {
     default: 192 * MIB,
     min: 4 * MIB,
     max: 1536 * MIB,
-    help: 'Engine memory that a write can use before it is rerun on a fresh engine instance; from feature level 3 on, at most 40 MiB of it apply outside interactive transactions',
+    help: 'Engine memory that a write can use before it is rerun on a fresh engine instance; at most 40 MiB of it apply outside interactive transactions',
   },
   hardMemoryBytes: {
     default: 256 * MIB,

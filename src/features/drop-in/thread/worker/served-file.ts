@@ -15,7 +15,7 @@ export interface ClockOffset {
 
 export class ServedFile implements LeaseReader {
   readonly versions: Versions;
-  /** Null if the file is left alone, as under release 0.4. */
+  /** Null if the file is left alone. */
   readonly mirror: Mirror | null;
   readonly #name: string;
   readonly #words: Int32Array;

@@ -312,7 +312,7 @@ export class FileChanges {
     const { host, locator } = this.#access;
     const conflict = (by: string): QuorliteError =>
       new QuorliteError('LOCK_HELD', `${path} already has the database ${by}`, {
-        hint: `if that is from release 0.4, run: ${command('file', 'fetch', path)}`,
+        hint: `if that database has no mirror yet, run: ${command('file', 'fetch', path)}`,
       });
     for (const other of this.#files.names.namesOf(path))
       if (other !== name && (await locator.infoOf(other)) !== null) throw conflict(other);

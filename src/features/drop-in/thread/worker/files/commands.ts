@@ -1,4 +1,4 @@
-/** The operator's commands on a file (`quorlite file`). They also opt a database of release 0.4 in. */
+/** The operator's commands on a file (`quorlite file`). They also give a database its first mirror. */
 
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';

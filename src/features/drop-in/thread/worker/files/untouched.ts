@@ -1,4 +1,4 @@
-/** Watches the file of a database that is not mirrored, as under release 0.4. The file is never written. */
+/** Watches the file of a database that is not mirrored. The file is never written. */
 import { writeFileSync } from 'node:fs';
 import { inheritOwner } from '../../../../../runtime/servers/file-owner.ts';
 import { QuorliteError } from '../../../../../util/error.ts';
