@@ -28,7 +28,7 @@ export interface DatabaseExport {
    * event-loop tick.
    */
   pin: Pin;
-  readers: Pick<ReaderPool, 'take'>;
+  readers: Pick<ReaderPool, 'take' | 'instant' | 'crashed'>;
   engine: Engine;
   /** Converts a reader's error to a public one. */
   explain(error: unknown): unknown;

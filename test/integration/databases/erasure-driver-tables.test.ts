@@ -55,6 +55,51 @@ async function withTables(eraseMs: number) {
   return { node, exec, erase, markers, cli };
 }
 
+test('an export has no parts of deleted rows in FTS5 indexes, R-Trees and samples', async () => {
+  const node = await startNode({ storage: 'memory', listen: '127.0.0.1:0', log: 'silent' });
+  onTestFinished(() => node.shutdown());
+  const file = new TestFile(node);
+  const { connection, exec } = openTestConnection(file);
+  await exec(`CREATE VIRTUAL TABLE words USING fts5 (a); CREATE VIRTUAL TABLE boxes USING rtree (id, x, y);
+    CREATE VIRTUAL TABLE shapes USING geopoly (label); CREATE TABLE sampled (a UNIQUE);
+    CREATE VIRTUAL TABLE bare USING fts5 (a, content = '', contentless_delete = 1);
+    CREATE VIRTUAL TABLE once USING fts5 (a);
+    INSERT INTO words SELECT hex(randomblob(100)) || ' stays' FROM generate_series(1, 2000);
+    INSERT INTO words (rowid, a) VALUES (0, 'zqxftsqz'); INSERT INTO bare (rowid, a) VALUES (1, 'stays'), (2, 'zqxbareqz');
+    INSERT INTO boxes VALUES (1, 0, 1), (${SHAPE}, 0, 1); INSERT INTO shapes (rowid, _shape) VALUES (1, ${SQUARE}), (${SHAPE}, ${SQUARE});
+    INSERT INTO sampled VALUES ('zqxsampleqz'); ANALYZE sampled`);
+  await exec(`DELETE FROM words WHERE rowid = 0; DELETE FROM bare WHERE rowid = 2; DELETE FROM boxes WHERE id > 1;
+    DELETE FROM shapes WHERE rowid > 1; DELETE FROM sampled;
+    BEGIN; INSERT INTO once VALUES ('stays'), ('zqxonceqz'); DELETE FROM once WHERE rowid = 2; COMMIT`);
+  connection.close();
+  file.releasePins();
+
+  const stored = node.service.openExport();
+  const markers = Buffer.from(stored.read(stored.bytes)!)
+    .toString('latin1')
+    .match(/qx[a-z]+qz/g);
+  stored.close();
+  expect([...new Set(markers)].sort().join()).toBe('qxbareqz,qxftsqz,qxgeoqz,qxonceqz,qxsampleqz');
+
+  const { hash } = node.service.databaseHash();
+  const target = await startNode({ storage: 'memory', log: 'silent' });
+  onTestFinished(() => target.shutdown());
+  const tables = ['words', 'boxes'];
+  for (const options of [{}, { tables }, { format: 'sql' }, { format: 'sql', tables }] as const) {
+    const bytes = Buffer.concat(await collect(node.client.export(options)));
+    const text = bytes
+      .toString('latin1')
+      .replace(/X'(\w*)'/gi, (_, hex) => Buffer.from(hex, 'hex').toString('latin1'));
+    expect(text.match(/qx[a-z]+qz/g), JSON.stringify(options)).toBeNull();
+    if ('format' in options) continue;
+    await target.client.import(bytes, { pages: true, existing: 'replace' });
+    expect(await target.client.queryValue("SELECT count(*) FROM words('stays')")).toBe(2000);
+    expect(await target.client.queryValue("PRAGMA integrity_check('words')")).toBe('ok');
+    expect(await target.client.queryColumn('SELECT id FROM boxes')).toEqual([1]);
+  }
+  expect(node.service.databaseHash().hash).toBe(hash);
+});
+
 test('compact fails until the application has run the statements that it prints', async () => {
   const { node, exec, erase, markers, cli } = await withTables(0);
   expect(markers()).toEqual(['fts', 'geo', 'note', 'old', 'vec']);

@@ -1,17 +1,17 @@
 /** Opens an export of one consistent snapshot, in any format. */
 import { PAGE_SIZE } from '../../../../wasm/page-store.ts';
-import { SQLITE } from '../../../../wasm/sqlite/codes.ts';
-import { PageChecks } from '../../../../wasm/sqlite/page-checks.ts';
 import type { Callback, NodeService } from '../../../node/contract.ts';
 import { type ExportRequest, openFreshExport } from '../../../node/reads/fresh-export.ts';
 import type { DatabaseExport } from '../../../state-machine/reads/export.ts';
 import { asQuorliteError } from '../../../util/error.ts';
-import { markFile } from '../../../wire/binding-mark.ts';
+import type { CleaningStep } from '../../../wire/cleaning.ts';
 import type { LogIndex } from '../../../wire/entry.ts';
 import type { ExportForm } from '../../../wire/export-format.ts';
+import { CleanedCopy, cleaningSteps } from './cleaned-copy.ts';
 import { readSchema, withPlaceholders } from './schema.ts';
 import { Snapshot } from './snapshot.ts';
 import { fileChunks } from './sqlite-file/tables.ts';
+import { chunkEditor, copyChunks } from './sqlite-file/whole.ts';
 import { textChunks } from './text/files.ts';
 
 export { readForm } from './options.ts';
@@ -36,49 +36,38 @@ export function openExport(
   done: Callback<Export>,
 ): () => void {
   return openFreshExport(service, { ...request, tables: form.tables }, (error, pages) => {
-    if (pages === null) done(error, null);
-    else if (isFile(form) && form.tables === undefined && !pages.hasVectorIndex)
-      done(null, wholeFile(pages));
-    else convert(pages, form, done);
+    if (pages === null) return done(error, null);
+    let opened: Export;
+    try {
+      const steps = cleaningSteps(pages);
+      const isAsStored = isWholeFile(pages, form) && steps.length === 0;
+      opened = isAsStored ? storedFile(pages) : new Conversion(pages, form, steps);
+    } catch (thrown) {
+      pages.close();
+      return done(asQuorliteError(thrown, 'not-applied'), null);
+    }
+    done(null, opened);
   });
 }
 
-/** Zeroes the unused space of b-tree pages, where SQLite leaves copies of deleted rows. Free pages are zero already. */
-function wholeFile(pages: DatabaseExport): Export {
-  const checks = new PageChecks();
-  const count = pages.bytes / PAGE_SIZE;
-  let hasValidHeader = false;
-  let next = 1;
+function storedFile(pages: DatabaseExport): Export {
+  const edit = chunkEditor(pages.bytes / PAGE_SIZE, pages.numberBinding);
   return {
     ...pages,
     read(maxBytes) {
       const chunk = pages.read(maxBytes);
-      if (chunk === null) return null;
-      if (next === 1) {
-        hasValidHeader = checks.check(chunk.subarray(0, PAGE_SIZE), 0, count) !== SQLITE.NOTADB;
-        markFile(chunk, pages.numberBinding);
-      }
-      for (let at = 0; at < chunk.length; at += PAGE_SIZE, next++) {
-        if (hasValidHeader) checks.zeroUnused(chunk.subarray(at, at + PAGE_SIZE), next, count);
-      }
+      if (chunk !== null) edit(chunk);
       return chunk;
     },
   };
 }
 
-function isFile({ format = 'sqlite' }: ExportForm): boolean {
-  return format === 'sqlite';
+function isWholeFile({ hasVectorIndex }: DatabaseExport, form: ExportForm): boolean {
+  return isFile(form) && form.tables === undefined && !hasVectorIndex;
 }
 
-function convert(pages: DatabaseExport, form: ExportForm, done: Callback<Export>): void {
-  let conversion: Export;
-  try {
-    conversion = new Conversion(pages, form);
-  } catch (error) {
-    done(asQuorliteError(error, 'not-applied'), null);
-    return;
-  }
-  done(null, conversion);
+function isFile({ format = 'sqlite' }: ExportForm): boolean {
+  return format === 'sqlite';
 }
 
 /** An export that is generated as it is read. */
@@ -87,25 +76,43 @@ class Conversion implements Export {
   readonly schedule: Export['schedule'];
   readonly #pages: DatabaseExport;
   #snapshot: Snapshot | undefined;
+  #copy: CleanedCopy | undefined;
   readonly #chunks: Generator<Uint8Array> | undefined;
   #rest: Uint8Array = new Uint8Array(0);
 
   /** Must run in the tick in which `pages` were pinned, to read the same state. */
-  constructor(pages: DatabaseExport, form: ExportForm) {
+  constructor(pages: DatabaseExport, form: ExportForm, steps: readonly CleaningStep[]) {
     this.index = pages.index;
     this.schedule = pages.schedule;
     this.#pages = pages;
     try {
-      this.#snapshot = new Snapshot(pages.readers.take());
-      this.#snapshot.begin();
-      const objects = withPlaceholders(readSchema(this.#snapshot, form.tables));
-      this.#chunks = isFile(form)
-        ? fileChunks(pages, this.#snapshot, objects)
-        : textChunks(this.#snapshot, objects, form, pages.numberBinding);
+      this.#chunks = isWholeFile(pages, form) ? this.#ofPages(steps) : this.#ofTables(form, steps);
     } catch (error) {
       this.close();
       throw pages.explain(error);
     }
+  }
+
+  #ofPages(steps: readonly CleaningStep[]): Generator<Uint8Array> {
+    this.#copy = new CleanedCopy(this.#pages, steps);
+    return this.#copy.cleanedFor(copyChunks(this.#copy, this.#pages.numberBinding));
+  }
+
+  #ofTables(form: ExportForm, allSteps: readonly CleaningStep[]): Generator<Uint8Array> {
+    const { engine, numberBinding, readers, pin } = this.#pages;
+    const snapshot = new Snapshot(readers.take());
+    this.#snapshot = snapshot;
+    snapshot.begin();
+    const objects = withPlaceholders(readSchema(snapshot, form.tables));
+    const hasShadowTables = isFile(form) || form.format === 'sql' || form.folder === true;
+    const steps = allSteps.filter(({ table }) => objects.some(({ name }) => name === table));
+    const copy =
+      hasShadowTables && steps.length > 0 ? new CleanedCopy(this.#pages, steps) : undefined;
+    this.#copy = copy;
+    const chunks = isFile(form)
+      ? fileChunks({ engine, numberBinding, pin: copy ?? pin }, snapshot, objects)
+      : textChunks(snapshot, copy ?? snapshot, objects, form, numberBinding);
+    return copy?.cleanedFor(chunks) ?? chunks;
   }
 
   read(maxBytes: number): Uint8Array | null {
@@ -126,6 +133,8 @@ class Conversion implements Export {
 
   close(): void {
     this.#chunks?.return(undefined);
+    this.#copy?.close();
+    this.#copy = undefined;
     this.#snapshot?.close();
     this.#snapshot = undefined;
     this.#pages.close();

@@ -5,6 +5,8 @@ import type { TakenReader } from '../../../state-machine/reads/pool.ts';
 /** Time limit per row: a virtual table's content can be a view that never yields a row. */
 const VIRTUAL_ROW_MS = 1000;
 
+export type RowSource = Pick<Snapshot, 'scan'>;
+
 export class Snapshot {
   readonly #taken: TakenReader;
 

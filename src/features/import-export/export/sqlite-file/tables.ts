@@ -4,34 +4,28 @@
  * under new numbers.
  */
 
-import type { EngineHost, Writer } from '../../../../../wasm/engine.ts';
-import { DEFAULT_ENGINE_LIMITS } from '../../../../../wasm/limits.ts';
+import type { Writer } from '../../../../../wasm/engine.ts';
 import { createMemoryPageStore } from '../../../../../wasm/page-store/memory.ts';
 import { PAGE_SIZE, type Pin } from '../../../../../wasm/page-store.ts';
 import { Trusted } from '../../../../../wasm/sqlite/trusted.ts';
 import type { DatabaseExport } from '../../../../state-machine/reads/export.ts';
 import { assert } from '../../../../util/assert.ts';
 import { markFile } from '../../../../wire/binding-mark.ts';
+import { HOST, LIMITS, NOTHING_YET } from '../cleaned-copy.ts';
 import { counterStatements, type SchemaObject } from '../schema.ts';
 import type { Snapshot } from '../snapshot.ts';
 import { movePage } from './btree.ts';
 
 /** Pages per event-loop tick. */
-const CHUNK_PAGES = 64;
+export const CHUNK_PAGES = 64;
 /** SQLite's lock-byte page at 1 GiB, which stays empty. */
 const LOCK_PAGE = 2 ** 30 / PAGE_SIZE + 1;
 /** Offset of the page count in the header. SQLite uses it to detect a truncated file. */
 const PAGE_COUNT_AT = 28;
-/** The schema was accepted under limits that may be higher than the default. */
-const LIMITS = {
-  ...DEFAULT_ENGINE_LIMITS,
-  cachePages: 100,
-  sqlBytes: 2 ** 26,
-  valueBytes: 2 ** 26,
-};
-const HOST: EngineHost = { wallMs: () => 0, monotonicMs: () => 0, random: () => {} };
-const MAGIC = new TextEncoder().encode('SQLite format 3\0');
-const NOTHING_YET = new Uint8Array(0);
+export const MAGIC: Uint8Array = new TextEncoder().encode('SQLite format 3\0');
+
+type Pages = Pick<Pin, 'page' | 'pageCount'>;
+type Source = Pick<DatabaseExport, 'engine' | 'numberBinding'> & { readonly pin: Pages };
 
 /** A database with the schema and no rows. */
 interface Skeleton {
@@ -46,7 +40,7 @@ interface Skeleton {
  * and fill system tables.
  */
 export function* fileChunks(
-  pages: DatabaseExport,
+  pages: Source,
   snapshot: Snapshot,
   objects: readonly SchemaObject[],
   renames: readonly string[] = [],
@@ -74,7 +68,7 @@ export function* fileChunks(
 }
 
 function* skeletonOf(
-  { engine }: DatabaseExport,
+  { engine }: Source,
   objects: readonly SchemaObject[],
   counters: readonly string[],
   renames: readonly string[],
@@ -116,7 +110,7 @@ function rootsOf(writer: Writer, objects: readonly SchemaObject[]): Map<number, 
 }
 
 /** Breadth-first: a page is numbered when its parent is written, and written in that order. */
-function* graft({ bytes, roots }: Skeleton, pin: Pin): Generator<Uint8Array> {
+function* graft({ bytes, roots }: Skeleton, pin: Pages): Generator<Uint8Array> {
   let count = bytes.length / PAGE_SIZE;
   // Indexed by new page number: the original page number and its overflow size.
   const origins = new Uint32Array(count + pin.pageCount + 2);

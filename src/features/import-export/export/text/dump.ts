@@ -11,13 +11,14 @@ import {
   readSchema,
   type SchemaObject,
 } from '../schema.ts';
-import type { Snapshot } from '../snapshot.ts';
+import type { RowSource, Snapshot } from '../snapshot.ts';
 import { dumpLiteral, rawTextLiteral } from './literals.ts';
 import { type LineFormat, scanLines } from './rows.ts';
 
-/** The rows of the tables in `withoutRows` are omitted. */
+/** The rows come from `cleaned`, which is the snapshot or its `CleanedCopy`. Those of the tables in `withoutRows` are omitted. */
 export function* dumpLines(
   snapshot: Snapshot,
+  cleaned: RowSource,
   objects: readonly SchemaObject[],
   numberBinding: number,
   withoutRows: ReadonlySet<SchemaObject> = new Set(),
@@ -31,7 +32,7 @@ export function* dumpLines(
     if (kind === 'virtual') yield virtualTable(object);
     if (kind !== 'table' && kind !== 'shadow') continue;
     yield terminated(sql!);
-    if (!withoutRows.has(object)) yield* inserts(snapshot, name, columnsOf(snapshot, name, schema));
+    if (!withoutRows.has(object)) yield* inserts(cleaned, name, columnsOf(snapshot, name, schema));
   }
   for (const statement of counterStatements(snapshot, objects)) yield `${statement};\n`;
   for (const { kind, sql } of objects) {
@@ -58,11 +59,11 @@ export function terminated(sql: string): string {
   return `${sql};\n`;
 }
 
-function* inserts(snapshot: Snapshot, table: string, columns: Columns): Generator<string> {
+function* inserts(source: RowSource, table: string, columns: Columns): Generator<string> {
   const names = [...columns.rowid, ...columns.stored].map(quotedName);
   const list = columns.rowid.length > 0 ? `(${names.join(',')})` : '';
   const head = `INSERT INTO ${quotedName(table)}${list} VALUES(`;
   const before = names.map((_, i) => (i === 0 ? head : ','));
   const format: LineFormat = { before, end: ');\n', value: dumpLiteral };
-  yield* scanLines(snapshot, table, names, false, format, rawTextLiteral);
+  yield* scanLines(source, table, names, false, format, rawTextLiteral);
 }

@@ -7,7 +7,7 @@ import {
   SCHEMA_FILE,
 } from '../../../../wire/export-format.ts';
 import { columnsOf, readSchema, type SchemaObject } from '../schema.ts';
-import type { Snapshot } from '../snapshot.ts';
+import type { RowSource, Snapshot } from '../snapshot.ts';
 import { dumpLines } from './dump.ts';
 import { tableLines } from './rows.ts';
 
@@ -19,12 +19,14 @@ const encoder = new TextEncoder();
 /** Throws `BAD_REQUEST` if the selected table is a view. */
 export function textChunks(
   snapshot: Snapshot,
+  cleaned: RowSource,
   objects: readonly SchemaObject[],
   form: ExportForm,
   numberBinding: number,
 ): Generator<Uint8Array> {
-  if (form.format === 'sql') return inChunks(dumpLines(snapshot, objects, numberBinding));
-  if (form.folder) return folderChunks(snapshot, objects, form, numberBinding);
+  if (form.format === 'sql')
+    return dumpChunks(dumpLines(snapshot, cleaned, objects, numberBinding));
+  if (form.folder) return folderChunks(snapshot, cleaned, objects, form, numberBinding);
   // The shadow tables of a module that the engine lacks count as tables.
   const table =
     objects.find(({ kind }) => kind === 'virtual') ?? objects.find(({ kind }) => kind === 'table');
@@ -37,8 +39,15 @@ export function textChunks(
   return inChunks(tableLines(snapshot, table, columnsOf(snapshot, table.name, []).shown, form));
 }
 
+/** The first chunk has no rows, as `CleanedCopy` requires. */
+function* dumpChunks(lines: Generator<string>): Generator<Uint8Array> {
+  yield encoder.encode(lines.next().value);
+  yield* inChunks(lines);
+}
+
 function* folderChunks(
   snapshot: Snapshot,
+  cleaned: RowSource,
   objects: readonly SchemaObject[],
   form: ExportForm,
   numberBinding: number,
@@ -46,7 +55,7 @@ function* folderChunks(
   const tables = objects.filter(({ kind, name }) => kind === 'table' && !/^quorlite_/i.test(name));
   const isReimportable = form.format !== 'jsonl' && !form.spreadsheet;
   yield marked(SCHEMA_FILE);
-  yield* inChunks(dumpLines(snapshot, objects, numberBinding, new Set(tables)));
+  yield* inChunks(dumpLines(snapshot, cleaned, objects, numberBinding, new Set(tables)));
   const schema = readSchema(snapshot);
   for (const table of tables) {
     const { rowid, shown, stored } = columnsOf(snapshot, table.name, schema);

@@ -7,7 +7,7 @@ import { badRequest } from '../../../../util/error.ts';
 import type { ExportForm } from '../../../../wire/export-format.ts';
 import { jsonOf } from '../../../../wire/json/values.ts';
 import type { SchemaObject } from '../schema.ts';
-import type { Snapshot } from '../snapshot.ts';
+import type { RowSource, Snapshot } from '../snapshot.ts';
 import { sqlLiteral } from './literals.ts';
 
 export interface LineFormat {
@@ -54,7 +54,7 @@ export function* tableLines(
 
 /** Yields a line for each row, and empty strings as pauses. `fromBytes` formats a string that may be invalid UTF-8. */
 export function* scanLines(
-  snapshot: Snapshot,
+  snapshot: RowSource,
   table: string,
   names: readonly string[],
   isVirtual: boolean,

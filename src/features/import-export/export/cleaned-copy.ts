@@ -1,0 +1,137 @@
+/**
+ * Full-text indexes, R-Trees and `sqlite_stat4` keep parts of deleted rows until a cleaning (decision 0063). An export runs
+ * those steps on a disposable copy of its pages, so it needs no write, and also works on an observer.
+ */
+import { type EngineHost, SqlError, type Statement, type Writer } from '../../../../wasm/engine.ts';
+import { DEFAULT_ENGINE_LIMITS } from '../../../../wasm/limits.ts';
+import { ScratchPages } from '../../../../wasm/page-store/scratch.ts';
+import { PAGE_SIZE } from '../../../../wasm/page-store.ts';
+import { Inspector } from '../../../../wasm/sqlite/inspector.ts';
+import { Trusted } from '../../../../wasm/sqlite/trusted.ts';
+import { moduleOf, SPECIAL_TABLES, stepKindOf } from '../../../node/space/retained.ts';
+import { isCrash } from '../../../state-machine/database/errors.ts';
+import type { DatabaseExport } from '../../../state-machine/reads/export.ts';
+import { cleanTable } from '../../../state-machine/steps/erasure/cleaning.ts';
+import { amendError, asQuorliteError } from '../../../util/error.ts';
+import type { CleaningStep } from '../../../wire/cleaning.ts';
+
+/** The database was written under limits that may be higher than the default. */
+export const LIMITS: typeof DEFAULT_ENGINE_LIMITS = {
+  ...DEFAULT_ENGINE_LIMITS,
+  cachePages: 100,
+  sqlBytes: 2 ** 26,
+  valueBytes: 2 ** 26,
+  maxPageCount: 2 ** 31 - 1,
+};
+export const HOST: EngineHost = { wallMs: () => 0, monotonicMs: () => 0, random: () => {} };
+export const NOTHING_YET: Uint8Array = new Uint8Array(0);
+
+/**
+ * The first step for each such table. It must run in the tick in which `pages` were pinned. There is none if the schema is
+ * unreadable: the pages must remain exportable.
+ */
+export function cleaningSteps({ readers, engine }: DatabaseExport): CleaningStep[] {
+  const lacks = (kind: string): boolean =>
+    (kind === 'fts5' || kind === 'rtree') && !engine.capabilities[kind];
+  try {
+    const reader = readers.instant();
+    reader.setDeadline(Infinity);
+    return new Inspector(reader).rows(SPECIAL_TABLES).flatMap(([name, sql]) => {
+      const kind = name === 'sqlite_stat4' ? 'samples' : stepKindOf(moduleOf(String(sql)));
+      return kind === undefined || lacks(kind) ? [] : { kind, table: String(name) };
+    });
+  } catch (error) {
+    if (isCrash(error)) readers.crashed();
+    else if (!(error instanceof SqlError)) throw error;
+    return [];
+  }
+}
+
+/** Only the changed pages take space. The caller closes it. */
+export class CleanedCopy {
+  readonly #pages: DatabaseExport;
+  readonly #steps: readonly CleaningStep[];
+  readonly #store: ScratchPages;
+  #writer: Writer | undefined;
+
+  constructor(pages: DatabaseExport, steps: readonly CleaningStep[]) {
+    const { pin } = pages;
+    this.#pages = pages;
+    this.#steps = steps;
+    this.#store = new ScratchPages({
+      epoch: pin.epoch,
+      pageCount: pages.bytes / PAGE_SIZE,
+      page: (...args) => pin.page(...args),
+      openScratch: pin.openScratch,
+      // The export owns the pin.
+      release() {},
+    });
+  }
+
+  /** Cleans the copy after the first of `chunks`, which must not read it. That one keeps the caller from timing out. */
+  *cleanedFor(chunks: Generator<Uint8Array>): Generator<Uint8Array> {
+    try {
+      yield chunks.next().value;
+      for (const step of this.#steps) yield* this.#clean(step);
+      this.#closeWriter();
+      yield* chunks;
+    } finally {
+      chunks.return(undefined);
+    }
+  }
+
+  *#clean(step: CleaningStep): Generator<Uint8Array> {
+    try {
+      const cleaner = { writer: this.#openWriter(), mayDefer: false, schema: 0 };
+      let after: CleaningStep['after'];
+      do {
+        cleaner.writer.exec('BEGIN');
+        ({ after } = cleanTable(cleaner, { ...step, after }));
+        cleaner.writer.exec('COMMIT');
+        yield NOTHING_YET;
+      } while (after !== undefined);
+    } catch (thrown) {
+      const error = asQuorliteError(this.#pages.explain(thrown), 'not-applied');
+      if (error.retryable) throw error;
+      throw amendError(error, {
+        message: `deleted rows could not be removed from the export of ${step.table}: ${error.message}`,
+        hint: 'rebuild or drop that table, or export only the other tables',
+      });
+    }
+  }
+
+  get pageCount(): number {
+    return this.#store.pageCount;
+  }
+
+  page(page: number): Uint8Array {
+    const bytes = new Uint8Array(PAGE_SIZE);
+    this.#store.read(this.#store.epoch, (page - 1) * PAGE_SIZE, bytes);
+    return bytes;
+  }
+
+  /** Like `Snapshot.scan`. */
+  *scan(sql: string): Generator<Statement, void> {
+    const statement = new Trusted(this.#openWriter()).prepare(sql);
+    try {
+      while (statement.step()) yield statement;
+    } finally {
+      statement.finalize();
+    }
+  }
+
+  #openWriter(): Writer {
+    this.#writer ??= this.#pages.engine.openWriter(this.#store, HOST, LIMITS);
+    return this.#writer;
+  }
+
+  #closeWriter(): void {
+    this.#writer?.close();
+    this.#writer = undefined;
+  }
+
+  close(): void {
+    this.#closeWriter();
+    this.#store.close();
+  }
+}
