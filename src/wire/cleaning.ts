@@ -10,7 +10,10 @@ import { ERASING_HEAD, OUTCOMES, type UploadHead } from './upload.ts';
 import { resultBlob } from './upload-results.ts';
 
 export interface CleaningStep {
-  /** `usage` needs feature level 6. The last two belong to an engine change (`steps/engine-change/repairs.ts`), and need level 7. */
+  /**
+   * `usage` needs feature level 6. The last three belong to an engine change (`steps/engine-change/repairs.ts`), and need
+   * level 7, or level 8 for `mark`.
+   */
   readonly kind:
     | 'fts5'
     | 'rtree'
@@ -19,7 +22,8 @@ export interface CleaningStep {
     | 'uploads'
     | 'usage'
     | 'reindex'
-    | 'rewrite';
+    | 'rewrite'
+    | 'mark';
   readonly table: string;
   /** From the result of the previous step. */
   readonly after?: readonly (string | number)[] | undefined;

@@ -36,6 +36,11 @@ export class Inspector {
     return (this.#connection as LinkedConnection).withRecursiveTriggers(compile);
   }
 
+  /** Accepts double-quoted strings while `run` runs. */
+  withQuotedStrings<T>(run: () => T): T {
+    return this.#connection.withQuotedStrings(run);
+  }
+
   /** Exactly what SQLite compiled. */
   textOf(statement: Statement): string {
     const { sql, from, end } = (statement as CompiledStatement).text;

@@ -1,14 +1,21 @@
 /**
  * Keeps the marks of `wire/index-marks.ts` true for the tables that a connection writes. An index that the connection
  * evaluates in its own way, and that has no mark yet, may have entries from another client, so it is rebuilt first.
- * Before a read, such an index is verified, and rebuilt only if it is wrong.
+ * Before a read, such an index is verified, and rebuilt only if it is wrong. Any other index that the leader has marked as
+ * wrong is refused, as on the nodes.
  */
 
 import { isBuiltIn } from '../../config/functions.ts';
 import { foldCase, quotedName, quotedText } from '../../sql/names.ts';
 import { tableChangeAt } from '../../sql/rebuilds.ts';
 import { skipBlank, tokensOf, unquoted } from '../../sql/tokenizer.ts';
-import { LIKE_SKIPS_BLOBS, MARKS_TABLE } from '../../wire/index-marks.ts';
+import {
+  readWrongIndexes,
+  useOf,
+  type WrongIndex,
+  wrongIndexReason,
+} from '../../sql/wrong-indexes.ts';
+import { LIKE_SKIPS_BLOBS, MARKS_TABLE, WRONG_ENTRIES } from '../../wire/index-marks.ts';
 import type { Compiled } from './compiler.ts';
 import type { ConnectedFile } from './connected-file.ts';
 import { CONFIG } from './engine/database.ts';
@@ -48,6 +55,8 @@ export class IndexMarks {
   #verified = new WeakSet<Compiled>();
   /** The indexes of each table that lack this connection's mark, likewise. */
   readonly #unmarked = new Map<string, Index[]>();
+  /** The wrong indexes that this connection computes like the nodes, likewise. Null until they are needed. */
+  #wrong: readonly WrongIndex[] | null = null;
   #epoch = -1;
   #functions = 0;
   #replacesBuiltIn = false;
@@ -71,8 +80,39 @@ export class IndexMarks {
     this.#functions = names.size;
     this.#checked.clear();
     this.#unmarked.clear();
+    this.#wrong = null;
     this.#accepted = new WeakSet();
     this.#verified = new WeakSet();
+  }
+
+  /** Throws if the statement would use an index that the leader has marked as wrong. The connection must hold a snapshot. */
+  refuseWrongIndexes(compiled: Compiled): void {
+    const { facts, statement, sql } = compiled;
+    const usesTables = facts.sources.size + facts.tables.size > 0;
+    if (!usesTables && facts.pragma?.name !== 'foreign_key_check') return;
+    this.#forgetOutdated();
+    this.#wrong ??= this.#markedAsWrong().filter(
+      ({ name, table }) => !this.#differing(table).some((index) => index.name === name),
+    );
+    if (this.#wrong.length === 0) return;
+    const databases = this.#rows('PRAGMA database_list');
+    const [number] = databases.find(([, name]) => foldCase(name!) === foldCase(this.#file.schema))!;
+    const { used } = useOf(
+      sql,
+      this.#wrong,
+      (query) => this.#owner.local.rows(query, false),
+      Number(number),
+    );
+    // SQLite may choose a partial index only when it knows the parameters.
+    const mayReplan = statement.parameterCount > 0 && !/\bNOT\s+INDEXED\b/i.test(sql);
+    const mayUse = ({ isPartial, table }: WrongIndex): boolean =>
+      mayReplan && isPartial && facts.sources.has(foldCase(table));
+    const refused = used ?? this.#wrong.find(mayUse);
+    if (refused !== undefined) throw notApplied(wrongIndexReason(refused.name));
+  }
+
+  #markedAsWrong(): WrongIndex[] {
+    return this.#hasTable ? readWrongIndexes((sql) => this.#rows(sql), this.#schema) : [];
   }
 
   /** Whether the statement is known to read no wrong index. This needs no snapshot. */
@@ -198,6 +238,8 @@ export class IndexMarks {
     if (filled.size > 0) {
       for (const table of this.#tablesOfIndexes(`name IN (${[...filled].map(quotedText)})`))
         for (const index of this.#differing(table)) if (filled.has(index.name)) this.#mark(index);
+      for (const { name } of this.#markedAsWrong())
+        if (filled.has(name)) this.#mark({ name, own: [] });
     }
     const orphans = `FROM ${this.#table} WHERE name NOT IN (SELECT name FROM ${this.#objects} WHERE type = 'index')`;
     if (this.#hasTable && this.#rows(`SELECT 1 ${orphans}`).length > 0)
@@ -255,7 +297,9 @@ export class IndexMarks {
     const definition = objects.find(([, type]) => type === 'table')?.[2] ?? '';
     const generated = storedFunctions(definition, false);
     const mayUseStoredColumn = generated.length > 0 && /\bSTORED\b/i.test(definition);
-    const marks = this.#hasTable ? this.#rows(`SELECT name, reason FROM ${this.#table}`) : [];
+    const marks = this.#hasTable
+      ? this.#rows(`SELECT name, reason FROM ${this.#table} WHERE reason <> '${WRONG_ENTRIES}'`)
+      : [];
     return indexes.flatMap(([name, , sql, page]) => {
       const used = [...generated, ...storedFunctions(sql ?? '', true)];
       const own = [...new Set(used.flatMap((one) => this.#reasonsFor(one)))].sort();
@@ -283,8 +327,9 @@ export class IndexMarks {
     }
   }
 
-  #mark({ name, own }: Index): void {
+  #mark({ name, own }: Pick<Index, 'name' | 'own'>): void {
     const index = quotedText(name);
+    this.#wrong = null;
     this.#edit([
       // Without a primary key, it is left out of the application's changesets.
       `CREATE TABLE IF NOT EXISTS ${this.#table} (name TEXT, reason TEXT)`,

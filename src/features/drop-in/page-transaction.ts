@@ -33,6 +33,7 @@ export class PageTransaction extends LocalTransaction {
     for (const file of files)
       if (changesRows && file.isWriter)
         IndexMarks.of(this.owner, file).beforeWrite(compiled, this.#onMarksChange);
+    for (const file of files) IndexMarks.of(this.owner, file).refuseWrongIndexes(compiled);
     const rows = this.#runSummarized(compiled, values);
     if (changesRows || kind === 'vacuum' || facts.pragma) return rows;
     for (const file of files)

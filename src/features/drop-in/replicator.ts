@@ -195,6 +195,7 @@ export class Replicator implements TransactionOwner {
   /** Registers a read that is about to run. Returns its record, if it is part of a transaction. */
   open(cursor: Cursor, compiled: Compiled, values: readonly BoundValue[]): Step | null {
     this.#cursors.add(cursor);
+    for (const file of this.files) IndexMarks.of(this, file).refuseWrongIndexes(compiled);
     for (const { currentUpTo, held } of this.files)
       currentUpTo.set(cursor, this.transaction === null ? held!.index : null);
     // A read in a callback belongs to the statement that calls it.

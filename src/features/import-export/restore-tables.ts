@@ -35,7 +35,7 @@ import { amendError, asQuorliteError, badRequest, QuorliteError } from '../../ut
 import { MAIN_ID } from '../../wire/databases.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { KEEPS_COUNTERS } from '../../wire/import-steps.ts';
-import { MARKS_TABLE } from '../../wire/index-marks.ts';
+import { MARKS_TABLE, WRONG_ENTRIES } from '../../wire/index-marks.ts';
 import { SEQUENCES_TABLE } from '../../wire/sequences.ts';
 
 const MAX_TABLES = 1000;
@@ -43,7 +43,7 @@ const RESERVED = /^(sqlite|quorlite)_/i;
 const HAS_SEQUENCES = `SELECT 1 FROM sqlite_schema WHERE name = '${SEQUENCES_TABLE}'`;
 const SEQUENCES = `SELECT name, CAST(next AS INTEGER) FROM ${SEQUENCES_TABLE} WHERE typeof(name) = 'text'`;
 const HAS_MARKS = `SELECT 1 FROM sqlite_schema WHERE name = '${MARKS_TABLE}'`;
-const MARKS = `SELECT name FROM ${MARKS_TABLE}`;
+const MARKS = `SELECT name FROM ${MARKS_TABLE} WHERE reason <> '${WRONG_ENTRIES}'`;
 
 export interface ImportingNode extends RestoringNode {
   readonly service: NodeService;

@@ -3,6 +3,7 @@ import { SqlError } from '../../../wasm/engine.ts';
 import type { Trusted } from '../../../wasm/sqlite/trusted.ts';
 import { foldCase, quotedName } from '../../sql/names.ts';
 import { type StoredColumn, storedColumnsOf } from '../../sql/stored-columns.ts';
+import { tokensOf, unquoted } from '../../sql/tokenizer.ts';
 import { VECTOR_INDEX } from '../../state-machine/steps/engine-change/state.ts';
 import { anyRowQuery, type Rewrite } from './rewrite-steps.ts';
 import { markedIndexes, type Table, tablesOf } from './schema.ts';
@@ -23,6 +24,8 @@ export interface DependentTable {
    * index that distinguishes them unchanged.
    */
   readonly negativeZeros: readonly Rewrite[];
+  /** Likewise, any update computes the stored columns again, and leaves an index on them unchanged. */
+  readonly indexedStoredColumns: readonly Rewrite[];
 }
 
 /** With `isOfApplication`, an application's own SQLite may have filled the indexes. */
@@ -50,6 +53,18 @@ export function dependentTables(sql: Trusted, isOfApplication: boolean): Depende
     return hasExpression || isComputed;
   }
 
+  function usesGeneratedColumn({ columns }: Table, index: string): boolean {
+    const definition = foldCase(definitions.get(index) ?? '');
+    const keys = sql.run(`PRAGMA main.index_info(${quotedName(index)})`).map(([, , name]) => name);
+    const words = [...tokensOf(definition)].map(({ from, to }) =>
+      unquoted(definition.slice(from, to)),
+    );
+    return columns.some(
+      ({ name, isGenerated }) =>
+        isGenerated && (keys.includes(name) || words.includes(foldCase(name))),
+    );
+  }
+
   function computedBy(statement: string): 'nodes' | 'either' | 'application' {
     const calls = callsOf(sql, statement);
     if (calls === null) return 'application';
@@ -74,8 +89,22 @@ export function dependentTables(sql: Trusted, isOfApplication: boolean): Depende
     const negativeZeros = negativeZerosOf(table, sources).filter(
       (one) => mayUpdate && callsOf(sql, anyRowQuery(one)) !== null,
     );
-    return { name: table.name, indexes, skippedIndexes, storedColumns, negativeZeros };
+    // The nodes cannot update a table with an index of the application.
+    const mayRecompute = mayUpdate && ![...marked.values()].includes(table.name);
+    const isIndexed = [...indexes, ...skippedIndexes].some((index) =>
+      usesGeneratedColumn(table, index),
+    );
+    const indexedStoredColumns = (mayRecompute && isIndexed ? storedColumns : []).map(
+      ({ condition }) => recomputationOf(table, condition),
+    );
+    const { name } = table;
+    return { name, indexes, skippedIndexes, storedColumns, negativeZeros, indexedStoredColumns };
   });
+}
+
+function recomputationOf({ name: table, columns, rowid }: Table, condition: string): Rewrite {
+  const { name: column } = columns.find(({ isGenerated }) => !isGenerated)!;
+  return { table, column, rowid, condition: `(${condition})` };
 }
 
 /** One rewrite for each numeric column that `sources` may name. */

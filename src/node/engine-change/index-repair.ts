@@ -2,8 +2,8 @@
  * Rebuilds the indexes that another engine has filled with other entries (`state-machine/steps/engine-change`).
  *
  * The leader takes one database at a time, and beside it those for which calls are waiting. It first verifies each table
- * with a read. Each wrong index is then rebuilt by one log entry, which becomes a long write if necessary. The result
- * releases a held database, even if a rebuild has failed.
+ * with a read. Each wrong index is then rebuilt by one log entry, which becomes a long write if necessary. The
+ * indexes that stay wrong get a mark (`wire/index-marks.ts`), and only then is a held database released.
  */
 import { quotedName, quotedText } from '../../sql/names.ts';
 import type { StateMachine } from '../../state-machine/contract.ts';
@@ -20,13 +20,14 @@ import { cleaningOperation } from '../../wire/cleaning.ts';
 import { type DatabaseId, MAIN_ID, MIRRORED_MARK } from '../../wire/databases.ts';
 import type { LogIndex } from '../../wire/entry.ts';
 import { INDEXES_CHECKED } from '../../wire/modules/index-checks.ts';
+import * as Since from '../../wire/since.ts';
 import type { EngineStatus } from '../contract.ts';
 import { reportedName } from '../in-database.ts';
 import type { Node } from '../node.ts';
 import { type DependentTable, dependentTables } from './dependent-indexes.ts';
 import { isLeading, LeaderWork } from './leader-work.ts';
 import { anyRowQuery, rewriteSteps } from './rewrite-steps.ts';
-import { inspect } from './schema.ts';
+import { indexesMarkedAsWrong, inspect } from './schema.ts';
 
 /** The delay after each attempt. The first is short, because a restart may have interrupted that attempt. */
 const RETRY_MS = [5000, 60_000, 600_000, 3_600_000, 86_400_000];
@@ -34,7 +35,7 @@ const RETRY_MS = [5000, 60_000, 600_000, 3_600_000, 86_400_000];
 const SEARCH_MS = 5000;
 /** The most concurrent checks that begin because calls are waiting. */
 const MAX_CHECKS = 4;
-/** A database is released after this many interrupted attempts, because the check itself may be resetting the node. */
+/** The indexes are marked as wrong after this many interrupted attempts, because the check itself may be resetting the node. */
 const HELD_ATTEMPTS = 3;
 /** The databases without such indexes that one entry records. */
 const BATCH = 500;
@@ -52,6 +53,8 @@ interface Progress {
   /** What that attempt has left outdated. */
   readonly hasStaleIndexes?: boolean;
   readonly hasStaleColumns?: boolean;
+  /** Whether an attempt has updated the marks of wrong indexes. */
+  readonly isMarked?: boolean;
 }
 
 export class IndexRepair {
@@ -163,28 +166,61 @@ export class IndexRepair {
       wall: this.#node.options.platform.clock.wallMs(),
       schemaAt: machine.schema!.changedAt(),
     });
-    const found = { hasStaleIndexes: false, hasStaleColumns: false };
+    const found = {
+      hasStaleIndexes: false,
+      hasStaleColumns: false,
+      isMarked: last?.isMarked === true,
+    };
     const names = { database: reportedName(machine, id), builtBy: check.builtBy };
-    const fail = (error: unknown, where?: { index?: string; table?: string }): void => {
+    const wrongIndexes = new Set<string>();
+    const fail = (error: unknown, indexes: readonly string[]): void => {
       if (work.isAbandoned) throw error;
       const { message: reason } = asQuorliteError(error);
-      const what = 'index not rebuilt: queries that use it may miss rows';
-      this.#node.options.logger.error(what, { ...names, ...where, reason });
+      const what = 'index not rebuilt: statements that use it fail';
+      this.#node.options.logger.error(what, { ...names, index: indexes.join(', '), reason });
+      for (const index of indexes) wrongIndexes.add(index);
       found.hasStaleIndexes = true;
     };
 
     let tables: DependentTable[] = [];
+    let marked: readonly string[] = [];
     try {
       const isOfApplication = check.builtBy === FILE || isDriversDatabase(machine);
-      tables = inspect(machine, machine.engine, (sql) => dependentTables(sql, isOfApplication));
-      if (tables.length === 0) return true;
+      [tables, marked] = inspect(
+        machine,
+        machine.engine,
+        (sql) => [dependentTables(sql, isOfApplication), indexesMarkedAsWrong(sql)] as const,
+      );
+      if (tables.length + marked.length === 0) return true;
     } catch (error) {
-      fail(error);
+      fail(error, []);
     }
+    /** Those of some unchecked indexes that may be wrong. One that has lost its mark was rebuilt. */
+    const suspects = (indexes: readonly string[]): readonly string[] =>
+      last?.isMarked ? indexes.filter((index) => marked.includes(index)) : indexes;
+
+    /** Returns false if the attempt has ended, because the marks could not be stored. */
+    const updateMarks = async (): Promise<boolean> => {
+      if (machine.level < Since.wrongIndexes) return true;
+      const after = [...wrongIndexes];
+      const isCurrent =
+        after.length === marked.length && marked.every((one) => wrongIndexes.has(one));
+      try {
+        if (!isCurrent) await work.write(id, cleaningOperation({ kind: 'mark', table: '', after }));
+        found.isMarked = true;
+        return true;
+      } catch (error) {
+        fail(error, after);
+        await record({ ...now(), ...found }, true);
+        return false;
+      }
+    };
+
     // The platform may reset the node during the attempt.
     if (check.holdsSql && attempts > HELD_ATTEMPTS) {
-      fail(new QuorliteError('TIMEOUT', `the check was interrupted ${HELD_ATTEMPTS} times`));
-      await record({ ...now(), ...found });
+      const all = tables.flatMap(({ indexes, skippedIndexes }) => [...indexes, ...skippedIndexes]);
+      fail(new QuorliteError('TIMEOUT', `the check was interrupted ${HELD_ATTEMPTS} times`), all);
+      if (await updateMarks()) await record({ ...now(), ...found });
       return false;
     }
     await record({ ...last, ...now() }, true);
@@ -192,41 +228,37 @@ export class IndexRepair {
     const rebuild = async (table: DependentTable): Promise<boolean> => {
       let isCorrect = true;
       const { wrong, unchecked } = await checkIndexes(work, id, table.name, table.indexes);
-      for (const index of [...wrong, ...unchecked]) {
+      for (const index of [...wrong, ...suspects(unchecked)]) {
         try {
           await work.write(id, cleaningOperation({ kind: 'reindex', table: index }));
           this.#node.options.logger.info('index rebuilt', { ...names, index });
+          wrongIndexes.delete(index);
         } catch (error) {
-          fail(error, { index });
+          fail(error, [index]);
           isCorrect = false;
         }
       }
       return isCorrect;
     };
 
-    const reportSkipped = async ({ name, skippedIndexes }: DependentTable): Promise<void> => {
+    const checkSkipped = async ({ name, skippedIndexes }: DependentTable): Promise<void> => {
       const { wrong, unchecked } = await checkIndexes(work, id, name, skippedIndexes);
-      for (const index of wrong)
-        fail(new QuorliteError('NOT_SUPPORTED', whySkipped(index)), { index });
-      if (work.isAbandoned) return;
-      for (const index of unchecked) {
-        const fields = { ...names, index, reason: whySkipped(index) };
-        this.#node.options.logger.warn('index neither checked nor rebuilt', fields);
-      }
+      for (const index of [...wrong, ...suspects(unchecked)])
+        fail(new QuorliteError('NOT_SUPPORTED', whySkipped(index)), [index]);
     };
 
     // An earlier attempt may have left only stored columns.
     if (last?.hasStaleIndexes !== false) {
       for (const table of tables) {
-        // The check comes last, because a client's update of a row with -0 makes its index wrong. The rewrite can fail on a
-        // wrong index.
-        const removeZeros = (): Promise<void> => removeNegativeZeros(work, id, table);
-        await removeZeros()
-          .catch(async () => (await rebuild(table)) && removeZeros())
-          .catch((error) => fail(error, { table: table.name }));
+        // The check comes last, because an update of an outdated row makes its index wrong. The rewrite can fail on a wrong index.
+        const rewrite = (): Promise<void> => rewriteOutdatedRows(work, id, table);
+        await rewrite()
+          .catch(async () => (await rebuild(table)) && rewrite())
+          .catch((error) => fail(error, suspects(table.indexes)));
         await rebuild(table);
-        await reportSkipped(table);
+        await checkSkipped(table);
       }
+      if (!(await updateMarks())) return false;
     }
     // No call has to wait for the check of stored columns.
     const hasStoredColumns = tables.some(({ storedColumns }) => storedColumns.length > 0);
@@ -258,12 +290,12 @@ function record(
   return work.write(MAIN_ID, { op: 'call', code: INDEXES_CHECKED.code, params });
 }
 
-async function removeNegativeZeros(
+async function rewriteOutdatedRows(
   work: LeaderWork,
   database: DatabaseId,
-  { negativeZeros }: DependentTable,
+  { negativeZeros, indexedStoredColumns }: DependentTable,
 ): Promise<void> {
-  for (const rewrite of negativeZeros) {
+  for (const rewrite of [...negativeZeros, ...indexedStoredColumns]) {
     const found = await work.scan(database, anyRowQuery(rewrite)).catch(() => null);
     if (found?.length === 0) continue;
     for await (const step of rewriteSteps(rewrite, (...args) => work.query(database, ...args)))
@@ -307,9 +339,11 @@ function isDue(machine: StateMachine, check: IndexCheck, wallMs: number): boolea
   const isRestoring = machine.modules?.recordsIfAny(restore)?.get('') !== undefined;
   if (isRestoring || name === DRAFT || outgoing?.state === 'paused') return false;
   const last = progressOf(check);
-  if (last === undefined || check.holdsSql) return true;
-  const hasNewSchema = last.hasStaleIndexes && machine.schema!.changedAt() > last.schemaAt;
-  const delayMs = RETRY_MS[hasNewSchema ? 0 : last.attempts - 1] ?? RETRY_MS.at(-1)!;
+  if (last === undefined || (check.holdsSql && !last.hasStaleIndexes)) return true;
+  const lacksMarks = !last.isMarked && machine.level >= Since.wrongIndexes;
+  const isUrgent =
+    last.hasStaleIndexes && (lacksMarks || machine.schema!.changedAt() > last.schemaAt);
+  const delayMs = RETRY_MS[isUrgent ? 0 : last.attempts - 1] ?? RETRY_MS.at(-1)!;
   return Math.abs(wallMs - last.wall) >= delayMs;
 }
 

@@ -9,7 +9,7 @@ import { withWriter } from '../../state-machine/database/engines.ts';
 import type { ClusterSettings } from '../../state-machine/settings/settings.ts';
 import { PLAIN_DEFAULT } from '../../state-machine/steps/engine-change/state.ts';
 import { MAIN_ID } from '../../wire/databases.ts';
-import { MARKS_TABLE } from '../../wire/index-marks.ts';
+import { MARKS_TABLE, WRONG_ENTRIES } from '../../wire/index-marks.ts';
 
 export interface Column {
   readonly name: string;
@@ -60,8 +60,16 @@ export function tablesOf(sql: Trusted, pattern: string): Table[] {
 
 /** The names of the indexes that a driver has marked, each with its table. */
 export function markedIndexes(sql: Trusted): Map<string, string> {
+  return indexesWithMark(sql, `reason <> '${WRONG_ENTRIES}'`);
+}
+
+export function indexesMarkedAsWrong(sql: Trusted): string[] {
+  return [...indexesWithMark(sql, `reason = '${WRONG_ENTRIES}'`).keys()];
+}
+
+function indexesWithMark(sql: Trusted, condition: string): Map<string, string> {
   if (sql.run('SELECT 1 FROM sqlite_schema WHERE name = ?', MARKS_TABLE).length === 0)
     return new Map();
-  const query = `SELECT name, tbl_name FROM sqlite_schema WHERE name IN (SELECT name FROM ${MARKS_TABLE})`;
+  const query = `SELECT name, tbl_name FROM sqlite_schema WHERE name IN (SELECT name FROM ${MARKS_TABLE} WHERE ${condition})`;
   return new Map(sql.run<[string, string]>(query));
 }

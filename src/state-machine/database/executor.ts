@@ -472,6 +472,7 @@ export class CommandContext {
     let rows: SqlValue[][] | undefined;
     try {
       if (mayDrawIds) this.sequences.before(written, effect);
+      else this.markedIndexes.beforeRead(statement);
       if (mayDrawIds && this.markedIndexes.exist) rows = this.#stepMarked(statement, written);
       else rows = this.#step(statement);
       if (writer.unknownCountersRead !== 0 && level >= Since.unknownCounters)

@@ -14,6 +14,7 @@ import {
 } from '../database/pragmas.ts';
 import { selectAllOf } from '../database/sql-text.ts';
 import { isRefusal, TableSources } from '../database/table-sources.ts';
+import { WrongIndexes } from '../database/wrong-indexes.ts';
 import { enforceReadScope } from '../scope/enforce.ts';
 
 /** The statement is too large to compile on the event loop. No client sees this error: the read moves to a thread. */
@@ -95,6 +96,8 @@ export function checkInThread(
   if (scope) enforceReadScope(reader, prepare(), scope);
   const read = tables ? tablesOf(reader, prepare()) : undefined;
   const statement = prepare();
+  reader.setDeadline(Infinity);
+  WrongIndexes.of(reader)?.check(statement);
   bindValues(statement, shapeOf(statement, sql), params);
   return { statement, tables: read };
 }

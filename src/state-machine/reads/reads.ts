@@ -24,6 +24,7 @@ import { isCrash } from '../database/errors.ts';
 import { bindValues, type ParamShape, RETAINED_BYTES, shapeOf } from '../database/params.ts';
 import { type Pragma, pragmaAt } from '../database/pragmas.ts';
 import { columnsOf } from '../database/statement-facts.ts';
+import { WrongIndexes } from '../database/wrong-indexes.ts';
 import { enforceReadScope } from '../scope/enforce.ts';
 import type { ClusterSettings } from '../settings/settings.ts';
 import { engineLimits } from '../settings/state.ts';
@@ -62,6 +63,14 @@ const INSTANT_BYTES = 4 * 1024 * 1024;
 /** Default engine heap limit for all reads together. */
 const READ_MEMORY_BYTES = 256 * 1024 * 1024;
 
+interface LoadedSchema {
+  /** The database's count of changes. */
+  readonly changes: number;
+  /** SQLite's schema cookie. */
+  readonly cookie: SqlValue;
+  readonly wrongIndexes: WrongIndexes | null;
+}
+
 export type ReadsOptions = Pick<
   StateMachineOptions,
   'engine' | 'readHost' | 'readMemoryBytes' | 'functions'
@@ -76,8 +85,7 @@ export class Reads {
   readonly #applied: () => LogIndex;
   readonly #limits: () => EngineLimits;
   readonly #queries = new Map<string, QueryInfo>();
-  /** The schema that each reader has loaded: the database's count of changes, and SQLite's cookie. */
-  readonly #schemas = new WeakMap<Reader, { changes: number; cookie: SqlValue }>();
+  readonly #schemas = new WeakMap<Reader, LoadedSchema>();
 
   constructor(
     { engine, readHost, readMemoryBytes, functions, isTransient, readMs }: ReadsOptions,
@@ -164,8 +172,8 @@ export class Reads {
     // No thread can take such a read over.
     if (this.functions?.areIn(sql)) compileMode = 'ordinary';
     if (sql.length > INLINE_SQL_LENGTH && compileMode === 'inline') throw new ThreadRequired();
-    if (this.#schemas.get(reader)?.changes !== this.#database.context.schema)
-      this.#loadSchema(reader);
+    let schema = this.#schemas.get(reader);
+    if (schema?.changes !== this.#database.context.schema) schema = this.#loadSchema(reader);
     reader.compileMode = compileMode;
     let statement: Statement;
     try {
@@ -176,11 +184,15 @@ export class Reads {
       reader.compileMode = 'ordinary';
     }
     if (scope) enforceReadScope(reader, statement, scope);
+    if (schema.wrongIndexes !== null) {
+      reader.setDeadline(Infinity);
+      schema.wrongIndexes.check(statement);
+    }
     return statement;
   }
 
   /** SQLite would notice a new schema only in a step, and then recompile without our limits. */
-  #loadSchema(reader: Reader): void {
+  #loadSchema(reader: Reader): LoadedSchema {
     const known = this.#schemas.get(reader);
     reader.setDeadline(Infinity);
     const cookie = new Inspector(reader).value('PRAGMA schema_version');
@@ -188,7 +200,10 @@ export class Reads {
       reader.clearStatements();
       reader.exec('SELECT 1 FROM sqlite_schema LIMIT 1');
     }
-    this.#schemas.set(reader, { changes: this.#database.context.schema, cookie });
+    const changes = this.#database.context.schema;
+    const schema = { changes, cookie, wrongIndexes: WrongIndexes.of(reader) };
+    this.#schemas.set(reader, schema);
+    return schema;
   }
 
   /** Returns the cached facts about a query. The cache is emptied when it is full. */

@@ -31,6 +31,8 @@ const ONE_BILL = `CREATE TABLE bills (due TEXT); CREATE UNIQUE INDEX by_day ON b
   INSERT INTO bills VALUES ('2023-02-31')`;
 const IN_MARCH = `FROM bills INDEXED BY by_day WHERE ${DAY} = '2023-03-03'`;
 const COUNT = `SELECT count(*) AS n ${IN_MARCH}`;
+const UNIQUE_BILLS = BILLS.replace('CREATE INDEX', 'CREATE UNIQUE INDEX');
+const REFUSED = { code: 'SQL_NOT_ALLOWED', message: expect.stringContaining('REINDEX "by_day"') };
 const APPS = `CREATE TABLE apps (name); INSERT INTO apps VALUES ('a');
   ALTER TABLE apps ADD version TEXT DEFAULT 1.10`;
 
@@ -258,7 +260,7 @@ test('only a database with an index that depends on the engine is held, and its 
   expect(error).toMatchObject({ code: 'NOT_READY' });
 });
 
-test('a check that is interrupted again and again releases its database, and is reported', async () => {
+test('a check that is interrupted again and again marks its indexes, and is reported', async () => {
   const cluster = new Changing([PREVIOUS, CURRENT]);
   await cluster.do(cluster.db.batch(ONE_BILL));
   await cluster.switchEngine();
@@ -270,6 +272,12 @@ test('a check that is interrupted again and again releases its database, and is 
   }
   expect(await cluster.do(cluster.db.queryValue('SELECT count(*) FROM bills NOT INDEXED'))).toBe(1);
   expect(cluster.status(1).engines!.staleIndexes).toEqual([0]);
+  await expect(cluster.do(cluster.db.query(COUNT))).rejects.toMatchObject(REFUSED);
+
+  // A schema change brings the next attempt forward.
+  await cluster.do(cluster.db.execute('CREATE TABLE other (a)'));
+  await cluster.wait(12_000);
+  expect(await cluster.do(cluster.db.queryValue(COUNT))).toBe(1);
 });
 
 test('a transaction does not use the indexes of its snapshot after a switch', async () => {
@@ -308,13 +316,118 @@ test('a switch that cannot rewrite rows waits and names their table', async () =
   expect(cluster.rows(1, 'SELECT version FROM apps')).toEqual([['1.10']]);
 });
 
-test('a failed rebuild changes nothing, is reported, and is retried rarely', async () => {
+test('every statement that would use an index which was not rebuilt fails, until the remedy', async () => {
+  const cluster = new Changing([PREVIOUS, CURRENT], { size: 3 });
+  const { db } = cluster;
+  await cluster.do(
+    db.batch(`${UNIQUE_BILLS}; CREATE TABLE log (n); CREATE VIEW march AS ${COUNT};
+      CREATE TABLE asks (a); CREATE TRIGGER counts AFTER INSERT ON asks BEGIN INSERT INTO log SELECT * FROM march; END`),
+  );
+  await cluster.switchEngine();
+  const follower = cluster.members.find((one) => one !== cluster.elect())!;
+  const local = cluster.embedded(follower.id);
+  const { 'a duplicate': _, ...calls } = CALLS;
+  for (const call of Object.values(calls))
+    for (const client of [db, local])
+      await expect(cluster.do(call(client))).rejects.toMatchObject(REFUSED);
+  for (const sql of [
+    "INSERT INTO bills VALUES ('2023-03-04')",
+    "UPDATE bills SET due = 'x' WHERE rowid = 1",
+    `SELECT * FROM bills WHERE ${DAY} = '2023-03-03'`,
+    'INSERT INTO asks VALUES (1)',
+    'CREATE TABLE copied AS SELECT * FROM march',
+  ])
+    await expect(cluster.do(db.batch(sql)), sql).rejects.toMatchObject(REFUSED);
+
+  const unindexed = COUNT.replace('INDEXED BY by_day', 'NOT INDEXED');
+  expect(await cluster.do(local.queryValue(unindexed))).toBe(2);
+  await cluster.do(db.batch(`INSERT INTO log ${unindexed}; CREATE INDEX by_n ON log (n); ANALYZE`));
+  await cluster.do(db.execute('VACUUM'));
+  await expect(cluster.do(db.execute('REINDEX by_day'))).rejects.toMatchObject({
+    code: 'SQL_CONSTRAINT',
+  });
+  // The index has this row under another key.
+  await cluster.do(db.execute('DELETE FROM bills WHERE rowid = 1'));
+  await cluster.do(db.execute('REINDEX nocase'));
+  await expect(cluster.do(local.query(COUNT))).rejects.toMatchObject(REFUSED);
+  await cluster.do(db.execute('REINDEX by_day'));
+  expect(await cluster.do(local.queryValue(COUNT))).toBe(1);
+  expect(await cluster.do(CALLS['a duplicate']!(db))).toBe(1);
+  expect(await cluster.do(db.queryValue('PRAGMA integrity_check'))).toBe('ok');
+  cluster.converge();
+});
+
+test('a wrong partial index refuses a DELETE, and the index of a constraint a rename', async () => {
   const cluster = new Changing([PREVIOUS, CURRENT]);
   const { db } = cluster;
-  await cluster.do(db.batch(BILLS.replace('CREATE INDEX', 'CREATE UNIQUE INDEX')));
-  const { hash } = cluster.converge();
+  await cluster.do(
+    db.batch(`CREATE TABLE bills (due TEXT, a); CREATE TABLE days (due TEXT, day AS (${DAY}) UNIQUE);
+      CREATE UNIQUE INDEX by_day ON bills (a) WHERE ${DAY} = '2023-03-03';
+      INSERT INTO bills VALUES ('2023-02-31', 1), ('2023-03-03', 1); INSERT INTO days SELECT due FROM bills`),
+  );
+  await cluster.switchEngine();
+  const run = (sql: string) => cluster.do(db.execute(sql));
+  await expect(run('DELETE FROM bills WHERE rowid = 1')).rejects.toMatchObject(REFUSED);
+  await run('DROP TABLE bills');
+  await expect(run('ALTER TABLE days RENAME TO other')).rejects.toThrow('sqlite_autoindex_days_1');
+
+  // The leader rebuilds it after the duplicate is gone.
+  await run('DELETE FROM days WHERE rowid = 1');
+  await cluster.wait(12_000);
+  await run('ALTER TABLE days RENAME TO other');
+  expect(cluster.pendingChecks).toBe(0);
+});
+
+test('a database without a page for the mark stays held', async () => {
+  const cluster = new Changing([PREVIOUS, CURRENT]);
+  const { db } = cluster;
+  await cluster.do(db.batch(`${UNIQUE_BILLS}; CREATE TABLE fill AS SELECT zeroblob(1500000)`));
+  const maxPageCount = Number(await cluster.do(db.queryValue('PRAGMA page_count')));
+  await cluster.do(db.settings.set({ maxPageCount }));
+  await cluster.switchOver();
+  await cluster.wait(30_000);
+  expect(cluster.machine.isHeld).toBe(true);
+  await cluster.do(db.settings.set({ maxPageCount: 2 * maxPageCount }));
+  await expect(cluster.do(db.query(COUNT))).rejects.toMatchObject(REFUSED);
+});
+
+test('an index that was released at feature level 7 is marked at level 8', async () => {
+  const featureLevel: Record<number, number> = { 1: 7 };
+  const cluster = new Changing([PREVIOUS, CURRENT], { featureLevel });
+  await cluster.do(cluster.db.batch(UNIQUE_BILLS));
+  await cluster.switchOver();
+  await cluster.wait(80_000);
+  expect(await cluster.do(cluster.db.queryValue(COUNT))).toBe(1);
+  featureLevel[1] = 8;
+  cluster.restart(1);
+  await cluster.wait(12_000);
+  await expect(cluster.do(cluster.db.query(COUNT))).rejects.toMatchObject(REFUSED);
+});
+
+test('a stored generated column is computed again if an index has it', async () => {
+  const cluster = new Changing([PREVIOUS, CURRENT]);
+  const { db } = cluster;
+  const columns = `(due TEXT, note, day AS (${DAY}) STORED)`;
+  await cluster.do(
+    db.batch(`CREATE TABLE bills ${columns}; CREATE INDEX by_day ON bills (day); CREATE TABLE plain ${columns};
+      INSERT INTO bills (due) VALUES ('2023-02-31'); INSERT INTO plain (due) VALUES ('2023-02-31')`),
+  );
+  const before = await cluster.do(db.queryValue('SELECT day FROM plain'));
+  await cluster.switchOver();
+  await cluster.do(db.execute('UPDATE bills SET note = 1'));
+  const count = "SELECT count(*) FROM bills INDEXED BY by_day WHERE day = '2023-03-03'";
+  expect(await cluster.do(db.queryValue(count))).toBe(1);
+  expect(await cluster.do(db.queryValue('PRAGMA integrity_check'))).toBe('ok');
+  expect(await cluster.do(db.queryValue('SELECT day FROM plain'))).toBe(before);
+});
+
+test('a failed rebuild changes no row, is reported, and is retried rarely', async () => {
+  const cluster = new Changing([PREVIOUS, CURRENT]);
+  const { db } = cluster;
+  await cluster.do(db.batch(UNIQUE_BILLS));
   await cluster.switchEngine();
   expect(await cluster.do(db.queryValue('SELECT count(*) FROM bills'))).toBe(2);
+  const { hash } = cluster.converge();
   await cluster.wait(80_000);
   expect(cluster.converge().hash).toBe(hash);
 
@@ -384,8 +497,8 @@ test("an import leaves alone the indexes that an application's functions have fi
   const source = await site.start('source');
   const file = new TestFile(source);
   const { connection, exec } = openTestConnection(file);
+  const flags = { deterministic: true, directOnly: false, bigints: false };
   for (const name of ['abs', 'lower', 'own']) {
-    const flags = { deterministic: true, directOnly: false, bigints: false };
     defineFunction(connection.local, { name, argumentCount: 1, ...flags }, () => 'replaced');
   }
   await exec(`CREATE TABLE t (a); CREATE TABLE u (a); INSERT INTO t VALUES (1); INSERT INTO u VALUES (1);
@@ -396,15 +509,34 @@ test("an import leaves alone the indexes that an application's functions have fi
   const chunks: Uint8Array[] = [];
   for await (const chunk of source.client.export()) chunks.push(chunk.slice());
 
-  const { client: db, service } = await site.start('target');
+  const target = await site.start('target');
+  const { client: db } = target;
   await db.import(Buffer.concat(chunks), { pages: true });
-  const { hash } = service.databaseHash();
   const stale = async () => (await db.status()).engines!.staleIndexes;
   await expect.poll(stale).toEqual([0]);
-  expect(service.databaseHash().hash).toBe(hash);
+  const find = "SELECT a FROM t INDEXED BY unmarked WHERE lower(a) = 'replaced'";
+  await expect(db.query(find)).rejects.toThrow('REINDEX "unmarked"');
 
-  // The mark explains the other wrong index.
-  await db.execute('REINDEX unmarked');
+  const copy = new TestFile(target);
+  const plain = openTestConnection(copy);
+  await expect(plain.all(find)).rejects.toThrow('REINDEX "unmarked"');
+  await plain.exec('CREATE TABLE v (a)');
+  await expect(plain.exec(`INSERT INTO v ${find}`)).rejects.toThrow('REINDEX "unmarked"');
+  plain.connection.close();
+  const application = openTestConnection(copy);
+  for (const name of ['abs', 'lower'])
+    defineFunction(
+      application.connection.local,
+      { name, argumentCount: 1, ...flags },
+      () => 'replaced',
+    );
+  expect(await application.all(find)).toHaveLength(1);
+  await application.exec('INSERT INTO t VALUES (2)');
+  expect(await application.all(find)).toHaveLength(2);
+  application.connection.close();
+  copy.releasePins();
+
+  // The application's marks now explain both indexes.
   await expect.poll(stale, { timeout: 20_000 }).toBeUndefined();
 }, 40_000);
 
@@ -439,9 +571,10 @@ async function importOldPages(schema: string) {
   await writeFile(site.path('old.db'), source.client.export());
   const error = vi.fn();
   const log = { debug() {}, info() {}, warn() {}, error };
-  const { client: db, url } = await site.start('target', undefined, { listen: '127.0.0.1:0', log });
+  const node = await site.start('target', undefined, { listen: '127.0.0.1:0', log });
+  const { client: db, url } = node;
   const { stderr } = await runHere(['import', site.path('old.db'), '--pages', url]);
-  return { db, stderr, logged: JSON.stringify(error.mock.calls) };
+  return { db, node, stderr, logged: JSON.stringify(error.mock.calls) };
 }
 
 test('an import rebuilds the indexes that only mention a function that may be replaced', async () => {
@@ -467,6 +600,29 @@ test.each([
   expect(stderr).toContain('was not rebuilt');
   expect(logged).toContain(reason);
   expect(await db.queryValue('PRAGMA integrity_check')).toContain('index i');
+  await expect(db.execute("INSERT INTO bills VALUES ('x')")).rejects.toThrow('REINDEX "i"');
+});
+
+test('a wrong index leaves exports possible, and REINDEX in a driver ends the refusal', async () => {
+  const { db, node } = await importOldPages(
+    `CREATE TABLE bills (due TEXT); CREATE UNIQUE INDEX by_day ON bills (${DAY})`,
+  );
+  for (const format of ['sqlite', 'sql'] as const) {
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of db.export({ format })) chunks.push(chunk.slice());
+    expect(Buffer.concat(chunks).includes('2023-02-31')).toBe(true);
+  }
+  // Only a reader thread compiles a query of this length.
+  await expect(db.query(`${COUNT} -- ${'x'.repeat(140_000)}`)).rejects.toMatchObject(REFUSED);
+
+  const file = new TestFile(node);
+  const { connection, exec, all } = openTestConnection(file);
+  await expect(exec("INSERT INTO bills VALUES ('x')")).rejects.toThrow('REINDEX "by_day"');
+  await exec('DELETE FROM bills WHERE rowid = 2; REINDEX by_day');
+  expect(await all(COUNT)).toHaveLength(1);
+  connection.close();
+  file.releasePins();
+  expect(await db.queryValue(COUNT)).toBe(1);
 });
 
 test.each([CURRENT, PREVIOUS, loadSqljsEngine()])(

@@ -1,9 +1,10 @@
-/** The cleaning steps of an engine change. They change no value that a query of a table returns. */
+/** The cleaning steps of an engine change. They change no value of an ordinary column. */
 
 import type { Writer } from '../../../../wasm/engine.ts';
 import { Trusted } from '../../../../wasm/sqlite/trusted.ts';
 import { quotedName } from '../../../sql/names.ts';
 import type { CleaningResult, CleaningStep } from '../../../wire/cleaning.ts';
+import { MARKS_TABLE, WRONG_ENTRIES } from '../../../wire/index-marks.ts';
 import type { CommandContext } from '../../database/executor.ts';
 
 /** `reindex` rebuilds the index that `table` names. `rewrite` runs `rewriteRows`. */
@@ -17,15 +18,34 @@ export function repair(context: CommandContext, step: CleaningStep): CleaningRes
   const text = isReindex ? `REINDEX main.${quotedName(step.table)}` : '';
   const run = (): unknown => (isReindex ? sql.run(text) : rewriteRows(writer, step));
   if (!markedIndexes.exist) run();
-  else markedIndexes.run({ sql: text, from: 0 }, [step.table.toLowerCase()], run);
+  else markedIndexes.runInternal({ sql: text, from: 0 }, [step.table.toLowerCase()], run);
   // Cached results and live queries may lack rows, and a driver must verify its own indexes again.
   context.recordWrites(isReindex ? ['sqlite_schema'] : []);
   return {};
 }
 
+/** Makes the indexes in `after` the only ones that are marked as wrong. A driver's mark shows that it has rebuilt its index since. */
+export function markWrongIndexes(
+  context: CommandContext,
+  { after = [] }: CleaningStep,
+): CleaningResult {
+  const sql = new Trusted(context.writer);
+  context.mustUndo = true;
+  context.capture?.before({ sql: '', from: 0, readonly: true }, 'none', context);
+  sql.editSchema(() => {
+    sql.run(`CREATE TABLE IF NOT EXISTS ${MARKS_TABLE} (name TEXT, reason TEXT)`);
+    sql.run(`DELETE FROM ${MARKS_TABLE} WHERE reason = ?`, WRONG_ENTRIES);
+    const mark = `INSERT INTO ${MARKS_TABLE} SELECT name, ? FROM sqlite_schema
+      WHERE type = 'index' AND name = ? AND name NOT IN (SELECT name FROM ${MARKS_TABLE})`;
+    for (const index of after) sql.run(mark, WRONG_ENTRIES, index);
+  });
+  context.recordWrites(['sqlite_schema']);
+  return {};
+}
+
 /**
- * Stores a column's value in rows that are older than the column. `after` has the column, and optionally a name of the rowid
- * with its first and last value.
+ * Stores a column's value in rows that are older than the column, and computes their stored generated columns again. `after`
+ * has the column, and optionally a name of the rowid with its first and last value.
  */
 export function rewriteRows(
   writer: Writer,

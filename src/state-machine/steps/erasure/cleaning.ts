@@ -1,5 +1,6 @@
 /** Runs the steps of `wire/cleaning.ts`. Each does a bounded amount of work, and changes no row of an application's table. */
 
+import type { Writer } from '../../../../wasm/engine.ts';
 import { Trusted } from '../../../../wasm/sqlite/trusted.ts';
 import { quotedName } from '../../../sql/names.ts';
 import { QuorliteError } from '../../../util/error.ts';
@@ -10,7 +11,7 @@ import { damagedTable } from '../../database/errors.ts';
 import type { CommandContext } from '../../database/executor.ts';
 import { flushVirtualTables } from '../../database/savepoint.ts';
 import { deferred } from '../../sessions/deferral.ts';
-import { repair } from '../engine-change/repairs.ts';
+import { markWrongIndexes, repair } from '../engine-change/repairs.ts';
 import { withoutEmptyLevels } from './fts-structure.ts';
 
 /** The pages of a full-text index, the nodes of an R-Tree, or the samples that one step writes. */
@@ -24,11 +25,25 @@ const GEOPOLY_COORDINATES = 4;
 /** A full-text index with more pages is merged in long writes. */
 const SMALL_INDEX_ROWS = 32;
 
+/** The fields of `CommandContext` that `cleanTable` uses. */
+interface Cleaner {
+  readonly writer: Writer;
+  readonly mayDefer: boolean;
+  schema: number;
+}
+
 export function clean(context: CommandContext, step: CleaningStep): CleaningResult {
-  const { kind, table, after } = step;
-  const sql = new Trusted(context.writer);
+  const { kind } = step;
   if ((kind === 'reindex' || kind === 'rewrite') && context.level >= Since.engineChanges)
     return repair(context, step);
+  if (kind === 'mark' && context.level >= Since.wrongIndexes)
+    return markWrongIndexes(context, step);
+  return cleanTable(context, step);
+}
+
+/** Runs a step on a full-text index, an R-Tree or the samples. An export does that on a copy of its pages. */
+export function cleanTable(context: Cleaner, { kind, table, after }: CleaningStep): CleaningResult {
+  const sql = new Trusted(context.writer);
   switch (kind) {
     case 'fts5':
       refuseTriggers(sql, `${table}_data`, `${table}_idx`);
@@ -57,7 +72,7 @@ function refuseTriggers(sql: Trusted, first: string, second: string): void {
 }
 
 /** FTS5 drops the words of deleted rows when it merges all segments. A negative count starts that merge. */
-function mergeSegments(context: CommandContext, table: string, isFirst: boolean): CleaningResult {
+function mergeSegments(context: Cleaner, table: string, isFirst: boolean): CleaningResult {
   const { writer } = context;
   const sql = new Trusted(writer);
   const [name, data] = [quotedName(table), quotedName(`${table}_data`)];

@@ -21,8 +21,8 @@ export async function checkEngineChanges({ best }: Survey, target: Target): Prom
       finding(
         'indexes',
         'fail',
-        `${nameOf(id)} has an index from another SQLite that is wrong and was not rebuilt, so queries may miss rows`,
-        "the leader's log names the index and the reason. For duplicates, drop the index, remove them, and create it again. If it calls a function such as lower or LIKE, drop it and create it again, through the application's driver if it replaces that function",
+        `${nameOf(id)} has an index from another SQLite that was not rebuilt, so the statements that use it fail`,
+        "their error and the leader's log name the index. Delete any duplicates, and run REINDEX on it, through the application's driver if that replaces one of its functions",
       ),
     );
     for (const name of staleColumns.map(nameOf)) {

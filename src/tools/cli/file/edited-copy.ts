@@ -7,7 +7,7 @@ import { SqliteFailure } from '../../../features/drop-in/engine/errors.ts';
 import { NODE_HOST } from '../../../features/drop-in/host.ts';
 import { driversBuild } from '../../../features/drop-in/package-files.ts';
 import { quotedText } from '../../../sql/names.ts';
-import { MARKS_TABLE } from '../../../wire/index-marks.ts';
+import { MARKS_TABLE, WRONG_ENTRIES } from '../../../wire/index-marks.ts';
 
 const HOST = { ...NODE_HOST, files: { ...NODE_HOST.files, journals: JOURNALS } };
 const DAMAGED = ['SQLITE_CORRUPT', 'SQLITE_NOTADB'];
@@ -42,7 +42,8 @@ function markedIndexes(local: LocalDatabase): string[] {
 /** The command may have written to a marked index without the application's functions. Without the mark, a driver repairs it. */
 export function removeIndexMarks(path: string): void {
   withCopy(path, (local) => {
-    if (markedIndexes(local).length > 0) local.rows(`DELETE FROM ${MARKS_TABLE}`);
+    if (markedIndexes(local).length === 0) return;
+    local.rows(`DELETE FROM ${MARKS_TABLE} WHERE reason <> '${WRONG_ENTRIES}'`);
   });
 }
 

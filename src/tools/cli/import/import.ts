@@ -90,7 +90,7 @@ async function checkIndexes(output: Output, target: Target): Promise<void> {
     );
     if (imported === undefined || !stale.includes(imported.id)) return;
     output.note(
-      "warning: an index of the file is wrong on this SQLite and was not rebuilt, so queries may miss rows: the leader's log names it, and quorlite doctor shows the remedy",
+      "warning: an index of the file is wrong on this SQLite and was not rebuilt, so the statements that use it fail: the leader's log names it, and quorlite doctor shows the remedy",
       'warn',
     );
   } catch (error) {

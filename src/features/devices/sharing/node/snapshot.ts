@@ -5,6 +5,7 @@ import { bindExact, writeExact } from '../../../../../wasm/sqlite/exact-values.t
 import { Inspector } from '../../../../../wasm/sqlite/inspector.ts';
 import { quotedName } from '../../../../sql/names.ts';
 import type { StateMachine } from '../../../../state-machine/contract.ts';
+import { WrongIndexes } from '../../../../state-machine/database/wrong-indexes.ts';
 import type { DatabaseExport } from '../../../../state-machine/reads/export.ts';
 import type { TakenReader } from '../../../../state-machine/reads/pool.ts';
 import { ByteReader, ByteWriter } from '../../../../wire/bytes.ts';
@@ -24,6 +25,7 @@ export class RowSnapshot {
   readonly index: LogIndex;
   readonly pages: DatabaseExport;
   readonly #taken: TakenReader;
+  readonly #wrongIndexes: WrongIndexes | null;
   readonly #scratch = new ByteWriter(64);
   #running: Statement | undefined;
   #spent = 0;
@@ -38,6 +40,7 @@ export class RowSnapshot {
       this.#taken.reader.setDeadline(Infinity);
       this.#taken.reader.exec('BEGIN');
       this.#taken.reader.exec('SELECT 1 FROM sqlite_schema LIMIT 1');
+      this.#wrongIndexes = WrongIndexes.of(this.#taken.reader);
     } catch (error) {
       this.close();
       throw this.pages.explain(error);
@@ -48,6 +51,7 @@ export class RowSnapshot {
   query(sql: string, values: string = ''): Statement {
     this.#running?.reset();
     this.#running = this.#taken.reader.prepare(sql)!;
+    this.#wrongIndexes?.check(this.#running);
     bindExact(this.#running, new ByteReader(stringBytes(values)));
     this.#spent += 4 * COST.row;
     return this.#running;
