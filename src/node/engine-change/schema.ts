@@ -29,7 +29,9 @@ export interface Table {
 }
 
 export function inspect<T>(machine: StateMachine, engine: Engine, run: (sql: Trusted) => T): T {
-  return withWriter(engine, machine.scratch(), clusterSettings(machine), run);
+  // The copy of a full database must still have space for a trial table.
+  const settings = { ...clusterSettings(machine), maxPageCount: 2 ** 31 - 1 };
+  return withWriter(engine, machine.scratch(), settings, run);
 }
 
 /** They lack the database's own limits, which maintenance may exceed. */

@@ -294,10 +294,16 @@ test('a transaction does not use the indexes of its snapshot after a switch', as
 
 test('a switch that cannot rewrite rows waits and names their table', async () => {
   const engines = { 1: [PREVIOUS, CURRENT] };
-  const cluster = new Changing([], { engines, featureLevel: { 1: 6 } });
+  const cluster = new Changing([], { engines });
   // No row is older than this column.
   const declared = "CREATE TABLE a (v TEXT DEFAULT 1.10); INSERT INTO a VALUES ('1.10')";
-  await cluster.do(cluster.db.batch(`${declared}; ${APPS}`));
+  // Rewritten rows need more pages, and the database may not grow.
+  const apps = APPS.replace("VALUES ('a')", 'SELECT value FROM generate_series(1, 900)');
+  await cluster.do(
+    cluster.db.batch(`${declared}; ${apps}; CREATE TABLE fill AS SELECT zeroblob(1500000)`),
+  );
+  const maxPageCount = Number(await cluster.do(cluster.db.queryValue('PRAGMA page_count')));
+  await cluster.do(cluster.db.settings.set({ maxPageCount }));
   await expect(cluster.switchOver()).rejects.toMatchObject({
     code: 'NOT_SUPPORTED',
     message: expect.stringContaining('table "apps"'),
@@ -310,10 +316,11 @@ test('a switch that cannot rewrite rows waits and names their table', async () =
     current: engineOf(PREVIOUS),
     waiting: expect.stringContaining('UPDATE "apps" SET "version" = "version"'),
   });
+  await cluster.do(cluster.db.settings.set({ maxPageCount: 2 * maxPageCount }));
   cluster.execute(1, 'UPDATE apps SET version = version');
   await cluster.wait(10_000);
   expect(cluster.status(1).engines!.current).toBe(engineOf(CURRENT));
-  expect(cluster.rows(1, 'SELECT version FROM apps')).toEqual([['1.10']]);
+  expect(cluster.rows(1, 'SELECT DISTINCT version FROM apps')).toEqual([['1.10']]);
 });
 
 test('every statement that would use an index which was not rebuilt fails, until the remedy', async () => {
