@@ -5,7 +5,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { join } from 'node:path';
-import { minifySync } from 'rolldown/utils';
 
 /** The directory of the package that contains a module. */
 const PACKAGE_DIRECTORY = /^.*[\\/]node_modules[\\/](@[^\\/]+[\\/])?[^\\/]+/;
@@ -32,7 +31,7 @@ export function bundledPackages(peers) {
     if (path === RUNTIME_WS) return RUNTIME_WS_CODE;
     return PACKAGE_DIRECTORY.test(path) ? withoutRequire(readFileSync(path, 'utf8')) : null;
   }
-  return { name: 'packages', resolveId, load, renderChunk: shortenVariables };
+  return { name: 'packages', resolveId, load, renderChunk: withoutSourceMap };
 }
 
 function external(id) {
@@ -51,18 +50,9 @@ export function isPackageChunk({ moduleIds }) {
   return moduleIds.some((path) => PACKAGE_DIRECTORY.test(path));
 }
 
-/** Makes the package smaller. Functions and classes keep their names, which stack traces and some errors use. */
-function shortenVariables(source, chunk) {
-  if (!isPackageChunk(chunk)) return null;
-  const { code, errors } = minifySync(chunk.fileName, source, {
-    module: true,
-    compress: false,
-    mangle: { keepNames: true },
-    codegen: { removeWhitespace: false, legalComments: 'inline' },
-  });
-  if (errors.length > 0) throw new Error(`${chunk.fileName}: ${errors[0].message}`);
-  // The paths of the sources depend on the user's package manager, so the map stays empty.
-  return { code, map: { mappings: '' } };
+/** The paths of a package's sources depend on the user's package manager, so its map stays empty. */
+function withoutSourceMap(code, chunk) {
+  return isPackageChunk(chunk) ? { code, map: { mappings: '' } } : null;
 }
 
 /**
