@@ -1,4 +1,4 @@
-/** The `wasm` option and the engine's file names as Quorlite 0.1 and 0.2 released them, in a real browser. */
+/** The `wasm` option and the engine's files, in a real browser. */
 import { createHash } from 'node:crypto';
 import {
   cpSync,
@@ -30,8 +30,6 @@ const URLS = {
   cold: '/engine/sqlite3-cold.wasm',
   trampolines: '/engine/trampolines.wasm',
 };
-/** An empty module with the custom section that marks the partial modules of 0.1 and 0.2. */
-const PARTIAL_MODULE = '\0asm\x01\0\0\0\0\x06\x05split';
 
 describe.skipIf(NO_CHROMIUM !== null)(`engine files in Chromium ${NO_CHROMIUM ?? ''}`, () => {
   let browser: RunningBrowser;
@@ -99,12 +97,21 @@ describe.skipIf(NO_CHROMIUM !== null)(`engine files in Chromium ${NO_CHROMIUM ??
     });
   }, 60_000);
 
-  test("an earlier release's partial module is rejected", async () => {
-    writeFileSync(join(folder, URLS.hot), PARTIAL_MODULE);
-    expect(await start({ wasm: '/engine' })).toEqual({
+  test('another SQLite file is downloaded once more, and then rejected', async () => {
+    cpSync(join(folder, URLS.cold), join(folder, URLS.hot));
+    await page.evaluate(`{
+      const { fetch } = globalThis;
+      globalThis.modes = [];
+      globalThis.fetch = (url, init) => {
+        if (String(url).endsWith('hot.wasm')) modes.push(init?.cache ?? 'default');
+        return fetch(url, init);
+      };
+    }`);
+    expect(await start({ wasm: '/engine', inWorker: false })).toEqual({
       code: 'NOT_READY',
-      message: expect.stringContaining('earlier release'),
+      message: expect.stringContaining('copy it from the package again'),
     });
+    expect(await page.evaluate('modes')).toEqual(['default', 'reload']);
   }, 60_000);
 
   test("an earlier release's trampolines are rejected", async () => {

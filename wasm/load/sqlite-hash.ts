@@ -12,17 +12,10 @@ export const PREVIOUS_HASH = 'b8a92a19f441a90ff2339fe988fbe317c4adf3ed844096f12a
 export const PREVIOUS_COPY_HASH =
   '39e0d72a1d42bf04de6d56d75aeaa66e7db2b853d942a6bb18908ab832686186';
 
-/** The copy in release 0.5, which is not pruned. */
-export const RELEASE_5_HASH = '7dbfbfee6c938f25b9ff79a5bd678bfbfa1acbe6ae3584d4f9fadc85db2737b2';
-
-/** The copy in release 0.4, which has no rowid hook. */
-export const RELEASE_4_HASH = '7fd54455f5e78c94124040d3edd0479cba59acb15d4a5d81c74eba32ab065d76';
-
 /** The hash that identifies the engine in a file with this SHA-256. */
 export function engineHash(fileHash: string): string {
   if (fileHash === INSTRUMENTED_HASH || fileHash === WEB_HASH) return SQLITE_HASH;
-  const copies = [PREVIOUS_COPY_HASH, RELEASE_5_HASH, RELEASE_4_HASH];
-  return copies.includes(fileHash) ? PREVIOUS_HASH : fileHash;
+  return fileHash === PREVIOUS_COPY_HASH ? PREVIOUS_HASH : fileHash;
 }
 
 /** Whether an engine's name, or an error message, names the previous engine. */

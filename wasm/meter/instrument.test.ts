@@ -1,10 +1,7 @@
-import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import loadWabt from 'wabt';
-import { readSqliteModules, sqlitePath, trampolinesPath } from '../load/node.ts';
-import { previousPath } from '../load/previous-node.ts';
-import { PREVIOUS_HASH, RELEASE_5_HASH } from '../load/sqlite-hash.ts';
+import { readSqliteModules, sqlitePath } from '../load/node.ts';
 import { createSqliteEngine } from '../sqlite/engine.ts';
 import { type FuelExports, instrument } from './instrument.ts';
 
@@ -46,15 +43,6 @@ test('the allocator and the functions that it calls use no fuel', () => {
 
 test('an unknown instruction is refused', () => {
   expect(() => instantiate('(func (export "run") (drop (ref.null func)))')).toThrow(/0xd0/);
-});
-
-test('the previous instrumented SQLite is frozen, and is the same engine as the official one', () => {
-  const sqlite = instrument(readFileSync(previousPath()));
-  expect(createHash('sha256').update(sqlite).digest('hex')).toBe(RELEASE_5_HASH);
-  expect(instrument(sqlite)).toBe(sqlite);
-  expect(readSqliteModules({ sqlite, trampolines: readFileSync(trampolinesPath()) }).hash).toBe(
-    PREVIOUS_HASH,
-  );
 });
 
 test('an engine refuses a compiled module without a counter', () => {

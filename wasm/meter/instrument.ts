@@ -86,8 +86,8 @@ const NEW_ROWID: readonly NewRowid[] = [
 const LARGE_BYTES = 16_384;
 
 /**
- * Returns the instrumented copy of a module, or the module itself if it is such a copy. The copy of release 0.4 gets
- * the rowid hook. Throws if the module has an instruction that no build of SQLite uses.
+ * Returns the instrumented copy of a module, or the module itself if it is such a copy. Throws if the module has an
+ * instruction that no build of SQLite uses.
  */
 export function instrument(module: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuffer> {
   const sections = new Sections(module);
@@ -100,7 +100,7 @@ export function instrument(module: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuf
   }
 
   const exports = sections.readExports();
-  if (exports.some(({ name }) => name === 'setRowidHook')) return module;
+  if (exports.some(({ name }) => name === 'useFuel')) return module;
 
   const imports = sections.read(SECTION.import).list(readImportKind);
   const imported = (kind: number): number => imports.filter((one) => one === kind).length;
@@ -157,10 +157,8 @@ export function instrument(module: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuf
     addExport('setRowidHook', [2, TYPE.i32, TYPE.i32, 0], [...store, ...argument]);
   }
 
-  const exportCount = exports.length;
-  if (!exports.some(({ name }) => name === 'useFuel')) addFuel();
+  addFuel();
   for (const opcode of NEW_ROWID) addRowidHook(opcode);
-  if (exports.length === exportCount) return module;
 
   return sections.encode(bodies, exports);
 }
