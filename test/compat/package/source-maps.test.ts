@@ -24,7 +24,8 @@ test.each(['node', 'browser'])('error codes in dist/%s map to their source lines
     // So do these.
     if (/^(\/\/ @bun\n)?((import|export) (\{.*\}( from )?)?(".*")?;\n)+$/.test(text)) continue;
     // The bundler's own helpers have no source.
-    if (text.length < 1000 && text.includes('Symbol.toStringTag')) continue;
+    const isOnlyHelpers = /\nexport \{( __\w+ as \w+,?)+ \};\n?$/.test(text);
+    if (isOnlyHelpers || (text.length < 1000 && text.includes('Symbol.toStringTag'))) continue;
     expect(text.trimEnd().split('\n').at(-1)).toBe(`//# sourceMappingURL=${file}.map`);
     const payload = JSON.parse(readFileSync(join(folder, `${file}.map`), 'utf8'));
     const map = new SourceMap(payload);
