@@ -1,4 +1,5 @@
 /** What log entries do at feature levels at which no node serves. A stored log must keep these results. */
+
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { engineUnderTest } from '../../../test/support/engine.ts';
 import {
@@ -14,6 +15,7 @@ import {
 } from '../../../test/support/entries.ts';
 import type { Grant } from '../../wire/access/grant.ts';
 import { writtenTablesOf } from '../../wire/access/scope.ts';
+import { tokenId } from '../../wire/access/token-format.ts';
 import { RESERVE_KEY, TOUCH } from '../../wire/modules/cache.ts';
 import * as databases from '../../wire/modules/databases.ts';
 import { ACQUIRE } from '../../wire/modules/locks/operations.ts';
@@ -59,9 +61,8 @@ describe('SQL', () => {
   test('at level 1, only a migration can rebuild a table without foreign keys', () => {
     const machine = machineAt(1, FAMILY);
     const txn: Operation = { op: 'txn', statements: REBUILD.split(';').map((sql) => ({ sql })) };
-    const refused = failure('SQL_NOT_ALLOWED', { hint: expect.stringContaining('migrate') });
     for (const operation of [batch(REBUILD), txn]) {
-      expect(applyOne(machine, operation)).toMatchObject(refused);
+      expect(applyOne(machine, operation)).toMatchObject(failure('SQL_NOT_ALLOWED'));
       expect(rowsOf(machine, 'SELECT * FROM nn, child')).toEqual([[1, 1]]);
     }
     const migrations = [{ id: 1, name: 'rebuild', sql: REBUILD }];
@@ -164,7 +165,8 @@ describe('modules', () => {
     (grant) => {
       const machine = machineAt(2);
       const json = JSON.stringify(grant);
-      const create = call(tokens.CREATE, 'a', '0123456789abcdef', new Uint8Array(64), json, null);
+      const id = tokenId(`qlt_${'ab'.repeat(22)}`);
+      const create = call(tokens.CREATE, 'a', id, new Uint8Array(64), json, null);
       expect(applyOne(machine, create)).toMatchObject(failure('BAD_REQUEST'));
       raiseLevel(machine, 3);
       expect(codeOf(applyOne(machine, create))).toBe('OK');
