@@ -20,13 +20,15 @@ import { applyEntry, entryOf, openTestMachine, type TestCommand } from './entrie
 export interface OldLog {
   readonly level: number;
   readonly commands?: readonly (TestCommand | Operation)[];
+  /** Entries after those of the commands, which the members do not know to be committed. */
+  readonly tail?: readonly Entry[];
   /** The date of the entries. Default: the current one. */
   readonly wall?: number;
 }
 
 const CLUSTER = 0x1234_5678_9abc;
 
-/** Writes the identity and the committed log of member `node` to empty storage, and closes the log. */
+/** Writes the identity and the log of member `node` to empty storage, and closes the log. */
 export function storeOldLog(
   { identity, log }: Pick<NodeStorage, 'identity' | 'log'>,
   node: number,
@@ -37,8 +39,9 @@ export function storeOldLog(
   const { replica } = members.find((member) => member.node === node)!;
   const unused = { lineage: [], osBootId: '', relaxed: false, promise: '', peers: [] };
   identity.save({ replica, cluster: CLUSTER, boot: 1, ...unused });
-  const entries = entriesOf(members, old);
-  const hardState = { term: 1, vote: 0, commit: entries.length };
+  const committed = entriesOf(members, old);
+  const entries = [...committed, ...(old.tail ?? [])];
+  const hardState = { term: 1, vote: 0, commit: committed.length };
   log.open();
   log.append({ token: 0, hardState, entries, mustSync: true }, (error) =>
     error ? done(error) : log.close(done),

@@ -4,11 +4,9 @@
  */
 import { fromBase64, toBase64 } from '@exodus/bytes/base64.js';
 import type { SpoolRequest } from '../../node/backup-contract.ts';
-import { levelsOf } from '../../node/members/feature-levels.ts';
 import type { Node } from '../../node/node.ts';
 import { QuorliteError } from '../../util/error.ts';
 import type { LogIndex, ReplicaId } from '../../wire/entry.ts';
-import * as Since from '../../wire/since.ts';
 import { join } from '../bytes.ts';
 import type { Piece } from '../format/log.ts';
 import type { PieceHeader } from '../format/object.ts';
@@ -128,10 +126,9 @@ export class ClusterSpool {
 
   async #ask<T>(member: ReplicaId, request: SpoolRequest): Promise<T | null> {
     const { peers, requests } = this.#node;
-    const hello = peers.connected(member)?.peer.hello;
-    if (hello === undefined) throw new QuorliteError('NOT_READY', 'the member is not connected');
+    if (!peers.connected(member))
+      throw new QuorliteError('NOT_READY', 'the member is not connected');
     const isUpload = request.read === 'upload';
-    if (levelsOf(hello)[1] < (isUpload ? Since.backupUploads : Since.backupSpool)) return null;
     const timeoutMs = isUpload ? UPLOAD_RESPONSE_MS : RESPONSE_MS;
     return new Promise((resolve, reject) => {
       requests.ask(member, { op: 'spool', request }, timeoutMs, (error, response) =>

@@ -4,19 +4,18 @@ import { expect, test } from 'vitest';
 import type { Callback, WriteRequest } from '../../../src/node/contract.ts';
 import type { Node } from '../../../src/node/node.ts';
 import { writeOf } from '../../../src/node/writes/encode-command.ts';
-import { openVirtualStorage } from '../../../src/tools/simulator/cluster/virtual-node.ts';
-import type { VirtualProcess } from '../../../src/tools/simulator/virtual/process.ts';
+import { virtualThreads } from '../../../src/tools/simulator/cluster/virtual-thread.ts';
+import { createRandom } from '../../../src/tools/simulator/virtual/random.ts';
 import { type Entry, EntryKind, makeEntry } from '../../../src/wire/entry.ts';
 import { FEATURE_LEVELS, LEVEL_FLOOR } from '../../../src/wire/feature-level.ts';
 import { encodeMembershipEntry } from '../../../src/wire/membership-encoding.ts';
 import { ADD, GET } from '../../../src/wire/modules/counters.ts';
 import type { CommandOutcome } from '../../../src/wire/result.ts';
 import { engineUnderTest } from '../../support/engine.ts';
-import { entryOf, execute, levelEntry } from '../../support/entries.ts';
-import { urlOf, VirtualCluster } from '../../support/virtual-cluster.ts';
+import { entryOf, execute } from '../../support/entries.ts';
+import { VirtualCluster } from '../../support/virtual-cluster.ts';
 
 const [, NEWEST] = FEATURE_LEVELS;
-const MEMBERS = [1, 2, 3].map((node) => ({ replica: 100 + node, node, url: urlOf(node) }));
 /** The entries that every stored log begins with. Those after them are not known to be committed. */
 const COMMITTED = 3;
 /** It needs level 2. */
@@ -24,45 +23,17 @@ const ADD_ONE = writeOf({ op: 'call', code: ADD.code, params: ['hits'] });
 /** It needs level 3, and nothing checks that before it is applied. */
 const INSERT = writeOf(execute('INSERT INTO t VALUES (length(uuid4()))'));
 
-function storeLog(runtime: VirtualProcess, id: number, entries: readonly Entry[]): void {
-  const { identity, log } = openVirtualStorage(runtime, {
-    node: id,
-    configured: [],
-    engine: engineUnderTest(),
-    sync: { mode: 'durable' },
-    segmentBytes: 256 * 1024,
-    options: {},
-  });
-  identity.save({
-    replica: MEMBERS[id - 1]!.replica,
-    cluster: 77,
-    boot: 1,
-    lineage: [],
-    osBootId: runtime.platform.osBootId,
-    relaxed: false,
-    promise: '',
-    peers: [],
-  });
-  log.open();
-  const hardState = { term: 1, vote: 0, commit: COMMITTED };
-  log.append({ token: 1, hardState, entries, mustSync: true }, (error) => expect(error).toBeNull());
-}
-
 /** Three nodes that were killed at `level`, with `tail` at the end of their logs. Nodes 1 and 2 have started again. */
 function oldCluster(level: number, tail: readonly Entry[] = []): VirtualCluster {
-  const found = encodeMembershipEntry({ type: 'found', members: MEMBERS });
-  const entries = [
-    makeEntry(1, 1, EntryKind.membership, found),
-    level > 1 ? levelEntry(2, level) : makeEntry(1, 2, EntryKind.empty, new Uint8Array()),
-    entryOf({ index: 3 }, [execute('CREATE TABLE t (x)')]),
-    ...tail,
-  ];
-  const world = { path: { latencyMs: [5, 5] }, disk: { syncMs: [20, 20] } } as const;
-  const cluster = new VirtualCluster(level, { started: [], world });
-  for (const id of [1, 2, 3]) cluster.start(id, (runtime) => storeLog(runtime, id, entries));
-  cluster.world.run(1000);
-  for (const { process } of cluster.members) process.kill();
-  for (const id of [1, 2]) restart(cluster, id);
+  // Level 1 has no level entry.
+  const commands = [execute('CREATE TABLE t (x)'), ...(level === 1 ? [execute('SELECT 1')] : [])];
+  const cluster = new VirtualCluster(level, {
+    oldLog: { level, commands, tail },
+    world: { path: { latencyMs: [5, 5] }, disk: { syncMs: [20, 20] } },
+    openApplyThread: virtualThreads([engineUnderTest()], createRandom(level)),
+  });
+  cluster.member(3).process.kill();
+  for (const id of [1, 2]) cluster.opened(id);
   return cluster;
 }
 
@@ -119,7 +90,8 @@ test('two of three nodes raise the level, and then serve the calls that have wai
     service.query({ ...read, consistency: 'stale' }, note);
     service.query({ ...read, consistency: 'linearizable' }, note);
   }
-  cluster.world.run(100);
+  cluster.until(() => cluster.status(1).index >= COMMITTED, 1000, 'the log is not replayed');
+  expect(levels(cluster)).toEqual([1, 1]);
   expect(cluster.rows(1, 'SELECT count(*) FROM t', 'stale')).toEqual([[0]]);
   expect(cluster.member(1).service.readiness().ok).toBe(false);
 
@@ -155,7 +127,7 @@ test.each([0, 10, 25, 40, 60])('the leader crashes %i ms after its election', (d
 
 test('a long write that the old log has deferred runs once, after the level entry', () => {
   const long = execute(
-    'INSERT INTO t WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 100000) SELECT count(*) FROM n',
+    'INSERT INTO t WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 300000) SELECT count(*) FROM n',
   );
   const tail = [
     entryOf({ index: 4 }, [{ op: 'settings', patch: { softSteps: 100, hardSteps: 1000 } }]),
@@ -170,14 +142,14 @@ test('a long write that the old log has deferred runs once, after the level entr
   cluster.world.run(10_000);
   expect(outcomes.flat()).toMatchObject([OK, OK]);
   expect(firstNewEntry(cluster, tail)).toMatchObject(RAISE);
-  expect(cluster.rows(1, 'SELECT x FROM t')).toEqual([[100_000]]);
+  expect(cluster.rows(1, 'SELECT x FROM t')).toEqual([[300_000]]);
   cluster.converge();
 });
 
 test('a membership change in the old log completes, and does not delay the level entry', () => {
   const removal = encodeMembershipEntry({
     type: 'change',
-    changes: [{ type: 'remove', replica: MEMBERS[2]!.replica }],
+    changes: [{ type: 'remove', replica: 3 }],
   });
   const tail = [makeEntry(1, 4, EntryKind.membership, removal)];
   const cluster = oldCluster(2, tail);

@@ -18,9 +18,9 @@ import { must } from '../../../src/util/assert.ts';
 import { amendError, asQuorliteError, QuorliteError } from '../../../src/util/error.ts';
 import { ByteReader } from '../../../src/wire/bytes.ts';
 import type { LogIndex } from '../../../src/wire/entry.ts';
+import { FEATURE_LEVELS } from '../../../src/wire/feature-level.ts';
 import { Op } from '../../../src/wire/operation.ts';
 import { readCommitPart } from '../../../src/wire/page-commit.ts';
-import * as Since from '../../../src/wire/since.ts';
 import { pinExpired } from '../../../wasm/page-store/pin.ts';
 import type { Pin } from '../../../wasm/page-store.ts';
 
@@ -126,7 +126,8 @@ export class SimulatedFile implements ClusterFile {
 
   async open(): Promise<this> {
     await this.#fresh();
-    this.commitsPages = (this.#replica()?.machine.level ?? 0) >= Since.pageCommits;
+    // The first half of an upgrade run covers the statement commits of a token without the right `pages`.
+    this.commitsPages = this.#replica()?.machine.level === FEATURE_LEVELS[1];
     return this;
   }
 
