@@ -47,7 +47,6 @@ const ENTRIES = {
   deno: 'src/exports/deno.ts',
   bun: 'src/exports/bun.ts',
   client: 'src/exports/client-node.ts',
-  'client-http': 'src/exports/client-http.ts',
   'client-sql': 'src/exports/client-sql.ts',
   drizzle: 'src/exports/drizzle.ts',
   'drizzle-v1': 'src/exports/drizzle-v1.ts',
@@ -248,7 +247,7 @@ function programModules(graph) {
   return [
     needs('index', 'bun', 'deno'),
     needs('client-sql'),
-    needs('client-http', 'drizzle', 'drizzle-v1', 'kysely', 'prisma', 'd1', 'tracing'),
+    needs('drizzle', 'drizzle-v1', 'kysely', 'prisma', 'd1', 'tracing'),
     needs('client'),
     // It loads the rest of the node while SQLite compiles.
     needs('bun'),

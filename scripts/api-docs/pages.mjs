@@ -10,7 +10,7 @@ export const PAGES = [
     name: 'client',
     title: 'Client API',
     summary: 'Connecting, queries, writes, transactions, values and errors.',
-    entries: ['./client', './client/sql', './client/http'],
+    entries: ['./client', './client/sql'],
     from: /^src\/(client\/(?!modules|import-contract)|features\/devices\/sharing\/(client|wire)\/|features\/compat\/rqlite\/client\/|runtime\/connect|util\/|wire\/(?!access\/grant|module))/,
   },
   {

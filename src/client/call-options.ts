@@ -144,7 +144,7 @@ export function checkMember(id: number): void {
   throw badRequest('a node id must be a positive integer');
 }
 
-/** Omits flags that are off, because nodes before release 0.3 reject them. */
+/** The flags among the options of a membership change. */
 export function memberFlags(options: MemberChangeFlags | undefined): MemberChangeFlags {
   return {
     ...(options?.force === true && { force: true }),

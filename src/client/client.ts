@@ -234,9 +234,7 @@ function assemble(transport: Driver, shared: Shared, root?: Root): Client {
     export(options = {}) {
       checkOptions('export', options, EXPORT_OPTIONS);
       const { consistency, minIndex, signal, timeoutMs, waitForLongWrites, ...form } = options;
-      // The node validates their values. Nodes of 0.1 support only the default format, and do
-      // not know its name.
-      if (form.format === 'sqlite') delete form.format;
+      // The node validates their values.
       return driver.export(freshness(options), callLimits(options), form);
     },
     status: async (options) => driver.status(limitsOf('status', options)),

@@ -174,7 +174,6 @@ class Lock implements HeldLock {
     this.index = outcome.index;
     const { maxIdleMs, isExclusive } = decodeLockGrant(results);
     this.isExclusive = isExclusive;
-    // An older leader returns no limit, and refuses the commit anyway.
     if (maxIdleMs > 0) this.#keepAlive(Math.ceil(maxIdleMs / KEEP_ALIVES)).catch(() => {});
     return this;
   }

@@ -68,7 +68,7 @@ export class Dates {
 
   async #fetchForm(limits: CallLimits): Promise<DateForm> {
     for (;;) {
-      const { dates = 'iso' } = await this.#driver.status(limits);
+      const { dates } = await this.#driver.status(limits);
       if (dates !== null) {
         this.#form = dates;
         return dates;

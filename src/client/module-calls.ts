@@ -1,8 +1,7 @@
 /** Sends the operations of modules, such as counters, caches and locks, through a driver. */
 
-import { badRequest, QuorliteError } from '../util/error.ts';
+import { badRequest } from '../util/error.ts';
 import { MAIN } from '../wire/databases.ts';
-import { releaseOf } from '../wire/feature-level.ts';
 import type { HeldLock } from '../wire/held-lock.ts';
 import type { ListOptions, ModuleCall, ModuleOperation } from '../wire/module-operation.ts';
 import { checkLock, fencingStatement } from '../wire/modules/locks/fencing.ts';
@@ -49,23 +48,6 @@ export interface ModuleCalls {
   pinned(onReplaced?: () => void): ModuleCalls;
 }
 
-/** The errors of a release that does not know an operation. */
-const UNKNOWN = /^malformed bytes: (operation|flags of|read databases\.)/;
-
-/**
- * Converts the error of a node that is too old for the operation `name` to `NOT_SUPPORTED`. Other
- * errors are returned unchanged.
- */
-export function explainOldNode(
-  error: QuorliteError,
-  name: string,
-  level: number = 2,
-): QuorliteError {
-  if (!UNKNOWN.test(error.message)) return error;
-  const message = `${name} needs ${releaseOf(level)} on all nodes: the responding node is older`;
-  return new QuorliteError('NOT_SUPPORTED', message, { outcome: error.outcome });
-}
-
 /** Only a `txn` can check a lock together with a module operation. */
 function operationOf({ operation, params }: ModuleCall, lock: HeldLock | undefined): Operation {
   if (lock === undefined) return { op: 'call', code: operation.code, params };
@@ -107,10 +89,7 @@ export function createModuleCalls(
           callLimits(options),
           (outcome) => {
             try {
-              if (!outcome.ok) {
-                const error = explainOldNode(outcome.error, operation.name, operation.since);
-                throw lock ? withoutPosition(error) : error;
-              }
+              if (!outcome.ok) throw lock ? withoutPosition(outcome.error) : outcome.error;
               const { result, index } = outcome;
               const own = lock ? (statementsOf(result)[0] as StatementResult) : statementOf(result);
               resolve(map(own, index));
@@ -128,7 +107,7 @@ export function createModuleCalls(
         const { name: sql, listens } = operation;
         const query = { sql, call: true, listens, params, consistency, minIndex, tables: false };
         driver.query(query, callLimits(options), (error, result) => {
-          if (result === null) reject(explainOldNode(error!, sql, operation.since));
+          if (result === null) reject(error);
           else resolve(toArrays(result.columns, result.rows, options?.integers ?? integers));
         });
       }),

@@ -251,7 +251,8 @@ class Attempt implements Transaction {
 
 /**
  * The tables that the buffered writes will change. Each write is explained once by a node, because
- * triggers and foreign keys change more than the SQL names. With an older node, the SQL is used.
+ * triggers and foreign keys change more than the SQL names. The SQL is used if that fails, as it does for a
+ * write that depends on a buffered schema change.
  */
 class WrittenTables {
   readonly #driver: Pick<Driver, 'query'>;

@@ -22,7 +22,6 @@ import {
 } from '../wire/operation.ts';
 import { errorAtStatement } from '../wire/parameter-input.ts';
 import type { CommandOutcome, OperationResult } from '../wire/result.ts';
-import * as Since from '../wire/since.ts';
 import { holdsDate, type Params } from '../wire/value.ts';
 import { actionArguments } from './action-arguments.ts';
 import {
@@ -51,7 +50,6 @@ import type {
 import type { Dates } from './dates.ts';
 import type { Driver, WriteOutcome } from './driver.ts';
 import type { CachedReads } from './live/query-cache.ts';
-import { explainOldNode } from './module-calls.ts';
 import {
   migratedOf,
   settingsOf,
@@ -244,9 +242,7 @@ export function createWrites(
         options,
         (result, index) =>
           toExecuteResult<Row>(statementOf(result), index, integers, false, options?.decode),
-      ).catch((error: QuorliteError) => {
-        throw explainOldNode(error, 'act', Since.sharing);
-      });
+      );
     },
     async setSettings(patch, options) {
       checkOptions('settings.set', options, CALL_OPTIONS);

@@ -8,12 +8,9 @@ import { bestSuccessor } from '../raft/successor.ts';
 import { selectsEngine } from '../state-machine/database/engines.ts';
 import { amendError, asQuorliteError, badRequest, QuorliteError } from '../util/error.ts';
 import type { ReplicaId } from '../wire/entry.ts';
-import * as Since from '../wire/since.ts';
 import type { AdminRequest, Callback, ClusterStatus, MemberRequest } from './contract.ts';
-import { cannotSwitch } from './members/engine-switch.ts';
-import { levelsOf } from './members/feature-levels.ts';
 import { keepsMajority, majorityRefusal, type PlannedChange } from './members/majority.ts';
-import { cannotDemote, UNCONFIRMED, type Waiter } from './members/membership-manager.ts';
+import { UNCONFIRMED, type Waiter } from './members/membership-manager.ts';
 import type { Node } from './node.ts';
 
 /** Delay before a request is retried. */
@@ -111,12 +108,8 @@ export class Admin {
       return;
     }
     const { role, leader } = this.#raft;
-    const hello = this.#node.peers.connected(leader)?.peer.hello;
     if (role === 'leader') this.lead(request, deadline, retry);
-    else if (request.op === 'transfer' || !hello || levelsOf(hello)[1] >= Since.demotions) {
-      this.#forward(leader, request, deadline, retry);
-    } else if (request.op === 'switchEngine') done(cannotSwitch());
-    else this.#forwardToOlder(leader, request, deadline, retry);
+    else this.#forward(leader, request, deadline, retry);
   }
 
   #forward(leader: ReplicaId, request: AdminRequest, deadline: number, done: Done): void {
@@ -131,24 +124,6 @@ export class Admin {
     const until = peer.theirSentAt + (deadline - peer.heardAt);
     const forwarded = { op: 'admin', request, timeoutMs, until } as const;
     this.#node.requests.ask(leader, forwarded, timeoutMs + MARGIN_MS, (error) => done(error));
-  }
-
-  /**
-   * A leader before release 0.3 does not check the majority, ignores `dryRun`, and never responds to
-   * `demote`. So this node does the check, and forwards only a real change.
-   */
-  #forwardToOlder(leader: ReplicaId, request: MemberRequest, deadline: number, done: Done): void {
-    if (request.op === 'demote') {
-      done(cannotDemote());
-      return;
-    }
-    const checked: Done = (error) => {
-      // This node may not have applied the entry that added the member.
-      const isAccepted = error === null || error.code === 'NOT_FOUND';
-      if (request.dryRun || !isAccepted) done(error);
-      else this.#forward(leader, request, deadline, done);
-    };
-    this.#check(request, deadline, checked);
   }
 
   /** Reports whether a change would be accepted, without making it or dialling a new node. */

@@ -37,9 +37,9 @@ export interface BackupStatus {
   readonly copying: boolean;
   /** A description of the current problem, or an empty string if backups are healthy. */
   readonly problem: string;
-  /** The known gaps and damaged objects, at most 16. They stay after a full backup has ended `problem`. Absent before release 0.6. */
+  /** The known gaps and damaged objects, at most 16. They stay after a full backup has ended `problem`. */
   readonly gaps?: readonly BackupGap[] | undefined;
-  /** The last log index that was uploaded. It exceeds `index` until a new backup has its first full backup. Absent before release 0.6. */
+  /** The last log index that was uploaded. It exceeds `index` until a new backup has its first full backup. */
   readonly uploadedIndex?: LogIndex | undefined;
 }
 
@@ -205,8 +205,7 @@ export interface ArchivePage {
   /** Null on the last page. */
   readonly cursor: string | null;
   /**
-   * How many consecutive pages may be requested concurrently, by appending `.0`, `.1` and so on to `cursor`. Absent
-   * before release 0.4.
+   * How many consecutive pages may be requested concurrently, by appending `.0`, `.1` and so on to `cursor`.
    */
   readonly window?: number;
 }

@@ -254,19 +254,13 @@ export interface ClusterStatus {
   readonly members: readonly MemberStatus[];
   /** Why the node is not ready, or an empty string if it is ready. */
   readonly waiting: string;
-  /**
-   * The format in which clients write a `Date`, or null until the node knows it. Nodes of release 0.1 omit it and use
-   * `iso`.
-   */
-  readonly dates?: DateForm | null | undefined;
-  /**
-   * How the D1 and Prisma adapters bind whole numbers, or null until the node knows it. Nodes before release 0.3 omit it
-   * and use `integer`.
-   */
-  readonly numbers?: NumberBinding | null | undefined;
-  /** The feature level. Nodes of release 0.1 omit it. */
-  readonly features?: FeatureStatus | undefined;
-  /** The SQL engines. Nodes before release 0.3 omit them. */
+  /** The format in which clients write a `Date`, or null until the node knows it. */
+  readonly dates: DateForm | null;
+  /** How the D1 and Prisma adapters bind whole numbers, or null until the node knows it. */
+  readonly numbers: NumberBinding | null;
+  /** The feature level. */
+  readonly features: FeatureStatus;
+  /** The SQL engines. Absent for a token that has only the `sync` right. */
   readonly engines?: EngineStatus | undefined;
   /** The state of the backups. Absent if the node has no `backup` option. */
   readonly backup?: BackupStatus | undefined;
@@ -460,8 +454,6 @@ export interface NodeService {
    * may share a reading.
    */
   now?(): number;
-  /** @deprecated Does nothing: a node needs no preloading. */
-  loadRest?(): Promise<void>;
   /** Runs a write. Returns a function that aborts the wait; the write may still take effect. */
   write(request: WriteRequest, done: (outcome: CommandOutcome) => void): () => void;
   /**

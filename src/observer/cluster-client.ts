@@ -74,8 +74,7 @@ class ForwardedWrite extends WriteCall {
     const { id, sequence, acknowledged, order } = this.#client;
     writeWriteHeader(frames.out, id, sequence, acknowledged, context.timeoutMs, context.trace);
     // Only a member can skip writes, so this is the predecessor that the client has named.
-    if (order && this.connection?.ordersWrites)
-      writePredecessor(frames.out, order.skipped.at(-1) ?? order.predecessor);
+    if (order) writePredecessor(frames.out, order.skipped.at(-1) ?? order.predecessor);
     frames.out.raw(this.#bytes);
   }
 
@@ -195,7 +194,7 @@ export class ClusterClient {
  * locally.
  */
 function forClients(error: QuorliteError): QuorliteError {
-  // An old client ignores the outcome of this code, and would repeat the write in a new session.
+  // A third-party client may ignore the outcome of this code, and repeat the write in a new session.
   if (error.code === 'SESSION_EXPIRED' && error.outcome === 'unknown') return sessionLostInDoubt();
   if (error.code !== 'UNAUTHENTICATED') return error;
   return new QuorliteError('NOT_READY', `the cluster rejected this observer: ${error.message}`, {

@@ -12,7 +12,7 @@ import { formatId } from '../node/reports/format-id.ts';
 import type { Platform } from '../platform/contract.ts';
 import type { Logger } from '../platform/logger.ts';
 import type { StateMachine } from '../state-machine/contract.ts';
-import { engineNames, engineOf, needsEngine } from '../state-machine/database/engines.ts';
+import { engineOf, needsEngine } from '../state-machine/database/engines.ts';
 import { exceedsCpu, isLongEntry } from '../state-machine/settings/cpu-budget.ts';
 import { asQuorliteError, QuorliteError } from '../util/error.ts';
 import { type ByteReader, malformed } from '../wire/bytes.ts';
@@ -252,7 +252,6 @@ export class Observer implements FeedersEvents, ApplierDeps {
     this.applier.clear();
     this.#expected = null;
     this.#resync.interrupt();
-    if (code === 'ENGINE_MISMATCH') this.#offerNextEngine();
     if (namesPrevious(reason)) this.#downloadPrevious();
     this.#updateLogin(() => {
       this.login.failed(error);
@@ -269,13 +268,6 @@ export class Observer implements FeedersEvents, ApplierDeps {
         }),
       (error: Error) => this.logger.error(error.message),
     );
-  }
-
-  /** A node before release 0.3 accepts only an observer that names its engine. */
-  #offerNextEngine(): void {
-    if (this.machine.applied.index > 0 || !this.applier.isBetweenEntries) return;
-    const names = engineNames(this.#options);
-    this.machine.setEngine(names[(names.indexOf(this.machine.engineName) + 1) % names.length]!);
   }
 
   hint(hint: LeaderHint): void {

@@ -35,7 +35,7 @@ export interface LinkEvents {
    * assemble messages themselves call it.
    */
   receiving?(bytes: number): void;
-  /** Called when the send buffer is empty. If a transport cannot report this, `bufferedBytes` is polled instead. */
+  /** Called when the send buffer is empty. Not every transport reports this. */
   drained?(): void;
   /** Called when the peer has closed the link or the connection has failed. */
   closed(reason: string): void;

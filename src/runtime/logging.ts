@@ -50,7 +50,6 @@ export function loggedService(
     ...hooks,
     monotonicMs: () => platform.clock.monotonicMs(),
   });
-  service.loadRest = async () => {};
   if (resolved.functions) service.write = refusingFunctions(service.write, resolved.functions);
   return service;
 }

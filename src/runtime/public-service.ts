@@ -1,4 +1,4 @@
-/** The `service` of a running node. Programs that were written for 0.6 or earlier may omit the `code` of a write. */
+/** The `service` of a running node. Its callers may omit the `code` of a write. */
 
 import type { NodeService, WriteRequest } from '../node/contract.ts';
 import { operationBytes } from '../node/writes/encode-command.ts';

@@ -194,8 +194,6 @@ export interface SchemaSource {
   ownLimit?(setting: string): number | undefined;
   /** Calls `run` as soon as no entry is being applied. During an entry, `ask` returns null. */
   betweenEntries(run: () => void): void;
-  /** @deprecated Use `betweenEntries`. */
-  whenStill(run: () => void): void;
 }
 
 /** The part of a state machine that SQL reads and live queries use. */

@@ -393,7 +393,6 @@ export class DatabaseView extends WholeMachine implements StateMachine {
         return value === this.settings()[setting] ? limit : undefined;
       },
       betweenEntries,
-      whenStill: betweenEntries,
     };
     return this.#schema;
   }

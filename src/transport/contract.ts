@@ -42,10 +42,7 @@ export interface Hello {
   readonly index: number;
   /** True when its storage holds no membership entry. */
   readonly pristine: boolean;
-  /**
-   * The engine with which its cluster's log starts, as name/version/hash. Releases before 0.3 cannot switch engines, and
-   * reject a peer that names another than their own.
-   */
+  /** The engine with which its cluster's log starts, as name/version/hash. */
   readonly engine: string;
   /** The engines that it has, starting with its option `engine`. Absent: only `engine`. */
   readonly engines?: readonly string[] | undefined;
@@ -63,7 +60,7 @@ export interface Hello {
   readonly cpuMs?: number | undefined;
   /** Whether it can evict pages to disk. Otherwise the database must fit in its memory. */
   readonly large?: boolean | undefined;
-  /** Whether it runs on Node.js, Deno or Bun. Releases before 0.3 do not say. */
+  /** Whether it runs on Node.js, Deno or Bun. */
   readonly server?: boolean | undefined;
   /** A notice for operators, for example that corrupt data was moved aside. */
   readonly note?: string | undefined;
@@ -74,15 +71,13 @@ export interface Hello {
   readonly wakeMs?: number | undefined;
   /** The largest message that its runtime accepts. Absent: any frame size. */
   readonly messageBytes?: number | undefined;
-  /** Whether it supports the flow layer. Releases before 0.4 do not. */
-  readonly flow?: boolean | undefined;
   /** Free disk space beyond its limit `minFreeBytes`; negative if the disk is full. Absent: unknown. */
   readonly spareBytes?: number | undefined;
   /** The range of supported feature levels. Absent: level 1. */
   readonly levels?: LevelRange | undefined;
   /** Its option `leaderPriority`. Absent: 0. */
   readonly leaderPriority?: number | undefined;
-  /** The duration of its disk syncs; 0 if they are fast. Absent before release 0.6. */
+  /** The duration of its disk syncs; 0 if they are fast. */
   readonly diskMs?: number | undefined;
 }
 
@@ -101,10 +96,7 @@ export const REPLACED = 'replaced by a newer connection';
  */
 export const SILENT = 'silent for too long';
 
-/**
- * Close reason of a stopping server. A member of release 0.1 may still be the leader when it sends
- * this to its peers.
- */
+/** Close reason of a stopping server. */
 export const NODE_STOPPING = 'the node stops';
 
 /** The node's callbacks. The transport never calls them from within `send`. */
@@ -178,7 +170,7 @@ export interface Transport {
   buffered(to: ReplicaId, lane: Lane): number;
   /** Null without a connection. */
   link(to: ReplicaId): LinkStatus | null;
-  /** Null without a connection, or without the flow layer. */
+  /** Null without a connection. */
   preloader?(to: ReplicaId): Preloader | null;
   peers(): readonly Peer[];
   /**

@@ -45,12 +45,7 @@ export const FrameKind = {
   goodbye: 19,
   /** The sender's reason for closing. Its layout never changes either. */
   refuse: 20,
-  /**
-   * A fragment of a frame that exceeds the receiver's message size. Sent only if its hello sets
-   * `messageBytes`.
-   */
-  part: 21,
-  /** Bytes of a future frame (`preloads.ts`). Sent only with the flow layer. */
+  /** Bytes of a future frame (`preloads.ts`). */
   preload: 22,
   /** A uint offset, and a frame that lacks the latest preload at that offset. */
   splice: 23,

@@ -117,9 +117,11 @@ describe('hellos', () => {
 
   test('are refused when truncated or invalid', () => {
     const bytes = encodeHello(HELLO);
-    // A hello of release 0.1 has no levels or later fields, so it may end here.
+    // A hello of release 0.1 has no levels or later fields, so it ends here.
     const first = bytes.length - 4;
-    expect(decodeHello(bytes.subarray(0, first))).toEqual(HELLO);
+    expect(() => decodeHello(bytes.subarray(0, first))).toThrow(
+      `run Quorlite 0.7 or newer on node ${HELLO.node}`,
+    );
     for (let i = 0; i < bytes.length; i++) {
       if (i === first) continue;
       expect(() => decodeHello(bytes.subarray(0, i))).toThrow(

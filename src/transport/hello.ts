@@ -2,7 +2,7 @@
 
 import { badRequest } from '../util/error.ts';
 import { ByteReader, ByteWriter } from '../wire/bytes.ts';
-import { FIRST_LEVELS } from '../wire/feature-level.ts';
+import { FIRST_LEVELS, floorRefusal } from '../wire/feature-level.ts';
 import * as Since from '../wire/since.ts';
 import type { Hello } from './contract.ts';
 
@@ -11,6 +11,7 @@ const FLAG_PRISTINE = 2;
 const FLAG_LEARNER = 4;
 const FLAG_LARGE = 8;
 const FLAG_SERVER = 16;
+/** Always set: release 0.7 uses the flow layer only with a peer that has it. */
 const FLAG_FLOW = 32;
 const FLAG_PRIORITY = 64;
 const FLAG_DISK = 128;
@@ -31,7 +32,7 @@ export function encodeHello(hello: Hello): Uint8Array {
       (hello.server ? FLAG_SERVER : 0) |
       (hello.leaderPriority ? FLAG_PRIORITY : 0) |
       (hello.diskMs === undefined ? 0 : FLAG_DISK) |
-      (hello.flow ? FLAG_FLOW : 0),
+      FLAG_FLOW,
   );
   out.u8(SYNC_MODES.indexOf(hello.sync));
   out.uint(hello.index);
@@ -48,7 +49,6 @@ export function encodeHello(hello: Hello): Uint8Array {
   for (const level of hello.levels ?? FIRST_LEVELS) out.uint(level);
   out.text(hello.note ?? '');
   out.uint(hello.messageBytes ?? 0);
-  // Earlier releases ignore trailing bytes.
   const { engines = [], leaderPriority = 0, diskMs } = hello;
   const hasEngines = engines.length > 0 || leaderPriority > 0 || diskMs !== undefined;
   const hasCpu = hello.cpuMs || hasEngines;
@@ -80,10 +80,11 @@ export function decodeHello(bytes: Uint8Array): Hello {
   const engineBytes = input.uint();
   const wakeMs = input.uint();
   const lineage = readList(input, () => input.uint());
-  const isFirstRelease = input.remaining === 0;
-  const levels = isFirstRelease ? FIRST_LEVELS : ([input.uint(), input.uint()] as const);
-  const note = isFirstRelease ? '' : input.text();
-  const messageBytes = isFirstRelease ? 0 : input.uint();
+  // The hello of release 0.1 ends here.
+  if (input.remaining === 0) throw badRequest(floorRefusal(node, FIRST_LEVELS[1]));
+  const levels = [input.uint(), input.uint()] as const;
+  const note = input.text();
+  const messageBytes = input.uint();
   const spareBytes = input.remaining >= 8 ? input.f64() : Number.NaN;
   const hasCpu = input.remaining >= 8;
   const cpuMs = hasCpu ? input.f64() : 0;
@@ -106,7 +107,6 @@ export function decodeHello(bytes: Uint8Array): Hello {
     role: (flags & FLAG_LEARNER) !== 0 ? 'learner' : 'voter',
     ...((flags & FLAG_LARGE) !== 0 && { large: true }),
     ...((flags & FLAG_SERVER) !== 0 && { server: true }),
-    ...((flags & FLAG_FLOW) !== 0 && { flow: true }),
     ...(engineBytes > 0 && { engineBytes }),
     ...(wakeMs > 0 && { wakeMs }),
     ...(lineage.length > 0 && { lineage }),

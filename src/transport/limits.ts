@@ -14,14 +14,10 @@ export interface TransportLimits {
   readonly frameBytes: number;
   /** The largest message that this node accepts. Larger frames are fragmented. 0 means no limit. */
   readonly messageBytes: number;
-  /** Without the flow layer, bulk and snapshot frames enter the link only while less than this is buffered in it. */
-  readonly windowBytes: number;
   /** Maximum queued bulk bytes per peer. A single frame may exceed it. */
   readonly bulkQueueBytes: number;
   /** Maximum queued snapshot bytes per peer. */
   readonly snapshotQueueBytes: number;
-  /** Polling interval for links that do not report when they have drained. */
-  readonly drainPollMs: number;
   /** A link that is silent for this long is pinged. */
   readonly heartbeatMs: number;
   /** A link is closed after this many silent heartbeats. */
@@ -42,8 +38,6 @@ const FIXED = {
   handshakeMs: 3_000,
   unauthenticatedBytes: 4 * 1024,
   unauthenticatedLinks: 64,
-  windowBytes: 256 * 1024,
-  drainPollMs: 5,
   heartbeatMs: 500,
   missedHeartbeats: 4,
   redialMinMs: 50,

@@ -43,8 +43,11 @@ export interface LinkTransportOptions {
   readonly secret: string | null;
   readonly logger: Logger;
   readonly limits: TransportLimits;
-  /** False turns the flow layer off. Default: true. */
-  readonly flow?: boolean | undefined;
+  /**
+   * Sends each frame immediately and as one message, so that the browser demo can show, drop and duplicate it. A large
+   * frame then delays all later ones. Default: false.
+   */
+  readonly sendsWholeFrames?: boolean | undefined;
 }
 
 /**
@@ -88,8 +91,8 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
     bytesReceived: 0,
     framesDropped: 0,
   };
+  readonly sendsWholeFrames: boolean;
   cluster = 0;
-  readonly #hasFlow: boolean;
   readonly #dialer: Dialer;
   readonly #logger: Logger;
   readonly #peers = new Map<ReplicaId, PeerLink>();
@@ -101,19 +104,13 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
   #isCopy = false;
   #beat: TimerHandle | null = null;
   #connections = 0;
-  /**
-   * Whether a resume of blocked links is scheduled: for the next event-loop iteration, or after the
-   * poll interval.
-   */
-  #resumeScheduled = false;
-  #polling = false;
 
   constructor(options: LinkTransportOptions) {
     this.limits = options.limits;
     this.platform = options.platform;
     this.key = handshakeKey(options.secret);
     this.partials = new PartialMessages(flowRuntime(this.platform), this.limits.frameBytes);
-    this.#hasFlow = options.flow ?? true;
+    this.sendsWholeFrames = options.sendsWholeFrames ?? false;
     this.#dialer = options.dialer;
     this.#logger = options.logger;
   }
@@ -216,7 +213,7 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
     const self = must(this.#handler, 'a transport is started before it is used').hello();
     this.cluster = self.cluster;
     const { messageBytes } = this.limits;
-    return { ...self, flow: this.#hasFlow, ...(messageBytes > 0 && { messageBytes }) };
+    return messageBytes > 0 ? { ...self, messageBytes } : self;
   }
 
   judge(pending: PendingLink, hello: Hello): Refusal | null {
@@ -303,30 +300,6 @@ class LinkTransport implements Transport, PeerLinkOwner, PendingOwner, RedialOwn
     this.setPeers([]);
     this.#isCopy = true;
     for (const other of [...this.#peers.values()]) if (other !== link) other.refuse(FROM_COPY);
-  }
-
-  blocked(link: PeerLink): void {
-    const { timers } = this.platform;
-    if (link.ready && !this.#resumeScheduled) {
-      this.#resumeScheduled = true;
-      timers.soon(() => {
-        this.#resumeScheduled = false;
-        this.#resume();
-      });
-    } else if (!link.ready && !this.#polling) {
-      this.#polling = true;
-      timers.after(this.limits.drainPollMs, () => {
-        this.#polling = false;
-        this.#resume();
-      });
-    }
-  }
-
-  #resume(): void {
-    for (const link of this.#peers.values()) {
-      link.resume();
-      if (link.waiting) this.blocked(link);
-    }
   }
 
   #scheduleBeat(): void {

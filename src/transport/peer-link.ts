@@ -2,7 +2,7 @@
  * An authenticated connection to a peer: sends and validates frames, and detects silence with
  * pings.
  */
-import { flowRuntime, type LinkStatus, plainLinkStatus } from '../flow/contract.ts';
+import { flowRuntime, type LinkStatus } from '../flow/contract.ts';
 import { Flow } from '../flow/flow.ts';
 import type { PartialMessages } from '../flow/partial-messages.ts';
 import type { Platform } from '../platform/contract.ts';
@@ -27,8 +27,6 @@ import {
 import type { Side } from './handshake.ts';
 import { decodeHello, encodeHello } from './hello.ts';
 import type { TransportLimits } from './limits.ts';
-import { Outbox } from './outbox.ts';
-import { cutFrame, PartCollector } from './parts.ts';
 import { Preloads } from './preloads.ts';
 import { decodeRefusal, encodeRefusal, type Refusal } from './refusal.ts';
 
@@ -48,6 +46,7 @@ export interface PeerLinkOwner {
   readonly platform: Platform;
   readonly partials: PartialMessages;
   readonly stats: MutableStats;
+  readonly sendsWholeFrames: boolean;
   /** Cluster id of this node, 0 while it belongs to none. */
   readonly cluster: number;
   frame(link: PeerLink, lane: Lane, bytes: Uint8Array): void;
@@ -56,8 +55,6 @@ export interface PeerLinkOwner {
   ended(link: PeerLink, reason: string, clean: boolean): void;
   /** Either side refused the connection. `ended` follows. */
   refused(link: PeerLink, refusal: Refusal): void;
-  /** Frames are waiting for capacity in the link, or for the next event-loop iteration. */
-  blocked(link: PeerLink): void;
 }
 
 export interface Origin {
@@ -80,21 +77,18 @@ export interface ConnectedPeer {
 export class PeerLink {
   readonly peer: ConnectedPeer;
   readonly origin: Origin;
-  readonly preloads: Preloads | null;
+  readonly preloads: Preloads;
   readonly #owner: PeerLinkOwner;
   readonly #link: Link;
-  /** Null for a peer of a release before 0.4, which is served by `#outbox` and `#parts`. */
-  readonly #flow: Flow | null;
-  readonly #outbox: Outbox;
+  readonly #flow: Flow;
   readonly #self: Hello;
-  #parts: PartCollector | null = null;
   #template: Uint8Array;
   #open = true;
   /** Whether anything arrived since the last heartbeat. */
   #heard = true;
   #missed = 0;
   #beats = 0;
-  /** The last probe that the peer has echoed. Releases before 0.6 echo none. */
+  /** The last probe that the peer has echoed. */
   #echoed = '';
 
   constructor(
@@ -107,16 +101,13 @@ export class PeerLink {
   ) {
     this.#owner = owner;
     this.#link = link;
-    this.#outbox = new Outbox(link, owner.limits);
     this.#self = self;
     this.origin = origin;
     this.peer = { hello, connection };
     this.#template = this.#newTemplate(self.cluster);
-    this.#flow = self.flow && hello.flow ? this.#startFlow() : null;
-    this.preloads =
-      this.#flow && new Preloads(this.#flow.sender, () => this.#template, owner.stats);
-    if (this.#flow && hello.messageBytes)
-      this.#flow.sender.window.messageBytes = hello.messageBytes;
+    this.#flow = this.#startFlow();
+    this.preloads = new Preloads(this.#flow.sender, () => this.#template, owner.stats);
+    if (hello.messageBytes) this.#flow.sender.window.messageBytes = hello.messageBytes;
   }
 
   #startFlow(): Flow {
@@ -136,7 +127,7 @@ export class PeerLink {
   }
 
   get status(): LinkStatus {
-    return this.#flow?.status ?? plainLinkStatus(this.origin.rttMs);
+    return this.#flow.status;
   }
 
   /** Silent heartbeats, without those that a ping and one retransmission take on this link. */
@@ -149,21 +140,12 @@ export class PeerLink {
     return this.#overdue >= 2;
   }
 
-  get waiting(): boolean {
-    return this.#outbox.waiting;
-  }
-
-  /** Whether a waiting frame could be sent now. */
-  get ready(): boolean {
-    return this.#outbox.ready;
-  }
-
   /** Bytes waiting on a lane, in the queue and in the link. */
   buffered(lane: Lane): number {
-    const queued = this.#flow?.sender.queuedOn(lane) ?? this.#outbox.waitingBytes(lane);
-    const sender = lane === Lane.bulk ? this.#flow?.sender : undefined;
-    const beside = sender ? sender.queuedOn(Lane.volatile) + sender.queuedOn(Lane.results) : 0;
-    return queued + beside + this.#link.bufferedBytes;
+    const { sender } = this.#flow;
+    const beside =
+      lane === Lane.bulk ? sender.queuedOn(Lane.volatile) + sender.queuedOn(Lane.results) : 0;
+    return sender.queuedOn(lane) + beside + this.#link.bufferedBytes;
   }
 
   /** Sends a frame; false when its lane is full. `all`: see `Transport.send`. */
@@ -174,27 +156,20 @@ export class PeerLink {
       bytes <= this.#owner.limits.frameBytes,
       () => `a frame of ${bytes} bytes exceeds the limit of ${this.#owner.limits.frameBytes}`,
     );
-    const kind = kindOf(lane);
-    if (!this.#open || !this.#admits(this.#flow ? lane : kind, bytes)) return false;
-    const { messageBytes = Number.POSITIVE_INFINITY } = this.peer.hello;
-    if (this.#flow !== null) {
-      this.#sendInFlow(this.#flow, lane, parts, all);
-    } else if (bytes <= messageBytes) {
-      this.#outbox.send(kind, joinFrame(this.#template, kind, parts, all));
-    } else {
-      this.#outbox.sendParts(kind, cutFrame(this.#template, kind, parts, messageBytes, all));
-    }
+    if (!this.#open || !this.#admits(lane, bytes)) return false;
+    if (this.#owner.sendsWholeFrames)
+      this.#link.send(joinFrame(this.#template, kindOf(lane), parts, all));
+    else this.#sendInFlow(lane, parts, all);
     const { stats } = this.#owner;
     stats.framesSent++;
     stats.bytesSent += bytes;
-    if (this.#outbox.waiting) this.#owner.blocked(this);
     return true;
   }
 
   /** An empty lane admits a frame of any size. */
   #admits(lane: Lane, bytes: number): boolean {
     if (lane === FrameKind.control) return true;
-    const queued = this.#flow?.sender.queuedOn(lane) ?? this.#outbox.waitingBytes(lane);
+    const queued = this.#flow.sender.queuedOn(lane);
     const { bulkQueueBytes, snapshotQueueBytes } = this.#owner.limits;
     return (
       queued === 0 ||
@@ -203,8 +178,9 @@ export class PeerLink {
   }
 
   /** A large last part, such as an entry, is shared by the queues of all peers. */
-  #sendInFlow({ sender }: Flow, lane: Lane, parts: readonly Uint8Array[], all: boolean): void {
-    if (!all && lane === FrameKind.bulk && this.preloads!.trySplice(parts)) return;
+  #sendInFlow(lane: Lane, parts: readonly Uint8Array[], all: boolean): void {
+    const { sender } = this.#flow;
+    if (!all && lane === FrameKind.bulk && this.preloads.trySplice(parts)) return;
     if (!all && parts.length > 1 && parts.at(-1)!.length >= RETAINED_BYTES) {
       sender.send(lane, [
         joinFrame(this.#template, kindOf(lane), parts.slice(0, -1)),
@@ -214,18 +190,6 @@ export class PeerLink {
     }
     const frame = joinFrame(this.#template, kindOf(lane), parts, all);
     if (lane === FrameKind.control || !sender.trySend(frame)) sender.send(lane, [frame]);
-  }
-
-  /** Moves waiting frames into the link while it has capacity. */
-  drain(): void {
-    if (!this.#open) return;
-    this.#outbox.drain();
-    if (this.#outbox.ready) this.#owner.blocked(this);
-  }
-
-  /** Like `drain`, in a new event-loop iteration. */
-  resume(): void {
-    if (this.#open) this.#outbox.resume();
   }
 
   sendHello(self: Hello): void {
@@ -249,7 +213,7 @@ export class PeerLink {
    * once, and pending messages are read before the next one (rule T1).
    */
   beat(): void {
-    if (++this.#beats % BEATS_PER_PROBE === 0) this.#flow?.sender.mark(false);
+    if (++this.#beats % BEATS_PER_PROBE === 0) this.#flow.sender.mark(false);
     if (this.#heard) {
       this.#heard = false;
       this.#missed = 0;
@@ -265,8 +229,7 @@ export class PeerLink {
 
   receive(bytes: Uint8Array): void {
     this.#heard = true;
-    if (this.#flow === null) this.#receiveFrame(bytes);
-    else this.#flow.receive(bytes);
+    this.#flow.receive(bytes);
   }
 
   #receiveFrame(bytes: Uint8Array): void {
@@ -285,14 +248,13 @@ export class PeerLink {
     } else {
       this.#receiveOwn(kind, framePayload(bytes));
     }
-    if (this.#outbox.waiting) this.drain();
   }
 
   /** The underlying link closed. */
   lost(reason: string): void {
     if (!this.#open) return;
     this.#open = false;
-    this.#flow?.close();
+    this.#flow.close();
     this.#owner.ended(this, reason, false);
   }
 
@@ -309,7 +271,7 @@ export class PeerLink {
     if (!this.#open) return;
     if (goodbye) this.#sendOwn(FrameKind.goodbye, NOTHING);
     this.#open = false;
-    this.#flow?.close();
+    this.#flow.close();
     this.#link.close(reason);
   }
 
@@ -347,15 +309,11 @@ export class PeerLink {
       case FrameKind.goodbye:
         this.#end('the peer is leaving', true);
         break;
-      case FrameKind.part:
-        this.#parts ??= new PartCollector(this.#owner.limits.frameBytes);
-        this.#assemble(() => this.#parts!.add(payload));
-        break;
       case FrameKind.preload:
-        this.preloads?.receive(payload);
+        this.preloads.receive(payload);
         break;
       case FrameKind.splice:
-        this.#assemble(() => this.preloads?.complete(payload) ?? null);
+        this.#splice(payload);
         break;
       case FrameKind.refuse:
         this.#refused(decodeRefusal(payload));
@@ -368,10 +326,10 @@ export class PeerLink {
     }
   }
 
-  #assemble(join: () => Uint8Array | null): void {
+  #splice(payload: Uint8Array): void {
     let frame: Uint8Array | null;
     try {
-      frame = join();
+      frame = this.preloads.complete(payload);
     } catch (error) {
       this.refuse({ duplicate: false, reason: asQuorliteError(error).message });
       return;
@@ -413,7 +371,7 @@ export class PeerLink {
   #end(reason: string, clean: boolean): void {
     if (!this.#open) return;
     this.#open = false;
-    this.#flow?.close();
+    this.#flow.close();
     this.#link.close(reason);
     this.#owner.ended(this, reason, clean);
   }

@@ -104,10 +104,6 @@ export class PendingLink implements LinkEvents {
     else if (this.#stage !== 'done') this.#handshake(bytes);
   }
 
-  drained(): void {
-    this.#peer?.drain();
-  }
-
   closed(reason: string): void {
     if (this.#peer !== null) this.#peer.lost(reason);
     else if (this.#finish()) this.#owner.failed(this, null, reason);

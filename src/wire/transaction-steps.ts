@@ -45,10 +45,7 @@ let scratch: ByteWriter | null = null;
  * allow more.
  */
 export const FLAG_BRIEF = 2;
-/**
- * Flag of a deferred begin: the transaction writes without the lock. An older leader ignores it and runs a deferred
- * transaction.
- */
+/** Flag of a deferred begin: the transaction writes without the lock. */
 export const FLAG_CONCURRENT = 4;
 /**
  * Flag of an immediate begin: a drop-in driver wants only the write lock, and its commit carries the operation.
@@ -78,16 +75,16 @@ export const FLAG_STICKY = 16;
 const FLAG_NO_MODE = 32;
 /**
  * Flag of a commit: the application has read no `lastInsertRowid`, so they may change. If they may have, the commit returns
- * one result for each that is not 0. An older leader ignores it.
+ * one result for each that is not 0.
  */
 export const FLAG_UNREAD_IDS = 64;
-/** Flag of a begin: its client needs seconds to reconnect. An older leader ignores it. */
+/** Flag of a begin: its client needs seconds to reconnect. */
 export const FLAG_DISTANT = 64;
 /** Flag of a statement that only restarts the idle timeout. See `keepAliveFor`. */
 export const FLAG_KEEP_ALIVE = 128;
 /**
  * Flag of a driver's keep-alive: it is running a write or sending a commit, so the time since the previous one does not
- * count towards the node's `transactionMs`. An older leader ignores it.
+ * count towards the node's `transactionMs`.
  */
 export const FLAG_WORKING = 32;
 /** The number of steps of one transaction that may be in flight. */
@@ -210,7 +207,7 @@ export function decodeStep(bytes: Uint8Array): Step {
 
 /**
  * The step that keeps the transaction of `pending` open while that step or its response is in transit. It has the number
- * of the begin, so an older leader takes it for a duplicate. Returns null if the leader is not waiting for `pending`.
+ * of the begin. Returns null if the leader is not waiting for `pending`.
  */
 export function keepAliveFor(pending: Uint8Array): Uint8Array | null {
   const step = decodeStep(pending);

@@ -4,7 +4,6 @@ import { env } from 'cloudflare:workers';
 import { sql as drizzleSql } from 'drizzle-orm';
 import { Kysely, sql as kyselySql } from 'kysely';
 import type { Client } from '../../src/client/contract.ts';
-import { overHttp } from '../../src/client/remote/http-driver.ts';
 import { connectSql } from '../../src/exports/client-sql.ts';
 import { d1 } from '../../src/exports/d1.ts';
 import { drizzle } from '../../src/exports/drizzle.ts';
@@ -40,7 +39,7 @@ const clients: Record<string, Client> = {
   binding: connect(env.QUORLITE, options),
   url: connect(env.URL, { ...options, token }),
   connectSql: connectSql(env.URL, { ...options, token }) as Client,
-  overHttp: connect(env.URL, { ...options, http: overHttp, webSocket: false }),
+  ownFetch: connect(env.URL, { ...options, webSocket: false, fetch: (...call) => fetch(...call) }),
   leftOpen: connect(env.QUORLITE, shortLived),
   stalled: connect(stalled, shortLived),
 };

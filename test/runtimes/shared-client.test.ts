@@ -153,11 +153,9 @@ describe.skipIf(MISSING_MINIFLARE !== '')(`a shared client ${MISSING_MINIFLARE}`
       expect(await send({ action: 'read', tag: order.tag })).toEqual([0]);
     });
 
-    test('a stub and a custom transport refuse a second request', async () => {
-      await expectWrites('overHttp', 1);
-      expect(await send({ action: 'write', via: 'overHttp' })).toMatchObject([
-        { code: 'NOT_SUPPORTED', outcome: 'not-applied' },
-      ]);
+    test('a custom fetch serves a second request, but a stub refuses it', async () => {
+      await expectWrites('ownFetch', 1);
+      expect(await send({ action: 'write', via: 'ownFetch' })).toEqual(['written']);
       await send({ action: 'counts', via: 'stub' });
       expect(await send({ action: 'write', via: 'stub' })).toMatchObject([
         { message: expect.stringMatching(/(different|another) request/) },

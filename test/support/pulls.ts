@@ -15,8 +15,6 @@ import {
   type Comparison,
   type DeviceSchema,
   NO_CURSOR,
-  PULL_FORMAT,
-  type PullFormat,
   type PullRequest,
   type PullResponse,
   type StatementRun,
@@ -111,7 +109,6 @@ export class PullingDevice {
   /** All bytes that it has received, as Latin-1. */
   received = '';
   comparisons: Comparison[] = [];
-  format: PullFormat = PULL_FORMAT;
   listedBytes: number | undefined;
   readonly #cluster: SharingCluster;
   readonly subject: string;
@@ -130,7 +127,6 @@ export class PullingDevice {
         epochs: [],
         digests: [],
         waits: false,
-        format: this.format,
         ...request,
       },
       this.listedBytes,
@@ -162,7 +158,7 @@ export class PullingDevice {
   }
 
   digests(wanted: Comparison = {}): PullRequest['digests'] {
-    return this.#withRows((rows) => deviceDigests(rows, wanted, this.format));
+    return this.#withRows((rows) => deviceDigests(rows, wanted));
   }
 
   #withRows<T>(work: (rows: ComparedRows) => Work<T>): T {

@@ -29,6 +29,9 @@ export const STATUS: ClusterStatus = {
   role: 'follower',
   members: [],
   waiting: '',
+  dates: 'iso',
+  numbers: 'integer',
+  features: { level: 8, newest: 8, waiting: '' },
 };
 
 export interface Recorder extends NodeService {

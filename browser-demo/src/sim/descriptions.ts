@@ -1,4 +1,5 @@
 /** Describes peer messages and log entries for display. */
+import { isFlowMessage } from '../../../src/flow/messages.ts';
 import { readFrame } from '../../../src/node/peers/frames.ts';
 import { FrameKind, frameKind, framePayload } from '../../../src/transport/frames.ts';
 import { ByteReader } from '../../../src/wire/bytes.ts';
@@ -24,6 +25,7 @@ const MAX_LENGTH = 140;
 
 /** Returns null for frames that only maintain the connection. */
 export function describeFrame(bytes: Uint8Array): MessageDescription | null {
+  if (isFlowMessage(bytes)) return null;
   const kind = frameKind(bytes);
   if (kind > FrameKind.snapshot) return describeLinkFrame(kind);
   const frame = readFrame(framePayload(bytes));

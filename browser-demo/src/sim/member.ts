@@ -104,7 +104,7 @@ export class Member {
     const logger = this.#logger();
     const transport = createLinkTransport({
       // Visitors see, drop and duplicate whole Raft messages.
-      flow: false,
+      sendsWholeFrames: true,
       dialer: wires.dialer(this.id, runtime.dialer),
       platform,
       secret: 'the page is its own secret',

@@ -21,14 +21,13 @@ import {
   UNSTRETCHED,
 } from '../../wire/access/token-proof.ts';
 import { TooManyFailures } from '../../wire/problem.ts';
-import * as Since from '../../wire/since.ts';
 import type { Caller, Gate, Holder, Lifetime } from './contract.ts';
 import { ApiSecret, ApiSecrets, secretWithdrawn } from './credentials/api-secrets.ts';
 import { equalsSecret } from './credentials/bearer.ts';
 import { holderOfClaims } from './credentials/claims.ts';
 import { CredentialCache } from './credentials/credential-cache.ts';
 import { FOREVER, Lifetimes } from './credentials/lifetimes.ts';
-import { type BoundHolder, TICKET_MS, Tickets } from './credentials/tickets.ts';
+import { TICKET_MS, Tickets } from './credentials/tickets.ts';
 import { TokenTable } from './credentials/token-table.ts';
 import { VerificationQueue } from './credentials/verification-queue.ts';
 import type { GuardContext } from './guard/guard.ts';
@@ -211,7 +210,7 @@ export class NodeGate implements Gate {
     const { accepted } = this.#secrets;
     // A ticket for a secret is signed with that secret, so that it is withdrawn with it.
     const signer = accepted.find((one) => this.#owners.get(one) === caller) ?? accepted[0];
-    // Releases before 0.6 would give the holder of any ticket the `read` right.
+    // A ticket is for event streams, which need the `read` right.
     if (holder.kind === 'secret' || caller.isSyncOnly) caller.needs('read');
     const expiresAt = Math.floor(this.#options.platform.clock.wallMs()) + TICKET_MS;
     return { token: this.#tickets(signer ?? NO_SECRET).issue(named, expiresAt), expiresAt };
@@ -220,12 +219,10 @@ export class NodeGate implements Gate {
   async redeem(ticket: string): Promise<Caller> {
     if (!this.required) return this.owner;
     for (const secret of this.#secrets.accepted) {
-      const named = this.#tickets(secret).read(ticket, this.#options.platform.clock.wallMs());
-      if (named === null) continue;
-      // Releases before 0.4 name the secret's holder by its id.
-      const holder = named === this.owner.id ? this.owner.holder : named;
+      const holder = this.#tickets(secret).read(ticket, this.#options.platform.clock.wallMs());
+      if (holder === null) continue;
       if (typeof holder === 'string') return (await this.#stored(holder, () => true)).caller;
-      if (!(await this.#isOwn(holder))) break;
+      if (holder.realm !== (await this.#realmOf(holder))) break;
       if (holder.kind === 'secret') return this.ownerOf(secret);
       return this.#requireValid(this.#createCaller(holder)).caller;
     }
@@ -241,14 +238,7 @@ export class NodeGate implements Gate {
     return kind === 'jwt' ? JSON.stringify([cluster, jwt?.issuer, jwt?.audience]) : cluster;
   }
 
-  /** A ticket without a realm is accepted only while another member may run a release before 0.4. */
-  async #isOwn(holder: BoundHolder): Promise<boolean> {
-    if (holder.realm !== undefined) return holder.realm === (await this.#realmOf(holder));
-    const { role, members, features } = await this.#readyStatus();
-    return role !== 'observer' && members.length > 1 && features!.level < Since.ticketRealms;
-  }
-
-  /** Until a node is ready, it may know neither its cluster nor the current feature level. */
+  /** Until a node is ready, it may not know its cluster. */
   #readyStatus(): Promise<ClusterStatus> {
     const { service } = this.#options;
     return new Promise((resolve, reject) => {

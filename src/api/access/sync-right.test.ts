@@ -122,7 +122,7 @@ test('members of the service', async () => {
   const allowed = words('write findDatabase whenFresh ready hasLongWrite summary now id status');
   const denied =
     words(`admin backups checkpoint compact databaseHash databaseId databaseName feed handOver inside leaderStatus live
-    loadRest log metrics onApplied openExport peek query readiness replica schema settings shutdown statements stream
+    log metrics onApplied openExport peek query readiness replica schema settings shutdown statements stream
     tablesRead url whenFailed`);
   const reader = await admit({ quorlite: { rights: ['read'] } });
   expect(Object.keys(reader.service).sort()).toEqual([...allowed, ...denied].sort());

@@ -16,7 +16,7 @@ export function whoAmI({ auditsReads: audited }: Gate, { holder }: Caller): obje
   const rights = JWT_RIGHTS.filter((right) =>
     right === 'edit' ? editsOnly(grant) : hasRight(grant, right),
   );
-  // Proxies before release 0.4 serve their replica of `main` to every caller that is not `narrowed`.
+  // A proxy serves its replica of `main` to every caller that is not `narrowed`.
   const narrowed = isRestricted(grant) || !coversDatabase(grant, MAIN);
   return { name, kind, ...grant, rights, narrowed, audited, expiresAt };
 }

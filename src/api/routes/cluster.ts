@@ -198,7 +198,6 @@ function memberOf(call: Call<unknown>): number {
   return nodeId.read(digits(call.path['id']), ['id']);
 }
 
-/** Omits flags that are off, because an observer may forward them to a node of an earlier release. */
 function flagsOf({ force, dryRun }: BodyOf<typeof changeBody>): MemberChangeFlags {
   return { ...(force && { force }), ...(dryRun && { dryRun }) };
 }

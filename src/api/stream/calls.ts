@@ -8,7 +8,6 @@ import { askBackups, isDatabaseBackupRequest } from '../../node/ask-backups.ts';
 import type { ArchivePage, BackupRequest } from '../../node/backup-contract.ts';
 import type { AdminRequest } from '../../node/contract.ts';
 import type { StatementsRequest } from '../../node/statements-contract.ts';
-import { settingsAtLevel } from '../../state-machine/settings/settings.ts';
 import { asQuorliteError, badRequest, QuorliteError } from '../../util/error.ts';
 import { MAIN_ID } from '../../wire/databases.ts';
 import { isObject } from '../../wire/json/shape.ts';
@@ -69,7 +68,7 @@ export function startCall(requests: OpenRequests, request: number, call: Decoded
       respond(null, service.status());
       return;
     case 'settings':
-      respond(null, settingsFor(call, service.settings()));
+      respond(null, service.settings());
       return;
   }
   const argument = parseArgument(call.argument);
@@ -192,11 +191,6 @@ function readStatements({ cancel }: JsonObject): StatementsRequest {
 function nodeId(value: unknown): number {
   if (Number.isSafeInteger(value) && (value as number) > 0) return value as number;
   throw badRequest('a node ID must be a positive integer');
-}
-
-/** Clients up to release 0.2 send `{}`. Their `migrate check` fails on a setting that it does not know. */
-function settingsFor(call: DecodedCall, settings: { readonly [name: string]: number }): object {
-  return call.argument === '{}' ? settingsAtLevel(settings, 2) : settings;
 }
 
 /** With `isBinary`, the bytes of a backup's result page follow the JSON, because base64 takes a third more. */

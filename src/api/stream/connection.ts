@@ -18,6 +18,7 @@ import { Fifo } from '../../util/fifo.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
 import type { IdempotencyKey } from '../../wire/command.ts';
 import { MAIN } from '../../wire/databases.ts';
+import { FEATURE_LEVELS } from '../../wire/feature-level.ts';
 import { writeError } from '../../wire/result.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
 import type { LeaderHint, StreamWelcome } from '../../wire/stream/handshake.ts';
@@ -32,8 +33,7 @@ import {
 import type { Caller } from '../access/contract.ts';
 import { payerOf, SMALL_BACKLOG_BYTES, SocketClaim } from '../access/pools.ts';
 import type { ConnectedClient, RequestContext } from './contract.ts';
-import { errorAtLevel } from './error-codes.ts';
-import { commonVersion, type HandshakeContext, ServerHandshake } from './handshake.ts';
+import { admitHello, type HandshakeContext, ServerHandshake } from './handshake.ts';
 import { MESSAGE_EXTRA_BYTES, SILENCE } from './limits.ts';
 import { Requests } from './requests.ts';
 import type { DecodedSingleCall } from './single-call.ts';
@@ -119,7 +119,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   }
 
   get level(): number {
-    return this.#single?.head.level ?? this.#handshake.level;
+    return this.#handshake.level;
   }
 
   get key(): IdempotencyKey | undefined {
@@ -333,12 +333,9 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
   #grants(): Omit<StreamWelcome, 'signature'> {
     const { unguarded: service, limits, endpoint } = this.context;
     return {
-      traces: endpoint?.traces,
-      waits: true,
-      hasReserve: true,
-      ordersWrites: true,
+      traces: endpoint?.traces === true,
       user: userOf(this.context.caller),
-      traceStates: endpoint?.traces,
+      level: FEATURE_LEVELS[1],
       history: service.status().clusterId,
       maxRequests: limits.requests,
       maxMessageBytes: limits.messageBytes,
@@ -378,7 +375,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
         return;
       case StreamFrame.hello:
         if (!this.#admitted) throw unknownFrame(type);
-        commonVersion(readHello(input, end));
+        admitHello(readHello(input, end));
         this.#welcome();
         return;
       default:
@@ -413,7 +410,7 @@ export class StreamConnection implements ConnectedClient, LinkEvents, FrameVisit
 
   sendError(request: number, error: QuorliteError): void {
     this.frames.begin(StreamFrame.error, request);
-    writeError(this.frames.out, errorAtLevel(error, this.level));
+    writeError(this.frames.out, error);
     this.frames.end();
     this.flushSoon();
   }

@@ -11,7 +11,6 @@ import { MAIN_ID } from '../../wire/databases.ts';
 import { releaseOf } from '../../wire/feature-level.ts';
 import { gapOf } from '../../wire/observer-entry.ts';
 import { originOf, parseOrigin } from '../../wire/position.ts';
-import * as Since from '../../wire/since.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
 import { FeedPart, type ObserveRequest } from '../../wire/stream/observe.ts';
 import { readObserve, writePosition } from '../../wire/stream/observe-server.ts';
@@ -77,7 +76,7 @@ class FeedStream implements StartedRequest, PinReader {
     this.#credit = Math.min(observe.credit, requests.context.limits.streamCreditBytes);
     this.#sent = observe.index;
     this.#snapshotWanted = observe.snapshot;
-    checkObserver(observe, source, client.level);
+    checkObserver(observe, source);
   }
 
   start(): void {
@@ -182,13 +181,9 @@ class FeedStream implements StartedRequest, PinReader {
     });
   }
 
-  get #canResume(): boolean {
-    return this.#client.level >= Since.resumedSnapshots;
-  }
-
   #openSnapshot(): SnapshotFeed {
     const { index, term: sections, hashes } = this.#observe;
-    const interrupted = this.#canResume && index > 0 ? index : -1;
+    const interrupted = index > 0 ? index : -1;
     const pin = this.#requests.context.snapshots.open(this.#source, interrupted);
     const held = pin.state.meta.index === interrupted ? sections : 0;
     pin.readers.add(this);
@@ -282,7 +277,6 @@ class FeedStream implements StartedRequest, PinReader {
 
   /** The log has every version of a row, and random seeds that do not compress. */
   #prefersSnapshot(): boolean {
-    if (!this.#canResume) return false;
     const source = this.#source;
     const most = Math.min(Math.max(source.databaseBytes() / 2, MIN_REPLAY_BYTES), MAX_REPLAY_BYTES);
     return (source.entriesAfter(0, most)?.at(-1)?.index ?? 0) < source.applied().index;
@@ -328,18 +322,11 @@ function requireObserverLevel(newest: number, level: number): void {
   );
 }
 
-/** Rejects an observer of another cluster or database. One of release 0.3 or newer checks the engine itself. */
-function checkObserver(observe: ObserveRequest, source: FeedSource, level: number): void {
+/** Rejects an observer of another cluster or database. It checks the engine itself. */
+function checkObserver(observe: ObserveRequest, source: FeedSource): void {
   const history = source.history();
   if (history === '') {
     throw new QuorliteError('NOT_READY', 'this node has not joined a cluster yet');
-  }
-  if (level < Since.engineSwitches && observe.engine !== source.engine) {
-    throw new QuorliteError(
-      'ENGINE_MISMATCH',
-      `the observer runs ${observe.engine}, but this node runs ${source.engine}`,
-      { hint: 'run the same release and the same engine on both' },
-    );
   }
   if (observe.origin === '') return;
   const { cluster, database } = parseOrigin(observe.origin);

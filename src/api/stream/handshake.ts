@@ -7,6 +7,7 @@ import { FIRST_LEVELS } from '../../wire/feature-level.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
 import { NONCE_BYTES, type StreamHello } from '../../wire/stream/handshake.ts';
 import { readHello, writeChallenge } from '../../wire/stream/handshake-server.ts';
+import { isOutdatedClient, outdatedClient } from '../../wire/stream/outdated.ts';
 import { type FrameWriter, restOfFrame, STREAM_PROTOCOL } from '../../wire/stream/stream.ts';
 import type { Gate } from '../access/contract.ts';
 import type { Proved, TokenProofs } from './token-proofs.ts';
@@ -47,7 +48,7 @@ export class ServerHandshake {
     if (this.#hello) throw malformed('a second hello');
     const helloBody = input.bytes.slice(input.at, end);
     const hello = readHello(input, end);
-    const version = commonVersion(hello);
+    const version = admitHello(hello);
     const { entropy, proofs } = this.#context;
     this.#hello = hello;
     const derivation = proofs?.derivationOf(hello.identity);
@@ -76,8 +77,9 @@ export class ServerHandshake {
   }
 }
 
-/** The highest protocol version that both sides support. Throws `NOT_SUPPORTED` if there is none. */
-export function commonVersion(hello: StreamHello): number {
+/** Returns the highest protocol version that both sides support. Throws `NOT_SUPPORTED` if there is none, or the client is outdated. */
+export function admitHello(hello: StreamHello): number {
+  if (isOutdatedClient(hello)) throw outdatedClient();
   const version = Math.min(hello.newest, STREAM_PROTOCOL.newest);
   if (version < hello.oldest || version < STREAM_PROTOCOL.oldest) {
     throw new QuorliteError(

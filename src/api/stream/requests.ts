@@ -52,7 +52,6 @@ import type {
   RunningRequest,
   StartedRequest,
 } from './contract.ts';
-import { errorAtLevel } from './error-codes.ts';
 import { RESEND_MS } from './limits.ts';
 import { RefusedWrites } from './refused-writes.ts';
 import { RowStream } from './rows.ts';
@@ -315,11 +314,7 @@ export class Requests implements OpenRequests {
       return;
     }
     this.frames.begin(StreamFrame.outcome, request);
-    const { level } = this.#connection;
-    writeOutcome(
-      this.frames.out,
-      outcome.ok ? outcome : { ...outcome, error: errorAtLevel(outcome.error, level) },
-    );
+    writeOutcome(this.frames.out, outcome);
     writeConstraintTrailer(this.frames.out, outcome);
     this.frames.end();
     this.finish(request);

@@ -120,6 +120,9 @@ class HeldService implements Pick<NodeService, 'write' | 'status' | 'settings'> 
     role: 'leader',
     members: [],
     waiting: '',
+    dates: 'iso',
+    numbers: 'integer',
+    features: { level: 8, newest: 8, waiting: '' },
   });
 
   settings(): { sessionWindow: number } {
@@ -229,24 +232,19 @@ describe('stream server', () => {
     expect(peer.closedWith).toBe('UNAUTHENTICATED');
   });
 
-  test.each([
-    ['{}', ['sessionWindow', 'dateForm']],
-    ['{"all":true}', ['sessionWindow', 'dateForm', 'numberBinding']],
-  ])(
-    'a settings call with the argument %s returns the settings that its client knows',
-    (argument, names) => {
-      service.settings = () => ({ sessionWindow: 64, dateForm: 1, numberBinding: 1 });
-      const peer = greeted(serve());
-      peer.say((frames) => {
-        frames.begin(StreamFrame.call, 1);
-        writeCall(frames.out, 'settings', 1000, 0, argument);
-        frames.end();
-      });
-      world.run(1);
-      const reply = new ByteReader(peer.received.at(-1)!.body).text();
-      expect(Object.keys(JSON.parse(reply))).toEqual(names);
-    },
-  );
+  test.each(['{}', '{"all":true}'])('a settings call with %s returns all settings', (argument) => {
+    const settings = { sessionWindow: 64, dateForm: 1, numberBinding: 1 };
+    service.settings = () => settings;
+    const peer = greeted(serve());
+    peer.say((frames) => {
+      frames.begin(StreamFrame.call, 1);
+      writeCall(frames.out, 'settings', 1000, 0, argument);
+      frames.end();
+    });
+    world.run(1);
+    const reply = new ByteReader(peer.received.at(-1)!.body).text();
+    expect(JSON.parse(reply)).toEqual(settings);
+  });
 
   test('a read-only caller can neither write nor change the cluster', () => {
     role = 'read';

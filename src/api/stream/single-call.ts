@@ -4,6 +4,7 @@ import { QuorliteError } from '../../util/error.ts';
 import { ByteReader, malformed } from '../../wire/bytes.ts';
 import { type IdempotencyKey, KEY_HASH_BYTES } from '../../wire/command.ts';
 import { databaseNameIn } from '../../wire/databases.ts';
+import { LEVEL_FLOOR } from '../../wire/feature-level.ts';
 import { dateOfShortKey } from '../../wire/short-key.ts';
 import { frameAt } from '../../wire/stream/frame-splitter.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
@@ -73,6 +74,8 @@ export async function admitSingleCall(
       );
     });
 
+  // Quorlite 0.6 sends no agent here. On a connection, its hello shows whether it is outdated.
+  if (head.level < LEVEL_FLOOR) return decide('needs-connection');
   // An observer has no `inside`, and refuses keys.
   if (frame.length > limits.messageBytes || (key && !service.inside))
     return decide('needs-connection');

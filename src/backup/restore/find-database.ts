@@ -111,7 +111,7 @@ export async function restoreSource(
   return { machine, report: { ...report, bytes, ...nameField(target) } };
 }
 
-/** Results omit the name of `main`, so that nodes of release 0.3 accept its undo points. */
+/** Results omit the name of `main`. */
 export function nameField({ id, name }: DatabaseRecord): Pick<RestoreResult, 'database'> {
   return id === MAIN_ID ? {} : { database: name };
 }

@@ -28,7 +28,6 @@ import {
 } from '../../wire/transaction-steps.ts';
 import type { Params } from '../../wire/value.ts';
 import type { CallLimits, Driver } from '../driver.ts';
-import { explainOldNode } from '../module-calls.ts';
 import { statementsOf } from '../results.ts';
 import { fillRandom } from '../web-apis.ts';
 import type { RowIds } from './row-ids.ts';
@@ -270,7 +269,7 @@ export class TransactionHandle {
       response = transactionEnded('the leader changed');
     if (!('state' in response)) {
       // It is unknown whether the statement ran, so the transaction must not commit.
-      const cause = this.#lock ? explainLockRefusal(response) : explainOldNode(response, 'begin');
+      const cause = this.#lock ? explainLockRefusal(response) : response;
       const error = amendError(cause, { outcome: 'not-applied' });
       if (this.isOpen) void this.#send(STEP_CODE, 'rollback', ROLLBACK);
       throw this.#fail(error);

@@ -12,7 +12,6 @@ import { LIVE } from '../../wire/live.ts';
 import type { Steps } from '../../wire/long-result.ts';
 import type { DecodeOptions, IntegerMode } from '../contract.ts';
 import type { CallLimits, Driver, DriverQuery, DriverResult, Freshness } from '../driver.ts';
-import { explainOldNode } from '../module-calls.ts';
 import type { NestedSet } from '../nested-set.ts';
 import { copyRow, toArrays, toObjects } from '../rows.ts';
 import type { FollowOptions, LiveRows } from './contract.ts';
@@ -148,7 +147,7 @@ function poll(
     driver.query(
       { ...read, listens: true, hasDeadline: version === '' && !waitForLongWrites },
       { signal, timeoutMs, waitForLongWrites },
-      (error, result) => (result ? resolve(result) : reject(explainOldNode(error!, LIVE))),
+      (error, result) => (result ? resolve(result) : reject(error)),
     );
   });
 }

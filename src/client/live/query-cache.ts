@@ -9,7 +9,6 @@ import { CACHED, memoryOf, splitHead, type Table } from '../../wire/live.ts';
 import { valuesText } from '../../wire/row-diff.ts';
 import { type Params, writeParams } from '../../wire/value.ts';
 import type { CallLimits, Driver, DriverQuery, DriverResult } from '../driver.ts';
-import { explainOldNode } from '../module-calls.ts';
 import { copyRow } from '../rows.ts';
 import type { QueryCacheOptions, QueryCacheStats } from './contract.ts';
 
@@ -21,8 +20,8 @@ const DEFAULTS: Options = {
   maxEntries: 1000,
   maxBytes: 16 * 1024 * 1024,
 };
-/** After a node turns out to be too old for cached reads, plain reads are used for this long. */
-const TOO_OLD_MS = 10_000;
+/** After a server such as rqlite has refused a cached read, plain reads are used for this long. */
+const UNSUPPORTED_MS = 10_000;
 /**
  * After this many bytes of local hits (at least 1,000 per hit), one hit yields to the event loop.
  * Otherwise a loop of hits would starve timers and sockets.
@@ -103,9 +102,9 @@ export class CachedReads {
       const params = [query.sql, encoded, cached?.version ?? ''];
       driver.query({ ...query, sql: CACHED, call: true, params }, limits, (error, result) => {
         if (result) done(null, this.#onResponse(key, cached, result, now));
-        else if (explainOldNode(error!, CACHED).code !== 'NOT_SUPPORTED') done(error, null);
+        else if (error!.code !== 'NOT_SUPPORTED') done(error, null);
         else {
-          this.#plainUntil = now + TOO_OLD_MS;
+          this.#plainUntil = now + UNSUPPORTED_MS;
           this.#queryUncached(driver, query, limits, done);
         }
       });

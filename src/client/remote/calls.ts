@@ -212,8 +212,7 @@ export class WriteCall extends Call {
       out.u8(DATABASE_MARK);
       writeDatabaseRef(out, database);
     }
-    if (this.previous && this.connection?.ordersWrites)
-      writePredecessor(out, this.previous.sequence);
+    if (this.previous) writePredecessor(out, this.previous.sequence);
     out.raw(this.#operation);
   }
 

@@ -7,11 +7,13 @@ import { type LinkStatus, plainLinkStatus } from '../../flow/contract.ts';
 import { MAX_RESPONSE_BYTES } from '../../flow/messages.ts';
 import type { PartialMessages } from '../../flow/partial-messages.ts';
 import { offersFlow, StreamFlow } from '../../flow/stream-flow.ts';
+import type { ClusterStatus } from '../../node/contract.ts';
 import { QuorliteError } from '../../util/error.ts';
 import { fitsShare, reserveOf } from '../../util/shares.ts';
 import { isJwt, maySendToken } from '../../wire/access/token-format.ts';
 import type { ByteReader } from '../../wire/bytes.ts';
 import { MAIN } from '../../wire/databases.ts';
+import { LEVEL_FLOOR } from '../../wire/feature-level.ts';
 import { readError } from '../../wire/result.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
 import {
@@ -20,6 +22,8 @@ import {
   readLeader,
   type StreamWelcome,
 } from '../../wire/stream/handshake.ts';
+import { outdatedNode } from '../../wire/stream/outdated.ts';
+import { writeCall } from '../../wire/stream/requests.ts';
 import {
   type FrameType,
   type FrameVisitor,
@@ -49,6 +53,9 @@ export interface PendingCall {
 }
 
 export const TRANSFER_REPORT_MS = 1_000;
+
+/** The request that asks a node for its release. It ends before the first call is sent. */
+const RELEASE_REQUEST = 1;
 
 /** Placeholder until the connection is dialled. */
 const NO_LINK: ClientLink = { send() {}, bufferedBytes: 0, close() {} };
@@ -120,10 +127,6 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
   /** It leads to a member that knew no leader during the handshake. */
   wasLeaderless = false;
   traces = false;
-  traceStates = false;
-  /** Whether the node can restart timeouts during long writes. */
-  waits = false;
-  ordersWrites = false;
   maxRequests = 0;
   /** The further requests that the node accepts for other databases. */
   #reserve = 0;
@@ -141,9 +144,11 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
    */
   #withholdsToken = false;
   #link: ClientLink = NO_LINK;
-  /** Null over HTTP, on a local link, and with a node of a release before 0.4. */
+  /** Null over HTTP and on a local link. */
   #flow: StreamFlow | null = null;
   #isFlowOffered = false;
+  /** What the node has sent while its release is unknown. */
+  #unconfirmed: { readonly welcome: StreamWelcome; hint?: LeaderHint } | null = null;
   /** The link between a proxy and the node, as of its latest progress. */
   #farLink: LinkStatus | null = null;
   /** The shortest round trip to the node, through any proxy. */
@@ -307,7 +312,7 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
 
   #receive(bytes: Uint8Array): void {
     try {
-      if (this.#state === 'connecting') {
+      if (this.#state === 'connecting' && this.#unconfirmed === null) {
         this.#measureRtt();
         // The offer follows `welcome`, which already sends the waiting calls.
         this.#isFlowOffered = !this.#link.carriesToken && offersFlow(bytes);
@@ -353,18 +358,25 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
     const { events } = this.#options;
     if (request !== 0) {
       if (this.#state === 'open') events.answer(this, type, request, input, end);
+      else this.#confirmRelease(type, input);
       return;
     }
     switch (type) {
       case StreamFrame.challenge:
         this.#prove(this.#handshake.challenge(input, end));
         return;
-      case StreamFrame.welcome:
-        this.#welcome(this.#handshake.welcome(input, end, this.#link.carriesToken === true));
+      case StreamFrame.welcome: {
+        const welcome = this.#handshake.welcome(input, end, this.#link.carriesToken === true);
+        if (welcome.level >= LEVEL_FLOOR) this.#welcome(welcome);
+        else this.#askForRelease(welcome);
         return;
-      case StreamFrame.leader:
-        events.leader(this, withDatabaseUrls(readLeader(input, end)));
+      }
+      case StreamFrame.leader: {
+        const hint = withDatabaseUrls(readLeader(input, end));
+        if (this.#unconfirmed) this.#unconfirmed.hint = hint;
+        else events.leader(this, hint);
         return;
+      }
       case StreamFrame.ping:
         this.advanced();
         this.sendEmpty(StreamFrame.pong, 0);
@@ -381,7 +393,8 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
         events.waiting?.();
         return;
       case StreamFrame.goodbye:
-        events.goodbye(this);
+        if (this.#unconfirmed) this.#fail(unreachable(this.url, 'the node is shutting down'));
+        else events.goodbye(this);
         return;
       case StreamFrame.error:
         this.#fail(readError(input));
@@ -416,15 +429,36 @@ export class ClientConnection implements ClientLinkEvents, Dialler, FrameVisitor
     this.#flush();
   }
 
+  /** Release 0.7 reports no level in its welcome, which is therefore the same as that of an outdated node. */
+  #askForRelease(welcome: StreamWelcome): void {
+    if (this.#state !== 'connecting') return;
+    this.#unconfirmed = { welcome };
+    this.#startHandshakeTimer();
+    this.frames.begin(StreamFrame.call, RELEASE_REQUEST);
+    writeCall(this.frames.out, 'status', this.#options.limits.connectMs, 0, '{}');
+    this.frames.end();
+    this.#flush();
+  }
+
+  /** A node that refuses the request is accepted, because a token may lack the right to its status. */
+  #confirmRelease(type: number, input: ByteReader): void {
+    if (this.#unconfirmed === null) return;
+    if (type === StreamFrame.reply) {
+      const { features }: Partial<ClusterStatus> = JSON.parse(input.text());
+      if (!features || features.newest < LEVEL_FLOOR) throw outdatedNode(this.url);
+    }
+    const { welcome, hint } = this.#unconfirmed;
+    this.#unconfirmed = null;
+    this.#welcome(welcome);
+    if (hint && this.isOpen) this.#options.events.leader(this, hint);
+  }
+
   #welcome(welcome: StreamWelcome): void {
     if (this.#state !== 'connecting') return;
     this.#setState('open');
-    this.traces = welcome.traces === true;
-    this.traceStates = welcome.traceStates === true;
-    this.waits = welcome.waits === true;
-    this.ordersWrites = welcome.ordersWrites === true;
+    this.traces = welcome.traces;
     this.maxRequests = welcome.maxRequests;
-    this.#reserve = welcome.hasReserve ? reserveOf(welcome.maxRequests) : 0;
+    this.#reserve = reserveOf(welcome.maxRequests);
     this.maxCallBytes = welcome.maxMessageBytes;
     if (this.#isFlowOffered && !this.#link.isLocal) this.#startFlow();
     if (!this.isOpen) return;

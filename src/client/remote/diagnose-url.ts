@@ -10,8 +10,8 @@ const PROBE_TIMEOUT_MS = 2_000;
 const TRANSIENT_STATUSES: readonly number[] = [408, 425, 429, 502, 503, 504];
 /** CDNs use higher statuses for an unreachable server. */
 const LAST_STATUS = 511;
-/** How current and older nodes report a path without a route. Any other `NOT_FOUND` names what is missing. */
-const UNKNOWN_PATH = /^(no such path|there is nothing at this path)$/;
+/** How a node reports a path without a route. Any other `NOT_FOUND` names what is missing. */
+const UNKNOWN_PATH = 'no such path';
 /** Errors that the probe itself cannot cause. A working node rejects it with `BAD_REQUEST`. */
 const FINDINGS: readonly string[] = ['NOT_SUPPORTED', 'NOT_FOUND', 'CONFIG_INVALID'];
 
@@ -36,7 +36,7 @@ export async function explainResponse(response: Response, url: string): Promise<
       hint: 'use the URL of the node itself',
     };
   }
-  if (problem?.code === 'NOT_FOUND' && UNKNOWN_PATH.test(problem.detail)) {
+  if (problem?.code === 'NOT_FOUND' && problem.detail === UNKNOWN_PATH) {
     return {
       code: 'NOT_FOUND',
       detail: `${base} reaches a Quorlite node, but the path is wrong`,

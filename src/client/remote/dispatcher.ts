@@ -60,9 +60,6 @@ import type { WriteChain } from './write-chain.ts';
 
 /** A node repeats its report of a long write several times within this interval. */
 const REPORT_MS = 500;
-/** How releases before 0.4 refuse a frame that names its database. */
-const REFUSED_BY_OLD_NODE =
-  /^malformed bytes: (ticks are for nodes|the body of a frame has another)/;
 
 export interface DispatcherOptions extends Omit<RouterOptions, 'events'> {
   /** Resolves when the runtime has released the closed sockets. */
@@ -352,14 +349,13 @@ export class Dispatcher implements Dispatching {
 
   #writeFrame(call: Call, connection: ClientConnection, leftMs: number): void {
     const { frames } = connection;
-    const waitsForLongWrites = connection.waits && call.restartMs > 0;
     frames.begin(call.frame, call.id);
     call.send(frames, {
-      timeoutMs: encodeTimeout(nodeTimeoutMs(leftMs), waitsForLongWrites),
+      timeoutMs: encodeTimeout(nodeTimeoutMs(leftMs), call.restartMs > 0),
       index: this.#router.seen.index,
       database: call.database,
       history: this.#router.seen.history,
-      trace: traceFor(call, connection),
+      trace: connection.traces ? call.trace : undefined,
     });
     frames.end();
     connection.flushSoon();
@@ -469,11 +465,6 @@ export class Dispatcher implements Dispatching {
 
   /** Judges a failed attempt, reports it to the router and the sessions, and then retries or fails the call. */
   #failed(call: Call, connection: ClientConnection, failed: FailedAttempt): void {
-    const isOldNode = !failed.decided && REFUSED_BY_OLD_NODE.test(failed.error.message);
-    if (call.database && isOldNode) {
-      this.#withoutDatabases(call);
-      return;
-    }
     const attempt = { ...failed, error: connection.checkRefusal(failed.error) };
     if (isTokenTrouble(attempt.error)) this.#router.unauthenticated(connection);
     const verdict = judge(call, attempt);
@@ -521,18 +512,6 @@ export class Dispatcher implements Dispatching {
     };
     const leftMs = call.deadline - this.runtime.monotonicMs();
     this.#tokens!.afterRecheck(connection.issued!, leftMs, finish, this.#timers);
-  }
-
-  /** A node before release 0.4 has only `main`, and serves it without a name. */
-  #withoutDatabases(call: Call): void {
-    if (call.database?.name === MAIN && this.#database === undefined) {
-      call.database = undefined;
-      this.#requeue([call]);
-      return;
-    }
-    const message =
-      'databases other than main need release 0.4 on all nodes: the responding node is older';
-    this.#fail(call, new QuorliteError('NOT_SUPPORTED', message, { outcome: call.outcome }));
   }
 
   available({ link, isDistant }: ClientConnection, welcome: StreamWelcome): void {
@@ -694,12 +673,6 @@ export class Dispatcher implements Dispatching {
 
 function isKeyed(call: Call): call is WriteCall {
   return call instanceof WriteCall && call.keyed;
-}
-
-/** The parts of a call's trace context that the node accepts: none, `traceparent`, or also `tracestate`. */
-function traceFor({ trace }: Call, connection: ClientConnection): string | undefined {
-  if (!connection.traces) return undefined;
-  return connection.traceStates ? trace : trace?.split(' ', 1)[0];
 }
 
 function holdIfOutOfOrder(call: Call, { error }: FailedAttempt): boolean {

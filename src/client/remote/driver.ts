@@ -80,15 +80,9 @@ export function createRemoteDriver(
     limits: CallLimits,
     form: ExportForm,
   ): AsyncGenerator<Uint8Array, void, undefined> {
-    let isResumable = true;
     let position: ExportPosition | undefined;
     for (;;) {
-      const call = new ExportCall(
-        { ...form, ...freshness },
-        streamCreditBytes,
-        isResumable,
-        position,
-      );
+      const call = new ExportCall({ ...form, ...freshness }, streamCreditBytes, position);
       dispatcher.submit(call, limits);
       try {
         for (let chunk = await call.next(); chunk; chunk = await call.next()) yield chunk;
@@ -97,9 +91,7 @@ export function createRemoteDriver(
         const error = thrown as QuorliteError;
         if (!call.started && position) throw notResumed(error);
         position = call.position;
-        // Nodes before release 0.4 do not know the method.
-        if (isResumable && !position && error.code === 'NOT_SUPPORTED') isResumable = false;
-        else if (!position || error.code !== 'LEADER_CHANGED') throw error;
+        if (!position || error.code !== 'LEADER_CHANGED') throw error;
       } finally {
         dispatcher.abandon(call);
       }

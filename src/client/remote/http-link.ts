@@ -358,11 +358,11 @@ class HttpLink implements ClientLink {
 function isStream(message: Uint8Array, { type, body }: FrameBounds): boolean {
   // A query starts with its flags, and a call with the length and name of its method.
   if (type === StreamFrame.query) return (message[body]! & 1) !== 0;
-  if (type === StreamFrame.call) return EXPORTS.some((name) => startsWith(message, body, name));
+  if (type === StreamFrame.call) return startsWith(message, body, EXPORT);
   return type !== StreamFrame.write;
 }
 
-const EXPORTS = ['\x06export', '\x0fresumableExport'];
+const EXPORT = '\x0fresumableExport';
 
 function startsWith(bytes: Uint8Array, at: number, text: string): boolean {
   for (let i = 0; i < text.length; i++) if (bytes[at + i] !== text.charCodeAt(i)) return false;

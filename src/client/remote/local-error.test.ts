@@ -8,7 +8,6 @@ import { startNode } from '../../runtime/node/start-node.ts';
 import type { RunningNode } from '../../runtime/servers/running-node.ts';
 import type { Client } from '../contract.ts';
 import { findHashing, plainHashing } from './hashing.ts';
-import { overHttp } from './http-driver.ts';
 import type { ClientRuntime } from './runtime.ts';
 import { connectSql } from './sql-client.ts';
 import { webClock } from './web-clock.ts';
@@ -169,7 +168,7 @@ describe.each<
       connect(node.url, {
         token: secret,
         webSocket: false,
-        http: (to) => overHttp({ ...to, fetch }),
+        fetch,
       }),
   ],
   [

@@ -12,7 +12,8 @@ export function openDispatcher(target: ConnectTarget, shared?: SharedState): Dis
 
 export function runtimeOf({
   runtime,
+  fetch,
   webSocket = globalThis.WebSocket,
 }: ConnectOptions): ClientRuntime {
-  return runtime ?? webRuntime({ webSocket: webSocket || undefined });
+  return runtime ?? webRuntime({ webSocket: webSocket || undefined, fetch });
 }

@@ -2,7 +2,7 @@
 
 import type { Tracing } from '../../tracing/contract.ts';
 import { didYouMean } from '../../util/did-you-mean.ts';
-import { badRequest } from '../../util/error.ts';
+import { badRequest, type QuorliteError } from '../../util/error.ts';
 import { shownArgument } from '../../util/redact-url.ts';
 import type { TokenFunction } from '../../wire/access/token-format.ts';
 import { isMigrationRef } from '../../wire/required-migration.ts';
@@ -62,12 +62,10 @@ export interface ConnectOptions extends DecodeOptions {
    */
   readonly webSocket?: WebSocketConstructor | false | undefined;
   /**
-   * The transport to use when there is no WebSocket: `overHttp` from `quorlite/client/http`,
-   * optionally with a custom `fetch`.
+   * The function that sends the client's HTTP requests. Add `webSocket: false` to send all calls with it. Default: the
+   * global `fetch`.
    */
-  readonly http?:
-    | ((options: { urls: readonly string[]; token: ConnectOptions['token'] }) => Driver)
-    | undefined;
+  readonly fetch?: typeof fetch | undefined;
   /**
    * Whether to connect to the leader, which saves one network hop per write. With `false`, the
    * client stays with its node until that fails, and then tries any member. Default: `true`.
@@ -94,7 +92,7 @@ const OPTIONS: { readonly [N in Exclude<keyof ConnectOptions, 'tls'>]-?: true } 
   decode: true,
   timeoutMs: true,
   webSocket: true,
-  http: true,
+  fetch: true,
   followLeader: true,
   migration: true,
   agent: true,
@@ -150,12 +148,15 @@ export function checkTarget(
   requireApis(['URL', 'performance.now', 'setTimeout', 'queueMicrotask']);
   requireApis(['AbortController'], "use connectSql from 'quorlite/client/sql', or load a polyfill");
   const nodes = [...new Set(urlList(urls).map(nodeUrl))];
+  if (Object.hasOwn(options ?? {}, 'http')) throw httpWasRemoved();
   checkNames(options, OPTIONS, '');
   checkNames(options.limits ?? {}, DEFAULT_REMOTE_LIMITS, 'limits.');
   const { token, integers = 'auto' } = options;
   checkIntegers(integers);
   if (typeof token === 'object' && token !== null)
     throw badRequest('token must be a string, or a function that returns one');
+  if (options.fetch !== undefined && typeof options.fetch !== 'function')
+    throw badRequest('fetch must be a function');
   if (options.tracing && !options.tracing.client)
     throw badRequest("tracing must be created with 'quorlite/tracing'");
   if (options.migration !== undefined && !isMigrationRef(options.migration))
@@ -168,18 +169,22 @@ export function targetDriver(
   open: (target: ConnectTarget) => Dispatching,
 ): Driver {
   const { urls, limits, options } = target;
-  const { http, runtime, token, migration, webSocket = globalThis.WebSocket } = options;
+  const { runtime, migration } = options;
   const clock = runtime ?? webClock();
   const database = databaseOfUrls(urls);
-  const driver =
-    http && !runtime && !webSocket
-      ? http({ urls, token })
-      : {
-          ...createRemoteDriver(open(target), clock, limits.streamCreditBytes),
-          isSticky: options.followLeader === false,
-        };
+  const driver = {
+    ...createRemoteDriver(open(target), clock, limits.streamCreditBytes),
+    isSticky: options.followLeader === false,
+  };
   const named = database ? { ...driver, database } : driver;
   return migration === undefined ? named : requiringMigration(named, migration, clock, limits);
+}
+
+function httpWasRemoved(): QuorliteError {
+  return badRequest(
+    "the option http was replaced by fetch: remove it and the import of 'quorlite/client/http'",
+    'pass { webSocket: false, followLeader: false }, and your own fetch function as the option fetch',
+  );
 }
 
 /** A mistyped option that was silently ignored would be noticed only in production. */

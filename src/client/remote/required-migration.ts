@@ -8,7 +8,7 @@ import { isVolatile } from '../../wire/modules/cache.ts';
 import { DATABASE_OPERATIONS } from '../../wire/modules/databases.ts';
 import { TOKEN_OPERATIONS } from '../../wire/modules/tokens.ts';
 import { Op } from '../../wire/operation.ts';
-import { findMigration, type MigrationRef } from '../../wire/required-migration.ts';
+import type { MigrationRef } from '../../wire/required-migration.ts';
 import { clientClosed } from '../abort.ts';
 import { DEFAULT_TIMEOUT_MS } from '../call-options.ts';
 import type { CallLimits, Driver, DriverQuery, Freshness } from '../driver.ts';
@@ -22,15 +22,14 @@ export const MIGRATION_POLL_MS: readonly [number, number] = [50, 1_000];
 /** A client of more databases checks the oldest again. */
 const MAX_CONFIRMED = 4096;
 
-export function migrationMissing(migration: MigrationRef, cause?: QuorliteError): QuorliteError {
-  const problem = cause ? 'the node cannot confirm' : 'the database does not have';
-  const remedy = cause
-    ? 'upgrade it to release 0.6, or let this token read quorlite_migrations'
-    : 'retry when the deployment has finished, and check the log of the node for a failed migration';
+export function migrationMissing(migration: MigrationRef): QuorliteError {
   return new QuorliteError(
     'NOT_READY',
-    `${problem} migration ${JSON.stringify(migration)}, which this client requires`,
-    { outcome: 'not-applied', hint: remedy, cause },
+    `the database does not have migration ${JSON.stringify(migration)}, which this client requires`,
+    {
+      outcome: 'not-applied',
+      hint: 'retry when the deployment has finished, and check the log of the node for a failed migration',
+    },
   );
 }
 
@@ -168,22 +167,10 @@ async function check(
   migration: MigrationRef,
   limits: CallLimits,
 ): Promise<number | QuorliteError> {
-  let isOldNode = false;
   try {
-    let index = await driver.findMigration?.(migration, limits).catch((error: QuorliteError) => {
-      if (!error.message.startsWith('unknown method')) throw error;
-    });
-    if (index === undefined) {
-      isOldNode = true;
-      index = await findMigration(migration, (read, done) =>
-        driver.query({ ...read, minIndex: undefined, tables: false }, limits, done),
-      );
-    }
-    return index ?? migrationMissing(migration);
+    return (await driver.findMigration!(migration, limits)) ?? migrationMissing(migration);
   } catch (thrown) {
     const error = asQuorliteError(thrown, 'not-applied');
-    // The deployment that brings the migration may also bring a release that can tell this token.
-    if (isOldNode && error.code === 'FORBIDDEN') return migrationMissing(migration, error);
     if (error.retryable) return error;
     throw error;
   }

@@ -129,7 +129,7 @@ export function timedOut(outcome: Outcome, cause: unknown): QuorliteError {
   return new QuorliteError('TIMEOUT', 'timed out waiting for a response', { outcome, cause });
 }
 
-/** Adds the fields derived from SQLite's error code, which the client protocol and release 0.1 do not carry. */
+/** Adds the fields derived from SQLite's error code, which the client protocol does not carry. */
 export function withSqliteDetails(error: QuorliteError): QuorliteError {
   return withParsedDetails(error, parseSqliteError);
 }

@@ -4,7 +4,7 @@
  */
 
 import { type Outcome, QuorliteError } from '../../util/error.ts';
-import { bearerHeader } from '../../wire/access/token-format.ts';
+import { bearerHeader, type TokenFunction } from '../../wire/access/token-format.ts';
 import { callParameter } from '../../wire/pending-call.ts';
 import { clientClosed } from '../abort.ts';
 import type { CallLimits } from '../driver.ts';
@@ -16,7 +16,6 @@ import { startTimer } from './http/clock.ts';
 import { HttpNodes } from './http/nodes.ts';
 import { RECORDED_ERRORS } from './http/outcome.ts';
 import { PAUSE_MS, pooledFetch, uploadEnd, watchRequest } from './http/probes.ts';
-import type { HttpOptions } from './http-driver.ts';
 import { errorFromProblem, jsonText } from './http-json.ts';
 import { markRequest } from './request-mark.ts';
 import { isTokenTrouble, nodeTimeoutMs, timedOut, withSqliteDetails } from './retry-policy.ts';
@@ -59,6 +58,12 @@ interface Transfer {
   isRunning?: boolean;
 }
 
+interface ExchangeOptions {
+  readonly urls: readonly string[];
+  readonly token: string | TokenFunction | undefined;
+  readonly fetch?: typeof fetch | undefined;
+}
+
 export class HttpExchange {
   /** The highest log index in any response, and the history that it belongs to. */
   index = 0;
@@ -70,7 +75,7 @@ export class HttpExchange {
   #latestTokens: string | TokenSource | undefined;
   #isSameRequest: (() => boolean) | undefined;
 
-  constructor({ urls, token, fetch }: HttpOptions, clock: ClientClock) {
+  constructor({ urls, token, fetch }: ExchangeOptions, clock: ClientClock) {
     this.#fetch = fetch;
     this.#clock = clock;
     this.#nodes = new HttpNodes(urls, clock);

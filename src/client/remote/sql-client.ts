@@ -122,7 +122,6 @@ export function sqlClientOn<S extends SharingDefinition = SharingDefinition>(
   const exchange = new HttpExchange({ urls: nodes, token, fetch }, clock);
   const callLimits = createCallLimits(timeoutMs);
   /** False once a node has rejected the `format` field. */
-  let knowsFormat = true;
 
   async function query(request: DriverQuery, limits: CallLimits): Promise<DriverResult> {
     const { sql, consistency, minIndex } = request;
@@ -161,10 +160,7 @@ export function sqlClientOn<S extends SharingDefinition = SharingDefinition>(
     return dated instanceof Promise ? dated.then(jsonParams) : jsonParams(dated);
   }
 
-  /**
-   * With `format: 'objects'`, the node rejects duplicate column names before it writes. Nodes of
-   * 0.1 reject the unknown field before they do anything, so the request is repeated without it.
-   */
+  /** With `format: 'objects'`, the node rejects duplicate column names before it writes. */
   async function write<T>(
     path: string,
     texts: readonly string[],
@@ -174,16 +170,9 @@ export function sqlClientOn<S extends SharingDefinition = SharingDefinition>(
   ): Promise<T> {
     const key = keys();
     const limits = callLimits(options);
-    if (!wantsArrays(options) && knowsFormat && texts.some((sql) => RETURNING.test(sql))) {
-      try {
-        const request = { ...body, format: 'objects' };
-        return await exchange.json({ path, body: request, limits, key }, read);
-      } catch (error) {
-        if (!String(error).includes('unknown field "format"')) throw error;
-        knowsFormat = false;
-      }
-    }
-    return exchange.json({ path, body, limits, key }, read);
+    const returnsObjects = !wantsArrays(options) && texts.some((sql) => RETURNING.test(sql));
+    const request = returnsObjects ? { ...body, format: 'objects' } : body;
+    return exchange.json({ path, body: request, limits, key }, read);
   }
 
   function executed<T>(

@@ -196,18 +196,11 @@ export interface ExportPosition {
 export class ExportCall extends PartsCall<Uint8Array> {
   readonly frame: FrameType = StreamFrame.call;
   readonly #request: Freshness & ExportForm;
-  readonly #isResumable: boolean;
-  /** Known from the first response of a resumable export. */
+  /** Known from the first response. */
   position: ExportPosition | undefined;
 
-  constructor(
-    request: Freshness & ExportForm,
-    credit: number,
-    isResumable: boolean,
-    position?: ExportPosition,
-  ) {
+  constructor(request: Freshness & ExportForm, credit: number, position?: ExportPosition) {
     super(credit);
-    this.#isResumable = isResumable;
     this.position = position;
     // The ID starts with the node that has the export, which a proxy must choose.
     this.url = position && `${position.url}?node=${position.id.split('.')[0]}`;
@@ -226,13 +219,7 @@ export class ExportCall extends PartsCall<Uint8Array> {
     const argument = JSON.stringify(
       position ? { id: position.id, offset: position.offset } : request,
     );
-    writeCall(
-      frames.out,
-      this.#isResumable ? 'resumableExport' : 'export',
-      timeoutMs,
-      this.credit,
-      argument,
-    );
+    writeCall(frames.out, 'resumableExport', timeoutMs, this.credit, argument);
     if (database) writeDatabaseRef(frames.out, database);
   }
 
@@ -249,7 +236,7 @@ export class ExportCall extends PartsCall<Uint8Array> {
   answer(type: number, input: ByteReader, end: number): CallProgress {
     if (type !== StreamFrame.chunk) throw malformed(`unexpected frame type ${type} for an export`);
     this.begun();
-    if (this.#isResumable && !this.position) {
+    if (!this.position) {
       this.position = { url: this.connection!.url, id: input.text(), offset: 0 };
       return MORE;
     }
@@ -259,7 +246,7 @@ export class ExportCall extends PartsCall<Uint8Array> {
       this.finished();
       return DONE;
     }
-    if (this.position) this.position.offset += chunk.length;
+    this.position.offset += chunk.length;
     this.arrived(chunk, chunk.length);
     return MORE;
   }

@@ -3,7 +3,6 @@
  * of `db.import`.
  */
 
-import { QuorliteError } from '../../util/error.ts';
 import { share } from '../bundled-features.ts';
 import type { Client, SharingDefinition } from '../contract.ts';
 import { databaseOfUrls } from '../database-url.ts';
@@ -18,7 +17,6 @@ import {
   clientOnDriver,
   targetDriver,
 } from './remote-client.ts';
-import { markRequest } from './request-mark.ts';
 import type { ClientRuntime } from './runtime.ts';
 
 export type { ConnectOptions } from './remote-client.ts';
@@ -38,8 +36,6 @@ export function connect<S extends SharingDefinition = SharingDefinition>(
 /** A client with one connection for each request that uses it. */
 export function workerClient(target: ConnectTarget, createRuntime?: () => ClientRuntime): Client {
   const { urls, options } = target;
-  const { http, webSocket = globalThis.WebSocket } = options;
-  const hasOwnTransport = http && !webSocket && !options.runtime && !createRuntime;
   const state = new ClientState(options.token);
   function open(runtime: ClientRuntime): Driver {
     const shared = { seen: state, credentials: state.tokensOn(runtime) };
@@ -49,24 +45,10 @@ export function workerClient(target: ConnectTarget, createRuntime?: () => Client
   const driver = perRequestDriver({
     traits: {
       database: databaseOfUrls(urls),
-      isSticky: !hasOwnTransport && options.followLeader === false,
+      isSticky: options.followLeader === false,
     },
     createRuntime: createRuntime ?? (() => runtimeOf(options)),
-    open: hasOwnTransport ? forOneRequest(targetDriver(target, openDispatcher)) : open,
+    open,
   });
   return clientOnDriver(driver, options, share);
-}
-
-/** The transport of the option `http` has its own timers and log index, so it cannot be split among requests. */
-function forOneRequest(driver: Driver): () => Driver {
-  let isOwner: (() => boolean) | undefined;
-  return () => {
-    isOwner ??= markRequest();
-    if (isOwner()) return driver;
-    throw new QuorliteError(
-      'NOT_SUPPORTED',
-      'a client with the option http belongs to the Worker request that first used it',
-      { outcome: 'not-applied', hint: 'create a client in each request, or omit the option' },
-    );
-  };
 }

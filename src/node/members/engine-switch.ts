@@ -18,9 +18,7 @@ import { QuorliteError } from '../../util/error.ts';
 import { backoff } from '../../util/retry.ts';
 import { decodeEngineChange, encodeEngineChange } from '../../wire/engine-change.ts';
 import { EntryKind, entryPayload, type LogIndex, makeEntry } from '../../wire/entry.ts';
-import { releaseOf } from '../../wire/feature-level.ts';
 import type { MemberInfo } from '../../wire/membership.ts';
-import * as Since from '../../wire/since.ts';
 import type { EngineStatus } from '../contract.ts';
 import type { Node } from '../node.ts';
 import { SchemaCheck } from './schema-check.ts';
@@ -44,13 +42,6 @@ export function helloEngines(
 
 export function enginesOf({ engine, engines = [engine] }: Hello): readonly string[] {
   return engines;
-}
-
-export function cannotSwitch(): QuorliteError {
-  return new QuorliteError(
-    'NOT_SUPPORTED',
-    `switching the engine requires feature level ${Since.engineSwitches}: run ${releaseOf(Since.engineSwitches)} on all members. Nothing was changed`,
-  );
 }
 
 export class EngineSwitch {

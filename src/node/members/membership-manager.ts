@@ -8,9 +8,8 @@ import { bestSuccessor } from '../../raft/successor.ts';
 import { CATCHING_UP } from '../../util/catching-up.ts';
 import { badRequest, QuorliteError } from '../../util/error.ts';
 import { ENTRY_HEADER_BYTES, EntryKind, type LogIndex, type ReplicaId } from '../../wire/entry.ts';
-import { type LevelRange, releaseOf } from '../../wire/feature-level.ts';
+import type { LevelRange } from '../../wire/feature-level.ts';
 import { type MemberChange, type MemberInfo, onlyVoter } from '../../wire/membership.ts';
-import * as Since from '../../wire/since.ts';
 import type { MemberRequest } from '../contract.ts';
 import type { Node } from '../node.ts';
 import { cannotTake } from '../snapshots/cannot-take.ts';
@@ -494,13 +493,6 @@ function replaced({ node }: MemberInfo): QuorliteError {
 
 function isLeaving({ node }: MemberInfo): QuorliteError {
   return new QuorliteError('NOT_READY', `node ${node} is being removed or demoted`);
-}
-
-export function cannotDemote(): QuorliteError {
-  return new QuorliteError(
-    'NOT_SUPPORTED',
-    `demoting a voter requires feature level ${Since.demotions}: run ${releaseOf(Since.demotions)} on all members. Nothing was changed`,
-  );
 }
 
 /** `why` is reported only if nothing was proposed. */

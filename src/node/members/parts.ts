@@ -106,7 +106,6 @@ export function featureLevels(node: Node): NodePart {
     maintain(isLeader) {
       if (isLeader) node.featureLevels.step();
     },
-    status: () => ({ features: node.featureLevels.status() }),
   };
 }
 

@@ -34,8 +34,6 @@ export interface FeedSource {
    * were compacted or cannot be replayed. Gaps take the place of other databases' entries.
    */
   entriesAfter(index: LogIndex, maxBytes: number): readonly Entry[] | null;
-  /** @deprecated Use `entriesAfter`. */
-  readonly entriesBehind: FeedSource['entriesAfter'];
   /** Whether the state can be frozen now, because no entry is partly applied. */
   readonly isWhole: boolean;
   /** Whether a snapshot must wait, because the database's indexes are not checked yet. */

@@ -160,10 +160,6 @@ class NodeFeed implements FeedSource {
     return index > applied.index ? null : this.#node.replica.raft.termAt(index);
   }
 
-  entriesBehind(index: LogIndex, maxBytes: number): readonly Entry[] | null {
-    return this.entriesAfter(index, maxBytes);
-  }
-
   entriesAfter(index: LogIndex, maxBytes: number): readonly Entry[] | null {
     const { applied, skipped, databases, wall, elapsed } = this.#state;
     const { raft } = this.#node.replica;

@@ -58,14 +58,11 @@ export type PeerRequest =
       readonly op: 'admin';
       readonly request: unknown;
       readonly timeoutMs: number;
-      /**
-       * The deadline on the receiver's clock, which is independent of transit time. Release 0.1
-       * does not send it.
-       */
-      readonly until?: number | undefined;
+      /** The deadline on the receiver's clock, which is independent of transit time. */
+      readonly until: number;
     }
   /** Only for peers that support feature level 3. See `compactMember`. */
-  | { readonly op: 'compact'; readonly index: LogIndex | null; readonly database?: number }
+  | { readonly op: 'compact'; readonly index: LogIndex | null; readonly database: number }
   | { readonly op: 'backup'; readonly request: BackupRequest; readonly timeoutMs: number }
   /** Sent only to peers that support feature level 6. */
   | { readonly op: 'spool'; readonly request: SpoolRequest }
@@ -155,7 +152,7 @@ export interface RaftEnvelope {
   readonly echo: number;
   readonly commit: LogIndex;
   readonly leaderLag: number;
-  /** The sender leads and runs a long write. It is sent as a byte after the message, which older releases ignore. */
+  /** The sender leads and runs a long write. It is sent as a byte after the message. */
   readonly hasLongWrite?: boolean;
   /** The sender leads, and its commits wait for a slow link. It is another value of that byte. */
   readonly hasSlowLink?: boolean;

@@ -50,7 +50,7 @@ export class LeaderRelay {
     requests.ask(leader, { op: 'status' }, timeouts.requestMs, (error, status) => {
       if (error) return;
       this.status = status as ClusterStatus;
-      replica.leaderLevel = Math.max(replica.leaderLevel, this.status.features!.level);
+      replica.leaderLevel = Math.max(replica.leaderLevel, this.status.features.level);
       replica.wake();
       watchers.changed();
     });

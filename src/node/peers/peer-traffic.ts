@@ -60,7 +60,7 @@ export class PeerTraffic {
   readonly leaderReads: LeaderReads = new LeaderReads((to, id, call) =>
     this.#node.options.transport.send(
       to,
-      this.#laneTo(to, call.op !== 'abandon'),
+      call.op === 'abandon' ? Lane.bulk : EXPRESS_LANE,
       [callFrame(id, call)],
       true,
     ),
@@ -94,20 +94,13 @@ export class PeerTraffic {
     transport.send(message.to, laneOf(message), raftFrame(envelope, message));
   }
 
-  /** Releases without the flow layer expect all calls in one order. */
-  #laneTo(to: ReplicaId, mayOvertake: boolean): Lane {
-    return mayOvertake && this.#node.peers.connected(to)?.peer.hello.flow
-      ? EXPRESS_LANE
-      : Lane.bulk;
-  }
-
   /** Returns false if the frame was not sent. */
   forward(
     leader: ReplicaId,
     writes: Parameters<typeof writesFrame>[0],
     areRenewals: boolean,
   ): boolean {
-    const lane = this.#laneTo(leader, areRenewals);
+    const lane = areRenewals ? EXPRESS_LANE : Lane.bulk;
     return this.#node.options.transport.send(leader, lane, writesFrame(writes), true);
   }
 
@@ -367,20 +360,14 @@ export class PeerTraffic {
         return;
       case 'admin':
         if (raft.role === 'leader') {
-          const deadline = Math.min(
-            this.#node.now() + request.timeoutMs,
-            request.until ?? Infinity,
-          );
+          const deadline = Math.min(this.#node.now() + request.timeoutMs, request.until);
           this.#node.admin.lead(request.request as AdminRequest, deadline, reply);
         } else {
           reply(new QuorliteError('NOT_LEADER', 'this node is not the leader'));
         }
         return;
       case 'compact':
-        compactMember(this.#node, request, (error, result) =>
-          // A node before release 0.5 names no database, and expects only the size.
-          reply(error, request.database === undefined ? result?.bytes : result),
-        );
+        compactMember(this.#node, request, reply);
         return;
       case 'backup':
         this.#node.backups

@@ -43,6 +43,7 @@ export function clusterStatus(node: Node, parts: readonly NodePart[]): ClusterSt
     waiting: node.waiting(),
     dates: node.viewOfLeader?.dates ?? knownDateForm(index, stateMachine.main.settings()),
     numbers: node.viewOfLeader?.numbers ?? knownNumberBinding(index, stateMachine.main.settings()),
+    features: node.featureLevels.status(),
   };
   for (const part of parts) Object.assign(status, part.status?.());
   return status;

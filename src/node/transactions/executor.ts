@@ -28,7 +28,6 @@ export type Confirmed = (error: QuorliteError | null) => void;
 export interface ExecutorHooks {
   /** `why` is null if the client finished it. */
   ended(holder: Holder, why: QuorliteError | null): void;
-  replaced(by: Transaction): void;
   propose(request: Request, commit: Commit): void;
   /** Calls `done` when this node knows of every revocation so far. Absent on the leader, which applies them first. */
   readonly confirmTokens?: ((done: Confirmed) => void) | undefined;
@@ -145,11 +144,6 @@ export class Executor {
           for (const views of [this.#writing, this.#reading])
             views.release(machine.database.id, this.#host.now());
         database.lock.release(holder, effect.snapshot, effect.isCurrent);
-        break;
-      case 'replace':
-        database.lock.replaceHolder(effect.transaction);
-        this.#hooks.replaced(effect.transaction);
-        this.send(effect.transaction, { type: 'step', request: effect.request });
         break;
       case 'confirmToken':
         this.#hooks.confirmTokens!((error) => {

@@ -119,10 +119,6 @@ export class TransactionGate implements WriteGate {
         this.#forget(holder);
         this.#ended(holder.id, holder.ticket, why);
       },
-      replaced: (holder) => {
-        this.#forget(this.#holders.get(holder.id)!);
-        this.#holders.set(holder.id, holder);
-      },
       propose: (request, commit) => this.#propose(request, commit),
       confirmTokens,
     });

@@ -114,8 +114,8 @@ abstract class Common {
 export class BareLock extends Common {
   readonly kind = 'lock';
   readonly mode = 'immediate';
-  /** For the transaction that replaces it if a statement arrives. Null if it was restored from its record. */
-  readonly terms: Terms | null;
+  /** Whether it was restored from its record. */
+  readonly isRestored: boolean;
   readonly isExclusive: boolean;
   /** The state of its replicated record. */
   record: 'none' | 'pending' | 'stored';
@@ -124,15 +124,11 @@ export class BareLock extends Common {
   /** The time that its driver has reported as work. It does not count towards the node's `transactionMs`. */
   workedMs: number = 0;
 
-  constructor(identity: Identity, terms: Terms | null, isExclusive: boolean) {
+  constructor(identity: Identity, isRestored: boolean, isExclusive: boolean) {
     super(identity);
-    this.terms = terms;
+    this.isRestored = isRestored;
     this.isExclusive = isExclusive;
-    this.record = terms === null ? 'stored' : 'none';
-  }
-
-  get isRestored(): boolean {
-    return this.terms === null;
+    this.record = isRestored ? 'stored' : 'none';
   }
 }
 
@@ -202,6 +198,7 @@ export function newHolder(begin: Request, given: Admission, random: Uint8Array):
     arrivedAt,
     maxIdleMs,
   };
+  if (isBare) return new BareLock(identity, false, has(Steps.FLAG_EXCLUSIVE));
   const isConcurrent = action === 'deferred' && has(Steps.FLAG_CONCURRENT);
   const limit = Math.min(maxSteps, machine.database.limits.writeSteps ?? Infinity);
   const terms: Terms = {
@@ -210,7 +207,6 @@ export function newHolder(begin: Request, given: Admission, random: Uint8Array):
     budget: { slow: has(FLAG_SLOW), isBrief: has(Steps.FLAG_BRIEF), maxSteps: limit },
     fence: begin.step.lock,
   };
-  if (isBare) return new BareLock(identity, terms, has(Steps.FLAG_EXCLUSIVE));
   return new Transaction(identity, terms);
 }
 
@@ -222,7 +218,7 @@ export function restoredLock(
   const steps = new Sequencer(null, 1, false);
   const user = given.claim.owner;
   const identity = { ...given, id, ticket, scope: '', user, steps, maxIdleMs: RESTORED_IDLE_MS };
-  return new BareLock(identity, null, isExclusive);
+  return new BareLock(identity, true, isExclusive);
 }
 
 interface ViewNotes {

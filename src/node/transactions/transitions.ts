@@ -49,7 +49,7 @@ import {
   emptyDraft,
   type Holder,
   type Request,
-  Transaction,
+  type Transaction,
   type Work,
 } from './holder.ts';
 import type { Snapshot } from './write-lock.ts';
@@ -92,8 +92,6 @@ export type Effect =
   | { type: 'dispatch'; writes: readonly PendingWrite[] }
   | { type: 'confirmToken' | 'takeSnapshot' }
   | { type: 'restamp' | 'run' | 'leaveView'; transaction: Transaction }
-  /** Gives a bare lock's place to `transaction`, which then gets the step. */
-  | { type: 'replace'; transaction: Transaction; request: Request }
   | { type: 'acquireLock'; discarded: Snapshot | null }
   /** Leaves the lock or its queue, and the lock holder's view. It keeps its snapshot. */
   | { type: 'leaveLock'; transaction: Transaction }
@@ -230,8 +228,9 @@ export class Transitions {
     if (step.action === 'commit') return this.#commit(holder, request);
     const isNewStatement = !isBegin && !steps.numbers.has(step.number);
     if (isNewStatement && state.name === 'idle') {
-      if (holder.kind === 'lock') return replace(holder, request);
-      return this.#statement(holder, request);
+      if (holder.kind === 'transaction') return this.#statement(holder, request);
+      const refusal = badRequest('a begin that takes only the write lock cannot run statements');
+      return [{ type: 'respond', writes: [write], outcome: outcomeOf(holder, refusal) }];
     }
     const known = steps.repeat(write, step.number);
     if (known === 'waits') return [];
@@ -551,16 +550,6 @@ function record(holder: Holder): Effect[] {
   if (holder.kind !== 'lock' || holder.record !== 'none') return [];
   holder.record = 'pending';
   return [{ type: 'record', lock: holder }];
-}
-
-/** Clients of release 0.3 also set `FLAG_LOCK_ONLY` when a concurrent transaction is retried under the lock. */
-function replace(lock: BareLock, request: Request): Effect[] {
-  const transaction = new Transaction(lock, must(lock.terms));
-  transaction.state = lock.state;
-  transaction.begunAt = lock.begunAt;
-  transaction.snapshot = lock.snapshot;
-  lock.state = { name: 'ended' };
-  return [{ type: 'replace', transaction, request }];
 }
 
 /** The outcome of a step, including the holder's current state. */

@@ -43,7 +43,7 @@ function remoteOf(info: unknown): string {
   return address === undefined ? '' : `${address.hostname}:${address.port}`;
 }
 
-/** A link over an accepted socket. Deno has no drain event, so `bufferedBytes` is polled. */
+/** A link over an accepted socket. Deno has no drain event. */
 class DenoLink extends AcceptedLink {
   readonly #socket: WebSocket;
   readonly #links: Set<DenoLink>;

@@ -53,6 +53,7 @@ function rqliteOptions(urls: readonly string[], options: ConnectOptions): Rqlite
   const { tls, ...rest } = options;
   if (tls === undefined) return rest;
   const trust = resolveTls(tls);
+  refuseOwnTransport(options);
   if (/(^|,)\s*rqlite:/i.test(urls.join()))
     throw badRequest('tls is set, so the URL must start with rqlites://');
   let opened: Promise<Tls> | undefined;
@@ -68,14 +69,18 @@ function rqliteOptions(urls: readonly string[], options: ConnectOptions): Rqlite
   return { ...rest, fetch: async (url, init) => (await open()).fetch(url, init) };
 }
 
+function refuseOwnTransport(options: ConnectOptions): void {
+  const own = (['webSocket', 'fetch', 'runtime'] as const).find((name) => options[name]);
+  if (own === undefined) return;
+  throw badRequest(
+    `tls cannot be combined with a custom ${own}, whose connections it cannot verify`,
+  );
+}
+
 /** Rejects options and URLs that would bypass `tls`. */
 function checkTls(urls: readonly string[], options: ConnectOptions): ResolvedTls {
   const tls = resolveTls(options.tls);
-  const own = (['webSocket', 'http', 'runtime'] as const).find((name) => options[name]);
-  if (own !== undefined)
-    throw badRequest(
-      `tls cannot be combined with a custom ${own}, whose connections it cannot verify`,
-    );
+  refuseOwnTransport(options);
   const plain = urls.find((url) => /^(http|ws):/i.test(url));
   if (plain === undefined || tls.allowPlain) return tls;
   throw badRequest(`tls is set, but ${withoutCredentials(plain)} is not encrypted: use https://`);

@@ -91,6 +91,10 @@ export function connectObserved<S extends SharingDefinition = SharingDefinition>
     throw badRequest(
       'node selects a cluster node, and cannot be combined with name or a stub: remove it',
     );
+  if (options.fetch !== undefined)
+    throw badRequest(
+      'fetch needs a URL, because a binding or a stub sends its own requests: remove it',
+    );
   const find = finder(target, node, name);
   // A stub stays broken if its object is reset during a request, so each request gets a new one.
   const fetchThere = (input: string | URL | Request, init?: RequestInit): Promise<Response> =>

@@ -136,7 +136,9 @@ export async function issueToken(
   if (readGrant(grant).databases)
     throw badRequest('an issued token opens only the database of its name; remove databases');
   const objectId = String(namespace.idFromName(name));
-  const incarnation = await fetchIncarnation(database);
+  // This creates the database if it does not exist.
+  const headers = await callDatabase(database, 'GET', '', undefined);
+  const incarnation = headers.get(INCARNATION_HEADER) ?? '';
   const iat = Date.now() / 1000;
   const claims = { sub: user, iat, exp: iat + ttlMs / 1000, quorlite: grant };
   const token = await signToken(secret, { objectId, incarnation }, claims);
@@ -144,17 +146,6 @@ export async function issueToken(
   if (isSyncOnly(grant)) await callDatabase(database, 'POST', STREAM_PATH, token);
   else await callDatabase(database, 'GET', '/v1/whoami', token);
   return token;
-}
-
-/** Creates the database if it does not exist. */
-async function fetchIncarnation(database: Fetcher): Promise<string> {
-  try {
-    return (await callDatabase(database, 'GET', '', undefined)).get(INCARNATION_HEADER) ?? '';
-  } catch (error) {
-    // During a deployment, the object may still run release 0.3, which has no such route.
-    if (asQuorliteError(error).code === 'NOT_FOUND') return '';
-    throw error;
-  }
 }
 
 /** Returns the headers of the response, or throws the database's error. */

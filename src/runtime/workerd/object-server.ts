@@ -8,8 +8,6 @@ import { type HranaOffer, hranaOffer, requireVersion } from '../../api/hrana-off
 import { type ApiRequest, BufferedResponse, toResponse } from '../../api/http-types.ts';
 import { HRANA, loaderOf } from '../../api/protocols.ts';
 import { isBuffered } from '../../api/responses.ts';
-import type { Client } from '../../client/contract.ts';
-import { createEmbeddedClient } from '../../client/embedded.ts';
 import type { ResolvedConfig } from '../../config/resolved-config.ts';
 import { SIGNAL_PATH, SIGNAL_PROTOCOL } from '../../features/devices/sharing/wire/signal.ts';
 import { DeviceSignals, type SocketContext } from '../../features/devices/workerd/signals.ts';
@@ -74,14 +72,6 @@ export interface ObjectNode {
   /** It may hibernate while the cluster keeps running: it is a learner or an observer. */
   readonly mayHibernate: boolean;
   shutdown(): Promise<void>;
-  /** @deprecated Use `connect`, or `startNode` in your own Durable Object. */
-  readonly client: Client;
-  /** @deprecated Use `activeRequests`. */
-  readonly uses: number;
-  /** @deprecated Use `configuredMembers`. */
-  readonly configured: number;
-  /** @deprecated Use `mayHibernate`. */
-  readonly naps: boolean;
 }
 
 export interface ObjectServerOptions {
@@ -142,7 +132,6 @@ class ObjectServer implements ObjectNode {
   #isStopping = false;
   /** The limit of the platform that has stopped the node, if any. */
   #limit: QuorliteError | null = null;
-  #client: Client | undefined;
 
   constructor(parts: ObjectServerOptions) {
     const { resolved, platform, core, pathId, wakeConsistency } = parts;
@@ -334,22 +323,6 @@ class ObjectServer implements ObjectNode {
     return !members.some((member) => member.voter && member.replica === replica);
   }
 
-  get client(): Client {
-    return (this.#client ??= createEmbeddedClient(this.service, { platform: this.platform }));
-  }
-
-  get uses(): number {
-    return this.activeRequests;
-  }
-
-  get configured(): number {
-    return this.configuredMembers;
-  }
-
-  get naps(): boolean {
-    return this.mayHibernate;
-  }
-
   async #catchUp(consistency: Consistency): Promise<void> {
     const request = { consistency, timeoutMs: CATCH_UP_MS };
     await new Promise<unknown>((resolve) => this.service.whenFresh(request, resolve)).catch(
@@ -366,7 +339,6 @@ class ObjectServer implements ObjectNode {
   async #disconnectClients(): Promise<void> {
     await new Promise<void>((resolve) => this.#api.stream.close(resolve));
     await this.#api.hrana.close();
-    await this.#client?.close();
     // A checkpoint speeds up the next start, which may come soon.
     if (this.#options.entriesToReplay() < REPLAY_ENTRIES) return;
     await new Promise<void>((resolve) => this.service.checkpoint(() => resolve(), CHECKPOINT_MS));

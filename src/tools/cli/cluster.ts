@@ -287,7 +287,6 @@ function printStatus(clusterStatus: ClusterStatus, output: Output): void {
 }
 
 function featureLine({ features }: ClusterStatus): string {
-  if (features === undefined) return '';
   const { level, newest, waiting } = features;
   if (level >= newest) return `feature level ${level}`;
   return `feature level ${level}; ${newest} ${waiting === '' ? 'will be enabled shortly' : waiting}`;

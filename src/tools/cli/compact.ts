@@ -74,8 +74,7 @@ function throwUnknown(error: unknown): never {
 }
 
 function printReport(report: CompactionReport, output: Output): void {
-  // A node before release 0.5 reports nothing as retained.
-  const { database, members, backup, retained = [], error } = report;
+  const { database, members, backup, retained, error } = report;
   function cells({ before, after }: SizeChange): string[] {
     return [before, after].map((bytes) => (bytes === null ? '-' : formatBytes(bytes)));
   }

@@ -1,7 +1,7 @@
 /**
  * Sends violated constraints to remote clients as a trailer after the outcome. The error encoding
  * is shared with the log and checkpoints and has no field for them, and a client cannot look up the
- * schema. Older clients ignore the trailer.
+ * schema. A client may ignore the trailer.
  *
  *     list of { uint position, text constraint as JSON }
  *

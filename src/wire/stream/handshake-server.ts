@@ -40,13 +40,13 @@ export function writeWelcome(out: ByteWriter, welcome: StreamWelcome): void {
   out.uint(welcome.maxRequests);
   out.uint(welcome.maxMessageBytes);
   out.uint(welcome.sessionWindow);
-  const flags = [welcome.traces, welcome.waits, welcome.traceStates];
-  const hasUser = Boolean(welcome.user || welcome.hasReserve || welcome.ordersWrites);
-  const count = hasUser ? flags.length : flags.lastIndexOf(true) + 1;
-  for (const flag of flags.slice(0, count)) out.uint(flag ? 1 : 0);
-  if (hasUser) out.text(welcome.user ?? '');
-  if (welcome.hasReserve || welcome.ordersWrites) out.uint(welcome.hasReserve ? 1 : 0);
-  if (welcome.ordersWrites) out.uint(1);
+  const traces = welcome.traces ? 1 : 0;
+  // `traceparent`, timeouts that restart, and `tracestate`.
+  for (const flag of [traces, 1, traces]) out.uint(flag);
+  out.text(welcome.user ?? '');
+  // The reserve for other databases, and ordered writes.
+  for (const flag of [1, 1]) out.uint(flag);
+  out.uint(welcome.level);
 }
 
 export function writeLeader(out: ByteWriter, hint: LeaderHint): void {

@@ -16,12 +16,10 @@ export interface StreamHello {
   readonly newest: number;
   /** The id of the token to prove, a JWT, or '' for the API secret. */
   readonly identity: string;
-  /** For the server's log, such as `quorlite/0.1.0`. */
+  /** For the server's log, such as `quorlite command line`. */
   readonly agent: string;
   readonly nonce: Uint8Array;
-  /**
-   * For observers: the highest supported feature level. Older clients omit it, which means level 1.
-   */
+  /** The highest feature level that the client supports. A hello without it means level 1. */
   readonly level: number;
   /** The time zone of `'localtime'`. Only a process that shares the node's data directory sends it. */
   readonly timeZone?: string | undefined;
@@ -68,37 +66,35 @@ export interface StreamWelcome {
   readonly maxMessageBytes: number;
   /** Maximum distance between a session's acknowledged sequence and its newest one. */
   readonly sessionWindow: number;
-  /** Reads and writes may carry a `traceparent`. */
-  readonly traces?: boolean | undefined;
-  /** Timeouts may be marked with `RESTARTS`. */
-  readonly waits?: boolean | undefined;
-  /** A `traceparent` may be followed by a space and a `tracestate`. */
-  readonly traceStates?: boolean | undefined;
+  /** Reads and writes may carry a `traceparent`, followed by a space and a `tracestate`. */
+  readonly traces: boolean;
   /** Identifies the user of a token or JWT, across renewals. Absent for the API secret. */
   readonly user?: string | undefined;
-  /** A connection whose requests name their databases may exceed `maxRequests` by the reserve of `util/shares.ts`. */
-  readonly hasReserve?: boolean | undefined;
-  /** Writes may carry `ORDER_MARK`. */
-  readonly ordersWrites?: boolean | undefined;
+  /** The highest feature level that the node supports, or 0 if it does not report one. */
+  readonly level: number;
 }
 
-/** Ignores trailing fields from newer servers. */
+/** Ignores trailing fields from newer servers. The welcome of an outdated node is shorter. */
 export function readWelcome(input: ByteReader, end: number): StreamWelcome {
-  const welcome = {
+  const optionalUint = (): number => (input.at < end ? input.uint() : 0);
+  const skipTwoFlags = (): void => {
+    optionalUint();
+    optionalUint();
+  };
+  const head = {
     signature: input.blob(),
     history: input.text(),
     maxRequests: input.uint(),
     maxMessageBytes: input.uint(),
     sessionWindow: input.uint(),
-    traces: (input.at < end && input.uint() === 1) || undefined,
-    waits: (input.at < end && input.uint() === 1) || undefined,
-    traceStates: (input.at < end && input.uint() === 1) || undefined,
-    user: (input.at < end && input.text()) || undefined,
-    hasReserve: (input.at < end && input.uint() === 1) || undefined,
-    ordersWrites: (input.at < end && input.uint() === 1) || undefined,
+    traces: optionalUint() === 1,
   };
+  skipTwoFlags();
+  const user = (input.at < end && input.text()) || undefined;
+  skipTwoFlags();
+  const level = optionalUint();
   restOfFrame(input, end);
-  return welcome;
+  return { ...head, user, level };
 }
 
 /** The connected node's view of the cluster. */
@@ -110,14 +106,11 @@ export interface LeaderHint {
   readonly leader: number;
   /** Members that can be dialled. */
   readonly members: readonly { readonly id: number; readonly url: string }[];
-  /**
-   * The client may start the flow layer. This is not in `welcome`, because a proxy of an earlier
-   * release forwards that unchanged, whereas it rewrites this frame.
-   */
+  /** The client may start the flow layer. This is not in `welcome`, because a proxy forwards that unchanged. */
   readonly flow?: boolean | undefined;
   /**
-   * The connection's database, unless it is `main`. The client appends it to the members' URLs. Earlier releases would not,
-   * so the members then follow this field, and their list is empty.
+   * The connection's database, unless it is `main`. The client appends it to the members' URLs. A client that does not
+   * know this field would not, so the members then follow it, and their list is empty.
    */
   readonly database?: string | undefined;
 }

@@ -9,10 +9,7 @@ import { type Column, readColumns, readRows } from '../result.ts';
 import { type Params, type SqlInput, type SqlValue, writeParams } from '../value.ts';
 import { finishFrame } from './stream.ts';
 
-/**
- * Added to the timeout of a request that waits for long writes, if the welcome has `waits`. An older node would read
- * the sum as its longest timeout.
- */
+/** Added to the timeout of a request that waits for long writes. */
 export const RESTARTS: number = 2 ** 32;
 
 /** The timeout field of a request. `decodeDeadline` reads it. */
@@ -33,10 +30,7 @@ export function writeDatabaseRef(out: ByteWriter, { name, id = 0 }: DatabaseRef)
   out.uint(id);
 }
 
-/**
- * In place of a `write`'s operation code, announces a `DatabaseRef`. It is the code of a tick, which every earlier release
- * refuses from a client. A `query` or `call` carries the reference at its end, which they refuse too.
- */
+/** In place of a `write`'s operation code, announces a `DatabaseRef`. A `query` or `call` carries the reference at its end. */
 export const DATABASE_MARK = 18;
 
 /** In place of a `write`'s operation code, announces its predecessor. The flow layer takes it for an ordinary write. */
@@ -109,7 +103,7 @@ export const FLAG_TABLES = 2;
 export const FLAG_CALL = 4;
 /** The query ends with a `traceparent`, which may be empty, and a `DatabaseRef`. */
 export const FLAG_DATABASE = 8;
-/** Releases before 0.5 refuse it. */
+/** The database's `readMs` does not apply. */
 export const FLAG_UNLIMITED = 16;
 
 export function writeQueryHeader(

@@ -12,7 +12,6 @@ import { Op } from '../operation.ts';
 import { isMigrationRef, type MigrationRef } from '../required-migration.ts';
 import { finishFrame } from './stream.ts';
 
-/** Releases before 0.6 refuse it without reading the body. */
 export const SINGLE_CALL_MEDIA_TYPE = 'application/vnd.quorlite.call';
 /** In the response to a caller with the `admin` right: the bytes of the database `main`, for D1's `meta.size_after`. */
 export const SIZE_HEADER = 'quorlite-database-size';
@@ -41,8 +40,8 @@ export const INTEGER_NUMBERS: Formats = 2;
 
 /** The formats in a node's status, or null if it does not know them yet. */
 export function formatsOf(status: {
-  readonly dates?: DateForm | null | undefined;
-  readonly numbers?: NumberBinding | null | undefined;
+  readonly dates: DateForm | null;
+  readonly numbers: NumberBinding | null;
 }): Formats | null {
   const { dates, numbers } = status;
   if (dates === null || numbers === null) return null;

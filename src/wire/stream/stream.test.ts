@@ -116,6 +116,8 @@ describe('bodies', () => {
       maxRequests: uint,
       maxMessageBytes: uint,
       sessionWindow: uint,
+      traces: fc.boolean(),
+      level: uint,
     });
     const leader = fc.record({
       history: text,

@@ -315,7 +315,7 @@ describe('installed by npm in another folder', () => {
         const entries = Object.keys(exports).filter(
           (path) => !/json|drizzle|kysely|react|svelte|vue/.test(path),
         );
-        expect(entries).toContain('./client/http');
+        expect(entries).toContain('./client/sql');
         const imports = entries.map(
           (path, i) => `export * as e${i} from 'quorlite${path.slice(1)}';`,
         );

@@ -5,7 +5,6 @@
 import { expect, test } from 'vitest';
 import { connectSql } from '../../../src/client/remote/sql-client.ts';
 import { connect as connectInWorker } from '../../../src/client/remote/worker-connect.ts';
-import { overHttp } from '../../../src/exports/client-http.ts';
 import { d1, migrate as migrateD1, replaceD1 } from '../../../src/exports/d1.ts';
 import { drizzle, migrate as migrateDrizzle } from '../../../src/exports/drizzle.ts';
 import { connect, createLogger, startNode } from '../../../src/exports/index.ts';
@@ -44,7 +43,6 @@ const WITH_OPTIONS: { readonly [name: string]: readonly (() => unknown)[] } = {
   ],
   connectSql: [() => connectSql(NODE, misspelt())],
   connectRqlite: [() => connectRqlite('rqlite://127.0.0.1:1', misspelt())],
-  overHttp: [() => overHttp(misspelt({ urls: [NODE] }))],
   startNode: [() => startNode(misspelt({ storage: 'memory' }))],
   createLogger: [() => createLogger(misspelt({ level: 'info', format: 'json' }))],
   jwks: [() => jwks(misspelt())],

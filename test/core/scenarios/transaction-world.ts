@@ -178,11 +178,7 @@ export class TransactionWorld {
     else if (effect.type === 'acquireLock') lock.acquire(holder);
     else if (effect.type === 'leaveLock') lock.release(holder, null, false);
     else if (effect.type === 'release') lock.release(holder, effect.snapshot, effect.isCurrent);
-    else if (effect.type === 'replace') {
-      lock.replaceHolder(effect.transaction);
-      this.#holders.set(holder.id, effect.transaction);
-      this.#send(effect.transaction, { type: 'step', request: effect.request });
-    } else if (effect.type === 'propose')
+    else if (effect.type === 'propose')
       this.#send(holder, { type: 'end', why: null, isCurrent: effect.isKept });
     else if (effect.type === 'proposeLocked')
       this.#whenDrained(() => this.#send(holder, { type: 'end', why: null }));

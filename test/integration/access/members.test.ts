@@ -1,6 +1,5 @@
 /** The members of a shared database, with JWTs: they get new rights without a restart, and take turns at its write lock. */
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { overHttp } from '../../../src/client/remote/http-driver.ts';
 import { connectSql } from '../../../src/client/remote/sql-client.ts';
 import { connect, startNode } from '../../../src/exports/index.ts';
 import type { RunningNode } from '../../../src/runtime/servers/running-node.ts';
@@ -48,7 +47,7 @@ function closing<T extends { close(): Promise<void> }>(client: T): T {
 const CLIENTS = {
   WebSocket: (url: string, token: TokenFunction) => closing(connect(url, { token })),
   HTTP: (url: string, token: TokenFunction) =>
-    closing(connect(url, { token, webSocket: false, http: overHttp })),
+    closing(connect(url, { token, webSocket: false, followLeader: false })),
   SQL: (url: string, token: TokenFunction) => closing(connectSql(url, { token })),
   async observer(url: string, token: TokenFunction) {
     const observer = await startNode({ ...NODE, observe: [url], token });

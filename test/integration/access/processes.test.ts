@@ -10,7 +10,6 @@ import { keysOfRandomToken } from '../../../src/wire/access/token-proof.ts';
 import { all, ask, codeOf, ENDLESS, SECRET } from '../../support/access.ts';
 import { runHere } from '../../support/cli.ts';
 import { eventually, ProcessCluster, patientClient } from '../../support/process-cluster.ts';
-import { RELEASES, releasedClient } from '../../support/released.ts';
 
 let cluster: ProcessCluster;
 let admin: Client;
@@ -145,18 +144,6 @@ test('the audit log records the token and the operation, but no values', async (
   await node.says(/audited.*GET \/v1\/tokens.*FORBIDDEN/);
   expect(node.output).not.toMatch(/private|qlt_/);
 });
-
-test('clients of 0.1 work with the secret, and with tokens over HTTP', async () => {
-  const [token] = await holder('old', { tables: ['mine'] });
-  for (const options of [{ token: SECRET }, { token, webSocket: false as const }]) {
-    const db = await releasedClient(RELEASES[0]!, cluster.urls, options);
-    await db.execute('DELETE FROM mine');
-    expect(await codeOf(db.query('SELECT * FROM other'))).toBe(
-      options.token === SECRET ? 'OK' : 'FORBIDDEN',
-    );
-    await db.close();
-  }
-}, 180_000);
 
 test('tokens and revocations survive a crash, and no usable credential is stored on disk', async () => {
   const [[kept], [revoked]] = [await holder('kept', {}), await holder('revoked', {})];

@@ -2,7 +2,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
-import { overHttp } from '../../../src/client/remote/http-driver.ts';
 import { connectSql, type SqlClient } from '../../../src/client/remote/sql-client.ts';
 import { connect, startNode } from '../../../src/exports/index.ts';
 import type { RunningNode } from '../../../src/runtime/servers/running-node.ts';
@@ -56,8 +55,7 @@ function closing<T extends { close(): Promise<void> }>(client: T): T {
 }
 
 function http(token: TokenFunction, send: typeof fetch = fetch): Client {
-  const transport: typeof overHttp = (options) => overHttp({ ...options, fetch: send });
-  return closing(connect(node.url, { token, webSocket: false, http: transport }));
+  return closing(connect(node.url, { token, webSocket: false, fetch: send }));
 }
 
 function sql(token: TokenFunction, send: typeof fetch = fetch): SqlClient {

@@ -3,7 +3,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
 import { ref } from '../../../src/client/ref.ts';
-import { overHttp } from '../../../src/client/remote/http-driver.ts';
 import { connectSql, type SqlClient } from '../../../src/client/remote/sql-client.ts';
 import { sql } from '../../../src/client/sql.ts';
 import { connect } from '../../../src/runtime/connect.ts';
@@ -21,7 +20,7 @@ describe('a client over HTTP', proves('WebSocket and HTTP clients', 'Node 20'), 
     const args = ['--secret-api', TOKEN, '--secret-raft', RAFT_SECRET];
     cluster = await ProcessCluster.create(3, args);
     await cluster.start();
-    db = connect(cluster.urls, { token: TOKEN, webSocket: false, http: overHttp });
+    db = connect(cluster.urls, { token: TOKEN, webSocket: false, followLeader: false });
     await db.ready();
     await db.execute('CREATE TABLE t (id INTEGER PRIMARY KEY, v)');
   });
@@ -66,10 +65,9 @@ describe('a client over HTTP', proves('WebSocket and HTTP clients', 'Node 20'), 
     const wrong = connect(cluster.urls, {
       token: 'x'.repeat(20),
       webSocket: false,
-      http: overHttp,
     });
     await expect(wrong.query('SELECT 1')).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });
-    const nobody = connect('http://127.0.0.1:9', { webSocket: false, http: overHttp });
+    const nobody = connect('http://127.0.0.1:9', { webSocket: false });
     await expect(nobody.query('SELECT 1', [], { timeoutMs: 300 })).rejects.toMatchObject({
       code: 'NO_QUORUM',
     });

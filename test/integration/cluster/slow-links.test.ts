@@ -5,7 +5,6 @@ import { describe, expect, type TestContext, test } from 'vitest';
 import { connect, startNode } from '../../../src/exports/index.ts';
 import { eventually, freePorts } from '../../support/process-cluster.ts';
 import { startProxy } from '../../support/proxies.ts';
-import { releasedCommand } from '../../support/released.ts';
 import { SlowLink } from '../../support/slow-link.mjs';
 
 const SLOW = { bitsPerSecond: 4e6, rttMs: 40 };
@@ -16,8 +15,8 @@ const INSERT = 'INSERT INTO t VALUES (?)';
 const RESTARTING = { timeoutMs: 2500, waitForLongWrites: true };
 const PATIENT = { timeout: 90_000 };
 
-async function proxyOf(t: TestContext, url: string, command?: readonly string[]): Promise<string> {
-  return (await startProxy([url], [], command, t)).url;
+async function proxyOf(t: TestContext, url: string): Promise<string> {
+  return (await startProxy([url], [], undefined, t)).url;
 }
 
 const ROUTES = {
@@ -216,16 +215,4 @@ test('text is compressed in both directions', async (t) => {
   await db.execute(INSERT, [text]);
   expect(await db.query('SELECT b FROM t')).toEqual([{ b: text }]);
   expect(Math.max(link.bytesUp, link.bytesDown)).toBeLessThan(text.length / 2);
-});
-
-test('a proxy of release 0.3 relays between a newer client and node', {
-  timeout: 300_000,
-}, async (t) => {
-  const command = releasedCommand('3518af9e');
-  const { db, isStored } = await open(t, {
-    isNodeFar: false,
-    urlOf: (_t, _, url) => proxyOf(t, url, command),
-  });
-  await db.execute(INSERT, [BLOB]);
-  expect(await isStored()).toBe(true);
 });

@@ -16,7 +16,7 @@ import { readGrant } from '../../../src/wire/access/grant.ts';
 import { REHEARSAL_PREFIX } from '../../../src/wire/databases.ts';
 import { LIST } from '../../../src/wire/modules/databases.ts';
 import { writeOperation } from '../../../src/wire/operation.ts';
-import { ask, codeOf, gateAt, SECRET, secured, ticketOf } from '../../support/access.ts';
+import { ask, codeOf, gateAt, SECRET, secured } from '../../support/access.ts';
 import { MARKERS, Tenants } from './access-kit.ts';
 
 const tenants = new Tenants();
@@ -191,7 +191,7 @@ describe('/v1/databases', () => {
 });
 
 describe('the grant databases', () => {
-  test('is validated, and keeps a token without main from the replica of an older proxy', async () => {
+  test('is validated, and keeps a token without main from the replica of a proxy', async () => {
     const create = (grant: object) =>
       send(SECRET, '/databases/acme/v1/tokens', { name: 'new', rights: ['write'], ...grant });
     for (const databases of [[], ['a*b'], [''], 'acme', null]) {
@@ -206,13 +206,10 @@ describe('the grant databases', () => {
     expect((await send(tenants.jwt(['acme', 'main']), '/v1/whoami')).narrowed).toBe(false);
   });
 
-  test('is refused by feature level 3, and its tickets by release 0.3', async () => {
+  test('is refused by feature level 3', async () => {
     expect(() => readGrant({ rights: ['read'], databases: ['main'] }, 3)).toThrow(
       /^a token has no field "databases"/,
     );
-    const released = /^qls_\d/;
-    expect(await ticketOf(tenants.node.url, tenants.jwt())).toMatch(released);
-    expect(await ticketOf(tenants.node.url, tenants.jwt(['acme']))).not.toMatch(released);
   });
 
   test('of a stored token does not open a later database of the same name', async () => {

@@ -4,7 +4,6 @@ import { once } from 'node:events';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { WebSocket } from 'ws';
 import type { Client } from '../../../src/client/contract.ts';
-import { overHttp } from '../../../src/client/remote/http-driver.ts';
 import { connectSql } from '../../../src/client/remote/sql-client.ts';
 import { DEFAULT_LIMITS } from '../../../src/config/limits.ts';
 import { ADMIN, SharedPool } from '../../../src/node/pools.ts';
@@ -119,7 +118,7 @@ test('the second connection of a WebSocket has the same database and rights', as
 test.each([
   ['a WebSocket', {}],
   ['the HTTP fallback', { webSocket: false }],
-  ['overHttp', { webSocket: false, http: overHttp }],
+  ['a custom fetch', { webSocket: false, fetch }],
 ] as const)('a tenant works over %s, by URL and by handle', async (name, transport) => {
   const options = { token: tenant, ...transport };
   for (const url of [nodes[1]!.url, proxy.url]) {

@@ -1,11 +1,9 @@
 /** A log index of another cluster has its effect or fails, in every call that takes one. `move-positions` has the listeners. */
 
 import { expect, onTestFinished, test } from 'vitest';
-import { WebSocket } from 'ws';
 import type { Client } from '../../../src/client/contract.ts';
 import { startNode } from '../../../src/exports/index.ts';
 import { moveDatabase } from '../../../src/tools/cli/move/move.ts';
-import { releasedClient } from '../../support/released.ts';
 import { Site } from '../../support/restores.ts';
 import {
   ADD,
@@ -69,11 +67,9 @@ test('a guard from the source does not pass on the target', async () => {
   const token = to.secret;
   const observer = await startNode({ observe: urls, token, storage: 'memory', log: 'silent' });
   onTestFinished(() => observer.shutdown());
-  const old = await releasedClient('d56d9884', urls, { token, webSocket: WebSocket });
-  onTestFinished(() => old.close());
   const grant = { rights: ['write'], databases: ['shop'], tables: ['notes', 'filler'] } as const;
   const scoped = to.connectTo('/databases/shop', (await to.db.tokens.create('app', grant)).token);
-  for (const db of [moved, scoped, observer.client, old]) expect(await optimistic(db)).toBe(2);
+  for (const db of [moved, scoped, observer.client]) expect(await optimistic(db)).toBe(2);
   expect(await guarded(moved, index, target)).toBe('CONFLICT');
   // The observer must also apply the entry of a refused guard.
   const { index: last } = await moved.execute(ADD, ['last']);

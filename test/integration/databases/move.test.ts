@@ -2,7 +2,6 @@
 
 import { cpSync } from 'node:fs';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { errorAtLevel } from '../../../src/api/stream/error-codes.ts';
 import { startNode } from '../../../src/exports/index.ts';
 import { FEATURES } from '../../../src/features/apply.ts';
 import { MODULES } from '../../../src/state-machine/modules/states.ts';
@@ -169,10 +168,6 @@ test('the source names the new URL through every interface, also to open request
   ]);
   const moved = { code: 'MOVED', message: expect.stringContaining(url) };
   expect(errors).toMatchObject(errors.map(() => moved));
-  expect(errorAtLevel(errors[0] as QuorliteError, 4)).toMatchObject({
-    ...moved,
-    code: 'NOT_FOUND',
-  });
   const pipeline = { requests: [{ type: 'execute', stmt: { sql: NOTES } }] };
   for (const [path, body] of [
     ['/v1/query', { sql: NOTES }],

@@ -15,7 +15,7 @@ import { startNode } from '../../../src/exports/index.ts';
 import { openTelemetry, tracingWith } from '../../../src/exports/tracing.ts';
 import { run } from '../../support/cli.ts';
 import { fencedBlocks } from '../../support/doc-blocks.ts';
-import { RELEASES, releasedClient, releasedCommand } from '../../support/released.ts';
+import { NEWEST_RELEASE, releasedClient, releasedCommand } from '../../support/released.ts';
 import { ROOT } from '../../support/source.ts';
 import { clientOf, clusterOf, post } from './kit.ts';
 
@@ -151,7 +151,7 @@ test('one trace spans from the caller to the apply, over every protocol', async 
   expect(
     await post(`${url}/v1/query`, { sql: 'SELECT 1 AS orphan' }, { traceparent: 'nonsense' }),
   ).toBe(200);
-  const old = await releasedClient(RELEASES[0]!, [url]);
+  const old = await releasedClient(NEWEST_RELEASE, [url]);
   await old.execute(sql);
   await old.close();
   await cluster.stop();
@@ -217,7 +217,7 @@ test('the phases of an embedded write are sequential and inside its span', async
 });
 
 test('a node of the last release serves a traced client', async () => {
-  const cluster = await clusterOf(1, [], [releasedCommand(RELEASES[0]!)]);
+  const cluster = await clusterOf(1, [], [releasedCommand(NEWEST_RELEASE)]);
   await cluster.start();
   const db = clientOf(cluster.urls, { tracing: openTelemetry(api) });
   await db.execute('CREATE TABLE t (a)');

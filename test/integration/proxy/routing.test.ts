@@ -15,7 +15,7 @@ import {
   whoReads,
   wiresTo,
 } from '../../support/proxies.ts';
-import { RELEASES, releasedClient } from '../../support/released.ts';
+import { NEWEST_RELEASE, releasedClient } from '../../support/released.ts';
 import { DISTINCT_RUNTIMES, quorliteOn, SERVER_RUNTIMES } from '../../support/runtimes.ts';
 
 let cluster: ProcessCluster;
@@ -137,9 +137,9 @@ test('the proxy hides node addresses from clients', async () => {
   await clientOf(url, { webSocket: false }).execute("INSERT INTO t VALUES ('plain')");
 });
 
-test('clients of every release cannot bypass a stopped proxy', async () => {
+test('clients of this and the last release cannot bypass a stopped proxy', async () => {
   const proxy = await startProxy(cluster.urls);
-  const clients = [clientOf(proxy.url), await releasedClient(RELEASES[0]!, [proxy.url])];
+  const clients = [clientOf(proxy.url), await releasedClient(NEWEST_RELEASE, [proxy.url])];
   for (const db of clients) await db.query('SELECT 1', [], { consistency: 'stale' });
   proxy.child.kill('SIGKILL');
   await proxy.ended;

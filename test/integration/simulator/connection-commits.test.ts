@@ -7,9 +7,6 @@ import {
 } from '../../../src/client/connection-commits.ts';
 import type { Client } from '../../../src/client/contract.ts';
 import { createEmbeddedClient } from '../../../src/client/embedded.ts';
-import { COMMIT_CODE, STEP_CODE } from '../../../src/wire/operation.ts';
-import type { CommandOutcome } from '../../../src/wire/result.ts';
-import * as Steps from '../../../src/wire/transaction-steps.ts';
 import { seeds } from '../../support/campaign.ts';
 import { connectionLog } from '../../support/connection-logs.ts';
 import { engineUnderTest } from '../../support/engine.ts';
@@ -59,36 +56,6 @@ describe('the write lock', () => {
       observer.converge();
     },
   );
-
-  it('becomes a transaction for a client of release 0.3, whose locked retries have its flag', async () => {
-    const { cluster, follower, other, run, pass, values } = setUp();
-    const { service } = cluster.opened(follower);
-    let [ticket, number] = [0, 0];
-    function send(action: Steps.Step['action'], fields?: object): Promise<CommandOutcome> {
-      const step = { action, id: 'old', ticket, number: ++number, flags: 0, ...fields };
-      const code = action === 'commit' ? COMMIT_CODE : STEP_CODE;
-      return run(
-        new Promise((done) => {
-          service.write(
-            { code, operation: (out) => Steps.writeStep(out, code, step), ...WAIT },
-            done,
-          );
-        }),
-      );
-    }
-    const begun = await send('immediate', { flags: Steps.FLAG_CONCURRENT });
-    if (begun.ok && begun.result.type === 'statements')
-      ticket = Steps.stepResponseOf(begun.result.results).ticket;
-    const waiting = cluster.embedded(other).execute("INSERT INTO t VALUES ('waiting')", [], WAIT);
-    for (const value of ['first', 'second']) {
-      await pass(200);
-      const statement = Steps.encodeStatement('INSERT INTO t VALUES (?)', [value]);
-      await send('statement', { statement });
-    }
-    expect(await send('commit')).toMatchObject({ ok: true });
-    await run(waiting);
-    expect(values()).toEqual(['first', 'second', 'waiting']);
-  });
 
   it('covers pending commits, so that contending connections and transactions never conflict', async () => {
     const { cluster, run, values } = setUp();

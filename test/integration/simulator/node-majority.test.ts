@@ -174,28 +174,6 @@ describe('a dry run', () => {
     expect(cluster.status(leader).term).toBe(before.term);
     expect(lastIndex(cluster, leader)).toBe(before.last);
   });
-
-  test('is never sent to a leader that may be of an earlier release, nor is an unsafe change', () => {
-    const { cluster, leader, live, down } = trio('older', { featureLevel: { 1: 2, 2: 2, 3: 2 } });
-    const { requests } = cluster.member(live).service.inside as Node;
-    const ask = requests.ask.bind(requests);
-    const sent: unknown[] = [];
-    requests.ask = (to, request, ...rest) => {
-      if (request.op === 'admin') sent.push(request.request);
-      ask(to, request, ...rest);
-    };
-    cluster.member(down).process.kill();
-    cluster.world.run(100);
-    const removal = { op: 'removeMember', id: down } as const;
-    expect(administer(cluster, live, { ...removal, dryRun: true })).toBeNull();
-    expect(administer(cluster, live, { ...removal, id: live })).toMatchObject(REFUSED);
-    for (const asked of [live, leader]) {
-      const error = administer(cluster, asked, { op: 'demote', id: down });
-      expect(error).toMatchObject({ code: 'NOT_SUPPORTED', outcome: 'not-applied' });
-    }
-    expect(administer(cluster, live, removal)).toBeNull();
-    expect(sent).toEqual([removal]);
-  });
 });
 
 describe('a demoted node', () => {

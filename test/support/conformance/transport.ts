@@ -580,7 +580,6 @@ export function testTransport(name: string, createMedium: () => Promise<Transpor
 
       test('bulk and snapshot frames do not delay control frames; queues are bounded (R11)', async () => {
         const limits = {
-          windowBytes: 64 * 1024,
           bulkQueueBytes: 4_000_000,
           snapshotQueueBytes: 2_000_000,
         };

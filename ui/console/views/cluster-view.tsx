@@ -98,19 +98,15 @@ function Facts({ status }: { readonly status: ClusterStatus }): JSX.Element {
         </dd>
         <dt>Cluster ID</dt>
         <dd class="mono">{clusterId === '' ? 'not bootstrapped yet' : clusterId}</dd>
-        {features !== undefined && (
-          <>
-            <dt>Feature level</dt>
-            <dd>
-              {features.level}
-              {features.level < features.newest && (
-                <span class="doubt-text">
-                  {` (level ${features.newest}: ${features.waiting || 'pending'})`}
-                </span>
-              )}
-            </dd>
-          </>
-        )}
+        <dt>Feature level</dt>
+        <dd>
+          {features.level}
+          {features.level < features.newest && (
+            <span class="doubt-text">
+              {` (level ${features.newest}: ${features.waiting || 'pending'})`}
+            </span>
+          )}
+        </dd>
         <dt>Reported by</dt>
         <dd>
           node {node}

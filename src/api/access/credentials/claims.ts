@@ -42,7 +42,7 @@ export function holderOfClaims(claims: JwtClaims, config: ResolvedJwt): Holder {
   if (surplus !== undefined)
     throw badRequest(`jwt.rights of this node does not include ${surplus}`);
   // The id includes the grant, so that a narrower JWT cannot read results retained for a wider one.
-  // Releases before 0.6 ignore the scope of `sync`, and must find the same sessions and keys.
+  // Stored sessions and keys have ids that were computed without the scope of `sync`.
   const hashed =
     given === undefined ? { rights: rights.filter((right) => right !== 'sync') } : grant;
   const hash = sha256(new TextEncoder().encode(JSON.stringify([sub, hashed])));

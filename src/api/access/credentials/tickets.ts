@@ -14,13 +14,14 @@ import { equalsSecret } from './bearer.ts';
 
 export const TICKET_MS = 60_000;
 
+/** Release 0.7 puts a `d` before the date of some tickets. */
 const FORM = /^(qls_d?(\d{1,16})\.([\w~-]{1,16000}))\.([\da-f]{64})$/;
 const encoder = new TextEncoder();
 
 /** Databases may share their secrets, so a signature alone does not show which one issued a ticket. */
 export interface BoundHolder extends Holder {
-  /** Identifies that database. Releases before 0.4 omit and ignore it. */
-  readonly realm?: string;
+  /** Identifies that database. */
+  readonly realm: string;
 }
 
 /** A stored token is named by its random id, which only its own database knows. */
@@ -36,9 +37,7 @@ export class Tickets {
 
   issue(holder: TicketHolder, expiresAt: number): string {
     const base64 = toBase64(encoder.encode(JSON.stringify(holder)));
-    // Releases before 0.4 would ignore `databases` and open `main`, so they must not parse such a ticket.
-    const mark = typeof holder !== 'string' && holder.grant.databases ? 'd' : '';
-    const signed = `qls_${mark}${expiresAt}.${translated(base64, '+/=', '-_~')}`;
+    const signed = `qls_${expiresAt}.${translated(base64, '+/=', '-_~')}`;
     return `${signed}.${this.#sign(signed)}`;
   }
 

@@ -84,7 +84,6 @@ function guardedService(guard: Guard): EveryCall {
     return guard.runChecked('read', 'all', { op }, checked, database ?? undefined);
   }
   return {
-    loadRest: undefined,
     databaseId: service.databaseId,
     databaseName: service.databaseName,
     findDatabase: service.findDatabase && guardedFind(guard),

@@ -31,7 +31,7 @@ function blankStatus({ clusterId, dates, numbers, features }: ClusterStatus): Cl
     clusterId,
     dates,
     numbers,
-    features: features && { level: features.level, newest: features.level, waiting: '' },
+    features: { level: features.level, newest: features.level, waiting: '' },
     leader: null,
     leaderUrl: null,
     term: 0,

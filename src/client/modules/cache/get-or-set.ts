@@ -17,12 +17,6 @@ const CLAIM_MS = 10_000;
 /** Polling interval of waiters. It doubles up to `MAX_POLL_MS`. */
 const MIN_POLL_MS = 10;
 const MAX_POLL_MS = 250;
-/**
- * Errors with which clusters below feature level 3 reject a reservation. A node of release 0.2
- * reports the unknown operation as malformed, or as one that needs the admin right. If one of these
- * errors has another cause, the following read or write fails with it again.
- */
-const NO_RESERVATIONS: readonly string[] = ['NOT_SUPPORTED', 'BAD_REQUEST', 'FORBIDDEN'];
 
 /** Dependencies for claiming a key of one cache. */
 export interface Claiming extends CacheOptions, Pick<Locks, 'lock'>, Pick<Driver, 'pause'> {
@@ -77,14 +71,7 @@ async function fill<T>(
   make: () => T | Promise<T>,
   call: CallOptions,
 ): Promise<T> {
-  const reservation = await filling
-    .reserve(call)
-    .catch(async (error: QuorliteError): Promise<Reservation<T>> => {
-      if (!NO_RESERVATIONS.includes(error.code)) throw error;
-      // Version 0 requires a missing key. That protects a concurrent set, but not a concurrent delete.
-      const entry = await cache.getEntry(key, call);
-      return entry ? { version: entry.version, previous: entry.value } : { version: 0 };
-    });
+  const reservation = await filling.reserve(call);
   // The previous holder of the claim may have stored the value since the first read.
   if ('previous' in reservation) return reservation.previous as T;
   const { version } = reservation;
@@ -92,7 +79,7 @@ async function fill<T>(
     return await filling.store(await make(), version);
   } catch (error) {
     // A reservation that cannot be removed expires.
-    if (version > 0) await cache.delete(key, { ...call, onlyIf: { version } }).catch(() => null);
+    await cache.delete(key, { ...call, onlyIf: { version } }).catch(() => null);
     throw error;
   }
 }

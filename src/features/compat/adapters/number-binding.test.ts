@@ -68,7 +68,6 @@ test('an upgraded cluster binds INTEGER until the setting is changed', async () 
 });
 
 test.each<[string, Partial<ClusterStatus>, number]>([
-  ['is of an earlier release', { numbers: undefined }, 19],
   ['has not bootstrapped', { numbers: null }, 19.99],
   ['is still catching up', { numbers: 'integer', waiting: 'catching up' }, 19.99],
 ])('binding is correct with a node that %s', async (_, first, expected) => {

@@ -69,7 +69,7 @@ function isWhole(value: unknown): boolean {
 async function readBinding({ client, options }: BindingSource): Promise<NumberBinding> {
   const { consistency, timeoutMs } = options;
   for (let hasRead = false; ; hasRead = true) {
-    const { numbers = 'integer', waiting } = await client.status({ timeoutMs });
+    const { numbers, waiting } = await client.status({ timeoutMs });
     if (numbers !== null && (hasRead || !waiting)) {
       BINDINGS.set(client, numbers);
       return numbers;

@@ -73,7 +73,7 @@ export async function openTabClients(tab: Tab, config: BrowserNodeConfig): Promi
       const isOffline = read.sql.startsWith(CALL_PREFIX);
       const isRequest = isOffline && !read.sql.startsWith(READ_PREFIX);
       if (error && used !== current && isOffline) query(read, limits, done);
-      // A node without an outbox, such as one of an earlier release, does not know the request.
+      // A node without an outbox does not know the request.
       else if (error?.code === 'BAD_REQUEST' && isRequest && !tab.isRunning) done(noOutbox, null);
       else done(error, result);
     });

@@ -19,7 +19,6 @@ export const READ_PREFIX = 'offline.read ';
 export const CHECK_SCHEMA = 'schema';
 /**
  * As the last operation of `queue`, it makes the node stop at a write with an unknown name, whose outcome is then the last.
- * Nodes of earlier releases refuse it like any malformed write, and run the others.
  */
 export const STOP_AT_UNKNOWN_NAME: Uint8Array = new Uint8Array(0);
 
@@ -164,7 +163,6 @@ export interface Reply<T> {
 
 const NOTHING = record<object>({});
 
-/** The transfer's status and `shared` are last, because tabs of earlier releases neither send nor read them. */
 function reply<T>(layout: Layout<T>): Layout<Reply<T>> {
   return {
     write(out, { status, value }) {
@@ -176,7 +174,7 @@ function reply<T>(layout: Layout<T>): Layout<Reply<T>> {
     read(input) {
       const status = STATUS.read(input);
       const value = layout.read(input);
-      const transfer = input.remaining > 0 ? TRANSFER.read(input) : NO_TRANSFER;
+      const transfer = TRANSFER.read(input);
       const shared = input.remaining > 0 ? JSON.parse(input.text()) : undefined;
       return { status: { ...status, ...transfer, shared }, value };
     },

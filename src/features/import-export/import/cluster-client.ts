@@ -86,7 +86,7 @@ export class ClusterClient implements Target {
     return toArrays(columns, rows, 'auto') as Row[];
   }
 
-  /** Nodes before release 0.5 refuse a read that is exempt from the database's `readMs`, so only one that needs it asks for that. */
+  /** Only a read that needs it asks to be exempt from the database's `readMs`. */
   async #read(sql: string, params: SqlValue[]): Promise<DriverResult> {
     const query = driverQuery(sql, params, { cache: false });
     const attempt = (isUnlimited: boolean): Promise<DriverResult> =>
@@ -100,9 +100,7 @@ export class ClusterClient implements Target {
       );
     return attempt(false).catch((timeout: QuorliteError) => {
       if (timeout.code !== 'SQL_TIMEOUT') throw timeout;
-      return attempt(true).catch((error: QuorliteError) => {
-        throw error.code === 'BAD_REQUEST' ? timeout : error;
-      });
+      return attempt(true);
     });
   }
 

@@ -5,7 +5,7 @@ import { type Finding, finding } from './finding.ts';
 /** Another leader is suggested if it would halve the time of a commit, and save at least this much. */
 const WORTH_MS = 50;
 
-/** `statuses` are the members' own. Releases before 0.4 report no links. */
+/** `statuses` are the members' own. */
 export function checkLinks(statuses: readonly ClusterStatus[]): Finding[] {
   const roundTrips = new Map<string, number>();
   const warnings: Finding[] = [];

@@ -7,7 +7,7 @@ import type { ClusterStatus } from '../../../node/contract.ts';
 import { LogFilter, type NodeLogMatches } from '../../../node/reports/log-search.ts';
 import { MAIN_RECORD } from '../../../state-machine/modules/databases.ts';
 import { oneLine } from '../../../util/control-characters.ts';
-import { amendError, asQuorliteError, type QuorliteError } from '../../../util/error.ts';
+import { asQuorliteError } from '../../../util/error.ts';
 import type { Definition, Flags, Invocation } from '../command.ts';
 import {
   databaseTargetOf,
@@ -207,19 +207,12 @@ async function inNodeLog(
     const query = new URLSearchParams();
     for (const [name, value] of Object.entries(fields))
       if (value !== undefined) query.set(name, String(value));
-    const step: NodeLogMatches = JSON.parse(
-      await request(url, `/v1/log/search?${query}`).catch(explainOldNode),
-    );
+    const step: NodeLogMatches = JSON.parse(await request(url, `/v1/log/search?${query}`));
     // A node may return the entries of other databases too.
     matches.unshift(...step.matches.filter((match) => match.database === database));
     ({ next, first } = step);
   }
   return { matches, next, backup };
-}
-
-function explainOldNode(error: QuorliteError): never {
-  if (error.code !== 'NOT_FOUND' || error.message.includes('database')) throw error;
-  throw amendError(error, { hint: 'upgrade this node, or search its backups with --from' });
 }
 
 function printMatches(matches: readonly LogMatch[], output: Output): void {

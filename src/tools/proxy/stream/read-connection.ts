@@ -31,8 +31,8 @@ export interface ReaderOptions {
 }
 
 /**
- * Errors that the first node might not return, because this node may be lagging, broken or of an
- * older release.
+ * Errors that the first node might not return, because this node may be lagging, broken or of another
+ * release.
  */
 const RETRY_ON_FIRST_NODE: ReadonlySet<ErrorCode> = new Set([
   ...TRANSIENT_ERRORS,

@@ -15,11 +15,12 @@ import { QuorliteError } from '../../../util/error.ts';
 import type { Grant } from '../../../wire/access/grant.ts';
 import { privateKeyWithheld } from '../../../wire/access/private-key.ts';
 import { MAIN } from '../../../wire/databases.ts';
-import * as Since from '../../../wire/since.ts';
+import { LEVEL_FLOOR } from '../../../wire/feature-level.ts';
 import { type FrameBounds, framesOf } from '../../../wire/stream/frame-splitter.ts';
 import * as StreamFrame from '../../../wire/stream/frames.ts';
 import type { LeaderHint } from '../../../wire/stream/handshake.ts';
 import { readHello } from '../../../wire/stream/handshake-server.ts';
+import { isOutdatedClient, outdatedClient } from '../../../wire/stream/outdated.ts';
 import { writeCall } from '../../../wire/stream/requests.ts';
 import { clusterUnreachable, type ProxyContext } from '../context.ts';
 import { forwardedHeaders } from '../http/headers.ts';
@@ -132,8 +133,14 @@ export class Relay implements PeerEvents {
     const [frame, more] = framesOf(hello);
     if (frame?.type !== StreamFrame.hello || more)
       throw new Error('the first message must contain only a hello frame');
-    const { level, identity } = readBody(hello, frame, readHello);
-    const logsInAgain = level >= Since.secondLogin;
+    const introduction = readBody(hello, frame, readHello);
+    if (isOutdatedClient(introduction)) {
+      this.ended(outdatedClient());
+      return;
+    }
+    const { level, identity } = introduction;
+    // A third-party client with a lower level expects only the frames of a node's handshake.
+    const knowsProxies = level >= LEVEL_FLOOR;
     const { pool } = this.#context;
     const node = pool.byId(this.#namedNode) ?? pool.choose('leader');
     if (node === null) {
@@ -151,13 +158,13 @@ export class Relay implements PeerEvents {
       progressed: (link) => this.#client.reportProgress(link),
       opened: () => {
         // A distant node's challenge takes up to four round trips, and a ping restarts the client's `connectMs`.
-        if (level >= Since.loginPing && node.rttMs >= DISTANT_RTT_MS)
+        if (knowsProxies && node.rttMs >= DISTANT_RTT_MS)
           this.#client.send(frameOf(StreamFrame.ping));
       },
       ended: (error) => this.ended(error),
     });
     this.#excluded.add(node);
-    this.#first = { node, peer, hello, logsInAgain, identity };
+    this.#first = { node, peer, hello, logsInAgain: knowsProxies, identity };
   }
 
   #onNodeMessage(message: Uint8Array, peer: Peer): void {

@@ -16,8 +16,6 @@ import { PULL_WAIT_MS, type Route, syncUrl } from './endpoint.ts';
 export type LinkQuality = 'good' | 'slow' | 'lossy' | 'offline';
 
 const TIMEOUT_MS = 8000;
-/** The share of pulls that meet a member which knows only format 1. */
-const OLD_MEMBERS = 0.03;
 
 export class VirtualSyncLink implements SyncLink {
   readonly subject: string;
@@ -35,10 +33,7 @@ export class VirtualSyncLink implements SyncLink {
   }
 
   pull(request: Uint8Array, waits: boolean, done: Callback<Uint8Array>): () => void {
-    // To a member, an unknown format looks as the current one does to a member of release 0.6.
-    const isRefused = request[0] !== 1 && this.#random.chance(OLD_MEMBERS);
-    const body = isRefused ? Uint8Array.of(0) : request;
-    return this.#send('pull', body, TIMEOUT_MS + (waits ? PULL_WAIT_MS : 0), (error, part) => {
+    return this.#send('pull', request, TIMEOUT_MS + (waits ? PULL_WAIT_MS : 0), (error, part) => {
       if (part) this.#countKinds(part);
       done(error, part);
     });
@@ -46,13 +41,12 @@ export class VirtualSyncLink implements SyncLink {
 
   #countKinds(part: Uint8Array): void {
     const input = new ByteReader(part);
-    const { format } = readPartHead(input);
+    readPartHead(input);
     input.blob();
     if (input.remaining === 1) return;
     const { missing, replaced, stale, update } = readJsonText<PullSummary>(input);
-    if (format === 1) this.#context.count('pulls in format 1');
     if (missing) this.#context.count('missing sections');
-    if (replaced?.length) this.#context.count('replaced sections');
+    if (replaced.length > 0) this.#context.count('replaced sections');
     if (stale) this.#context.count('stale buckets');
     if (update) this.#context.count('updated rules');
   }

@@ -107,7 +107,6 @@ test.each(seeds(2))('seed %i', (seed) => {
     for (let writes = dice.below(5); writes > 0; writes--) cluster.attempt(randomWrite(dice));
     cluster.converge();
     const device = dice.pick(devices);
-    device.format = dice.percent(25) ? 1 : 2;
     device.listedBytes = dice.pick([0, 0, undefined]);
     const digests = device.schema && dice.percent(10) ? device.digests() : [];
     const { runs, faults } = device.sync({ digests }, 1 + dice.below(3));

@@ -1,5 +1,5 @@
 /**
- * Fuzz targets for the peer protocol: frames and their parts, the handshake, Raft messages,
+ * Fuzz targets for the peer protocol: frames, the handshake, Raft messages,
  * forwarded writes and snapshots.
  */
 import assert from 'node:assert/strict';
@@ -9,7 +9,6 @@ import type { Random } from '../../../../src/tools/simulator/virtual/random.ts';
 import {
   FrameKind,
   frameDefect,
-  framePayload,
   frameTemplate,
   joinFrame,
 } from '../../../../src/transport/frames.ts';
@@ -19,12 +18,11 @@ import {
   incompatibility,
 } from '../../../../src/transport/handshake.ts';
 import { decodeHello, encodeHello } from '../../../../src/transport/hello.ts';
-import { cutFrame, PartCollector } from '../../../../src/transport/parts.ts';
 import { decodeRefusal, encodeRefusal } from '../../../../src/transport/refusal.ts';
 import { ByteReader } from '../../../../src/wire/bytes.ts';
 import { readMessage, writeMessage } from '../../../../src/wire/message-encoding.ts';
 import * as any from '../../../support/generated-values.ts';
-import { concat, inPlace, mutateBytes } from '../harness/mutate.ts';
+import { concat, mutateBytes } from '../harness/mutate.ts';
 import { agreed, roundTrip, written } from '../harness/oracles.ts';
 import { REFUSED, type Target } from '../harness/target.ts';
 
@@ -44,27 +42,6 @@ const frame: Target = {
       bytes.subarray(0, valid.length - rest.length),
       valid.subarray(0, -rest.length),
     );
-  },
-};
-
-const parts: Target = {
-  name: 'peers/parts',
-  trials: 200,
-  refusals: ['BAD_REQUEST'],
-  open: () => (trial) => {
-    const body = new Uint8Array(trial.random.between(70_000, 150_000)).fill(7);
-    const payloads = cutFrame(TEMPLATE, FrameKind.bulk, [body], 0, true).map((part) =>
-      framePayload(part.make()),
-    );
-    const at = trial.random.below(payloads.length);
-    payloads[at] = trial.input(
-      payloads[at]!,
-      inPlace((random) => random.below(12)),
-    );
-    const collector = new PartCollector(1024 * 1024);
-    const whole = payloads.map((payload) => collector.add(payload)).at(-1);
-    if (!whole) return REFUSED;
-    return trial.isIntact && assert.deepEqual(framePayload(whole), body);
   },
 };
 
@@ -154,4 +131,4 @@ const nodeFrame: Target = {
   },
 };
 
-export const PEERS: readonly Target[] = [frame, parts, hello, refusal, message, nodeFrame];
+export const PEERS: readonly Target[] = [frame, hello, refusal, message, nodeFrame];

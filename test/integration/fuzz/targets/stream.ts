@@ -167,6 +167,8 @@ const BODIES: readonly Target[] = [
       maxRequests: 9,
       maxMessageBytes: any.count(random),
       sessionWindow: 64,
+      traces: random.chance(0.5),
+      level: 8,
     }),
     writeWelcome,
     readWelcome,

@@ -65,11 +65,4 @@ export const PULLS: readonly Mutant[] = [
     put: 'hashJson(tables.map(({ name }) => name))',
     runs: DEVICES,
   },
-  {
-    name: 'digests in format 1 always match',
-    file: 'src/features/devices/sharing/node/comparison.ts',
-    find: 'if (digest) yield [[one], [digest - 1]];',
-    put: "if (digest) one.send = 'keys';",
-    runs: DEVICES,
-  },
 ];

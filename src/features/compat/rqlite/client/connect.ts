@@ -7,7 +7,7 @@ import { checkOptions } from '../../../../client/call-options.ts';
 import type { Client } from '../../../../client/contract.ts';
 import type { Driver, DriverQuery } from '../../../../client/driver.ts';
 import { lazyShare } from '../../../../client/lazy-features.ts';
-import { remoteClient } from '../../../../client/remote/remote-client.ts';
+import { checkTarget, clientOnDriver } from '../../../../client/remote/remote-client.ts';
 import { requireApis } from '../../../../client/web-apis.ts';
 import { asQuorliteError, QuorliteError } from '../../../../util/error.ts';
 import { ByteWriter } from '../../../../wire/bytes.ts';
@@ -36,10 +36,8 @@ export function connectRqlite(
   checkOptions('an rqlite client', options, [...OPTIONS, 'fetch']);
   const { fetch: _, ...shared } = options;
   const address = parseAddress([urls].flat());
-  const http = (): Driver => driverOf(address, options);
-  return sqlOnly(
-    remoteClient(address.urls, { ...shared, webSocket: false, http }, lazyShare, refuse),
-  );
+  const checked = checkTarget(address.urls, shared).options;
+  return sqlOnly(clientOnDriver(driverOf(address, options), checked, lazyShare));
 }
 
 function sqlOnly(client: Client): Client {

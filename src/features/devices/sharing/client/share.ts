@@ -148,7 +148,7 @@ async function requireSupport(
 ): Promise<void> {
   const { features, engines } = await driver.status(limits);
   const hasReads = Object.values(definition.actions).some(({ reads }) => reads !== undefined);
-  if (hasReads && features!.level < Since.fencedReads) {
+  if (hasReads && features.level < Since.fencedReads) {
     throw new QuorliteError('NOT_SUPPORTED', `reads needs feature level ${Since.fencedReads}`, {
       hint: `nothing was stored; upgrade all nodes to ${releaseOf(Since.fencedReads)}, and until then name those tables in unfenced`,
     });

@@ -11,7 +11,6 @@ import type {
   DeviceTable,
   DigestSpan,
   PullCursor,
-  PullFormat,
   StaleBuckets,
   StatementRun,
 } from '../wire/pull.ts';
@@ -24,11 +23,7 @@ export interface ComparedRows extends Pick<PullCursor, 'scopes'> {
   scan(table: DeviceTable, scope: Scope): RowScan;
 }
 
-export function* deviceDigests(
-  rows: ComparedRows,
-  wanted: Comparison,
-  format: PullFormat,
-): Work<DigestSpan[]> {
+export function* deviceDigests(rows: ComparedRows, wanted: Comparison): Work<DigestSpan[]> {
   const held = heldInOrder(rows);
   const scopes = new Set(wanted.scopes ?? held);
   const spans: DigestSpan[] = [];
@@ -38,11 +33,7 @@ export function* deviceDigests(
       (position) => scopes.has(held[position]!) && isInScope(table, held[position]!),
     );
     const scan = (position: number): RowScan => rows.scan(table, held[position]!);
-    const pieces =
-      format === 1
-        ? positions.map((first) => ({ first, count: 1, buckets: 1 }))
-        : yield* piecesOf(positions, scan);
-    for (const { first, count, buckets } of pieces) {
+    for (const { first, count, buckets } of yield* piecesOf(positions, scan)) {
       const digests = yield* scan(first).digests(buckets, () => true);
       for (let next = first + 1; next < first + count; next++) {
         const [digest] = yield* scan(next).digests(1, () => true);

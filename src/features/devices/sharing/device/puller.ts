@@ -12,8 +12,6 @@ import type { Work } from '../node/snapshot.ts';
 import {
   type Comparison,
   NO_CURSOR,
-  PULL_FORMAT,
-  type PullFormat,
   type PullRequest,
   type PullResponse,
   type PullSummary,
@@ -64,8 +62,6 @@ export class Puller {
   #dueAt: number | null = 0;
   #wanted = { index: 0, attempts: 0 };
   #failedRounds = 0;
-  /** 1 from a member's refusal until the end of a round with a member that knows more. */
-  #format: PullFormat = PULL_FORMAT;
   #list: SectionChoice | undefined;
   #hasCommitted = false;
   #isStopped = false;
@@ -101,7 +97,6 @@ export class Puller {
       this.error = null;
       this.roundBytes = 0;
       this.#hasCommitted = true;
-      if (summary.format !== undefined) this.#format = PULL_FORMAT;
       commit(summary);
       const wanted = this.#wanted;
       if (rows.committed.index >= wanted.index || ++wanted.attempts > LAG.attempts) continue;
@@ -133,9 +128,7 @@ export class Puller {
       rows.staged = { ...rows.staged, comparedAt: this.#wallMs, comparisonFailed: false };
     }
     for (let isFirst = true; ; isFirst = false) {
-      const digests = compare
-        ? yield* this.#work(deviceDigests(rows.compared, compare, this.#format))
-        : [];
+      const digests = compare ? yield* this.#work(deviceDigests(rows.compared, compare)) : [];
       const asked = new Set(epochs());
       const { schema } = rows.staged;
       const waits = isFirst && !compare && this.isOnline && this.#dueAt === null;
@@ -148,7 +141,6 @@ export class Puller {
         })),
         digests,
         waits,
-        format: this.#format,
         tablesHash: schema ? tablesHashOf(schema) : '',
         list: this.#list,
       });
@@ -175,7 +167,7 @@ export class Puller {
     }
   }
 
-  /** Retries until the response is complete. Returns null if a waiting pull fails or is interrupted, or if the format changes. */
+  /** Retries until the response is complete. Returns null if a waiting pull fails or is interrupted. */
   *#exchange(request: PullRequest): Sliced<PullResponse | null> {
     const exchange = new PullExchange(request, this.#options.listedBytes);
     let { waits } = request;
@@ -194,10 +186,6 @@ export class Puller {
         if (response !== null) return response;
       } catch (thrown) {
         const error = asQuorliteError(thrown);
-        if (error.code === 'NOT_SUPPORTED' && this.#format > 1) {
-          this.#format = 1;
-          return null;
-        }
         // A waiting pull also fails when its token expires or its member stops. The next one shows whether that matters.
         if (!waits) this.#report(error);
         yield* this.#pause(RETRY_MS, ++failures);

@@ -41,7 +41,7 @@ export function comparisonOf(
   if (unknown.length === 0) return null;
   const scopes = [...new Set(unknown.map(({ scope }) => scope))];
   const tables = [...new Set(unknown.map(({ at }) => at))];
-  return request.extension && scopes.length > MAX_NAMED_SCOPES ? { tables } : { scopes, tables };
+  return scopes.length > MAX_NAMED_SCOPES ? { tables } : { scopes, tables };
 }
 
 /** `differences` has the scopes that the device keeps. Returns the number of differences that the feed does not explain. */
@@ -77,19 +77,11 @@ export function* compareDigests(
 
 function* spansOf(
   { feed }: UserView,
-  { digests, extension, hasDigests }: ReceivedPull,
+  { extension, hasDigests }: ReceivedPull,
   cursor: PullCursor,
   differences: readonly Difference[],
 ): Generator<Compared> {
   if (!hasDigests) return;
-  if (extension === null) {
-    const given = new Map(digests.map(({ scope, tables }) => [scope, tables]));
-    for (const one of differences) {
-      const digest = given.get(one.scope)?.[one.at];
-      if (digest) yield [[one], [digest - 1]];
-    }
-    return;
-  }
   const held = heldInOrder(cursor);
   const byName = new Map(differences.map((one) => [`${one.at} ${one.scope}`, one]));
   for (const span of extension.spans) {

@@ -1,4 +1,4 @@
-/** Decodes a pull of either format, and finds out which scopes its device has. */
+/** Decodes a pull, and finds out which scopes its device has. */
 
 import { ByteReader, malformed } from '../../../../wire/bytes.ts';
 import {
@@ -20,8 +20,7 @@ export interface ReceivedPull extends PullBase {
   readonly head: PartHead;
   /** The same for all parts of a response. */
   readonly hash: number;
-  /** Null in format 1. */
-  readonly extension: PullExtension | null;
+  readonly extension: PullExtension;
   readonly hasDigests: boolean;
 }
 
@@ -32,10 +31,10 @@ export function decodePull(body: Uint8Array): ReceivedPull {
   const head = readPartHead(input);
   const hash = hashBytes(body.subarray(input.at));
   const base = PULL_BASE.read(input);
-  const extension = head.format === 1 ? null : PULL_EXTENSION.read(input);
+  const extension = PULL_EXTENSION.read(input);
   input.finish();
-  if (extension) checkExtension(extension);
-  const hasDigests = (extension?.spans ?? base.digests).length > 0;
+  checkExtension(extension);
+  const hasDigests = extension.spans.length > 0;
   return { ...base, head, hash, extension, hasDigests };
 }
 
@@ -61,7 +60,6 @@ export function completeCursor(
   roles: ReadonlyMap<Scope, readonly string[]>,
 ): { cursor: PullCursor; missing: number[] } {
   const missing: number[] = [];
-  if (extension === null) return { cursor, missing };
   const scopes = Array.from(roles, ([scope, roles]) => ({ scope, roles }));
   const current = sectionsOf({ scopes, omitted: [] }, extension.sections.length);
   const known = extension.sections.map(({ digest, isListed, omitted }, at) => {
@@ -80,7 +78,6 @@ export function changesOfCursor(
   { extension }: ReceivedPull,
   cursor: PullCursor,
 ): Pick<PullSummary, 'cursor' | 'replaced'> {
-  if (extension === null) return { cursor };
   const sections = sectionsOf(cursor, extension.sections.length);
   const replaced = [...sections.keys()].filter(
     (at) => hashJson(sections[at]) !== extension.sections[at]!.digest,

@@ -10,7 +10,7 @@ import { quotedName } from '../../../../sql/names.ts';
 import { arrival, arrivalIn } from '../../../../state-machine/history/arrival.ts';
 import { DEFAULT_SETTINGS } from '../../../../state-machine/settings/settings.ts';
 import type { Term } from '../../../../wire/entry.ts';
-import { NO_CURSOR, PULL_FORMAT, type PullSummary } from '../wire/pull.ts';
+import { NO_CURSOR, type PullSummary } from '../wire/pull.ts';
 import { tablesHashOf } from '../wire/pull-hashes.ts';
 import { isInScope, type Scope, scopeOf } from '../wire/pull-scopes.ts';
 import { compareDigests, comparisonOf, type Difference } from './comparison.ts';
@@ -60,7 +60,6 @@ export function* respond(view: PullView, request: ReceivedPull, out: RunWriter):
   const settings = Object.fromEntries(changed.map((name) => [name, current[name]!]));
   const { origins } = arrivalIn(machine.modules?.recordsIfAny(arrival));
   const head = {
-    format: PULL_FORMAT,
     user,
     level,
     wall,
@@ -97,7 +96,7 @@ export function* respond(view: PullView, request: ReceivedPull, out: RunWriter):
   const isCounted =
     hasSameScopes && !hasDigests && differences.every(({ send }) => send === 'keys');
   const limits = `${view.limits.rows} ${view.limits.bytes}`;
-  const hasNewLimits = extension !== null && extension.limits !== limits;
+  const hasNewLimits = extension.limits !== limits;
   const mayFitNow = omitted.some(
     (scope) =>
       !hasFeed || hasNewLimits || size.rows < cursor.rows || hasShrunk(view, scope, cursor.index),
@@ -155,7 +154,7 @@ function historyOf(
   { cursor, extension }: ReceivedPull,
 ): 'same' | 'other' | 'unknown' {
   const { hash, schema } = feed.rules;
-  const hasTables = cursor.hash === hash || extension?.tablesHash === tablesHashOf(schema);
+  const hasTables = cursor.hash === hash || extension.tablesHash === tablesHashOf(schema);
   const isOwn = cursor.subject === subject && cursor.origin === origin && hasTables;
   if (!isOwn || cursor.index > snapshot.index) return 'other';
   if (termAtCursor !== null) return termAtCursor === cursor.term ? 'same' : 'other';

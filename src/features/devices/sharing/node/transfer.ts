@@ -1,13 +1,7 @@
 /** A response that is being sent. It computes one part at a time, and holds its snapshot until the last. */
 
 import { ByteWriter } from '../../../../wire/bytes.ts';
-import {
-  type PartHead,
-  type PullCursor,
-  type PullFormat,
-  type PullSummary,
-  writePartHead,
-} from '../wire/pull.ts';
+import { type PartHead, type PullCursor, type PullSummary, writePartHead } from '../wire/pull.ts';
 import { hashBytes } from '../wire/pull-hashes.ts';
 import type { ReceivedPull } from './request.ts';
 import { type PullView, respond } from './response.ts';
@@ -30,7 +24,6 @@ export class Transfer {
   #before = 0;
   #after = 0;
   #bytes: Uint8Array | null = null;
-  readonly #format: PullFormat;
   readonly #cursor: PullCursor;
   readonly #out = new RunWriter();
   readonly #work: Work<PullSummary>;
@@ -38,7 +31,6 @@ export class Transfer {
 
   constructor(view: PullView, request: ReceivedPull) {
     this.view = view;
-    this.#format = request.head.format;
     this.#cursor = request.cursor;
     this.#work = respond(view, request, this.#out);
   }
@@ -68,7 +60,7 @@ export class Transfer {
     this.#after = hashBytes(body, this.#before);
     this.isEmpty = body.length === 0 && !hasNews(this.#result!, this.#cursor);
     const out = new ByteWriter(body.length + 1024);
-    writePartHead(out, { format: this.#format, part: this.part, checksum: this.#after });
+    writePartHead(out, { part: this.part, checksum: this.#after });
     out.blob(body);
     out.text(JSON.stringify(this.summary) ?? '');
     this.#bytes = out.view();
@@ -86,9 +78,5 @@ export class Transfer {
 function hasNews(summary: PullSummary, old: PullCursor): boolean {
   const { compare, missing, update, replaced, cursor } = summary;
   if (compare || missing || update || cursor.unlisted !== old.unlisted) return true;
-  return replaced ? replaced.length > 0 : coverOf(cursor) !== coverOf(old);
-}
-
-function coverOf({ scopes, omitted }: PullCursor): string {
-  return JSON.stringify([scopes.map(({ scope }) => scope).sort(), [...omitted].sort()]);
+  return replaced.length > 0;
 }

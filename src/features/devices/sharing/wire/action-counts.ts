@@ -1,5 +1,5 @@
 /**
- * The row counts of an uploaded action (feature level 7). They follow its encoded outcome, where earlier releases ignore them:
+ * The row counts of an uploaded action. They follow its encoded outcome:
  *
  *     u32 checksum of the action's SQL, then for each statement: uint count + 1, or 0 if it is not comparable
  */

@@ -5,33 +5,23 @@ import { readJsonText } from '../../../../wire/json-text.ts';
 import {
   PULL_BASE,
   PULL_EXTENSION,
-  PULL_FORMAT,
-  type PullFormat,
   type PullRequest,
   type PullResponse,
   type PullSummary,
   readPartHead,
-  type ScopeDigests,
   type SectionChoice,
   STATEMENT_RUN,
   type StatementRun,
   writePartHead,
 } from './pull.ts';
 import { hashJson } from './pull-hashes.ts';
-import {
-  heldInOrder,
-  listsOf,
-  type ScopeLists,
-  type SectionEntry,
-  sectionsOf,
-} from './pull-sections.ts';
+import { listsOf, type ScopeLists, type SectionEntry, sectionsOf } from './pull-sections.ts';
 
 /** Keys up to this size are always listed, so that a new membership costs no second round trip. */
 const LISTED_BYTES = 1024;
 
 export class PullExchange {
   readonly request: PullRequest;
-  readonly #format: PullFormat;
   readonly #sections: readonly SectionEntry[][];
   #listed: SectionChoice;
   #wasAsked = false;
@@ -40,11 +30,10 @@ export class PullExchange {
   #checksum = 0;
 
   constructor(request: PullRequest, listedBytes: number = LISTED_BYTES) {
-    const { cursor, format = PULL_FORMAT, list = [] } = request;
+    const { cursor, list = [] } = request;
     const scopes = [...cursor.scopes.map(({ scope }) => scope), ...cursor.omitted];
     const keyBytes = scopes.reduce((sum, { length }) => sum + length, 0);
     this.request = request;
-    this.#format = format;
     // This balances the digests in every request against the keys of a changed section.
     this.#sections = sectionsOf(cursor, 1 + Math.floor(2 * Math.sqrt(scopes.length)));
     this.#listed = keyBytes <= listedBytes ? 'all' : list;
@@ -58,7 +47,6 @@ export class PullExchange {
   next(): Uint8Array {
     const out = new ByteWriter();
     writePartHead(out, {
-      format: this.#format,
       part: this.#parts.length,
       checksum: this.#checksum,
     });
@@ -71,10 +59,6 @@ export class PullExchange {
     const { cursor, epochs, digests, tablesHash = '' } = this.request;
     const waits = this.request.waits && !this.#wasAsked;
     const out = new ByteWriter();
-    if (this.#format === 1) {
-      PULL_BASE.write(out, { cursor, epochs, digests: digestsByScope(this.request), waits });
-      return out.take();
-    }
     const isListed = (at: number): boolean => this.#listed === 'all' || this.#listed.includes(at);
     const listed = listsOf(this.#sections.filter((_, at) => isListed(at)));
     const sections = this.#sections.map((entries, at) => ({
@@ -85,7 +69,7 @@ export class PullExchange {
         .join('')
         .replace(/0+$/, ''),
     }));
-    PULL_BASE.write(out, { cursor: { ...cursor, ...listed }, epochs, digests: [], waits });
+    PULL_BASE.write(out, { cursor: { ...cursor, ...listed }, epochs, reserved: 0, waits });
     PULL_EXTENSION.write(out, {
       tablesHash,
       limits: cursor.limits ?? '',
@@ -130,8 +114,8 @@ export class PullExchange {
   }
 
   #listsAfter({ cursor, replaced }: PullSummary): ScopeLists {
-    const { scopes, omitted } = replaced ? this.request.cursor : cursor;
-    if (!replaced?.length) return { scopes, omitted };
+    const { scopes, omitted } = this.request.cursor;
+    if (replaced.length === 0) return { scopes, omitted };
     const kept = this.#sections.filter((_, at) => !replaced.includes(at));
     return listsOf([...kept, ...sectionsOf(cursor, 1)]);
   }
@@ -147,21 +131,9 @@ export class PullExchange {
 }
 
 function isSummary(summary: PullSummary | null): boolean {
-  const { cursor, replaced = [], missing = [] } = summary ?? {};
+  const { cursor, replaced, missing = [] } = summary ?? {};
   return (
     [cursor?.scopes, cursor?.omitted, replaced, missing].every(Array.isArray) &&
     cursor!.scopes.every((held) => typeof held?.scope === 'string' && Array.isArray(held.roles))
   );
-}
-
-function digestsByScope({ cursor, digests }: PullRequest): ScopeDigests[] {
-  const held = heldInOrder(cursor);
-  const byPosition = new Map<number, number[]>();
-  for (const span of digests) {
-    const tables = byPosition.get(span.first) ?? [];
-    while (tables.length < span.table) tables.push(0);
-    tables.push(span.digests[0]! + 1);
-    byPosition.set(span.first, tables);
-  }
-  return Array.from(byPosition, ([at, tables]) => ({ scope: held[at]!, tables }));
 }

@@ -3,28 +3,25 @@
  *
  * A response is a series of `StatementRun`s and a `PullSummary`. It travels in parts, one per request.
  *
- *     request   u8 format, uint part, uint checksum, PULL_BASE, and in format 2 PULL_EXTENSION
+ *     request   u8 format, uint part, uint checksum, PULL_BASE, PULL_EXTENSION
  *     part      u8 format, uint part, uint checksum, blob of the runs' next bytes, text summary as JSON or ''
  *
  * `checksum` covers all bytes so far. Any member can therefore continue a response, if its own begins with the same bytes.
- *
- * Members and devices of release 0.6 know only format 1, which names all scopes, and replaces whole tables of a scope.
  */
 
 import { QuorliteError } from '../../../../util/error.ts';
 import { type ByteReader, type ByteWriter, malformed, repeated } from '../../../../wire/bytes.ts';
 import type { LogIndex, Term } from '../../../../wire/entry.ts';
 import { BLOB, type Layout, list, record, TEXT, UINT } from '../../../../wire/layout.ts';
+import { outdatedClient } from '../../../../wire/stream/outdated.ts';
 import { BOOLEAN, POSITION, type WritePosition } from '../../../../wire/upload.ts';
 import type { SharingDefinition } from './definition.ts';
 import type { Scope } from './pull-scopes.ts';
 
-export type PullFormat = 1 | 2;
-export const PULL_FORMAT: PullFormat = 2;
+const FORMAT = 2;
 export const MAX_PULL_REQUEST_BYTES: number = 4 * 1024 * 1024;
 export const MAX_PULL_EPOCHS = 4096;
 const MAX_SCOPES = 8192;
-const MAX_TABLES = 4096;
 const MAX_SECTIONS = 256;
 const MAX_DIGESTS = 131_072;
 
@@ -49,7 +46,7 @@ export interface PullCursor {
   readonly omitted: readonly Scope[];
   /** The number of further omitted memberships, which are too many to list. */
   readonly unlisted: number;
-  /** Identifies the limits that `omitted` follows. Members of release 0.6 do not set it. */
+  /** Identifies the limits that `omitted` follows. A cursor that release 0.6 has stored lacks it. */
   readonly limits?: string | undefined;
 }
 
@@ -83,8 +80,6 @@ export interface PullRequest {
   readonly digests: readonly DigestSpan[];
   /** Whether the server may hold the request until something changes. */
   readonly waits: boolean;
-  /** Default: `PULL_FORMAT`. */
-  readonly format?: PullFormat | undefined;
   /** `tablesHashOf` the device's schema. */
   readonly tablesHash?: string | undefined;
   /** The `list` of the previous response, which saves a round trip. */
@@ -94,7 +89,7 @@ export interface PullRequest {
 /** Sections by position (see `pull-sections.ts`). */
 export type SectionChoice = readonly number[] | 'all';
 
-/** A table's rows in consecutive scopes. In format 1, it has one scope and one digest. */
+/** A table's rows in consecutive scopes. */
 export interface DigestSpan {
   /** A position in `DeviceSchema.tables`. */
   readonly table: number;
@@ -119,15 +114,10 @@ export interface StaleBuckets {
   readonly buckets: readonly number[];
 }
 
-/** In format 2, `digests` is empty, and `cursor` has only the scopes of the listed sections. */
+/** `cursor` has only the scopes of the listed sections. */
 export interface PullBase extends Pick<PullRequest, 'cursor' | 'epochs' | 'waits'> {
-  readonly digests: readonly ScopeDigests[];
-}
-
-export interface ScopeDigests {
-  readonly scope: Scope;
-  /** By position in `DeviceSchema.tables`: the digest plus 1, or 0 if it was not computed. */
-  readonly tables: readonly number[];
+  /** Always 0. */
+  readonly reserved: number;
 }
 
 export interface PullExtension {
@@ -178,10 +168,8 @@ export interface DeviceSchema {
 export interface PullSummary {
   /** The state after the runs. */
   readonly cursor: PullCursor;
-  /** The newest format that the member knows; absent for 1. */
-  readonly format?: number | undefined;
-  /** In format 2, `cursor` travels with the scopes of only these sections. The others are unchanged. */
-  readonly replaced?: readonly number[] | undefined;
+  /** `cursor` travels with the scopes of only these sections. The others are unchanged. */
+  readonly replaced: readonly number[];
   /** There is nothing to apply. The device repeats the request with these sections listed. */
   readonly missing?: readonly number[] | undefined;
   /** The sections that the next request should list. */
@@ -223,20 +211,20 @@ export interface PullResponse extends PullSummary {
 
 /** In a request, the part to send and the checksum of those before it. In a response, `checksum` includes the part. */
 export interface PartHead {
-  readonly format: PullFormat;
   readonly part: number;
   readonly checksum: number;
 }
 
-export function writePartHead(out: ByteWriter, { format, part, checksum }: PartHead): void {
-  out.u8(format);
+export function writePartHead(out: ByteWriter, { part, checksum }: PartHead): void {
+  out.u8(FORMAT);
   out.uint(part);
   out.uint(checksum);
 }
 
 export function readPartHead(input: ByteReader): PartHead {
   const format = input.u8();
-  if (format === 1 || format === 2) return { format, part: input.uint(), checksum: input.uint() };
+  if (format === FORMAT) return { part: input.uint(), checksum: input.uint() };
+  if (format < FORMAT) throw outdatedClient();
   throw new QuorliteError('NOT_SUPPORTED', 'the pull has an unknown format', {
     hint: 'upgrade the servers before the devices',
   });
@@ -278,10 +266,7 @@ export const PULL_BASE: Layout<PullBase> = record<PullBase>({
     unlisted: UINT,
   }),
   epochs: listUpTo(MAX_PULL_EPOCHS, POSITION),
-  digests: listUpTo(
-    MAX_SCOPES,
-    record<ScopeDigests>({ scope: TEXT, tables: listUpTo(MAX_TABLES, UINT) }),
-  ),
+  reserved: UINT,
   waits: BOOLEAN,
 });
 
