@@ -14,7 +14,7 @@ import {
   useOf,
   type WrongIndex,
   wrongIndexReason,
-} from '../../sql/wrong-indexes.ts';
+} from '../../state-machine/database/index-use.ts';
 import { LIKE_SKIPS_BLOBS, MARKS_TABLE, WRONG_ENTRIES } from '../../wire/index-marks.ts';
 import type { Compiled } from './compiler.ts';
 import type { ConnectedFile } from './connected-file.ts';

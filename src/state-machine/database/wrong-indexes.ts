@@ -1,14 +1,14 @@
 /** Refuses the reads and writes that would use an index which is marked as wrong (`wire/index-marks.ts`). */
 import { type Connection, SqlError, type Statement } from '../../../wasm/engine.ts';
 import { Inspector } from '../../../wasm/sqlite/inspector.ts';
+import { QuorliteError } from '../../util/error.ts';
 import {
   readWrongIndexes,
   useOf,
   type WrongIndex,
   type WrongIndexUse,
   wrongIndexReason,
-} from '../../sql/wrong-indexes.ts';
-import { QuorliteError } from '../../util/error.ts';
+} from './index-use.ts';
 
 /** Valid until the schema changes. It uses no fuel, so its cache cannot affect a result. */
 export class WrongIndexes {

@@ -1,8 +1,9 @@
 /** Finds out from a statement's bytecode what it does with the indexes that are marked as wrong (`wire/index-marks.ts`). */
-import { MARKS_TABLE, WRONG_ENTRIES } from '../wire/index-marks.ts';
-import type { SqlValue } from '../wire/value.ts';
-import { quotedName } from './names.ts';
-import { skipBlank, Tokens } from './tokenizer.ts';
+
+import { quotedName } from '../../sql/names.ts';
+import { skipBlank, Tokens } from '../../sql/tokenizer.ts';
+import { MARKS_TABLE, WRONG_ENTRIES } from '../../wire/index-marks.ts';
+import type { SqlValue } from '../../wire/value.ts';
 
 type Rows = readonly (readonly SqlValue[])[];
 
