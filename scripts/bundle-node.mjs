@@ -33,10 +33,12 @@ const DRIVER_THREAD = 'src/features/drop-in/thread/worker.ts';
  * requires the others at their first use.
  */
 const SCRIPT_PACKAGES = [
+  '@exodus/bytes',
   '@hono/node-server',
   '@noble/hashes',
   '@zip.js/zip.js',
   'hono',
+  'lossless-json',
   're2js',
   'smol-toml',
   'ws',

@@ -38,9 +38,13 @@ function external(id) {
   return { id, external: true, moduleSideEffects: false };
 }
 
+/** The text decoders of `@exodus/bytes` have large tables, and a client needs only its Base64. */
+const TEXT_DECODERS = /@exodus[\\/]bytes[\\/](fallback[\\/])?(encoding|\w+-byte|utf)/;
+
 /** A group for rolldown's `codeSplitting`, which gives each package its own file. */
 export const PACKAGE_CHUNKS = {
   name(path) {
+    if (TEXT_DECODERS.test(path)) return 'text-decoders';
     const directory = PACKAGE_DIRECTORY.exec(path)?.[0];
     return directory?.slice(directory.indexOf('node_modules')) ?? null;
   },
