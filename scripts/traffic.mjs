@@ -7,7 +7,6 @@
  *     --offline N  further loads in offline mode, which each start several SQLite instances (default: 3000)
  *     --nodes N    cluster size (default: 3)
  *     --seed N     default: 1
- *     --level N    the highest feature level of the nodes (default: this release's)
  */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
@@ -17,7 +16,7 @@ import { build } from 'esbuild';
 import { SOURCES } from './fuzz-supervisor.mjs';
 
 const ROOT = join(import.meta.dirname, '..');
-const MINIMUMS = { hours: 3, calls: 0, loads: 0, offline: 0, nodes: 1, seed: 0, level: 5 };
+const MINIMUMS = { hours: 3, calls: 0, loads: 0, offline: 0, nodes: 1, seed: 0 };
 
 const plan = { hours: 48, calls: 1_000_000, loads: 100_000, offline: 3000, nodes: 3, seed: 1 };
 const options = Object.fromEntries(Object.keys(MINIMUMS).map((name) => [name, { type: 'string' }]));

@@ -53,7 +53,7 @@ export const MAINTENANCE_STEPS: number = Number.MAX_SAFE_INTEGER;
 export interface IdempotencyKey {
   /** The name of the owning token. Each token has its own key space. */
   readonly scope: string;
-  /** Equal for all JWTs of one user. Requires `Since.subjectKeys`. It is encoded after a line feed in the scope. */
+  /** Equal for all JWTs of one user. It is encoded after a line feed in the scope. */
   readonly subject?: string | undefined;
   readonly key: string;
   /** First 16 bytes of SHA-256 over the operation. */

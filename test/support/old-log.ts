@@ -49,9 +49,9 @@ export function storeOldLog(
 }
 
 /** Creates the data directory of a single node. */
-export async function writeOldDirectory(dataDir: string, old: OldLog): Promise<void> {
+export async function writeOldDirectory(dataDir: string, old: OldLog, url = ''): Promise<void> {
   const storage = await openStorage(resolveNodeConfig({ dataDir }), createNodePlatform());
-  const members = [{ replica: 1, node: 1, url: '' }];
+  const members = [{ replica: 1, node: 1, url }];
   await settled((done) => storeOldLog(storage, 1, members, old, done));
   storage.close();
 }

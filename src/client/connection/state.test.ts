@@ -1,13 +1,13 @@
-/** Counters restored by `ConnectionState`, at each feature level. */
+/** Counters restored by `ConnectionState`. */
 import { expect, onTestFinished, test } from 'vitest';
 import { applyNext, openTestMachine, raiseLevel } from '../../../test/support/entries.ts';
 import type { StatementResult } from '../../wire/result.ts';
 import { ConnectionState, plain } from './state.ts';
 
-function connectionAt(level: number): (...texts: string[]) => Promise<StatementResult[]> {
+function connect(): (...texts: string[]) => Promise<StatementResult[]> {
   const machine = openTestMachine();
   onTestFinished(() => machine.close());
-  if (level > 1) raiseLevel(machine, level);
+  raiseLevel(machine);
   const state = new ConnectionState();
   return (...texts) =>
     state.run(texts.map(plain), async (statements) => {
@@ -17,18 +17,14 @@ function connectionAt(level: number): (...texts: string[]) => Promise<StatementR
     });
 }
 
-test.each([
-  [1, [0, 0]],
-  [2, [0, 0]],
-  [3, [41, 2]],
-])('at feature level %i the next command sees %j', async (level, row) => {
-  const run = connectionAt(level);
+test('the next command sees the counters', async () => {
+  const run = connect();
   await run('CREATE TABLE t (id INTEGER PRIMARY KEY)', 'INSERT INTO t VALUES (40), (41)');
-  expect(await run('SELECT last_insert_rowid(), changes()')).toMatchObject([{ rows: [row] }]);
+  expect(await run('SELECT last_insert_rowid(), changes()')).toMatchObject([{ rows: [[41, 2]] }]);
 });
 
 test('an error has the position of its statement, and a violation resets changes()', async () => {
-  const run = connectionAt(3);
+  const run = connect();
   await run('CREATE TABLE t (id INTEGER PRIMARY KEY)', 'INSERT INTO t VALUES (40)');
   await expect(run('SELECT 1', 'INSERT INTO t VALUES (last_insert_rowid())')).rejects.toMatchObject(
     {

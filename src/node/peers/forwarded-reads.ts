@@ -1,7 +1,7 @@
 /**
  * Runs a follower's reads on the leader while the follower applies a long entry. The leader adopted that entry from
  * its trial run, so it can serve them immediately. Responses travel as outcomes, which are encoded in slices and wait
- * for a full connection. Requires feature level 3. The writes of `leader-relay.ts` take the same route.
+ * for a full connection. The writes of `leader-relay.ts` take the same route.
  */
 import { tokens } from '../../state-machine/modules/tokens.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';

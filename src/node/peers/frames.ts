@@ -61,22 +61,19 @@ export type PeerRequest =
       /** The deadline on the receiver's clock, which is independent of transit time. */
       readonly until: number;
     }
-  /** Only for peers that support feature level 3. See `compactMember`. */
+  /** See `compactMember`. */
   | { readonly op: 'compact'; readonly index: LogIndex | null; readonly database: number }
   | { readonly op: 'backup'; readonly request: BackupRequest; readonly timeoutMs: number }
-  /** Sent only to peers that support feature level 6. */
   | { readonly op: 'spool'; readonly request: SpoolRequest }
-  /** Sent only to peers that support feature level 3. */
   | { readonly op: 'statements'; readonly cancel?: string | undefined }
   | { readonly op: 'status' };
 
 /** The fields of a relayed write that its command lacks. */
 type WriteLimits = Deadline & Pick<WriteRequest, 'isOfToken'>;
 
-/** A follower's call to its leader. `abandon` is in order with its forwarded writes. Requires feature level 3. */
+/** A follower's call to its leader. `abandon` is in order with its forwarded writes. */
 export type LeaderCall =
   | { readonly op: 'query' | 'stream'; readonly request: QueryRequest }
-  /** Sent only to a leader that supports feature level 7. */
   | { readonly op: 'write'; readonly limits: WriteLimits; readonly command: Uint8Array }
   /** `of` is the id of the call that started the read. */
   | { readonly op: 'next'; readonly of: number; readonly maxRows: number }

@@ -70,6 +70,12 @@ describe('SQL', () => {
     expect(rowsOf(machine, 'SELECT * FROM nn, child')).toEqual([[1, null, 1]]);
   });
 
+  test('at level 1, a baseline is a syntax error', () => {
+    const migrations = [{ id: 1, name: 'init', sql: 'BASELINE;DROP TABLE t' }];
+    const outcome = applyOne(machineAt(1, 'CREATE TABLE t (a)'), { op: 'migrate', migrations });
+    expect(outcome).toMatchObject({ error: { message: expect.stringContaining('syntax') } });
+  });
+
   test('the added functions appear with level 3', () => {
     const machine = machineAt(2, 'CREATE TABLE t (id DEFAULT (uuid7()))');
     const writes = [

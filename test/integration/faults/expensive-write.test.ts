@@ -1,9 +1,12 @@
 /** Statements with few steps and minutes of work, on real processes. */
+
 import { expect, onTestFinished, test } from 'vitest';
 import { hardStepLimit } from '../../../wasm/limits.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
 import { runHere } from '../../support/cli.ts';
+import { execute } from '../../support/entries.ts';
 import { EXPENSIVE } from '../../support/expensive-sql.ts';
+import { writeOldDirectory } from '../../support/old-log.ts';
 import { eventually, ProcessCluster, patientClient } from '../../support/process-cluster.ts';
 
 const QUERY = EXPENSIVE['one quadratic call'];
@@ -12,14 +15,10 @@ const REFUSED = { code: 'SQL_TIMEOUT', outcome: 'not-applied' };
 const SMALL_BUDGET = { softSteps: 100, hardSteps: hardStepLimit(100) };
 const SECRET = 'api-0123456789abcdef0123456789abcdef';
 
-async function started(
-  size: number,
-  args: string[],
-  first: string[] = [],
-): Promise<ProcessCluster> {
+async function started(size: number, args: string[]): Promise<ProcessCluster> {
   const cluster = await ProcessCluster.create(size, args);
   onTestFinished(() => cluster.dispose());
-  await cluster.start({ args: first });
+  await cluster.start();
   return cluster;
 }
 
@@ -53,15 +52,13 @@ test("a restricted token's statements time out, and the cluster restarts", async
 }, 240_000);
 
 test('an operator discards such a write from a log of feature level 3', async () => {
-  const cluster = await started(1, [], ['--feature-level', '3']);
+  const cluster = await ProcessCluster.create(1, []);
+  onTestFinished(() => cluster.dispose());
   const node = cluster.nodes[0]!;
-  const db = clientOf(cluster);
-  await db.execute('CREATE TABLE t (a)');
-  await db.execute('INSERT INTO t VALUES (1)');
-  const stuck = db.execute(INSERT).catch(() => {});
-  await eventually(async () => (await db.statements.list()).statements.length > 0);
-  await cluster.stop('SIGKILL');
-  await Promise.all([db.close(), stuck]);
+  const commands = ['CREATE TABLE t (a)', 'INSERT INTO t VALUES (1)', INSERT].map((sql) =>
+    execute(sql),
+  );
+  await writeOldDirectory(node.dataDir, { level: 3, commands }, node.url);
   node.launch();
   await eventually(async () =>
     /committed.*INSERT INTO t WITH/.test((await runHere(['statements', node.url])).stdout),

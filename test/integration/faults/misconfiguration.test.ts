@@ -2,10 +2,12 @@
  * Operator mistakes are rejected at startup or on connection, with a remedy, and without harm to
  * the other nodes.
  */
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { Hello } from '../../../src/transport/contract.ts';
+import { floorRefusal } from '../../../src/wire/feature-level.ts';
 import {
   eventually,
   type NodeProcess,
@@ -148,9 +150,9 @@ describe('the peer handshake', () => {
     expect(refused).toMatch(/protocol version mismatch: .*; upgrade the older one/);
   });
 
-  test("rejects a release that lacks the cluster's feature level", async () => {
+  test('rejects a release that lacks the lowest feature level at which nodes serve', async () => {
     const { refused } = await knock({ ...newcomer(14, engine), levels: undefined });
-    expect(refused).toMatch(/the cluster has feature level \d, but node 14 supports level 1: run/);
+    expect(refused).toMatch(floorRefusal(14, 1));
   });
 
   test('rejects the node id of a live replica', async () => {

@@ -6,8 +6,8 @@ import { run, runHere } from '../../support/cli.ts';
 import { openTestConnection } from '../../support/driver-files.ts';
 import { clientOf, clusterOf } from './kit.ts';
 
-async function project(args: readonly string[] = []) {
-  const cluster = await clusterOf(1, args);
+async function project() {
+  const cluster = await clusterOf(1);
   await cluster.start();
   const [dir, TMPDIR] = ['migrations', 'tmp'].map((name) => join(cluster.directory, name)) as [
     string,
@@ -74,16 +74,10 @@ test('migrate creates a file, dry-runs it on real rows, applies it and detects d
   expect((await migrate('status')).code).toBe(1);
 }, 90_000);
 
-test('a baseline runs no SQL, even on log replay, and needs feature level 2', async () => {
+test('a baseline runs no SQL, even on log replay', async () => {
   const { cluster, dir, db, migrate, write } = await project();
-  const old = await project(['--feature-level', '1']);
-  for (const one of [db, old.db]) await one.batch('CREATE TABLE t (a); INSERT INTO t VALUES (1)');
-  for (const one of [write, old.write]) one('1_init.sql', 'DROP TABLE t; CREATE TABLE t (a)');
-  expect((await old.migrate('baseline', '--to', '1')).stderr).toContain('needs feature level 2');
-  await expect(
-    old.db.migrate([{ id: 1, name: 'init', sql: 'BASELINE;DROP TABLE t' }]),
-  ).rejects.toThrow(/syntax/);
-
+  await db.batch('CREATE TABLE t (a); INSERT INTO t VALUES (1)');
+  write('1_init.sql', 'DROP TABLE t; CREATE TABLE t (a)');
   write('2_more.sql', 'INSERT INTO t VALUES (2)');
   expect((await migrate('baseline')).code).toBe(2);
   expect((await migrate('baseline', '--to', '1')).stdout).toContain('recorded 1 init');

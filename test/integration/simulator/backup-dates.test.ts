@@ -1,11 +1,13 @@
 /** Retention, schedules, restores and searches of a sole voter whose date jumps, in virtual time. */
-import { expect, test } from 'vitest';
+
+import { expect, test, vi } from 'vitest';
 import type { ResolvedBackup } from '../../../src/config/backup-config.ts';
 import type {
   BackupEntry,
   BackupLogMatches,
   BackupRequest,
 } from '../../../src/node/backup-contract.ts';
+import type { Node } from '../../../src/node/node.ts';
 import { Bucket } from '../../../src/tools/simulator/backups/bucket.ts';
 import { drive } from '../../support/virtual-clients.ts';
 import { VirtualCluster } from '../../support/virtual-cluster.ts';
@@ -16,11 +18,10 @@ const KEEP_MS = 100_000;
 class Site {
   readonly cluster: VirtualCluster;
 
-  constructor(config: Partial<ResolvedBackup> = {}, featureLevel?: number) {
+  constructor(config: Partial<ResolvedBackup> = {}) {
     this.cluster = new VirtualCluster(1, {
       size: 1,
       started: [],
-      featureLevel: featureLevel ? { 1: featureLevel } : {},
       openBackups: (node) => bucket.openBackups(node),
     });
     const bucket = new Bucket(this.cluster, config);
@@ -171,7 +172,9 @@ test('a time during which the machine was suspended is refused with the right in
 });
 
 test('a time is refused with the right index if the date stayed ahead, as at level 5', async () => {
-  const site = new Site({}, 5);
+  const site = new Site();
+  // The backups of that level have no corrections.
+  vi.spyOn((site.member.service.inside as Node).replica.dates, 'areBefore').mockReturnValue(false);
   await site.write();
   const { after } = await excursion(site);
   await expect(site.restore(after.time)).rejects.toMatchObject({

@@ -194,14 +194,4 @@ describe('a commit', () => {
     expect(values()).toEqual([200_000, 'waiting']);
     cluster.converge();
   });
-
-  it('asks to finish the upgrade below feature level 4', async () => {
-    const { cluster, follower, run } = setUp(1, { featureLevel: { 1: 3, 2: 3, 3: 3 } });
-    const client = cluster.embedded(follower);
-    const refusal = { code: 'NOT_SUPPORTED', hint: expect.stringContaining('finish the upgrade') };
-    await expect(run(lockAndInsert(client, 'early'))).rejects.toMatchObject(refusal);
-    const unlocked = commitConnection(client, connectionLog(1, []), null, WAIT);
-    await expect(run(unlocked)).rejects.toMatchObject(refusal);
-    await run(client.execute('INSERT INTO t VALUES (1)', [], { timeoutMs: 500 }));
-  });
 });

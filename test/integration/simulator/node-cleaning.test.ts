@@ -26,7 +26,6 @@ const BOX = Buffer.from('zqxboxqz').readBigInt64BE();
 const PEOPLE = `CREATE TABLE people (id INTEGER PRIMARY KEY, name TEXT); CREATE INDEX by_name ON people (name);
   INSERT INTO people SELECT value * 7919 % 3001, printf('%04d', value * 4271 % 3001) ||
     iif(value % 4, 'stays', 'zqxrowqz') || hex(zeroblob(value * 31 % 100)) FROM generate_series(1, 1000)`;
-const FEATURES = ['box', 'contentless', 'row', 'small', 'word'];
 
 /** The features whose marker is in any file. */
 function found(members: readonly { process: VirtualProcess }[]): string[] {
@@ -149,7 +148,6 @@ test('they also leave the pages of the previous SQLite', async () => {
   const engine = loadPreviousEngine();
   const { cluster, server, pass } = await withCluster({ limits: LIMITS, engine: () => engine });
   await fillAndDelete(server);
-  expect(found(cluster.members)).toEqual(FEATURES);
   await pass(BOUND_MS);
   expect(found(cluster.members)).toEqual([]);
 });

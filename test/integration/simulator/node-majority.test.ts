@@ -151,11 +151,10 @@ describe('a sole voter with a learner', () => {
 });
 
 describe('a dry run', () => {
-  test.each([3, 1])('changes nothing and invites no node (leader at feature level %d)', (level) => {
+  test('changes nothing and invites no node', () => {
     const { cluster, leader, live, down } = trio('dry', {
       configured: { 4: [4] },
       expectExisting: { 4: true },
-      featureLevel: { 1: level, 2: level, 3: level },
     });
     cluster.start(4);
     const before = { ...cluster.status(leader), last: lastIndex(cluster, leader) };
