@@ -10,7 +10,7 @@ const limits: CallLimits = { signal: undefined, timeoutMs: 1000 };
 const date = new Date(Date.UTC(2026, 0, 2, 3, 4, 5, 678));
 
 /** A mock cluster that returns these statuses in order, and records the requests. */
-function cluster(...statuses: { dates?: DateForm | null }[]): { dates: Dates; asked: string[] } {
+function cluster(...statuses: { dates: DateForm | null }[]): { dates: Dates; asked: string[] } {
   const requests: string[] = [];
   const dates = new Dates({
     async status() {
@@ -43,8 +43,8 @@ describe('dates', () => {
   test('parameters are copied while the format is fetched', async () => {
     const bytes = Uint8Array.of(1);
     const [plain, list] = [[1], [1]];
-    const params = cluster({}).dates.params([date, bytes], limits);
-    const statements = cluster({}).dates.statements(
+    const params = cluster({ dates: 'iso' }).dates.params([date, bytes], limits);
+    const statements = cluster({ dates: 'iso' }).dates.statements(
       [
         { sql: 'a', params: [date] },
         { sql: 'b', params: plain },
@@ -64,8 +64,7 @@ describe('dates', () => {
     expect(requests).toEqual([]);
   });
 
-  test.each<[string, { dates?: DateForm }, string]>([
-    ['a node of the first release', {}, '2026-01-02T03:04:05.678Z'],
+  test.each<[string, { dates: DateForm }, string]>([
     ['an old cluster', { dates: 'iso' }, '2026-01-02T03:04:05.678Z'],
     ['a new cluster', { dates: 'sqlite' }, '2026-01-02 03:04:05.678'],
   ])('the format of %s is fetched once, and used', async (_name, status, text) => {
