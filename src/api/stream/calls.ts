@@ -13,7 +13,7 @@ import { MAIN_ID } from '../../wire/databases.ts';
 import { isObject } from '../../wire/json/shape.ts';
 import { isMigrationRef } from '../../wire/required-migration.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
-import type { DecodedCall } from '../../wire/stream/requests-server.ts';
+import type { DecodedCall } from '../../wire/stream/requests.ts';
 import { whoAmI } from '../access/who-am-i.ts';
 import type { OpenRequests, RequestContext } from './contract.ts';
 import { migrationIndex } from './required-migration.ts';

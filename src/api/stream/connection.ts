@@ -21,8 +21,13 @@ import { MAIN } from '../../wire/databases.ts';
 import { FEATURE_LEVELS } from '../../wire/feature-level.ts';
 import { writeError } from '../../wire/result.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
-import type { LeaderHint, StreamWelcome } from '../../wire/stream/handshake.ts';
-import { readHello, writeLeader, writeWelcome } from '../../wire/stream/handshake-server.ts';
+import {
+  type LeaderHint,
+  readHello,
+  type StreamWelcome,
+  writeLeader,
+  writeWelcome,
+} from '../../wire/stream/handshake.ts';
 import {
   type FrameType,
   type FrameVisitor,

@@ -12,8 +12,12 @@ import { releaseOf } from '../../wire/feature-level.ts';
 import { gapOf } from '../../wire/observer-entry.ts';
 import { originOf, parseOrigin } from '../../wire/position.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
-import { FeedPart, type ObserveRequest } from '../../wire/stream/observe.ts';
-import { readObserve, writePosition } from '../../wire/stream/observe-server.ts';
+import {
+  FeedPart,
+  type ObserveRequest,
+  readObserve,
+  writePosition,
+} from '../../wire/stream/observe.ts';
 import type { ConnectedClient, OpenRequests, StartedRequest } from './contract.ts';
 import type { PinReader } from './pinned-snapshots.ts';
 import { SnapshotFeed } from './snapshot-feed.ts';

@@ -5,8 +5,12 @@ import { QuorliteError } from '../../util/error.ts';
 import { type ByteReader, malformed } from '../../wire/bytes.ts';
 import { FIRST_LEVELS } from '../../wire/feature-level.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
-import { NONCE_BYTES, type StreamHello } from '../../wire/stream/handshake.ts';
-import { readHello, writeChallenge } from '../../wire/stream/handshake-server.ts';
+import {
+  NONCE_BYTES,
+  readHello,
+  type StreamHello,
+  writeChallenge,
+} from '../../wire/stream/handshake.ts';
 import { isOutdatedClient, outdatedClient } from '../../wire/stream/outdated.ts';
 import { type FrameWriter, restOfFrame, STREAM_PROTOCOL } from '../../wire/stream/stream.ts';
 import type { Gate } from '../access/contract.ts';

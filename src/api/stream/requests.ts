@@ -24,8 +24,8 @@ import { FLAG_TRANSCRIPT, isStep, isUserWrite, Op } from '../../wire/operation.t
 import { type CommandOutcome, writeOutcome } from '../../wire/result.ts';
 import { writeConstraintTrailer } from '../../wire/stream/constraint-trailer.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
-import type { DatabaseRef } from '../../wire/stream/requests.ts';
 import {
+  type DatabaseRef,
   type DecodedCall,
   type DecodedQuery,
   decodeDeadline,
@@ -36,7 +36,7 @@ import {
   readTrace,
   writeResult,
   writeResultHead,
-} from '../../wire/stream/requests-server.ts';
+} from '../../wire/stream/requests.ts';
 import { isSingleWrite } from '../../wire/stream/single-call.ts';
 import {
   type FrameType,

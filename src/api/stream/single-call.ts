@@ -8,8 +8,7 @@ import { LEVEL_FLOOR } from '../../wire/feature-level.ts';
 import { dateOfShortKey } from '../../wire/short-key.ts';
 import { frameAt } from '../../wire/stream/frame-splitter.ts';
 import * as StreamFrame from '../../wire/stream/frames.ts';
-import { LEVELS } from '../../wire/stream/requests.ts';
-import { decodeDeadline } from '../../wire/stream/requests-server.ts';
+import { decodeDeadline, LEVELS } from '../../wire/stream/requests.ts';
 import {
   type Admission,
   type Formats,

@@ -11,8 +11,12 @@ import {
 } from '../../../wasm/page-store/hashes.ts';
 import type { FrozenState } from '../../state-machine/contract.ts';
 import type { ByteWriter } from '../../wire/bytes.ts';
-import { FeedPart, sectionBit } from '../../wire/stream/observe.ts';
-import { writeFeedPage, writeFeedSnapshot } from '../../wire/stream/observe-server.ts';
+import {
+  FeedPart,
+  sectionBit,
+  writeFeedPage,
+  writeFeedSnapshot,
+} from '../../wire/stream/observe.ts';
 import type { PinnedSnapshot } from './pinned-snapshots.ts';
 
 const PAGES_PER_TICK = 32_768;

@@ -7,16 +7,27 @@ import { checkTokenProof, createTokenVerifier, serverSignature } from '../access
 import { ByteReader, ByteWriter } from '../bytes.ts';
 import type { SqlValue } from '../value.ts';
 import * as StreamFrame from './frames.ts';
-import { NONCE_BYTES, readChallenge, readLeader, readWelcome, writeHello } from './handshake.ts';
-import { readHello, writeChallenge, writeLeader, writeWelcome } from './handshake-server.ts';
 import {
+  NONCE_BYTES,
+  readChallenge,
+  readHello,
+  readLeader,
+  readWelcome,
+  writeChallenge,
+  writeHello,
+  writeLeader,
+  writeWelcome,
+} from './handshake.ts';
+import {
+  readCall,
+  readQuery,
   readResult,
   type StreamConsistency,
   writeCall,
   writeQueryHeader,
   writeQueryStatement,
+  writeResult,
 } from './requests.ts';
-import { readCall, readQuery, writeResult } from './requests-server.ts';
 import { type FrameType, FrameWriter, finishFrame, readFrames, restOfFrame } from './stream.ts';
 
 const uint = fc.maxSafeNat();

@@ -4,7 +4,7 @@ import type { NodeConfig } from '../../../src/config/node-config.ts';
 import { startNode } from '../../../src/runtime/node/start-node.ts';
 import type { RunningNode } from '../../../src/runtime/servers/running-node.ts';
 import * as StreamFrame from '../../../src/wire/stream/frames.ts';
-import { readQuery } from '../../../src/wire/stream/requests-server.ts';
+import { readQuery } from '../../../src/wire/stream/requests.ts';
 import { readFrames } from '../../../src/wire/stream/stream.ts';
 import { SECRET } from '../../support/access.ts';
 import { MockBinding } from '../../support/mock-binding.ts';

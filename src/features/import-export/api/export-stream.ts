@@ -17,7 +17,7 @@ import { deadlineOf } from '../../../util/deadline.ts';
 import { asQuorliteError } from '../../../util/error.ts';
 import type { ExportForm } from '../../../wire/export-format.ts';
 import * as StreamFrame from '../../../wire/stream/frames.ts';
-import type { DecodedCall } from '../../../wire/stream/requests-server.ts';
+import type { DecodedCall } from '../../../wire/stream/requests.ts';
 import { type Export, openExport } from '../export/export.ts';
 import { readForm } from '../export/options.ts';
 

@@ -11,8 +11,8 @@ import {
   NONCE_BYTES,
   readChallenge,
   readLeader,
+  writeLeader,
 } from '../../../wire/stream/handshake.ts';
-import { writeLeader } from '../../../wire/stream/handshake-server.ts';
 import {
   FLAG_CALL,
   FLAG_DATABASE,

@@ -17,44 +17,38 @@ import * as StreamFrame from '../../../../src/wire/stream/frames.ts';
 import {
   type LeaderHint,
   readChallenge,
+  readHello,
   readLeader,
   readWelcome,
-  writeHello,
-} from '../../../../src/wire/stream/handshake.ts';
-import {
-  readHello,
   writeChallenge,
+  writeHello,
   writeLeader,
   writeWelcome,
-} from '../../../../src/wire/stream/handshake-server.ts';
+} from '../../../../src/wire/stream/handshake.ts';
 import {
   readEntries,
   readFeedPages,
   readFeedSection,
   readFeedSnapshot,
-  readPosition,
-  writeObserve,
-} from '../../../../src/wire/stream/observe.ts';
-import {
   readObserve,
+  readPosition,
   writeFeedPage,
   writeFeedSnapshot,
+  writeObserve,
   writePosition,
-} from '../../../../src/wire/stream/observe-server.ts';
+} from '../../../../src/wire/stream/observe.ts';
 import {
+  type DecodedQuery,
+  readCall,
+  readQuery,
   readResult,
   type StreamMethod,
   type StreamResult,
   writeCall,
   writeQueryHeader,
   writeQueryStatement,
-} from '../../../../src/wire/stream/requests.ts';
-import {
-  type DecodedQuery,
-  readCall,
-  readQuery,
   writeResult,
-} from '../../../../src/wire/stream/requests-server.ts';
+} from '../../../../src/wire/stream/requests.ts';
 import {
   readSingleCall,
   type SingleCall,
