@@ -73,8 +73,8 @@ export interface Hello {
   readonly messageBytes?: number | undefined;
   /** Free disk space beyond its limit `minFreeBytes`; negative if the disk is full. Absent: unknown. */
   readonly spareBytes?: number | undefined;
-  /** The range of supported feature levels. Absent: level 1. */
-  readonly levels?: LevelRange | undefined;
+  /** The range of supported feature levels. */
+  readonly levels: LevelRange;
   /** Its option `leaderPriority`. Absent: 0. */
   readonly leaderPriority?: number | undefined;
   /** The duration of its disk syncs; 0 if they are fast. */

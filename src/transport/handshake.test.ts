@@ -23,6 +23,7 @@ const HELLO: Hello = {
   sync: 'interval',
   index: 1_234_567,
   pristine: false,
+  levels: [1, 8],
   engine: 'sqlite/3.54.1/abc',
   protocol: [1, 4],
   nodes: [1, 2, 3],

@@ -3,7 +3,6 @@
 import { badRequest } from '../util/error.ts';
 import { ByteReader, ByteWriter } from '../wire/bytes.ts';
 import { FIRST_LEVELS, floorRefusal } from '../wire/feature-level.ts';
-import * as Since from '../wire/since.ts';
 import type { Hello } from './contract.ts';
 
 const FLAG_RECOVERING = 1;
@@ -46,7 +45,7 @@ export function encodeHello(hello: Hello): Uint8Array {
   const { lineage = [] } = hello;
   out.uint(lineage.length);
   for (const mark of lineage) out.uint(mark);
-  for (const level of hello.levels ?? FIRST_LEVELS) out.uint(level);
+  for (const level of hello.levels) out.uint(level);
   out.text(hello.note ?? '');
   out.uint(hello.messageBytes ?? 0);
   const { engines = [], leaderPriority = 0, diskMs } = hello;
@@ -110,7 +109,7 @@ export function decodeHello(bytes: Uint8Array): Hello {
     ...(engineBytes > 0 && { engineBytes }),
     ...(wakeMs > 0 && { wakeMs }),
     ...(lineage.length > 0 && { lineage }),
-    ...(levels[1] >= Since.featureLevels && { levels }),
+    levels,
     ...(engines.length > 0 && { engines }),
     ...(note !== '' && { note }),
     ...(messageBytes > 0 && { messageBytes }),

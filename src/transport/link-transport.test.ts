@@ -53,6 +53,7 @@ const HELLO: Hello = {
   sync: 'durable',
   index: 0,
   pristine: false,
+  levels: [1, 8],
   engine: '',
   protocol: [1, 1],
   nodes: [1, 2],

@@ -20,7 +20,7 @@ export const FEATURE_LEVELS: LevelRange = [1, 8];
  */
 export const LEVEL_FLOOR = 7;
 
-/** Assumed for a peer that reports no levels. */
+/** The levels of release 0.1, which neither reports nor stores any. */
 export const FIRST_LEVELS: LevelRange = [1, 1];
 
 /** The release that introduced each level, for messages. */

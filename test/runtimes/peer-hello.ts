@@ -12,6 +12,7 @@ export function peerHello(node: number): Hello {
     sync: 'durable',
     index: 0,
     pristine: false,
+    levels: [1, 8],
     engine: '',
     protocol: [1, 1],
     nodes: [1, 2],

@@ -16,7 +16,6 @@ import {
   decodeLevelChange,
   encodeLevelChange,
   FEATURE_LEVELS,
-  FIRST_LEVELS,
   floorRefusal,
   LEVEL_FLOOR,
   type LevelRange,
@@ -35,21 +34,16 @@ export function ownLevels({ options, replica }: Node): LevelRange {
   return [oldest, Math.max(held, replica.stateMachine.level)];
 }
 
-export function levelsOf({ levels = FIRST_LEVELS }: Hello): LevelRange {
-  return levels;
-}
-
 /** Why a peer cannot take part in a cluster at `level`, or null. */
 export function levelRefusal(
   level: number,
   node: number,
-  [oldest, newest]: LevelRange = FIRST_LEVELS,
+  [oldest, newest]: LevelRange,
 ): string | null {
   if (newest < LEVEL_FLOOR) return floorRefusal(node, newest);
   if (level >= oldest && level <= newest) return null;
-  const can = oldest === newest ? `level ${newest}` : `levels ${oldest} to ${newest}`;
   const fix = level > newest ? `run ${releaseOf(level)} on it` : 'run an older release on it first';
-  return `NOT_SUPPORTED: the cluster has feature level ${level}, but node ${node} supports ${can}: ${fix}`;
+  return `NOT_SUPPORTED: the cluster has feature level ${level}, but node ${node} supports levels ${oldest} to ${newest}: ${fix}`;
 }
 
 /** The highest level that all ranges support. */
@@ -120,8 +114,7 @@ export class FeatureLevels {
 
   #rangeOf(replica: ReplicaId): LevelRange | null {
     if (replica === this.#node.self) return ownLevels(this.#node);
-    const hello = this.#helloOf(replica);
-    return hello === undefined ? null : levelsOf(hello);
+    return this.#helloOf(replica)?.levels ?? null;
   }
 
   /** An absent member may be a Durable Object, which has too little memory for the defaults of servers. */

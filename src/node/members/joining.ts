@@ -19,7 +19,7 @@ import type { BackupCheck } from './backup-check.ts';
 import { Bootstrap, type Promised } from './bootstrap.ts';
 import { lowestCpuMs } from './cpu-limit.ts';
 import { bootstrapSettings } from './engine-memory.ts';
-import { commonLevel, levelsOf, ownLevels } from './feature-levels.ts';
+import { commonLevel, ownLevels } from './feature-levels.ts';
 
 /**
  * Timeout of a join request, after which it is repeated. It doubles up to `ASK_MAX_MS`, because
@@ -127,7 +127,7 @@ export class Joining {
       replica === self ? own : peers.connected(replica)?.peer.hello,
     );
     const payload = encodeMembershipEntry({ type: 'found', members });
-    const level = commonLevel(hellos.map((hello) => (hello ? levelsOf(hello) : [1, LEVEL_FLOOR])));
+    const level = commonLevel(hellos.map((hello) => hello?.levels ?? [1, LEVEL_FLOOR]));
     const onServers = hellos.every((hello) => hello?.server);
     const change = encodeLevelChange({ level, isBootstrap: true, onServers });
     const entries = [

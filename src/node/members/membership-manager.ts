@@ -13,7 +13,7 @@ import { type MemberChange, type MemberInfo, onlyVoter } from '../../wire/member
 import type { MemberRequest } from '../contract.ts';
 import type { Node } from '../node.ts';
 import { cannotTake } from '../snapshots/cannot-take.ts';
-import { levelRefusal, levelsOf } from './feature-levels.ts';
+import { levelRefusal } from './feature-levels.ts';
 import { keepsMajority, majorityRefusal, type PlannedChange } from './majority.ts';
 import { databasesRefusal } from './single-database.ts';
 
@@ -271,7 +271,7 @@ export class MembershipManager {
     if (proposed || known(this.#raft, member.replica)) return undefined;
     const { peers, featureLevels } = this.#node;
     const hello = peers.connected(member.replica)?.peer.hello;
-    const levels = hello ? levelsOf(hello) : advertised;
+    const levels = hello?.levels ?? advertised;
     const refusal = levels && levelRefusal(featureLevels.coming, member.node, levels);
     const reason = refusal ?? databasesRefusal(this.#node, hello);
     return reason

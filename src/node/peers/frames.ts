@@ -49,8 +49,8 @@ export type PeerRequest =
       readonly op: 'join';
       readonly member: MemberInfo;
       readonly voter: boolean;
-      /** The feature levels that it supports. Absent means level 1 only. */
-      readonly levels?: LevelRange | undefined;
+      /** The feature levels that it supports. */
+      readonly levels: LevelRange;
       /** As in its hello, which the leader may not have seen. */
       readonly cpuMs?: number | undefined;
     }

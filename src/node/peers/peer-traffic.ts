@@ -7,7 +7,6 @@ import { Lane, type Peer } from '../../transport/contract.ts';
 import { asQuorliteError, QuorliteError } from '../../util/error.ts';
 import { decodeCommand } from '../../wire/command.ts';
 import type { ReplicaId } from '../../wire/entry.ts';
-import { FIRST_LEVELS } from '../../wire/feature-level.ts';
 import { type Message, MessageType } from '../../wire/message.ts';
 import type { AdminRequest } from '../contract.ts';
 import { type Promised, readPromise } from '../members/bootstrap.ts';
@@ -400,7 +399,7 @@ export class PeerTraffic {
     const { role, leader } = replica.raft;
     if (role === 'leader') {
       // The member that accepted its connection may not know the newest level yet.
-      const { levels = FIRST_LEVELS } = request;
+      const { levels } = request;
       const refusal = levelRefusal(featureLevels.coming, member.node, levels);
       if (refusal) reply(new QuorliteError('NOT_SUPPORTED', refusal));
       else if (!cpuLimit.prepareFor(member, request.cpuMs))

@@ -151,8 +151,8 @@ describe('the peer handshake', () => {
   });
 
   test('rejects a release that lacks the lowest feature level at which nodes serve', async () => {
-    const { refused } = await knock({ ...newcomer(14, engine), levels: undefined });
-    expect(refused).toMatch(floorRefusal(14, 1));
+    const { refused } = await knock({ ...newcomer(14, engine), levels: [1, 6] });
+    expect(refused).toMatch(floorRefusal(14, 6));
   });
 
   test('rejects the node id of a live replica', async () => {

@@ -141,6 +141,7 @@ function helloOf(node: number, change: Partial<Hello> = {}): Hello {
     sync: 'durable',
     index: 12,
     pristine: false,
+    levels: [1, 8],
     engine: 'sqlite/3/abc',
     protocol: [1, 1],
     nodes: [1, 2, 3],

@@ -72,7 +72,7 @@ export function openVirtualTransport(
 
 export function openVirtualStorage(
   runtime: VirtualRuntime,
-  { sync, segmentBytes }: VirtualNodeOptions,
+  { sync, segmentBytes }: Pick<VirtualNodeOptions, 'sync' | 'segmentBytes'>,
 ): NodeOptions['storage'] {
   const { clock, timers, entropy } = runtime.platform;
   const folder = runtime.folder(DATA_FOLDER);

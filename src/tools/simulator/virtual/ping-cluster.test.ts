@@ -43,6 +43,7 @@ class Pinger implements TransportHandler {
       sync: 'durable',
       index: 0,
       pristine: false,
+      levels: [1, 8],
       engine: 'none',
       protocol: [1, 1],
       nodes: urls.map((_, i) => i + 1),

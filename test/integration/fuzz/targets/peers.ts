@@ -95,7 +95,13 @@ function anyNodeFrame(random: Random): Uint8Array {
       peers.outcomesFrames(
         any.some(random, 3, () => ({ id, outcome: any.outcome(random) }), 1),
       )[0]!,
-    () => peers.requestFrame(id, { op: 'join', member: any.member(random), voter: true }),
+    () =>
+      peers.requestFrame(id, {
+        op: 'join',
+        member: any.member(random),
+        voter: true,
+        levels: [1, 8],
+      }),
     () => peers.callFrame(id, { op: 'next', of: id, maxRows: 1 }),
     () =>
       peers.callFrame(id, {

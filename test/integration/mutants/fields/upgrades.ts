@@ -31,7 +31,7 @@ export const UPGRADES: readonly Mutant[] = [
   {
     name: 'a cluster of older nodes is founded at the newest level',
     file: 'src/node/members/joining.ts',
-    find: 'commonLevel(hellos.map((hello) => (hello ? levelsOf(hello) : [1, LEVEL_FLOOR])))',
+    find: 'commonLevel(hellos.map((hello) => hello?.levels ?? [1, LEVEL_FLOOR]))',
     put: 'LEVEL_FLOOR + 1',
     runs: nodes({ workloads: ['ids'], faults: ['kill'], swarm: { upgrade: true } }),
   },
