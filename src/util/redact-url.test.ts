@@ -36,14 +36,14 @@ test('no error message contains a token that is given as a URL, or that HTTP can
   }
   const options = { token: `${secret}\n# production`, timeoutMs: 200 };
   const url = 'http://127.0.0.1:1';
-  const overHttp = connect(url, { ...options, webSocket: false });
+  const httpClient = connect(url, { ...options, webSocket: false });
   for (const failed of [
     () => connectSql(url, options).query('SELECT 1'),
-    () => overHttp.query('SELECT 1'),
+    () => httpClient.query('SELECT 1'),
     async () => (await createNodeRequest({ ...options, urls: [url] }))(url, '/v1/status'),
   ]) {
     const shown = inspect(await failed().catch((error) => error));
     expect([shown.includes('line break'), shown.includes('s3cret')], shown).toEqual([true, false]);
   }
-  await overHttp.close();
+  await httpClient.close();
 });

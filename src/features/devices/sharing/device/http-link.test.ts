@@ -71,7 +71,7 @@ function setUp(options: Partial<HttpLinkOptions> = {}) {
     return body;
   }
 
-  const pull = (waits = true, part = 0) => link.pull(Uint8Array.of(1, part, 0), waits, done);
+  const pull = (waits = true, part = 0) => link.pull(Uint8Array.of(2, part, 0), waits, done);
   const upload = (bytes: number) => link.upload(new Uint8Array(bytes), done);
   return {
     link,
