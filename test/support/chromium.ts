@@ -121,7 +121,7 @@ export async function clearSiteData(
 }
 
 async function loadChromium(): Promise<Playwright & { readonly options: LaunchOptions }> {
-  const { chromium } = (await load('playwright-core')) as Playwright;
+  const { chromium } = ((await load('playwright-core')) as { default: Playwright }).default;
   const executablePath = await chromiumPath();
   return {
     chromium,

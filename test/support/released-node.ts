@@ -173,10 +173,10 @@ function withViewOfMain(node: ReturnType<Release>): ReturnType<Release> {
   return node;
 }
 
-/** Returns a function that opens an empty state machine of `commit`, which must be release 0.2 or later. */
+/** Returns a function that opens an empty state machine of `commit`. */
 export async function releasedMachines(commit: string): Promise<() => StateMachine> {
   const level = RELEASED_LEVELS[commit]!;
-  const modules = level < 4 ? IMPORTED_MODULES : '';
+  const modules = level === 2 || level === 3 ? IMPORTED_MODULES : '';
   const features = level < 7 ? 'const features = undefined;' : IMPORTED_FEATURES;
   return (await importBundle(commit, 'state-machine', modules + features + MACHINE_ENTRY)).open;
 }

@@ -1,46 +1,29 @@
 /** Data of earlier releases gives the same results after SQLite has changed, without an operator. */
-import { expect, test } from 'vitest';
+import { cpSync, readFileSync, renameSync } from 'node:fs';
+import { expect, onTestFinished, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
-import type { NodeConfig } from '../../../src/config/node-config.ts';
 import { runHere } from '../../support/cli.ts';
 import { CURRENT_VERSION } from '../../support/engine-builds.ts';
-import { LAST_ON_PREVIOUS_ENGINE, RELEASES, releasedPackage } from '../../support/released.ts';
 import { Site } from '../../support/restores.ts';
 import { loadUnpatchedEngine } from '../../support/unpatched-engine.ts';
+import { OPENED_AT, shiftClock } from './clock.ts';
+import { unpackForTest } from './stored-data.ts';
 
-const FIRST_ON_CURRENT_ENGINE = RELEASES[RELEASES.indexOf(LAST_ON_PREVIOUS_ENGINE) + 1]!;
 const DAY = "date(due, 'start of day')";
-/** SQLite 3.54 leaves 31 February as it is, and reads the default of the older rows as it is written. */
-const DATA = `
-  CREATE TABLE bills (id INTEGER PRIMARY KEY, due TEXT, day AS (${DAY}), stored AS (${DAY}) STORED);
-  CREATE INDEX by_expression ON bills (${DAY});
-  CREATE INDEX by_column ON bills (day);
-  CREATE INDEX in_march ON bills (id) WHERE ${DAY} > '2023-03';
-  INSERT INTO bills VALUES (1, '2023-01-31'), (2, '2023-02-31');
-  CREATE TABLE apps (name);
-  CREATE TABLE keyed (name PRIMARY KEY) WITHOUT ROWID;
-  CREATE TABLE audit (name);
-  WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 2500) INSERT INTO apps SELECT i FROM n;
-  INSERT INTO apps (rowid, name) VALUES (-9223372036854775808, 'first'), (9223372036854775807, 'last');
-  INSERT INTO keyed VALUES ('a');
-  ALTER TABLE apps ADD version TEXT DEFAULT 1.10;
-  ALTER TABLE keyed ADD price TEXT DEFAULT 0.00;
-  CREATE INDEX by_version ON apps (version);
-  CREATE TRIGGER audited AFTER UPDATE ON apps BEGIN INSERT INTO audit VALUES (new.name); END`;
 
-async function runRelease(
-  commit: string,
-  site: Site,
-  use: (db: Client) => Promise<unknown>,
-  more: NodeConfig = {},
-): Promise<void> {
-  const { startNode } = await releasedPackage(commit);
-  const node = await startNode({ dataDir: site.path('data'), sync: 'os', log: 'silent', ...more });
-  try {
-    await use(node.client);
-  } finally {
-    await node.shutdown();
-  }
+/** The ids of the clusters that wrote the two backups. */
+interface Clusters {
+  readonly backup: string;
+  readonly unique: string;
+}
+
+/** A site with the data that release 0.5 wrote on SQLite 3.54. The README of `stored` describes it. */
+function storedSite(): [Site, Clusters] {
+  const [folder, clusters] = unpackForTest<Clusters>('4ece1772-engine-change');
+  const site = new Site();
+  cpSync(folder, site.folder, { recursive: true });
+  onTestFinished(shiftClock(OPENED_AT));
+  return [site, clusters];
 }
 
 async function whenSwitched(db: Client): Promise<void> {
@@ -61,14 +44,8 @@ async function expectOldValues(db: Client): Promise<void> {
 }
 
 test('the switch keeps values and rebuilds indexes, in every database', async () => {
-  const site = new Site();
-  await runRelease(LAST_ON_PREVIOUS_ENGINE, site, async (db) => {
-    await db.batch(DATA);
-    await db.databases.create('tenant');
-    await db.database('tenant').batch(DATA);
-    await db.databases.setReadOnly('tenant', true);
-  });
-  const node = await site.start('data', undefined, { listen: '127.0.0.1:0' });
+  const [site] = storedSite();
+  const node = await site.start('databases', undefined, { listen: '127.0.0.1:0' });
   await whenSwitched(node.client);
   for (const db of [node.client, node.client.database('tenant')]) {
     await expectOldValues(db);
@@ -89,13 +66,8 @@ test('the switch keeps values and rebuilds indexes, in every database', async ()
 });
 
 test('a cluster that has switched under an earlier release gets its indexes rebuilt', async () => {
-  const site = new Site();
-  await runRelease(LAST_ON_PREVIOUS_ENGINE, site, (db) => db.batch(DATA));
-  await runRelease(FIRST_ON_CURRENT_ENGINE, site, async (db) => {
-    await whenSwitched(db);
-    expect(await db.queryColumn('PRAGMA integrity_check')).not.toEqual(['ok']);
-  });
-  const { client: db } = await site.start('data');
+  const [site] = storedSite();
+  const { client: db } = await site.start('switched');
   await expect.poll(() => db.queryValue('PRAGMA integrity_check')).toBe('ok');
   await expectRebuilt(db);
   // The application has read this value since the switch.
@@ -103,15 +75,8 @@ test('a cluster that has switched under an earlier release gets its indexes rebu
 });
 
 test('a restore of an older backup keeps values and rebuilds indexes', async () => {
-  const site = new Site();
-  let cluster = '';
-  const backup = { to: site.backups };
-  async function write(db: Client): Promise<void> {
-    await db.batch(DATA);
-    await db.backups.flush();
-    cluster = (await db.status()).clusterId;
-  }
-  await runRelease(LAST_ON_PREVIOUS_ENGINE, site, write, { backup });
+  const [site, { backup: cluster }] = storedSite();
+  renameSync(site.path('backup'), site.backups);
   const { client: db } = await site.startBeside('new');
 
   await db.backups.restoreTables({ cluster, tables: ['apps', 'keyed', 'audit'] });
@@ -122,24 +87,15 @@ test('a restore of an older backup keeps values and rebuilds indexes', async () 
 });
 
 test('reads and writes directly after a restore or an import find every row, also on an observer', async () => {
-  const site = new Site();
-  let cluster = '';
-  const chunks: Uint8Array[] = [];
-  async function write(db: Client): Promise<void> {
-    await db.batch(`CREATE TABLE bills (due TEXT); CREATE UNIQUE INDEX by_day ON bills (${DAY});
-      INSERT INTO bills VALUES ('2023-02-31')`);
-    await db.backups.flush();
-    cluster = (await db.status()).clusterId;
-    for await (const chunk of db.export()) chunks.push(chunk.slice());
-  }
-  await runRelease(LAST_ON_PREVIOUS_ENGINE, site, write, { backup: { to: site.backups } });
+  const [site, { unique: cluster }] = storedSite();
+  renameSync(site.path('unique'), site.backups);
   const { client: db, url } = await site.startBeside('new', { listen: '127.0.0.1:0' });
   const { client: observer } = await site.start('observer', undefined, { observe: [url!] });
 
   const inMarch = `FROM bills INDEXED BY by_day WHERE ${DAY} = '2023-03-03'`;
   for (const replace of [
     () => db.backups.restore({ cluster }),
-    () => db.import(Buffer.concat(chunks), { pages: true, existing: 'replace' }),
+    () => db.import(readFileSync(site.path('unique.db')), { pages: true, existing: 'replace' }),
   ]) {
     await replace();
     const counts = [db, observer].map((one) => one.queryValue(`SELECT count(*) ${inMarch}`));

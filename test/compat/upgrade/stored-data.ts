@@ -1,6 +1,6 @@
 /** Opens the data that earlier releases wrote, from the archives in `stored`. */
 import { execFile, execFileSync } from 'node:child_process';
-import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -18,6 +18,7 @@ import {
   patientClient,
   SHORT_LIVED,
 } from '../../support/process-cluster.ts';
+import { clockFlags, OPENED_AT, shiftClock } from './clock.ts';
 
 /** The rows of each query, with bytes as `x'…'` and large integers as digits and an `n`. */
 export interface Queries {
@@ -26,16 +27,13 @@ export interface Queries {
 
 export const SECRET_API = 'released-data-api-secret';
 const SECRET_RAFT = 'released-data-raft-secret';
-/** Stored topic events and changes expire after a year, so the nodes run on a clock that starts shortly after they were written. */
-const SHIFT_MS = Date.parse('2027-01-05T10:30Z') - Date.now();
-const CLOCK = `const now = Date.now; Date.now = () => now() + ${SHIFT_MS};`;
-const COMMAND = [
-  process.execPath,
-  ...SHORT_LIVED,
-  '--import',
-  `data:text/javascript,${encodeURIComponent(CLOCK)}`,
-  MAIN,
+export const SECRET_FLAGS: readonly string[] = [
+  '--secret-api',
+  SECRET_API,
+  '--secret-raft',
+  SECRET_RAFT,
 ];
+const COMMAND = [process.execPath, ...SHORT_LIVED, ...clockFlags(OPENED_AT), MAIN];
 
 export function plain(value: SqlValue): unknown {
   if (typeof value === 'bigint') return `${value}n`;
@@ -64,17 +62,22 @@ export async function upgradedClient(urls: readonly string[]): Promise<Client> {
   return client;
 }
 
-/** Starts a process on a copy of each data directory, and waits for the newest feature level and engine. */
-export async function startProcessesOn(
-  directories: readonly string[],
-): Promise<[Client, readonly string[], ProcessCluster]> {
+/** A cluster on a copy of each data directory, which has not started yet. */
+export async function clusterOn(directories: readonly string[]): Promise<ProcessCluster> {
   const commands = directories.map(() => COMMAND);
-  const secrets = ['--secret-api', SECRET_API, '--secret-raft', SECRET_RAFT];
-  const cluster = await ProcessCluster.create(directories.length, secrets, commands);
+  const cluster = await ProcessCluster.create(directories.length, SECRET_FLAGS, commands);
   onTestFinished(() => cluster.dispose());
   for (const [i, directory] of directories.entries()) {
     cpSync(directory, cluster.nodes[i]!.dataDir, { recursive: true });
   }
+  return cluster;
+}
+
+/** Starts a process on a copy of each data directory, and waits for the newest feature level and engine. */
+export async function startProcessesOn(
+  directories: readonly string[],
+): Promise<[Client, readonly string[], ProcessCluster]> {
+  const cluster = await clusterOn(directories);
   await cluster.start();
   return [await upgradedClient(cluster.urls), cluster.urls, cluster];
 }
@@ -85,12 +88,8 @@ export async function startOn(
   config: NodeConfig = {},
 ): Promise<[Client, readonly string[]]> {
   const dataDir = mkdtempSync(join(tmpdir(), 'quorlite-stored-'));
-  const { now } = Date;
-  Date.now = () => now() + SHIFT_MS;
-  onTestFinished(() => {
-    Date.now = now;
-    rmSync(dataDir, { recursive: true });
-  });
+  onTestFinished(shiftClock(OPENED_AT));
+  onTestFinished(() => rmSync(dataDir, { recursive: true }));
   cpSync(directory, dataDir, { recursive: true });
   const secrets = { secretApi: SECRET_API, secretRaft: SECRET_RAFT };
   const { urls, dispose } = await startBuiltCluster([{ dataDir, ...secrets, ...config }]);
@@ -98,11 +97,18 @@ export async function startOn(
   return [await upgradedClient(urls), urls];
 }
 
-export function unpack(release: string): string {
+export function unpack(name: string): string {
   const folder = mkdtempSync(join(tmpdir(), 'quorlite-stored-'));
-  const archive = join(import.meta.dirname, 'stored', `${release}.tar.gz`);
+  const archive = join(import.meta.dirname, 'stored', `${name}.tar.gz`);
   execFileSync('tar', ['-xzf', archive, '-C', folder]);
   return folder;
+}
+
+/** Unpacks an archive for the current test, and reads its `expected.json`. */
+export function unpackForTest<Expected>(name: string): [folder: string, expected: Expected] {
+  const folder = unpack(name);
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  return [folder, JSON.parse(readFileSync(join(folder, 'expected.json'), 'utf8'))];
 }
 
 /** Restores the backup in `folder`, checks it against the hash that the release recorded, and returns the data directory. */
