@@ -19,7 +19,7 @@ const IN_CI = [
   'a restored page cannot read the rows of the next user',
   'a restored page continues with an empty database if its storage was deleted',
   'IndexedDB fences a node that has lost its lock',
-  'shared device: a tab writes through the node in a tab of release 0.6',
+  'shared device: a tab writes through the node in a tab of release 0.7',
 ];
 
 describeNavigation('navigation in Chromium', NO_CHROMIUM !== null, {

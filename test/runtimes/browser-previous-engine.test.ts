@@ -1,28 +1,32 @@
-/** A page downloads the SQLite build of earlier releases only if its data or its cluster needs it. */
-import { cpSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
+/** A page opens what earlier releases stored, and downloads their SQLite build only if its data or its cluster needs it. */
+import { cpSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { startNode } from '../../src/exports/index.ts';
+import { loadSqliteEngine } from '../../wasm/load/node.ts';
+import { loadPreviousEngine } from '../../wasm/load/previous-node.ts';
+import { unpackForTest } from '../compat/upgrade/stored-data.ts';
 import { BROWSER_FOLDER, ensureBuilt } from '../support/build.ts';
 import { ciOrCampaign } from '../support/campaign.ts';
 import { NO_CHROMIUM, serveFiles } from '../support/chromium.ts';
-import { CHANGED_BY_SWITCH, CURRENT_VERSION, IS_ADAPTED } from '../support/engine-builds.ts';
-import {
-  bundleReleaseForBrowsers,
-  LAST_ON_PREVIOUS_ENGINE,
-  releasedPackage,
-} from '../support/released.ts';
+import { CURRENT_VERSION, IS_ADAPTED } from '../support/engine-builds.ts';
+import { RELEASED_LEVELS, RELEASES } from '../support/released.ts';
+import { writeSiteStorage } from '../support/site-storage.ts';
 import { browserNode } from './browser-kit.ts';
 
 const VERSION = 'SELECT sqlite_version()';
 const PATIENT = { timeoutMs: 60_000 };
-const STORAGES = ["opfs('a')", "indexedDb('a')"];
+const STORAGES = ['opfs', 'indexedDb'];
+/** Release 0.5 ran SQLite 3.54. */
+const ON_PREVIOUS_ENGINE = '4ece1772';
+const ON_CURRENT_ENGINE = RELEASES.filter((release) => RELEASED_LEVELS[release]! >= 6);
 
-async function openSite(storage: string) {
+async function openSite() {
   ensureBuilt();
   const folder = mkdtempSync(join(tmpdir(), 'quorlite-previous-'));
   const files = await serveFiles(folder);
-  const place = { storage, inWorker: true, config: '{}' };
+  const place = { storage: "memory('a')", inWorker: true, config: '{}' };
   const node = browserNode(files.url, place);
   onTestFinished(async () => {
     await node.dispose();
@@ -33,21 +37,27 @@ async function openSite(storage: string) {
   return { folder, files, place, node, deploy, previous: join(folder, 'sqlite3-cold.wasm') };
 }
 
+/** A site with what a page of `release` left in `storage` when it crashed. */
+async function openStoredSite(release: string, storage: string) {
+  const [stored] = unpackForTest(`${release}-browser`);
+  const site = await openSite();
+  site.deploy();
+  await site.node.start();
+  await writeSiteStorage(site.node.page(), readFileSync(join(stored, `${storage}.json`), 'utf8'));
+  await site.node.page().close();
+  site.place.storage = `${storage}('a')`;
+  return site;
+}
+
 describe.skipIf(NO_CHROMIUM !== null)(`Chromium ${NO_CHROMIUM ?? ''}`, { timeout: 300_000 }, () => {
   test.each(ciOrCampaign(STORAGES.slice(0, 1), STORAGES))(
     'the log of a killed release in %s is replayed, and the engine upgrades',
     async (storage) => {
-      const { folder, files, place, node, deploy, previous } = await openSite(storage);
+      const { folder, files, place, node, deploy, previous } = await openStoredSite(
+        ON_PREVIOUS_ENGINE,
+        storage,
+      );
       const db = node.connect();
-      bundleReleaseForBrowsers(LAST_ON_PREVIOUS_ENGINE, folder);
-      await node.start();
-      await db.execute('CREATE TABLE t (version)', [], PATIENT);
-      await db.batch(CHANGED_BY_SWITCH);
-      await db.snapshot();
-      await db.execute(`INSERT INTO t ${VERSION}`);
-      await node.crash();
-
-      deploy();
       rmSync(previous);
       await expect(node.start()).rejects.toThrow('sqlite3-cold.wasm');
       await node.page().close();
@@ -75,21 +85,40 @@ describe.skipIf(NO_CHROMIUM !== null)(`Chromium ${NO_CHROMIUM ?? ''}`, { timeout
     },
   );
 
-  test('a replica and a learner of a released cluster download it, and a new database does not', async () => {
-    const { files, place, node, deploy, previous } = await openSite("memory('a')");
+  const cases = ON_CURRENT_ENGINE.flatMap((release) =>
+    STORAGES.map((storage) => [release, storage] as const),
+  );
+  // The IndexedDB database of 0.6 has no record of its owner.
+  test.each(ciOrCampaign(cases.slice(1, 2), cases))(
+    'the log of %s in %s is replayed without it',
+    async (release, storage) => {
+      const { files, node, previous } = await openStoredSite(release, storage);
+      const db = node.connect();
+      await node.start();
+      await db.execute("INSERT INTO t VALUES ('upgraded')", [], PATIENT);
+      await node.crash();
+      await node.start();
+      expect(await db.queryColumn('SELECT * FROM t', [], PATIENT)).toEqual(['3.55.0', 'upgraded']);
+      expect(files.asked).not.toContain(previous);
+    },
+  );
+
+  test('a replica and a learner of a cluster on the previous engine download it, and a new database does not', async () => {
+    const { files, place, node, deploy, previous } = await openSite();
     const db = node.connect();
     deploy();
     await node.start();
     expect(await db.queryValue(VERSION, [], PATIENT)).toBe(CURRENT_VERSION);
     expect(files.asked).not.toContain(previous);
 
-    const { startNode } = await releasedPackage(LAST_ON_PREVIOUS_ENGINE);
     const secretRaft = 'a secret of the test cluster';
     const server = await startNode({
       storage: 'memory',
       listen: '127.0.0.1:0',
       origins: [files.url],
       secretRaft,
+      engine: loadPreviousEngine(),
+      extraEngines: [loadSqliteEngine()],
       log: 'silent',
     });
     onTestFinished(() => server.shutdown());

@@ -1,4 +1,4 @@
-/** Builds earlier releases from the git history, and provides their commands and clients. */
+/** Lists the releases. Builds the newest one from the git history, and provides its command and clients. */
 import { execFileSync } from 'node:child_process';
 import {
   cpSync,
@@ -14,7 +14,6 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Client } from '../../src/client/contract.ts';
 import type { ConnectOptions } from '../../src/runtime/connect.ts';
-import * as Since from '../../src/wire/since.ts';
 import { acquire } from './lock.ts';
 import { SHORT_LIVED } from './process-cluster.ts';
 import { ROOT } from './source.ts';
@@ -36,13 +35,6 @@ export const RELEASES: readonly string[] = Object.keys(RELEASED_LEVELS);
 
 export const NEWEST_RELEASE: string = RELEASES.at(-1)!;
 
-/** The releases whose SQLite is now the previous engine, oldest first. */
-export const ON_PREVIOUS_ENGINE: readonly string[] = RELEASES.filter(
-  (commit) => RELEASED_LEVELS[commit]! < Since.currentSqlite,
-);
-
-export const LAST_ON_PREVIOUS_ENGINE: string = ON_PREVIOUS_ENGINE.at(-1)!;
-
 /** From here, the imports of the builds resolve to this checkout's packages. */
 const KEPT = join(ROOT, 'node_modules', '.released');
 
@@ -57,23 +49,21 @@ const BUILD_PACKAGES = [
 ];
 const NPM_CI = ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline'];
 
-/** Runs in the release's directory. Since release 0.4, the build adds a fuel counter to SQLite. Since 0.6, it has two engines. */
+/** Runs in the release's directory. */
 const BUNDLE = `
-  import { copyFileSync, existsSync } from 'node:fs';
+  import { copyFileSync } from 'node:fs';
   import { resolve } from 'node:path';
   import { bundleForNode } from './scripts/bundle-node.mjs';
+  import { INSTRUMENTED_SQLITE, PREVIOUS_SQLITE } from './scripts/instrumented-sqlite.mjs';
 
-  const instrumenter = './scripts/instrumented-sqlite.mjs';
-  const built = existsSync(instrumenter) ? await import(instrumenter) : {};
-  for (const [from, to] of [
-    [built.INSTRUMENTED_SQLITE, 'dist/wasm/sqlite/sqlite3.wasm'],
-    [built.PREVIOUS_SQLITE, 'dist/browser/sqlite3-cold.wasm'],
-  ])
-    if (from) copyFileSync(from, to);
+  copyFileSync(INSTRUMENTED_SQLITE, 'dist/wasm/sqlite/sqlite3.wasm');
+  copyFileSync(PREVIOUS_SQLITE, 'dist/browser/sqlite3-cold.wasm');
   await bundleForNode(resolve('dist/node'));`;
 
 /** Returns a directory with the release's sources and its bundle for servers, `dist/node`. Builds it if necessary. */
 export function releasedBuild(commit: string): string {
+  if (commit !== NEWEST_RELEASE)
+    throw new Error(`only the newest release is built: use the data that ${commit} has recorded`);
   const folder = join(KEPT, commit);
   const release = acquire(`released-${commit}`);
   try {
@@ -119,7 +109,6 @@ function buildForServers(commit: string, folder: string): void {
   const dist = join(work, 'dist');
   const filter = (path: string): boolean => !path.endsWith('.ts');
   cpSync(join(work, 'wasm'), join(dist, 'wasm'), { recursive: true, filter });
-  cpSync(resolve('@sqlite.org/sqlite-wasm/sqlite3.wasm'), join(dist, 'wasm/sqlite/sqlite3.wasm'));
   for (const directory of ['wasm/sqljs', 'browser'])
     cpSync(resolve('sql.js/dist/sql-wasm.wasm'), join(dist, directory, 'sql-wasm.wasm'));
   run(process.execPath, ['--input-type=module', '--eval', BUNDLE], work);

@@ -1,4 +1,4 @@
-/** A Worker with one database per tenant, for this release or an earlier one. */
+/** A Worker with one database per tenant. */
 import { expect } from 'vitest';
 import { ask, SECRET } from './access.ts';
 

@@ -21,7 +21,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { build } from 'esbuild';
 import { PREVIOUS_SQLITE, WEB_SQLITE } from '../../scripts/instrumented-sqlite.mjs';
 import { eventually, freePorts } from './process-cluster.ts';
-import { ON_PREVIOUS_ENGINE } from './released.ts';
 import { ROOT } from './source.ts';
 import { STRICT_PATH, type StrictReport, type StrictSettings } from './strict-contract.ts';
 
@@ -113,13 +112,10 @@ async function bundleScript(contents: string, flags: readonly string[]): Promise
       {
         name: 'wasm as modules',
         setup(context) {
-          context.onResolve({ filter: /\.wasm$/ }, ({ path, importer }) => {
-            // The code of an earlier release gets its own SQLite.
-            const isPrevious =
-              basename(path) === 'sqlite3.wasm' &&
-              ON_PREVIOUS_ENGINE.some((commit) => importer.includes(join('.released', commit)));
-            return { path: `./${basename(isPrevious ? PREVIOUS_SQLITE : path)}`, external: true };
-          });
+          context.onResolve({ filter: /\.wasm$/ }, ({ path }) => ({
+            path: `./${basename(path)}`,
+            external: true,
+          }));
         },
       },
     ],

@@ -9,12 +9,12 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Client } from '../../../src/client/contract.ts';
 import { deriveAuthority } from '../../../src/runtime/tls/authority.ts';
-import { FEATURE_LEVELS } from '../../../src/wire/feature-level.ts';
+import { FEATURE_LEVELS, LEVEL_FLOOR } from '../../../src/wire/feature-level.ts';
 import { ensureBuilt } from '../../support/build.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
 import { eventually } from '../../support/process-cluster.ts';
 import { clientOf } from '../../support/proxies.ts';
-import { buildWholeRelease, RELEASES } from '../../support/released.ts';
+import { buildWholeRelease, NEWEST_RELEASE } from '../../support/released.ts';
 import { ROOT } from '../../support/source.ts';
 import { prepareLoad, startLoad } from '../../support/upgrade-load.ts';
 import { CAN_CONTAIN, Container } from './container.ts';
@@ -41,19 +41,15 @@ let fingerprint = '';
 class Site {
   readonly db: Client;
   readonly #platform: Platform;
-  readonly #scheme: string;
   readonly #names: readonly string[];
   readonly #containers: readonly Container[];
 
-  constructor(platform: Platform, scheme = 'https') {
+  constructor(platform: Platform) {
     const own = mkdtempSync(join(folder, 'site-'));
     this.#platform = platform;
-    this.#scheme = scheme;
     this.#names = [...IDS.map((id) => platform(id, image).name), 'proxy'];
     this.#containers = this.#names.map((_, i) => new Container(own, this.#names, i + 1));
-    const proxy = composeService('proxy', image, {
-      FINGERPRINT: scheme === 'https' ? fingerprint : '',
-    });
+    const proxy = composeService('proxy', image, { FINGERPRINT: fingerprint });
     const urls = proxy.env['QUORLITE_URL']!.replace(/https:\/\/node(\d):4001/g, (_, id) =>
       this.url(id),
     );
@@ -63,7 +59,7 @@ class Site {
   }
 
   url(id: number): string {
-    return `${this.#scheme}://${this.#names[id - 1]}:4001`;
+    return `https://${this.#names[id - 1]}:4001`;
   }
 
   node(id: number): Container {
@@ -182,7 +178,7 @@ describe.skipIf(!CAN_CONTAIN)('in the image', () => {
     '$name: no write fails during the operations',
     async ({ platform, steps }) => {
       const site = new Site(platform);
-      await site.start(FOUNDERS, image, { QUORLITE_FEATURE_LEVEL: '1' });
+      await site.start(FOUNDERS, image, { QUORLITE_FEATURE_LEVEL: String(LEVEL_FLOOR) });
       await site.underLoad(async () => {
         for (const step of steps) await step(site);
       });
@@ -195,18 +191,10 @@ describe.skipIf(!CAN_CONTAIN)('in the image', () => {
   );
 
   if (ciOrCampaign(false, true))
-    test('the StatefulSet upgrades from the first release, which has no TLS', async () => {
-      const plain: Platform = (id, from) => {
-        const workload = JSON.parse(
-          JSON.stringify(kubernetes(id, from)).replace(/(http)s/gi, '$1'),
-        );
-        delete workload.env.QUORLITE_TLS;
-        delete workload.env.QUORLITE_ENCRYPTION_KEY;
-        return workload;
-      };
+    test('the StatefulSet upgrades from the newest release', async () => {
       const checkout = join(folder, 'checkout');
-      buildWholeRelease(RELEASES[0]!, checkout);
-      const site = new Site(plain, 'http');
+      buildWholeRelease(NEWEST_RELEASE, checkout);
+      const site = new Site(kubernetes);
       await site.start(FOUNDERS, buildImage(checkout, join(folder, 'released')));
       await site.underLoad(() => upgrade(site));
     }, 600_000);

@@ -1,4 +1,4 @@
-/** Full backups that outlive their leader's term, in a cluster with a node of release 0.6. */
+/** Full backups that outlive their leader's term, in a cluster with a node of the newest release. */
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -8,9 +8,7 @@ import { startNode } from '../../../src/exports/index.ts';
 import { FolderStore } from '../../../src/runtime/servers/backup-folder.ts';
 import { scratch } from '../../support/backups.ts';
 import { freePorts } from '../../support/process-cluster.ts';
-import { releasedCommand, releasedPackage } from '../../support/released.ts';
-
-const RELEASE_0_6 = '8a7f93b5';
+import { NEWEST_RELEASE, releasedCommand, releasedPackage } from '../../support/released.ts';
 
 /** Holds the uploads of parts by this release's nodes. */
 function holdParts(): { readonly reached: Promise<void>; release(): void } {
@@ -35,12 +33,12 @@ function holdParts(): { readonly reached: Promise<void>; release(): void } {
   return { reached, release };
 }
 
-test('release 0.6 continues and restores the backups that former leaders complete', async () => {
+test('the newest release continues and restores the backups that former leaders complete', async () => {
   const folder = scratch();
   const to = join(folder, 'backups');
   const ports = await freePorts(3);
   const nodes = Object.fromEntries(ports.map((port, i) => [i + 1, `http://127.0.0.1:${port}`]));
-  const released = await releasedPackage(RELEASE_0_6);
+  const released = await releasedPackage(NEWEST_RELEASE);
   function start(id: number, hasBackups: boolean) {
     const started = (id === 3 ? released.startNode : startNode)({
       id,
@@ -89,7 +87,7 @@ test('release 0.6 continues and restores the backups that former leaders complet
   await db.backups.flush();
   expect(await db.backups.list()).toHaveLength(1);
 
-  const [command, ...args] = releasedCommand(RELEASE_0_6);
+  const [command, ...args] = releasedCommand(NEWEST_RELEASE);
   const flags = ['--from', to, '--data-dir', join(folder, 'restored'), '--json'];
   const { stdout } = await promisify(execFile)(command!, [...args, 'restore', ...flags]);
   const report = JSON.parse(stdout);

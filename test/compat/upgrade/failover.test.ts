@@ -1,4 +1,4 @@
-/** Clients and observers of release 0.6 leave a node that cannot serve, without an upgrade. In virtual time. */
+/** Clients and observers of the newest release leave a node that cannot serve, without an upgrade. In virtual time. */
 import { join } from 'node:path';
 import { test } from 'vitest';
 import { ciOrCampaign } from '../../support/campaign.ts';
@@ -8,11 +8,15 @@ import {
   expectPatience,
   PARTITIONS,
 } from '../../support/partitions.ts';
-import { RELEASED_LEVELS, releasedBuild, releasedPackage } from '../../support/released.ts';
+import {
+  NEWEST_RELEASE,
+  RELEASED_LEVELS,
+  releasedBuild,
+  releasedPackage,
+} from '../../support/released.ts';
 
-const RELEASE = '8a7f93b5';
 /** An observer cannot follow a cluster at a higher level than its own. */
-const level = RELEASED_LEVELS[RELEASE]!;
+const level = RELEASED_LEVELS[NEWEST_RELEASE]!;
 const AT_ITS_LEVEL = { featureLevel: { 1: level, 2: level, 3: level } };
 const NAMES = ['the leader is cut off', 'a follower is cut from the leader'];
 
@@ -20,8 +24,8 @@ test.each(ciOrCampaign(NAMES, Object.keys(PARTITIONS)))(
   'if %s, its clients and observers move within 3 s',
   { timeout: 120_000 },
   async (name) => {
-    const { connect } = await releasedPackage(RELEASE);
-    const source = join(releasedBuild(RELEASE), 'src/simulator/cluster/observer.ts');
+    const { connect } = await releasedPackage(NEWEST_RELEASE);
+    const source = join(releasedBuild(NEWEST_RELEASE), 'src/tools/simulator/cluster/observer.ts');
     const { openVirtualObserver } = await import(/* @vite-ignore */ source);
     await expectFailover(
       await beforePartition(name, AT_ITS_LEVEL),
@@ -35,6 +39,6 @@ test.each(ciOrCampaign(NAMES, Object.keys(PARTITIONS)))(
 test('without any leader, its clients keep trying until their deadline', {
   timeout: 120_000,
 }, async () => {
-  const { connect } = await releasedPackage(RELEASE);
+  const { connect } = await releasedPackage(NEWEST_RELEASE);
   await expectPatience(await beforePartition(NAMES[0]!), connect);
 });

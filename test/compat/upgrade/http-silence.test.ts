@@ -1,4 +1,4 @@
-/** `connectSql` and the proxy leave a silent node together with the nodes and clients of release 0.6. */
+/** `connectSql` and the proxy leave a silent node together with the nodes and clients of the newest release. */
 import { once } from 'node:events';
 import { createServer, request as forward } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -8,15 +8,14 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { connectSql } from '../../../src/client/remote/sql-client.ts';
 import type { RunningNode } from '../../../src/runtime/servers/running-node.ts';
 import { startProxy } from '../../support/proxies.ts';
-import { releasedBuild, releasedPackage } from '../../support/released.ts';
+import { NEWEST_RELEASE, releasedBuild, releasedPackage } from '../../support/released.ts';
 
-const RELEASE = '8a7f93b5';
 const ORIGIN = 'https://app.example';
 const INSERT = 'INSERT INTO t VALUES (?)';
 let node: RunningNode;
 
 beforeAll(async () => {
-  const { startNode } = await releasedPackage(RELEASE);
+  const { startNode } = await releasedPackage(NEWEST_RELEASE);
   node = await startNode({
     storage: 'memory',
     listen: '127.0.0.1:0',
@@ -69,7 +68,7 @@ test('connectSql repeats a write at such a node, with headers that its CORS rule
 }, 60_000);
 
 test('the proxy repeats the write of such a connectSql', async () => {
-  const entry = join(releasedBuild(RELEASE), 'dist', 'node', 'client-sql.js');
+  const entry = join(releasedBuild(NEWEST_RELEASE), 'dist', 'node', 'client-sql.js');
   const released = await import(/* @vite-ignore */ pathToFileURL(entry).href);
   const way = await failingWay();
   const proxy = await startProxy([way, node.url], ['--timeout', '60000']);

@@ -7,18 +7,15 @@ import { createMemoryFolder } from '../../../src/storage/memory-folder.ts';
 import { ciOrCampaign } from '../../support/campaign.ts';
 import { checkpoint, expectHolds, World } from '../../support/conformance/snapshot-store.ts';
 import { CURRENT_VERSION, IS_ADAPTED } from '../../support/engine-builds.ts';
-import {
-  LAST_ON_PREVIOUS_ENGINE,
-  NEWEST_RELEASE,
-  RELEASED_LEVELS,
-  RELEASES,
-} from '../../support/released.ts';
+import { NEWEST_RELEASE, RELEASED_LEVELS, RELEASES } from '../../support/released.ts';
 import { releasedModule } from '../../support/released-node.ts';
 import { MISSING_WORKERD, WorkerdProcess } from '../../support/workerd-kit.ts';
 import { bundleAsInGuide } from '../../support/workerd-recipe.ts';
 import { deployRelease } from './released-worker.ts';
 import { unpackForTest } from './stored-data.ts';
 
+/** Release 0.5, whose SQLite is now the previous engine. */
+const LAST_ON_PREVIOUS_ENGINE = '4ece1772';
 const SUM = 'SELECT count(*), sum(n), sum(length(v)) FROM t';
 const VERSIONS = 'SELECT version, sqlite_version() FROM engine';
 

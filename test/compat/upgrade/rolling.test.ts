@@ -1,5 +1,5 @@
 /**
- * Upgrades the nodes of a loaded cluster one by one, from each earlier release to this one, with
+ * Upgrades the nodes of a loaded cluster one by one, from the newest release to this one, with
  * clients of both. One node is downgraded again before the feature level rises.
  */
 import { createHash } from 'node:crypto';
@@ -7,12 +7,9 @@ import { buffer } from 'node:stream/consumers';
 import { afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { type Client, startNode } from '../../../src/exports/index.ts';
 import { FEATURE_LEVELS } from '../../../src/wire/feature-level.ts';
-import * as Since from '../../../src/wire/since.ts';
 import { SQLITE_HASH } from '../../../wasm/load/sqlite-hash.ts';
-import { PAGE_SIZE } from '../../../wasm/page-store.ts';
-import { PageChecks } from '../../../wasm/sqlite/page-checks.ts';
 import { ensureBuilt } from '../../support/build.ts';
-import { ciOrCampaign, LOAD_PAUSE_MS } from '../../support/campaign.ts';
+import { LOAD_PAUSE_MS } from '../../support/campaign.ts';
 import {
   eventually,
   type NodeProcess,
@@ -23,7 +20,6 @@ import {
 import {
   NEWEST_RELEASE,
   RELEASED_LEVELS,
-  RELEASES,
   releasedBuild,
   releasedClient,
   releasedCommand,
@@ -54,46 +50,12 @@ async function exportHash(url: string, minIndex: number): Promise<string> {
   const hash = createHash('sha256');
   const fresh = { consistency: 'session', minIndex } as const;
   const file = await buffer(client.export(fresh));
-  // Earlier releases neither zero the unused space of pages, nor write `numberBinding` into the header.
-  const [checks, count] = [new PageChecks(), file.length / PAGE_SIZE];
-  for (let page = 1; page <= count; page++)
-    checks.zeroUnused(file.subarray((page - 1) * PAGE_SIZE, page * PAGE_SIZE), page, count);
-  hash.update(file.fill(0, 72, 92));
+  hash.update(file);
   await client.close();
   return hash.digest('hex');
 }
 
-/** At level 1, nodes of both releases refuse what level 2 introduced. */
-async function expectNoModules(client: Client, nodes: readonly NodeProcess[]): Promise<void> {
-  const counter = client.counter('n');
-  for (const ask of [() => counter.add(), () => counter.get()]) {
-    await expect(ask()).rejects.toMatchObject({ code: 'NOT_SUPPORTED', outcome: 'not-applied' });
-  }
-  for (const { url } of nodes) {
-    const pinned = patientClient(url, { followLeader: false });
-    await expect(pinned.live('SELECT 1').next()).rejects.toMatchObject({ code: 'NOT_SUPPORTED' });
-    expect(await pinned.query('SELECT 1 AS n', [], { cache: true })).toEqual([{ n: 1 }]);
-    await pinned.close();
-  }
-}
-
-/** Nodes of both releases refuse other databases, and a write that names one does not reach `main`. */
-async function expectOnlyMain(nodes: readonly NodeProcess[]): Promise<void> {
-  const refusal = { code: 'NOT_SUPPORTED', outcome: 'not-applied' };
-  for (const { url } of nodes) {
-    const pinned = patientClient(url, { followLeader: false });
-    await expect(pinned.databases.create('early')).rejects.toMatchObject(refusal);
-    await expect(pinned.databases.fork('main', 'early')).rejects.toMatchObject(refusal);
-    await expect(pinned.database('early').execute('CREATE TABLE early (a)')).rejects.toMatchObject({
-      ...refusal,
-      code: expect.stringMatching(/^NOT_(SUPPORTED|FOUND)$/),
-    });
-    expect(await pinned.query("SELECT 1 FROM sqlite_schema WHERE name = 'early'")).toEqual([]);
-    await pinned.close();
-  }
-}
-
-/** From level 4 on, each client uses a database that another one has created or forked. */
+/** Each client uses a database that another one has created or forked. */
 async function expectTenants(...clients: readonly Client[]): Promise<void> {
   for (const [at, client] of clients.entries()) {
     const next = clients[(at + 1) % clients.length]!;
@@ -105,7 +67,7 @@ async function expectTenants(...clients: readonly Client[]): Promise<void> {
   }
 }
 
-/** From level 2 on, `reader` sees what `writer` does with each module and in an interactive transaction. */
+/** `reader` sees what `writer` does with each module and in an interactive transaction. */
 async function expectModules(name: string, writer: Client, reader: Client): Promise<void> {
   await writer.counter(name).add(2);
   await writer.cache('c').set(name, { n: 1 });
@@ -142,7 +104,8 @@ async function expectCallbacks(name: string, client: Client): Promise<void> {
   await reader.commit();
 }
 
-describe.each(ciOrCampaign([NEWEST_RELEASE], RELEASES))('from %s', (release) => {
+describe('from the newest release', () => {
+  const release = NEWEST_RELEASE;
   const level = RELEASED_LEVELS[release]!;
   beforeAll(() => {
     ensureBuilt();
@@ -164,7 +127,6 @@ describe.each(ciOrCampaign([NEWEST_RELEASE], RELEASES))('from %s', (release) => 
       'new, one node': patientClient(urls.slice(2)),
     };
     await prepareLoad(clients.new);
-    // Nodes before release 0.4 have no resumable exports.
     expect((await buffer(clients.new.export())).toString('latin1', 0, 6)).toBe('SQLite');
     const observing = { observe: urls, storage: 'memory', log: 'silent' } as const;
     const oldObserver = await (await releasedPackage(release)).startNode(observing);
@@ -186,24 +148,18 @@ describe.each(ciOrCampaign([NEWEST_RELEASE], RELEASES))('from %s', (release) => 
       const rows = await clients[name].query('SELECT count(*) AS n FROM written');
       expect(rows).toHaveLength(1);
     }
-    if (level < Since.databases) await expectOnlyMain([first, third]);
-    else await expectTenants(clients.old, clients['new, one node'], clients['old, one node']);
-    if (level === 1) await expectNoModules(clients['new, one node'], [first, third]);
-    else {
-      await expectModules('old to new', clients.old, clients['new, one node']);
-      await expectModules('new to old', clients.new, clients['old, one node']);
-      await expectCallbacks('mixed', clients['new, one node']);
-      await expectCallbacks('observed', newObserver.client);
-    }
+    await expectTenants(clients.old, clients['new, one node'], clients['old, one node']);
+    await expectModules('old to new', clients.old, clients['new, one node']);
+    await expectModules('new to old', clients.new, clients['old, one node']);
+    await expectCallbacks('mixed', clients['new, one node']);
+    await expectCallbacks('observed', newObserver.client);
     await exchange(first, old);
     await exchange(first, OWN_RUNTIME);
     await exchange(third, OWN_RUNTIME);
     await eventually(async () => (await third.status())?.features?.level === FEATURE_LEVELS[1]);
     await eventually(async () => (await third.status())?.engines?.current.endsWith(SQLITE_HASH));
-    // Clients of 0.1 have no modules.
-    const oldest = level === 1 ? clients.new : clients.old;
-    await expectModules('upgraded', oldest, clients.new);
-    await expectModules('upgraded, reversed', clients.new, oldest);
+    await expectModules('upgraded', clients.old, clients.new);
+    await expectModules('upgraded, reversed', clients.new, clients.old);
     await expectCallbacks('pipelined', clients['new, one node']);
     await load.stop();
 
@@ -222,8 +178,7 @@ describe.each(ciOrCampaign([NEWEST_RELEASE], RELEASES))('from %s', (release) => 
       await clients.new.query(total),
     );
     expect(newObserver.observing!.state().counters.repairs).toBe(0);
-    // Observers before release 0.3 report the later switch of the engine instead.
-    const reason = level < 3 ? SQLITE_HASH : `feature level ${FEATURE_LEVELS[1]}`;
+    const reason = `feature level ${FEATURE_LEVELS[1]}`;
     const stopped = await eventually(() => {
       const state = oldObserver.observing!.state();
       return state.waiting.includes(reason) ? state : null;

@@ -1,28 +1,24 @@
-/** The eviction of sessions in the simulator, with the clients of each release. */
+/** The eviction of sessions in the simulator, with the clients of the newest release. */
 import { beforeAll, describe, expect, test } from 'vitest';
 import type { connect } from '../../../src/runtime/connect.ts';
 import { QuorliteError } from '../../../src/util/error.ts';
-import { ciOrCampaign, seeds } from '../../support/campaign.ts';
-import { NEWEST_RELEASE, RELEASES, releasedPackage } from '../../support/released.ts';
+import { seeds } from '../../support/campaign.ts';
+import { NEWEST_RELEASE, releasedPackage } from '../../support/released.ts';
 import { expectEvictions, simulateSessions } from '../../support/simulated-sessions/run.ts';
 
-describe.each(ciOrCampaign([RELEASES[0]!, NEWEST_RELEASE], RELEASES))(
-  'clients of %s',
-  { timeout: 120_000 },
-  (commit) => {
-    let connectWith: typeof connect;
-    beforeAll(async () => {
-      const released = await releasedPackage(commit);
-      // The workload recognizes errors by their class.
-      Object.setPrototypeOf(released.QuorliteError.prototype, QuorliteError.prototype);
-      connectWith = released.connect;
-    });
+describe('clients of the newest release', { timeout: 120_000 }, () => {
+  let connectWith: typeof connect;
+  beforeAll(async () => {
+    const released = await releasedPackage(NEWEST_RELEASE);
+    // The workload recognizes errors by their class.
+    Object.setPrototypeOf(released.QuorliteError.prototype, QuorliteError.prototype);
+    connectWith = released.connect;
+  });
 
-    test('without faults, only a write in doubt fails, and writes stay in order', () =>
-      expectEvictions(connectWith));
+  test('without faults, only a write in doubt fails, and writes stay in order', () =>
+    expectEvictions(connectWith));
 
-    test.each(seeds(1))('no write is doubled under faults, seed %i', async (seed) => {
-      expect((await simulateSessions(seed, connectWith)).failure).toBeNull();
-    });
-  },
-);
+  test.each(seeds(1))('no write is doubled under faults, seed %i', async (seed) => {
+    expect((await simulateSessions(seed, connectWith)).failure).toBeNull();
+  });
+});

@@ -1,11 +1,11 @@
-/** Processes of release 0.7 and of this release on one data directory, as during a rolling reload. */
+/** Processes of the newest release and of this one on one data directory, as during a rolling reload. */
 import { expect, onTestFinished, test } from 'vitest';
 import { startNode } from '../../../src/exports/index.ts';
 import { scratchDirectory } from '../../support/driver-process.ts';
-import { releasedPackage } from '../../support/released.ts';
+import { NEWEST_RELEASE, releasedPackage } from '../../support/released.ts';
 
 test('a new process waits for an old owner to exit, and an old process joins a new owner', async () => {
-  const released = await releasedPackage('7ba2ab57');
+  const released = await releasedPackage(NEWEST_RELEASE);
   const options = {
     dataDir: scratchDirectory(),
     multiProcess: true,

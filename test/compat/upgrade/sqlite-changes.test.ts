@@ -149,6 +149,21 @@ describe('an oversized row', () => {
   );
 });
 
+test('a server reads the previous engine only when it runs SQL', async () => {
+  const unread = loadPreviousEngine(() => {
+    throw new Error('it was read');
+  });
+  const { client, shutdown } = await startNode({
+    storage: 'memory',
+    log: 'silent',
+    extraEngines: [unread],
+  });
+  onTestFinished(shutdown);
+  await client.execute(TABLE);
+  expect((await client.cluster.status()).engines!.available).toHaveLength(1);
+  expect(() => unread.parts!.modules).toThrow('it was read');
+});
+
 test('the first statement on an fts5vocab table fails with its own error', async () => {
   const node = await startNode({ storage: 'memory', log: 'silent' });
   onTestFinished(() => node.shutdown());

@@ -1,4 +1,4 @@
-/** Imports on real processes: a leader that dies, a disk that fills, nodes of an older release. */
+/** Imports on real processes: a leader that dies, and a disk that fills. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -6,9 +6,8 @@ import type { Client } from '../../../src/client/contract.ts';
 import { run, runHere } from '../../support/cli.ts';
 import { exportHash } from '../../support/conformance/runtime.ts';
 import { numbers } from '../../support/exports.ts';
-import { atShare, bigDump, bytes, names, refusal, values } from '../../support/imports.ts';
+import { atShare, bigDump, bytes, names, values } from '../../support/imports.ts';
 import { eventually, ProcessCluster, patientClient } from '../../support/process-cluster.ts';
-import { RELEASES, releasedCommand } from '../../support/released.ts';
 import { canMount, mountSmallDisk } from '../../support/small-disk.ts';
 
 const TIMEOUT_MS = 120_000;
@@ -81,13 +80,3 @@ test.skipIf(!canMount())(
     expect(await values(db, 'SELECT sum(length(a)) FROM big')).toEqual([26_000_000]);
   },
 );
-
-test('an import is rejected while a node of 0.1 is a member', { timeout: TIMEOUT_MS }, async () => {
-  const cluster = await clusterOf(2, [], [releasedCommand(RELEASES[0]!)]);
-  await cluster.start();
-  for (const url of cluster.urls) {
-    expect(await refusal(clientOf(url).import(bigDump(1)))).toContain(
-      'NOT_SUPPORTED import needs Quorlite 0.2 or newer on all nodes',
-    );
-  }
-});

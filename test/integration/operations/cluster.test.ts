@@ -6,7 +6,7 @@ import type { Finding } from '../../../src/tools/cli/doctor/finding.ts';
 import type { ClusterStats } from '../../../src/tools/cli/top/stats.ts';
 import { runHere } from '../../support/cli.ts';
 import { eventually } from '../../support/process-cluster.ts';
-import { RELEASES, releasedCommand } from '../../support/released.ts';
+import { NEWEST_RELEASE, releasedCommand } from '../../support/released.ts';
 import { canMount, mountSmallDisk } from '../../support/small-disk.ts';
 import { clientOf, clusterOf, logOf, SECRET } from './kit.ts';
 
@@ -86,9 +86,9 @@ test('doctor reports an older release, clock skew, a small disk and backups conf
   writeFileSync(clock, 'const { now } = Date; Date.now = () => now() + 3_650_000;');
   await Promise.all([
     early!.start({ env: { NODE_OPTIONS: `--require ${clock}` } }),
-    old!.start({ command: releasedCommand(RELEASES[0]!) }),
+    old!.start({ command: releasedCommand(NEWEST_RELEASE) }),
   ]);
-  await diagnosis(url, /warn releases: .*node 3 runs 0\.1/);
+  await diagnosis(url, /warn releases: .*node 3 runs 0\.7/);
   await diagnosis(url, /warn node 2: its clock is 36\d\d s ahead/);
   await diagnosis(url, /warn backups: backups stop while node 2 or 3 is the leader/);
   if (disk) await diagnosis(url, /fail node 1: has .* free on its disk/);

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { startNode } from '../../../src/runtime/node/start-node.ts';
 import { deriveAuthority } from '../../../src/runtime/tls/authority.ts';
 import { eventually, MAIN, OWN_RUNTIME, SHORT_LIVED } from '../../support/process-cluster.ts';
-import { RELEASES, releasedCommand } from '../../support/released.ts';
+import { NEWEST_RELEASE, releasedCommand } from '../../support/released.ts';
 import { quorliteOn, serverRuntime } from '../../support/runtimes.ts';
 import { SlowLink } from '../../support/slow-link.mjs';
 import {
@@ -119,14 +119,14 @@ test(
   },
 );
 
-test('a cluster of the first release moves to TLS in two rolling restarts without losing a write', {
+test('a cluster of the newest release moves to TLS in two rolling restarts without losing a write', {
   timeout: 300_000,
 }, async () => {
   const { all, urls, nodes } = await secureNodes([NODE, NODE, NODE]);
   const plain = (text: string): string => text.replaceAll('https:', 'http:');
   const short = ['--secret-raft', 'sixteen-or-so-of-old'];
   const before = [...nodes.map(plain), ...short];
-  const command = releasedCommand(RELEASES[0]!);
+  const command = releasedCommand(NEWEST_RELEASE);
   await Promise.all(all.map((node) => node.start({ args: before, command })));
   let db = clientOf(urls.map(plain), {});
   await db.execute('CREATE TABLE t (n INTEGER PRIMARY KEY)');

@@ -3,9 +3,8 @@ import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Client } from '../../../../src/client/contract.ts';
-import { list } from '../../../support/conformance/engine-limits-cases.ts';
 import { eventually, NodeProcess } from '../../../support/process-cluster.ts';
-import { RELEASED_LEVELS, releasedClient, releasedCommand } from '../../../support/released.ts';
+import { releasedClient, releasedCommand } from '../../../support/released.ts';
 import { clockFlags, RECORDED_AT } from '../clock.ts';
 import { SECRET_API, SECRET_FLAGS } from '../stored-data.ts';
 import { logOf, recordArchive } from './archive.ts';
@@ -15,10 +14,9 @@ const URLS = [10_101, 10_102, 10_103].map((port) => `http://127.0.0.1:${port}`);
 const WRITERS = 4;
 const ROWS = 600;
 
-/** Writes that create the table `refused`, each with the first feature level that accepts it. */
-const REFUSED: readonly (readonly [sql: string, acceptedFrom: number])[] = [
-  [`CREATE TABLE refused (a, ${list(40, (i) => `g${i} AS (a)`)})`, 7],
-  ['CREATE TABLE refused (a UNIQUE); INSERT INTO refused VALUES (1), (1)', Infinity],
+/** Writes that would create the table `refused`. Add those that only a later feature level accepts. */
+const REFUSED: readonly string[] = [
+  'CREATE TABLE refused (a UNIQUE); INSERT INTO refused VALUES (1), (1)',
 ];
 
 export interface KilledCluster {
@@ -57,8 +55,7 @@ export function recordCluster(release: string): Promise<void> {
     const total = (): number => acknowledged.reduce((sum, count) => sum + count);
     const load = Promise.allSettled(acknowledged.map((_, at) => write(db, at, acknowledged)));
     await eventually(() => total() > ROWS / 2);
-    const refused = REFUSED.filter(([, level]) => level > RELEASED_LEVELS[release]!);
-    for (const [sql] of refused) await assert.rejects(db.batch(sql), { outcome: 'not-applied' });
+    for (const sql of REFUSED) await assert.rejects(db.batch(sql), { outcome: 'not-applied' });
     const { leader } = await db.cluster.status();
     const before = total();
     await eventually(() => total() > before + ROWS / 2);
@@ -67,7 +64,7 @@ export function recordCluster(release: string): Promise<void> {
     await db.close().catch(() => {});
 
     for (const { dataDir } of nodes) {
-      for (const [sql] of refused) assert(logOf(dataDir).includes(sql), `not in the log: ${sql}`);
+      for (const sql of REFUSED) assert(logOf(dataDir).includes(sql), `not in the log: ${sql}`);
       const checkpoints = readdirSync(dataDir).filter((name) => /manifest|checkpoint/.test(name));
       assert.deepEqual(checkpoints, []);
     }

@@ -5,7 +5,7 @@ import { basename, join } from 'node:path';
 import type { NodeConfig, RunningNode } from '../../../../src/exports/index.ts';
 import { Provider } from '../../../support/jwt-provider.ts';
 import { eventually } from '../../../support/process-cluster.ts';
-import { RELEASED_LEVELS, releasedPackage } from '../../../support/released.ts';
+import { releasedPackage } from '../../../support/released.ts';
 import { groupKey, LISTS, LISTS_SCHEMA } from '../../../support/sharing.ts';
 import { NEXT_TICKET, SHARED_ITEMS, TASKS, tokenOf } from '../device-data.ts';
 import { SECRET_API } from '../stored-data.ts';
@@ -137,16 +137,14 @@ async function recordLogin(pair: Pair, provider: Provider): Promise<void> {
   pair.remove('server');
 }
 
-export async function recordDevices(release: string): Promise<void> {
-  const level = RELEASED_LEVELS[release]!;
-  if (level < 3) return;
-  await recordArchive(`${release}-devices`, async (folder) => {
+export function recordDevices(release: string): Promise<void> {
+  return recordArchive(`${release}-devices`, async (folder) => {
     const pairIn = (name: string): Pair => new Pair(release, join(folder, name));
     const providers = [new Provider(), new Provider()] as const;
     const expected = await recordPlain(pairIn('plain'));
-    if (level >= 6) await recordShared(pairIn('shared'), providers[0]);
-    const idsToken = level >= 6 ? await recordIds(pairIn('ids')) : undefined;
-    if (level >= 7) await recordLogin(pairIn('login'), providers[1]);
+    await recordShared(pairIn('shared'), providers[0]);
+    const idsToken = await recordIds(pairIn('ids'));
+    await recordLogin(pairIn('login'), providers[1]);
     for (const provider of providers) provider.close();
     return { ...expected, idsToken };
   });

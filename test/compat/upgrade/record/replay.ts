@@ -21,7 +21,7 @@ import {
 } from '../../../support/entries.ts';
 import { fileAfter, partsOf } from '../../../support/page-commits.ts';
 import { RELEASED_LEVELS } from '../../../support/released.ts';
-import { engineOf, releasedMachines } from '../../../support/released-node.ts';
+import { releasedMachines } from '../../../support/released-node.ts';
 import { LISTS, LISTS_SCHEMA } from '../../../support/sharing.ts';
 import {
   type Effect,
@@ -76,27 +76,24 @@ class Recording {
   }
 
   finish(name: string): RecordedLog {
-    // The state machine of release 0.1 does not name its engine.
-    const sqlite = this.#machine.engine?.id.version ?? '3.54.1';
+    const sqlite = this.#machine.engine.id.version;
     this.#machine.close();
     return { name, level: this.level, sqlite, entries: this.#entries };
   }
 }
 
-function recordScripts(log: Recording, hasModules: boolean): RecordedLog {
+function recordScripts(log: Recording): RecordedLog {
   const { level } = log;
   function apply(operation: Operation | Uint8Array, extras?: TestCommand['extras']): void {
     log.append(entryOf({ index: log.index + 1 }, [{ operation, extras }]), operation);
   }
-  if (hasModules) for (const operation of MODULE_CALLS) apply(operation);
+  for (const operation of MODULE_CALLS) apply(operation);
   for (const operations of (level >= 3 ? ALL_SCRIPTS : SCRIPTS).flatMap(formsOf)) {
     apply(script(RESET));
     for (const operation of operations) apply(operation);
   }
-  if (hasModules) {
-    apply(call('webhooks.set', 'w', 'http://127.0.0.1/', 'a secret of this test', null, null));
-    apply(call('webhooks.tried', 'w', log.index, '1', null));
-  }
+  apply(call('webhooks.set', 'w', 'http://127.0.0.1/', 'a secret of this test', null, null));
+  apply(call('webhooks.tried', 'w', log.index, '1', null));
   if (level >= 4) {
     for (const statements of ALL_SCRIPTS) {
       apply(script(RESET));
@@ -117,9 +114,9 @@ class Scenario extends Recording {
   /** The replicated time of the next entry. */
   elapsed = 0;
 
-  constructor(release: string, machine: StateMachine, level: number) {
+  constructor(machine: StateMachine, level: number) {
     super(machine, level);
-    this.current = openTestMachine({ engine: engineOf(release) });
+    this.current = openTestMachine();
     const payload = encodeLevelChange({ level, isBootstrap: true });
     applyEntry(this.current, makeEntry(1, 1, EntryKind.level, payload));
     this.apply(script(RESET));
@@ -141,11 +138,7 @@ function keyed(key: string, database?: number): TestCommand {
   return { operation: INSERT, key: { scope: 'app', key, hash }, extras: { database } };
 }
 
-interface Scenarios {
-  readonly [name: string]: (log: Scenario) => void;
-}
-
-const FROM_LEVEL_5: Scenarios = {
+const SCENARIOS: { readonly [name: string]: (log: Scenario) => void } = {
   'page commits, write locks, sequences and erasure'(log) {
     log.apply(call('writeLocks.record', 0, 'holder', 1, 1));
     const file = fileAfter(log.current, 'CREATE TABLE t AS SELECT randomblob(100000) AS v');
@@ -181,40 +174,34 @@ const FROM_LEVEL_5: Scenarios = {
     log.apply(call('databases.delete', 'acme'));
   },
 
-  'a short key is an ordinary key only at level 5'(log) {
+  'short keys expire'(log) {
     log.apply({ op: 'settings', patch: { keysPerToken: 16 } });
     log.apply(keyed(shortKey(TEST_WALL, 'a')));
     log.elapsed += 3_600_000;
-    const late = log.level === 5 ? undefined : 'KEY_REFUSED';
-    for (let n = 1; n < 16; n++) log.apply(keyed(shortKey(TEST_WALL, `b${n}`)), late);
-    log.apply(keyed(shortKey(TEST_WALL, 'a')), late);
-    log.apply(
-      keyed(shortKey(TEST_WALL + log.elapsed, 'c')),
-      log.level === 5 ? 'OVERLOADED' : undefined,
-    );
+    for (let n = 1; n < 16; n++) log.apply(keyed(shortKey(TEST_WALL, `b${n}`)), 'KEY_REFUSED');
+    log.apply(keyed(shortKey(TEST_WALL, 'a')), 'KEY_REFUSED');
+    log.apply(keyed(shortKey(TEST_WALL + log.elapsed, 'c')));
   },
 
-  'sessions are evicted from level 6'(log) {
+  'sessions are evicted'(log) {
     log.apply({ op: 'settings', patch: { sessions: 16 } });
     for (let session = 1; session <= 16; session++) log.apply({ op: 'openSession', session });
     log.elapsed += 600_000;
-    log.apply({ op: 'openSession', session: 17 }, log.level === 5 ? 'OVERLOADED' : undefined);
-    log.apply({ operation: INSERT, session: log.level === 5 ? 1 : 17, sequence: 1 });
+    log.apply({ op: 'openSession', session: 17 });
+    log.apply({ operation: INSERT, session: 17, sequence: 1 });
   },
 
-  'the edit right may use a conflict clause beside a trigger only at level 5'(log) {
+  'the edit right and a conflict clause beside a trigger'(log) {
     log.apply(
       execute("CREATE TRIGGER kept BEFORE DELETE ON parent BEGIN SELECT RAISE(ABORT, 'no'); END"),
     );
     log.apply(
       { operation: execute("REPLACE INTO parent VALUES (1, 'c')"), scope: ROWS_ONLY },
-      log.level === 5 ? undefined : 'FORBIDDEN',
+      'FORBIDDEN',
     );
     log.apply({ operation: execute('DROP TRIGGER kept'), scope: ROWS_ONLY }, 'FORBIDDEN');
   },
-};
 
-const FROM_LEVEL_6: Scenarios = {
   'actions with cascades and a condition for new groups'(log) {
     const drop = {
       allow: ['owner'],
@@ -227,12 +214,10 @@ const FROM_LEVEL_6: Scenarios = {
       script(`${LISTS_SCHEMA} CREATE TABLE pins (item REFERENCES items ON DELETE CASCADE)`),
     );
     log.apply(share({ ...LISTS, cascades: ['pins'], actions: { ...LISTS.actions, drop } }));
-    const knowsThem = log.level >= 7;
     log.apply(upload('ada', [create, act('ada', 'add', { group: ADA, id: 'a', text: '' })]));
-    log.apply(act('ada', 'drop', { group: ADA, id: 'a' }), knowsThem ? undefined : 'NOT_READY');
+    log.apply(act('ada', 'drop', { group: ADA, id: 'a' }));
     log.apply(
       share({ ...LISTS, version: 2, actions: { found: { ...LISTS.actions.create, allow } } }, 1),
-      knowsThem ? undefined : 'BAD_REQUEST',
     );
   },
 };
@@ -241,14 +226,13 @@ export async function recordReplay(release: string): Promise<void> {
   const open = await releasedMachines(release);
   const newest = RELEASED_LEVELS[release]!;
   const logs: RecordedLog[] = [];
-  const scenarios = { ...(newest >= 5 && FROM_LEVEL_5), ...(newest >= 6 && FROM_LEVEL_6) };
-  for (const [name, run] of Object.entries(scenarios)) {
-    const log = new Scenario(release, open(), newest);
+  for (const [name, run] of Object.entries(SCENARIOS)) {
+    const log = new Scenario(open(), newest);
     run(log);
     log.current.close();
     logs.push(log.finish(name));
   }
   for (let level = 1; level <= newest; level++)
-    logs.push(recordScripts(new Recording(open(), level), newest > 1));
+    logs.push(recordScripts(new Recording(open(), level)));
   writeLogs(release, logs);
 }

@@ -1,4 +1,4 @@
-/** Devices, drivers and short-lived clients of release 0.6, when their cluster reaches a higher feature level. */
+/** Devices, drivers and short-lived clients of the newest release, when their cluster reaches a higher feature level. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -9,13 +9,17 @@ import { ciOrCampaign } from '../../support/campaign.ts';
 import { DriverProcess, NO_DECLARATIONS, scratchDirectory } from '../../support/driver-process.ts';
 import { NODE_24 } from '../../support/file-application.ts';
 import { freePorts } from '../../support/process-cluster.ts';
-import { releasedBuild, releasedPackage } from '../../support/released.ts';
+import {
+  NEWEST_RELEASE,
+  RELEASED_LEVELS,
+  releasedBuild,
+  releasedPackage,
+} from '../../support/released.ts';
 import { startSharingServer } from '../../support/shared-device-server.ts';
 import { groupKey } from '../../support/sharing.ts';
 import { ROOT } from '../../support/source.ts';
 import { MISSING_WORKERD, WorkerdProcess } from '../../support/workerd-kit.ts';
 
-const RELEASE = '8a7f93b5';
 const REASON = `feature level ${FEATURE_LEVELS[1]}`;
 
 vi.setConfig({ testTimeout: 300_000 });
@@ -25,11 +29,13 @@ function closing<T extends { shutdown(): Promise<void> }>(node: T): T {
   return node;
 }
 
-/** A node at level 6. `upgrade` restarts it without that limit. */
+/** A node at the level of the release. `upgrade` restarts it without that limit. */
 async function startHeld() {
   const listen = `127.0.0.1:${(await freePorts(1))[0]}`;
   const config = { dataDir: scratchDirectory(), listen, log: 'silent' } as const;
-  const held = closing(await startNode({ ...config, featureLevel: 6 }));
+  const held = closing(
+    await startNode({ ...config, featureLevel: RELEASED_LEVELS[NEWEST_RELEASE] }),
+  );
   await held.client.execute('CREATE TABLE t (v)');
   async function upgrade() {
     await held.shutdown();
@@ -41,7 +47,7 @@ async function startHeld() {
 }
 
 test('an offline device stops replicating, and loses no write', async () => {
-  const released = await releasedPackage(RELEASE);
+  const released = await releasedPackage(NEWEST_RELEASE);
   const { url, upgrade } = await startHeld();
   const config = {
     observe: [url],
@@ -61,7 +67,7 @@ test('an offline device stops replicating, and loses no write', async () => {
 });
 
 test('a shared device uploads and pulls', async () => {
-  const released = await releasedPackage(RELEASE);
+  const released = await releasedPackage(NEWEST_RELEASE);
   const { server, optionsOf } = await startSharingServer();
   const { client } = closing(await released.startNode({ ...optionsOf('ada'), storage: 'memory' }));
   await (await client.act('create', { group: groupKey('ada'), name: 'Trip' })).confirmed;
@@ -72,11 +78,11 @@ test('a shared device uploads and pulls', async () => {
 // This waits for the driver's timeout.
 if (ciOrCampaign(false, true))
   test.skipIf(NODE_24.missing)('a drop-in driver times out, and applies nothing', async () => {
-    const register = join(releasedBuild(RELEASE), 'dist/node/register.js');
+    const register = join(releasedBuild(NEWEST_RELEASE), 'dist/node/register.js');
     const { url, upgrade } = await startHeld();
     const old = new DriverProcess({
       cwd: scratchDirectory(),
-      env: { ...NO_DECLARATIONS, QUORLITE_URL: url },
+      env: { ...NO_DECLARATIONS, QUORLITE_REPLICATED_FILES: 'a.db', QUORLITE_URL: url },
       program: join(ROOT, 'test/support/file-program.mjs'),
       command: [...NODE_24.command, '--import', register],
     });
@@ -86,17 +92,19 @@ if (ciOrCampaign(false, true))
     expect(await client.database('a.db').queryColumn('SELECT * FROM t')).toEqual([1]);
   });
 
-test.skipIf(MISSING_WORKERD)(
-  `a short-lived client writes once, with one request for each attempt ${MISSING_WORKERD}`,
-  async () => {
-    const [old, current] = [releasedBuild(RELEASE), ROOT].map((root) =>
+// During a deployment, a Worker and its objects may run different releases.
+test.skipIf(MISSING_WORKERD).each(['client', 'object'])(
+  `with a released %s, a short-lived client writes once, with one request for each attempt ${MISSING_WORKERD}`,
+  async (released) => {
+    const [old, current] = [releasedBuild(NEWEST_RELEASE), ROOT].map((root) =>
       JSON.stringify(join(root, 'src/exports/worker.ts')),
     );
     const entry = join(scratchDirectory(), 'mixed.ts');
     // The first import is that of the client, and the second that of the object.
     const source = readFileSync(join(ROOT, 'test/support/calling-worker.ts'), 'utf8');
     const path = "'../../src/exports/worker.ts'";
-    writeFileSync(entry, source.replace(path, old!).replace(path, current!));
+    const [client, object] = released === 'client' ? [old, current] : [current, old];
+    writeFileSync(entry, source.replace(path, client!).replace(path, object!));
     const worker = await WorkerdProcess.create({
       entry,
       variables: () => ({ QUORLITE_SECRET_API: SECRET }),
